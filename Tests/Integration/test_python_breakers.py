@@ -92,6 +92,7 @@ def sent(node, member):
     (error_of(status=402), None, {"outcome": "failure", "status": 402}),
     (error_of(status=424), None, {"outcome": "failure"}),
     (error_of("IntegrityError"), None, {"outcome": "ignored", "status": 400}),
+    (tribe.Discard("no such customer"), None, {"outcome": "ignored", "status": 400}),
     (invalid_form(), None, {"outcome": "ignored"}),
     (OSError(), lambda _: True, {"outcome": "ignored", "status": 400}),
     (error_of(status=404), lambda _: False, {"outcome": "failure"}),

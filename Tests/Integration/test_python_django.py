@@ -91,6 +91,17 @@ def test_an_outage_is_logged_and_later_callbacks_run(shop, database):
     assert "outage" in database.query("SELECT name FROM auth_group")
 
 
+def test_a_row_in_a_cache_key_warns_also_behind_a_lazy_object(shop):
+    output = shop.shell("""
+        import tribe_sdk as tribe
+        from django.contrib.auth.models import User
+        from django.utils.functional import SimpleLazyObject
+
+        tribe.cached("cart:{user}")(lambda user: 0)(SimpleLazyObject(lambda: User(username="ada")))
+    """, TRIBE_URL="")
+    assert "{user} in 'cart:{user}' is a database row" in output
+
+
 def test_an_application_can_test_its_jobs_in_a_test_case(shop):
     assert "Ran 3 tests" in shop.run("manage.py", "test", "django_shop", TRIBE_URL="")
 

@@ -1,5 +1,6 @@
 """The Python client's requests about jobs, and `testing.drain`, on a real node."""
 import asyncio
+import runpy
 from datetime import UTC, datetime, timedelta
 from decimal import Decimal
 
@@ -121,3 +122,26 @@ def test_an_idempotency_key_cannot_serve_another_job(dev, key):
     with pytest.raises(tribe.TribeError) as raised:
         tribe.enqueue("booking", queue="keys", idempotency_key=key)
     assert raised.value.status == 422
+
+
+def test_one_definition_may_run_as_a_script_and_as_a_module(tmp_path):
+    source = "import tribe_sdk\n@tribe_sdk.job\ndef send_mail(): ...\n"
+    for name in ("main.py", "other.py"):
+        (tmp_path / name).write_text(source)
+    for module in ("__main__", "main", "__mp_main__"):
+        runpy.run_path(str(tmp_path / "main.py"), run_name=module)
+    with pytest.raises(ValueError, match="Two jobs are called 'send_mail'"):
+        runpy.run_path(str(tmp_path / "other.py"), run_name="other")
+
+
+def test_a_generator_behind_a_wrapper_fails_its_job():
+    def export():
+        yield
+
+    async def export_async():
+        yield
+
+    for function in (export, export_async):
+        wrapped = tribe.job(name=function.__name__)(lambda function=function: function())
+        with pytest.raises(tribe.Discard, match="has returned a generator"):
+            testing.run(wrapped.prepare())

@@ -115,5 +115,7 @@ def test_a_trace_runs_from_enqueue_through_a_retry_steps_and_a_child(dev, start_
         ("request", "send booking", False): 1, ("send booking", "process booking", True): 1,
         ("send booking", "process booking", False): 2, ("process booking", "step charge", True): 1,
         ("process booking", "step charge", False): 1, ("process booking", "process mail", False): 1}
+    kinds = [span["attributes"]["error.type"] for span in spans if "error.type" in span["attributes"]]
+    assert kinds == ["AssertionError"] * 2
     assert len({span["context"]["trace_id"] for span in spans}) == 2
     assert {span["attributes"]["messaging.message.id"] for span in spans if span["name"].endswith("booking")} == {id}

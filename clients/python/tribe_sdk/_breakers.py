@@ -15,6 +15,7 @@ from ._failures import (
     is_breaker_open,
     is_rate_limit,
     is_unsent,
+    leaves_of,
     retry_after_of,
     returned_denial,
     returned_error,
@@ -175,7 +176,7 @@ class Breaker:
 
 def _is_cut_short(error: BaseException, seconds: float) -> bool:
     """Whether the caller has left a call too early for that to say anything about the service."""
-    if type(error) in (Stopped, GeneratorExit):
+    if all(type(leaf) in (Stopped, GeneratorExit) for leaf in leaves_of(error)):
         return True
     return not isinstance(error, Exception) and seconds < HANG_SECONDS
 

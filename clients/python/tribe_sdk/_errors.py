@@ -44,6 +44,10 @@ class StepFailed(Discard):
         return f"The step '{self.step}' has failed: {self.kind}: {self.message}"
 
 
+class WorkerLost(Exception):
+    """Stands for an attempt that ended without an exception, as when its process was killed."""
+
+
 class Stopped(BaseException):
     """Unwinds a handler whose run has ended. Catching it changes nothing, because the ending is already noted."""
 

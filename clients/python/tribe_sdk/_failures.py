@@ -1,6 +1,7 @@
 """Whose failure an exception is, and how it reads. The rules are those of failures.ts.
 
-Libraries are known by the names and attributes of their exceptions, and are never imported.
+Libraries are known by the names and attributes of their exceptions, and are never imported. An `ExceptionGroup`, as a
+`TaskGroup` raises it, is judged by its leaves.
 """
 import contextlib
 import re
@@ -8,7 +9,7 @@ import traceback
 from collections.abc import Callable, Iterator
 from typing import Any, Literal, TypedDict
 
-from ._errors import BreakerOpen
+from ._errors import BreakerOpen, Discard
 from ._text import head_of, tail_of
 
 Blame = Literal["service", "application", "request", "visitor"]
@@ -55,7 +56,7 @@ class FailedResponse(Exception):
 def blame_of(error: BaseException) -> Blame:
     """Judges by SQL state, then by HTTP status, then by class name."""
     if isinstance(error, BaseExceptionGroup):
-        return min(map(blame_of, error.exceptions), key=_GRAVEST_FIRST.index)
+        return blame_of(_gravest_leaf(error))
 
     # psycopg calls RAISE EXCEPTION a ProgrammingError, and a deadlock an OperationalError.
     state = next((each for each in _attributes(error, "sqlstate", "pgcode") if isinstance(each, str)), None)
@@ -74,13 +75,15 @@ def blame_of(error: BaseException) -> Blame:
         return "request" if status in (404, 409, 410, 422) else "application"
 
     classes = _class_names(error)
-    if classes & _REQUEST_CLASSES or _class_names(error, "django.") & _DJANGO_REQUEST_CLASSES:
+    if is_discard(error) or classes & _REQUEST_CLASSES or _class_names(error, "django.") & _DJANGO_REQUEST_CLASSES:
         return "request"
     return "application" if classes & _APPLICATION_CLASSES else "service"
 
 
 def status_of(error: object) -> int:
     """The HTTP status, wherever requests, httpx, aiohttp, Flask, Stripe, Resend, Google and AWS put it. 0: none."""
+    if isinstance(error, BaseExceptionGroup):
+        return status_of(_gravest_leaf(error))
     names = ["http_status", "status_code", "status"]
     if _class_names(error, ("resend", "google", "werkzeug.")):
         names.append("code")
@@ -94,26 +97,46 @@ def status_of(error: object) -> int:
 
 def is_rate_limit(error: BaseException) -> bool:
     """Stripe and AWS report some rate limits with status 400."""
+    if isinstance(error, BaseExceptionGroup):
+        return any(map(is_rate_limit, leaves_of(error)))
     if status_of(error) == 429 or "RateLimitError" in _class_names(error):
         return True
     return bool(_AWS_RATE_LIMIT.match(str(_aws_member(error, "Error", "Code"))))
 
 
 def is_not_found(error: BaseException) -> bool:
-    return bool(_class_names(error) & _MISSING_ROW_CLASSES) or status_of(error) == 404
+    return all(_class_names(leaf) & _MISSING_ROW_CLASSES or status_of(leaf) == 404 for leaf in leaves_of(error))
 
 
 def is_unsent(error: BaseException) -> bool:
     """Whether a validator has refused the call, which then does not show that the service answers."""
-    return not status_of(error) and bool(_class_names(error) & _UNSENT_CLASSES)
+    return all(not status_of(leaf) and _class_names(leaf) & _UNSENT_CLASSES for leaf in leaves_of(error))
 
 
 def is_breaker_open(error: BaseException) -> bool:
-    return any(isinstance(each, BreakerOpen) for each in _causes(error))
+    """Whether open breakers are all that went wrong."""
+
+    def is_refusal(cause: Any) -> bool:
+        return all(isinstance(each, BreakerOpen) for each in leaves_of(cause))
+
+    return all(any(map(is_refusal, _causes(leaf))) for leaf in leaves_of(error))
+
+
+def is_discard(error: BaseException) -> bool:
+    return any(isinstance(leaf, Discard) for leaf in leaves_of(error))
+
+
+def leaves_of(error: BaseException) -> list[BaseException]:
+    """The exceptions in a group and in its subgroups. Any other exception is its own leaf."""
+    if isinstance(error, BaseExceptionGroup):
+        return [leaf for each in error.exceptions for leaf in leaves_of(each)]
+    return [error]
 
 
 def retry_after_of(error: BaseException) -> float | None:
     """Seconds for which the service has asked to be left alone."""
+    if isinstance(error, BaseExceptionGroup):
+        return max(filter(None, map(retry_after_of, leaves_of(error))), default=None)
     for headers in _attributes(error, "headers"):
         with contextlib.suppress(AttributeError, TypeError, ValueError):
             seconds = float(headers.get("Retry-After") or headers.get("retry-after"))
@@ -137,7 +160,7 @@ def describe(error: BaseException) -> Description:
     kind = f"{type(error).__module__}.{type(error).__qualname__}".removeprefix("builtins.")
     messages: list[str] = []
     for each in _causes(error):
-        message = _QUERY_PARAMETERS.sub("", _message_of(each))
+        message = _readable_message_of(each)
         if message and not any(message in earlier for earlier in messages):
             messages.append(message)
     detail = _QUERY_PARAMETERS.sub("", "".join(traceback.format_exception(error)))
@@ -147,6 +170,20 @@ def describe(error: BaseException) -> Description:
         "message": head_of(": ".join(messages), MESSAGE_BYTES_MAX),
         "detail": tail_of(detail, DETAIL_BYTES_MAX),
     }
+
+
+def _gravest_leaf(group: BaseException) -> BaseException:
+    """Among equals, one without a status goes first, because a node may ignore a status."""
+    return min(leaves_of(group), key=lambda leaf: (_GRAVEST_FIRST.index(blame_of(leaf)), bool(status_of(leaf))))
+
+
+def _readable_message_of(error: object) -> str:
+    """A group's own message only counts its leaves."""
+    message = _QUERY_PARAMETERS.sub("", _message_of(error))
+    if not isinstance(error, BaseExceptionGroup):
+        return message
+    leaves = dict.fromkeys(f"{type(leaf).__name__}: {_readable_message_of(leaf)}" for leaf in leaves_of(error))
+    return f"{message}: {'; '.join(leaves)}"
 
 
 def _message_of(error: object) -> str:

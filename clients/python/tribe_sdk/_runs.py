@@ -8,15 +8,17 @@ import contextvars
 import dataclasses
 import inspect
 import time
+import types
 from collections.abc import AsyncIterator, Callable, Iterator, Mapping
 from typing import Any, NoReturn, TypeVar
 
 from ._connection import insist
 from ._errors import Discard, Stopped, TribeError
-from ._failures import describe, is_breaker_open, returned_error
+from ._failures import describe, is_breaker_open, is_discard, returned_error
 from ._io import ASYNC, IO
 from ._jobs import payload_of, registry
 from ._log import log, warn_once
+from ._sentry import job_scope, report_failure
 from ._text import segment, to_json
 from ._tracing import process_span
 from ._values import encode_plain
@@ -26,6 +28,7 @@ RESULT_BYTES_MAX = 65_536
 RUN_SECONDS_MAX = 20
 """After this time, or a third of its time limit, a run that has saved a step leaves the next one to a new run."""
 BREAKER_WAIT = "5s"
+FAILURE_LINE = "job %s (%s) failed in attempt %d"
 
 Ending = dict[str, Any]
 """The members of a settlement. The outcome `wait` needs no settlement, because the node has ended the lease."""
@@ -99,11 +102,12 @@ class Run:
         self._lease_seconds = lease_seconds
         self._refusal: BaseException | None = None
         """The open breaker that the job waits for. That fails no attempt, but the handler's work is unfinished."""
+        self._timeout: TimeoutError | None = None
 
     async def perform(self, io: IO) -> Ending:
         """Calls the handler inside its hooks, and returns how the run has ended. It never raises."""
         entered = current_run.set(self)
-        with process_span(self.leased) as span:
+        with job_scope(self.leased), process_span(self.leased) as span:
             try:
                 async with contextlib.AsyncExitStack() as stack:
                     for hook in hooks:
@@ -117,13 +121,16 @@ class Run:
                 self.fail(error)
             if self.error is not None:
                 span.note_failure(self.error)
+                # Only here does a time-out have the run's scope, and the place at which the handler hung.
+                if self._timeout and self.error is self._timeout:
+                    report_failure(self._timeout, FAILURE_LINE, self.id, self.type, self.attempt)
         current_run.reset(entered)
         assert self.ending
         return self.ending
 
     def fail(self, error: BaseException) -> None:
         """Notes a failure. The first ending stands, unless a later failure forbids a retry."""
-        is_final = _is_discard(error)
+        is_final = is_discard(error)
         if self.ending and not (is_final and self.ending["outcome"] == "fail" and "retry" not in self.ending):
             return
         if self.job.waits_for_breakers and is_breaker_open(error) and not is_final:
@@ -137,16 +144,17 @@ class Run:
         self.ending = {"outcome": "fail", "error": words}
         if is_final:
             self.ending["retry"] = False
-        log.error("job %s (%s) failed in attempt %d", self.id, self.type, self.attempt, exc_info=error)
+        report_failure(error, FAILURE_LINE, self.id, self.type, self.attempt)
 
     def abort(self, ending: Ending) -> bool:
         """Notes an ending that comes from outside, such as the time limit. False: the run had its own already."""
         if self.ending:
             return False
         words = ending["error"]
+        if words["class"] == "TimeoutError":
+            self._timeout = TimeoutError(words["message"])
         self.ending = ending | {"error": words | {"message": self._with_open_step(words["message"])}}
-        is_timeout = words["class"] == "TimeoutError"
-        self.error = TimeoutError(words["message"]) if is_timeout else TribeError(words["message"], 409, "lease_lost")
+        self.error = self._timeout or TribeError(words["message"], 409, "lease_lost")
         return True
 
     def stop(self, ending: Ending) -> NoReturn:
@@ -187,11 +195,15 @@ class Run:
                 self.is_in_handler = False
             if self.progress.open_label and not self.ending:
                 raise Discard(f"The handler has returned during the {self.progress.open_label}; await each step")
+            if isinstance(value, types.GeneratorType | types.AsyncGeneratorType):
+                raise Discard("The handler has returned a generator, whose code a worker never runs")
             if failure := returned_error(value):
                 raise failure
         except BaseException as error:  # noqa: BLE001
             if self.ending and self.was_interrupted:
                 self.ending["error"].setdefault("detail", describe(error)["detail"])
+                if self._timeout:
+                    self._timeout.with_traceback(error.__traceback__)
             elif self.ending and isinstance(error, Exception) and not (self.error or self._refusal):
                 log.warning("job %s (%s) raised an error after its run had ended", self.id, self.type, exc_info=error)
             self.fail(error)
@@ -227,9 +239,3 @@ def awaits_upgrade(error: TribeError) -> bool:
     is_unknown_member = error.status == 422 and any(
         f" /{member} unknown member" in str(error) for member in ("on", "children"))
     return is_unknown_member or error.code in ("upgrade_pending", "no_such_route")
-
-
-def _is_discard(error: BaseException) -> bool:
-    if isinstance(error, BaseExceptionGroup):
-        return any(map(_is_discard, error.exceptions))
-    return isinstance(error, Discard)

@@ -6,13 +6,14 @@ import contextlib
 from collections.abc import Awaitable, Callable, Iterator, Mapping
 from typing import Any
 
-from ._errors import Discard, StepFailed, Stopped, TribeError
-from ._failures import blame_of, describe, is_breaker_open, returned_error
+from ._errors import StepFailed, Stopped, TribeError
+from ._failures import blame_of, describe, is_breaker_open, is_discard, returned_error
 from ._hidden_work import begin_step
 from ._hints import hint_of
 from ._io import IO
-from ._log import log, warn_once
+from ._log import warn_once
 from ._runs import RESULT_BYTES_MAX, Run, awaits_upgrade, step_checks
+from ._sentry import report_failure
 from ._text import is_name, segment, to_json
 from ._tracing import step_span
 from ._values import check_hint, encode, typed, unmarked
@@ -155,7 +156,7 @@ class WorkStep:
             if not self._is_final_failure(error):
                 raise
             saved = await self._save_failure(io, error)
-            if not isinstance(error, Discard) and blame_of(error) != "visitor":
+            if not is_discard(error) and blame_of(error) != "visitor":
                 call.note_failure(error)
             return saved
 
@@ -179,10 +180,10 @@ class WorkStep:
             return False
         # A node counts attempts from the last new result.
         attempt = 1 if run.progress.has_saved else run.attempt
-        return isinstance(error, Discard) or attempt >= min(self._attempts, run.max_attempts)
+        return is_discard(error) or attempt >= min(self._attempts, run.max_attempts)
 
     async def _save_failure(self, io: IO, error: Exception) -> SavedStep:
-        log.error("the %s of job %s (%s) failed for good", self._label, self._run.id, self._run.type, exc_info=error)
+        report_failure(error, "the %s of job %s (%s) failed for good", self._label, self._run.id, self._run.type)
         words = describe(error)
         return await self._save_result(io, {FAILURE_MARK: {"name": words["class"], "message": words["message"]}})
 

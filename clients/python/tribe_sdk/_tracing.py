@@ -9,6 +9,7 @@ from collections.abc import Iterator, Mapping
 from typing import Any
 
 from ._log import warn_once
+from ._sentry import sentry_headers
 
 HEADER_BYTES_MAX = 1000
 
@@ -30,6 +31,8 @@ class Span:
     def note_failure(self, error: BaseException) -> None:
         if self._span is not None:
             with _tolerate_tracer():
+                kind = f"{type(error).__module__}.{type(error).__qualname__}".removeprefix("builtins.")
+                self._span.set_attribute("error.type", kind)
                 self._span.record_exception(error)
                 self._span.set_status(sys.modules["opentelemetry.trace"].StatusCode.ERROR, type(error).__name__)
 
@@ -52,16 +55,27 @@ def current_trace() -> TraceContext:
 
 
 def trace_header(trace: TraceContext) -> dict[str, str]:
-    """A context that is too long loses its baggage and state first.
+    """Sends a context together with Sentry's current one. If that is too long, it loses its baggage and state first.
 
     It is no part of the body, because a node refuses a repeated idempotency key if the body differs.
     """
+    trace = _with_sentry(trace)
     ids = {name: value for name, value in trace.items() if name not in ("baggage", "tracestate")}
     for context in (dict(trace), ids):
         text = json.dumps(context, separators=(",", ":"), default=str) if context else ""
         if text and len(text) <= HEADER_BYTES_MAX and text.isprintable():
             return {"Tribe-Trace": text}
     return {}
+
+
+def _with_sentry(trace: TraceContext) -> TraceContext:
+    """Both tracers use `baggage`. Inside a job, OpenTelemetry's also has the members that Sentry sent with that job."""
+    headers = sentry_headers()
+    if not headers or "sentry-trace" in trace:
+        return trace
+    members = [each for each in trace.get("baggage", "").split(",") if not each.strip().startswith("sentry-")]
+    baggage = ",".join(filter(None, [*members, headers.get("baggage")]))
+    return {**trace, **headers, **({"baggage": baggage} if baggage else {})}
 
 
 def send_span(job_type: str, queue: str, trace: TraceContext) -> contextlib.AbstractContextManager[Span]:

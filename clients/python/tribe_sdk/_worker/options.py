@@ -1,7 +1,9 @@
 """The worker's command line."""
 import argparse
 import dataclasses
+import json
 import logging
+import sys
 from collections.abc import Callable, Sequence
 
 from .._time import seconds_of
@@ -9,6 +11,8 @@ from .._time import seconds_of
 QUEUES_MAX = 100
 """In one request for jobs."""
 LOG_FORMAT = "%(asctime)s %(levelname)s %(name)s[%(process)d]: %(message)s"
+RUNNER_VARIABLE = "PYTHON_TRIBE_RUNNER"
+"""Tells a process that it is a runner. It holds JSON: the descriptor of the supervisor's socket, and the options."""
 
 
 @dataclasses.dataclass(frozen=True)
@@ -23,6 +27,8 @@ class WorkerOptions:
     grace: float
     max_jobs: int | None
     log_level: str
+    runner_arguments: list[str]
+    """Those with which Python starts a runner."""
 
 
 def parse_options(arguments: Sequence[str] | None = None) -> WorkerOptions:
@@ -32,6 +38,8 @@ def parse_options(arguments: Sequence[str] | None = None) -> WorkerOptions:
         "worker", help="run jobs", description="Runs the jobs that some modules declare, until SIGTERM or Ctrl-C.")
     worker.add_argument("modules", nargs="+", metavar="MODULE", help="a module to import, such as shop.jobs")
     add_worker_flags(worker)
+    worker.add_argument(
+        "--runner-arguments", type=json.loads, default=["-m", f"{__package__}.runner"], help=argparse.SUPPRESS)
 
     options = WorkerOptions(**vars(parser.parse_args(arguments)))
     if len(options.queues) > QUEUES_MAX:
@@ -64,9 +72,26 @@ def add_worker_flags(parser: argparse.ArgumentParser) -> None:
 
 
 def set_up_logging(level: str) -> None:
-    """Leaves alone what the application has set up."""
-    if not logging.getLogger("tribe").hasHandlers():
-        logging.basicConfig(level=level.upper(), format=LOG_FORMAT)
+    """Leaves alone the handlers that the application has set up."""
+    log = logging.getLogger("tribe")
+    # By default, `dictConfig` disables every logger that exists, and in a runner this one always does.
+    log.disabled = False
+    if not log.hasHandlers():
+        handler = logging.StreamHandler()
+        handler.addFilter(lambda record: not _is_printed_elsewhere(record))
+        logging.basicConfig(level=level.upper(), format=LOG_FORMAT, handlers=[handler])
+
+
+def _is_printed_elsewhere(record: logging.LogRecord) -> bool:
+    """Whether a logger below the root has a console of its own, as Django's has with DEBUG."""
+    logger = logging.getLogger(record.name)
+    while logger.parent:
+        for handler in logger.handlers:
+            is_console = isinstance(handler, logging.StreamHandler) and handler.stream in (sys.stdout, sys.stderr)
+            if is_console and record.levelno >= handler.level and handler.filter(record):
+                return True
+        logger = logger.parent
+    return False
 
 
 def _count_up_to(most: int) -> Callable[[str], int]:

@@ -5,7 +5,6 @@ main thread, which a signal can interrupt.
 """
 import asyncio
 import contextlib
-import contextvars
 import ctypes
 import dataclasses
 import importlib
@@ -21,15 +20,17 @@ import traceback
 from types import FrameType
 from typing import Any
 
-from .._errors import Interrupted
+from .._errors import Interrupted, WorkerLost
 from .._failures import DETAIL_BYTES_MAX, is_rate_limit, retry_after_of
 from .._io import ASYNC, BLOCKING, IO, finish
 from .._jobs import further_queues, registry
 from .._log import log
-from .._runs import Ending, Run, current_run
+from .._runs import FAILURE_LINE, Ending, Run, current_run
+from .._sentry import flush_events, job_scope, report_failure
 from .._settings import read_settings
 from .._text import tail_of
-from .options import WorkerOptions, set_up_logging
+from .options import RUNNER_VARIABLE, WorkerOptions, set_up_logging
+from .run_context import RunContext
 
 PAUSE_SECONDS_DEFAULT = 1
 PAUSE_SECONDS_MAX = 10
@@ -44,6 +45,7 @@ class Runner:
         self._link = link
         self._options = options
         self._pid = os.getpid()
+        self._context = RunContext()
         self._sending = threading.Lock()
         self._runs: dict[int, Run] = {}
         self._blocking_numbers: queue.SimpleQueue[int | None] = queue.SimpleQueue()
@@ -87,6 +89,9 @@ class Runner:
                 self._start_run(message["number"], Run(message["job"], self._options.lease))
             case "abort":
                 self._abort_run(message["number"], message["ending"])
+            case "log":
+                # A log's handler may be slow. This thread is no daemon, so that an exit waits for it.
+                threading.Thread(target=self._log_lost_run, args=[message], name="tribe-log", daemon=False).start()
             case "wind_down":
                 for run in list(self._runs.values()):
                     run.is_worker_ending = True
@@ -113,9 +118,18 @@ class Runner:
         elif self._options.concurrency == 1:
             signal.pthread_kill(threading.main_thread().ident or 0, INTERRUPT_SIGNAL)
 
+    def _log_lost_run(self, message: dict[str, Any]) -> None:
+        """For a run whose own runner has died."""
+        job, words = message["job"], message["error"]
+        kind = TimeoutError if words["class"] == "TimeoutError" else WorkerLost
+        try:
+            self._context.make_copy().run(_report_lost_run, job, kind(words["message"]))
+        finally:
+            self._send({"kind": "logged", "number": message["number"]})
+
     def _run_blocking_handlers(self) -> None:
         while (number := self._blocking_numbers.get()) is not None:
-            contextvars.Context().run(finish, self._perform(BLOCKING, number))
+            self._context.make_copy().run(finish, self._perform(BLOCKING, number))
 
     def _run_event_loop(self) -> None:
         asyncio.set_event_loop(self._loop)
@@ -125,7 +139,7 @@ class Runner:
                 self._loop.run_forever()
 
     def _start_task(self, number: int) -> None:
-        self._tasks[number] = self._loop.create_task(self._perform(ASYNC, number), context=contextvars.Context())
+        self._tasks[number] = self._loop.create_task(self._perform(ASYNC, number), context=self._context.make_copy())
 
     def _cancel_task(self, number: int) -> None:
         run = self._runs.get(number)
@@ -155,6 +169,12 @@ class Runner:
         line = json.dumps(message).encode() + b"\n"
         with self._sending:
             self._link.sendall(line)
+
+
+def _report_lost_run(job: dict[str, Any], error: Exception) -> None:
+    with job_scope(job):
+        report_failure(error, FAILURE_LINE, job["id"], job["type"], job["attempt"])
+    flush_events()
 
 
 def _interrupt_handler(_: int, frame: FrameType | None) -> None:
@@ -211,10 +231,10 @@ def _import_application(modules: list[str]) -> None:
 
 
 def main() -> None:
-    if os.getpgrp() != os.getpid():
+    if RUNNER_VARIABLE not in os.environ or os.getpgrp() != os.getpid():
         sys.exit("Only the supervisor starts a runner. Use: python -m tribe_sdk worker MODULE")
-    descriptor = int(sys.argv[1])
-    options = WorkerOptions(**json.loads(sys.argv[2]))
+    descriptor, fields = json.loads(os.environ.pop(RUNNER_VARIABLE))
+    options = WorkerOptions(**fields)
 
     _ignore_stop_signals()
     _let_signals_end_forks()

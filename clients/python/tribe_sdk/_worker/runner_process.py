@@ -11,7 +11,7 @@ from collections.abc import Callable
 from typing import Any
 
 from .._runs import Ending
-from .options import WorkerOptions
+from .options import RUNNER_VARIABLE, WorkerOptions
 
 KILL_SECONDS = 5
 """How long a handler has to stop, and a runner to exit."""
@@ -26,14 +26,17 @@ class Assignment:
     id: str
     token: str
     type: str
+    job: dict[str, Any]
     timer: asyncio.TimerHandle | None = None
     """For its time limit, and then for killing its runner."""
     forced_ending: Ending | None = None
     """Why it was told to stop."""
+    has_ended: bool = False
+    """Its runner has logged how it has ended, and is exiting."""
 
 
 class RunnerProcess(asyncio.Protocol):
-    def __init__(self, on_ended: Callable[["RunnerProcess", dict[str, Any]], None]) -> None:
+    def __init__(self, on_message: Callable[["RunnerProcess", dict[str, Any]], None]) -> None:
         loop = asyncio.get_running_loop()
         self.types: dict[str, dict[str, Any]] = {}
         self.assignments: dict[int, Assignment] = {}
@@ -42,7 +45,7 @@ class RunnerProcess(asyncio.Protocol):
         self.hello: asyncio.Future[dict[str, Any]] = loop.create_future()
         self.retired = asyncio.Event()
         """Set once it takes no more jobs. It exits when those that it has are done."""
-        self._on_ended = on_ended
+        self._on_message = on_message
         self._closed: asyncio.Future[None] = loop.create_future()
         self._unread = bytearray()
         self._exit_timer: asyncio.TimerHandle | None = None
@@ -52,9 +55,10 @@ class RunnerProcess(asyncio.Protocol):
     async def start(self, options: WorkerOptions) -> None:
         ours, theirs = socket.socketpair()
         with theirs:
+            environment = os.environ | {RUNNER_VARIABLE: json.dumps([theirs.fileno(), dataclasses.asdict(options)])}
             self._process = await asyncio.create_subprocess_exec(
-                sys.executable, "-m", f"{__package__}.runner", str(theirs.fileno()),
-                json.dumps(dataclasses.asdict(options)), pass_fds=[theirs.fileno()], start_new_session=True)
+                sys.executable, *options.runner_arguments, env=environment, pass_fds=[theirs.fileno()],
+                start_new_session=True)
         self._transport, _ = await asyncio.get_running_loop().create_connection(lambda: self, sock=ours)
 
     async def wait_for_exit(self) -> int:
@@ -103,7 +107,7 @@ class RunnerProcess(asyncio.Protocol):
                 self.types = message["types"]
                 self.hello.set_result(message)
             else:
-                self._on_ended(self, message)
+                self._on_message(self, message)
 
     def connection_lost(self, error: Exception | None) -> None:
         self.retired.set()

@@ -17,6 +17,7 @@ from .._log import log
 from .._runs import Ending
 from .._settings import configure
 from .._time import span_text
+from .failure_relay import FailureRelay
 from .options import QUEUES_MAX, WorkerOptions
 from .runner_process import KILL_SECONDS, Assignment, RunnerProcess
 from .settler import Settler
@@ -39,6 +40,9 @@ SIGNAL_ECHO_SECONDS = 0.5
 HURRIED_REPORT_SECONDS = 2
 
 _RELEASE: Ending = {"outcome": "release"}
+_LEASE_LOST: Ending = {
+    "outcome": "fail", "error": {"class": "LeaseLost", "message": "The job was cancelled, or has another worker"},
+}
 
 
 class Supervisor:
@@ -57,6 +61,7 @@ class Supervisor:
         self._run_numbers = itertools.count()
         self._has_news = asyncio.Event()
         """There may be room for a job."""
+        self._relay = FailureRelay(self._has_news.set)
         self._ending = asyncio.Event()
         self._ending_since = math.inf
         self._hurried = asyncio.Event()
@@ -79,6 +84,7 @@ class Supervisor:
             leasing.cancel()
             await asyncio.wait(keepers)
             await asyncio.gather(*self._exits)
+            self._relay.log_rest()
             grace_timer.cancel()
             renewing.cancel()
 
@@ -121,7 +127,7 @@ class Supervisor:
     async def _keep_runner(self) -> None:
         """Starts a runner, and another as soon as that takes no more jobs."""
         while not self._ending.is_set():
-            runner = RunnerProcess(self._handle_ended)
+            runner = RunnerProcess(self._handle_message)
             await runner.start(self._options)
             exit = self._group.create_task(self._watch_exit(runner))
             self._exits.add(exit)
@@ -154,6 +160,7 @@ class Supervisor:
             queues = ", ".join(self._options.queues or self._declared_queues)
             log.info("taking jobs from %s: %s", queues, ", ".join(self._types))
         self._runners.append(runner)
+        self._relay.hand_out(self._runners)
         self._has_news.set()
         return True
 
@@ -177,9 +184,12 @@ class Supervisor:
 
         lost = _RELEASE if runner.was_killed else _failure("WorkerLost", _describe_exit(code))
         for number, assignment in list(runner.assignments.items()):
-            if not assignment.forced_ending and lost is not _RELEASE:
-                log.error("job %s (%s) failed: %s", assignment.id, assignment.type, _describe_exit(code))
-            self._end_run(runner, number, assignment.forced_ending or lost)
+            ending = assignment.forced_ending or lost
+            if not assignment.has_ended and ending is not _RELEASE and ending is not _LEASE_LOST:
+                self._relay.add(assignment, ending)
+            self._end_run(runner, number, ending)
+        self._relay.take_back(runner)
+        self._relay.hand_out(self._runners)
         return code
 
     # Runs
@@ -188,7 +198,7 @@ class Supervisor:
         return sum(len(runner.assignments) for runner in self._runners)
 
     def _room_in(self, runner: RunnerProcess) -> int:
-        if runner.retired.is_set():
+        if runner.retired.is_set() or self._relay.is_holding(runner):
             return 0
         runs_left = (self._options.max_jobs or math.inf) - runner.run_count
         return int(min(self._options.concurrency - len(runner.assignments), runs_left))
@@ -199,7 +209,7 @@ class Supervisor:
         return min(sum(map(self._room_in, self._runners)), total - self._count_runs())
 
     def _start_run(self, job: dict[str, Any]) -> None:
-        assignment = Assignment(job["id"], job["token"], job["type"])
+        assignment = Assignment(job["id"], job["token"], job["type"], job)
         able = [runner for runner in self._runners if assignment.type in runner.types and self._room_in(runner)]
         is_known = assignment.type in self._types
         pause = self._paused_until.get(assignment.type, 0) - time.monotonic() if is_known else UNKNOWN_TYPE_SECONDS
@@ -223,7 +233,9 @@ class Supervisor:
         assignment = runner.assignments.get(number)
         if assignment is None or assignment.forced_ending:
             return
-        log.error("job %s (%s) is stopped: %s", assignment.id, assignment.type, ending["error"]["message"])
+        # A time-out is a failure, which a runner logs through the application's handlers.
+        if ending is _LEASE_LOST:
+            log.warning("job %s (%s) is stopped: %s", assignment.id, assignment.type, ending["error"]["message"])
         assignment.forced_ending = ending
         if assignment.timer:
             assignment.timer.cancel()
@@ -232,6 +244,12 @@ class Supervisor:
         # An interruption may leave a lock held, and a cancelled task leaves its threads and subprocesses running.
         runner.retire()
 
+    def _handle_message(self, runner: RunnerProcess, message: dict[str, Any]) -> None:
+        if message["kind"] == "logged":
+            self._relay.note_logged(message["number"])
+        else:
+            self._handle_ended(runner, message)
+
     def _handle_ended(self, runner: RunnerProcess, message: dict[str, Any]) -> None:
         assignment = runner.assignments[message["number"]]
         if message["pause"]:
@@ -239,6 +257,7 @@ class Supervisor:
         if assignment.forced_ending and len(runner.assignments) == 1:
             # The runner's exit ends what the handler has started, and `_watch_exit` then reports the attempt.
             assignment.forced_ending = message["ending"]
+            assignment.has_ended = True
             runner.ask_to_exit()
         else:
             self._end_run(runner, message["number"], message["ending"])
@@ -322,8 +341,7 @@ class Supervisor:
                 for runner in self._runners for number, assignment in runner.assignments.items()
             }
             for lease in await self._settler.renew(list(runs)):
-                ending = _failure("LeaseLost", "The job was cancelled, or has another worker")
-                self._loop.call_later(UNWIND_SECONDS, self._abort_run, *runs[lease], ending)
+                self._loop.call_later(UNWIND_SECONDS, self._abort_run, *runs[lease], _LEASE_LOST)
 
 
 def _failure(kind: str, message: str) -> Ending:

@@ -1,7 +1,8 @@
-"""Sets Django up in each runner of `manage.py tribe_worker`, and imports every app's `tasks` and `jobs`.
+"""Imports every app's `tasks` and `jobs` in each runner of `tribe_worker`, and treats runs like requests.
 
 Only a worker has these hooks. In a test, they would close the connection that holds the test's transaction.
 """
+import contextlib
 import json
 import os
 import sys
@@ -9,11 +10,16 @@ from collections.abc import AsyncIterator, Iterator
 
 import django
 from asgiref.sync import ThreadSensitiveContext, sync_to_async
+from django.apps import apps
+from django.core.cache import BaseCache, caches
 from django.db import close_old_connections, connections, reset_queries
 from django.utils.module_loading import autodiscover_modules
 
 from .._runs import Run, around_job
 from .management.commands.tribe_worker import SYS_PATH_VARIABLE
+
+_idle_caches: list[dict[str, BaseCache]] = []
+"""The backends of runs that have ended, by alias. Not every backend can serve two runs at once."""
 
 
 @around_job
@@ -25,6 +31,31 @@ def _renew_connections(run: Run) -> Iterator[None]:
         yield
     finally:
         close_old_connections()
+
+
+@around_job
+def _reuse_caches(run: Run) -> Iterator[None]:
+    """Django makes new backends for each context, and each `RedisCache` would open a connection of its own."""
+    try:
+        backends = _idle_caches.pop()
+    except IndexError:
+        backends = _create_caches()
+    for alias, backend in backends.items():
+        caches[alias] = backend
+    try:
+        yield
+    finally:
+        caches.close_all()
+        _idle_caches.append(backends)
+
+
+def _create_caches() -> dict[str, BaseCache]:
+    backends = {}
+    for alias in caches:
+        # A backend that cannot be made fails only the jobs that use it.
+        with contextlib.suppress(Exception):
+            backends[alias] = caches[alias]
+    return backends
 
 
 @around_job
@@ -40,5 +71,6 @@ async def _give_own_thread(run: Run) -> AsyncIterator[None]:
 
 if SYS_PATH_VARIABLE in os.environ:
     sys.path[:] = json.loads(os.environ.pop(SYS_PATH_VARIABLE))
-django.setup()
+if not apps.ready:
+    django.setup()
 autodiscover_modules("tasks", "jobs")
