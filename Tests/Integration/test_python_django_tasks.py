@@ -1,4 +1,6 @@
 """The backend for django.tasks, on Django 6. The assertions run inside `manage.py shell`."""
+import textwrap
+
 import pytest
 from python_client import *
 from python_frameworks import DJANGO_6_PYTHON, django_shop, needs_django_6
@@ -135,7 +137,7 @@ def test_bad_input_is_refused(shop):
                 echo.enqueue(value)
         with raises(InvalidTask, "nowhere"):
             echo.using(queue_name="nowhere")
-        for options in ({"retries": 3}, {"unique": "all"}, {"timeout": "soon"}):
+        for options in ({"retries": 3}, {"unique": "all"}, {"timeout": "soon"}, {"wait_for_commit": "no"}):
             with raises(ImproperlyConfigured, "The OPTIONS of the task backend 'other'"):
                 Backend("other", {"OPTIONS": options})
     """)
@@ -152,3 +154,78 @@ def test_a_result_is_found_before_its_task_is_imported(shop):
         tribe.get_job(id, wait="60s")
         assert default_task_backend.get_result(id).return_value == [[1], {}]
     """)
+
+
+TRANSACTIONS = PREAMBLE + """
+        import contextlib
+        from django.db import transaction
+        from tribe_sdk import testing
+
+        unserved = echo.using(backend="patient", queue_name="held", priority=100)
+
+        def state_of(result):
+            return tribe.get_job(result.id)["state"]
+
+        def seconds_until(result):
+            return (datetime.fromisoformat(tribe.get_job(result.id)["runAt"]) - timezone.now()).total_seconds()
+"""
+
+
+def test_a_task_waits_for_the_commits_of_all_open_transactions(shop):
+    output = shop.shell(TRANSACTIONS + """
+        with transaction.atomic():
+            with transaction.atomic("other"):
+                held = unserved.enqueue()
+                past = unserved.using(run_after=timezone.now() - timedelta(hours=1)).enqueue()
+                soon = unserved.using(run_after=timezone.now() + timedelta(seconds=50)).enqueue()
+                later = unserved.using(run_after=timezone.now() + timedelta(hours=1)).enqueue()
+            with contextlib.suppress(KeyError), transaction.atomic():
+                rolled_back = unserved.enqueue()
+                raise KeyError
+            served = echo.enqueue()
+            assert [state_of(each) for each in (held, past, served)] == ["scheduled"] * 3
+            assert state_of(unserved.using(backend="eager").enqueue()) == "ready"
+            with testing.capture() as captured:
+                unserved.enqueue()
+            assert "delay" not in captured[0].body()
+
+        assert [state_of(each) for each in (held, past, soon, later, rolled_back)] == ["ready"] * 2 + ["scheduled"] * 3
+        assert [tribe.get_job(held.id)[name] for name in ("priority", "maxAttempts")] == [9, 3]
+        assert 0 < seconds_until(rolled_back) <= 60 and 3000 < seconds_until(later)
+        assert datetime.fromisoformat(tribe.get_job(soon.id)["runAt"]) > soon.task.run_after + timedelta(seconds=9)
+        assert (ended(served).status, served.attempts) == ("SUCCESSFUL", 1)
+    """)
+    assert output == ""
+
+
+def test_a_commit_restarts_no_task_that_has_run_and_an_outage_is_only_logged(shop):
+    output = shop.shell(TRANSACTIONS + """
+        with transaction.atomic():
+            dead, retrying = sell_out.enqueue(), unserved.using(queue_name="early").enqueue()
+            for each in (dead, retrying):
+                tribe.retry_job(each.id)
+            assert ended(dead).status == "FAILED"
+            (leased,) = post("/v1/queues/early/lease", {})["jobs"]
+            post(f"/v1/jobs/{retrying.id}/fail", {"token": leased["token"], "retryIn": "1h"})
+        assert (state_of(dead), ended(dead).attempts, state_of(retrying)) == ("dead", 1, "retrying")
+
+        with transaction.atomic():
+            unserved.enqueue()
+            transaction.on_commit(lambda: print("the next callback has run"))
+            tribe.configure(url=[])
+    """)
+    assert output.count("has run before its transaction was committed") == 2
+    assert "may start up to a minute late" in output
+    assert "the next callback has run" in output
+
+
+def test_a_task_does_not_wait_for_the_commit_of_a_test_case(shop):
+    (shop.folder / "test_tasks.py").write_text(textwrap.dedent(TRANSACTIONS + """
+        import django.test
+
+        class Tasks(django.test.TestCase):
+            def test_it_is_ready(self):
+                with transaction.atomic():
+                    self.assertEqual(state_of(unserved.enqueue()), "ready")
+    """))
+    assert "Ran 1 test" in shop.run("manage.py", "test", "test_tasks")

@@ -19,7 +19,9 @@ def adapt(settings):
             "OPTIONS": {"max_attempts": 3, "backoff": {"kind": "fixed", "base": "10ms"}},
         },
         "hasty": {"BACKEND": BACKEND, "OPTIONS": {"timeout": "1s"}},
+        "eager": {"BACKEND": BACKEND, "QUEUES": [], "OPTIONS": {"wait_for_commit": False}},
     }
+    settings["DATABASES"]["other"] = {"ENGINE": "django.db.backends.sqlite3", "NAME": ":memory:"}
     if port := os.environ.get("POSTGRES_PORT"):
         database = {
             "ENGINE": "django.db.backends.postgresql", "HOST": "127.0.0.1", "PORT": port, "USER": "shop",

@@ -24,10 +24,6 @@ _STATUS_BY_STATE = {
 """In every other state, a job is READY."""
 
 
-class WorkerLost(Exception):
-    """Stands in a result's `errors` for an attempt that ended without an exception, as when its process was killed."""
-
-
 def result_of(declared: Task[P, T], job: Mapping[str, Any]) -> TaskResult[P, T]:
     """`job` has the form that `get_job` returns, of which only `id`, `queue` and `payload` are required."""
     payload = job["payload"] or {}

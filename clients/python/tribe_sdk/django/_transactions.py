@@ -18,11 +18,22 @@ def enqueue_on_commit(job: Prepared, using: str | None = None) -> None:
     transaction.on_commit(lambda: finish(send_after_commit(BLOCKING, [job])), using)
 
 
+def aliases_awaiting_commit() -> list[str]:
+    """The databases on which this thread is inside `atomic()`. A TestCase never commits, so its own are left out."""
+    return [
+        connection.alias for connection in connections.all(initialized_only=True)
+        if connection.atomic_blocks and not any(map(_is_from_test_case, connection.atomic_blocks))]
+
+
+def _is_from_test_case(block: object) -> bool:
+    """Django marks the blocks in which TestCase wraps each test."""
+    return getattr(block, "_from_testcase", False)
+
+
 def _refuse_step_in_transaction(name: str) -> None:
     """A run can end at any step. That would roll back what earlier steps have written, and they never run again."""
     for connection in connections.all(initialized_only=True):
-        # Django marks the blocks in which TestCase wraps each test.
-        if not all(getattr(block, "_from_testcase", False) for block in connection.atomic_blocks):
+        if not all(map(_is_from_test_case, connection.atomic_blocks)):
             raise Discard(f"The step '{name}' is inside atomic(); put the transaction inside the step")
 
 

@@ -23,18 +23,21 @@ from django.tasks.exceptions import TaskResultDoesNotExist
 from django.utils.json import normalize_json
 from django.utils.module_loading import autodiscover_modules
 
+from .._errors import WorkerLost
 from .._failures import describe
 from .._io import ASYNC, BLOCKING, IO, P, T, finish
 from .._job_options import EnqueueOptions, check_options
 from .._job_requests import get_job
-from .._jobs import Prepared, further_queues, job, registry
+from .._jobs import Prepared, captures, further_queues, job, registry
 from .._runs import Run, current_job
 from .._values import encode
-from ._results import WorkerLost, result_of
+from ._held_tasks import HeldTask, held_timing
+from ._results import result_of
+from ._transactions import aliases_awaiting_commit
 
 __all__ = ["Backend", "WorkerLost"]
 
-_OPTION_NAMES = ("max_attempts", "backoff", "timeout", "tags", "limit")
+_OPTION_NAMES = ("max_attempts", "backoff", "timeout", "tags", "limit", "wait_for_commit")
 _PRIORITY_DEFAULT = 5
 
 _declared_tasks: dict[str, Task[..., Any]] = {}
@@ -42,10 +45,10 @@ _declared_tasks: dict[str, Task[..., Any]] = {}
 
 
 class Backend(BaseTaskBackend):
-    """Enqueues each task at once, also inside a transaction.
+    """Stores each task at once. Inside `atomic()`, the task starts on commit, or else after a minute.
 
     `OPTIONS` may have `max_attempts`, `backoff`, `timeout`, `tags` and `limit`, as for `@job`. By default, a task has
-    one attempt.
+    one attempt. With `"wait_for_commit": False`, it starts at once inside a transaction too.
     """
 
     supports_async_task = True
@@ -62,6 +65,7 @@ class Backend(BaseTaskBackend):
 
         self._job_options = {"max_attempts": 1, **self.options}
         self._timeout = self._job_options.pop("timeout", None)
+        self._waits_for_commit = self._job_options.pop("wait_for_commit", True)
 
     def validate_task(self, task: Task[..., Any]) -> None:
         """Also registers the task for workers: Django tells a backend of a new task in no other way."""
@@ -83,8 +87,11 @@ class Backend(BaseTaskBackend):
             "priority": task.priority,
             "run_after": run_at.isoformat() if run_at else None,
         })
-        options = self._job_options | {"queue": task.queue_name, "priority": _priority_of(task), "run_at": run_at}
+        aliases = aliases_awaiting_commit() if self._waits_for_commit and not captures else []
+        timing = held_timing(run_at) if aliases else {"run_at": run_at}
+        options = self._job_options | {"queue": task.queue_name, "priority": _priority_of(task), **timing}
         id = Prepared(task.module_path, encode(payload, is_exact=False), options).enqueue()
+        HeldTask(id, task.module_path, run_at).start_on_commit(aliases)
 
         result = result_of(task, {"id": id, "queue": task.queue_name, "payload": payload, "enqueuedAt": _now()})
         signals.task_enqueued.send(type(self), task_result=result)
@@ -147,7 +154,9 @@ def _check_backend_options(options: Mapping[str, Any]) -> None:
     for name in options:
         if name not in _OPTION_NAMES:
             raise TypeError(f"'{name}' is not an option here; there are {', '.join(_OPTION_NAMES)}")
-    check_options(options, EnqueueOptions)
+    if not isinstance(options.get("wait_for_commit", True), bool):
+        raise TypeError("wait_for_commit: expected True or False")
+    check_options({name: value for name, value in options.items() if name != "wait_for_commit"}, EnqueueOptions)
 
 
 def _priority_of(task: Task[..., Any]) -> int:
