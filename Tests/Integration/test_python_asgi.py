@@ -4,8 +4,10 @@ import contextlib
 
 import httpx
 import pytest
+import tribe_sdk as tribe
 from fastapi import APIRouter, BackgroundTasks, FastAPI, HTTPException, Request
 from python_client import *
+from python_client import reply
 from python_frameworks import counted_routes, reported_errors
 from starlette.applications import Starlette
 from starlette.requests import ClientDisconnect
@@ -164,3 +166,41 @@ def test_a_visitor_who_leaves_is_no_error_unless_the_request_has_hung(counted, s
     with contextlib.suppress(asyncio.CancelledError, ClientDisconnect):
         asyncio.run(app(scope, disconnect, ignore))
     assert counted == [(path, status)]
+
+
+async def live_through(app, note):
+    """Starts and ends the lifespan as a server does, and calls `note` with the type of each answer."""
+    messages = iter(["lifespan.startup", "lifespan.shutdown"])
+
+    async def receive():
+        return {"type": next(messages)}
+
+    async def send(message):
+        await asyncio.to_thread(note, message["type"])
+
+    await app({"type": "lifespan", "state": {}}, receive, send)
+
+
+def test_pending_metrics_are_sent_before_the_lifespan_ends(scripted):
+    node = scripted(reply(200, {}))
+    reported = []
+
+    def note(type):
+        if type == "lifespan.startup.complete":
+            track.count("first")
+            tribe.flush()
+            track.count("last")
+        else:
+            reported.extend(event["name"] for request in node.requests for event in request.json()["events"])
+
+    asyncio.run(live_through(fastapi_shop(), note))
+    assert reported == ["first", "last"]
+
+
+@pytest.mark.parametrize(("answer", "status"), [(lambda *_: Response(status_code=400), 400), (lambda *_: 1 / 0, 500)])
+def test_a_handler_for_all_exceptions_decides_the_status(counted, answer, status):
+    app = fastapi_shop()
+    app.add_exception_handler(Exception, answer)
+    asyncio.run(live_through(app, lambda _: None))
+    assert visit(app, "/broken/1", "/") == [status, 200]
+    assert counted == [("/broken/{id}", status), ("/", 200)]

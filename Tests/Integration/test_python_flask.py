@@ -82,3 +82,24 @@ def caused_by(cause):
 ])
 def test_a_frameworks_refusal_is_no_outage(error, blame):
     assert blame_of(error) == blame
+
+
+def test_an_error_in_a_stream_is_reported_and_every_stream_is_closed(monkeypatch):
+    errors = []
+    closed = []
+    monkeypatch.setattr(track, "error", lambda error, route: errors.append((type(error), route)))
+    app = create_app()
+
+    @app.get("/export/<int:id>")
+    def export(id):
+        try:
+            yield "head"
+            raise KeyError(id)
+        finally:
+            closed.append(id)
+
+    app.test_client().get("/export/1").close()
+    assert (errors, closed) == ([], [1])
+    with pytest.raises(KeyError):
+        app.test_client().get("/export/2").get_data()
+    assert errors == [(KeyError, "/export/<int:id>")]

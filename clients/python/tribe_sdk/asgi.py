@@ -3,10 +3,12 @@
 Their routers leave the matched route in the request's scope, but its pattern lacks the prefixes of mounts and of
 `include_router`. So the prefix is taken from the request's path, with names in place of its parameters' values.
 """
+import asyncio
 from collections.abc import Awaitable, Callable, Iterator, Mapping, MutableMapping
 from typing import Any
 
 from . import track
+from ._background import flush
 from ._request_timer import UNMATCHED, VISITOR_LEFT, RequestTimer
 
 __all__ = ["Metrics"]
@@ -19,6 +21,8 @@ Application = Callable[[Scope, Receive, Send], Awaitable[None]]
 
 _PREFIX_SEGMENTS_MAX = 16
 _UNKNOWN_PREFIX = "/*"
+_FAILED_TIMERS = "tribe_sdk.failed_timers"
+"""A key of the scope: the requests whose status an `_ErrorWatcher` has yet to see."""
 
 
 class Metrics:
@@ -29,12 +33,20 @@ class Metrics:
 
     def __init__(self, app: Application) -> None:
         self.app = app
+        self._has_begun = False
 
     async def __call__(self, scope: Scope, receive: Receive, send: Send) -> None:
-        if scope["type"] != "http":
-            await self.app(scope, receive, send)
-            return
+        if not self._has_begun:
+            self._has_begun = True
+            _maybe_watch_errors(scope.get("app"))
+        if scope["type"] == "http":
+            await self._measure_request(scope, receive, send)
+        else:
+            await self.app(scope, receive, _flushing(send) if scope["type"] == "lifespan" else send)
+
+    async def _measure_request(self, scope: Scope, receive: Receive, send: Send) -> None:
         timer = RequestTimer(lambda: _find_route(scope))
+        is_left_to_watcher = False
 
         async def count_and_send(message: Message) -> None:
             if message["type"] == "http.response.start":
@@ -48,10 +60,62 @@ class Metrics:
                 timer.count(VISITOR_LEFT)
             else:
                 track.error(error, _find_route(scope))
-                timer.count(500)
+                is_left_to_watcher = _FAILED_TIMERS in scope
+                if is_left_to_watcher:
+                    scope[_FAILED_TIMERS].append(timer)
+                else:
+                    timer.count(500)
             raise
         finally:
-            timer.count_if_unanswered()
+            if not is_left_to_watcher:
+                timer.count_if_unanswered()
+
+
+class _ErrorWatcher:
+    """Sees the response of an application's handler for `Exception`, which Starlette calls outside all middleware."""
+
+    def __init__(self, app: Application) -> None:
+        self.app = app
+
+    async def __call__(self, scope: Scope, receive: Receive, send: Send) -> None:
+        if scope["type"] != "http":
+            await self.app(scope, receive, send)
+            return
+        timers: list[RequestTimer] = []
+        scope[_FAILED_TIMERS] = timers
+
+        async def count_and_send(message: Message) -> None:
+            if message["type"] == "http.response.start":
+                for timer in timers:
+                    timer.count(message["status"])
+            await send(message)
+
+        try:
+            await self.app(scope, receive, count_and_send)
+        finally:
+            for timer in timers:
+                timer.count(500)
+
+
+def _maybe_watch_errors(app: Any) -> None:
+    """It takes effect with the next call. A server's first call is for the lifespan."""
+    handlers = getattr(app, "exception_handlers", None) or ()
+    if getattr(app, "middleware_stack", None) and (Exception in handlers or 500 in handlers):
+        app.middleware_stack = _ErrorWatcher(app.middleware_stack)
+
+
+def _flushing(send: Send) -> Send:
+    """After the lifespan, uvicorn ends itself by the signal that it got, so `atexit` does not run."""
+
+    async def flush_and_send(message: Message) -> None:
+        if message["type"].startswith("lifespan.shutdown."):
+            try:
+                await asyncio.to_thread(flush)
+            except RuntimeError:  # The loop is not asyncio's, or its threads are shut down.
+                flush()
+        await send(message)
+
+    return flush_and_send
 
 
 def _find_route(scope: Scope) -> str:

@@ -2,9 +2,11 @@
 
 It listens to Flask's signals, because WSGI middleware would see neither routes nor the exceptions behind a 500.
 """
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
+from typing import Any
 
 import flask
+from werkzeug.wsgi import ClosingIterator
 
 from . import track
 from ._request_timer import UNMATCHED, RequestTimer
@@ -41,6 +43,21 @@ def _start_timer(app: flask.Flask, **_: object) -> None:
 
 def _count_response(app: flask.Flask, response: flask.Response, **_: object) -> None:
     _count_request(response.status_code)
+    # A server recognises a file by its wrapper, and sends it by a quicker way.
+    if response.is_streamed and not response.direct_passthrough:
+        body = response.response
+        response.response = ClosingIterator(_watch_stream(body, _find_route()), getattr(body, "close", None))
+
+
+def _watch_stream(body: Iterable[Any], route: str) -> Iterator[Any]:
+    """The server reads a stream after Flask is done with the request, so no signal tells of its errors."""
+    try:
+        # `yield from` would close the body a second time.
+        for chunk in body:  # noqa: UP028
+            yield chunk
+    except Exception as error:
+        track.error(error, route)
+        raise
 
 
 def _report_exception(app: flask.Flask, exception: Exception, **_: object) -> None:
