@@ -289,3 +289,23 @@ def test_a_result_that_cannot_be_kept_does_not_fail_its_job(result, caplog):
 def test_exiting_fails_the_attempt_and_is_logged_with_its_traceback(caplog):
     assert perform(lambda: sys.exit(3))["error"]["class"] == "SystemExit"
     assert caplog.records[0].exc_info[0] is SystemExit
+
+
+@pytest.mark.parametrize("way", ["run", "drain"])
+def test_all_replays_of_a_test_share_one_event_loop(dev, way):
+    loops = []
+
+    @tribe.job
+    async def use_one_loop():
+        loops.append(asyncio.get_running_loop())
+        await step.arun("charge", int)
+        await step.arun("confirm", int)
+
+    if way == "run":
+        testing.run(use_one_loop.prepare())
+    else:
+        use_one_loop.enqueue()
+        testing.drain()
+    assert len(loops) > 1
+    assert len(set(loops)) == 1
+    assert loops[0].is_closed()

@@ -5,7 +5,7 @@ import json
 import sys
 from collections.abc import Iterable
 from dataclasses import dataclass, field
-from datetime import UTC, date, datetime, timedelta
+from datetime import UTC, date, datetime, timedelta, timezone
 from decimal import Decimal
 from typing import TYPE_CHECKING, Annotated, Any, Literal, NamedTuple, Self
 from uuid import UUID, uuid4
@@ -318,3 +318,18 @@ def test_options_are_sent_as_a_node_takes_them():
 def test_a_bad_option_is_refused_where_it_is_written(options, words):
     with pytest.raises((TypeError, ValueError), match=words):
         tribe.job(**options)(lambda: None)
+
+
+@pytest.mark.parametrize(("zone", "warning_count"), [
+    (ZoneInfo("Europe/Brussels"), 1), (ZoneInfo("UTC"), 0), (UTC, 0), (timezone(timedelta(hours=2)), 0)])
+@pytest.mark.parametrize("marks_dates", [True, False])
+def test_the_loss_of_a_named_zone_is_told_once(caplog, zone, warning_count, marks_dates):
+    start = datetime(2027, 3, 30, 9, tzinfo=zone)
+    for _ in range(2):
+        assert encode([start], list[datetime], marks_dates=marks_dates)[0].endswith(("+02:00", "+00:00", "Z"))
+    assert ["loses its time zone Europe/Brussels" in text for text in caplog.messages] == [True] * warning_count
+
+
+def test_a_union_keeps_the_order_of_its_members():
+    assert [type(decode('"1.5"', hint)) for hint in (float | Decimal, Decimal | float)] == [float, Decimal]
+    assert [type(decode('["1.5"]', list[hint])[0]) for hint in (float | Decimal, Decimal | float)] == [float, Decimal]

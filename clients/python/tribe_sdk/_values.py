@@ -19,6 +19,7 @@ from typing import Any
 import pydantic
 from pydantic_core import to_jsonable_python
 
+from ._log import warn_once
 from ._text import to_json
 
 MARK = re.compile(r"\$+(date|bigint|map|set):")
@@ -106,8 +107,10 @@ def marked(value: Any, marks_dates: bool) -> Any:
             if not math.isfinite(value):
                 raise ValueError(f"JSON has no {value}")
             return float(value)
-        case datetime() if marks_dates and value.utcoffset() is not None:
-            return f"$date:{value.isoformat()}"
+        case datetime() if value.utcoffset() is not None:
+            _warn_of_lost_zone(value)
+            if marks_dates:
+                return f"$date:{value.isoformat()}"
         case dict():
             return {_key_text(key): marked(each, marks_dates) for key, each in value.items()}
         case list() | tuple():
@@ -160,9 +163,18 @@ def _without_marks(data: Any) -> Any:
 
 def _key_text(key: Any) -> str:
     _refuse_lost_value(key)
+    if isinstance(key, datetime):
+        _warn_of_lost_zone(key)
     text = key if type(key) is str else str(to_jsonable_python(key))
     text.encode()
     return text
+
+
+def _warn_of_lost_zone(time: datetime) -> None:
+    """Only a zone whose offset never changes can tell that offset without being given a time."""
+    if time.tzinfo is not None and time.tzinfo.utcoffset(None) is None and time.tzname() != "UTC":
+        advice = "call astimezone on it before you add days or show it, or send it in UTC"
+        warn_once(f"a datetime keeps its offset, but loses its time zone {time.tzinfo}; {advice}", "lost zone")
 
 
 def _refuse_lost_value(value: Any) -> None:
@@ -262,11 +274,12 @@ def _adapter_of(hint: Any) -> "pydantic.TypeAdapter[Any]":
         hash(hint)
     except TypeError:
         return pydantic.TypeAdapter(hint)
-    return _cached_adapter_of(hint)
+    return _cached_adapter_of(hint, "" if type(hint) is type else repr(hint))
 
 
 @functools.lru_cache(ADAPTERS_MAX)
-def _cached_adapter_of(hint: Any) -> "pydantic.TypeAdapter[Any]":
+def _cached_adapter_of(hint: Any, spelling: str) -> "pydantic.TypeAdapter[Any]":
+    """`A | B` equals `B | A`, but Pydantic prefers the first member. Their spellings keep them apart."""
     return pydantic.TypeAdapter(hint)
 
 

@@ -4,6 +4,7 @@
 """
 import asyncio
 import contextlib
+import contextvars
 import dataclasses
 import itertools
 import json
@@ -47,7 +48,8 @@ async def _run(io: IO, job: Prepared, events: Mapping[str, Any] | None = None) -
     """
     if not isinstance(job, Prepared):
         raise TypeError("run takes a prepared job, such as booking.prepare(order)")
-    return await _Rehearsal(job.body(), events or {}).run_to_end(io)
+    with contextlib.closing(asyncio.Runner()) as loop:
+        return await _Rehearsal(job.body(), events or {}).run_to_end(io, loop)
 
 
 class _Rehearsal:
@@ -62,17 +64,18 @@ class _Rehearsal:
         self._new_children: list[dict[str, Any]] = []
         self._child_count = 0
 
-    async def run_to_end(self, io: IO) -> list[str]:
+    async def run_to_end(self, io: IO, loop: asyncio.Runner) -> list[str]:
         while True:
             one = _RehearsedRun(_copy_of(self._leased), self)
-            ending = await _perform(io, one)
+            ending = await _perform(io, loop, one)
             if one.error is not None:
                 raise one.error
             if "retryIn" in ending:
                 raise BreakerOpen(f"The job '{one.type}' would wait for a breaker", 503, "breaker_open")
 
             while self._new_children:
-                await _Rehearsal({**self._new_children.pop(0), "queue": one.queue}, self._events).run_to_end(io)
+                child = _Rehearsal({**self._new_children.pop(0), "queue": one.queue}, self._events)
+                await child.run_to_end(io, loop)
             if ending["outcome"] == "complete":
                 return [step["name"] for step in self._steps]
 
@@ -117,12 +120,15 @@ def _copy_of(data: Any) -> Any:
     return json.loads(to_json(data))
 
 
-async def _perform(io: IO, one: Run) -> Ending:
-    """Runs a handler on the caller's thread, which has the test's transaction and mocks."""
+async def _perform(io: IO, loop: asyncio.Runner, one: Run) -> Ending:
+    """Runs a handler on the caller's thread, which has the test's transaction and mocks.
+
+    For a blocking caller, all async runs share `loop`, as they do in a worker: a connection outlives its step.
+    """
     one.progress.late_at = 0
     if not one.job.is_async:
         return finish(one.perform(BLOCKING))
-    return await one.perform(ASYNC) if io is ASYNC else asyncio.run(one.perform(ASYNC))
+    return await one.perform(ASYNC) if io is ASYNC else loop.run(one.perform(ASYNC), context=contextvars.copy_context())
 
 
 @dataclasses.dataclass
@@ -139,6 +145,11 @@ async def _drain(io: IO, *, skip_waits: bool = False) -> Drained:
 
     `skip_waits` also ends delays and waits, the earliest first. A job that has failed waits for its next attempt.
     """
+    with contextlib.closing(asyncio.Runner()) as loop:
+        return await _run_due_jobs(io, loop, skip_waits)
+
+
+async def _run_due_jobs(io: IO, loop: asyncio.Runner, skip_waits: bool) -> Drained:
     drained = Drained()
     for _ in range(_DRAIN_RUNS_MAX):
         leased = await _lease_job(io)
@@ -148,7 +159,7 @@ async def _drain(io: IO, *, skip_waits: bool = False) -> Drained:
             return drained
 
         one = Run(leased)
-        report = dict(await _perform(io, one))
+        report = dict(await _perform(io, loop, one))
         outcome = report.pop("outcome")
         if outcome != "wait":
             await insist(io, "POST", f"/v1/jobs/{one.id}/{outcome}", {"token": leased["token"], **report})
