@@ -22,6 +22,7 @@ import soak_torn
 import soak_tsan
 import soak_twenty
 import soak_upgrade
+import soak_wagtail
 from servers import raise_descriptor_limit
 
 SOAKS = {
@@ -29,7 +30,7 @@ SOAKS = {
     "subscribers": soak_subscribers, "membership": soak_membership, "strangers": soak_strangers, "backup": soak_backup,
     "outage": soak_outage, "structures": soak_structures, "everything": soak_everything, "twenty": soak_twenty,
     "operators": soak_operators, "damage": soak_damage, "upgrade": soak_upgrade, "kubernetes": soak_kubernetes,
-    "disks": soak_disks}
+    "disks": soak_disks, "wagtail": soak_wagtail}
 
 
 def parse_arguments() -> argparse.Namespace:
