@@ -7,6 +7,7 @@ their default settings, and a Redis that keeps nothing on disk.
 import argparse
 import json
 import os
+import statistics
 import subprocess
 import time
 from dataclasses import dataclass
@@ -22,7 +23,9 @@ from waiting import wait_until
 
 PYTHON = str(REPOSITORY / ".build-python/bin/python")
 LOAD = Path(__file__).with_name("python_load.py")
+CLIENT = REPOSITORY / "clients/python"
 READ_ROUNDS = 7
+RELEASE_ROUNDS = 5
 WORK_SECONDS_MAX = 900
 MIB = 1 << 20
 COMMANDS = {
@@ -43,7 +46,7 @@ class Work:
 class Worker(Server):
     name = "worker"
 
-    def __init__(self, library: str, concurrency: int, node: ClusterNode, redis: Redis) -> None:
+    def __init__(self, library: str, concurrency: int, node: ClusterNode, redis: Redis, client: Path = CLIENT) -> None:
         super().__init__()
         self.words = COMMANDS[library].format(concurrency=concurrency).split()
         self.tally = self.folder / "tally"
@@ -51,7 +54,7 @@ class Worker(Server):
         self.variables = {
             "LIBRARY": library, "TALLY": str(self.tally), "TRIBE_URL": f"http://127.0.0.1:{node.port}",
             "REDIS_URL": f"redis://127.0.0.1:{redis.port}",
-            "PYTHONPATH": os.pathsep.join([str(LOAD.parent), str(REPOSITORY / "clients/python")]),
+            "PYTHONPATH": os.pathsep.join([str(LOAD.parent), str(client)]),
         }
 
     def command(self) -> list[str]:
@@ -82,12 +85,15 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("--reads", type=int, default=3000, help=f"in each of {READ_ROUNDS} rounds (3000)")
     parser.add_argument("--jobs", type=int, default=10_000, help="for each worker (10000)")
     parser.add_argument("--memory-jobs", type=int, default=100_000, help="for the run that weighs a worker (100000)")
+    parser.add_argument("--previous", type=Path, metavar="WHEEL", help="compare only with this wheel of tribe_sdk")
 
 
 def measure(arguments: argparse.Namespace) -> tuple[str, list[Target]]:
     with ClusterNode({"loops": 1}) as node, Redis() as redis:
         with Connection(node.port) as probe:
             wait_until(lambda: probe.request("GET", "/readyz").status == 200, "the node is ready")
+        if arguments.previous:
+            return compare_releases(arguments, node, redis)
         reads = time_reads(Worker("tribe", 1, node, redis), arguments.reads)
         work = {
             (library, concurrency): time_work(Worker(library, concurrency, node, redis), arguments.jobs)
@@ -121,6 +127,31 @@ def targets_of(reads: dict[str, float], work: dict[tuple[str, int], Work], long_
         Target("a job at concurrency 8, against Dramatiq", job_ratio("dramatiq", 8), 1.25, True, "×"),
         Target("growth of the worker's memory", long_run.late_mib - long_run.early_mib, 2, True, " MiB"),
     ]
+
+
+def compare_releases(arguments: argparse.Namespace, node: ClusterNode, redis: Redis) -> tuple[str, list[Target]]:
+    """The two clients take turns, so that a busy moment costs them alike."""
+    clients = [arguments.previous.resolve(strict=True), CLIENT]
+    rounds = [[time_client(client, arguments, node, redis) for client in clients] for _ in range(RELEASE_ROUNDS)]
+    medians = {
+        name: [statistics.median(each[side][name] for each in rounds) for side in (0, 1)] for name in rounds[0][0]}
+
+    rows = [[name, f"{before:.0f}", f"{now:.0f}"] for name, (before, now) in medians.items()]
+    targets = [Target(f"{name}, against the wheel", now / before, 1.1, True, "×")
+               for name, (before, now) in medians.items()]
+    return report.table(["processor time, µs", clients[0].name, "this client"], rows), targets
+
+
+def time_client(client: Path, arguments: argparse.Namespace, node: ClusterNode, redis: Redis) -> dict[str, float]:
+    application = Worker("tribe", 1, node, redis, client)
+    try:
+        times = {"a cached read": float(application.run_load("cached", arguments.reads * READ_ROUNDS))}
+    finally:
+        application.discard()
+    for concurrency in (1, 8):
+        work = time_work(Worker("tribe", concurrency, node, redis, client), arguments.jobs)
+        times[f"a job at concurrency {concurrency}"] = work.job_microseconds
+    return times
 
 
 def time_reads(application: Worker, count: int) -> dict[str, float]:

@@ -1,6 +1,7 @@
 """The application that `scripts/bench python` measures, written once for each library. It runs in .build-python.
 
     python_load.py get COUNT ROUNDS       prints the microseconds of processor time for each read, as JSON
+    python_load.py cached COUNT           prints the same for a cached function of tribe_sdk, as a number
     python_load.py enqueue COUNT          enqueues empty jobs
 
 LIBRARY says whose job this module declares. Each job adds one byte to the file that TALLY names.
@@ -80,8 +81,19 @@ async def time_reads(count: int, round_count: int) -> dict[str, float]:
     return {name: statistics.median(each[name] for each in rounds) for name in rounds[0]}
 
 
+def time_cached_function(count: int) -> float:
+    @tribe_sdk.cached("tours:{id}", ttl="1h", tags="shop:{shop}")
+    def find_tour(id: str, shop: int = 3) -> dict[str, Any]:
+        return VALUE
+
+    find_tour("tour")
+    return time_blocking(find_tour, count)
+
+
 if __name__ == "__main__":
     if sys.argv[1] == "get":
         print(json.dumps(asyncio.run(time_reads(int(sys.argv[2]), int(sys.argv[3])))))
+    elif sys.argv[1] == "cached":
+        print(time_cached_function(int(sys.argv[2])))
     else:
         enqueue(int(sys.argv[2]))
