@@ -29,6 +29,7 @@ def running(cluster: Cluster):
         yield cluster.start()
         for node in cluster.nodes:
             assert node.process.poll() is None, node.output()[-5_000:]
+            assert "Tribe lacks" not in str(node.get("/v1/cluster/status").get("warnings"))
             assert not [line for line in node.log() if line["level"] in ("error", "critical")], node.id
     finally:
         cluster.end()

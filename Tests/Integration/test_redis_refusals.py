@@ -5,6 +5,7 @@ from collections import Counter
 
 import pytest
 import tokens
+from cluster import tribe
 from durable_groups import ask, durable, group
 from node_requests import request
 from node_status import condition, status
@@ -97,3 +98,22 @@ def test_a_subscriber_that_its_token_has_moved_is_warned_of_without_a_condition(
     wait_until(lambda: len(named()) >= 2, "the warnings")
     assert named() == {"__keyevent@0__:expired", "__keyspace@0__:*"}
     assert b'tribe_condition{name="commands_refused"} 0' in get("/metrics").body
+
+
+def test_status_names_the_missing_commands_that_libraries_need_and_no_typing_mistakes(start_node):
+    node = start_node()
+    with RESPConnection(node.resp_port) as redis:
+        for words in [("GTE", "a"), ("CLIENT", "MAINT_NOTIFICATIONS", "ON"), ("MEMORY", "STATS"), ("LASTSAVE",)]:
+            assert isinstance(redis.call(*words), Error)
+        assert "all is well" in tribe("status", "--url", f"http://127.0.0.1:{node.port}").stdout
+
+        for words in [("ft.create", "tours"), ("FT.CREATE", "users"), ("BF.ADD", "seen", 1), ("BF.EXISTS", "seen", 1)]:
+            assert b"unknown command" in redis.call(*words).text
+        assert b"unknown subcommand" in redis.call("FUNCTION", "LOAD", "code").text
+        assert isinstance(redis.call("EVAL", "return redis.call('DUMP', KEYS[1])", 1, "a"), Error)
+    assert send(node, "POST", "/db/2/pipeline", [["FCALL", "f", 0]]).status == 200
+
+    told = tribe("status", "--url", f"http://127.0.0.1:{node.port}")
+    assert told.returncode == 0 and not condition(node, "commands_refused")
+    assert ("Tribe lacks: BF.* in database 0 (2), FT.CREATE in database 0 (2), DUMP in database 0 (1), FCALL in "
+            "database 2 (1), FUNCTION LOAD in database 0 (1). ") in " ".join(told.stdout.split())

@@ -1,6 +1,7 @@
 """Scripts in Lua, and the libraries that send them, unmodified: on one loop, on four, and on three nodes."""
 import hashlib
 import threading
+from contextlib import ExitStack
 
 import pytest
 import redis
@@ -130,6 +131,26 @@ def test_a_script_publishes(node, db, key):
         subscriber.call("SUBSCRIBE", key)
         db.eval("redis.call('PUBLISH', KEYS[1], 'done')", 1, key)
         assert subscriber.read() == [b"message", key.encode(), b"done"]
+
+
+def test_a_script_counts_the_subscribers_of_all_loops(start_node):
+    node = start_node(loops=3)
+    with ExitStack() as stack:
+        publisher, *listeners = (stack.enter_context(RESPConnection(node.resp_port)) for _ in range(10))
+        for listener, command in zip(listeners, ["SUBSCRIBE"] * 5 + ["PSUBSCRIBE"] * 3 + ["SSUBSCRIBE"]):
+            listener.call(command, "n*" if command == "PSUBSCRIBE" else "news")
+        script = "return redis.call(ARGV[1], ARGV[2], 'x')"
+        for words, count in [(("PUBLISH", "news"), 8), (("PUBLISH", "nb"), 3), (("SPUBLISH", "news"), 1),
+                             (("PUBLISH", "other"), 0)]:
+            assert publisher.call("EVAL", script, 0, *words) == publisher.call(*words, "x") == count
+        assert b"a channel has at most" in publisher.call("EVAL", script, 0, "PUBLISH", "x" * 40_000).text
+
+
+def test_whole_scores_come_back_in_digits_up_to_2_to_the_62(db, key):
+    script = "redis.call('ZADD', KEYS[1], ARGV[1], 'a') return redis.call('ZSCORE', KEYS[1], 'a')"
+    for score in (1_799_000_000_000_000_000, 2**62, -2**62):
+        assert db.eval(script, 1, key, score) == str(score).encode()
+    assert b"e+18" in db.eval(script, 1, key, 2**63)
 
 
 def test_a_script_that_only_reads_cannot_write(db, key):

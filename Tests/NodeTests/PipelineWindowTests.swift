@@ -16,17 +16,25 @@ struct PipelineWindowTests {
     }
 
     @Test(arguments: [
-        (100_000, [4, 8, 16, 32, 64, 64]), (5_000_000, [4, 8, 16, 4, 8, 16]), (90_000_000, [4, 4, 4, 4, 4, 4]),
+        (0, 100_000, [4, 8, 16, 32, 64, 64]), (0, 5_000_000, [4, 8, 16, 4, 8, 16]), (0, 90_000_000, [4, 4, 4, 4, 4, 4]),
+        (0, 30_000_000, [4, 8, 4, 8, 4, 8]), (60_000_000, 100_000, [4, 8, 16, 32, 64, 64]),
+        (240_000_000, 100_000, [4, 8, 16, 32, 64, 64]), (60_000_000, 5_000_000, [4, 8, 16, 4, 8, 16]),
     ])
-    func aRoundOfWholeReadsFollowsTheirTime(nanoseconds: Int, sizes: [Int]) {
+    func aRoundOfWholeReadsFollowsTheirTimeAndNotTheNetworks(network: Int, nanoseconds: Int, sizes: [Int]) {
         var window = PipelineWindow.forWholeReads
         var now: UInt64 = 0
         for size in sizes {
             var count = 0
             while window.admit(isIdle: count == 0, at: now) { count += 1 }
-            now += UInt64(nanoseconds * count)
+            now += UInt64(network + nanoseconds * count)
             #expect(count == size)
         }
+    }
+
+    @Test func aNetworkThatHasSlowedDownClosesItOnlyOnce() {
+        var window = PipelineWindow()
+        let rounds: [(count: Int, time: UInt64)] = [(1, 1_000), (2, 100_000_000), (1, 100_000_000), (2, 110_000_000)]
+        #expect(rounds.map { run(&window, count: $0.count, time: $0.time) } == [2, 1, 2, 4])
     }
 
     @Test func aSlowRoundOrALongReplyClosesIt() {

@@ -132,11 +132,11 @@ package struct RESPWriter {
 
 /// Doubles as Redis spells them.
 package enum RESPNumberText {
-    /// The shortest text that reads back as `number`, whole numbers without a point.
+    /// The shortest text that reads back as `number`, but whole numbers up to 2^62 in plain digits, as in Redis 7.2.
     package static func text(of number: Double) -> String {
         if number.isNaN { return "nan" }
         if number.isInfinite { return number < 0 ? "-inf" : "inf" }
-        if let whole = Int64(exactly: number), whole.magnitude < 100_000_000_000_000_000 { return "\(whole)" }
+        if let whole = Int64(exactly: number), whole.magnitude <= 1 << 62 { return "\(whole)" }
         return "\(number)"
     }
 }

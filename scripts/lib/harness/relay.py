@@ -7,13 +7,16 @@ from slow_link import carry
 
 
 class Relay:
-    """Passes bytes on `delay` seconds late, in each direction. A new connection first costs a round trip."""
+    """Passes bytes on `delay` seconds late, in each direction. A new connection first costs a round trip.
 
-    def __init__(self, url: str, delay: float):
+    With another `host`, it listens there on the same port."""
+
+    def __init__(self, url: str, delay: float, host: str | None = None):
         self.port, self.delay = urlsplit(url if "//" in url else f"//{url}").port, delay
         self.loop = asyncio.new_event_loop()
-        self.server = self.loop.run_until_complete(asyncio.start_server(self.serve, "127.0.0.1", 0))
-        self.url = f"http://127.0.0.1:{self.server.sockets[0].getsockname()[1]}"
+        address = (host, self.port) if host else ("127.0.0.1", 0)
+        self.server = self.loop.run_until_complete(asyncio.start_server(self.serve, *address))
+        self.url = f"http://{address[0]}:{self.server.sockets[0].getsockname()[1]}"
         self.thread = threading.Thread(target=self.loop.run_forever, daemon=True)
         self.thread.start()
 

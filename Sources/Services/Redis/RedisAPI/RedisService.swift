@@ -26,6 +26,7 @@ package actor RedisService: NodeService {
 
     var recentRefusals = RecentRefusals()
     var endedScripts = RecentRefusals()
+    var missingCommands = RecentRefusals()
     var deafSubscriptions = DeafSubscriptions()
 
     /// The value last sent to the loops. Nil while they still have their initial one.
@@ -111,7 +112,8 @@ package actor RedisService: NodeService {
     package var findings: [Finding] {
         let now = loop.monotonicNow
         let scripts = endedScripts.summary(now: now).map { Finding(.scriptsEnded, $0) }
-        return [recentRefusals.finding(now: now), scripts, singleNodeCalls.finding].compactMap(\.self)
+        let missing = missingCommands.summary(now: now).map { Finding(.commandsMissing, $0) }
+        return [recentRefusals.finding(now: now), scripts, missing, singleNodeCalls.finding].compactMap(\.self)
             + deafSubscriptions.findings(now: now)
     }
 

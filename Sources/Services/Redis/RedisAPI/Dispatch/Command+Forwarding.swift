@@ -7,8 +7,7 @@ extension Command {
     /// See `Work.isHeavy`.
     var isHeavy: Bool { flags.contains(.heavy) }
 
-    /// Whether its time may follow the size of a stored value, so that many of them together are heavy. A deletion
-    /// frees that memory only once.
+    /// Whether its time may follow the size of a stored value. A deletion frees that memory only once.
     var mayScan: Bool { isMeasured && !isDeletion }
 
     /// See `Work.needsContents`. Changes of structures are left to `StructureGate`, which always demands the lease.
@@ -28,8 +27,21 @@ extension Command {
 }
 
 extension [QueuedCommand] {
-    /// A transaction has at most this many scans in flight, unless they are in one partition. They are then heavy.
+    /// A transaction has at most this many scans in flight, unless they are in one partition.
     static var scansMax: Int { 100 }
+    /// Queue libraries add jobs in bulk with a quick script for each, so only very many scripts are heavy.
+    private static var heavyScriptsMin: Int { 10_000 }
 
     var scanCount: Int { count { $0.command.mayScan && !$0.list.arguments.replacesDocument } }
+
+    /// See `Work.isHeavy`. The size of a reply limits commands such as `HGETALL`, but not those that read a whole value
+    /// for a short reply.
+    var areHeavy: Bool {
+        let wholeReads = count {
+            ($0.command.flags.contains(.readsWholeValue) || $0.command.group == .json)
+                && !$0.list.arguments.replacesDocument
+        }
+        return contains(where: \.command.isHeavy) || wholeReads > Self.scansMax
+            || count(where: \.command.isScript) >= Self.heavyScriptsMin
+    }
 }

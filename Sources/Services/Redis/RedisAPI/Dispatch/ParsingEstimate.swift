@@ -3,11 +3,18 @@ import RedisCommands
 
 /// The bytes of JSON that a transaction would parse, since each of its commands reads its whole document again. A
 /// transaction cannot pause, so a cluster refuses one that would stall its node for long (Cache rule 39).
+///
+/// Growth counts only while it is certain. Any command that removes values may undo all of it.
 struct ParsingEstimate {
     private struct Document {
-        var length: Int
-        /// The longest value that was set at each path. Setting a path again adds nothing to the document.
+        /// The length before the transaction, or after the whole document was last replaced.
+        let base: Int
+        var growth = 0
+        /// The length of each path and its last value or patch. Setting a path again adds only the difference.
         var setLengths: [[UInt8]: Int] = [:]
+        var appendedLengths: [[UInt8]: Int] = [:]
+
+        var length: Int { base + growth }
     }
 
     private var documents: [[UInt8]: Document] = [:]
@@ -15,15 +22,16 @@ struct ParsingEstimate {
 
     /// About five seconds of parsing.
     static let bytesMax = 3_000_000_000
+    private static let removals: Set = ["json.del", "json.forget", "json.clear", "json.arrpop", "json.arrtrim"]
 
     /// - Parameter length: gives the stored length of a key.
     static func isTooHigh(for commands: [QueuedCommand], length: (Span<UInt8>) -> Int) -> Bool {
         var estimate = ParsingEstimate()
-        for queued in commands where queued.command.group == .json {
+        for queued in commands where queued.command.group == .json || queued.command.isDeletion {
             let arguments = queued.list.arguments
             for index in queued.command.keys.indexes(in: arguments) {
                 let key = arguments.bytes(index)
-                var document = estimate.documents.removeValue(forKey: key) ?? Document(length: length(key.span))
+                var document = estimate.documents.removeValue(forKey: key) ?? Document(base: length(key.span))
                 estimate.add(queued.command, arguments, keyAt: index, to: &document)
                 estimate.documents[key] = document
             }
@@ -36,30 +44,41 @@ struct ParsingEstimate {
     {
         guard !arguments.replacesDocument else {
             // With NX, the old document may stay.
-            document = Document(length: max(arguments[3].count, arguments.count > 4 ? document.length : 0))
+            document = Document(base: max(arguments[3].count, arguments.count > 4 ? document.length : 0))
             return
         }
+        guard !command.isDeletion, !arguments.deletesDocument else {
+            document = Document(base: 0)
+            return
+        }
+
         bytes += document.length
+        if Self.removals.contains(command.name) { document = Document(base: document.base) }
         guard command.flags.contains(.denyOOM), index + 2 < arguments.count else { return }
         guard command.flags.contains(.createsDocument) else {
             // The increments and products of numbers hardly change a length.
             guard !command.name.hasPrefix("json.num") else { return }
-            for word in index + 2..<arguments.count { document.length += arguments[word].count + 1 }
+            let length = (index + 2..<arguments.count).reduce(0) { $0 + arguments[$1].count + 1 }
+            document.growth += length
+            document.appendedLengths[arguments.bytes(index + 1), default: 0] += length
             return
         }
 
-        // Another patch at the same path may add other members.
-        let path = arguments.bytes(index + 1) + (command.name == "json.merge" ? arguments.bytes(index + 2) : [])
-        let growth = arguments[index + 1].count + arguments[index + 2].count - (document.setLengths[path] ?? 0)
-        guard growth > 0 else { return }
-        document.length += growth
-        document.setLengths[path, default: 0] += growth
+        let path = arguments.bytes(index + 1)
+        let length = path.count + arguments[index + 2].count
+        document.growth += length - (document.setLengths.updateValue(length, forKey: path) ?? 0)
+        // The new value replaces what was appended at its path.
+        if command.name != "json.merge" { document.growth -= document.appendedLengths.removeValue(forKey: path) ?? 0 }
     }
 }
 
 extension Arguments {
     /// Whether this is a JSON.SET of a whole document, which parses only its argument.
     var replacesDocument: Bool { count >= 4 && has("json.set", at: 0) && (has("$", at: 2) || has(".", at: 2)) }
+
+    fileprivate var deletesDocument: Bool {
+        (has("json.del", at: 0) || has("json.forget", at: 0)) && (count == 2 || has("$", at: 2) || has(".", at: 2))
+    }
 }
 
 extension CommandError {

@@ -15,7 +15,7 @@ final class PubSubHub: @unchecked Sendable {
     let node: NodeContext
     let redis: RedisService
     let loop: EventLoop
-    private var subscriptions = Subscriptions()
+    private let subscriptions: Locked<Subscriptions>
     private var subscribers: [SubscriberID: any Subscriber] = [:]
     private var outputs: [SubscriberID: PushOutput] = [:]
     /// The subscriptions that this loop has reported to `DeafSubscriptions`.
@@ -43,6 +43,7 @@ final class PubSubHub: @unchecked Sendable {
         self.node = node
         redis = node.redis
         self.loop = loop
+        subscriptions = redis.pubsub.tables[loop.index]
     }
 
     var outputMax: Int { node.live.outputMax }
@@ -73,11 +74,10 @@ extension PubSubHub {
         guard node.cache.account.reserve(cost) else { throw .outOfMemory }
         var isNew = false
         defer { if !isNew { node.cache.account.release(cost) } }
-        do throws(Subscriptions.Fault) {
-            isNew = try subscriptions.subscribe(subscriber.subscriberID, to: name, as: kind)
-        } catch {
-            throw CommandError(error, subscriptions.limits)
+        let result = subscriptions.withLock { table in
+            Result { () throws(Subscriptions.Fault) in try table.subscribe(subscriber.subscriberID, to: name, as: kind) }
         }
+        isNew = try result.mapError { CommandError($0, Subscriptions.Limits()) }.get()
 
         guard isNew else { return }
         subscribers[subscriber.subscriberID] = subscriber
@@ -93,7 +93,7 @@ extension PubSubHub {
 
     /// Ends the subscription of `name`, if there is one.
     func unsubscribe(_ id: SubscriberID, from name: [UInt8], as kind: Subscriptions.Kind) {
-        guard subscriptions.unsubscribe(id, from: name, as: kind) else { return }
+        guard subscriptions.withLock({ $0.unsubscribe(id, from: name, as: kind) }) else { return }
         node.cache.account.release(Subscriptions.cost(of: name))
         redis.pubsub.addSubscriptions(-1, loop: loop.index)
         if deaf.remove(Subscription(id: id, name: name, kind: kind)) != nil {
@@ -107,22 +107,28 @@ extension PubSubHub {
     func leave(_ id: SubscriberID) {
         guard subscribers[id] != nil else { return }
         for kind in Subscriptions.Kind.allCases {
-            for name in subscriptions.names(of: id, kind) { unsubscribe(id, from: name, as: kind) }
+            for name in names(of: id, kind) { unsubscribe(id, from: name, as: kind) }
         }
     }
 
     /// The names that `id` is subscribed to, in order.
-    func names(of id: SubscriberID, _ kind: Subscriptions.Kind) -> [[UInt8]] { subscriptions.names(of: id, kind) }
+    func names(of id: SubscriberID, _ kind: Subscriptions.Kind) -> [[UInt8]] {
+        subscriptions.withLock { $0.names(of: id, kind) }
+    }
 
-    func count(of id: SubscriberID, _ kind: Subscriptions.Kind) -> Int { subscriptions.count(of: id, kind) }
+    func count(of id: SubscriberID, _ kind: Subscriptions.Kind) -> Int {
+        subscriptions.withLock { $0.count(of: id, kind) }
+    }
 
     /// The number of channels plus patterns, as reported in replies to SUBSCRIBE and UNSUBSCRIBE.
     func count(of id: SubscriberID) -> Int { count(of: id, .channel) + count(of: id, .pattern) }
 
     func updateStatistics() {
-        statistics.channels = subscriptions.channelCount
-        statistics.patterns = subscriptions.patternCount
-        statistics.shardChannels = subscriptions.shardChannelCount
+        subscriptions.withLock {
+            statistics.channels = $0.channelCount
+            statistics.patterns = $0.patternCount
+            statistics.shardChannels = $0.shardChannelCount
+        }
         statistics.subscribers = subscribers.count
         statistics.monitors = monitors.count
     }
@@ -132,13 +138,13 @@ extension PubSubHub {
 
 extension PubSubHub {
     func channelNames(isSharded: Bool) -> [[UInt8]] {
-        isSharded ? subscriptions.shardChannelNames : subscriptions.channelNames
+        subscriptions.withLock { isSharded ? $0.shardChannelNames : $0.channelNames }
     }
 
-    var patternNames: [[UInt8]] { subscriptions.patternNames }
+    var patternNames: [[UInt8]] { subscriptions.withLock { $0.patternNames } }
 
     func subscriberCount(of channel: [UInt8], isSharded: Bool) -> Int {
-        subscriptions.subscriberCount(of: channel, isSharded: isSharded)
+        subscriptions.withLock { $0.subscriberCount(of: channel, isSharded: isSharded) }
     }
 }
 
@@ -217,7 +223,7 @@ extension PubSubHub {
             dropSlowestIfOver()
             return .success(count)
         } catch {
-            return .failure(CommandError(error, subscriptions.limits))
+            return .failure(CommandError(error, Subscriptions.Limits()))
         }
     }
 }

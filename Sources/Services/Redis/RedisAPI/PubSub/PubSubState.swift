@@ -1,10 +1,14 @@
+import CacheEngine
 import Reactor
+import RedisCommands
 import Settings
 import Synchronization
 
 /// The pub/sub state that all loops of a node share.
 final class PubSubState: Sendable {
     let backlog: PushBacklog
+    /// Each loop's subscriptions. Only that loop changes them. A script cannot wait, so it reads those of other loops.
+    let tables: [Locked<Subscriptions>]
     /// The number of subscriptions and monitors on each loop. Loops that have none are sent nothing.
     private let subscriptions: [SharedBytes]
     private let monitors: [SharedBytes]
@@ -22,6 +26,7 @@ final class PubSubState: Sendable {
 
     init(settings: NodeSettings, loops: Int, account: any MemoryBudget) {
         backlog = PushBacklog(bytesMax: settings.pushBacklogMax, loops: loops, account: account)
+        tables = (0..<loops).map { _ in Locked(Subscriptions()) }
         subscriptions = (0..<loops).map { _ in SharedBytes() }
         monitors = (0..<loops).map { _ in SharedBytes() }
         linesUnderWay = (0..<loops).map { _ in SharedBytes() }
@@ -33,6 +38,23 @@ final class PubSubState: Sendable {
     /// The other loops that have subscribers.
     func subscribedLoops(besides loop: Int) -> [Int] {
         subscriptions.indices.filter { $0 != loop && subscriptions[$0].value > 0 }
+    }
+
+    /// The number of this node's subscribers that a message to `channel` would reach now.
+    func countReceivers(of channel: Span<UInt8>, isSharded: Bool) throws(CommandError) -> Int {
+        let limits = Subscriptions.Limits()
+        guard channel.count <= limits.channelLengthMax else { throw CommandError(.nameTooLong, limits) }
+
+        var count = 0
+        for loop in tables.indices where subscriptions[loop].value > 0 {
+            do throws(Subscriptions.Fault) {
+                let audiences = try tables[loop].audiences(of: [UInt8](span: channel), isSharded: isSharded)
+                count += audiences.reduce(0) { $0 + $1.subscribers.count }
+            } catch {
+                throw CommandError(error, limits)
+            }
+        }
+        return count
     }
 
     func addMonitors(_ count: Int, loop: Int) {
@@ -69,4 +91,12 @@ final class PubSubState: Sendable {
     }
 
     func receivedLines(_ bytes: Int, on loop: Int) { linesUnderWay[loop].add(-bytes) }
+}
+
+extension Locked<Subscriptions> {
+    func audiences(of channel: [UInt8], isSharded: Bool) throws(Subscriptions.Fault) -> [Subscriptions.Audience] {
+        try withLock { table in
+            Result { () throws(Subscriptions.Fault) in try table.audiences(of: channel, isSharded: isSharded) }
+        }.get()
+    }
 }

@@ -95,8 +95,10 @@ extension UpstashFront {
     func isCounted(_ exchange: HTTPExchange) -> Bool { exchange.head.count(of: .origin) == 0 }
 
     /// Counts a command where it arrives, together with those of the Redis protocol.
-    func countCall(_ arguments: Arguments) {
-        guard arguments.count > 0, let command = try? executor.table.resolve(arguments) else { return }
+    func countCall(_ arguments: Arguments, in database: DatabaseID) {
+        guard arguments.count > 0, let command = try? executor.table.resolve(arguments) else {
+            return executor.noteUnknown(arguments, in: database)
+        }
         executor.part.resp.count(executor.table.row(of: command))
     }
 
@@ -105,9 +107,9 @@ extension UpstashFront {
         if exchange.isAnswerable, isCounted(exchange) { executor.statistics.countRejection(error, of: nil) }
     }
 
-    func countCalls(_ batch: ArgumentBatch, of exchange: HTTPExchange) {
+    func countCalls(_ batch: ArgumentBatch, of exchange: HTTPExchange, in database: DatabaseID) {
         guard isCounted(exchange) else { return }
-        for index in 0..<batch.count { countCall(batch[index]) }
+        for index in 0..<batch.count { countCall(batch[index], in: database) }
     }
 }
 

@@ -160,11 +160,11 @@ extension UpstashFront {
             case .pipeline:
                 guard !executor.cache.account.owesTooMuch else { throw .outOfMemory }
                 let batch = try reader.readBatch(body)
-                countCalls(batch, of: exchange)
+                countCalls(batch, of: exchange, in: database)
                 UpstashPipeline(batch, exchange, format, in: database, front: self).runCommands()
             case .transaction:
                 let batch = try reader.readTransaction(body)
-                countCalls(batch, of: exchange)
+                countCalls(batch, of: exchange, in: database)
                 runTransaction(batch, exchange, format, in: database)
             }
         } catch {
@@ -182,7 +182,7 @@ extension UpstashFront {
     private func run(_ exchange: HTTPExchange, _ format: UpstashFormat, in database: DatabaseID) {
         let list = reader.words
         let arguments = list.arguments
-        if isCounted(exchange) { countCall(arguments) }
+        if isCounted(exchange) { countCall(arguments, in: database) }
         if arguments.count == 2, database == .zero, let index = executor.table.index(of: arguments[0]),
             executor.table.plans[index].kind == .get, format != .resp2, !executor.redis.pubsub.hasMonitors,
             isHere(arguments[1]),

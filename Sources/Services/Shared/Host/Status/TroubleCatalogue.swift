@@ -7,8 +7,8 @@ extension Trouble {
         versionsAhead, databasesSwitching, standbyLoading, databasesAwaitSwitch, databasesNotSwitched, switchUnsaved,
         databasesLackDirectory, databasesVolatile, databaseLoading, databaseLogless, databaseCannotMoveIn,
         databaseTooLarge, databaseMemoryShort, databaseUnreadable, databaseDiskShort, callsRefused, scriptsEnded,
-        subscriberDeaf, singleNodeCalls, listenersFull, jobsWithoutMajority, jobsAwaitUnlisted, soleVoterDoubted,
-        jobsAtRisk, jobsMoving, jobNotice, restoreAwaited, redoFilesFailing,
+        commandsMissing, subscriberDeaf, singleNodeCalls, listenersFull, jobsWithoutMajority, jobsAwaitUnlisted,
+        soleVoterDoubted, jobsAtRisk, jobsMoving, jobNotice, restoreAwaited, redoFilesFailing,
     ]
 
     // MARK: Settings and access
@@ -135,6 +135,10 @@ extension Trouble {
         "has ended and undone scripts in the last hour that met their time or memory limit: …. Give each "
             + "call less work; a queue library may be deleting too many old jobs at once", sets: .commandsRefused,
         note: "see [scripts](redis.md#scripts)")
+    package static let commandsMissing = Trouble(
+        .warns,
+        "was sent commands in the last hour that Tribe lacks: …. A library may need them; see "
+            + "docs/redis-differences.md", note: "see [What is missing](redis-differences.md#what-is-missing)")
     package static let subscriberDeaf = Trouble(
         .warns,
         "has had a subscriber to … in the last hour whose token starts in database …, so it may hear "
