@@ -124,6 +124,7 @@ package struct StatusReport: Equatable {
     let moving: Int
     /// Removed nodes that are still handing over. Nil from a node of 0.8.0.
     let departing: [String]?
+    let backupAgeSeconds: Int?
 
     /// Nil: it is no such document.
     package init?(_ bytes: [UInt8]) {
@@ -138,6 +139,7 @@ package struct StatusReport: Equatable {
         self.rosterHash = rosterHash
         moving = root.member("moving")?.integer(as: Int.self) ?? 0
         departing = root.member("departing") == nil ? nil : Self.texts(root.member("departing"))
+        backupAgeSeconds = root.member("lastBackup")?.member("ageSeconds")?.integer(as: Int.self)
         issues = Self.texts(root.member("issues"))
         warnings = Self.texts(root.member("warnings"))
         var nodes: [Node] = []
@@ -173,7 +175,9 @@ package struct StatusReport: Equatable {
             return [node.id, Terminal.coloured(node.state, colour)] + Self.cells(node) + [node.http, port]
                 + (hasZones ? [node.zone ?? "-"] : [])
         }
-        return Terminal.table([header] + rows) + "\n\(versions), generation \(generation)\n\(verdict)\n" + warningLines
+        let backup = backupAgeSeconds.map { ", last backup \(Self.uptime($0)) ago" } ?? ""
+        return Terminal.table([header] + rows) + "\n\(versions), generation \(generation)\(backup)\n\(verdict)\n"
+            + warningLines
     }
 
     var warningLines: String { warnings.map { Terminal.wrapped($0, label: "warning: ") + "\n" }.joined() }

@@ -214,7 +214,9 @@ package enum HostFile {
     package static func makeTemporaryFolder(prefix: String) throws(Fault) -> String {
         let pattern = (HostProcess.environment("TMPDIR") ?? "/tmp") + "/\(prefix)XXXXXX"
         var path = Array(pattern.utf8CString)
-        guard unsafe mkdtemp(&path) != nil else { throw fault(pattern) }
+        guard unsafe mkdtemp(&path) != nil else {
+            throw Fault(path: pattern, reason: fault(pattern).reason + "; set TMPDIR to a folder that can be written")
+        }
         return String(decoding: path.dropLast().map { UInt8(bitPattern: $0) }, as: UTF8.self)
     }
 

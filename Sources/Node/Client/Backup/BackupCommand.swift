@@ -17,10 +17,11 @@ package struct BackupCommand: ParsableCommand {
               tribe backup shop.backup --cache
               set -o pipefail; tribe backup - | gzip > shop.backup.gz
               tribe backup --check shop.backup
+              tribe backup --unconfirmed shop.backup && scp shop.backup vault: && tribe backup --confirm
             """)
 
     @Argument(help: "The backup file, or - for standard output; with --check, for standard input.")
-    var file: String
+    var file: String?
 
     @Flag(help: "Add the entries of the cache.")
     var cache = false
@@ -28,14 +29,26 @@ package struct BackupCommand: ParsableCommand {
     @Flag(help: "Verify the file and list its contents, without asking a node.")
     var check = false
 
+    @Flag(help: "Do not let it count for the alert backup-overdue until you run --confirm.")
+    var unconfirmed = false
+
+    @Flag(help: "Make no backup, but tell the cluster that one has been stored safely.")
+    var confirm = false
+
     @OptionGroup var options: ClientOptions
 
     /// Milliseconds of silence beyond --timeout: the node waits so long for a partition to settle.
     private static let silenceMax = 90_000
+    private static let confirmationPath = "/v1/backup/finished"
 
     package init() {}
 
     package func validate() throws {
+        if confirm, file != nil || cache || check || unconfirmed {
+            throw ValidationError("--confirm makes no backup: leave out the file, --cache, --check and --unconfirmed")
+        }
+        if !confirm, file == nil { throw ValidationError("Missing expected argument '<file>'") }
+        if check, unconfirmed { throw ValidationError("--check asks no node: leave --unconfirmed out") }
         if check, cache { throw ValidationError("--check reads the whole file: leave --cache out") }
         if isPiped, HostProcess.isTerminal(descriptor: 1) {
             throw ValidationError("a backup is no text: send it to a pipe or a file")
@@ -46,7 +59,8 @@ package struct BackupCommand: ParsableCommand {
 
     package func run() throws {
         try reportingFailures {
-            let contents = check ? try BackupFile(file).inspect() : try download()
+            guard let file else { return try sendConfirmation() }
+            let contents = check ? try BackupFile(file).inspect() : try download(to: file)
             if let damage = contents.damage() { throw CommandFailure(kind: .negative, message: damage) }
             for warning in contents.warnings { HostProcess.writeToStandardError("tribe: \(warning)\n") }
             let summary = contents.text(asJSON: options.json)
@@ -55,7 +69,7 @@ package struct BackupCommand: ParsableCommand {
     }
 
     /// Renaming a draft over a link would replace the link, and leave its target as it was.
-    private func makeDraft() throws -> DraftFile {
+    private func makeDraft(of file: String) throws -> DraftFile {
         try DraftFile(claiming: try HostFile.resolvingLinks(file))
     }
 
@@ -65,7 +79,7 @@ package struct BackupCommand: ParsableCommand {
     }
 
     /// A damaged backup must not replace an older one, but it may be the best copy of the rest.
-    private func verifyAndCommit(_ draft: DraftFile) throws -> BackupSummary {
+    private func verifyAndCommit(_ draft: DraftFile, as file: String) throws -> BackupSummary {
         let summary = try BackupFile(draft, named: file).inspect()
         let aside = try HostFile.resolvingLinks(file) + ".damaged"
         if let damage = summary.damage(keptAs: aside) {
@@ -76,13 +90,18 @@ package struct BackupCommand: ParsableCommand {
         return summary
     }
 
-    private func confirm(to client: NodeClient) {
-        let status = (try? client.ask("POST", "/v1/backup/finished"))?.status
+    private func sendConfirmation() throws {
+        _ = try options.client().request("POST", Self.confirmationPath)
+        HostProcess.writeToStandardOutput(options.json ? "{\"confirmed\":true}\n" : "the backup counts as made\n")
+    }
+
+    private func tryToConfirm(to client: NodeClient) {
+        let status = (try? client.ask("POST", Self.confirmationPath))?.status
         guard status != 204 else { return }
         HostProcess.writeToStandardError("tribe: the backup is complete, but the cluster could not note its time\n")
     }
 
-    private func download() throws -> BackupSummary {
+    private func download(to file: String) throws -> BackupSummary {
         guard isPiped || HostFile.status(of: file)?.isFile ?? true else {
             throw CommandFailure(kind: .usage, message: "\(file) is not a plain file: name one that can be replaced")
         }
@@ -93,7 +112,7 @@ package struct BackupCommand: ParsableCommand {
         var reader: BackupReader = BackupReader()
         var failure: (any Error)?
         do {
-            let draft = isPiped ? nil : try makeDraft()
+            let draft = isPiped ? nil : try makeDraft(of: file)
             let answer = try client.ask(
                 "GET", "/v1/backup?cache=\(cache)", headers: [("X-Tribe-Confirm", "later")], waitingFor: Self.silenceMax
             ) { bytes in
@@ -110,8 +129,8 @@ package struct BackupCommand: ParsableCommand {
             guard answer.status == 200 else { throw NodeClient.failure(answer) }
             try reader.finish()
             progress.end()
-            let summary = try draft.map(verifyAndCommit) ?? BackupSummary(file, reader)
-            confirm(to: client)
+            let summary = try draft.map { try verifyAndCommit($0, as: file) } ?? BackupSummary(file, reader)
+            if !unconfirmed { tryToConfirm(to: client) }
             return summary
         } catch let error as CommandFailure where failure == nil {
             throw CommandFailure(kind: error.kind, message: "\(verdict): \(error.message)")

@@ -75,7 +75,10 @@ actor BackupService: NodeService {
         completion: @escaping (Result<[UInt8], Problem>) -> Void
     ) {
         // A backup can hold tokens.
-        if let refusal = TokenService.of(node).assumeIsolated({ $0.refusal(of: caller) }) {
+        let remedy =
+            "Start the other nodes. To restore on one machine, cut `nodes` in cluster.json to that one, and raise "
+            + "`generation`."
+        if let refusal = TokenService.of(node).assumeIsolated({ $0.refusal(of: caller, remedy: remedy) }) {
             return completion(.failure(refusal))
         }
         guard offset == 0 else {

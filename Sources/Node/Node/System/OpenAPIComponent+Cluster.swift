@@ -84,6 +84,10 @@ extension OpenAPIComponent {
         .required("missing", .array(.string), "Nodes that did not answer in time."),
         .optional("departing", .array(.string), "Nodes that were removed from the roster, and are still handing over."),
         .required("moving", .integer, "Partitions that are not yet where they belong."),
+        .optional(
+            "lastBackup",
+            .object([.required("at", .string, "When it was confirmed."), .required("ageSeconds", .integer, "Its age.")]),
+            "The last backup that counts as made."),
         .required("generation", .integer, "The roster's generation on the answering node."),
         .required("rosterHash", .string, "The same."),
         .required("epoch", .integer, "Identifies the placement."),

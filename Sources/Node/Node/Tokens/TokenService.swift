@@ -72,14 +72,14 @@ actor TokenService: NodeService {
         return findings
     }
 
+    static let remedyForTokens = "Ask another node, or edit the tokens file on each node with `tribe token new`."
+
     /// Nil if this node knows that `caller` may still change tokens. A node without tokens has no caller.
-    func refusal(of caller: Token?) -> Problem? {
+    func refusal(of caller: Token?, remedy: String = remedyForTokens) -> Problem? {
         guard let caller else { return nil }
         guard cluster?.registry.peers?.isCaughtUp == true else {
             return Problem(
-                .notCaughtUp,
-                "This node has not heard from enough others to know which tokens are revoked. Ask another node, or "
-                    + "edit the tokens file on each node with `tribe token new`.")
+                .notCaughtUp, "This node has not heard from enough others to know which tokens are revoked. " + remedy)
         }
         return caller.isRevoked ? Problem(.unauthorized, "The token has been revoked or changed.") : nil
     }

@@ -38,6 +38,9 @@ struct InitCommand: ParsableCommand {
     @Option(help: ArgumentHelp("With --join: the id of this server's node.", valueName: "id"))
     var node: String?
 
+    @Flag(help: "With --join, after the loss of all servers: take no jobs or durable keys until `tribe restore`.")
+    var awaitRestore = false
+
     @Option(help: ArgumentHelp("Where to write.", valueName: "folder"))
     var dir = AdminFile.folder
 
@@ -51,7 +54,11 @@ struct InitCommand: ParsableCommand {
         let faults = [
             (join == nil && hosts.isEmpty, "Name the cluster and its hosts, or give --join."),
             ((join == nil) != (node == nil), "Give --join and --node together."),
-            (join != nil && (cluster ?? slackWebhookFile ?? listen) != nil, "--join takes only --node and --dir."),
+            (
+                join != nil && (cluster ?? slackWebhookFile ?? listen) != nil,
+                "--join takes only --node, --dir and --await-restore."
+            ),
+            (awaitRestore && join == nil, "--await-restore needs --join, with the join file of the lost cluster."),
             // Otherwise a forgotten name would make a cluster without its first server.
             (cluster?.contains(".") == true, "Begin with a name for the cluster that has no dots, such as shop."),
             (repeated != nil, "The host \(repeated ?? "") stands twice: name each server once."),
@@ -64,6 +71,7 @@ struct InitCommand: ParsableCommand {
         try reportingFailures {
             do {
                 var files = try join.map { try ServerFiles(join: Self.read($0)) } ?? draw()
+                if awaitRestore { files.awaitRestore() }
                 let (settings, paths) = try ServerFolder.check(files, node: node ?? "n1")
                 files.putFirstInAdminFile("https://" + settings.http)
                 let folder = ServerFolder(path: dir)
@@ -141,7 +149,10 @@ struct InitCommand: ParsableCommand {
                 text += "  ssh \(hosts[0]) tribe join-file\(folder) | tribe init --join - --node \(member.id)\n"
             }
             text += "  certbot certonly --standalone -d \(member.host) --deploy-hook /usr/lib/tribe/new-certificate\n"
-            text += "  systemctl enable --now tribe@\(member.id) tribe-backup.timer\n"
+            text += "  systemctl enable --now tribe@\(member.id)\(awaitRestore ? "" : " tribe-backup.timer")\n"
+        }
+        guard !awaitRestore else {
+            return text + "\nWhen all have started, restore the backup, and then enable the timers: see docs/backup.md.\n"
         }
         return text + "\nWhen all have started:\n  tribe status --wait all\n"
     }

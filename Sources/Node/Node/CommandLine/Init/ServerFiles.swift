@@ -102,6 +102,8 @@ struct ServerFiles {
         texts[.admin] = text.replacing("," + url, with: "").replacing("TRIBE_URL=", with: "TRIBE_URL=\(url),")
     }
 
+    mutating func replace(_ name: Name, with text: String) { texts[name] = text }
+
     subscript(name: Name) -> String? {
         guard name == .join else { return texts[name] }
         var json = JSONWriter()
@@ -141,7 +143,7 @@ struct ServerFiles {
         return "{\n    " + members.compactMap(\.self).joined(separator: ",\n    ") + "\n}\n"
     }
 
-    private static func quoted(_ text: String) -> String {
+    static func quoted(_ text: String) -> String {
         var json = JSONWriter()
         json.string(text)
         return String(decoding: json.bytes, as: UTF8.self)

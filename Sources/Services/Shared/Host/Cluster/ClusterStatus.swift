@@ -13,6 +13,8 @@ package struct ClusterStatus {
     /// See `NodeService.holders`.
     var holders: Set<NodeID> = []
     var exposedZones: [ZoneExposure] = []
+    /// When the last backup was confirmed, and how long ago that is.
+    var lastBackup: (time: WallTime, age: Interval)?
 
     /// Unlike issues, these do not make the cluster degraded.
     var warnings: [String] {
@@ -126,6 +128,12 @@ package struct ClusterStatus {
             json.array("missing") { json in for id in missing { json.string(id.text) } }
             json.member("departing", texts: departing.map(\.text))
             json.member("moving", moving)
+            if let (time, age) = lastBackup {
+                json.object("lastBackup") { json in
+                    json.member("at", time: time)
+                    json.member("ageSeconds", Int(age.milliseconds / 1_000))
+                }
+            }
             json.member("generation", snapshot.roster.generation)
             json.member("rosterHash", snapshot.roster.hashText)
             json.key("epoch")

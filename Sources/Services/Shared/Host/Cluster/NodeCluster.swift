@@ -193,7 +193,8 @@ package final class NodeCluster: @unchecked Sendable {
             jobPartitions: node.settings.jobPartitions, seed: node.settings.placementSeed)
         return ClusterStatus(
             view: view, figures: figures, findings: node.services.findings,
-            holders: Set(node.services.enterEach { $0.holders }.joined()), exposedZones: exposedZones)
+            holders: Set(node.services.enterEach { $0.holders }.joined()), exposedZones: exposedZones,
+            lastBackup: registry.view.lastBackup.map { ($0, loop.now.since($0)) })
     }
 
     /// Sends another node the question's byte followed by `body`, at most `RequestTable.payloadMax` bytes in all. The
