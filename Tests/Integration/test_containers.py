@@ -11,6 +11,7 @@ from pathlib import Path
 
 import procfs
 import pytest
+from certificates import Certificate
 from container_clients import (
     RELEASED,
     Application,
@@ -161,11 +162,67 @@ def test_one_node_has_tokens_and_its_data_outlives_a_kill(engine, secrets, platf
 
 def test_only_the_admin_token_can_make_a_backup(engine):
     node = start_node(engine, Options(mounts=[engine.docker_volume("data")]))
-    script = "tribe backup --cache - > /dev/shm/backup && TMPDIR=/dev/shm tribe backup --check /dev/shm/backup"
+    script = "tribe backup --cache - > /dev/shm/backup && tribe backup --check /dev/shm/backup"
     backup = node.execute("sh", "-c", script)
     assert backup.returncode == 0, backup.stderr
     refused = node.execute("env", f"TRIBE_TOKEN={application_token(node)}", "sh", "-c", script)
     assert "admin" in refused.stderr and refused.returncode != 0
+
+
+def test_the_applications_signing_key_may_reach_the_node_but_no_other_key(engine, secrets):
+    mounts = [engine.docker_volume("data")]
+    first = start_node(engine, Options(mounts=mounts))
+    kept = secrets_of(first)
+    shared = variables_in(first.execute("cat", "/etc/tribe/app.env").stdout)
+    first.remove()
+
+    for environment in (shared, {"TRIBE_SIGNING_KEY": ""}):
+        node = start_node(engine, Options(mounts=mounts, environment=environment))
+        assert secrets_of(node) == kept
+        node.remove()
+
+    other = secrets["TRIBE_SIGNING_KEY"]
+    code, output = engine.run_to_end(Options(mounts=mounts, environment={"TRIBE_SIGNING_KEY": other}))
+    assert code == WRONG_SETTINGS and "TRIBE_SIGNING_KEY differs" in output
+    assert [secret for secret in [other, *kept] if secret in output] == []
+
+
+def test_commands_in_the_container_reach_a_node_with_tls(engine, tmp_path):
+    folder = tmp_path / "tls"
+    folder.mkdir()
+    Certificate(folder)
+    output_of("chown", "-R", engine.image.user, folder)
+    environment = {"TRIBE_TLS_CERT": "/mnt/cert.pem", "TRIBE_TLS_KEY": "/mnt/key.pem",
+                   "TRIBE_CA_FILE": "/mnt/authority.pem"}
+    node = start_node(engine, Options(mounts=[engine.docker_volume("data"), Mount(folder, "/mnt")],
+                                      environment=environment))
+    assert variables_in(node.execute("cat", "/etc/tribe/admin.env").stdout)["TRIBE_URL"] == "https://127.0.0.1:8080"
+
+
+def test_a_backup_and_the_saved_secrets_bring_a_node_back_on_a_new_volume(engine, tmp_path):
+    """The steps of docs/containers.md. A mounted folder stands in for the standard streams of `docker`."""
+    saved = Mount(tmp_path / "saved", "/mnt")
+    saved.source.mkdir()
+    output_of("chown", engine.image.user, saved.source)
+    old = start_node(engine, Options(mounts=[engine.docker_volume("old"), saved]))
+    application = Application(lambda: [old.address], application_token(old))
+    application.write()
+    assert application.refusals == []
+    backup = old.execute("sh", "-ec", "tribe backup --cache - > /mnt/tribe.backup; cat secrets/env > /mnt/secrets.env")
+    assert backup.returncode == 0, backup.stderr
+    old.remove(grace_seconds=0)
+
+    mounts = [engine.docker_volume("new"), saved]
+    put_back = Options(["-c", "umask 077; cat > secrets/env < /mnt/secrets.env"], entry_point=["sh"], mounts=mounts)
+    assert engine.run_to_end(put_back) == (0, "")
+    new = start_node(engine, Options(mounts=mounts, environment={"TRIBE_JOBS_AWAITRESTORE": "true"}))
+    application.addresses = lambda: [new.address]
+    application.write()
+    assert len(application.refusals) == 2
+    restore = new.execute("sh", "-ec", "cat /mnt/tribe.backup | tribe restore -; tribe jobs resume")
+    assert restore.returncode == 0, restore.stderr
+    wait_until_well(new, 1)
+    assert application.lost() == []
 
 
 def test_a_secret_that_is_being_replaced_has_two_values(engine, secrets):

@@ -5,6 +5,7 @@ x-node: &node
   restart: unless-stopped
   # A node hands over its data and saves its cache before it exits.
   stop_grace_period: 2m
+  # Enough for 1.4 times the cache.memory of settings/cluster.json, plus 500 MiB.
   mem_limit: 1g
   read_only: true
   cap_drop: [ALL]

@@ -7,7 +7,7 @@ from contextlib import contextmanager
 from pathlib import Path
 
 from container_image import output_of
-from containers import Container, Engine, Options
+from containers import DATA, Container, Engine, Options
 from http_client import BrokenAnswer, Connection, Response
 from servers import REPOSITORY
 from waiting import wait_until
@@ -62,9 +62,10 @@ def wait_until_well(node: Container, count: int, token: str | None = None) -> No
 
 def make_released_secrets(engine: Engine, copy: Path) -> tuple[str, str]:
     """Fills `secrets` in a copy of RELEASED's files, as the manual of 0.8.0 says. The application's and admin token."""
-    temporary = engine.disk("init", "/tmp")
+    # That manual's container has a writable root. Here, a disk at the image's TMPDIR stands in for it.
+    temporary = engine.disk("init", DATA)
     code, output = engine.run_to_end(
-        Options(["init", "shop", "localhost", "--dir", "/tmp/made"], mounts=[temporary], user="0:0"))
+        Options(["init", "shop", "localhost", "--dir", f"{DATA}/made"], mounts=[temporary], user="0:0"))
     if code != 0:
         raise RuntimeError(output)
     made = temporary.source / "made"

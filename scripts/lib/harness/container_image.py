@@ -86,6 +86,8 @@ def write_context(context: Path, base: Path) -> None:
         raise RuntimeError(f"the Containerfile has no line {LAST_STAGE!r}")
 
     shutil.copytree(DEPLOY, context / "scripts/deploy")
+    # As in a checkout that was made with umask 027.
+    output_of("chmod", "-R", "g-w,o=", context / "scripts")
     (context / "Containerfile").write_text(STAND_IN_STAGES + last_stage)
     shutil.copy(base, context / "base.tar")
     output_of("install", "-D", "--strip", TRIBE, context / "built/usr/local/bin/tribe")
