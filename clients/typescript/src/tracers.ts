@@ -1,8 +1,22 @@
-import type { Tracer } from './api-tracing.js'
+import type { TraceContext, Tracer } from './api-tracing.js'
 
 // ---- Tracers for OpenTelemetry and Sentry ----
 //
 // Each takes its library as an argument, so that the client imports nothing.
+
+const traceparentForm = /^[\da-f]{2}-([\da-f]{32})-([\da-f]{16})-([\da-f]{2})/
+
+/** The context of a job. On Vercel, the last propagator replaces the extracted span with the current request's. */
+function extractContext(api: any, from: TraceContext): unknown {
+  const extracted = api.propagation.extract(api.ROOT_CONTEXT, from)
+  const [, traceId, spanId, flags] = traceparentForm.exec(from.traceparent ?? '') ?? []
+  if (!traceId || api.trace.getSpanContext(extracted)?.traceId === traceId) return extracted
+
+  return api.trace.setSpanContext(extracted, {
+    traceId, spanId, traceFlags: parseInt(flags!, 16), isRemote: true,
+    ...from.tracestate && { traceState: api.createTraceState?.(from.tracestate) },
+  })
+}
 
 /**
  * A tracer for `traceJobs`. `api` is the module `@opentelemetry/api`.
@@ -19,10 +33,11 @@ export function openTelemetryTracer(api: any): Tracer {
 
     span({ kind, name, attributes, from }, work) {
       const isRun = kind === 'process'
-      const parent = isRun ? api.propagation.extract(api.ROOT_CONTEXT, from ?? {}) : api.context.active()
+      const parent = !isRun ? api.context.active() : from ? extractContext(api, from) : api.ROOT_CONTEXT
       const linked = isRun ? [parent, api.context.active()].map(each => api.trace.getSpanContext(each)) : []
       const kinds = { send: api.SpanKind.PRODUCER, process: api.SpanKind.CONSUMER, step: api.SpanKind.INTERNAL }
-      const options = { kind: kinds[kind], attributes, links: linked.filter(Boolean).map(context => ({ context })) }
+      const links = linked.filter(Boolean).map(context => ({ context }))
+      const options = { kind: kinds[kind], attributes, links, ...isRun && !from && { root: true } }
 
       return api.trace.getTracer('tribe').startActiveSpan(name, options, parent, (span: any) => {
         function fail(error: unknown): void {

@@ -65,8 +65,26 @@ test("OpenTelemetry: a run is a child of its job's context, and only links to th
   const optionsWith = (...links) => ({ kind: 4, attributes, links: links.map(context => ({ context })) })
   assert.deepEqual(calls, [
     ['start', 'process mail', optionsWith('send', 'cron'), { traceparent: 'send' }], ['end'],
-    ['start', 'process mail', optionsWith('cron'), {}], ['end'],
+    ['start', 'process mail', { ...optionsWith('cron'), root: true }, {}], ['end'],
   ])
+})
+
+test("OpenTelemetry: a run stays in its job's trace if a propagator puts the platform's span there", async () => {
+  const [traceId, spanId] = ['0af7651916cd43dd8448eb211c80319c', 'b7ad6b7169203331']
+  const parents = []
+  const tracer = openTelemetryTracer({
+    ROOT_CONTEXT: {}, SpanKind: {}, context: { active: () => ({}) }, createTraceState: text => [text],
+    propagation: { extract: (_, { baggage }) => ({ baggage, span: { traceId: 'f'.repeat(32) } }) },
+    trace: {
+      getSpanContext: context => context.span,
+      setSpanContext: (context, span) => ({ ...context, span }),
+      getTracer: () => ({ startActiveSpan: (name, options, parent) => parents.push(parent) }),
+    },
+  })
+  const from = { traceparent: `00-${traceId}-${spanId}-01`, tracestate: 'a=1', baggage: 'plan=pro' }
+  for (const each of [from, undefined]) await tracer.span(requestOf('process', each), async () => {})
+  const span = { traceId, spanId, traceFlags: 1, isRemote: true, traceState: ['a=1'] }
+  assert.deepEqual(parents, [{ baggage: 'plan=pro', span }, {}])
 })
 
 test('OpenTelemetry: a span that fails records its error, and ends', async () => {
