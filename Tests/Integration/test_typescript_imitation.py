@@ -218,3 +218,11 @@ def test_channels_have_their_limits(run: Run, call: str, outcome: str) -> None:
         const names = length => Array.from({ length }, (_, index) => key + index)
         const members = answer => Object.keys(answer).filter(name => answer[name]).join(' ')
         return eval(`tribe.${call}`).then(members, error => `${error.status} ${error.code}`)""", call=call) == outcome
+
+
+def test_a_failed_job_waits_for_as_long_as_the_service_has_asked(run: Run) -> None:
+    seconds = run("""
+        const { id, enqueuedAt } = await tribe.getJob((await add('a', 1)).id)
+        await work('a', () => { throw { message: 'busy', headers: { 'retry-after': '3600' } } })
+        return (Date.parse((await tribe.getJob(id)).runAt) - Date.parse(enqueuedAt)) / 1000""")
+    assert 3600 <= seconds < 3660

@@ -317,9 +317,9 @@ export function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
       end(job, 'completed', { result: result ?? null })
     }),
 
-    'POST /v1/jobs/*/fail': forHolder('failed', (job, { error, retry }) => {
+    'POST /v1/jobs/*/fail': forHolder('failed', (job, { error, retry, retryIn }) => {
       if (retry === false || job.attempt >= attemptsMaxOf(job)) end(job, 'dead', { error })
-      else putBack(job, pauseAfter(job.attempt, job.given))
+      else putBack(job, retryIn ? inMilliseconds(retryIn, 'retryIn') : pauseAfter(job.attempt, job.given))
     }),
 
     'POST /v1/jobs/*/release': forHolder('released', (job, { retryIn = 0 }) => {

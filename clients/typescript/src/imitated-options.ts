@@ -2,6 +2,7 @@ import type { EnqueueOptions, TimeSpan } from './api.js'
 import { Refusal, utf8Of } from './imitation.js'
 import { isJobName } from './jobs.js'
 import { inMilliseconds, timeOf } from './time.js'
+import { backoffBase, backoffMax } from './workers.js'
 
 // ---- The options of a job, as the imitated node checks and reads them (docs/jobs.md) ----
 
@@ -19,7 +20,7 @@ export interface NewJob extends Pick<EnqueueOptions, 'queue' | 'delay' | 'priori
 }
 
 /** A node's defaults and limits. */
-export const jobDefaults = { queue: 'default', priority: 5, maxAttempts: 20, base: 15_000, max: 3_600_000 }
+export const jobDefaults = { queue: 'default', priority: 5, maxAttempts: 20, base: backoffBase, max: backoffMax }
 const payloadBytesMax = 1 << 20
 /** For the payload of a schedule, and for those of a job's follow-ups together. */
 export const planBytesMax = 64 << 10

@@ -289,10 +289,17 @@ export function jobsOver({ warn, checkOptions, standIn }: Connection, { insist, 
       const query = [...given, ['with', 'lastError,payload,result'], ['limit', listPageSize]]
         .map(([name, value]) => `${name}=${segment(value)}`).join('&')
 
+      // Such a list is in the order of a time that changes, so a job that the caller retries can join its end again.
+      const seen = filter.state ? new Set<string>() : undefined
+
       // A page may be empty before the end of its list.
       for (let cursor: string | null = ''; cursor != null;) {
         const { items, next }: JobPage = await listPage(query + (cursor && `&cursor=${segment(cursor)}`))
-        for (const job of items) yield { ...job, payload: payloadOf(job) as Payload }
+        for (const job of items) {
+          if (seen?.has(job.id)) continue
+          seen?.add(job.id)
+          yield { ...job, payload: payloadOf(job) as Payload }
+        }
         cursor = next
       }
     },

@@ -33,6 +33,8 @@ interface Ending {
   word: 'complete' | 'fail' | 'release' | 'wait'
   report?: object
   error?: unknown
+  /** Of a failure: the attempt's number as a node counts it, which is from the last new result of a step. */
+  attempt?: number
 }
 
 /** Runs a job that is leased, and reports how it ended. */
@@ -50,6 +52,19 @@ const pushLease = 15_000
 const pauseMax = 10_000
 /** A job that blocks an idle queue for this many milliseconds probably has no worker. */
 const blockedTimeMax = 5000
+/** A node's default backoff doubles between these two. */
+export const backoffBase = 15_000
+export const backoffMax = 3_600_000
+
+/**
+ * The pause that the service has asked for, unless the default backoff is longer. `retryIn` replaces the job's backoff,
+ * so a short one would use up all attempts within seconds.
+ */
+function askedPauseOf({ error, attempt }: Ending): { retryIn?: string } {
+  const asked = retryAfterOf(error)
+  if (!asked || !attempt || isDiscard(error)) return {}
+  return asked < Math.min(backoffBase * 2 ** (attempt - 1), backoffMax) ? {} : { retryIn: spanText(asked) }
+}
 
 /**
  * For one call of `processQueue`. After a lease without jobs, the returned function says whether some are worth waiting
@@ -176,7 +191,8 @@ export function workersOver(connection: Connection, { insist, askQueue }: JobReq
         return { word: 'release', report: { retryIn: '5s' } }
       }
       callOnError(error)
-      return { word: 'fail', report: { error: { class: name, ...words }, ...isDiscard(error) && { retry: false } }, error }
+      const report = { error: { class: name, ...words }, ...isDiscard(error) && { retry: false } }
+      return { word: 'fail', report, error, attempt: run.attempt }
     }
   }
 
@@ -193,7 +209,8 @@ export function workersOver(connection: Connection, { insist, askQueue }: JobReq
         error => { if ([404, 409].includes(error.status) || clock() > extendedAt + lease) controller.abort() })
     }, lease / 3)
     const ending = await attempt(job, plan, controller).finally(() => clearInterval(heartbeat))
-    return { ...ending, isNoted: await tell(job, ending, lease) }
+    const report = { ...ending.report, ...askedPauseOf(ending) }
+    return { ...ending, isNoted: await tell(job, { ...ending, report }, lease) }
   }
 
   /** Whether a node knows the ending. Tries as long as the lease lasts: what is done but not noted would be done again. */
@@ -220,6 +237,8 @@ export function workersOver(connection: Connection, { insist, askQueue }: JobReq
     const running = new Set<Promise<unknown>>()
     const isHeldBack = holdWatch(queue, type, insist, warn)
     let [started, pausedUntil, isHeld] = [0, 0, false]
+    /** The last lease had jobs, so the next one probably has too. Aborting it would strand them until it expires. */
+    let expectsJobs = false
     let signal: unknown
 
     function start(job: LeasedJob) {
@@ -236,14 +255,16 @@ export function workersOver(connection: Connection, { insist, askQueue }: JobReq
 
     while (started < max && Math.max(clock(), pausedUntil) < ends && !stopping?.aborted) {
       if (pausedUntil > clock()) await sleep(pausedUntil - clock())
+      if (stopping?.aborted) break
       const wasBusy = running.size > 0
-      const wait = stopping ? 20_000 : isHeld ? Math.max(0, Math.min(1000, Math.ceil(ends - clock()))) : 0
+      const isIdlePoll = stopping && !expectsJobs
+      const wait = isIdlePoll ? 20_000 : isHeld ? Math.max(0, Math.min(1000, Math.ceil(ends - clock()))) : 0
       let jobs: LeasedJob[] = []
       try {
         ({ jobs } = await askQueue(queue, `/v1/queues/${segment(queue)}/lease`, {
           worker, types: [type], max: Math.min(concurrency - running.size, max - started, 1000),
           lease: spanText(lease), wait: spanText(wait),
-        }, { wait, signal: stopping }))
+        }, { wait, signal: isIdlePoll ? stopping : undefined }))
         isHeld = !jobs.length && !stopping && await isHeldBack()
       } catch (error) {
         if (!stopping && !started || isNotImitated(error)) throw error
@@ -253,6 +274,7 @@ export function workersOver(connection: Connection, { insist, askQueue }: JobReq
         await sleep(1000)
       }
       jobs.forEach(start)
+      expectsJobs = jobs.length > 0
       // A handler that is still running may enqueue the next job.
       const isEmpty = !jobs.length && !stopping && !isHeld
       if (isEmpty && !wasBusy) break

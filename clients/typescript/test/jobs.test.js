@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { Discard } from '../dist/tribe.js'
-import { connect, silence, startNode, stubNode, timed, warnings } from './scripted-node.js'
+import { connect, gate, shopNode, silence, startNode, stubNode, timed, warnings } from './scripted-node.js'
 
 /** A node with these jobs in its queue. `settle` answers what comes later. */
 function startQueue(test, payloads, settle = () => ({})) {
@@ -178,8 +178,8 @@ test('a worker waits for jobs, and ends what it does before it stops', async tes
   const waits = new Promise(resolve => { isWaiting = resolve })
   const node = await startNode(test, ({ path, body }) => {
     if (!path.endsWith('/lease')) return {}
+    if (jobs.length || body.wait === '0ms') return { body: { jobs: jobs.splice(0) } }
     assert.equal(body.wait, '20000ms')
-    if (jobs.length) return { body: { jobs: jobs.splice(0) } }
     isWaiting()
     return silence
   })
@@ -223,4 +223,45 @@ test('a debounce that waits for an upgrade is no outage of its queue', async () 
   const { enqueue } = connect(node)
   await assert.rejects(enqueue('a', 1, { debounce: { key: 'k', for: 30 } }), { code: 'upgrade_pending' })
   assert.deepEqual(await enqueue('a', 1), { id: 'a', duplicate: false })
+})
+
+test('a busy worker that is stopped runs the job that is on its way, and asks for no other', async () => {
+  const [asked, answered] = [gate(), gate()]
+  const leaseOf = id => ({ body: { jobs: [{ id, type: 'greet', attempt: 1, token: 't' }] } })
+  const leases = [() => leaseOf('1'), () => asked.open() ?? answered.then(() => leaseOf('2'))]
+  const node = stubNode(({ path }) => path.endsWith('/lease') ? leases.shift()() : {})
+  const worker = connect(node).worker('greet', () => {})
+  await asked
+  const stopped = worker.stop()
+  answered.open()
+  await stopped
+  assert.deepEqual(node.requests.map(({ path, body }) => body.wait ?? path),
+    ['20000ms', '/v1/jobs/1/complete', '0ms', '/v1/jobs/2/complete'])
+})
+
+test('a worker obeys Retry-After, unless the default backoff is longer', async () => {
+  async function retryInAfter(attempt, seconds, error = new Error('busy'), before = () => {}) {
+    const node = shopNode({ attempt })
+    await connect(node).processQueue('order', async (_, job) => {
+      await before(job)
+      throw Object.assign(error, { headers: { 'retry-after': `${seconds}` } })
+    }, { max: 1 })
+    return node.requests.find(({ path }) => path.endsWith('/fail')).body.retryIn
+  }
+  assert.equal(await retryInAfter(1, 3600), '3600000ms')
+  assert.equal(await retryInAfter(1, 1), undefined)
+  assert.equal(await retryInAfter(3, 59), undefined)
+  assert.equal(await retryInAfter(3, 61), '61000ms')
+  assert.equal(await retryInAfter(19, 7200), '7200000ms')
+  assert.equal(await retryInAfter(1, 3600, new Discard('never')), undefined)
+  // A saved step starts the count of attempts again.
+  assert.equal(await retryInAfter(9, 60, undefined, job => job.step.run('first', () => 1)), '60000ms')
+})
+
+test('a list by state yields each job once', async () => {
+  const pageOf = (ids, next) => ({ body: { items: ids.map(id => ({ id })), next } })
+  const node = stubNode(({ query }) => query.cursor ? pageOf(['3', '1'], null) : pageOf(['1', '2'], 'on'))
+  const ids = []
+  for await (const { id } of connect(node).listJobs({ state: 'retrying' })) ids.push(id)
+  assert.deepEqual(ids, ['1', '2', '3'])
 })
