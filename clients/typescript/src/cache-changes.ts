@@ -9,6 +9,11 @@ import { after, clock, within } from './time.js'
 // background. It never repeats a `set`: a late deletion costs one miss, but a late write could replace a newer value.
 // Each repair has its own timers, because platforms drop those of a response that has ended. Other calls stop
 // it only by resolving a promise, because Cloudflare Workers throw if one request uses another's AbortController.
+//
+// A read that meets silence or a 5xx may still get the key's lease, for which all other callers would then wait. A
+// repair gives that lease back.
+
+export const leaseField = 'X-Tribe-Refresh'
 
 /** Milliseconds that a node has to store a value, to delete a key, and to delete by tag or prefix. */
 export const storeTime = 1000
@@ -22,6 +27,8 @@ const repairPauseMax = 2000
 /** A `set` that has not ended after this time was dropped by the platform. */
 const setTimeMax = 60_000
 const repairsMax = 1000
+/** From this many repairs on, only deletions are added: a lease ends by itself, but an old value may not. */
+const leaseRepairsMax = 500
 const repairRequestsMax = 8
 
 /** The application's calls that are under way for one path. Calls are numbered in the order in which they begin. */
@@ -35,6 +42,8 @@ interface RunningChanges {
 
 interface Repair {
   path: string
+  /** With this, the repair deletes nothing, but gives back the lease that was asked for under this name. */
+  leaseName?: string
   /** The highest number of a call that has failed. */
   failed: number
   dueAt: number
@@ -43,9 +52,12 @@ interface Repair {
   endPause?(): void
 }
 
-export function cacheChangesOver({ askForVerdict, hasNodes, inBackground, onReset, standIn, warn }: Connection) {
+const nameOfRepair = ({ path, leaseName }: Repair): string => leaseName ?? path
+
+export function cacheChangesOver(connection: Connection) {
+  const { askForVerdict, tryToAsk, hasNodes, inBackground, onReset, standIn, warn } = connection
   const running = new Map<string, RunningChanges>()
-  /** By path, in the order of `until`. */
+  /** By path or lease name, in the order of `until`. */
   const repairs = new Map<string, Repair>()
   const places = makePlaces<Repair>(repairRequestsMax, repairTime)
   let callCount = 0
@@ -54,13 +66,24 @@ export function cacheChangesOver({ askForVerdict, hasNodes, inBackground, onRese
     repairs.forEach(end)
   })
 
-  const isPending = (repair: Repair): boolean => repairs.get(repair.path) === repair
+  const isPending = (repair: Repair): boolean => repairs.get(nameOfRepair(repair)) === repair
 
   const isBeingSet = (path: string): boolean =>
     [...running.get(path)?.sets.values() ?? []].some(began => clock() < began + setTimeMax)
 
   const sendDelete = (path: string, signal?: AbortSignal) =>
     askForVerdict('DELETE', path, { patience: path.includes('?') ? invalidateTime : deleteTime, insist: true, signal })
+
+  const giveBack = (path: string, lease: string) =>
+    tryToAsk('DELETE', `${path}/refresh`, { headers: { [leaseField]: lease }, insist: true })
+
+  /** A repeat under the lease's name gets its token. Undefined: another try may succeed. */
+  async function giveBackByName(path: string, leaseName: string, signal: AbortSignal): Promise<Answer | undefined> {
+    const question = { headers: { [leaseField]: leaseName }, insist: true, signal }
+    const answer = await askForVerdict('GET', `${path}?refresh=1s`, question)
+    const lease = answer?.headers.get(leaseField)
+    return lease ? giveBack(path, lease) : answer
+  }
 
   /** True if a node has made the change. */
   async function change(path: string, isSet: boolean, send: () => Promise<Answer | undefined>): Promise<boolean> {
@@ -103,15 +126,21 @@ export function cacheChangesOver({ askForVerdict, hasNodes, inBackground, onRese
       end(earlier)
     }
 
+    if (!maybeBegin(repair, repairsMax)) {
+      warn(`${repairsMax} cache deletions are pending, so further ones are dropped; old values may stay`)
+    }
+  }
+
+  /** False: `pendingMax` repairs are pending. */
+  function maybeBegin(repair: Repair, pendingMax: number): boolean {
     // A repair whose timers were dropped must not take up room for ever.
     const [oldest] = repairs.values()
-    if (oldest && oldest.until <= now) giveUp(oldest)
-    if (repairs.size >= repairsMax) {
-      return warn(`${repairsMax} cache deletions are pending, so further ones are dropped; old values may stay`)
-    }
+    if (oldest && oldest.until <= clock()) giveUp(oldest)
+    if (repairs.size >= pendingMax) return false
 
-    repairs.set(path, repair)
+    repairs.set(nameOfRepair(repair), repair)
     inBackground(run(repair))
+    return true
   }
 
   async function run(repair: Repair): Promise<void> {
@@ -140,10 +169,12 @@ export function cacheChangesOver({ askForVerdict, hasNodes, inBackground, onRese
     try {
       // In a process that was frozen, the pause ends before the deadline's timer fires.
       if (clock() >= repair.until) giveUp(repair)
-      if (!isPending(repair) || isBeingSet(repair.path)) return
+      const { path, leaseName } = repair
+      if (!isPending(repair) || !leaseName && isBeingSet(path)) return
       const request = new AbortController()
       void new Promise<void>(resolve => { repair.endRequest = resolve }).then(() => request.abort())
-      if (await sendDelete(repair.path, request.signal)) end(repair)
+      const sent = leaseName ? giveBackByName(path, leaseName, request.signal) : sendDelete(path, request.signal)
+      if (await sent) end(repair)
     } finally {
       leave()
     }
@@ -151,13 +182,15 @@ export function cacheChangesOver({ askForVerdict, hasNodes, inBackground, onRese
 
   function giveUp(repair: Repair): void {
     if (!isPending(repair)) return
-    warn(`gave up on DELETE ${repair.path} after ${repairTime / 1000} s; old values may stay in the cache`, 'repair')
+    if (!repair.leaseName) {
+      warn(`gave up on DELETE ${repair.path} after ${repairTime / 1000} s; old values may stay in the cache`, 'repair')
+    }
     end(repair)
   }
 
   function end(repair: Repair): void {
     if (!isPending(repair)) return
-    repairs.delete(repair.path)
+    repairs.delete(nameOfRepair(repair))
     repair.endRequest?.()
     repair.endPause?.()
     places.dismiss(repair, 'the repair has ended')
@@ -168,5 +201,10 @@ export function cacheChangesOver({ askForVerdict, hasNodes, inBackground, onRese
       change(path, true, () => askForVerdict('PUT', `${path}?${query}`, { body, patience: storeTime })),
     /** `path` names a key, or has a tag or prefix in its query. */
     remove: (path: string) => change(path, false, () => sendDelete(path)),
+    giveBack,
+    /** For a caller that may hold a lease without knowing its token. */
+    giveBackLater(path: string, leaseName: string): void {
+      maybeBegin({ path, leaseName, failed: 0, dueAt: clock(), until: clock() + repairTime }, leaseRepairsMax)
+    },
   }
 }

@@ -1,4 +1,4 @@
-import { leaseField } from './cache.js'
+import { leaseField } from './cache-changes.js'
 import { answerWith, base64Of, notImitated, Refusal, utf8Of } from './imitation.js'
 import type { Asked, Routes, TestClock } from './imitation.js'
 import { randomName, type Answer } from './platform.js'

@@ -7,7 +7,7 @@ import { notImitated } from './imitation.js'
 import { randomName } from './platform.js'
 import { clock, inMilliseconds, optionError, sleep, spanText } from './time.js'
 import { runInSpan, sendSpanOf, traceHeader } from './tracing.js'
-import { decode, encode, segment, warnOfLosses } from './values.js'
+import { decode, encode, segment, warnOfKeys, warnOfLosses } from './values.js'
 
 // ---- Jobs ----
 
@@ -95,6 +95,8 @@ export function jobOf(type: string, payload: unknown, options: EnqueueOptions, w
   // A debounced job keeps its first tags, and may get a payload with marks later.
   const isTyped = hasTypes || debounce != null
   warnOfLosses([rest.onComplete, rest.onDead], warn)
+  const keys = [Object(unique).key ?? unique, debounce?.key, rest.limit?.key, rest.tags]
+  warnOfKeys(`the job '${type}'`, keys, warn)
   return {
     type, payload, ...rest,
     ...isTyped && { payload: JSON.parse(text ?? 'null'), tags: [...rest.tags ?? [], typedTag] },
@@ -254,6 +256,7 @@ export function jobsOver({ warn, checkOptions, standIn }: Connection, { insist, 
   return {
     async enqueue(type: string, payload: unknown, { idempotencyKey, trace, ...options }: EnqueueOptions = {}) {
       const job = jobOf(type, payload, options, warn)
+      warnOfKeys(`the job '${type}'`, [idempotencyKey], warn)
       const queue = options.queue ?? 'default'
       // An imitated node takes each call at once, so none can overtake another.
       const send = options.debounce != null && !standIn() ? addDebounced : add
