@@ -274,11 +274,17 @@ def _adapter_of(hint: Any) -> "pydantic.TypeAdapter[Any]":
         hash(hint)
     except TypeError:
         return pydantic.TypeAdapter(hint)
-    return _cached_adapter_of(hint, "" if type(hint) is type else repr(hint))
+    return _adapter_by_identity(hint, id(hint))
 
 
 @functools.lru_cache(ADAPTERS_MAX)
-def _cached_adapter_of(hint: Any, spelling: str) -> "pydantic.TypeAdapter[Any]":
+def _adapter_by_identity(hint: Any, identity: int) -> "pydantic.TypeAdapter[Any]":
+    """Spares an annotation its slow `repr` at each use. The cache keeps the hint alive, so its id is not reused."""
+    return _adapter_by_spelling(hint, repr(hint))
+
+
+@functools.lru_cache(ADAPTERS_MAX)
+def _adapter_by_spelling(hint: Any, spelling: str) -> "pydantic.TypeAdapter[Any]":
     """`A | B` equals `B | A`, but Pydantic prefers the first member. Their spellings keep them apart."""
     return pydantic.TypeAdapter(hint)
 
