@@ -244,7 +244,9 @@ def test_the_first_format_is_still_restored(tmp_path):
 
 def test_the_procedure_of_the_manual(tmp_path):
     folder = re.search(r"install -d -m 700 (\S+)", (ROOT / "scripts/deploy/backup").read_text())[1]
-    blocks = re.findall(r"```\w+\n(.*?)```", (ROOT / "docs/backup.md").read_text(), re.DOTALL)
+    # test_production_page.py follows the sections before this one.
+    page = (ROOT / "docs/backup.md").read_text().partition("\n## Every night\n")[2]
+    blocks = re.findall(r"```\w+\n(.*?)```", page, re.DOTALL)
     assert [folder in block for block in blocks] == [True, False, True, True]
     nightly, settings, drill, real = (block.replace(folder, "backups") for block in blocks)
     (tmp_path / "drill.json").write_text(settings)

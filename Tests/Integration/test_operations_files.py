@@ -76,6 +76,32 @@ def test_what_the_container_copies_is_there():
         assert any(REPOSITORY.glob(source)), source
 
 
+def test_the_container_gets_the_notices_of_its_program():
+    """test_package.py checks what the script prints."""
+    assert "&& scripts/deploy/notices .build/release/tribe > /usr/share/doc/tribe/copyright\n" in CONTAINERFILE
+    assert "\nCOPY --from=build /usr/share/doc/tribe /usr/share/doc/tribe\n" in CONTAINERFILE
+
+
+def test_a_checkout_on_windows_changes_no_line_ends(tmp_path):
+    files = {"scripts/deploy/container/entry": b"#!/bin/sh\nexit\n", "Tests/Corpus/resp/ping": b"PING\r\nPING\n"}
+    for name, text in (files | {".gitattributes": (REPOSITORY / ".gitattributes").read_bytes()}).items():
+        (tmp_path / name).parent.mkdir(parents=True, exist_ok=True)
+        (tmp_path / name).write_bytes(text)
+    for words in (["init"], ["add", "."], ["checkout-index", "--all", "--prefix=windows/"]):
+        output_of("git", "-C", tmp_path, "-c", "core.autocrlf=true", *words)
+    assert {name: (tmp_path / "windows" / name).read_bytes() for name in files} == files
+
+
+@pytest.mark.parametrize("file, settings", [("compose/compose.yaml", "compose/settings/cluster.json"),
+                                            ("kubernetes/tribe.yaml", "kubernetes/cluster.json")])
+def test_a_containers_memory_limit_follows_the_rule_of_the_manual(file, settings):
+    page = (REPOSITORY / "docs/memory.md").read_text()
+    rule = re.search(r"Allow ([\d.]+) times `cache.memory`, plus (\d+) MiB", page)
+    limit = int(re.search(r"(?:mem_limit|memory): (\d+)[gG]", (DEPLOY / file).read_text())[1]) * 1024
+    share = int(re.search(r'"memory": "(\d+)%"', (DEPLOY / settings).read_text())[1]) / 100
+    assert float(rule[1]) * share * limit + int(rule[2]) <= limit
+
+
 def test_the_container_keeps_its_data_on_its_volume():
     variables = re.findall(r"^ENV (\S+)", CONTAINERFILE, re.MULTILINE)
     shown = output_of("env", *variables, TRIBE, "config", "show", "--config", DEPLOY / "debian/cluster.json", "--node",
@@ -83,12 +109,13 @@ def test_the_container_keeps_its_data_on_its_volume():
     assert re.search(r'^dataDir\W+var/lib/tribe/n1"?$', shown, re.MULTILINE), shown
 
 
-def test_systemd_understands_the_backup_timer(tmp_path):
-    for file in DEPLOY.glob("tribe-backup.*"):
+@pytest.mark.parametrize("name", ["tribe-backup", "tribe-offsite"])
+def test_systemd_understands_the_backup_timer(tmp_path, name):
+    for file in (DEPLOY / f"{name}.service", DEPLOY / f"{name}.timer"):
         (tmp_path / file.name).write_text(file.read_text().replace("/usr/lib/tribe", str(DEPLOY)))
     verified = subprocess.run(["systemd-analyze", "verify", *tmp_path.iterdir()], capture_output=True, text=True,
                               timeout=60, check=False)
-    assert verified.returncode == 0 and "tribe-backup" not in verified.stderr, verified.stderr
+    assert verified.returncode == 0 and name not in verified.stderr, verified.stderr
 
 
 def test_the_backup_unit_leaves_the_tries_to_its_script():

@@ -1,5 +1,6 @@
-"""docs/production.md and the upgrade in docs/operations.md, carried out as written, for three servers in a network of
-their own."""
+"""docs/production.md, the upgrade in docs/operations.md and the recovery in docs/backup.md, carried out as written, for
+three servers in a network of their own."""
+import json
 import os
 import re
 import shlex
@@ -12,6 +13,7 @@ from servers import REPOSITORY, TRIBE
 
 PAGE = (REPOSITORY / "docs/production.md").read_text()
 OPERATIONS = (REPOSITORY / "docs/operations.md").read_text()
+UPLOADS = (REPOSITORY / "docs/backup.md").read_text().partition("\n## What a backup holds\n")[0]
 WORLD = REPOSITORY / "Tests/Integration/support/production_world.sh"
 REDIS = (REPOSITORY / "docs/redis-reference.md").read_text()
 CLUSTER_MODE = REDIS.split("## Failover in cluster mode")[1].partition("\n## ")[0]
@@ -50,6 +52,34 @@ before = ssl.get_server_certificate(address)
 subprocess.run(["bash", "-c", f"renew {address[0]}"], check=True)
 wait_until(lambda: ssl.get_server_certificate(address) != before, "the new certificate is used")
 """
+
+# The application, with the variables that it got before the loss. It writes until the file `stop` appears.
+# The two kinds of write run side by side, because a node holds a durable one for a while before it refuses it.
+WRITER = """
+keep_posting() {
+    until [ -e "$WORLD/stop" ]; do
+        for node in 1 2 3; do
+            curl -s -m 30 -o /dev/null -w '%{http_code}\\n' -H "Authorization: Bearer $TRIBE_TOKEN" \\
+                -H 'Content-Type: application/json' "https://tribe$node.example.com:8443$1" -d "$2" || true
+        done
+        sleep 0.3
+    done
+}
+keep_posting /v1/jobs '{"type": "visit", "queue": "visits"}' >> "$WORLD/enqueues" &
+keep_posting /db/8 '["INCR", "visits"]' >> "$WORLD/increments"
+wait
+"""
+
+FILL = """
+for order in 1 2 3; do tribe jobs enqueue ship "$order" --queue "orders$order"; done > $WORLD/jobs
+tribe schedules set nightly '0 3 1 1 *' report
+tribe token add mailer --roles jobs
+token=$(tribe token add second-admin --roles read,write,jobs,admin,scripts)
+sed -i "s/^TRIBE_TOKEN=.*/TRIBE_TOKEN=$token/" $WORLD/server?/etc/admin.env
+tribe token revoke admin
+"""
+
+REDIS_CLI = 'redis-cli --no-auth-warning --cacert $WORLD/authority.pem -u "$REDIS_URL"'
 
 
 def on(server: int, text: str) -> str:
@@ -98,14 +128,50 @@ def steps() -> list[str]:
             "echo GROWTH", *growth, *application]
 
 
-@pytest.mark.skipif(os.geteuid() != 0, reason="needs root for namespaces")
-def test_the_page_sets_up_a_cluster_that_works_alerts_backs_up_upgrades_and_survives_a_server(tmp_path: Path):
-    script = "\n".join([f". {WORLD}", *steps()])
-    result = subprocess.run(
+def on_each(text: str, servers: tuple[int, ...] = (1, 2, 3)) -> list[str]:
+    """With each server's own name and id."""
+    return [on(server, re.sub(r"(-d tribe|--node n|tribe@n)\d", rf"\g<1>{server}", text)) for server in servers]
+
+
+def recovery_steps() -> list[str]:
+    """Three servers are set up and upload a backup. All are lost, and three new ones recover."""
+    first, other = (text for _, _, text in FENCE.findall(PAGE) if "tribe init" in text)
+    variables, upload, copy, enable, prepare, restore, timers = (text for _, _, text in FENCE.findall(UPLOADS))
+    variables = re.sub(r"s3:[^']*", "$WORLD/repository", variables)
+    [exports] = re.findall(r"^set -a.*\n", prepare, re.MULTILINE)
+    application = "set -a; . $WORLD/app.env; set +a"
+    return [
+        f"cat > $WORLD/saved.env <<FILE\n{variables}FILE\n",
+        "export SLACK_URL=http://127.0.0.1:1/ RESTIC_CACHE_DIR=$WORLD/cache",
+        on(1, first), *on_each(other, (2, 3)), on(1, "tribe status --wait all --timeout 1m"),
+        "cp $WORLD/server1/etc/{app,admin}.env $WORLD", on(1, FILL),
+        f"({application}; {REDIS_CLI} set basket apples)", f"({application}; {WRITER}) & writer=$!",
+        on(1, upload), *on_each(copy, (2, 3)), *on_each(enable), *on_each("systemctl start tribe-offsite"),
+        *on_each("tribe config show | grep 'alerts.backupEvery *2h'"), "echo @LOSS",
+        "for pid in $(cat $WORLD/n?.pid); do kill -9 $pid; tail --pid $pid -s 0.1 -f /dev/null; done",
+        "rm -r $WORLD/server? $WORLD/n?.pid; : > $WORLD/enqueues; : > $WORLD/increments",
+        *on_each(prepare),
+        "timeout 60 sh -c 'until grep -q 503 $WORLD/enqueues && grep -q ^[45] $WORLD/increments; do sleep 0.1; done'",
+        "cat $WORLD/enqueues $WORLD/increments > $WORLD/before-restore",
+        on(2, exports + restore), *on_each(timers),
+        "timeout 60 sh -c 'until grep -q 202 $WORLD/enqueues && grep -q 200 $WORLD/increments; do sleep 0.1; done'",
+        "touch $WORLD/stop; wait $writer; echo @RECOVERED", on(3, "tribe schedules; tribe token list"),
+        "env $(cat $WORLD/admin.env) tribe token list 2>&1 | grep 401",
+        f"{application}; {REDIS_CLI} get basket", "for job in $(cat $WORLD/jobs); do tribe jobs show $job --json; done"]
+
+
+def carry_out(commands: list[str], tmp_path: Path) -> subprocess.CompletedProcess:
+    script = "\n".join([f". {WORLD}", *commands])
+    return subprocess.run(
         ["unshare", "--mount", "--net", "--pid", "--fork", "--kill-child", "--mount-proc", "bash", "-ec", script],
         env=os.environ | {"WORLD": str(tmp_path), "PROGRAM": str(TRIBE), "DEPLOY": str(REPOSITORY / "scripts/deploy"),
                           "PYTHONPATH": str(REPOSITORY / "scripts/lib/harness")},
         check=False, capture_output=True, text=True, timeout=600)
+
+
+@pytest.mark.skipif(os.geteuid() != 0, reason="needs root for namespaces")
+def test_the_page_sets_up_a_cluster_that_works_alerts_backs_up_upgrades_and_survives_a_server(tmp_path: Path):
+    result = carry_out(steps(), tmp_path)
     output = result.stdout + result.stderr
     assert result.returncode == 0, output
     set_up, upgrade, growth = re.split("UPGRADE|GROWTH", result.stdout)
@@ -116,3 +182,18 @@ def test_the_page_sets_up_a_cluster_that_works_alerts_backs_up_upgrades_and_surv
     assert "test" in (tmp_path / "slack").read_text().lower()
     [backup] = tmp_path.glob("backups/tribe/*.backup")
     assert b"cacheEntries" in subprocess.check_output([TRIBE, "backup", "--check", "--json", backup])
+
+
+@pytest.mark.skipif(os.geteuid() != 0, reason="needs root for namespaces")
+def test_the_saved_variables_bring_a_cluster_back_after_the_loss_of_all_servers(tmp_path: Path):
+    result = carry_out(recovery_steps(), tmp_path)
+    output = result.stdout + result.stderr
+    assert result.returncode == 0, output
+    set_up, recovery, recovered = re.split("@LOSS|@RECOVERED", result.stdout)
+    assert set_up.count("offsite: uploaded") == 1 and set_up.count("offsite: nothing to do") == 3, output
+    assert not {"200", "202"} & set((tmp_path / "before-restore").read_text().split())
+    assert "pushes and schedules are running" in recovery, output
+
+    assert "nightly" in recovered and "mailer" in recovered and "\napples\n" in recovered, output
+    jobs = [json.loads(line) for line in recovered.splitlines()[-3:]]
+    assert [(job["payload"], job["state"]) for job in jobs] == [(1, "ready"), (2, "ready"), (3, "ready")]

@@ -17,7 +17,10 @@ start() {
         ;;
     *.timer) test -e "/etc/systemd/system/$1" ;;
     # After a failure, the script pauses for longer than the test may take.
-    tribe-backup) env -i PATH="$PATH" timeout 120 "$WORLD/package$(setting "$1" ExecStart | sed 's|^/usr/lib||')" ;;
+    tribe-backup | tribe-offsite)
+        env -i PATH="$PATH" RESTIC_CACHE_DIR="$WORLD/server$SERVER/cache" timeout 120 \
+            "$WORLD/package$(setting "$1" ExecStart | sed 's|^/usr/lib||')"
+        ;;
     *)
         env -i PATH="$PATH" $(cat "$(setting "$1" EnvironmentFile)") $(setting "$1" ExecStart | sed 's|^/usr/bin/||') \
             >> "$WORLD/$1.log" 2>&1 &

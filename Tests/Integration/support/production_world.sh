@@ -1,6 +1,6 @@
 # Sourced by test_production_page.py in namespaces of its own: the servers of docs/production.md on one machine, with
-# stand-ins for what it lacks: apt, ssh, an authority for certificates, and systemd. The servers share /etc,
-# except for /etc/tribe. The package's files of /usr/lib are in $WORLD/package.
+# stand-ins for what it lacks: apt, ssh, an editor, an authority for certificates, and systemd. The servers share
+# /etc, except for /etc/tribe. The package's files of /usr/lib are in $WORLD/package.
 #
 # WORLD: a folder for everything that is written. PROGRAM: the program under test. DEPLOY: scripts/deploy.
 mkdir "$WORLD/bin" "$WORLD/certificate" "$WORLD/local"
@@ -21,8 +21,8 @@ while [ "$folder" != /tmp ] && [ "$folder" != / ]; do
     folder=$(dirname "$folder")
 done
 mkdir -p /etc/tribe /etc/systemd/system "$WORLD/package/tribe"
-cp "$DEPLOY"/{backup,new-certificate} "$WORLD/package/tribe"
-cp "$DEPLOY"/tribe-backup.* /etc/systemd/system
+cp "$DEPLOY"/{backup,offsite,new-certificate} "$WORLD/package/tribe"
+cp "$DEPLOY"/tribe-{backup,offsite}.* /etc/systemd/system
 ip link set lo up
 for number in 1 2 3 4; do
     ip address add "203.0.113.$number/32" dev lo
@@ -65,6 +65,11 @@ on() {
 
 ssh() { getent hosts "$1" > /dev/null && on "${1//[^0-9]/}" "${*:2}"; }
 
+scp() { local from=${2%%:*}; cp "$1" "$WORLD/server${from//[^0-9]/}/etc/${2#*:/etc/tribe/}" "$3"; }
+
+# The operator pastes the saved lines.
+editor() { cat "$WORLD/saved.env" > "$1"; }
+
 # Only checks that there is something to copy, and a server to copy it to.
 rsync() {
     local word
@@ -83,4 +88,4 @@ certbot() {
 }
 
 renew() { ssh "$1" certbot certonly --standalone -d "$1" --deploy-hook /usr/lib/tribe/new-certificate; }
-export -f apt certbot on renew rsync ssh
+export -f apt certbot editor on renew rsync scp ssh
