@@ -100,10 +100,12 @@ class Server:
         assert list(self.temporary.iterdir()) == []
         return done.stdout
 
+    def tribe(self, *words: str | Path, **variables: str) -> subprocess.CompletedProcess:
+        return subprocess.run([TRIBE, *words], env=self.environment | variables, input="", capture_output=True,
+                              text=True, timeout=SECONDS, check=False)
+
     def last_backup(self) -> str | None:
-        status = subprocess.run([TRIBE, "status", "--json"], env=self.environment, capture_output=True, text=True,
-                                timeout=SECONDS, check=False)
-        return json.loads(status.stdout).get("lastBackup", {}).get("at")
+        return json.loads(self.tribe("status", "--json").stdout).get("lastBackup", {}).get("at")
 
     def is_overdue(self) -> bool:
         """Saving a rule has all rules checked at once."""
@@ -169,7 +171,6 @@ def assert_fails_and_raises_the_alert(server: Server, cause: str):
     assert re.search(cause, server.run(status=1), re.IGNORECASE)
     wait_until(server.is_overdue, "the alert fires", 30, 0.2)
 
-    shutil.rmtree(server.folder / "nightly", ignore_errors=True)
     nightly = subprocess.run([server.folder / "backup"], env=server.environment | {"TMPDIR": str(server.folder)},
                              capture_output=True, text=True, timeout=SECONDS, check=False)
     assert nightly.returncode == 0 and len(list(server.folder.glob("nightly/*.backup"))) == 1, nightly.stderr
@@ -200,6 +201,24 @@ def test_a_full_disk_raises_the_alert(server, store, place):
     with full_disk(server.temporary if place == "server" else store.path):
         assert_fails_and_raises_the_alert(server, "no space left")
         assert store.files("snapshots") == set()
+
+
+def test_an_unconfirmed_backup_counts_once_a_node_has_taken_the_confirmation(server):
+    before = server.last_backup()
+    assert server.tribe("backup", "--unconfirmed", server.folder / "file").returncode == 0
+    assert server.tribe("backup", "--confirm", "--url", f"https://127.0.0.1:{free_port()}").returncode != 0
+    assert server.tribe("backup", "--confirm", TRIBE_TOKEN=server.node.application_token).returncode != 0
+    assert server.last_backup() == before
+
+    assert server.tribe("backup", "--confirm").returncode == 0
+    assert server.last_backup() != before
+    assert re.search(r"^version .*, last backup \d+s ago$", server.tribe("status").stdout, re.MULTILINE)
+
+
+@pytest.mark.parametrize("words", [["restore"], ["backup", "--check"]], ids=" ".join)
+def test_a_pipe_without_room_for_its_copy_names_the_variable(server, words):
+    refused = server.tribe(*words, "-", TMPDIR=str(server.folder / "missing"))
+    assert refused.returncode != 0 and "set TMPDIR" in refused.stderr
 
 
 def test_without_uploads_the_nightly_backup_counts(server):

@@ -79,6 +79,12 @@ sed -i "s/^TRIBE_TOKEN=.*/TRIBE_TOKEN=$token/" $WORLD/server?/etc/admin.env
 tribe token revoke admin
 """
 
+# With one of the three nodes running, once that listens.
+TOO_EARLY = """
+timeout 60 sh -c 'until grep -q 503 $WORLD/enqueues; do sleep 0.1; done'
+restic dump latest /tribe.backup | tribe restore - 2>&1 | grep 'not_caught_up.*`nodes`'
+"""
+
 REDIS_CLI = 'redis-cli --no-auth-warning --cacert $WORLD/authority.pem -u "$REDIS_URL"'
 
 
@@ -150,9 +156,10 @@ def recovery_steps() -> list[str]:
         *on_each("tribe config show | grep 'alerts.backupEvery *2h'"), "echo @LOSS",
         "for pid in $(cat $WORLD/n?.pid); do kill -9 $pid; tail --pid $pid -s 0.1 -f /dev/null; done",
         "rm -r $WORLD/server? $WORLD/n?.pid; : > $WORLD/enqueues; : > $WORLD/increments",
-        *on_each(prepare),
-        "timeout 60 sh -c 'until grep -q 503 $WORLD/enqueues && grep -q ^[45] $WORLD/increments; do sleep 0.1; done'",
+        *on_each(prepare, (1,)), on(1, exports + TOO_EARLY), *on_each(prepare, (2, 3)),
+        "timeout 60 sh -c 'until grep -q 503 $WORLD/increments; do sleep 0.1; done'",
         "cat $WORLD/enqueues $WORLD/increments > $WORLD/before-restore",
+        on(3, "tribe backup $WORLD/empty.backup 2>&1 | grep 'no backup was written.*restore'"),
         on(2, exports + restore), *on_each(timers),
         "timeout 60 sh -c 'until grep -q 202 $WORLD/enqueues && grep -q 200 $WORLD/increments; do sleep 0.1; done'",
         "touch $WORLD/stop; wait $writer; echo @RECOVERED", on(3, "tribe schedules; tribe token list"),
