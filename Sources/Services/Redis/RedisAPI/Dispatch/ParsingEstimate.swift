@@ -68,7 +68,7 @@ struct ParsingEstimate {
         let length = path.count + arguments[index + 2].count
         document.growth += length - (document.setLengths.updateValue(length, forKey: path) ?? 0)
         // The new value replaces what was appended at its path.
-        if command.name != "json.merge" { document.growth -= document.appendedLengths.removeValue(forKey: path) ?? 0 }
+        document.growth -= document.appendedLengths.removeValue(forKey: path) ?? 0
     }
 }
 
