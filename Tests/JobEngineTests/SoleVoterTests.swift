@@ -181,6 +181,21 @@ struct SoleVoterTests {
         #expect(hold.stance == .givesWay && !hold.maySend(to: b))
     }
 
+    @Test func aDoubtOutlastsARestartOfTheOpponent() throws {
+        var nodes = Nodes()
+        var hold = try makeHold()
+        nodes.report(b, voters: [a, b, c])
+        hold.review(nodes.census, revision: 1, at: 0)
+        for peer in [nil, .awaited] as [JobPeer?] {
+            nodes.peers[b.id] = peer
+            hold.review(nodes.census, revision: 1, at: 3_600_000)
+            #expect(hold.stance == .waits)
+        }
+        nodes.reportNoCopy(b, revision: 1)
+        hold.review(nodes.census, revision: 1, at: 3_600_001)
+        #expect(hold.stance == .serves)
+    }
+
     @Test func eachWaitForANodeHasALimit() throws {
         let cases: [(prepare: (inout Nodes) -> Void, wait: Interval)] = [
             ({ $0.peers[b.id] = .awaited }, SoleVoterHold.reportTimeMax),

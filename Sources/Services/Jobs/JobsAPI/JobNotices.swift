@@ -20,7 +20,7 @@ enum JobNotices {
     static func doubted(_ doubt: SoleVoterDoubt) -> String {
         "\(doubt.voter) has kept its jobs alone, and \(doubt.opponents.phrase) has shared them, so one of them runs on "
             + "an old data directory. Start \(doubt.missing.phrase) with its files, which settles it. Or stop the node "
-            + "with the old directory, and empty that"
+            + "with the old directory, empty that, and start it again"
     }
 
     static func diverged(_ count: Int, example: String) -> String {

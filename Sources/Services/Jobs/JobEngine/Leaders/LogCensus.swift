@@ -88,7 +88,12 @@ package struct LogCensus: Sendable {
         return copy.members.hasSoleVoter(leader) && judge(soleVoter: leader) != .stands ? .opposed : .credible
     }
 
-    /// Whether the voter may have a copy whose members are not known yet.
+    /// Whether the node may have a copy whose members are not known yet.
+    func mayYetReport(_ node: NodeID) -> Bool {
+        guard case .linked(let uid, _) = peers[node] else { return peers[node] != nil || listed.contains(node) }
+        return mayYetReport(RaftMember(id: node, uid: uid))
+    }
+
     private func mayYetReport(_ voter: RaftMember) -> Bool {
         switch peers[voter.id] {
         case .linked: copies[voter]?.state == .opening || copies[voter]?.state == .failed

@@ -22,6 +22,8 @@ package struct SoleVoterHold: Sendable {
     private var heard: Set<NodeID> = []
     /// When each other node within reach counts as heard.
     private var deadlines: [NodeID: MonotonicTime] = [:]
+    /// The nodes that have opposed the copy. One that is restarted meanwhile still does.
+    private var opponents: Set<NodeID> = []
 
     /// The longest wait for a node that is present, but has not reported or is still opening its file.
     package static let reportTimeMax = Interval.seconds(10)
@@ -44,8 +46,12 @@ package struct SoleVoterHold: Sendable {
         deadlines = pending
 
         switch census.judge(soleVoter: own) {
-        case .stands: stance = deadlines.isEmpty ? .serves : .waits
-        case .doubted: stance = .waits
+        case .stands:
+            opponents = opponents.filter(census.mayYetReport)
+            stance = deadlines.isEmpty && opponents.isEmpty ? .serves : .waits
+        case .doubted(let doubt):
+            opponents.formUnion(doubt.opponents)
+            stance = .waits
         case .outvoted: stance = .givesWay
         }
     }
