@@ -28,6 +28,15 @@ final class RaisedMachine {
         return jobs
     }
 
+    /// A machine with the tables of version 10.
+    static func withFairTurns(_ path: String? = nil) throws -> RaisedMachine {
+        let jobs = try RaisedMachine(path)
+        try jobs.transact { try jobs.machine.migrateToVersion10() }
+        return jobs
+    }
+
+    func state(of id: JobID) throws -> JobState? { try machine.findJob(id)?.state }
+
     func details(of id: JobID) throws -> JobDetails? {
         if case .job(let details) = try machine.details(of: id) { details } else { nil }
     }

@@ -27,6 +27,10 @@ final class TurnRun {
     private var triggered: [String: Set<String>] = [:]
     private let select: Statement
 
+    /// The limit keys of new jobs.
+    var keys: [String?] = [nil, "x", "y"]
+    var priorities: [UInt8] = [0, 5, 9]
+
     private static let types = ["a", "b", "c"]
 
     init(seed: UInt64, version: Int, isChecked: Bool = true) throws {
@@ -36,6 +40,7 @@ final class TurnRun {
         self.isChecked = isChecked
         let raises = [
             6: jobs.machine.migrateToVersion6, 7: jobs.machine.migrateToVersion7, 8: jobs.machine.migrateToVersion8,
+            9: jobs.machine.migrateToVersion9, 10: jobs.machine.migrateToVersion10,
         ]
         try jobs.transact(raises[version]!)
         rules.isOrdered = seed % 2 == 0
@@ -88,10 +93,10 @@ final class TurnRun {
 
     private func newJob() -> NewJob {
         .make(pick(Self.types)) { job in
-            (job.timeout, job.attemptsMax, job.priority) = (.milliseconds(pick([120, 700])), 3, pick([0, 5, 9]))
+            (job.timeout, job.attemptsMax, job.priority) = (.milliseconds(pick([120, 700])), 3, pick(priorities))
             job.start = pick([.now, .now, .after(90)])
             var plan = JobPlan()
-            if let key = pick([nil, "x", "y"]) {
+            if let key = pick(keys) {
                 plan.limit = KeyLimit(key: key, JobLimit(concurrency: pick([1, 1, 3]), rate: keyRates[key]))
                 job.tags = [key]
             }
@@ -193,9 +198,9 @@ final class TurnRun {
         try require(figures.running <= figures.limit.concurrency ?? .max, "a key's concurrency holds")
     }
 
-    /// A job that its key has held back in the same lease may be overtaken.
+    /// A job that was held back or put off in the same lease may be overtaken.
     private func checkOrder(of granted: [LeasedJob], before: [JobRow]) throws {
-        let held = Set(try rows().filter { $0.state == .held }.map(\.id))
+        let held = Set(try rows().filter { $0.state == .held || $0.state == .retrying }.map(\.id))
         let slots = (rules.limit.concurrency ?? 1) - before.count { $0.state == .leased || $0.state == .retrying }
         let ready = before.filter { $0.state == .ready && !held.contains($0.id) }
         let first = ready.sorted { ($0.rank, $0.id) < ($1.rank, $1.id) }.prefix(max(0, slots)).map(\.id)
@@ -225,7 +230,10 @@ final class TurnRun {
             for seat in waiters.wake(jobs.wakeUps.removeFirst()) { try pollForJobs(seat) }
             guard let best, leases.count > before, rules != QueueRules() else { continue }
             // A job whose key has no room is held when its turn comes.
-            let wasEligible = try jobs.machine.findJob(best.id)?.state != .held
+            let state = try jobs.machine.findJob(best.id)?.state
+            // Since version 10, a suspect may be put off, and a job with a key may let another one pass.
+            let mayYield = best.isSuspect || (best.extras.contains(.limit) && !rules.isOrdered)
+            let wasEligible = state != .held && !(jobs.machine.hasFairTurns && mayYield)
             try require(leases[before].id == best.id || !wasEligible, "the best job gets the first slot")
         }
 
@@ -237,6 +245,7 @@ final class TurnRun {
             try require(triggered[row.head.tags[1]]?.count == 1, "a job ends in one way")
         }
         latestJob = jobs.machine.last.job
+        try require(try KeyTable.isSound(in: jobs.machine.database), "the table of keys fits the jobs")
 
         for request in Set(seats.values) where try isChecked && jobs.machine.mayGrant(request, id: nil) {
             try jobs.machine.begin()

@@ -22,8 +22,8 @@ struct TurnTests {
         return found
     }
 
-    @Test(.optimisedOnly) func allFeaturesOfAQueueTogetherKeepTheirPromises() throws {
-        let found = try broken(1...Self.seeds, version: 8)
+    @Test(.optimisedOnly, arguments: [9, 10]) func allFeaturesOfAQueueTogetherKeepTheirPromises(version: Int) throws {
+        let found = try broken(1...Self.seeds, version: version)
         #expect(found == [:])
     }
 

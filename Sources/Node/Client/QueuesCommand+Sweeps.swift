@@ -28,7 +28,7 @@ extension QueuesCommand {
 
         func run() throws {
             try reportingFailures {
-                guard yes || Self.isConfirmed("Delete jobs of the queue '\(name)'?") else {
+                guard yes || Terminal.confirmOrAskForYes("Delete jobs of the queue '\(name)'?") else {
                     throw CommandFailure(kind: .negative, message: "nothing was deleted")
                 }
                 var json = JSONWriter()
@@ -38,15 +38,6 @@ extension QueuesCommand {
                 }
                 try QueuesCommand.sweep(name, "purge", json.bytes, options, what: "deleted")
             }
-        }
-
-        /// Without a terminal there is nobody to ask.
-        private static func isConfirmed(_ question: String) -> Bool {
-            guard HostProcess.isTerminal(descriptor: 0) else {
-                HostProcess.writeToStandardError("tribe: use --yes when there is no terminal to ask on\n")
-                return false
-            }
-            return Terminal.confirm(question)
         }
     }
 

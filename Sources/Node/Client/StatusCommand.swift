@@ -117,6 +117,7 @@ package struct StatusReport: Equatable {
     let isWell: Bool
     let issues: [String]
     let warnings: [String]
+    let notes: [String]
     package let nodes: [Node]
     let generation: Int
     package let rosterHash: String
@@ -142,6 +143,7 @@ package struct StatusReport: Equatable {
         backupAgeSeconds = root.member("lastBackup")?.member("ageSeconds")?.integer(as: Int.self)
         issues = Self.texts(root.member("issues"))
         warnings = Self.texts(root.member("warnings"))
+        notes = Self.texts(root.member("notes"))
         var nodes: [Node] = []
         while let node = elements.next() {
             var figures: NodeFigures?
@@ -176,8 +178,9 @@ package struct StatusReport: Equatable {
                 + (hasZones ? [node.zone ?? "-"] : [])
         }
         let backup = backupAgeSeconds.map { ", last backup \(Self.uptime($0)) ago" } ?? ""
-        return Terminal.table([header] + rows) + "\n\(versions), generation \(generation)\(backup)\n\(verdict)\n"
-            + warningLines
+        let noteLines = notes.map { Terminal.wrapped($0, label: "note: ") + "\n" }.joined()
+        return Terminal.table([header] + rows) + "\n\(versions), generation \(generation)\(backup)\n"
+            + noteLines + "\(verdict)\n" + warningLines
     }
 
     var warningLines: String { warnings.map { Terminal.wrapped($0, label: "warning: ") + "\n" }.joined() }

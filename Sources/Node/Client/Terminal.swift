@@ -11,6 +11,15 @@ package enum Terminal {
         return ["y", "yes"].contains(readLine()?.lowercased())
     }
 
+    /// For a command with `--yes`. Without a terminal there is nobody to ask.
+    static func confirmOrAskForYes(_ question: String) -> Bool {
+        guard HostProcess.isTerminal(descriptor: 0) else {
+            HostProcess.writeToStandardError("tribe: use --yes when there is no terminal to ask on\n")
+            return false
+        }
+        return confirm(question)
+    }
+
     /// Only on a terminal, and not if NO_COLOR is set (no-color.org).
     static var hasColours: Bool {
         isOutput && (HostProcess.environment("NO_COLOR") ?? "").isEmpty && HostProcess.environment("TERM") != "dumb"

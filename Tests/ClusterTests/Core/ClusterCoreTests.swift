@@ -165,12 +165,12 @@ struct ClusterCoreTests {
 
     // MARK: Rosters
 
-    @Test(arguments: [true, false]) func fourthNodeIsKnownToAllWhenOneFileHasIt(isItsOwnFile: Bool) {
+    @Test func fourthNodeIsKnownToAllWhenOneFileHasIt() {
         let network = Self.started()
-        if !isItsOwnFile { network.give("n1", .file(Self.roster(2, 4))) }
-        network.run(for: 2_000)
-        #expect(network.core("n2").members.count == (isItsOwnFile ? 3 : 4))
         network.start("n4", Self.roster(2, 4))
+        network.run(for: 2_000)
+        #expect(network.core("n2").members.count == 3)
+        network.give("n1", .file(Self.roster(2, 4)))
         #expect(network.run(atMost: 5_000) { network.isWhole && network.core("n3").members.count == 4 })
         for name in ["n1", "n2", "n3", "n4"] { #expect(network.kept[CoreNetwork.id(name)] == Self.roster(2, 4)) }
     }
@@ -282,14 +282,6 @@ struct ClusterCoreTests {
 
     @Test func nodeThatOthersDoNotHaveYetIsAStrangerUntilTheyDo() {
         let network = Self.started()
-        // As from a node of 0.9.0, which does not introduce itself.
-        network.lie = { frame in
-            guard let hello = try? Hello(frame) else { return frame }
-            return Hello(
-                versions: hello.versions, cluster: hello.cluster, identity: hello.identity, kind: hello.kind,
-                round: hello.round, roster: hello.roster
-            ).frame
-        }
         network.start("n4", Self.roster(2, 4))
         network.run(for: 2_000)
         #expect(network.core("n4").snapshot.isStranger)

@@ -53,7 +53,7 @@ struct LinkTableTests {
             _ = table.step(.accepted(ConnectionID(rawValue: number), claimed: nil), at: moment, using: &random)
             _ = table.step(.received(ConnectionID(rawValue: number), hello.frame), at: moment, using: &random)
         }
-        #expect(table.version(of: b) == 11 && table.version(of: c) == nil && table.versions == 5...12)
+        #expect(table.version(of: b) == 11 && table.version(of: c) == nil && table.versions == 5...13)
     }
 
     /// No gate lies above `Hello.versionOldest`, so this begins lower.
@@ -77,7 +77,7 @@ struct LinkTableTests {
         #expect(table.outdatedPeers == (required == 9 ? [c] : []))
         _ = table.closeLinks(to: b, at: moment)
         greet(c, 6, 4...10)
-        #expect(table.peers(below: 10).isEmpty && table.versions == 4...12)
+        #expect(table.peers(below: 10).isEmpty && table.versions == 4...13)
     }
 
     /// The secret of a link goes, at one end or at both at once.
@@ -213,7 +213,7 @@ struct LinkTableTests {
             ("x", "test", 4...11, LinkKind.control, nil, GoodbyeReason.notInRoster),
             ("a", "other", 4...11, .control, nil, .wrongCluster),
             ("a", "test", 1...3, .control, nil, .version),
-            ("a", "test", 13...14, .control, nil, .version),
+            ("a", "test", 14...15, .control, nil, .version),
             ("a", "test", 4...11, .bulk, nil, .noControl),
             ("a", "test", 4...11, .control, "c", .wrongIdentity),
             ("a", "test", 4...9, .control, nil, .version),

@@ -56,7 +56,7 @@ struct FindingTests {
         var parts = try String(contentsOf: file, encoding: .utf8).components(separatedBy: mark)
         try #require(parts.count == 5)
         parts[1] = "\n" + Self.table(of: [.degradesNode, .degradesCluster]) + "\n"
-        parts[3] = "\n" + Self.table(of: [.warns, .hindersGrowth]) + "\n"
+        parts[3] = "\n" + Self.table(of: [.warns, .hindersGrowth, .informs]) + "\n"
         let text = parts.joined(separator: mark)
         if ProcessInfo.processInfo.environment["TRIBE_WRITE_MANUAL"] != nil { try Data(text.utf8).write(to: file) }
         #expect(try String(contentsOf: file, encoding: .utf8) == text)

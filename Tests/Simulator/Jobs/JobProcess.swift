@@ -230,6 +230,10 @@ struct JobProcess: SimulatedProcess {
         clock.compare(with: Array(clockOrigins.values), nodes: configuration.machines, at: moment)
         let trusted = mutant == .leadByOwnClock ? .machine : clock
         replica?.clock = trusted
+        // The upgrade is finished in mid-run, and each node learns of that at another moment.
+        if replica?.status.applied.rawValue ?? 0 > own.uid.low % 200 {
+            replica?.settings.readableVersion = JobStoreSettings.versionLatest
+        }
         if mutant == .repeatTerms { replica?.raft.termMin = .zero }
     }
 

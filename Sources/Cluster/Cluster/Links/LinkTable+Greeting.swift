@@ -51,14 +51,23 @@ extension LinkTable {
     }
 
     /// The sender of a HELLO that is acceptable, except that only its own, newer roster lists it. That roster must have
-    /// `ownNode` at its address, or a copy of the cluster that was started for a drill could capture this node.
+    /// `ownNode` at its address, or a copy of the cluster that was started for a drill could capture this node. A node
+    /// with links takes rosters only from those, or one new server with a wrong file could remove sound ones.
     func newerPeer(greeting frame: Frame, on id: ConnectionID, ownNode: RosterNode) -> RosterNode? {
+        guard acceptsIntroductions, !peers.contains(where: \.control.isUp) else { return nil }
         guard case .accepted = connections[id]?.phase, let hello = try? Hello(frame), hello.kind == .control,
             let introduction = hello.introduction, introduction.isMeant(for: ownNode),
             refusal(of: hello, on: id)?.0 == .rosterOutdated,
             hello.roster.generation <= roster.generation + RosterKeeper.generationLeap
         else { return nil }
         return introduction.sender
+    }
+
+    /// Why a node below `versionRequired` is refused.
+    var outdatedText: String {
+        versionRequired >= Hello.versionWithFairTurns
+            ? "it runs a release before 0.10.0, to which this cluster cannot go back: upgrade it"
+            : "it runs a release before 0.8.0: upgrade all nodes to 0.8.0 before any to this release"
     }
 
     /// The reason to refuse this HELLO, or nil if it is acceptable.
@@ -69,7 +78,7 @@ extension LinkTable {
         }
         guard hello.cluster == roster.cluster else { return (.wrongCluster, "it belongs to '\(hello.cluster)'") }
         guard hello.versions.upperBound >= versionRequired else {
-            return (.version, "it runs a release before 0.8.0: upgrade all nodes to 0.8.0 before any to this release")
+            return (.version, outdatedText)
         }
         guard hello.version(with: versions) != nil else { return (.version, "it speaks versions \(hello.versions)") }
         guard peer.id != own.id else { return (.wrongIdentity, "\(peer.id) is this node's own id") }

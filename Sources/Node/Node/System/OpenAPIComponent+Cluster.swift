@@ -80,6 +80,7 @@ extension OpenAPIComponent {
         .required("status", .words(["ok", "degraded"]), "ok: all nodes are alive and ready and agree on the roster."),
         .required("issues", .array(.string), "Human-readable reasons why it is degraded."),
         .optional("warnings", .array(.string), "Data at risk, and uses of a single node that a cluster would refuse."),
+        .optional("notes", .array(.string), "What is good to know, such as an upgrade that is not finished."),
         .required("nodes", .array(.component(.nodeStatus)), "All nodes in the roster, by id."),
         .required("missing", .array(.string), "Nodes that did not answer in time."),
         .optional("departing", .array(.string), "Nodes that were removed from the roster, and are still handing over."),

@@ -47,6 +47,8 @@ package enum JobLimits {
     package static let leaseBytesMax = 4 << 20
     /// A job dies after this many expired leases in a row (Job rule 23).
     package static let lostLeasesMax = 3
+    /// How long a suspect waits while its worker runs another (Job rule 87).
+    static let suspectPause: ClosedRange<Interval> = .seconds(1) ... .seconds(60)
     /// How long the outcome of a request is known (Job rule 5): longer than any request lives.
     package static let requestMemory = Interval.minutes(2)
     /// How long dead jobs are kept (Job rule 25).

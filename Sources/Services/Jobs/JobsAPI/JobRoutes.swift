@@ -12,6 +12,7 @@ extension JobService {
         APIRoute(Route(.post, "/v1/cluster/jobs/recover", .recoverJobs, .anywhere(RecoveryHandlers.recover))),
         APIRoute(Route(.post, "/v1/cluster/jobs/salvage", .salvageJobs, .anywhere(RecoveryHandlers.salvage))),
         APIRoute(Route(.post, "/v1/cluster/jobs/resume", .resumeJobs, .anywhere(RecoveryHandlers.resume))),
+        APIRoute(Route(.post, "/v1/cluster/upgrade/finish", .finishUpgrade, .anywhere(UpgradeHandlers.finish))),
     ]
 
     private static let schedule = "/v1/queues/{queue}/schedules/{id}"

@@ -78,6 +78,7 @@ package actor JobService: NodeService {
         } onChange: {
             held.reviewSoon()
         }
+        keeper.onFirstDraft = { [unowned self] in parts?.openGate(ofNewManifest: $0, completion: $1) }
 
         parts = Parts(
             partitions: held, leases: leases, forwarder: calls, keeper: keeper, cluster: cluster,
@@ -109,6 +110,7 @@ package actor JobService: NodeService {
         guard let parts else { return }
         parts.partitions.wasRestored = view.lastRestore != nil
         parts.partitions.copyMark = view.copyMark(under: parts.cluster.view.snapshot.roster)
+        parts.reviewUpgrade()
     }
 
     package var comparedTexts: [NodeFigures.Compared: String] { [.pushKeys: pushKeys?.texts.joined() ?? ""] }
@@ -204,6 +206,7 @@ extension JobService.Parts {
         forwarder.outrankedBy = keeper.outrankedBy
         leases.dismissMisplaced()
         cluster.node.live.hasJobManifest = partitions.manifest != nil && !keeper.isUnconfirmed
+        reviewUpgrade()
 
         // Without routes, calls wait as they do before jobs have begun.
         if keeper.isUnconfirmed {

@@ -1,6 +1,6 @@
 import Web
 
-// The routes for recovering from a missing or lost node, as `/openapi.json` describes them.
+// The routes for recovering from a missing or lost node and for ending an upgrade, as `/openapi.json` describes them.
 
 extension Operation {
     static let beginJobs = Operation(
@@ -37,6 +37,23 @@ extension Operation {
         tag: .jobs, role: .admin,
         answers: [Answer(200, "The queues take jobs again.", [.json(begun)])],
         problems: problems + [.storageFailed])
+
+    static let finishUpgrade = Operation(
+        "finishUpgrade", "Finish an upgrade, after which no node can go back",
+        detail: """
+            Until then, jobs are stored and handed out as in the previous release. It is refused while a node is \
+            absent or runs an older release, and names those. A new cluster does not need it.
+            """,
+        tag: .jobs, role: .admin,
+        body: .json(
+            .object([.required("confirm", .boolean, "false only checks whether it would be refused.")]),
+            "Whether to do it."),
+        answers: [
+            Answer(
+                200, "Nothing stands in its way.",
+                [.json(.object([.required("finished", .boolean, "Whether the upgrade is finished now.")]))])
+        ],
+        problems: [.conflict, .noQuorum, .storageFailed, .storageFull])
 
     private static let begun = Schema.object([
         .required("partitions", .integer, "Job partitions that were started."),

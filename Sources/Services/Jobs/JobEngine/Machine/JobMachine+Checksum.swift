@@ -42,7 +42,10 @@ extension JobMachine {
             for column: Int32 in 9...10 { writer.append(data: row.blob(column)) }
             return row.uint(0)
         }
-        if let last = ids.last { try families?.writeRows(from: first.rawValue, through: last, to: &writer) }
+        if let last = ids.last {
+            try families?.writeRows(from: first.rawValue, through: last, to: &writer)
+            try automation?.keys.turns?.writeRows(from: first.rawValue, through: last, to: &writer)
+        }
         let next = ids.count == Self.checksumRows ? JobID(rawValue: ids[ids.count - 1] &+ 1) : .lowest
         return (XXH3.hash(writer.bytes.span, seed: 0), next)
     }

@@ -8,15 +8,15 @@ extension JobMachine {
         for name in request.queues {
             guard let queueIndex = queues.index(of: name), !queues.rows[queueIndex].isPaused else { continue }
             let queue = queues.rows[queueIndex].id
-            let room = turns(of: queue).room
             let before = grant.jobs.count
-            // Loop, so that further jobs make up for any damaged ones.
-            while grant.hasRoom, grant.jobs.count - before < room, queues.rows[queueIndex][.ready] > 0 {
-                let found = try candidates(queue, request, min(grant.countLeft, room - (grant.jobs.count - before)))
+            grant.beginQueue(room: turns(of: queue).room)
+            // Loop, so that further jobs make up for any that are set aside.
+            while grant.hasRoom, queues.rows[queueIndex][.ready] > 0 {
+                let found = try candidates(queue, request, grant.countLeft)
                 guard !found.isEmpty else { break }
                 let readyBefore = queues.rows[queueIndex][.ready]
                 let lastJobBefore = last.job
-                for candidate in found where grant.hasRoom { try lease(candidate.id, &grant) }
+                for candidate in found where grant.hasRoom { try leaseInTurn(candidate.id, &grant) }
                 // A pass that changes no job would repeat for ever: the index disagrees with the rows. The follow-up of
                 // a damaged job can leave the count as it was.
                 guard queues.rows[queueIndex][.ready] != readyBefore || last.job != lastJobBefore else {
@@ -24,6 +24,8 @@ extension JobMachine {
                 }
             }
             try automation?.rules.noteLeases(grant.jobs.count - before, in: queue, at: time)
+            // Waiting workers would take the short answer to mean that the queue is empty.
+            if grant.isSpent { try noteReadyJobs(of: queueIndex) }
         }
         return .leased(grant.jobs)
     }
@@ -41,19 +43,26 @@ extension JobMachine {
     /// The jobs granted to one lease request so far, and the room left.
     private struct Grant {
         let request: LeaseRequest
-        private let countMax: Int
+        /// The most jobs that it may have once the current queue has added its own.
+        private var countMax = 0
         /// Nil until the lease changes a job.
         var token: JobToken?
         private(set) var jobs: [LeasedJob] = []
         private var bytes = 0
+        /// Ready jobs that were cancelled or put off in place of a lease, since version 10.
+        var setAsideCount = 0
+        /// When the worker's suspect started, and nil within if it runs none. Looked up on first use.
+        var suspectSince: WallTime??
 
-        init(_ request: LeaseRequest) {
-            self.request = request
-            countMax = min(request.max, JobLimits.jobsPerEntryMax)
-        }
+        init(_ request: LeaseRequest) { self.request = request }
 
         var countLeft: Int { countMax - jobs.count }
-        var hasRoom: Bool { countLeft > 0 && bytes < JobLimits.leaseBytesMax }
+        var isSpent: Bool { setAsideCount >= JobLimits.jobsPerEntryMax }
+        var hasRoom: Bool { countLeft > 0 && bytes < JobLimits.leaseBytesMax && !isSpent }
+
+        mutating func beginQueue(room: Int) {
+            countMax = jobs.count + min(room, min(request.max, JobLimits.jobsPerEntryMax) - jobs.count)
+        }
 
         mutating func append(_ job: LeasedJob) {
             jobs.append(job)
@@ -73,13 +82,25 @@ extension JobMachine {
         return line.eligible(Array(found.prefix(max)))
     }
 
-    private func lease(_ id: JobID, _ grant: inout Grant) throws(DatabaseFault) {
+    private func leaseInTurn(_ id: JobID, _ grant: inout Grant) throws(DatabaseFault) {
         var job = try namedJob(id)
-        // A job is a candidate twice if the request lists its type twice.
+        // It has passed an earlier candidate, or the request lists its type twice.
         guard job.state == .ready else { return }
+        if var other = try letPass(job, types: grant.request.types) {
+            try lease(&other, &grant)
+            guard grant.hasRoom else { return }
+        }
+        try lease(&job, &grant)
+    }
 
+    private func lease(_ job: inout JobRow, _ grant: inout Grant) throws(DatabaseFault) {
+        let id = job.id
         let token = grant.token ?? JobToken(rawValue: beginChange())
         grant.token = token
+        if hasFairTurns, try setAside(&job, &grant) {
+            grant.setAsideCount += 1
+            return
+        }
         guard let payload = try tables.payload(of: id) else { return try buryDamaged(&job, part: "The payload") }
         if job.extras.contains(.steps), try hasDamagedSteps(id) { return try buryDamaged(&job, part: "A step") }
         guard try takeSlot(for: job) else {
@@ -93,10 +114,46 @@ extension JobMachine {
         job.leaseTime = min(grant.request.time ?? job.head.timeout, JobLimits.waitMax)
         job.startedAt = time
         job.worker = grant.request.worker
-        if job.extras.contains(.key), job.head.unique?.endsAtStart == true { try releaseKey(of: &job) }
+        if job.extras.contains(.key), let key = job.head.unique {
+            if key.until == .started || (key.isDebounce && !hasFairTurns) { try releaseKey(of: &job) }
+        }
+        if job.isSuspect { grant.suspectSince = time }
         try move(&job, to: .leased, at: time + job.leaseTime)
         try tables.update(job)
         grant.append(try leased(job, payload))
+    }
+
+    /// Cancels a job that must not run any more (Job rule 86), or puts off a suspect while its worker runs another (Job
+    /// rule 87). That one waits for as long as the other has run. Returns false if the job may start.
+    private func setAside(_ job: inout JobRow, _ grant: inout Grant) throws(DatabaseFault) -> Bool {
+        if try isSuperseded(job), !job.extras.contains(.steps) {
+            try discard(&job)
+            return true
+        }
+        guard job.isSuspect else { return false }
+        if grant.suspectSince == nil { grant.suspectSince = .some(try tables.suspectSince(at: grant.request.worker)) }
+        guard case let since?? = grant.suspectSince else { return false }
+        let pause = JobLimits.suspectPause
+        let ran = time.since(min(since, time))
+        try move(&job, to: .retrying, at: time + min(max(ran, pause.lowerBound), pause.upperBound))
+        try tables.update(job)
+        return true
+    }
+
+    /// Whether a newer job has taken this one's debounce key. Jobs that started before version 10 lack the flag.
+    func isSuperseded(_ job: JobRow) throws(DatabaseFault) -> Bool {
+        guard job.token.rawValue != 0, job.extras.contains(.key), let key = job.head.unique, key.isDebounce else {
+            return false
+        }
+        return try keys.holder(of: key, type: job.type, in: job.queue, at: time) != job.id
+    }
+
+    /// Cancels a waiting job, and leaves it to the next tick to drop old ones. `makeRoom` would take an entry number,
+    /// which a lease uses as its token, and could delete a candidate.
+    func discard(_ job: inout JobRow) throws(DatabaseFault) {
+        try releaseKey(of: &job)
+        try move(&job, to: .cancelled, at: time)
+        try tables.update(job)
     }
 
     func leased(_ job: JobRow, _ payload: [UInt8]) throws(DatabaseFault) -> LeasedJob {

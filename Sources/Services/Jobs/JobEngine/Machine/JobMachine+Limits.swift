@@ -112,16 +112,13 @@ extension JobMachine {
         let wanted = turns(of: key.queue).admissions(room: room, ready: ready, heldAtFront: heldAtFront)
         let held = try keys.firstHeld(min(wanted, budget) + 1, of: key)
         let admitted = held.prefix(min(wanted, budget))
-        for id in admitted {
-            var job = try namedJob(id)
-            try move(&job, to: .ready, rank: JobRank.ready(job.head.priority, at: WallTime(milliseconds: job.rank)))
-            try self.tables.update(job)
-        }
+        for id in admitted { try admit(id) }
         budget -= admitted.count
 
         if held.count > admitted.count {
+            let isArranged = room == 0 ? true : try putUrgentFirst(of: key, &budget)
             let isRateFull = row.limit.rate.map { $0.count - row.window.used(at: time) <= room } ?? false
-            row.wake = admitted.count < wanted ? time : isRateFull ? row.window.firstEnd : nil
+            row.wake = admitted.count < wanted || !isArranged ? time : isRateFull ? row.window.firstEnd : nil
         } else if try keys.count(.scheduled, through: .retrying, of: key, max: 1) > 0 {
             row.wake = nil
         } else {
@@ -130,6 +127,40 @@ extension JobMachine {
             row.wake = end
         }
         try keys.set(row, of: key)
+    }
+
+    private func admit(_ id: JobID) throws(DatabaseFault) {
+        var job = try namedJob(id)
+        try move(&job, to: .ready, rank: JobRank.ready(job.head.priority, at: job.stateAt))
+        try tables.update(job)
+    }
+
+    /// Has held jobs change places with ready ones of a lower priority (Job rule 85). Returns false if the budget did
+    /// not suffice.
+    private func putUrgentFirst(of key: KeyTable.Key, _ budget: inout Int) throws(DatabaseFault) -> Bool {
+        while let pair = try automation?.keys.turns?.misplacedPair(of: key) {
+            guard budget > 0 else { return false }
+            var job = try namedJob(pair.ready)
+            try move(&job, to: .held, at: job.stateAt)
+            try tables.update(job)
+            try admit(pair.held)
+            budget -= 1
+        }
+        return true
+    }
+
+    /// Returns the job of another key that goes before this one: that with the earliest turn (Job rule 84). This job
+    /// then has the first turn itself, so it is passed only once.
+    func letPass(_ job: JobRow, types: [String]) throws(DatabaseFault) -> JobRow? {
+        guard job.extras.contains(.limit), job.rank != JobRank.front.milliseconds, let keys = automation?.keys,
+            let turns = keys.turns, automation?.rules[job.queue]?.isOrdered != true,
+            let id = try turns.next(in: job.queue, types: types), id != job.id
+        else { return nil }
+        let other = try namedJob(id)
+        guard other.state == .ready else { throw JobTables.damaged(id) }
+        guard try keys.key(of: job) != keys.key(of: other) else { return nil }
+        try turns.giveFirstTurn(to: job)
+        return other
     }
 
     /// Rebuilds the row of a key that was deleted as idle before one of its settled jobs was restarted.

@@ -27,9 +27,13 @@ extension JobMachine {
         guard seen?.matches(job.summary(queue: "")) != false else { return .refused(.conflict) }
         switch job.state {
         case .leased: return .refused(.conflict)
-        case .ready: return try details(of: id)
+        case .ready:
+            guard try spare(&job) else { return try details(of: id) }
+            beginChange()
+            try tables.update(job)
         case .scheduled, .retrying, .held:
             beginChange()
+            try spare(&job)
             if job.isParked { try steps?.elapseWaits(of: id, at: time) }
             try makeReady(&job, at: time)
             try tables.update(job)
@@ -39,6 +43,14 @@ extension JobMachine {
         }
         try admitHeld()
         return try details(of: id)
+    }
+
+    /// A retry by hand runs even a job that its next lease would cancel. Returns whether the row has to be written.
+    @discardableResult
+    private func spare(_ job: inout JobRow) throws(DatabaseFault) -> Bool {
+        guard try isSuperseded(job) else { return false }
+        try releaseKey(of: &job)
+        return true
     }
 
     /// Restarts a settled job with all its attempts. It takes its unique key again, unless another job now holds it.

@@ -50,6 +50,12 @@ struct JobRow: Sendable {
     /// When it is due, loses its lease, became ready or ended.
     var stateAt: WallTime { state == .ready ? JobRank.time(of: rank) : WallTime(milliseconds: rank) }
 
+    /// One more lost lease would kill it, so it may be what kills its workers.
+    var isSuspect: Bool { lostCount >= JobLimits.lostLeasesMax - 1 }
+
+    /// The rank that a held job gets once it is admitted, and 0 for all others.
+    var heldRank: UInt64 { state == .held ? JobRank.ready(head.priority, at: stateAt) : 0 }
+
     func summary(queue name: String) -> JobSummary {
         JobSummary(
             id: id, queue: name, type: type, state: state, priority: head.priority, attempt: attempt,
@@ -59,7 +65,7 @@ struct JobRow: Sendable {
 
 /// Ready jobs go by priority, then by the time at which they became ready (Job rule 20).
 package enum JobRank {
-    private static let timeBits: UInt64 = 48
+    static let timeBits: UInt64 = 48
     /// The time and the rank of a job that keeps its place between two runs, ahead of all priorities (Job rule 64).
     static let front = WallTime.zero
 
@@ -69,6 +75,9 @@ package enum JobRank {
     }
 
     static func time(of rank: UInt64) -> WallTime { WallTime(milliseconds: rank & (1 << timeBits - 1)) }
+
+    /// 0 for the highest priority, and for the front.
+    static func level(of rank: UInt64) -> UInt64 { rank >> timeBits }
 
     /// The first rank of the next lower priority.
     static func next(after rank: UInt64) -> UInt64 { (rank >> timeBits + 1) << timeBits }

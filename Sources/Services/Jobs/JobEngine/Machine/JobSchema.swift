@@ -97,6 +97,14 @@ enum JobSchema {
             job INTEGER PRIMARY KEY, unfinished INTEGER NOT NULL, completed INTEGER NOT NULL, dead INTEGER NOT NULL,
             cancelled INTEGER NOT NULL);
         """,
+        """
+        ALTER TABLE keyed ADD COLUMN type TEXT;
+        ALTER TABLE keyed ADD COLUMN turn INTEGER;
+        UPDATE keyed SET (type, rank, turn) = (SELECT type, rank, rank >> 48 << 56 FROM jobs WHERE jobs.id = keyed.id)
+            WHERE state = 1;
+        CREATE INDEX keyed_by_turn ON keyed (queue, turn, rank) WHERE turn IS NOT NULL;
+        CREATE INDEX keyed_by_type ON keyed (queue, type, turn, rank) WHERE turn IS NOT NULL;
+        """,
     ]
 
     /// Opening a file takes it only this far. A snapshot is the file itself, and the previous release refuses a later
@@ -195,6 +203,15 @@ enum JobSchema {
 
     /// Upgrades from version 8 to 9, within the caller's transaction.
     static func raiseFamilies(_ database: Database) throws(DatabaseFault) { try upgrade(database, to: familiesVersion) }
+
+    static let fairVersion = 10
+
+    static func hasFairTurns(_ database: Database) throws(DatabaseFault) -> Bool {
+        try version(of: database).tables >= fairVersion
+    }
+
+    /// Upgrades from version 9 to 10, within the caller's transaction.
+    static func raiseFairTurns(_ database: Database) throws(DatabaseFault) { try upgrade(database, to: fairVersion) }
 
     /// Brings the tables of a new or older file to `openingVersion`, and refuses a file that isn't ours to write.
     static func migrate(_ database: Database, _ partition: JobPartitionID) throws(JobStoreFault) {

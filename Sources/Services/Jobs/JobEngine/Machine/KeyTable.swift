@@ -25,6 +25,8 @@ final class KeyTable {
     private var touched: [Key] = []
     private var isTouched: Set<Key> = []
     private var knownWake: WallTime??
+    /// Nil until the tables have version 10.
+    private(set) var turns: TurnTable?
 
     private let selectRow: Statement
     private let insertRow: Statement
@@ -65,7 +67,10 @@ final class KeyTable {
             """)
         selectHeld = try database.prepare(
             "SELECT id \(jobs) AND state = \(JobState.held.rawValue) ORDER BY rank, id LIMIT ?")
+        try prepareTurns(database)
     }
+
+    func prepareTurns(_ database: Database) throws(DatabaseFault) { turns = try TurnTable(database) }
 
     func touch(_ key: Key) { if isTouched.insert(key).inserted { touched.append(key) } }
 
@@ -127,7 +132,8 @@ extension KeyTable {
             SELECT 1 FROM jobs LEFT JOIN keyed USING (id, queue, state)
             WHERE extras & \(JobRow.Extras.limit.rawValue) AND keyed.key IS NULL
             """)
-        return try unlisted.first { _ in true } == nil && unreadable.isEmpty
+        guard try unlisted.first({ _ in true }) == nil, unreadable.isEmpty else { return false }
+        return try TurnTable.isSound(in: database)
     }
 
     /// Call it after changing `limits` with a statement from outside this class.
@@ -147,6 +153,8 @@ extension KeyTable {
     func add(_ job: JobRow, _ limit: KeyLimit) throws(DatabaseFault) {
         let key = Key(queue: job.queue, name: limit.key)
         try bindState(of: job, to: insertJob.bind(key)).run()
+        // Only a salvage adds ready jobs.
+        if job.state == .ready { try turns?.update(job, entry: 0) }
         touch(key)
         let before = try row(of: key)
         guard before?.limit != limit.limit else { return }
@@ -154,8 +162,9 @@ extension KeyTable {
         try set(Row(limit: limit.limit, window: (isSameRate ? before?.window : nil) ?? RateWindow()), of: key)
     }
 
-    func update(_ job: JobRow) throws(DatabaseFault) {
+    func update(_ job: JobRow, entry: UInt64) throws(DatabaseFault) {
         touch(try key(of: job))
+        if let turns { return try turns.update(job, entry: entry) }
         try bindState(of: job, to: updateJob).run()
     }
 
@@ -165,8 +174,7 @@ extension KeyTable {
     }
 
     private func bindState(of job: JobRow, to statement: Statement) -> Statement {
-        let rank = job.state == .held ? JobRank.ready(job.head.priority, at: WallTime(milliseconds: job.rank)) : 0
-        return statement.bind(Int(job.state.rawValue)).bind(rank).bind(job.id.rawValue)
+        statement.bind(Int(job.state.rawValue)).bind(job.heldRank).bind(job.id.rawValue)
     }
 
     func key(of job: JobRow) throws(DatabaseFault) -> Key {
@@ -188,7 +196,7 @@ extension KeyTable {
         try countHeldFront.bind(key).bind(max).first { $0.int(0) } ?? 0
     }
 
-    /// Looks up each ready job, because `keyed` has the ranks of held jobs only.
+    /// Looks up each ready job, because `keyed` has their ranks only since version 10.
     func countReadyAtFront(of key: Key, max: Int) throws(DatabaseFault) -> Int {
         try countReadyFront.bind(key).bind(max).first { $0.int(0) } ?? 0
     }
@@ -206,5 +214,5 @@ extension KeyTable {
 
 extension Statement {
     @discardableResult
-    fileprivate func bind(_ key: KeyTable.Key) -> Statement { bind(key.queue.rawValue).bind(key.name) }
+    func bind(_ key: KeyTable.Key) -> Statement { bind(key.queue.rawValue).bind(key.name) }
 }

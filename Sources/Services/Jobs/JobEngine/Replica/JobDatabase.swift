@@ -163,7 +163,7 @@ extension JobDatabase {
             nextReady: due.ready.map { min($0, wake ?? .never) } ?? wake, nextLeaseEnd: due.leaseEnd,
             isUsed: machine.last.number > 0, automation: machine.automation?.status ?? AutomationStatus(),
             failures: machine.failures, waitCounts: machine.waitCounts, databases: machine.durableTables?.rows ?? [:],
-            hasFamilies: machine.families != nil)
+            hasFamilies: machine.families != nil, hasFairTurns: machine.hasFairTurns)
     }
 
     private func storeWrite(_ write: RaftWrite, _ admission: Admission, _ results: inout JobResults)
@@ -282,7 +282,8 @@ extension JobDatabase {
             case JobEntry.raiseSteps: try machine.migrateToVersion6()
             case JobEntry.raiseTurns: try machine.migrateToVersion7()
             case JobEntry.raiseOrder: try machine.migrateToVersion8()
-            default: try machine.migrateToVersion9()
+            case JobEntry.raiseFamilies: try machine.migrateToVersion9()
+            default: try machine.migrateToVersion10()
             }
             return .changed(count: 0, hasMore: false)
         }

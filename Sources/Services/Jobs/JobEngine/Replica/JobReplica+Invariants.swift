@@ -25,7 +25,7 @@ extension JobReplica {
         try invariant(changes.allSatisfy { probes[$0] == nil }, "a lease goes into the log only after its probe")
 
         guard timekeeper == nil else { return }
-        try invariant(reads.isEmpty && appends.isEmpty && !isRaising, "only a leader takes requests")
+        try invariant(reads.isEmpty && appends.isEmpty && raising == nil, "only a leader takes requests")
         try invariant(
             proposals.allSatisfy { $0.position.index <= raft.committed },
             "a former leader keeps only committed proposals")

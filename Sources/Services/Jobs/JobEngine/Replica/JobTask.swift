@@ -69,4 +69,6 @@ package struct JobDatabaseStatus: Sendable {
     var databases: [UInt8: DurableTables.Row] = [:]
     /// The tables have version 9.
     var hasFamilies = false
+    /// The tables have version 10.
+    var hasFairTurns = false
 }

@@ -28,6 +28,7 @@ extension JobSalvage {
         let states = JobState.allCases.map { "\($0)" }.joined(separator: " + ")
         let counted = max(copied, try Self.number("min(total(\(states)), 1e12) FROM queues", in: new))
         try new.execute(Self.repairs)
+        if !partialTables.isDisjoint(with: ["keys", "jobs"]) { try Self.spareJobsWithoutKeys(in: copy.machine) }
         try repairSteps(of: copy.machine)
         damage = try JobDamage(in: new)
         try damage.remove(from: new)
@@ -68,6 +69,7 @@ extension JobSalvage {
             try machine.migrateToVersion9()
             tables.append("families")
         }
+        if version >= JobSchema.fairVersion { try machine.migrateToVersion10() }
 
         let keys = ["attempts": "job", "tags": "hash", "keys": "queue", "steps": "job"]
         for table in tables
@@ -127,6 +129,19 @@ extension JobSalvage {
         where lost?.contains(QueueID(rawValue: id)) ?? true {
             try new.prepare("UPDATE queues SET paused = 1 WHERE id = ?").bind(id).run()
             pausedQueues.append(name)
+        }
+    }
+
+    /// A job whose debounce key is lost would look superseded, and be cancelled.
+    private static func spareJobsWithoutKeys(in machine: JobMachine) throws(DatabaseFault) {
+        guard machine.hasFairTurns else { return }
+        let select = try machine.database.prepare("SELECT id FROM jobs WHERE extras & ? ORDER BY id")
+        for id in try select.bind(Int(JobRow.Extras.key.rawValue)).all({ JobID(rawValue: $0.uint(0)) }) {
+            guard var job = try machine.tables.job(id), let key = job.head.unique, key.isDebounce,
+                try machine.keys.holder(of: key, type: job.type, in: job.queue, at: .zero) == nil
+            else { continue }
+            job.extras.remove(.key)
+            try machine.tables.update(job)
         }
     }
 

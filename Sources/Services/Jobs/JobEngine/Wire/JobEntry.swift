@@ -25,8 +25,10 @@ package struct JobEntry: Hashable, Sendable {
     static let raiseOrder: [UInt8] = [format, 25]
     /// The entry that gives a file version 9.
     static let raiseFamilies: [UInt8] = [format, 26]
-    static let raises = [raise, raiseSteps, raiseTurns, raiseOrder, raiseFamilies]
-    static let kindMax = Kind.deleteQueue.rawValue
+    /// The entry that gives a file version 10, once the upgrade is finished (Job rule 88).
+    static let raiseFairTurns: [UInt8] = [format, 31]
+    static let raises = [raise, raiseSteps, raiseTurns, raiseOrder, raiseFamilies, raiseFairTurns]
+    static let kindMax: UInt8 = 31
     private static let noID = WriteID(high: 0, low: 0)
 
     enum Kind: UInt8 {
@@ -57,6 +59,7 @@ package struct JobEntry: Hashable, Sendable {
         case spawn = 28
         case join = 29
         case deleteQueue = 30
+        // 31 is `raiseFairTurns`.
     }
 
     package init(_ command: JobCommand, id: WriteID? = nil, time: WallTime = .zero) {

@@ -140,6 +140,10 @@ package final class JobRestore: RestoreSink {
                 let detail = "The backup has durable databases: set groups.durable on all nodes first."
                 return completion(Problem(.conflict, detail))
             }
+            guard file.version <= held.storeSettings.readableVersion else {
+                let detail = "The backup is from a cluster whose upgrade was finished. Run first: tribe upgrade finish"
+                return completion(Problem(.conflict, detail))
+            }
             guard case .failure(let fault) = result else { return completion(nil) }
             let cause = fault.isDamage ? "was damaged when the backup was made" : "cannot be restored"
             completion(Problem(.storageFailed, "Job partition \(id.rawValue) \(cause): \(fault)."))

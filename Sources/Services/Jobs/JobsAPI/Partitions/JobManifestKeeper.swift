@@ -22,6 +22,8 @@ final class JobManifestKeeper {
     private let ask: (NodeID, [UInt8], @escaping ([UInt8]?) -> Void) -> Void
     /// Called after each attempt to save the manifest, and when a peer may have confirmed or outranked it.
     private let onChange: () -> Void
+    /// Called with the id of a cluster's first manifest, which this node has drafted. The draft waits for the callback.
+    var onFirstDraft: (UInt64, @escaping () -> Void) -> Void = { $1() }
 
     /// The time between two attempts to begin, or to learn that jobs have begun.
     private static let retryTime = Interval.seconds(1)
@@ -125,7 +127,12 @@ final class JobManifestKeeper {
     private func perform(_ directives: [JobBootstrapDirective]) {
         for directive in directives {
             switch directive {
-            case .keep: saveRecord { _ in }
+            case .keep:
+                guard manifest == nil, let draft = core.record.draft else {
+                    saveRecord { _ in }
+                    continue
+                }
+                onFirstDraft(draft.id) { [self] in saveRecord { _ in } }
             case .ask(let node, let question):
                 let tells = if case .begun = question { 1 } else { 0 }
                 telling += tells

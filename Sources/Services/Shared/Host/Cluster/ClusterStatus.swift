@@ -124,6 +124,7 @@ package struct ClusterStatus {
             json.member("status", issues.isEmpty ? "ok" : "degraded")
             json.array("issues") { json in for issue in issues { json.string(issue) } }
             if !warnings.isEmpty { json.array("warnings") { json in for text in warnings { json.string(text) } } }
+            if case let notes = findings.texts(.informs), !notes.isEmpty { json.member("notes", texts: notes) }
             json.array("nodes") { json in for member in snapshot.members { write(member, to: &json) } }
             json.array("missing") { json in for id in missing { json.string(id.text) } }
             json.member("departing", texts: departing.map(\.text))

@@ -57,7 +57,7 @@ package final class NodeCluster: @unchecked Sendable {
         self.shell = shell
         self.links = links
         if (dataDirectory?.durableMode ?? .off) >= .switched { shell.protocolFloor = Hello.versionWithDurableDatabases }
-        enforceGates()
+        enforceRegistry()
         shell.start(links)
     }
 

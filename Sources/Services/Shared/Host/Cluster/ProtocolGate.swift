@@ -11,7 +11,7 @@ package import Cluster
 /// writes the keys only once a job partition is used.
 ///
 /// Every peer of this release speaks version 11, so no feature waits for these gates here. Nodes of 0.8.0 still do, and
-/// read each key by name.
+/// read each key by name. `UpgradeGate` is the one that features of this release wait for.
 package enum ProtocolGate: UInt16, CaseIterable, Sendable {
     /// Job files of version 6, since 0.5.0.
     case stepEvents = 8
@@ -47,9 +47,11 @@ extension NodeCluster {
         registry.change(due.map { ($0.key, Array("\($0.rawValue)".utf8)) }, by: "upgrade") { _ in completion() }
     }
 
-    /// Refuses the peers that an open gate leaves behind.
-    func enforceGates() {
+    /// Refuses the peers that the registry rules out: those that an open gate leaves behind, and after a restore those
+    /// that the roster does not list. They may be the lost cluster, whose roster is newer and whose data is older.
+    func enforceRegistry() {
         if let gate = ProtocolGate.allCases.last(where: registry.view.isOpen) { shell?.require(version: gate.rawValue) }
+        shell?.acceptsIntroductions = registry.view.lastRestore == nil
     }
 
     /// Called when the links have changed.
@@ -58,5 +60,5 @@ extension NodeCluster {
         openGates()
     }
 
-    private var otherNodes: [NodeID] { view.snapshot.roster.nodes.map(\.id).filter { $0 != view.snapshot.own.id } }
+    var otherNodes: [NodeID] { view.snapshot.roster.nodes.map(\.id).filter { $0 != view.snapshot.own.id } }
 }

@@ -172,7 +172,7 @@ package final class NodeRegistry: @unchecked Sendable {
         for loop in node.group.loops {
             loop.executeHereOrThere { LoopParts.of(loop).registry.adopt(view) }
         }
-        LoopParts.of(loop).nodeCluster.enforceGates()
+        LoopParts.of(loop).nodeCluster.enforceRegistry()
         node.services.enterEach { $0.registryChanged(view) }
         reviewCopyMark()
         scheduleTidying()

@@ -10,6 +10,8 @@ package struct Trouble: Sendable {
         case degradesCluster
         /// A use of a single node that stops working once there is a second one.
         case hindersGrowth
+        /// Nothing is at risk. Only the node that was asked reports it.
+        case informs
     }
 
     /// The names in `tribe_condition`, beside those of `ClusterCondition`. Each fires the alert `needs-attention`.

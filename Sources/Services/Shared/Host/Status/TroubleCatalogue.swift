@@ -8,7 +8,7 @@ extension Trouble {
         databasesLackDirectory, databasesVolatile, databaseLoading, databaseLogless, databaseCannotMoveIn,
         databaseTooLarge, databaseMemoryShort, databaseUnreadable, databaseDiskShort, callsRefused, scriptsEnded,
         commandsMissing, subscriberDeaf, singleNodeCalls, listenersFull, jobsWithoutMajority, jobsAwaitUnlisted,
-        soleVoterDoubted, jobsAtRisk, jobsMoving, jobNotice, restoreAwaited, redoFilesFailing,
+        soleVoterDoubted, jobsAtRisk, jobsMoving, jobNotice, restoreAwaited, redoFilesFailing, upgradeUnfinished,
     ]
 
     // MARK: Settings and access
@@ -176,6 +176,11 @@ extension Trouble {
     package static let jobNotice = Trouble(
         .degradesCluster, "…: …", example: "n2: …",
         note: "a problem of that node's [job store](job-store.md), and the remedy")
+    package static let upgradeUnfinished = Trouble(
+        .informs,
+        "the upgrade is not finished, so the cluster can still go back to 0.9.0. Once all nodes run well on this "
+            + "release: tribe upgrade finish",
+        note: "only a note; see [Finish the upgrade](operations.md#finish-the-upgrade)")
     /// Only a warning, because the operator waits for a healthy cluster before restoring.
     package static let restoreAwaited = Trouble(
         .warns, "takes no jobs and serves no durable database until `tribe restore` has run (jobs.awaitRestore)",

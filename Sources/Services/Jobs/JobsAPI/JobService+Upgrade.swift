@@ -1,0 +1,104 @@
+import Cluster
+import Host
+import JobEngine
+import Logging
+import Raft
+import Reactor
+import Web
+
+/// Whether the job tables may leave the version of the previous release (Job rule 88).
+enum UpgradeState {
+    /// Jobs have not begun, or this node's manifest may not be the cluster's.
+    case unknown
+    case unfinished
+    case finished
+}
+
+// Opens and enforces the `UpgradeGate`. Runs on the first loop.
+extension JobService.Parts {
+    /// Nil unless this node's manifest is that of the cluster.
+    private var gate: UpgradeGate? {
+        guard !keeper.isUnconfirmed, keeper.outrankedBy.isEmpty, let id = keeper.manifest?.id,
+            id == partitions.manifest?.id
+        else { return nil }
+        return UpgradeGate(manifestID: id)
+    }
+
+    /// A node that has only run alone refuses no peer: it may be about to join a cluster of the previous release.
+    private var hasSharedJobs: Bool {
+        let own = partitions.own.id
+        return keeper.manifest?.partitions.contains { $0.founder.id != own } == true
+            || partitions.views.contains { view in
+                view.members.voters.contains { $0.id != own }
+                    || view.copies.contains { $0.key.id != own && $0.value.state == .open }
+            }
+    }
+
+    /// Call it when the registry, the manifest or the partitions have changed.
+    func reviewUpgrade() {
+        partitions.upgrade = gate.map { cluster.registry.view.isOpen($0) ? .finished : .unfinished } ?? .unknown
+        if partitions.upgrade == .finished, hasSharedJobs { cluster.enforceUpgrade() }
+    }
+
+    /// A new cluster has no release to go back to, unless one of its nodes runs that.
+    func openGate(ofNewManifest id: UInt64, completion: @escaping () -> Void) {
+        let (older, absent) = cluster.upgradeObstacles
+        guard older.isEmpty, absent.isEmpty else { return completion() }
+        cluster.open(UpgradeGate(manifestID: id), by: "upgrade") { _ in completion() }
+    }
+
+    /// Answers whether the upgrade is finished. Without `isConfirmed` it only checks that it could be.
+    func finishUpgrade(isConfirmed: Bool, by author: String, completion: @escaping (Result<Bool, Problem>) -> Void) {
+        guard let gate else {
+            let reply: JobReply =
+                keeper.outrankedBy.isEmpty ? .notBegun(missing: keeper.missing) : .outranked(by: keeper.outrankedBy)
+            return completion(.failure(Problem(reply) ?? Problem(.conflict, "Jobs have not begun.")))
+        }
+        guard !cluster.registry.view.isOpen(gate) else { return completion(.success(true)) }
+        if let problem = objectionToFinish { return completion(.failure(problem)) }
+        guard isConfirmed else { return completion(.success(false)) }
+
+        partitions.logger.info("the upgrade is finished", metadata: ["by": "\(author)"])
+        cluster.open(gate, by: author) { outcome in
+            // Whoever has overtaken the change has made the same one.
+            if case .overtaken = outcome { return completion(.success(true)) }
+            completion(Result { () throws(Problem) in try outcome.pending() }.map { _ in true })
+        }
+    }
+
+    private var objectionToFinish: Problem? {
+        let (older, absent) = cluster.upgradeObstacles
+        let reasons = [
+            older.isEmpty ? nil : "An older release still runs on \(older.phrase).",
+            absent.isEmpty ? nil : "There is no link to \(absent.phrase).",
+        ].compactMap(\.self)
+        guard !reasons.isEmpty else { return nil }
+        let remedy = "Every node of cluster.json has to be up, and to run this release."
+        return Problem(.conflict, (reasons + [remedy]).joined(separator: " "))
+    }
+}
+
+enum UpgradeHandlers {
+    static let finish: APIRoute.Handler = { service, exchange, body in
+        guard exchange.admitsToWholeCluster(),
+            let isConfirmed = exchange.readJSON(body, { $0.required("confirm", .boolean) })
+        else { return }
+        let call = JobExchange(service, exchange)
+        let author = exchange.authorName
+        let home = exchange.loop
+        call.jobs.tellLater { jobs in
+            guard let parts = jobs.parts else { preconditionFailure("a request before the start") }
+            parts.finishUpgrade(isConfirmed: isConfirmed, by: author) { result in
+                home.executeHereOrThere { answer(call, result) }
+            }
+        }
+    }
+
+    private static func answer(_ call: JobExchange, _ result: Result<Bool, Problem>) {
+        guard call.exchange.isAnswerable else { return }
+        switch result {
+        case .success(let isFinished): call.answer { $0.member("finished", isFinished) }
+        case .failure(let problem): call.exchange.respond(problem)
+        }
+    }
+}
