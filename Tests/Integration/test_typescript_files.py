@@ -90,7 +90,8 @@ def test_the_first_program_of_the_readme_runs(project):
 
 APPLICATION = """
 import { breaker, cacheWithRefresh, enqueue, processQueue, safeStripeCall, withMetrics } from 'tribe-client'
-import { cancelJob, createTribe, listJobs, receive, retryJob } from 'tribe-client'
+import { cancelJob, cancelJobs, createTribe, enqueueMany, TribeError } from 'tribe-client'
+import { listJobs, receive, retryJob } from 'tribe-client'
 import { listen } from 'tribe-client/browser'
 
 interface Mail { to: string }
@@ -118,7 +119,11 @@ export async function use() {
     await step.spawn('once', [{ type: 'payout', unique: 'a' }])
     await enqueue('reindex', 7, { debounce: { key: 'tour:7', for: '30s', max: 300 } })
   })
-  return { since, done, charge, rate }
+  await processQueue('import', (_, job) => job.progress({ since: Date.parse(job.enqueuedAt) }))
+  const cancelled: number = await cancelJobs({ tag: 'booking:7' })
+  await enqueueMany([{ type: 'remind', payload: 7, replace: 'booking:7', expiresIn: '1h' }])
+    .then(([first]) => first?.id, (error: TribeError) => error.ids?.[0])
+  return { since, done, charge, rate, cancelled }
 }
 
 export const stop: () => void = listen<Mail>('/api/live', { onEvent: (mail, channel) => mail.to + channel })

@@ -59,12 +59,15 @@ export function cacheChangesOver(connection: Connection) {
   const running = new Map<string, RunningChanges>()
   /** By path or lease name, in the order of `until`. */
   const repairs = new Map<string, Repair>()
-  const places = makePlaces<Repair>(repairRequestsMax, repairTime)
+  const deletionPlaces = makePlaces<Repair>(repairRequestsMax, repairTime)
+  const leasePlaces = makePlaces<Repair>(repairRequestsMax, repairTime)
   let callCount = 0
   onReset(() => {
     running.clear()
     repairs.forEach(end)
   })
+
+  const placesOf = (repair: Repair) => repair.leaseName ? leasePlaces : deletionPlaces
 
   const isPending = (repair: Repair): boolean => repairs.get(nameOfRepair(repair)) === repair
 
@@ -163,7 +166,7 @@ export function cacheChangesOver(connection: Connection) {
   }
 
   async function tryOnce(repair: Repair): Promise<void> {
-    const leave = await Promise.resolve(places.take(repair)).catch(() => undefined)
+    const leave = await Promise.resolve(placesOf(repair).take(repair)).catch(() => undefined)
     if (!leave) return
 
     try {
@@ -193,7 +196,7 @@ export function cacheChangesOver(connection: Connection) {
     repairs.delete(nameOfRepair(repair))
     repair.endRequest?.()
     repair.endPause?.()
-    places.dismiss(repair, 'the repair has ended')
+    placesOf(repair).dismiss(repair, 'the repair has ended')
   }
 
   return {

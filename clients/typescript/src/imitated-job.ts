@@ -3,6 +3,7 @@ import type { ChildCounts, JobDetails } from './api.js'
 import { jobDefaults, type NewJob } from './imitated-options.js'
 import type { ImitatedSteps } from './imitated-steps.js'
 import { splitTrace, withoutTrace } from './imitated-traces.js'
+import type { Turn } from './imitated-turns.js'
 import { payloadOf, typedTag } from './jobs.js'
 
 // ---- One job of the imitated node, and its family ----
@@ -16,6 +17,12 @@ export interface StoredJob {
   state: 'waiting' | 'leased' | 'completed' | 'dead' | 'cancelled'
   enqueuedAt: number
   runAt: number
+  /** No attempt starts after this time. */
+  startBy?: number | undefined
+  /** It was cancelled for that reason. */
+  hasExpired?: boolean
+  /** It had started when a newer job took its `debounce` or `replace` key. */
+  isSuperseded?: boolean
   /** When it last ended. */
   finishedAt?: number
   attempt: number
@@ -31,11 +38,20 @@ export interface StoredJob {
   savedWith?: string
   /** It is only changing runs, and goes before the jobs of every priority. */
   keepsPlace?: boolean
+  progress?: unknown
   result?: unknown
 }
 
+/** Keys of all kinds apply within one queue. */
+export const keyIn = (queue: string, ...parts: string[]): string => JSON.stringify([queue, ...parts])
+
 export const priorityOf = (job: StoredJob): number => job.given.priority ?? jobDefaults.priority
 export const attemptsMaxOf = (job: StoredJob): number => job.given.maxAttempts ?? jobDefaults.maxAttempts
+
+export const turnOf = (job: StoredJob): Turn => ({
+  id: job.id, queue: job.queue, type: job.given.type, priority: priorityOf(job), runAt: job.runAt,
+  keepsPlace: job.keepsPlace ?? false,
+})
 
 export const isUnfinished = (job: StoredJob): boolean => job.state === 'waiting' || job.state === 'leased'
 

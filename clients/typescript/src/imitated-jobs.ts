@@ -1,9 +1,11 @@
 import type { TestJob, TestSchedule } from './api-testing.js'
 import type { JobDetails, TimeSpan } from './api.js'
 import { attemptsMaxOf, childCountsOf, descendantsOf, isUnfinished, joinResultOf } from './imitated-job.js'
-import { priorityOf, shownJob, shownParts, type StoredJob } from './imitated-job.js'
+import { keyIn, priorityOf, shownJob, shownParts, turnOf, type StoredJob } from './imitated-job.js'
+import { ImitatedKeys } from './imitated-keys.js'
+import { ImitatedLimits } from './imitated-limits.js'
 import { checkChildren, checkJob, checkLease, checkSchedule } from './imitated-options.js'
-import { debounceTimesOf, jobDefaults, pauseAfter, type NewJob } from './imitated-options.js'
+import { debounceTimesOf, dueTimeOf, jobDefaults, pauseAfter, startByOf, type NewJob } from './imitated-options.js'
 import { ImitatedSteps } from './imitated-steps.js'
 import { splitTrace, withTrace } from './imitated-traces.js'
 import { ImitatedTurns } from './imitated-turns.js'
@@ -34,9 +36,6 @@ export interface ImitatedJobs {
   leaseNext(types: string[]): { leased: LeasedJob; shown: TestJob; isDead(): boolean } | undefined
 }
 
-/** Keys of all kinds apply within one queue. */
-const keyIn = (queue: string, ...parts: string[]): string => JSON.stringify([queue, ...parts])
-
 const jobStates = ['scheduled', 'ready', 'held', 'leased', 'retrying', 'completed', 'dead', 'cancelled']
 
 const isCondition = (member: any): boolean =>
@@ -52,29 +51,23 @@ function retryConditionOf(body: string): { state: string; at?: string } | undefi
 export function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
   const jobs = new Map<string, StoredJob>()
   const turns = new ImitatedTurns()
-  const leasedJobs = new Set<StoredJob>()
+  const keys = new ImitatedKeys(now)
+  const limits = new ImitatedLimits(now)
   const schedules = new Map<string, TestSchedule>()
-  /** `until`: the end of a window, and else infinite. */
-  const uniqueKeys = new Map<string, { job: StoredJob; until: number }>()
-  /** The newest job of each key. It holds the key until it is leased or ends. */
-  const debounceKeys = new Map<string, StoredJob>()
   const idempotencyKeys = new Map<string, { body: string; answer: Answer; until: number }>()
-  /** When the jobs with a `limit.key` have started, within the period of its rate. */
-  const limitedStarts = new Map<string, number[]>()
 
   /** Every change of a job's state or `runAt` ends here, so that the indexes and its parent's counts follow. */
   function setState(job: StoredJob, state: StoredJob['state']): void {
-    const { id, queue, given: { type }, runAt, keepsPlace = false, parent } = job
+    const { parent } = job
     if (parent) {
       parent.childStates![job.state]--
       parent.childStates![state]++
     }
     job.state = state
 
-    if (state === 'waiting') turns.put({ id, queue, type, priority: priorityOf(job), runAt, keepsPlace })
-    else turns.remove(id)
-    if (state === 'leased') leasedJobs.add(job)
-    else leasedJobs.delete(job)
+    if (state === 'waiting') turns.put(turnOf(job))
+    else turns.remove(job.id)
+    limits.noteChange(job)
   }
 
   function waitUntilDue(job: StoredJob, runAt: number): void {
@@ -82,32 +75,18 @@ export function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
     setState(job, 'waiting')
   }
 
-  function uniqueHolder(queue: string, { unique }: NewJob): StoredJob | undefined {
-    const held = unique && uniqueKeys.get(keyIn(queue, unique.key))
-    return held && now() < held.until ? held.job : undefined
-  }
+  /** Gives the payload to the job that has the same `debounce` or `replace` key, and returns that job. */
+  function maybeReplace(queue: string, given: NewJob): StoredJob | undefined {
+    const job = keys.replaceable(queue, given)
+    if (!job) return undefined
 
-  function takeUniqueKey(job: StoredJob): void {
-    const { unique } = job.given
-    if (!unique || uniqueHolder(job.queue, job.given)) return
-    const until = job.enqueuedAt + inMilliseconds(unique.window ?? Infinity, 'window')
-    uniqueKeys.set(keyIn(job.queue, unique.key), { job, until })
-  }
-
-  function freeUniqueKey(job: StoredJob, ...moments: string[]): void {
-    const { unique } = job.given
-    if (!unique || !moments.includes(unique.until) || uniqueHolder(job.queue, job.given) !== job) return
-    uniqueKeys.delete(keyIn(job.queue, unique.key))
-  }
-
-  /** Gives the payload to the job that holds the debounce key, and returns that job. */
-  function maybeDebounce(queue: string, { type, payload, debounce }: NewJob): StoredJob | undefined {
-    const job = debounce && debounceKeys.get(keyIn(queue, type, debounce.key))
-    if (!job || job.attempts.length || job.finishedAt !== undefined) return undefined
-
-    job.given.payload = payload
-    const { quiet, max } = debounceTimesOf(debounce)
-    if (stateOf(job) === 'scheduled') waitUntilDue(job, Math.min(now() + quiet, job.enqueuedAt + max))
+    job.given.payload = given.payload
+    const dueAt = dueTimeOf(given, now())
+    if (!given.debounce) waitUntilDue(job, dueAt)
+    else if (stateOf(job) === 'scheduled') {
+      waitUntilDue(job, Math.min(dueAt, job.enqueuedAt + debounceTimesOf(given.debounce).max))
+    }
+    job.startBy = startByOf(given, Math.max(job.runAt, now()))
     return job
   }
 
@@ -118,17 +97,21 @@ export function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
   function add(queue: string, given: NewJob, idempotencyKey?: string): StoredJob {
     checkRoomFor(1)
     const enqueuedAt = now()
-    const delay = inMilliseconds(given.debounce?.for ?? given.delay ?? 0, 'delay')
-    const runAt = given.runAt ? Date.parse(given.runAt) : enqueuedAt + delay
+    const runAt = dueTimeOf(given, enqueuedAt)
     const job: StoredJob = {
-      id: nextSerial(), queue, given, idempotencyKey, state: 'waiting', enqueuedAt, runAt: Math.max(runAt, enqueuedAt),
-      attempt: 0, attempts: [], steps: new ImitatedSteps(),
+      id: nextSerial(), queue, given, idempotencyKey, state: 'waiting', enqueuedAt, runAt,
+      startBy: startByOf(given, runAt), attempt: 0, attempts: [], steps: new ImitatedSteps(),
     }
     jobs.set(job.id, job)
     setState(job, 'waiting')
-    if (given.debounce) debounceKeys.set(keyIn(queue, given.type, given.debounce.key), job)
-    takeUniqueKey(job)
+    keys.noteNew(job)
     return job
+  }
+
+  function enqueue(given: NewJob, headers: Asked['headers'], idempotencyKey?: string): { id: string; duplicate?: true } {
+    const queue = given.queue ?? jobDefaults.queue
+    const holder = keys.uniqueHolder(queue, given) ?? maybeReplace(queue, given)
+    return holder ? { id: holder.id, duplicate: true } : { id: add(queue, withTrace(given, headers), idempotencyKey).id }
   }
 
   function enqueueOnce({ body, headers, query }: Asked): Answer {
@@ -144,33 +127,41 @@ export function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
     }
     // The client sends `keyFor` with the keys that it makes up itself.
     const keyFor = query.get('keyFor') as TimeSpan | null
-    const holder = uniqueHolder(queue, given) ?? maybeDebounce(queue, given)
-    const answer = holder ? answerWith(200, { id: holder.id, duplicate: true })
-      : answerWith(202, { id: add(queue, withTrace(given, headers), keyFor ? undefined : key).id })
+    const enqueued = enqueue(given, headers, keyFor ? undefined : key)
+    const answer = answerWith(enqueued.duplicate ? 200 : 202, enqueued)
     idempotencyKeys.set(keyIn(queue, key), { body, answer, until: now() + inMilliseconds(keyFor ?? '24h', 'keyFor') })
     return answer
   }
 
-  /** Throws if the job's `limit` would hold it back. */
-  function countAgainstLimit({ queue, given: { limit } }: StoredJob): void {
-    if (!limit) return
-    const since = now() - inMilliseconds(limit.rate?.per ?? 0, 'per')
-    const starts = (limitedStarts.get(keyIn(queue, limit.key)) ?? []).filter(time => time > since)
-    const running = [...leasedJobs].filter(job => job.queue === queue && job.given.limit?.key === limit.key)
-    if (starts.length >= (limit.rate?.count ?? Infinity) || running.length >= (limit.concurrency ?? Infinity)) {
-      throw notImitated(`a job that waits for its limit '${limit.key}'`)
-    }
-    limitedStarts.set(keyIn(queue, limit.key), [...starts, now()])
+  /** The client makes up the idempotency key of a batch, and has no reason to repeat one here. */
+  function enqueueBatch({ body, headers }: Asked): Answer {
+    const batch: NewJob[] = JSON.parse(body).jobs
+    batch.forEach((given, index) => checkJob(given, now(), `/jobs/${index}`))
+    checkRoomFor(batch.length)
+    return answerWith(202, { results: batch.map(given => enqueue(given, headers)) })
+  }
+
+  /** Cancels a job that has expired or is superseded, unless it has steps or notifications. */
+  function maybeCancelOutdated(job: StoredJob): boolean {
+    const hasExpired = now() > (job.startBy ?? Infinity)
+    if (!hasExpired && !job.isSuperseded || job.steps.list().length) return false
+    job.hasExpired = hasExpired
+    cancel(job)
+    return true
   }
 
   function nextDue(types: string[], queue?: string): StoredJob | undefined {
-    const id = turns.next(now(), types, queue)
-    return id === undefined ? undefined : jobs.get(id)
+    for (let id; (id = turns.next(now(), types, queue));) {
+      const head = jobs.get(id)!
+      const job = limits.passerOf(head, types) ?? head
+      if (!maybeCancelOutdated(job)) return job
+    }
+    return undefined
   }
 
   function lease(job: StoredJob): LeasedJob {
-    countAgainstLimit(job)
-    freeUniqueKey(job, 'started')
+    limits.takeSlot(job)
+    keys.noteStart(job)
     setState(job, 'leased')
     job.keepsPlace = false
     job.token = nextSerial()
@@ -209,7 +200,7 @@ export function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
     setState(job, state)
     job.finishedAt = now()
     job.keepsPlace = false
-    freeUniqueKey(job, 'started', 'finished')
+    keys.noteEnd(job)
     if (job.parent) maybeWake(job.parent)
     const next = { completed: job.given.onComplete, dead: job.given.onDead, cancelled: undefined }[state]
     if (!next) return
@@ -242,13 +233,15 @@ export function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
   /** Oldest first. */
   function matching(query: URLSearchParams): StoredJob[] {
     const [queue, type, state, tag, parent] = listFilters.map(name => query.get(name) ?? undefined)
+    const wantsUnfinished = state === 'unfinished' && Boolean(tag || parent)
     const isValid = [queue, type, tag].every(name => name === undefined || isJobName(name))
-      && (state === undefined || jobStates.includes(state)) && (parent === undefined || /^[0-9a-f]{16}$/.test(parent))
+      && (state === undefined || wantsUnfinished || jobStates.includes(state))
+      && (parent === undefined || /^[0-9a-f]{16}$/.test(parent))
     if (!isValid) throw new Refusal(422, 'invalid_parameter', 'A filter needs a valid name, state or id.')
 
     const candidates = parent ? jobs.get(parent)?.children ?? [] : [...jobs.values()]
     return candidates.filter(job => job.queue === (queue ?? job.queue) && job.given.type === (type ?? job.given.type)
-      && (!state || stateOf(job) === state) && (!tag || job.given.tags?.includes(tag)))
+      && (wantsUnfinished ? isUnfinished(job) : !state || stateOf(job) === state) && (!tag || job.given.tags?.includes(tag)))
   }
 
   function listed(job: StoredJob): object {
@@ -293,6 +286,7 @@ export function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
 
   const routes: Routes = {
     'POST /v1/jobs': enqueueOnce,
+    'POST /v1/jobs/batch': enqueueBatch,
 
     async 'POST /v1/queues/*/lease'({ body, signal }, queue) {
       const request = JSON.parse(body)
@@ -310,7 +304,7 @@ export function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
     'GET /v1/queues/*': (_, name) => answerWith(200, { name, paused: false }),
 
     // A lease never expires, as its worker lives in the same process.
-    'POST /v1/jobs/*/extend': forHolder('running', () => undefined),
+    'POST /v1/jobs/*/extend': forHolder('running', (job, { progress }) => { job.progress = progress ?? job.progress }),
 
     'POST /v1/jobs/*/complete': forHolder('completed', (job, { result }) => {
       job.result = result
@@ -381,6 +375,7 @@ export function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
       if (query.has('wait') && isUnfinished(job)) throw notImitated('waiting for a job to end')
       return answerWith(200, {
         ...fieldsOf(job), ...stateTimeOf(job), state: stateOf(job), result: job.result, attempts: job.attempts,
+        progress: job.progress, ...job.startBy && { startBy: new Date(job.startBy) }, ...job.hasExpired && { expired: true },
         ...job.children && { children: childCountsOf(job) },
       })
     },
@@ -408,8 +403,10 @@ export function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
       if (job.state !== 'waiting') {
         job.attempt = 0
         job.result = undefined
-        takeUniqueKey(job)
       }
+      job.startBy = undefined
+      job.hasExpired = false
+      keys.noteRetry(job)
       putBack(job, 0)
       return answerWith(200)
     },

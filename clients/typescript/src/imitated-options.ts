@@ -15,6 +15,8 @@ export interface NewJob extends Pick<EnqueueOptions, 'queue' | 'delay' | 'priori
   runAt?: string
   unique?: { key: string; until: 'finished' | 'started' | 'window'; window?: TimeSpan }
   debounce?: Debounce
+  replace?: string
+  expiresIn?: TimeSpan
   onComplete?: NewJob
   onDead?: NewJob
 }
@@ -73,6 +75,7 @@ const isForbidden: Rule = () => false
 const followUpRules = (): Record<string, Rule> => ({
   type: isJobName, payload: () => true, priority: integerIn(0, 9), maxAttempts: integerIn(1, 1000),
   timeout: spanBetween('100ms', '1d'), tags: tagsUpTo(jobTagsMax - 1), limit: isLimit, backoff: isBackoff,
+  expiresIn: spanBetween('1ms', '365d'),
 })
 
 export const payloadBytesOf = (job: NewJob | undefined): number =>
@@ -86,6 +89,7 @@ export function checkJob(job: NewJob, now: number, pointer = ''): void {
     delay: spanBetween(0, `${delayMax}ms`), runAt: time => !job.delay && timeOf(time) >= 0 && timeOf(time) <= now + delayMax,
     unique: objectOf({ key: isJobName, until: oneOf('finished', 'started', 'window'), window: spanBetween('1ms', '365d') }, 'key'),
     debounce: (debounce, place) => !job.unique && !job.delay && !job.runAt && isDebounce(debounce, place),
+    replace: key => !job.unique && !job.debounce && isJobName(key),
   }, 'type')(job, pointer)
 
   if (payloadBytesOf(job.onComplete) + payloadBytesOf(job.onDead) > planBytesMax) {
@@ -101,11 +105,11 @@ export function checkChildren(jobs: NewJob[], parentQueue: string, now: number):
   if (utf8Of(JSON.stringify(jobs)).length > spawnBytesMax) {
     throw new Refusal(413, 'payload_too_large', `The jobs have more than ${spawnBytesMax} bytes.`)
   }
-  const checkChild = objectOf({ tags: tagsUpTo(jobTagsMax - 1), unique: isForbidden, debounce: isForbidden })
+  const checkChild = objectOf({ tags: tagsUpTo(jobTagsMax - 1), unique: isForbidden, debounce: isForbidden, replace: isForbidden })
   jobs.forEach((job, index) => {
-    const { queue, tags, unique, debounce } = job
+    const { queue, tags, unique, debounce, replace } = job
     checkJob(job, now, `/jobs/${index}`)
-    checkChild({ tags, unique, debounce }, `/jobs/${index}`)
+    checkChild({ tags, unique, debounce, replace }, `/jobs/${index}`)
     if (queue && queue !== parentQueue) throw new Refusal(409, 'conflict', "A child belongs in its parent's queue.")
   })
 }
@@ -114,8 +118,8 @@ export function checkChildren(jobs: NewJob[], parentQueue: string, now: number):
 export function checkSchedule(job: NewJob, misfire: unknown, now: number): void {
   checkJob(job, now)
   objectOf({ misfire: oneOf('fire_once', 'skip') })({ misfire }, '')
-  const rules = { tags: tagsUpTo(jobTagsMax - 2), runAt: isForbidden, debounce: isForbidden }
-  objectOf(rules)({ tags: job.tags, runAt: job.runAt, debounce: job.debounce }, '/job')
+  const rules = { tags: tagsUpTo(jobTagsMax - 2), runAt: isForbidden, debounce: isForbidden, replace: isForbidden }
+  objectOf(rules)({ tags: job.tags, runAt: job.runAt, debounce: job.debounce, replace: job.replace }, '/job')
   if (payloadBytesOf(job) > planBytesMax) {
     throw new Refusal(422, 'invalid_body', `/job/payload has more than ${planBytesMax} bytes`)
   }
@@ -134,6 +138,15 @@ export function debounceTimesOf(debounce: Debounce): { quiet: number; max: numbe
   const quiet = inMilliseconds(debounce.for, 'for')
   return { quiet, max: debounce.max ? inMilliseconds(debounce.max, 'max') : 10 * quiet }
 }
+
+/** When a new job is due. */
+export function dueTimeOf({ runAt, debounce, delay }: NewJob, now: number): number {
+  return runAt ? Math.max(Date.parse(runAt), now) : now + inMilliseconds(debounce?.for ?? delay ?? 0, 'delay')
+}
+
+/** The time after which no attempt starts. */
+export const startByOf = ({ expiresIn }: NewJob, dueAt: number): number | undefined =>
+  expiresIn ? dueAt + inMilliseconds(expiresIn, 'expiresIn') : undefined
 
 /** Milliseconds. A bound that is not given makes room for the one that is. */
 function backoffOf({ backoff }: Pick<NewJob, 'backoff'>): { base: number; max: number } {

@@ -104,6 +104,13 @@ export class ImitatedTurns {
     }
   }
 
+  /** The id of the next due job of these types, for each queue that has one. */
+  nextOfEachQueue(now: number, types: string[]): string[] {
+    this.next(now, [])
+    const queues = new Set(types.flatMap(type => [...this.due.get(type)?.keys() ?? []]))
+    return [...queues].flatMap(queue => this.next(now, types, queue) ?? [])
+  }
+
   private heapsOf(type: string, queue: string | undefined): TurnHeap[] {
     const queues = this.due.get(type)
     if (queue === undefined) return [...queues?.values() ?? []]

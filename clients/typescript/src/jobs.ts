@@ -1,9 +1,11 @@
 import type { JobFilter, ListedJob } from './api-lists.js'
-import { TribeError, type EnqueueOptions, type JobDetails, type ScheduleOptions, type TimeSpan } from './api.js'
+import { TribeError, type EnqueueOptions, type JobDetails, type JobToEnqueue } from './api.js'
+import type { ScheduleOptions, TimeSpan } from './api.js'
 import { problemOf, type Connection, type Question } from './connection.js'
 import { DebounceOrder, type Enqueued } from './debounce-order.js'
 import { isPassing } from './failures.js'
 import { notImitated } from './imitation.js'
+import { splitIntoBatches, type PreparedJob } from './job-batches.js'
 import { randomName } from './platform.js'
 import { clock, inMilliseconds, optionError, sleep, spanText } from './time.js'
 import { runInSpan, sendSpanOf, traceHeader } from './tracing.js'
@@ -71,6 +73,19 @@ export const isUnknownMember = (error: any, name: string): boolean =>
 const needsNewerNodes = (call: string, consequence = ''): TribeError =>
   new TribeError(`${call} needs Tribe 0.9.0 on all nodes${consequence}`, 503, 'upgrade_pending')
 
+/** The request needs the operator's `tribe upgrade finish`, so another try soon is no use. */
+export const awaitsFinish = (error: any): boolean =>
+  error?.code === 'upgrade_pending' && error.message.includes('tribe upgrade finish')
+
+/** Says what is missing if an older node has refused an option of a job as unknown. */
+function explainOlderNode(error: any): never {
+  const unknownOption = /(?: (?:\/jobs\/\d+)?\/(debounce|replace)|\/(expiresIn)) unknown member/
+  const option = error?.status === 422 && unknownOption.exec(error.message)?.slice(1).join('')
+  if (!option) throw error
+  const needs = option === 'debounce' ? '0.8.0 on all nodes' : '0.10.0 on all nodes, and then `tribe upgrade finish`'
+  throw new TribeError(`${option} needs Tribe ${needs}`, 503, 'upgrade_pending')
+}
+
 /** The option `unique` as a node takes it. Members that the client does not know are left for the node to refuse. */
 function uniqueOf(unique: NonNullable<EnqueueOptions['unique']>): object {
   if (typeof unique !== 'object' || !unique) return { key: unique, until: 'finished' }
@@ -88,14 +103,14 @@ function debounceOf(debounce: NonNullable<EnqueueOptions['debounce']>): object {
 
 /** A job as a node takes it. */
 export function jobOf(type: string, payload: unknown, options: EnqueueOptions, warn: (text: string) => void): object {
-  const { delay, unique, debounce, ...rest } = options
+  const { delay, unique, debounce, expiresIn, ...rest } = options
   // JSON would turn it into null, which means now.
   if (rest.runAt instanceof Date && Number.isNaN(+rest.runAt)) throw optionError('runAt is an invalid Date')
   const { text, hasTypes } = encode(payload, false, warn)
-  // A debounced job keeps its first tags, and may get a payload with marks later.
-  const isTyped = hasTypes || debounce != null
+  // A debounced or replaced job keeps its first tags, and may get a payload with marks later.
+  const isTyped = hasTypes || debounce != null || rest.replace != null
   warnOfLosses([rest.onComplete, rest.onDead], warn)
-  const keys = [Object(unique).key ?? unique, debounce?.key, rest.limit?.key, rest.tags]
+  const keys = [Object(unique).key ?? unique, debounce?.key, rest.replace, rest.limit?.key, rest.tags]
   warnOfKeys(`the job '${type}'`, keys, warn)
   return {
     type, payload, ...rest,
@@ -103,6 +118,7 @@ export function jobOf(type: string, payload: unknown, options: EnqueueOptions, w
     ...delay !== undefined && { delay: spanText(Math.max(inMilliseconds(delay, 'delay'), 0)) },
     ...unique !== undefined && { unique: uniqueOf(unique) },
     ...debounce != null && { debounce: debounceOf(debounce) },
+    ...expiresIn != null && { expiresIn: spanText(inMilliseconds(expiresIn, 'expiresIn')) },
   }
 }
 
@@ -124,6 +140,13 @@ interface JobPage {
   next: string | null
 }
 
+interface Tagged {
+  tag: string
+  queue?: string
+}
+
+const enqueuedOf = ({ id, duplicate }: Enqueued): Enqueued => ({ id, duplicate: duplicate === true })
+
 export type JobRequests = ReturnType<typeof jobRequestsOver>
 
 export function jobRequestsOver({ ask, onReset }: Connection) {
@@ -140,7 +163,8 @@ export function jobRequestsOver({ ask, onReset }: Connection) {
         if (answer.status >= 300) throw problemOf(answer)
         return JSON.parse(answer.text || '{}')
       } catch (error) {
-        if (!isPassing(error) || question.isLasting?.(error) || clock() + pause > deadline || question.signal?.aborted) throw error
+        if (!isPassing(error) || awaitsFinish(error) || question.isLasting?.(error)) throw error
+        if (clock() + pause > deadline || question.signal?.aborted) throw error
       }
       await sleep(pause * (0.5 + Math.random() / 2))
     }
@@ -158,7 +182,7 @@ export function jobRequestsOver({ ask, onReset }: Connection) {
       outages.delete(queue)
       return answer
     } catch (error) {
-      // A refused debounce says nothing about the queue's other requests.
+      // A refused option says nothing about the queue's other requests.
       const awaitsUpgrade = error instanceof TribeError && error.code === 'upgrade_pending'
       if (isPassing(error) && !awaitsUpgrade) outages.add(queue)
       throw error
@@ -181,21 +205,38 @@ export function jobsOver({ warn, checkOptions, standIn }: Connection, { insist, 
 
   const debounceOrder = new DebounceOrder()
 
-  async function add(queue: string, job: object, given: EnqueueHeaders, isEarly?: boolean): Promise<Enqueued> {
+  function post(route: string, queue: string, content: object, given: EnqueueHeaders, isEarly?: boolean) {
     const { idempotencyKey, trace } = given
-    const path = `/v1/jobs${idempotencyKey ? '' : '?keyFor=10m'}`
+    const path = `${route}${idempotencyKey ? '' : '?keyFor=10m'}`
     const headers = { ...idempotencyHeader(idempotencyKey), ...trace }
-    const { id, duplicate } = await askQueue(queue, path, job, { headers }, isEarly).catch(error => {
-      if (!isUnknownMember(error, 'debounce')) throw error
-      throw new TribeError('debounce needs Tribe 0.8.0 on all nodes', 503, 'upgrade_pending')
+    return askQueue(queue, path, content, { headers }, isEarly).catch(explainOlderNode)
+  }
+
+  async function add(queue: string, job: object, given: EnqueueHeaders, isEarly?: boolean): Promise<Enqueued> {
+    return enqueuedOf(await post('/v1/jobs', queue, job, given, isEarly))
+  }
+
+  function prepare({ type, payload, idempotencyKey, trace, ...options }: JobToEnqueue, index: number): PreparedJob {
+    const text = JSON.stringify(jobOf(type, payload, options, warn))
+    warnOfKeys(`the job '${type}'`, [idempotencyKey], warn)
+    return { index, type, queue: options.queue ?? 'default', text, idempotencyKey, isTraced: trace !== false }
+  }
+
+  /** A job that is alone goes as from `enqueue`, because an idempotency key covers the bytes of its request. */
+  function addBatch(batch: PreparedJob[]): Promise<Enqueued[]> {
+    const { type, queue, idempotencyKey, isTraced } = batch[0]!
+    const jobs = batch.map(job => JSON.parse(job.text))
+    return runInSpan(sendSpanOf(type, queue), async () => {
+      const given = { idempotencyKey, trace: isTraced ? traceHeader() : {} }
+      if (jobs.length === 1) return [await add(queue, jobs[0], given)]
+      return (await post('/v1/jobs/batch', queue, { jobs }, given)).results.map(enqueuedOf)
     })
-    return { id, duplicate: duplicate === true }
   }
 
   function addDebounced(queue: string, job: object, given: EnqueueHeaders): Promise<Enqueued> {
     // The caller may change its objects while the call waits.
     const copy = JSON.parse(JSON.stringify(job))
-    const key = JSON.stringify([queue, copy.type, copy.debounce.key])
+    const key = JSON.stringify([queue, copy.type, copy.debounce?.key ?? copy.replace])
     const options = given.idempotencyKey ? undefined : JSON.stringify({ ...copy, payload: undefined })
     const isEarly = !hasOutage(queue)
     return debounceOrder.send(key, options, () => add(queue, copy, given, isEarly))
@@ -231,22 +272,26 @@ export function jobsOver({ warn, checkOptions, standIn }: Connection, { insist, 
     return (await askAbout(id, '/notify', content))?.state === 'notified'
   }
 
-  /** If some queues cannot be searched, it notifies the jobs of the others and then throws. */
-  async function notifyTagged({ tag, queue }: { tag: string; queue?: string }, content: object): Promise<boolean> {
-    const answers: { isFinished: boolean; isNotified: boolean }[] = []
+  /** If some queues cannot be searched, it visits the jobs of the others and then throws. */
+  async function visitTagged({ tag, queue }: Tagged, filter: string, visit: (job: JobDetails) => Promise<void>) {
     let isPartial = false
     // A page may be empty before the end of its list.
     for (let cursor: string | undefined = ''; cursor != null;) {
       const query: string = `tag=${segment(tag)}${queue ? `&queue=${segment(queue)}` : ''}${cursor && `&cursor=${segment(cursor)}`}`
-      const page = await insist(`/v1/jobs?${query}`, undefined, clock() + restartTime)
-      await Promise.all(page.items.map(async ({ id, state }: JobDetails) => {
-        const isNotified = await notify(id, content)
-        answers.push({ isFinished: ['completed', 'dead', 'cancelled'].includes(state), isNotified })
-      }))
+      const page = await insist(`/v1/jobs?${query}${filter}`, undefined, clock() + restartTime)
+      await Promise.all(page.items.map(visit))
       isPartial ||= page.missing?.length > 0
       cursor = page.next
     }
     if (isPartial) throw new TribeError(`Some queues could not be searched for the tag '${tag}'`, 503, 'no_quorum')
+  }
+
+  async function notifyTagged(jobs: Tagged, content: object): Promise<boolean> {
+    const answers: { isFinished: boolean; isNotified: boolean }[] = []
+    await visitTagged(jobs, '', async ({ id, state }) => {
+      const isNotified = await notify(id, content)
+      answers.push({ isFinished: ['completed', 'dead', 'cancelled'].includes(state), isNotified })
+    })
 
     // A job that ended long ago may have had the same tag and the same notification.
     const unfinished = answers.filter(answer => !answer.isFinished)
@@ -259,7 +304,7 @@ export function jobsOver({ warn, checkOptions, standIn }: Connection, { insist, 
       warnOfKeys(`the job '${type}'`, [idempotencyKey], warn)
       const queue = options.queue ?? 'default'
       // An imitated node takes each call at once, so none can overtake another.
-      const send = options.debounce != null && !standIn() ? addDebounced : add
+      const send = (options.debounce ?? options.replace) != null && !standIn() ? addDebounced : add
       return runInSpan(sendSpanOf(type, queue), async span => {
         const answer = await send(queue, job, { idempotencyKey, trace: trace === false ? {} : traceHeader() })
         span.set('messaging.message.id', answer.id)
@@ -267,10 +312,26 @@ export function jobsOver({ warn, checkOptions, standIn }: Connection, { insist, 
       })
     },
 
+    async enqueueMany(jobs: Iterable<JobToEnqueue>): Promise<Enqueued[]> {
+      const prepared = [...jobs].map(prepare)
+      const answers: Enqueued[] = []
+      try {
+        for (const batch of splitIntoBatches(prepared)) {
+          const added = await addBatch(batch)
+          batch.forEach(({ index }, place) => { answers[index] = added[place]! })
+        }
+      } catch (error) {
+        if (error instanceof TribeError) error.ids = prepared.map(({ index }) => answers[index]?.id ?? null)
+        throw error
+      }
+      return answers
+    },
+
     async schedule(id: string, cron: string, type: string, payload?: unknown, options: ScheduleOptions = {}) {
       const { queue, timeZone, misfire, ...rest } = options
       const content = { cron, timeZone, misfire, job: jobOf(type, payload, rest, warn) }
       const { next } = await insist(schedulePath(id, queue), content, clock() + restartTime, { method: 'PUT' })
+        .catch(explainOlderNode)
       return standIn() ? { get next(): string[] { throw notImitated('the ticks of a schedule') } } : { next }
     },
 
@@ -313,6 +374,19 @@ export function jobsOver({ warn, checkOptions, standIn }: Connection, { insist, 
       return options?.children ? cancelFamily(id) : await askAbout(id, '/cancel', {}) !== null
     },
 
+    async cancelJobs(jobs: Tagged): Promise<number> {
+      // A filter that was ignored would cancel too many.
+      if (!isJobName(jobs?.tag) || Object.keys(jobs).some(name => name !== 'tag' && name !== 'queue')) {
+        throw optionError('cancelJobs takes { tag } or { tag, queue }')
+      }
+      warnOfKeys('cancelJobs', [jobs.tag], warn)
+      let count = 0
+      await visitTagged(jobs, '&state=unfinished', async ({ id }) => {
+        if (await askAbout(id, '/cancel', {})) count++
+      })
+      return count
+    },
+
     async retryJob(id: string, options?: { safe?: boolean }): Promise<boolean> {
       // `ids.map(retryJob)` passes an index.
       if (typeof options !== 'number') checkOptions('retryJob', options ?? {}, 'safe')
@@ -330,7 +404,7 @@ export function jobsOver({ warn, checkOptions, standIn }: Connection, { insist, 
       })
     },
 
-    async notifyJob(job: string | { tag: string; queue?: string }, name: string, data?: unknown) {
+    async notifyJob(job: string | Tagged, name: string, data?: unknown) {
       const content = { name, result: stepResultOf(data, warn) }
       if (typeof job === 'string') return job !== '' && notify(job, content)
       if (!isJobName(job?.tag)) throw optionError("notifyJob needs a job's id, or { tag }")

@@ -5,6 +5,7 @@ import { isSignal, retryAfterOf, returnedError } from './failures.js'
 import type { HiddenWork } from './hidden-work.js'
 import { payloadOf, resultMax, type JobRequests } from './jobs.js'
 import { randomName, variable } from './platform.js'
+import { progressInterval, ProgressReports } from './progress.js'
 import { isSigned } from './signatures.js'
 import { Run } from './steps.js'
 import { clock, inMilliseconds, limited, sleep, spanText } from './time.js'
@@ -13,7 +14,7 @@ import { plainJSON, segment, warnOfLosses } from './values.js'
 
 // ---- Workers ----
 
-export interface LeasedJob extends Omit<Job, 'signal' | 'step'> {
+export interface LeasedJob extends Omit<Job, 'signal' | 'step' | 'progress'> {
   queue: string
   token: string
   maxAttempts: number
@@ -48,6 +49,8 @@ const planOf = (handler: Handler<never>, options: ProcessOptions): Plan => ({
 const workOptions = 'queue concurrency lease timeout isFailure keepResult waitsForBreakers onError'
 /** How long the lease of a pushed job lasts. The node extends it. */
 const pushLease = 15_000
+/** Milliseconds that a node has for a report of progress. The job's ending waits for the last one. */
+const progressPatience = 2000
 /** After a 429, no job is started for as long as the service asks, up to this time. */
 const pauseMax = 10_000
 /** A job that blocks an idle queue for this many milliseconds probably has no worker. */
@@ -138,11 +141,20 @@ export function workersOver(connection: Connection, { insist, askQueue }: JobReq
     }
   }
 
+  /** The job of a test's `request` is in no queue, and has no token. */
+  function progressOf({ id, token }: LeasedJob): ProgressReports {
+    const send = async (progress: unknown): Promise<unknown> =>
+      token && insist(`/v1/jobs/${segment(id)}/extend`, { token, progress }, 0, { patience: progressPatience })
+    return new ProgressReports({ interval: standIn() ? 0 : progressInterval, send, warn })
+  }
+
   /** The span covers the run rather than the handler, whose promise stays pending for ever at a wait. */
   function attempt(job: LeasedJob, plan: Plan, controller: AbortController): Promise<Ending> {
     return runInSpan(processSpanOf(job), async span => {
       const spans = new StepSpans()
-      const ending = await runHandler(job, plan, controller, spans)
+      const progress = progressOf(job)
+      const ending = await runHandler(job, plan, controller, spans, progress)
+      await progress.end()
       const failure = ending.word === 'fail' ? { error: ending.error } : undefined
       await spans.endAll(failure)
       if (failure) span.fail(failure.error)
@@ -151,7 +163,8 @@ export function workersOver(connection: Connection, { insist, askQueue }: JobReq
   }
 
   async function runHandler(
-    job: LeasedJob, plan: Plan, controller: AbortController, spans: StepSpans): Promise<Ending> {
+    job: LeasedJob, plan: Plan, controller: AbortController, spans: StepSpans, progress: ProgressReports,
+  ): Promise<Ending> {
     const { token, payload, ...details } = job
     const { lease, timeout, waitsForBreakers = false, isWorkerEnding = () => false } = plan
 
@@ -163,7 +176,7 @@ export function workersOver(connection: Connection, { insist, askQueue }: JobReq
     const run = new Run({
       id: job.id, attempt: job.attempt, maxAttempts: job.maxAttempts, token, lease, timeout, waitsForBreakers,
       isWorkerEnding, endsAfterEachStep: standIn()?.replay ?? false, controller, spans, insist, warn,
-      beginTry: name => hidden.beginStep(job.type, name), onSavedFailure: callOnError,
+      beginTry: name => hidden.beginStep(job.type, name), onSavedFailure: callOnError, beforeWait: () => progress.flush(),
     })
     const handle = () => plan.handler(payloadOf(job) as never, {
       ...details,
@@ -171,6 +184,7 @@ export function workersOver(connection: Connection, { insist, askQueue }: JobReq
       // A wrapper around the handler may put its own signal here.
       set signal(value) { Object.defineProperty(this, 'signal', { value, writable: true }) },
       step: run.step,
+      progress: progress.report,
     })
     try {
       const stop = await limited(timeout, controller, () => run.follow(handle)).catch(error => run.timeOut(error))

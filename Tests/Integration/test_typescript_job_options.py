@@ -1,0 +1,181 @@
+"""Replacing, expiry, progress, batches and turns. Each test runs against `useTestTribe` and against a real node."""
+
+import imitation
+import pytest
+from imitation import Run, in_time
+
+application = imitation.application
+run = imitation.run
+
+SEEN = "const seen = []; const note = payload => { seen.push(payload) };"
+
+
+def pass_time(run: Run) -> None:
+    """Lets 300 ms pass, by the node's clock."""
+    id = run("return (await add('clock', null, { delay: '300ms' })).id")
+    in_time(run, f"await stateOf('{id}') === 'ready'")
+
+
+def test_a_replacement_moves_the_job_either_way_and_keeps_its_other_options(run: Run) -> None:
+    assert run(SEEN + """
+        const runAt = new Date(Date.now() + 86_400_000)
+        const first = await add('a', 'first', { replace: 'k', priority: 7 })
+        const second = await add('a', 'second', { replace: 'k', runAt, priority: 1 })
+        const moved = await tribe.getJob(first.id)
+        await add('a', new Set([3]), { replace: 'k' })
+        await add('b', 'another type', { replace: 'k' })
+        await work('a', note)
+        return [first.duplicate, second.duplicate, second.id === first.id, moved.state, moved.payload, moved.priority,
+          Date.parse(moved.runAt) === +runAt, seen.map(set => [...set])]
+        """) == [False, True, True, "scheduled", "second", 7, True, [[3]]]
+
+
+def test_replace_and_debounce_share_their_keys(run: Run) -> None:
+    assert run(SEEN + """
+        await add('a', 'debounced', { debounce: { key: 'k', for: '1h' } })
+        const { duplicate } = await add('a', 'replaced', { replace: 'k' })
+        await work('a', note)
+        return [duplicate, seen]""") == [True, ["replaced"]]
+
+
+@pytest.mark.parametrize("call", [
+    "add('a', 1, { replace: 'k', unique: 'k' })", "add('a', 1, { replace: 'k', debounce: { key: 'k', for: 1 } })",
+    "add('a', 1, { replace: '' })", "add('a', 1, { onDead: { type: 'b', replace: 'k' } })",
+    "tribe.schedule(key, '0 3 * * *', 'a', 1, { queue: key, replace: 'k' })",
+    "add('a', 1, { expiresIn: 0 })", "add('a', 1, { expiresIn: '366d' })",
+    "tribe.enqueueMany([{ type: 'a', queue: key }, { type: 'a', queue: key, priority: 10 }])"])
+def test_wrong_options_are_refused(run: Run, call: str) -> None:
+    assert run(f"return [await {call}.catch(error => error.status), await work('a', fail)]") == [
+        422, {"done": 0, "failed": 0}]
+
+
+@pytest.mark.parametrize("option", ["replace: 'k'", "debounce: { key: 'k', for: '1ms' }"])
+@pytest.mark.parametrize("first_run, between, state", [
+    ("", "", "cancelled"), ("await job.step.run('saved', () => 1)", "", "completed"),
+    ("", "await tribe.notifyJob(kept.old, 'news')", "completed"),
+    ("", "await tribe.retryJob(kept.old)", "completed")])
+def test_an_old_payload_does_not_run_after_a_newer_job(
+    run: Run, option: str, first_run: str, between: str, state: str,
+) -> None:
+    run(f"kept.old = (await add('a', 'old', {{ {option}, backoff: {{ base: '1500ms', jitter: 0 }} }})).id")
+    in_time(run, "await stateOf(kept.old) === 'ready'")
+    assert run(f"""
+        await work('a', async (_, job) => {{ {first_run}; fail() }})
+        const {{ duplicate }} = await add('a', 'new', {{ {option} }})
+        {between}
+        return duplicate""") is False
+    in_time(run, "await stateOf(kept.old) === 'ready'")
+    pass_time(run)
+
+    payloads = ["new"] if state == "cancelled" else ["new", "old"]
+    assert run(SEEN + "await work('a', note); return [seen.sort(), await stateOf(kept.old)]") == [payloads, state]
+
+
+def test_an_expired_job_is_cancelled_and_a_retry_by_hand_runs_it(run: Run) -> None:
+    assert run("""
+        const runAt = new Date(Date.now() + 86_400_000)
+        const later = await tribe.getJob((await add('a', 'later', { runAt, expiresIn: '1m' })).id)
+        kept.id = (await add('a', 'expired', { expiresIn: '100ms' })).id
+        await add('a', 'fresh', { expiresIn: 3600 })
+        return Date.parse(later.startBy) - runAt""") == 60_000
+    pass_time(run)
+
+    assert run(SEEN + """
+        await work('a', note)
+        const { state, expired } = await tribe.getJob(kept.id)
+        await tribe.retryJob(kept.id)
+        await work('a', note)
+        const retried = await tribe.getJob(kept.id)
+        return [state, expired, seen, 'startBy' in retried, 'expired' in retried]
+        """) == ["cancelled", True, ["fresh", "expired"], False, False]
+
+
+def test_a_replacement_computes_the_deadline_anew(run: Run) -> None:
+    assert run("""
+        const runAt = new Date(Date.now() + 86_400_000)
+        const { id } = await add('a', 1, { replace: 'k', expiresIn: '1h' })
+        await add('a', 2, { replace: 'k', runAt, expiresIn: '1m' })
+        const moved = await tribe.getJob(id)
+        await add('a', 3, { replace: 'k', runAt })
+        return [Date.parse(moved.startBy) - runAt, 'startBy' in await tribe.getJob(id)]""") == [60_000, False]
+
+
+def test_children_and_follow_ups_expire_but_a_job_with_steps_does_not(run: Run) -> None:
+    run("""
+        kept.parent = async (_, { step }) => {
+          await step.spawn('child', [{ type: 'b', expiresIn: '100ms' }])
+          await step.sleep('pause', '1100ms')
+        }
+        kept.id = (await add('a', 1, { expiresIn: '1s', onComplete: { type: 'b', expiresIn: 0.1 } })).id
+        await work('a', kept.parent)""")
+    in_time(run, "await stateOf(kept.id) === 'ready'")
+    assert run("return work('a', kept.parent)") == {"done": 1, "failed": 0}
+    pass_time(run)
+
+    assert run("""
+        await work('b', fail)
+        const states = []
+        for await (const job of tribe.listJobs({ queue: key, type: 'b' })) states.push(job.state)
+        return states""") == ["cancelled", "cancelled"]
+
+
+def test_a_schedule_takes_a_deadline(run: Run) -> None:
+    assert run("""
+        await tribe.schedule(key, '0 3 * * *', 'a', 1, { queue: key, expiresIn: '1h' })
+        return tribe.unschedule(key, { queue: key })""") is True
+
+
+def test_cancel_jobs_counts_the_unfinished_jobs_with_a_tag(run: Run) -> None:
+    assert run("""
+        const done = await add('done', 1, { tags: [key] })
+        await work('done', () => {})
+        const tagged = (_, delay) => ({ type: 'a', queue: key, delay, tags: [key] })
+        await tribe.enqueueMany(Array.from({ length: 250 }, tagged))
+        await add('a', 1, { tags: [key], queue: `${key}2` })
+        const untagged = await add('a', 1)
+        const cancel = queue => tribe.cancelJobs({ tag: key, queue })
+        return [await cancel(key), await cancel(), await cancel(), await stateOf(done.id), await stateOf(untagged.id)]
+        """) == [250, 1, 0, "completed", "ready"]
+
+
+def test_many_jobs_are_enqueued_in_order_with_their_options(run: Run) -> None:
+    assert run(SEEN + """
+        const single = await add('a', 'once', { idempotencyKey: key })
+        const answers = await tribe.enqueueMany([
+          { payload: 1n }, { payload: 2, unique: 'u' }, { payload: 3, unique: 'u' }, { payload: 4, replace: 'r' },
+          { payload: 5, replace: 'r' }, { payload: 6, delay: '1h' }, { payload: 'once', idempotencyKey: key },
+        ].map(job => ({ type: 'a', queue: key, ...job })))
+        await work('a', note)
+        return [answers.map(answer => answer.duplicate), answers[6].id === single.id, typeof seen[1], seen.map(String)]
+        """) == [[False, False, True, False, True, False, False], True, "bigint", ["once", "1", "2", "5"]]
+
+
+def test_progress_shows_while_a_job_runs_and_after_it(run: Run) -> None:
+    run("""
+        kept.id = (await add('a', 1)).id
+        kept.work = work('a', async (_, job) => {
+          kept.enqueuedAt = job.enqueuedAt
+          for (let done = 0; done <= 40; done++) job.progress({ done })
+          await new Promise(resolve => { kept.end = resolve })
+          for (let done = 41; done <= 100; done++) job.progress({ done })
+        })""")
+    in_time(run, "(await tribe.getJob(kept.id)).progress?.done === 40")
+    assert run("""
+        kept.end()
+        await kept.work
+        const { state, progress, enqueuedAt } = await tribe.getJob(kept.id)
+        return [state, progress, enqueuedAt === kept.enqueuedAt]""") == ["completed", {"done": 100}, True]
+
+
+@pytest.mark.parametrize("concurrency, jobs, order", [
+    (1, "A1 A2 A3 B1 B2 B3 C1", "A1 B1 A2 C1 A3 B2 B3"), (2, "A1 A2 A3 A4 B1", "A1 A2 B1 A3 A4"),
+    (1, "A1 A2 -1 -2 B1", "A1 B1 A2 -1 -2"), (1, "A1 A2 B1 A3!", "A3! B1 A1 A2")])
+def test_limit_keys_take_turns(run: Run, concurrency: int, jobs: str, order: str) -> None:
+    """A job's letter is its key, `-` stands for none, and `!` for a high priority."""
+    assert run(SEEN + """
+        for (const name of jobs.split(' ')) {
+          const limit = name[0] === '-' ? undefined : { key: name[0], concurrency }
+          await add('a', name, { limit, priority: name.endsWith('!') ? 9 : 5 })
+        }
+        await work('a', note)
+        return seen.join(' ')""", concurrency=concurrency, jobs=jobs) == order

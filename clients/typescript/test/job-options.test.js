@@ -1,0 +1,86 @@
+// `replace`, `expiresIn`, `enqueueMany` and `cancelJobs`, where no real node can be made to answer as needed.
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { connect, gate, stubNode, warnings } from './scripted-node.js'
+
+const pending = { status: 503, body: { code: 'upgrade_pending', detail: 'Run `tribe upgrade finish` first.' } }
+const jobsOf = (count, options) => Array.from({ length: count }, (_, payload) => ({ type: 'a', payload, ...options }))
+const accept = ({ body }) => ({ body: body.jobs ? { results: body.jobs.map(idOf) } : idOf(body) })
+const idOf = ({ queue = 'default', payload }) => ({ id: `${queue} ${String(payload).slice(0, 4)}` })
+
+const callsWithNewOptions = [
+  ['/replace', tribe => tribe.enqueue('a', 1, { replace: 'key' })],
+  ['/onDead/expiresIn', tribe => tribe.enqueue('a', 1, { onDead: { type: 'b', expiresIn: '1m' } })],
+  ['/jobs/0/expiresIn', tribe => tribe.enqueueMany(jobsOf(2, { expiresIn: 60 }))],
+  ['/job/expiresIn', tribe => tribe.schedule('id', '* * * * *', 'a', 1, { expiresIn: 60 })],
+]
+
+test('until an upgrade is finished, the new options fail at once and name the command', async () => {
+  for (const [pointer, call] of callsWithNewOptions) {
+    const unknown = { status: 422, body: { errors: [{ pointer, detail: 'unknown member' }] } }
+    for (const answer of [pending, unknown]) {
+      const node = stubNode(() => answer)
+      await assert.rejects(call(connect(node)), { code: 'upgrade_pending', message: /tribe upgrade finish/ })
+      assert.equal(node.requests.length, 1)
+    }
+  }
+})
+
+test('a job whose children need that command waits, and the log names it', async test => {
+  const said = warnings(test)
+  const bodies = { lease: { jobs: [{ id: '1', type: 'a', token: 't', attempt: 1 }] }, steps: { steps: [] } }
+  const node = stubNode(({ path }) => path.endsWith('/children') ? pending : { body: bodies[path.split('/').at(-1)] })
+  await connect(node).processQueue('a', (_, { step }) => step.spawn('all', [{ type: 'b', expiresIn: 60 }]), { max: 1 })
+  assert.deepEqual(node.requests.slice(2).map(({ path }) => path), ['/v1/jobs/1/children', '/v1/jobs/1/release'])
+  assert.match(said(), /tribe upgrade finish/)
+})
+
+test('the replacements of one key are sent in order', async () => {
+  const first = gate()
+  const node = stubNode(({ body }) => body.payload === 1 ? first : { body: { id: '1', duplicate: true } })
+  const { enqueue } = connect(node)
+  const calls = [1, 2, 3].map(payload => enqueue('a', payload, { replace: 'key', delay: payload }))
+  await enqueue('a', 'other', { replace: 'other' })
+  first.open({ body: { id: '1' } })
+  await Promise.all(calls)
+  assert.deepEqual(node.requests.map(({ body }) => body.payload), [1, 'other', 2, 3])
+})
+
+test('a batch has one queue, one trace and one key, and fits into a request', async () => {
+  const node = stubNode(accept)
+  const jobs = [
+    ...jobsOf(1, { queue: 'mail' }), ...jobsOf(1001), ...jobsOf(1, { queue: 'mail' }), ...jobsOf(2, { idempotencyKey: 'k' }),
+    ...jobsOf(2, { trace: false }), ...jobsOf(4, { queue: 'large', payload: 'é'.repeat(500_000) }),
+  ]
+  const answers = await connect(node).enqueueMany(jobs)
+  assert.deepEqual(answers, jobs.map(job => ({ ...idOf(job), duplicate: false })))
+  assert.deepEqual(node.requests.map(({ body }) => body.jobs?.length ?? 1), [2, 1000, 1, 1, 1, 2, 3, 1])
+  assert.deepEqual(await connect(node).enqueueMany([]), [])
+})
+
+test('a batch is repeated under its key, and a failure tells which jobs are stored', async () => {
+  const answers = [() => ({ status: 503 }), accept, () => ({ status: 422 })]
+  const node = stubNode(request => answers.shift()(request))
+  const jobs = [{ type: 'a', payload: 0 }, { type: 'a', queue: 'other' }, { type: 'a', payload: 2 }]
+  await assert.rejects(connect(node).enqueueMany(jobs), { status: 422, ids: ['default 0', null, 'default 2'] })
+  const [first, second] = node.requests.map(({ headers }) => headers['idempotency-key'])
+  assert.equal(first, second)
+})
+
+test('cancelJobs follows the pages, and counts no job that has ended meanwhile', async () => {
+  for (const missing of [[], [3]]) {
+    const node = stubNode(({ path, query }) => {
+      if (path !== '/v1/jobs') return { status: path.includes('ended') ? 409 : 200 }
+      return { body: query.cursor ? { items: [{ id: '1' }, { id: 'ended' }] } : { items: [], next: 'on', missing } }
+    })
+    const count = await connect(node).cancelJobs({ tag: 'a' }).catch(error => error.code)
+    assert.equal(count, missing.length ? 'no_quorum' : 1)
+    assert.equal(node.requests.filter(({ path }) => path.endsWith('/cancel')).length, 2)
+  }
+})
+
+test('cancelJobs refuses a filter that it does not know', async () => {
+  for (const filter of [undefined, {}, { tag: '' }, { tag: 'a', type: 'b' }]) {
+    await assert.rejects(connect().cancelJobs(filter), { code: 'invalid_option' })
+  }
+})
