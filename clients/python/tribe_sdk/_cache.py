@@ -10,6 +10,7 @@ from ._cache_memory import memory
 from ._cache_repairs import STORE_PATIENCE, deletion_of, send_change
 from ._connection import Request, all_nodes, try_to_ask
 from ._io import IO, both
+from ._key_templates import warn_of_addresses
 from ._log import warn_once
 from ._text import segment, to_json
 from ._time import Span, seconds_of, span_text
@@ -54,6 +55,7 @@ def list_of(tags: str | Sequence[str]) -> list[str]:
 
 async def _get(io: IO, key: str, type: Any = Any, *, default: Any = None) -> Any:
     """The cached value, converted to `type`. Returns `default` if there is none, or if it does not fit."""
+    warn_of_addresses("get", [key])
     if not (path := path_of(key)):
         return default
     known = memory()
@@ -84,6 +86,7 @@ async def _set(
     """
     text = to_json(encode(value, is_exact=False))
     lifetime = Lifetime(ttl, stale)
+    warn_of_addresses("set", [key])
     if not (path := path_of(key)):
         return False
 
@@ -102,6 +105,7 @@ async def _delete(io: IO, key: str) -> bool:
     After silence or a 5xx, the client goes on trying in the background for 15 seconds. If that fails too, others may
     get the old value until its `ttl` ends.
     """
+    warn_of_addresses("delete", [key])
     path = path_of(key)
     return path is None or await remove(io, path, key)
 
@@ -113,6 +117,7 @@ async def _invalidate(io: IO, *, tag: str | Sequence[str] | None = None, prefix:
     """
     if (tag is None) == (prefix is None):
         raise TypeError("invalidate takes either tag= or prefix=")
+    warn_of_addresses("invalidate", [tag, prefix])
     if prefix is not None:
         queries = [f"prefix={segment(prefix)}"]
     else:

@@ -24,6 +24,8 @@ PAUSE_MAX = 2
 ROUND_SECONDS_MAX = 1
 """After this time, the background thread turns to its other chores."""
 REPAIRS_MAX = 1000
+LEASE_REPAIRS_MAX = 500
+"""From this many repairs on, only deletions are added: a lease ends by itself, but an old value may not."""
 
 
 @dataclasses.dataclass
@@ -34,6 +36,10 @@ class _Repair:
     """With this, the repair deletes nothing, but gives back the refresh lease that has this name."""
     failed_at: float
 
+    @property
+    def is_for_lease(self) -> bool:
+        return self.lease_name is not None
+
 
 class _Repairs:
     def __init__(self) -> None:
@@ -42,13 +48,14 @@ class _Repairs:
         self._pause = PAUSE_MIN
 
     def add(self, path: str, lease_name: str | None, delay: float) -> None:
+        pending_max = LEASE_REPAIRS_MAX if lease_name else REPAIRS_MAX
         with self._lock:
-            has_room = len(self._pending) < REPAIRS_MAX or (path, lease_name) in self._pending
+            has_room = len(self._pending) < pending_max or (path, lease_name) in self._pending
             if has_room:
                 self._pending[path, lease_name] = _Repair(path, lease_name, time.monotonic())
         if has_room:
             run_later(self._run_round, delay)
-        else:
+        elif not lease_name:
             warn_once(f"{REPAIRS_MAX} cache repairs are pending, so further ones are dropped; old values may stay")
 
     def note_success(self, path: str, began: float) -> None:
@@ -58,25 +65,26 @@ class _Repairs:
             self._remove(repair)
 
     def _run_round(self) -> None:
-        """Ends at the first failure, and moves that repair to the end of the line."""
+        """Deletions go before leases. Each kind stops at its first failure, which goes to the end of the line."""
         if self is not _repairs():  # `configure` may have named another cluster.
             return
         began = time.monotonic()
         with self._lock:
-            repairs = list(self._pending.values())
+            repairs = sorted(self._pending.values(), key=lambda repair: repair.is_for_lease)
 
-        has_failed = False
+        failed_kinds: set[bool] = set()
         for repair in repairs:
             now = time.monotonic()
             if now > repair.failed_at + REPAIR_SECONDS:
                 self._give_up(repair)
-            elif not has_failed and now < began + ROUND_SECONDS_MAX and self._is_pending(repair):
-                has_failed = not finish(_perform_repair(repair))
-                self._remove(repair, is_kept_for_later=has_failed)
+            elif now < began + ROUND_SECONDS_MAX and repair.is_for_lease not in failed_kinds:
+                if self._is_pending(repair) and not finish(_perform_repair(repair)):
+                    failed_kinds.add(repair.is_for_lease)
+                self._remove(repair, is_kept_for_later=repair.is_for_lease in failed_kinds)
 
-        self._pause = min(self._pause * 2, PAUSE_MAX) if has_failed else PAUSE_MIN
+        self._pause = min(self._pause * 2, PAUSE_MAX) if failed_kinds else PAUSE_MIN
         if self._pending:
-            run_later(self._run_round, self._pause if has_failed else 0)
+            run_later(self._run_round, self._pause if failed_kinds else 0)
 
     def _give_up(self, repair: _Repair) -> None:
         if self._is_pending(repair) and not repair.lease_name:
@@ -136,5 +144,5 @@ async def give_back_lease(io: IO, path: str, token: str) -> None:
 
 
 def give_back_lease_later(path: str, lease_name: str) -> None:
-    """For a caller that was cancelled, or whose request got no answer, and that may hold the lease."""
+    """For a caller that was cancelled, or whose request met silence or a 5xx, and that may hold the lease."""
     _repairs().add(path, lease_name, 0)

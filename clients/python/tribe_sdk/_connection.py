@@ -48,7 +48,7 @@ class Request:
     insists: bool = False
     """Ask failing nodes too, after the others."""
     was_given_up: bool = False
-    """Set when a node has got the request without answering, so that it may still take effect."""
+    """Set when a node has got the request and answered with silence or a 5xx, so that it may still take effect."""
 
 
 class Node:
@@ -102,6 +102,7 @@ class Node:
 
         link = link or await self.pool.connect(io, PATIENCE + NEW_CONNECTION_SECONDS + 2 * self.distance)
         answer = await self.pool.exchange(io, link, message, patience + self.distance + request.wait)
+        request.was_given_up |= answer.status >= 500 and not _is_turned_away(answer)
         _check_serves(answer)
         self.distance = max(min(self.distance or DISTANCE_MAX, time.monotonic() - began), 0.001)
         self.failing_since = 0
@@ -117,6 +118,10 @@ class Node:
             warn_once(f"cannot reach {self.failure}", f"unreachable {self.pool.address}")
 
 
+def _is_turned_away(answer: Answer) -> bool:
+    return answer.status == 503 and _NOT_SERVING.search(answer.body) is not None
+
+
 def _check_serves(answer: Answer) -> None:
     """Raises OSError unless the answer comes from a node that serves."""
     content_type = answer.header(b"content-type")
@@ -126,7 +131,7 @@ def _check_serves(answer: Answer) -> None:
         return
     if answer.status < 400:
         raise OSError(f"a redirect came back, with status {answer.status}")
-    if answer.status == 503 and _NOT_SERVING.search(answer.body):
+    if _is_turned_away(answer):
         raise OSError("it does not serve now")
     # A node's own errors are JSON, except that /readyz says "filling" while it already serves.
     if answer.status >= 502 and "json" not in content_type and not answer.body.startswith(b"filling"):

@@ -62,6 +62,8 @@ class Pages:
     def __init__(self, path: str, query: Mapping[str, object]) -> None:
         self._path = path
         self._query = dict(query)
+        self._seen_ids: set[str] | None = set() if query.get("state") else None
+        """A list by state is in the order of a time that changes, so a job that is retried can join its end again."""
         self.has_more = True
         self.is_partial = False
         """A partition has not answered for one of the pages."""
@@ -72,7 +74,12 @@ class Pages:
         self._query["cursor"] = page.get("next")
         self.has_more = page.get("next") is not None
         self.is_partial |= bool(page.get("missing"))
-        return list(page["items"])
+        if self._seen_ids is None:
+            return list(page["items"])
+
+        unseen = {item["id"]: item for item in page["items"] if item["id"] not in self._seen_ids}
+        self._seen_ids.update(unseen)
+        return list(unseen.values())
 
     async def fetch_all(self, io: IO) -> list[dict[str, Any]]:
         items = []

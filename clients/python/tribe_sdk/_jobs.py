@@ -15,6 +15,7 @@ from ._errors import TribeError, Unavailable
 from ._hints import hint_of, signature_of
 from ._io import ASYNC, BLOCKING, IO, P, T, both, finish
 from ._job_options import EnqueueOptions, Options, check_options, members_of
+from ._key_templates import warn_of_addresses
 from ._option_templates import fill_templates, find_templates
 from ._process import per_process
 from ._text import header_text, is_name, to_json
@@ -62,6 +63,8 @@ class Prepared:
     def body(self) -> dict[str, Any]:
         """The job as a node takes it."""
         members = members_of(self.options)
+        keys = [members.get(name) for name in ("unique", "debounce", "limit", "tags")]
+        warn_of_addresses(f"the job '{self.type}'", [*keys, self.idempotency_key])
         # A debounced job keeps its first tags, and may get a payload with marks later.
         if "debounce" in members or has_marks(self.payload):
             members["tags"] = [*members.get("tags", []), TYPED_TAG]

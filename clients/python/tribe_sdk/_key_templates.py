@@ -6,7 +6,7 @@ asterisks. Each field is judged by itself, and text never is: otherwise a visito
 import dataclasses
 import re
 import string
-from collections.abc import Collection, Mapping
+from collections.abc import Collection, Iterable, Mapping
 from typing import Any
 
 from ._log import warn_once
@@ -14,12 +14,19 @@ from ._log import warn_once
 _PLACEHOLDER = re.compile(r"\{\{\w+\}\}|\{(?P<field>(?P<name>\w+)(?:\.\w+|\[\w+\])*)(?:!(?P<conversion>[rsa]))?"
                           r"(?::(?P<spec>[^{}]*))?\}")
 """The first branch takes doubled braces, so that they stay as they are."""
+_MEMORY_ADDRESS = re.compile(r" at 0x[0-9a-f]+>")
 _HIDDEN_SECRET = "**********"
 _formatter = string.Formatter()
 
 
 class AmbiguousField(TypeError):
     """Different values of a field would give the same text."""
+
+
+def warn_of_addresses(subject: str, keys: Iterable[object]) -> None:
+    """For keys that are text already. The warning names none of them, because a visitor's text may be in it."""
+    if any(key and _MEMORY_ADDRESS.search(str(key)) for key in keys):
+        warn_once(f"{subject}: a key or tag contains a memory address, which other objects reuse; use an id")
 
 
 @dataclasses.dataclass(frozen=True)

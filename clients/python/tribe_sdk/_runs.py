@@ -14,12 +14,19 @@ from typing import Any, NoReturn, TypeVar
 
 from ._connection import insist
 from ._errors import Discard, Stopped, TribeError
-from ._failures import describe, is_breaker_open, is_discard, returned_error
+from ._failures import (
+    describe,
+    is_breaker_open,
+    is_discard,
+    retry_after_of,
+    returned_error,
+)
 from ._io import ASYNC, IO
 from ._jobs import payload_of, registry
 from ._log import log, warn_once
 from ._sentry import job_scope, report_failure
 from ._text import segment, to_json
+from ._time import span_text
 from ._tracing import process_span
 from ._values import encode_plain
 
@@ -28,6 +35,9 @@ RESULT_BYTES_MAX = 65_536
 RUN_SECONDS_MAX = 20
 """After this time, or a third of its time limit, a run that has saved a step leaves the next one to a new run."""
 BREAKER_WAIT = "5s"
+BACKOFF_BASE_SECONDS = 15
+BACKOFF_SECONDS_MAX = 3600
+"""A node's default backoff doubles between these two."""
 FAILURE_LINE = "job %s (%s) failed in attempt %d"
 
 Ending = dict[str, Any]
@@ -144,6 +154,9 @@ class Run:
         self.ending = {"outcome": "fail", "error": words}
         if is_final:
             self.ending["retry"] = False
+        elif (asked := retry_after_of(error)) and asked >= self._default_backoff_seconds():
+            # This replaces the job's backoff, so a short time would use up all attempts within seconds.
+            self.ending["retryIn"] = span_text(asked)
         report_failure(error, FAILURE_LINE, self.id, self.type, self.attempt)
 
     def abort(self, ending: Ending) -> bool:
@@ -168,6 +181,11 @@ class Run:
         except Discard as error:
             self.fail(error)
             raise
+
+    @property
+    def counted_attempt(self) -> int:
+        """A node counts attempts from the last saved step."""
+        return 1 if self.progress.has_saved else self.attempt
 
     def is_late(self) -> bool:
         """Whether the next step belongs to a new run. Time alone ends no run before it has made progress."""
@@ -212,6 +230,9 @@ class Run:
         if self._refusal is not None:
             raise self._refusal
         return value
+
+    def _default_backoff_seconds(self) -> int:
+        return min(BACKOFF_BASE_SECONDS << max(self.counted_attempt - 1, 0), BACKOFF_SECONDS_MAX)
 
     def _kept_result(self, value: Any) -> dict[str, Any]:
         """A result that cannot be kept is no reason to do the job again."""

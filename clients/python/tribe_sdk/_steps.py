@@ -178,9 +178,7 @@ class WorkStep:
         run = self._run
         if self._attempts is None or run.ending or (run.job.waits_for_breakers and is_breaker_open(error)):
             return False
-        # A node counts attempts from the last new result.
-        attempt = 1 if run.progress.has_saved else run.attempt
-        return is_discard(error) or attempt >= min(self._attempts, run.max_attempts)
+        return is_discard(error) or run.counted_attempt >= min(self._attempts, run.max_attempts)
 
     async def _save_failure(self, io: IO, error: Exception) -> SavedStep:
         report_failure(error, "the %s of job %s (%s) failed for good", self._label, self._run.id, self._run.type)

@@ -119,10 +119,10 @@ def _open_span(
     span = Span()
     cleanup = contextlib.ExitStack()
     with _tolerate_tracer():
-        from opentelemetry import context, propagate, trace
+        from opentelemetry import context, trace
 
         if parent is not None:
-            cleanup.callback(context.detach, context.attach(propagate.extract(parent, context.Context())))
+            cleanup.callback(context.detach, context.attach(_extract_context(parent)))
         origin = trace.get_current_span().get_span_context()
         links = [trace.Link(origin)] if kind == "CONSUMER" and origin.is_valid else []
         span = Span(cleanup.enter_context(trace.get_tracer("tribe").start_as_current_span(
@@ -136,6 +136,21 @@ def _open_span(
     finally:
         with _tolerate_tracer():
             cleanup.close()
+
+
+def _extract_context(carrier: TraceContext) -> Any:
+    """A platform's propagator may replace the extracted span with its own, so `traceparent` has the last word."""
+    from opentelemetry import context, propagate, trace
+    from opentelemetry.trace.propagation.tracecontext import (
+        TraceContextTextMapPropagator,
+    )
+
+    if not carrier:
+        return context.Context()
+    extracted = propagate.extract(carrier, context.Context())
+    named = TraceContextTextMapPropagator().extract(carrier, extracted)
+    extracted_id, named_id = (trace.get_current_span(each).get_span_context().trace_id for each in (extracted, named))
+    return extracted if extracted_id == named_id else named
 
 
 @contextlib.contextmanager

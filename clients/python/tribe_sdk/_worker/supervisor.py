@@ -34,7 +34,7 @@ UNWIND_SECONDS = 0.5
 """A run that begins a wait also loses its lease. It gets this long to end before it is taken for cancelled."""
 IMPORT_SECONDS_MAX = 300
 LAST_POLL_SECONDS = 0.5
-"""At the end, an answer with jobs may be on its way. Dropping it would strand them for a lease."""
+"""At the end, even an idle poll's answer may be on its way with jobs. Dropping it would strand them for a lease."""
 SIGNAL_ECHO_SECONDS = 0.5
 """A wrapper may pass on a signal that has already reached this process. That is no second signal."""
 HURRIED_REPORT_SECONDS = 2
@@ -58,6 +58,8 @@ class Supervisor:
         """These two are those of the newest runner."""
         self._paused_until: dict[str, float] = {}
         """By type, after a rate limit."""
+        self._expects_jobs = False
+        """The last lease had jobs, so the next one probably has too. It has no wait, and is not dropped at the end."""
         self._run_numbers = itertools.count()
         self._has_news = asyncio.Event()
         """There may be room for a job."""
@@ -81,6 +83,8 @@ class Supervisor:
 
             grace_timer = self._loop.call_later(self._options.grace, self._kill_runners)
             await asyncio.wait([leasing], timeout=LAST_POLL_SECONDS)
+            if self._expects_jobs:
+                await _wait_for_first(leasing, self._hurried.wait(), seconds=self._options.grace)
             leasing.cancel()
             await asyncio.wait(keepers)
             await asyncio.gather(*self._exits)
@@ -295,6 +299,7 @@ class Supervisor:
             try:
                 answer = await insist(ASYNC, "POST", "/v1/lease", wanted | {"worker": name}, wait=wanted["wait"])
             except TribeError as error:
+                self._expects_jobs = False
                 if error.status in (400, 422):
                     self._give_up(f"a node refuses this worker's request for jobs: {error}")
                 elif error.code != last_problem:
@@ -306,6 +311,7 @@ class Supervisor:
             if last_problem:
                 log.info("the worker gets jobs again")
             last_problem = None
+            self._expects_jobs = bool(answer["jobs"])
             for job in answer["jobs"]:
                 self._start_run(job)
 
@@ -322,12 +328,13 @@ class Supervisor:
             declared = self._declared_queues
             first = turn % len(declared)
             queues = (declared[first:] + declared[:first])[:QUEUES_MAX]
+        wait = min([POLL_SECONDS, *(until - now for until in self._paused_until.values())])
         return {
             "queues": queues,
             "types": types if len(types) <= LEASE_TYPES_MAX else [],
             "max": min(self._count_room(), LEASE_JOBS_MAX),
             "lease": self._options.lease,
-            "wait": round(min([POLL_SECONDS, *(until - now for until in self._paused_until.values())]), 3),
+            "wait": 0 if self._expects_jobs else round(wait, 3),
         }
 
     async def _renew_leases(self) -> None:

@@ -170,9 +170,7 @@ def _has_failed_for_good(run: Run) -> bool:
     """A run also ends with an exception when it begins to wait between steps."""
     if not run.ending or run.ending["outcome"] != "fail":
         return False
-    # A node counts attempts from the last saved step.
-    attempt = 1 if run.progress.has_saved else run.attempt
-    return run.ending.get("retry") is False or attempt >= run.max_attempts
+    return run.ending.get("retry") is False or run.counted_attempt >= run.max_attempts
 
 
 def _now() -> str:
