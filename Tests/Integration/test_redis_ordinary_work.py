@@ -56,7 +56,8 @@ def test_a_long_pipeline_of_small_changes_finishes_between_distant_nodes():
 
 @pytest.mark.parametrize("tidying", [
     ("JSON.ARRTRIM", "$.last", -3, -1), ("JSON.ARRPOP", "$.last"), ("JSON.CLEAR", "$.last"),
-    ("JSON.DEL", "$.last[0]"), ("JSON.SET", "$.last", "[]"), ("JSON.MERGE", "$.last", "[]")], ids=lambda words: words[0])
+    ("JSON.DEL", "$.last[0]"), ("JSON.SET", "$.last", "[]"), ("JSON.MERGE", "$.last", "[]")],
+    ids=lambda words: words[0])
 def test_a_document_that_a_transaction_keeps_small_is_not_refused(shared_cluster, key, tidying):
     commands = []
     for number in range(2_000):

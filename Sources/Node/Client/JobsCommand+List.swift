@@ -175,7 +175,7 @@ enum JobText {
         var rows: [[String]] = []
         let names = [
             "id", "queue", "type", "state", "priority", "enqueuedAt", "runAt", "readyAt", "expiresAt", "finishedAt",
-            "payload", "progress", "result",
+            "startBy", "expired", "payload", "progress", "result",
         ]
         for name in names {
             guard let value = job.member(name) else { continue }

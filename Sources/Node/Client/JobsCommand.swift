@@ -74,6 +74,14 @@ extension JobsCommand {
             transform: ClientOptions.summed)
         var debounceMax: String?
 
+        @Option(help: ArgumentHelp("Give this payload and time to the waiting job with this key.", valueName: "key"))
+        var replace: String?
+
+        @Option(
+            help: ArgumentHelp("Start no attempt later than this after the job is due.", valueName: "duration"),
+            transform: ClientOptions.summed)
+        var expiresIn: String?
+
         @Option(
             name: .customLong("tag"), help: ArgumentHelp("Tag to search by. May be repeated.", valueName: "text"))
         var tags: [String] = []
@@ -100,7 +108,8 @@ extension JobsCommand {
                         json.key("payload")
                         json.raw(payload.span)
                     }
-                    for (name, text) in [("queue", queue), ("delay", delay)] {
+                    let texts = [("queue", queue), ("delay", delay), ("replace", replace), ("expiresIn", expiresIn)]
+                    for (name, text) in texts {
                         if let text { json.member(name, text) }
                     }
                     if let priority { json.member("priority", priority) }

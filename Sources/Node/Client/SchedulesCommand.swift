@@ -124,6 +124,11 @@ extension SchedulesCommand {
         @Flag(help: "Enqueue no job for ticks that were missed by over a minute.")
         var skipMissed = false
 
+        @Option(
+            help: ArgumentHelp("Start no attempt later than this after a tick.", valueName: "duration"),
+            transform: ClientOptions.summed)
+        var expiresIn: String?
+
         @OptionGroup var options: ClientOptions
 
         func validate() throws {
@@ -140,6 +145,7 @@ extension SchedulesCommand {
                 json.member("misfire", skipMissed ? "skip" : "fire_once")
                 json.object("job") { json in
                     json.member("type", type)
+                    if let expiresIn { json.member("expiresIn", expiresIn) }
                     json.key("payload")
                     json.raw(payload.utf8.span)
                 }

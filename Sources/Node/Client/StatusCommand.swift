@@ -165,7 +165,7 @@ package struct StatusReport: Equatable {
         return texts
     }
 
-    /// Fits a terminal of 80 columns, unless names are long. Whatever is not here is in the JSON. Zones come last, since
+    /// Fits a terminal of 80 columns, unless names are long. All else is in the JSON. Zones come last, since
     /// scripts may count the columns.
     var text: String {
         let hasZones = nodes.contains { $0.zone != nil }

@@ -5,13 +5,13 @@ import Testing
 
 /// Whole nodes: links, membership, roster, clock and placement together.
 struct ClusterCoreTests {
-    private static func roster(_ generation: Int, _ count: Int = 3, replicas: Int = 2) -> Roster {
+    static func roster(_ generation: Int, _ count: Int = 3, replicas: Int = 2) -> Roster {
         Roster(
             cluster: "test", generation: generation,
             nodes: (1...count).map { RosterTests.node("n\($0)", peer: 7_400 + $0) }, replicas: replicas)
     }
 
-    private static func started(_ count: Int = 3, departureTime: Interval = 0) -> CoreNetwork {
+    static func started(_ count: Int = 3, departureTime: Interval = 0) -> CoreNetwork {
         let network = CoreNetwork()
         network.departureTime = departureTime
         for index in 1...count { network.start("n\(index)", roster(1, count)) }
@@ -241,43 +241,6 @@ struct ClusterCoreTests {
         network.start("n3", Self.roster(1))
         #expect(network.core("n3").roster == Self.roster(2, replicas: 3))
         #expect(network.run(atMost: 2_000) { network.isWhole })
-    }
-
-    @Test func nodeWithAnOldFileFetchesTheRosterFromPeersThatItDoesNotList() {
-        let network = CoreNetwork()
-        for name in ["n2", "n3"] { network.start(name, Self.roster(3)) }
-        network.start("n1", Self.roster(2, 1))
-        #expect(network.run(atMost: 2_000) { network.isWhole })
-        network.run(for: 10_000)
-        #expect(network.isWhole && network.kept[CoreNetwork.id("n1")] == Self.roster(3))
-        #expect(network.nodes.values.allSatisfy { $0.core.departing.isEmpty && $0.core.conditions.isEmpty })
-    }
-
-    @Test func aRosterIsNotFetchedFromACopyAnotherClusterOrFarAhead() {
-        let moved = [RosterTests.node("n1", peer: 9_401), RosterTests.node("n2", peer: 9_402)]
-        let rosters = [
-            Roster(cluster: "test", generation: 5, nodes: moved, replicas: 2),
-            Roster(cluster: "other", generation: 5, nodes: Self.roster(5, 2).nodes, replicas: 2),
-            Self.roster(2 + RosterKeeper.generationLeap, 2), Self.roster(1, 2),
-        ]
-        for roster in rosters {
-            let network = CoreNetwork()
-            network.start("n1", Self.roster(1, 1))
-            network.start("n2", roster)
-            #expect(!network.run(atMost: 6_000) { network.core("n1").links.roster != Self.roster(1, 1) })
-        }
-    }
-
-    @Test func theLongestIntroductionFitsIntoAHello() throws {
-        let id = CoreNetwork.id(String(repeating: "n", count: NodeID.lengthMax))
-        let host = String(repeating: "h", count: RosterNode.hostLengthMax)
-        let node = RosterNode(id: id, host: host, peer: 65_535, http: 1, resp: 2, zone: "a")
-        let hello = Hello(
-            versions: Hello.versionsSpoken, cluster: String(repeating: "c", count: Roster.clusterLengthMax),
-            identity: LinkNetwork.identity(id), kind: .control, round: 1, roster: Self.roster(1).version,
-            introduction: Introduction(of: node, to: node))
-        #expect(hello.frame.payload.count <= FrameDecoder.helloMax)
-        #expect(try Hello(hello.frame) == hello)
     }
 
     @Test func nodeThatOthersDoNotHaveYetIsAStrangerUntilTheyDo() {

@@ -93,6 +93,7 @@ package enum Invariant: String, CaseIterable, Sendable {
     case keptResults = "a saved result never changes"
     case waitsEndOnce = "a wait ends once"
     case exactJoins = "a join ends exactly when all children have finished"
+    case notExpired = "no job starts after its deadline"
     case newestPayload = "the last debounced payload runs"
     case busyWorkers = "no worker waits beside a job that it could take"
     case leaseGrace = "a new leader ends no lease for ten seconds"

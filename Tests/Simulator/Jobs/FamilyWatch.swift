@@ -26,7 +26,8 @@ struct FamilyWatch {
     private static func debounced(_ payload: [UInt8]) -> JobCommand {
         var job = NewJob(type: "debounced", payload: payload)
         job.start = .after(200)
-        job.unique = UniqueKey(key: "\(payload.dropLast())", until: .debounced(max: 500))
+        job.unique = UniqueKey(
+            key: "\(payload.dropLast())", until: payload[0] % 2 == 0 ? .replaced : .debounced(max: 500))
         return .enqueue(EnqueueRequest(queue: "q", jobs: [job]))
     }
 

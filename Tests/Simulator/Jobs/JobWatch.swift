@@ -24,6 +24,10 @@ final class JobWatch {
     /// Its only worker never polls: it asks again only when it gets an answer or loses its connection.
     static let awaitedQueue = "awaited"
 
+    private static let leaseTime = Interval.seconds(2)
+    private static let expiringType = "expiring"
+    private static let expiresIn = Interval.milliseconds(600)
+
     private struct Request {
         /// Nil: a read.
         let entry: JobEntry?
@@ -97,7 +101,7 @@ final class JobWatch {
 
     private static func lease(of queue: String) -> JobCommand {
         var lease = LeaseRequest(queues: [queue])
-        (lease.max, lease.time) = (10, 2_000)
+        (lease.max, lease.time) = (10, leaseTime)
         return .lease(lease)
     }
 
@@ -124,6 +128,13 @@ final class JobWatch {
         let command: JobCommand = serial % 4 == 1 ? .many([request]) : .enqueue(request)
         begin(command, world)
         if key != nil { begin(command, after: 20_000, world) }
+        if serial % 7 == 0 {
+            // The first byte keeps its worker from saving steps, which would lift the deadline.
+            var expiring = NewJob(type: Self.expiringType, payload: [1, 1, 1] + serial.littleEndianBytes)
+            expiring.expiresIn = Self.expiresIn
+            expiring.plan = job.plan
+            begin(.enqueue(EnqueueRequest(queue: queue, jobs: [expiring])), world)
+        }
         if serial % 5 == 0 { begin(FamilyWatch.opening(serial), world) }
     }
 
@@ -172,7 +183,7 @@ final class JobWatch {
             (command, answer) = (.enqueue(requests[0]), answers[0])
         }
         switch (command, answer) {
-        case (.enqueue(let request), .enqueued(let all)):
+        case (.enqueue(let request), .enqueued(let all)) where request.jobs[0].expiresIn == nil:
             acknowledged.insert(all[0].id)
             if request.jobs[0].start != .now { delayed.insert(all[0].id) }
             lastEnqueuedAt = world.now
@@ -280,6 +291,9 @@ final class JobWatch {
             check(!completed.contains(job.id), .settledStays, world, "job \(job.id) is delivered again")
             let due = dueAt[job.payload] ?? .zero
             check(due <= world.now.after(milliseconds: 1_000), .notEarly, world, "job \(job.id) is due at \(due)")
+            let isInTime =
+                job.type != Self.expiringType || job.expiresAt < job.enqueuedAt + Self.expiresIn + Self.leaseTime
+            check(isInTime, .notExpired, world, "job \(job.id) has a lease until \(job.expiresAt)")
             let twin = jobs.updateValue(job.id, forKey: job.payload) ?? job.id
             check(twin == job.id, .doneOnce, world, "one request has made the jobs \(twin) and \(job.id)")
             tokens[job.id] = job.token

@@ -114,7 +114,9 @@ package final class OldDiskRun {
         world.takeOutOfService(victim)
         if !stage.roster.contains(victim) { stage = Stage(copies: stage.copies, roster: stage.roster + [victim]) }
         for machine in Self.machines {
-            if seed % 3 == (machine == victim ? 1 : 2) { world.machines[machine].configuration.reports?.knowsRule = false }
+            if seed % 3 == (machine == victim ? 1 : 2) {
+                world.machines[machine].configuration.reports?.knowsRule = false
+            }
             configure(machine)
         }
 
@@ -138,7 +140,8 @@ package final class OldDiskRun {
         after(isolation + draw(10...2_000)) { $0.configure(victim) }
 
         var absence: UInt64 = 0
-        if Bool.random(using: &random), let sound = stage.copies.shuffled(using: &random).first(where: { $0 != victim }) {
+        if Bool.random(using: &random), let sound = stage.copies.shuffled(using: &random).first(where: { $0 != victim })
+        {
             absence = draw(1_000...30_000)
             after(500) { if $0.stale != nil { $0.begin(.crash(sound), for: absence) } }
         }

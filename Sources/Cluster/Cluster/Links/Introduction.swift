@@ -32,7 +32,8 @@ package struct Introduction: Hashable, Sendable {
     init(of id: NodeID, reading reader: inout WireReader) throws(WireFault) {
         addressHash = try reader.number()
         let length = Int(try reader.number(UInt8.self))
-        guard 1...RosterNode.hostLengthMax ~= length, let host = String(validating: try reader.raw(length), as: UTF8.self)
+        guard 1...RosterNode.hostLengthMax ~= length,
+            let host = String(validating: try reader.raw(length), as: UTF8.self)
         else { throw .invalid }
         var ports: [Int] = []
         for _ in 0..<3 { ports.append(Int(try reader.number(UInt16.self))) }

@@ -103,7 +103,7 @@ function halves(job, steps) {
   )
 }
 
-function facts({ id, queue, priority, attempt: number, maxAttempts, enqueuedAt, tags, trace }) {
+function facts({ id, queue, priority, attempt: number, maxAttempts, enqueuedAt, startBy, expired, tags, trace }) {
   const parent = tags.map((tag) => /^parent:([0-9a-f]{16})$/.exec(tag)?.[1]).findLast(Boolean)
   const traceId = traceIdOf(trace)
   const tagLink = (tag) => h.a({ class: 'tag', key: tag, href: `#/jobs${query({ tag })}` }, tag)
@@ -114,6 +114,7 @@ function facts({ id, queue, priority, attempt: number, maxAttempts, enqueuedAt, 
     fact('Priority', priority),
     fact('Attempt', `${number} of ${maxAttempts}`),
     fact('Enqueued', `${full(enqueuedAt)}, ${ago(enqueuedAt)}`),
+    startBy && fact(expired ? 'Expired' : 'Must start by', full(startBy)),
     parent && fact('Parent', h.a({ href: `#/jobs/${parent}` }, h.code(parent))),
     traceId && fact('Trace', h.code({ class: 'trace' }, traceId)),
     tags.length > 0 && fact('Tags', tags.map(tagLink))

@@ -87,7 +87,8 @@ extension OpenAPIComponent {
         .required("moving", .integer, "Partitions that are not yet where they belong."),
         .optional(
             "lastBackup",
-            .object([.required("at", .string, "When it was confirmed."), .required("ageSeconds", .integer, "Its age.")]),
+            .object([.required("at", .string, "When it was confirmed."), .required("ageSeconds", .integer, "Its age.")]
+            ),
             "The last backup that counts as made."),
         .required("generation", .integer, "The roster's generation on the answering node."),
         .required("rosterHash", .string, "The same."),

@@ -77,6 +77,8 @@ package enum JobRefusal: UInt8, CaseIterable, Sendable {
     case orderedParent = 14
     /// A child names a queue that is not its parent's.
     case otherQueue = 15
+    /// The request needs version 10 of the tables, which waits for `tribe upgrade finish`.
+    case upgradeUnfinished = 16
 }
 
 /// A piece of a partition's file as it was at one moment, and the figures of that moment.
@@ -191,6 +193,14 @@ package struct JobDetails: Hashable, Sendable {
     package var plan: JobPlan?
     /// Nil if it has never spawned any.
     package var children: ChildCounts?
+    /// No attempt starts from then on.
+    package var startBy: WallTime?
+
+    /// It was cancelled after its deadline, and not in mid-run.
+    package var isExpired: Bool {
+        summary.state == .cancelled && attempts.last?.ending != .cancelled
+            && startBy.map { $0 <= summary.stateAt } == true
+    }
 
     package init(
         summary: JobSummary, payload: [UInt8], progress: [UInt8]? = nil, result: [UInt8]? = nil,

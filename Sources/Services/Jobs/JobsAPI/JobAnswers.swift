@@ -87,6 +87,8 @@ extension JobDetails {
         JobTrace.split(summary.tags).trace?.write(to: &json)
         json.member("payload", json: plan.shown(payload))
         plan?.write(to: &json)
+        if let startBy { json.member("startBy", time: startBy) }
+        if isExpired { json.member("expired", true) }
         if let progress { json.member("progress", json: progress) }
         if let result { json.member("result", json: result) }
         if let children {

@@ -34,6 +34,7 @@ struct JobBody: Sendable {
         var job = NewJob(type: type ?? "", payload: payload ?? Array("null".utf8))
         let start = readStart(&fields)
         job.start = start ?? .now
+        job.expiresIn = fields.optional("expiresIn", .duration(in: JobRanges.window))
         job.priority = fields.optional("priority", .integer(in: 0...JobLimits.priorityMax)) ?? job.priority
         job.attemptsMax = fields.optional("maxAttempts", .integer(in: 1...JobRanges.attemptsMax)) ?? job.attemptsMax
         job.backoff = fields.optional("backoff", backoff) ?? job.backoff
@@ -53,6 +54,14 @@ struct JobBody: Sendable {
             }
             job.start = .after(debounce.delay)
             job.unique = debounce.key
+        }
+        if let key = fields.optional("replace", .jobName) {
+            if place != .enqueued {
+                fields.addFault("replace", "a child, a follow-up or the job of a schedule cannot replace a job")
+            } else if job.unique != nil {
+                fields.addFault("replace", "give it without unique and debounce")
+            }
+            job.unique = UniqueKey(key: key, until: .replaced)
         }
         if place == .followUp || place == .scheduled, fields.optional("queue", .source) != nil {
             fields.addFault("queue", "this job joins the queue of its parent or its schedule: leave it out")

@@ -61,6 +61,9 @@ extension Problem {
         case .tooManySchedules: self.init(.conflict, "The maximum number of schedules has been reached: delete some.")
         case .upgradePending:
             self.init(.upgradePending, "The queue's partition has not upgraded its tables for this feature yet.")
+        case .upgradeUnfinished:
+            let detail = "The options replace and expiresIn work once all nodes run this release, and after: "
+            self.init(.upgradePending, detail + "tribe upgrade finish")
         case .tooManySteps:
             let size = ByteSize.render(JobLimits.stepBytesMax)
             self.init(.conflict, "A job has at most \(JobLimits.stepsMax) steps, with \(size) of names and results.")

@@ -29,6 +29,8 @@ extension OpenAPIComponent {
                 "How long an attempt may take before another worker gets the job; 60s."),
             .optional("unique", .object(unique), "While a job holds the key, no other with it is enqueued."),
             .optional("debounce", .object(debounce), "Runs the newest payload once the enqueues of a key pause."),
+            .optional("replace", .string, "A key. The waiting job that has it gets this payload and this time."),
+            .optional("expiresIn", .component(.duration), "No attempt starts later than this after the job is due."),
             .optional("tags", .array(.string), "Up to 10 tags to search by."),
         ] + planMembers)
 
@@ -49,7 +51,7 @@ extension OpenAPIComponent {
     ]
 
     private static let debounce: [Schema.Member] = [
-        .required("key", .string, "Within the queue and the type. A job has it until its first lease."),
+        .required("key", .string, "Within the queue and the type. A new job takes it from a started one."),
         .required("for", .component(.duration), "How long the job waits after each enqueue."),
         .optional("max", .component(.duration), "How long it waits in all; ten times as long by default."),
     ]
@@ -183,6 +185,8 @@ extension OpenAPIComponent {
         summary + [
             .required("payload", .any, "As it was enqueued, byte for byte."),
             .trace,
+            .optional("startBy", .formatted("date-time"), "With expiresIn: no attempt starts from then on."),
+            .optional("expired", .boolean, "true: it was cancelled after that time."),
             .optional("progress", .any, "What the worker reported last."),
             .optional("result", .any, "The result that the worker reported."),
             .required("attempts", .array(.object(attempt)), "The last ten."),

@@ -81,6 +81,7 @@ extension NewJob {
         case .after(let delay): json.member("delay", duration: delay)
         case .at(let time): json.member("runAt", time: time)
         }
+        if let expiresIn { json.member("expiresIn", duration: expiresIn) }
         json.object("backoff", backoff.write)
         if let unique { json.object("unique", unique.write) }
         json.member("tags", texts: JobTrace.split(tags).tags)
@@ -102,7 +103,7 @@ extension UniqueKey {
     fileprivate func write(to json: inout JSONWriter) {
         json.member("key", key)
         switch until {
-        case .started, .debounced: json.member("until", "started")
+        case .started, .debounced, .replaced: json.member("until", "started")
         case .finished: json.member("until", "finished")
         case .window(let time):
             json.member("until", "window")

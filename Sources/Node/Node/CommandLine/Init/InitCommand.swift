@@ -152,7 +152,8 @@ struct InitCommand: ParsableCommand {
             text += "  systemctl enable --now tribe@\(member.id)\(awaitRestore ? "" : " tribe-backup.timer")\n"
         }
         guard !awaitRestore else {
-            return text + "\nWhen all have started, restore the backup, and then enable the timers: see docs/backup.md.\n"
+            return text
+                + "\nWhen all have started, restore the backup, and then enable the timers: see docs/backup.md.\n"
         }
         return text + "\nWhen all have started:\n  tribe status --wait all\n"
     }

@@ -30,7 +30,9 @@ extension ServerFiles {
 
     /// Each value keeps the layout that it was typed in. Nil unless `text` is a JSON object.
     private static func members(of text: String) -> [(name: String, value: String)]? {
-        guard let document = try? JSONDocument(Array(text.utf8)), var members = document.root.members else { return nil }
+        guard let document = try? JSONDocument(Array(text.utf8)), var members = document.root.members else {
+            return nil
+        }
         var all: [(name: String, value: String)] = []
         while let member = members.next() { all.append((member.name.string ?? "", member.value.sourceText)) }
         return all

@@ -15,6 +15,7 @@ final class ExchangeWork: Work, AnswerReceiver {
     private let exchange: HTTPExchange
     private let coordinator: Coordinator
     private var number = ForwardNumber(rawValue: 0)
+    private var wasSent = false
 
     init(_ request: PrimaryRequest, _ exchange: HTTPExchange, on coordinator: Coordinator) {
         self.request = request
@@ -49,6 +50,7 @@ final class ExchangeWork: Work, AnswerReceiver {
     }
 
     func write(to writer: inout WireWriter) {
+        wasSent = true
         guard !request.isPlainGet else {
             exchange.withKey { ForwardedExchange.write(key: $0, isProbe: request.isProbe, to: &writer) }
             return
@@ -62,6 +64,7 @@ final class ExchangeWork: Work, AnswerReceiver {
 
     func finish(_ ending: Forwarder.Ending) {
         guard case .answered(.done(let outcome)) = ending else {
+            if case .unanswered = ending, wasSent { returnLateLease() }
             if exchange.isAnswerable { exchange.respond(Problem(ending)) }
             return
         }
@@ -70,7 +73,9 @@ final class ExchangeWork: Work, AnswerReceiver {
         guard !outcome.bytes.isEmpty else { return }
         guard !request.isPlainGet else { return respond(entry: outcome.bytes) }
         let answer = CapturedAnswer(outcome.bytes)
-        if exchange.isClientLeaving, let token = answer?.value(of: "X-Tribe-Refresh") { releaseLease(token) }
+        if exchange.isClientLeaving, let token = answer?.value(of: "X-Tribe-Refresh") {
+            leaseReturn.giveUp(token)
+        }
         guard exchange.isAnswerable else { return }
         guard let answer else { return respond(plainPut: outcome) }
         // The key's primary changed while the request waited at the old primary, so route the request again.
@@ -105,14 +110,17 @@ final class ExchangeWork: Work, AnswerReceiver {
         }
     }
 
-    /// Gives up a refresh lease that another node granted after the client had left, so that the next waiter gets it.
-    private func releaseLease(_ token: [UInt8]) {
-        var head = Array("DELETE ".utf8)
-        let asked = exchange.head
-        head.append(span: asked.path)
-        head += "/refresh?unused HTTP/1.1\r\nHost: localhost\r\nX-Tribe-Refresh: ".utf8 + token + "\r\n\r\n".utf8
-        guard let work = try? ForwardedExchange(head: head, of: request.partition, on: coordinator) else { return }
-        coordinator.forwarder.submit(request.partition, isRead: false, time: request.time, work)
+    private var leaseReturn: LeaseReturn {
+        let head = exchange.head
+        return LeaseReturn(path: Array(span: head.path), partition: request.partition, coordinator: coordinator)
+    }
+
+    /// A primary that has stalled may still grant the lease for which the client now gets an error.
+    private func returnLateLease() {
+        guard request.action == .get, !request.isPlainGet else { return }
+        let head = exchange.head
+        guard let name = head[.xTribeRefresh] else { return }
+        leaseReturn.giveUp(named: Array(span: name))
     }
 }
 
@@ -133,6 +141,8 @@ final class ForwardedExchange: Work, AnswerReceiver {
     /// The parsed HTTP request. Nil for a plain GET or PUT, which is forwarded without a head.
     private let request: (exchange: HTTPExchange, action: KeyedAction)?
     private var number = ForwardNumber(rawValue: 0)
+    /// For a request that comes from this node.
+    var onAnswer: ((CapturedAnswer) -> Void)?
 
     init(_ bytes: Span<UInt8>, of partition: PartitionID, on coordinator: Coordinator) throws(WireFault) {
         var reader = WireReader(bytes)
@@ -237,7 +247,10 @@ final class ForwardedExchange: Work, AnswerReceiver {
         writer.append(span: bytes.span.extracting(4...))
     }
 
-    func finish(_ ending: Forwarder.Ending) {}
+    func finish(_ ending: Forwarder.Ending) {
+        guard let onAnswer, case .answered(.done(let outcome)) = ending else { return }
+        if let answer = CapturedAnswer(outcome.bytes) { onAnswer(answer) }
+    }
 }
 
 /// Carries a long poll's timeout between nodes. The nodes' clocks differ, so the time left is sent, not a deadline.

@@ -123,15 +123,18 @@ extension JobMachine {
         grant.append(try leased(job, payload))
     }
 
-    /// Cancels a job that must not run any more (Job rule 86), or puts off a suspect while its worker runs another (Job
-    /// rule 87). That one waits for as long as the other has run. Returns false if the job may start.
+    /// Cancels a job that must not run any more (Job rules 86 and 89), or puts off a suspect for as long as its worker
+    /// has run another (Job rule 87). Returns false if the job may start.
     private func setAside(_ job: inout JobRow, _ grant: inout Grant) throws(DatabaseFault) -> Bool {
-        if try isSuperseded(job), !job.extras.contains(.steps) {
+        let isOutdated = job.extras.contains(.steps) ? false : try isSuperseded(job)
+        if isOutdated || job.isExpired(at: time) {
             try discard(&job)
             return true
         }
         guard job.isSuspect else { return false }
-        if grant.suspectSince == nil { grant.suspectSince = .some(try tables.suspectSince(at: grant.request.worker)) }
+        if grant.suspectSince == nil {
+            grant.suspectSince = .some(try JobTables.suspectSince(at: grant.request.worker, in: database))
+        }
         guard case let since?? = grant.suspectSince else { return false }
         let pause = JobLimits.suspectPause
         let ran = time.since(min(since, time))

@@ -96,6 +96,10 @@ extension JobMachine {
         for key in touched { try admitHeld(of: key, &budget, automation) }
         // Making jobs ready has touched the same keys again.
         _ = automation.keys.takeTouched()
+        // A child that has expired may have been the last, and its parent may have a key.
+        guard families?.finished.isEmpty == false else { return }
+        try endJoins()
+        try admitHeld()
     }
 
     private func admitHeld(of key: KeyTable.Key, _ budget: inout Int, _ tables: AutomationTables) throws(DatabaseFault)
@@ -110,15 +114,12 @@ extension JobMachine {
         let ready = try keys.count(.ready, of: key, max: room)
         let heldAtFront = ready == 0 ? 0 : try keys.countHeldAtFront(of: key, max: room)
         let wanted = turns(of: key.queue).admissions(room: room, ready: ready, heldAtFront: heldAtFront)
-        let held = try keys.firstHeld(min(wanted, budget) + 1, of: key)
-        let admitted = held.prefix(min(wanted, budget))
-        for id in admitted { try admit(id) }
-        budget -= admitted.count
+        let (admitted, hasMore) = try admit(wanted, of: key, &budget, keys)
 
-        if held.count > admitted.count {
+        if hasMore {
             let isArranged = room == 0 ? true : try putUrgentFirst(of: key, &budget)
             let isRateFull = row.limit.rate.map { $0.count - row.window.used(at: time) <= room } ?? false
-            row.wake = admitted.count < wanted || !isArranged ? time : isRateFull ? row.window.firstEnd : nil
+            row.wake = admitted < wanted || !isArranged ? time : isRateFull ? row.window.firstEnd : nil
         } else if try keys.count(.scheduled, through: .retrying, of: key, max: 1) > 0 {
             row.wake = nil
         } else {
@@ -129,10 +130,31 @@ extension JobMachine {
         try keys.set(row, of: key)
     }
 
-    private func admit(_ id: JobID) throws(DatabaseFault) {
+    /// Returns how many held jobs it has made ready, and whether any are left.
+    private func admit(
+        _ wanted: Int, of key: KeyTable.Key, _ budget: inout Int, _ keys: KeyTable
+    ) throws(DatabaseFault) -> (count: Int, hasMore: Bool) {
+        var count = 0
+        // Loop, so that further jobs make up for expired ones.
+        while true {
+            let share = min(wanted - count, budget)
+            let held = try keys.firstHeld(share + 1, of: key)
+            for id in held.prefix(share) where try admit(id) { count += 1 }
+            budget -= min(share, held.count)
+            if held.count <= share || count == wanted || budget == 0 { return (count, held.count > share) }
+        }
+    }
+
+    /// Returns false if the job has expired, and is cancelled instead.
+    private func admit(_ id: JobID) throws(DatabaseFault) -> Bool {
         var job = try namedJob(id)
+        guard !job.isExpired(at: time) else {
+            try discard(&job)
+            return false
+        }
         try move(&job, to: .ready, rank: JobRank.ready(job.head.priority, at: job.stateAt))
         try tables.update(job)
+        return true
     }
 
     /// Has held jobs change places with ready ones of a lower priority (Job rule 85). Returns false if the budget did
@@ -140,11 +162,11 @@ extension JobMachine {
     private func putUrgentFirst(of key: KeyTable.Key, _ budget: inout Int) throws(DatabaseFault) -> Bool {
         while let pair = try automation?.keys.turns?.misplacedPair(of: key) {
             guard budget > 0 else { return false }
+            budget -= 1
+            guard try admit(pair.held) else { continue }
             var job = try namedJob(pair.ready)
             try move(&job, to: .held, at: job.stateAt)
             try tables.update(job)
-            try admit(pair.held)
-            budget -= 1
         }
         return true
     }

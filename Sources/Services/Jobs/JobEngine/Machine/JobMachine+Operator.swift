@@ -45,10 +45,12 @@ extension JobMachine {
         return try details(of: id)
     }
 
-    /// A retry by hand runs even a job that its next lease would cancel. Returns whether the row has to be written.
+    /// A retry by hand runs even a job that its next lease would cancel. Returns whether that has changed the job.
     @discardableResult
     private func spare(_ job: inout JobRow) throws(DatabaseFault) -> Bool {
-        guard try isSuperseded(job) else { return false }
+        let hadDeadline = job.head.startBy != nil
+        try tables.setDeadline(nil, of: &job)
+        guard try isSuperseded(job) else { return hadDeadline }
         try releaseKey(of: &job)
         return true
     }
@@ -66,6 +68,7 @@ extension JobMachine {
             job.extras.insert(.key)
         }
 
+        try tables.setDeadline(nil, of: &job)
         try makeReady(&job, at: time)
         if job.extras.contains(.notes) {
             job.size -= try notes.notes(of: job.id).result?.count ?? 0

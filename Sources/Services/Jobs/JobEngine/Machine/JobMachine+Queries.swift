@@ -54,6 +54,7 @@ extension JobMachine {
             summary: job.summary(queue: queues.name(of: job.queue)),
             payload: try tables.payload(of: id) ?? Array("null".utf8),
             progress: progress, result: result, attempts: attempts.suffix(JobLimits.attemptsKeptMax))
+        details.startBy = job.startBy
         details.plan = try automation?.plan(of: job)
         if job.extras.contains(.parent) { details.children = try families?.counts(of: job) }
         return .job(details)

@@ -64,6 +64,8 @@ extension JobMachine {
         var job = details.schedule.job
         job.tags.append("schedule:\(details.name.id)")
         if let tick {
+            // A tick that is fired late has used up some of its time.
+            job.expiresIn = job.expiresIn.map { $0 - min($0, time.since(min(tick, time))) }
             let text = Timestamp(tick).rfc3339
             job.tags.append("tick:" + String(decoding: Array(span: text.span), as: UTF8.self))
         }

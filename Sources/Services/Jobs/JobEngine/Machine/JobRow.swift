@@ -25,7 +25,7 @@ struct JobRow: Sendable {
     /// Bytes of payload, result and steps.
     var size: Int
     var extras: Extras = []
-    let head: JobHead
+    var head: JobHead
 
     /// Rows of other tables that go with the job.
     struct Extras: OptionSet, Sendable {
@@ -52,6 +52,11 @@ struct JobRow: Sendable {
 
     /// One more lost lease would kill it, so it may be what kills its workers.
     var isSuspect: Bool { lostCount >= JobLimits.lostLeasesMax - 1 }
+
+    /// Its deadline, unless it has begun to save steps.
+    var startBy: WallTime? { extras.contains(.steps) && token.rawValue != 0 ? nil : head.startBy }
+
+    func isExpired(at time: WallTime) -> Bool { startBy.map { $0 <= time } ?? false }
 
     /// The rank that a held job gets once it is admitted, and 0 for all others.
     var heldRank: UInt64 { state == .held ? JobRank.ready(head.priority, at: stateAt) : 0 }
@@ -83,7 +88,7 @@ package enum JobRank {
     static func next(after rank: UInt64) -> UInt64 { (rank >> timeBits + 1) << timeBits }
 }
 
-/// The immutable fields of a job, apart from its payload.
+/// The fields of a job that its runs do not change, apart from its payload.
 struct JobHead: Sendable {
     let priority: UInt8
     let attemptsMax: UInt32
@@ -91,8 +96,11 @@ struct JobHead: Sendable {
     let backoff: Backoff
     let unique: UniqueKey?
     let tags: [String]
+    /// No attempt starts from then on (Job rule 89). It is written only if there is one, which needs version 10.
+    var startBy: WallTime?
 
-    init(_ job: NewJob) {
+    init(_ job: NewJob, startBy: WallTime? = nil) {
+        self.startBy = startBy
         priority = job.priority
         attemptsMax = job.attemptsMax
         timeout = job.timeout
@@ -109,6 +117,7 @@ struct JobHead: Sendable {
         backoff.write(to: &writer)
         writer.append(optional: unique) { $1.write(to: &$0) }
         writer.append(list: tags) { $0.append(text: $1) }
+        if let startBy { writer.append(startBy) }
         return writer.bytes
     }
 
@@ -120,6 +129,7 @@ struct JobHead: Sendable {
         backoff = try Backoff(reading: &reader)
         unique = try reader.optional { reader throws(WireFault) in try UniqueKey(reading: &reader) }
         tags = try reader.list(max: JobLimits.tagsMax) { reader throws(WireFault) in try reader.text() }
+        if reader.remaining > 0 { startBy = try reader.time() }
         try reader.finish()
     }
 

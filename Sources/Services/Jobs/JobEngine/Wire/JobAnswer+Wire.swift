@@ -30,6 +30,8 @@ extension JobAnswer {
         case stepsWithEvents = 20
         case parent = 21
         case leftovers = 22
+        /// A deadline, and then one of the three kinds of job.
+        case expiringJob = 23
     }
 
     package var bytes: [UInt8] {
@@ -120,6 +122,10 @@ extension JobAnswer {
     }
 
     private static func write(_ details: JobDetails, to writer: inout WireWriter) {
+        if let startBy = details.startBy {
+            writer.append(Kind.expiringJob.rawValue)
+            writer.append(startBy)
+        }
         writer.append((details.children != nil ? Kind.parent : details.plan == nil ? .job : .jobWithPlan).rawValue)
         details.write(to: &writer)
         if let children = details.children {
@@ -127,6 +133,15 @@ extension JobAnswer {
             writer.append(details.plan != nil)
         }
         details.plan?.write(to: &writer)
+    }
+
+    private static func readDetails(_ kind: Kind, _ reader: inout WireReader) throws(WireFault) -> JobDetails {
+        guard [.job, .jobWithPlan, .parent].contains(kind) else { throw .invalid }
+        var details = try JobDetails(reading: &reader)
+        if kind == .parent { details.children = try ChildCounts(reading: &reader) }
+        let hasPlan = kind == .parent ? try reader.flag() : kind == .jobWithPlan
+        if hasPlan { details.plan = try JobPlan(reading: &reader) }
+        return details
     }
 
     private static func write(_ steps: [JobStep], to writer: inout WireWriter) {
@@ -156,11 +171,11 @@ extension JobAnswer {
         case .leased: self = .leased(try reader.list(max: jobsMax, LeasedJob.init(reading:)))
         case .settled: self = .settled(try reader.list(max: jobsMax, Settled.init(reading:)))
         case .leftovers: self = .leftovers(try QueueLeftovers(reading: &reader))
-        case .job, .jobWithPlan, .parent:
-            var details = try JobDetails(reading: &reader)
-            if kind == .parent { details.children = try ChildCounts(reading: &reader) }
-            let hasPlan = kind == .parent ? try reader.flag() : kind == .jobWithPlan
-            if hasPlan { details.plan = try JobPlan(reading: &reader) }
+        case .job, .jobWithPlan, .parent: self = .job(try Self.readDetails(kind, &reader))
+        case .expiringJob:
+            let startBy = try reader.time()
+            var details = try Self.readDetails(try reader.word(), &reader)
+            details.startBy = startBy
             self = .job(details)
         case .jobs:
             let jobs = try reader.list(max: JobLimits.rowsPerPageMax, JobSummary.init(reading:))

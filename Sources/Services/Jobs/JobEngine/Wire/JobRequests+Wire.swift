@@ -25,9 +25,16 @@ extension EnqueueRequest {
 }
 
 extension NewJob {
+    /// Comes before the start, with the interval. It is none of the start's words, so other jobs keep their layout.
+    private static let expiryMark: UInt8 = 3
+
     func write(to writer: inout WireWriter) {
         writer.append(text: type)
         writer.append(data: payload)
+        if let expiresIn {
+            writer.append(Self.expiryMark)
+            writer.append(expiresIn)
+        }
         start.write(to: &writer)
         writer.append(priority)
         writer.append(attemptsMax)
@@ -40,7 +47,12 @@ extension NewJob {
     init(reading reader: inout WireReader) throws(WireFault) {
         type = try reader.text()
         payload = try reader.data()
-        start = try Start(reading: &reader)
+        var word: UInt8 = try reader.number()
+        if word == Self.expiryMark {
+            expiresIn = try reader.interval()
+            word = try reader.number()
+        }
+        start = try Start(word: word, reading: &reader)
         priority = try reader.number()
         attemptsMax = try reader.number()
         backoff = try Backoff(reading: &reader)
@@ -67,7 +79,12 @@ extension NewJob.Start {
     }
 
     init(reading reader: inout WireReader) throws(WireFault) {
-        switch try reader.word(Word.self) {
+        try self.init(word: try reader.number(), reading: &reader)
+    }
+
+    fileprivate init(word: UInt8, reading reader: inout WireReader) throws(WireFault) {
+        switch Word(rawValue: word) {
+        case nil: throw .invalid
         case .now: self = .now
         case .after: self = .after(try reader.interval())
         case .at: self = .at(try reader.time())
@@ -96,7 +113,7 @@ extension Backoff {
 }
 
 extension UniqueKey {
-    private enum Word: UInt8 { case started, finished, window, debounced }
+    private enum Word: UInt8 { case started, finished, window, debounced, replaced }
 
     func write(to writer: inout WireWriter) {
         writer.append(text: key)
@@ -109,6 +126,7 @@ extension UniqueKey {
         case .debounced(let max):
             writer.append(Word.debounced.rawValue)
             writer.append(max)
+        case .replaced: writer.append(Word.replaced.rawValue)
         }
     }
 
@@ -119,6 +137,7 @@ extension UniqueKey {
         case .finished: until = .finished
         case .window: until = .window(try reader.interval())
         case .debounced: until = .debounced(max: try reader.interval())
+        case .replaced: until = .replaced
         }
     }
 }

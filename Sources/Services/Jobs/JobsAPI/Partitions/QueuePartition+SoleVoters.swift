@@ -35,7 +35,8 @@ extension QueuePartition {
         ownReport.copies[id] = report
         var nodes = host.peers.all
         nodes[host.own.id] = .linked(host.own.uid, ownReport)
-        let claim = LogCensus(id, logID: origin.logID, peers: nodes, listed: host.listed).judge(leader: leader, in: term)
+        let claim = LogCensus(id, logID: origin.logID, peers: nodes, listed: host.listed).judge(
+            leader: leader, in: term)
         if claim == .opposed { store?.adopt(term) }
         return claim == .credible
     }

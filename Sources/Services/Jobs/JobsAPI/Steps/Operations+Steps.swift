@@ -37,7 +37,7 @@ extension Operation {
         [
             OpenAPIComponent.leaseToken,
             .required(
-                "jobs", .array(.component(.newJob)), "Up to 1,000 for the job's queue, without unique or debounce."),
+                "jobs", .array(.component(.newJob)), "Up to 1,000 for its queue, without unique, debounce or replace."),
         ], headers: [.trace], problems: [.leaseLost, .jobCancelled])
 
     static let notifyJob = changingStep(

@@ -75,7 +75,8 @@ extension PubSubHub {
         var isNew = false
         defer { if !isNew { node.cache.account.release(cost) } }
         let result = subscriptions.withLock { table in
-            Result { () throws(Subscriptions.Fault) in try table.subscribe(subscriber.subscriberID, to: name, as: kind) }
+            Result { () throws(Subscriptions.Fault) in try table.subscribe(subscriber.subscriberID, to: name, as: kind)
+            }
         }
         isNew = try result.mapError { CommandError($0, Subscriptions.Limits()) }.get()
 

@@ -5,7 +5,7 @@ import RedisCommands
 /// The commands of Redis and its modules that libraries depend on, and that Tribe lacks.
 ///
 /// The list is fixed, so a typing mistake is not reported, and a client cannot make the counts grow. It leaves out the
-/// commands that clients and exporters send expecting a failure, such as `CLIENT MAINT_NOTIFICATIONS` or `MEMORY STATS`.
+/// commands that clients and exporters send expecting a failure, such as `CLIENT MAINT_NOTIFICATIONS`.
 enum MissingCommands {
     private static let names: Set = [
         "FCALL", "FCALL_RO", "DUMP", "RESTORE", "MIGRATE", "SAVE", "BGSAVE", "BGREWRITEAOF", "WAITAOF", "REPLICAOF",

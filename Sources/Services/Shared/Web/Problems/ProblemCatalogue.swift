@@ -371,13 +371,14 @@ extension ProblemEntry {
                 """, retryAfter: 2),
         ProblemEntry(
             .upgradePending, 503, "Upgrade pending",
-            meaning: "The partition has not upgraded its tables for this feature yet, or a node runs an older release.",
-            remedy: "Try again. If it lasts, see tribe status for full disks and for nodes that are down or older.",
+            meaning: "The cluster's upgrade is not finished, or a partition has not upgraded its tables yet.",
+            remedy: "Run tribe upgrade finish if the detail says so. Otherwise try again, and see tribe status.",
             retryAfter: 5),
         ProblemEntry(
             .notCaughtUp, 503, "Not caught up",
             meaning: "This node has not heard from enough others to know which tokens are revoked.",
-            remedy: "Ask another node, start the missing ones, or edit the tokens file on each node.", retryAfter: 2),
+            remedy: "Ask another node, start the missing ones, remove them from nodes, or edit each tokens file.",
+            retryAfter: 2),
         ProblemEntry(
             .storageFull, 503, "Storage full",
             meaning: """

@@ -1,0 +1,90 @@
+"""`replace` and `expiresIn` on a new cluster, which needs no `tribe upgrade finish`."""
+import json
+from concurrent.futures import ThreadPoolExecutor
+
+import pytest
+from cluster import tribe
+from expectations import expect_problem, post_json
+from http_client import Connection
+from job_client import enqueue, lease, look, new_queue
+from job_clusters import running
+from job_groups import groups
+from waiting import wait_until
+
+
+@pytest.fixture(scope="module")
+def cluster():
+    with running(3, jobPartitions=1) as cluster:
+        yield cluster
+
+
+@pytest.fixture
+def client(cluster):
+    with Connection(cluster["n1"].port) as client:
+        yield client
+
+
+def test_a_new_cluster_has_no_upgrade_to_finish(cluster):
+    for node in cluster.nodes:
+        assert "notes" not in node.get("/v1/cluster/status")
+    assert tribe("upgrade", "finish", "--url", cluster["n2"].url).stdout == "the upgrade was already finished\n"
+
+
+@pytest.mark.parametrize("members", [
+    {"replace": "k", "unique": {"key": "k"}}, {"replace": "k", "debounce": {"key": "k", "for": "1s"}}, {"replace": ""},
+    {"onDead": {"type": "t", "replace": "k"}}, {"expiresIn": "0s"}, {"expiresIn": "soon"}], ids=str)
+def test_bad_options_are_refused(client, members):
+    expect_problem(post_json(client, "/v1/jobs", {"type": "t"} | members), 422)
+
+
+def test_expired_jobs_do_not_hold_up_a_waiting_worker(cluster, client):
+    queue = new_queue()
+    limit = {"key": "shop", "concurrency": 1}
+    late = {"type": "code", "queue": queue, "runAt": "2020-01-01T00:00:00Z", "expiresIn": "1m"}
+    for members in (late, late, late, late | {"limit": limit}, late | {"limit": limit}):
+        batch = post_json(client, "/v1/jobs/batch", {"jobs": [members] * 1_000}).json()["jobs"]
+    fresh = [enqueue(client, queue, expiresIn="1h"), enqueue(client, queue, limit=limit)]
+    assert {lease(client, queue, wait="20s")[0]["id"] for _ in fresh} == set(fresh)
+
+    for node in cluster.nodes:
+        job = node.get(f"/v1/jobs/{batch[-1]['id']}")
+        assert (job["state"], job["expired"], job["startBy"]) == ("cancelled", True, "2020-01-01T00:01:00.000Z")
+    assert "expired" not in look(client, fresh[0])
+
+
+def test_the_command_line_has_both_options(cluster, client):
+    queue = new_queue()
+    url = ("--queue", queue, "--url", cluster["n3"].url)
+    ids = {tribe("jobs", "enqueue", "remind", payload, "--replace", "k", "--delay", "1h", "--expires-in", "5m", *url)
+           .stdout.strip() for payload in ("1", "2")}
+    (job,) = (look(client, job_id) for job_id in ids)
+    assert job["payload"] == 2 and job["startBy"] > job["runAt"]
+
+    assert tribe("schedules", "put", "daily", "0 3 * * *", "report", "--expires-in", "5m", *url).returncode == 0
+    assert cluster["n1"].get(f"/v1/queues/{queue}/schedules/daily")["job"]["expiresIn"] == "5m"
+
+
+def test_a_thousand_replacements_through_a_failover_leave_one_job():
+    with running(3, jobPartitions=1) as cluster:
+        leader = cluster[groups(cluster["n1"])[0]["leader"]]
+
+        def replace(number: int) -> str:
+            body = json.dumps({"type": "remind", "payload": number, "runAt": f"2031-01-01T00:00:00.{number:03}Z",
+                               "replace": "booking:7"}).encode()
+            nodes = cluster.nodes if number < 400 else cluster.others(leader)
+
+            def send():
+                with Connection(nodes[number % len(nodes)].port) as client:
+                    return client.request("POST", "/v1/jobs", body=body).json().get("id")
+
+            return wait_until(send, "a node takes the job", 30)
+
+        with ThreadPoolExecutor(6) as threads:
+            ids = set(threads.map(replace, range(400)))
+            rest = threads.map(replace, range(400, 999))
+            leader.kill()
+            ids |= {*rest, replace(999)}
+
+        (job,) = cluster.others(leader)[0].get("/v1/jobs?queue=default&payload=true")["jobs"]
+        assert ids == {job["id"]}
+        assert (job["state"], job["payload"], job["runAt"]) == ("scheduled", 999, "2031-01-01T00:00:00.999Z")
