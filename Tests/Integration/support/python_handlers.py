@@ -40,6 +40,17 @@ def wait_for_go():
 
 
 @tribe.job(keep_result=True)
+def report_progress():
+    job = tribe.current_job()
+    for done in range(41):
+        job.progress({"done": done})
+    wait_for_file("go")
+    for done in range(41, 101):
+        job.progress({"done": done})
+    return job.enqueued_at
+
+
+@tribe.job(keep_result=True)
 async def wait_for_go_async():
     return await asyncio.to_thread(wait_for_go)
 

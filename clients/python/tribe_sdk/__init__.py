@@ -14,6 +14,7 @@ from ._errors import BreakerOpen, Discard, StepFailed, TribeError, Unavailable
 from ._job_options import Options
 from ._job_requests import (
     acancel_job,
+    acancel_jobs,
     aget_job,
     alist_jobs,
     anotify,
@@ -22,6 +23,7 @@ from ._job_requests import (
     aschedule,
     aunschedule,
     cancel_job,
+    cancel_jobs,
     get_job,
     list_jobs,
     notify,
@@ -36,8 +38,9 @@ from ._settings import configure
 
 __all__ = [
     "Breaker", "BreakerOpen", "Discard", "Job", "Options", "Prepared", "Run", "StepFailed", "TribeError", "Unavailable",
-    "acancel_job", "adelete", "aenqueue", "aenqueue_many", "aget", "aget_job", "ainvalidate", "alist_jobs", "anotify",
-    "anotify_tagged", "aretry_job", "around_job", "aschedule", "aset", "aunschedule", "breaker", "cached", "cancel_job",
-    "configure", "current_job", "delete", "enqueue", "enqueue_many", "flush", "get", "get_job", "invalidate", "job",
-    "list_jobs", "notify", "notify_tagged", "retry_job", "schedule", "set", "step", "track", "unschedule",
+    "acancel_job", "acancel_jobs", "adelete", "aenqueue", "aenqueue_many", "aget", "aget_job", "ainvalidate",
+    "alist_jobs", "anotify", "anotify_tagged", "aretry_job", "around_job", "aschedule", "aset", "aunschedule",
+    "breaker", "cached", "cancel_job", "cancel_jobs", "configure", "current_job", "delete", "enqueue", "enqueue_many",
+    "flush", "get", "get_job", "invalidate", "job", "list_jobs", "notify", "notify_tagged", "retry_job", "schedule",
+    "set", "step", "track", "unschedule",
 ]

@@ -244,10 +244,16 @@ async def insist(
         try:
             return _content_of(await ask(io, request))
         except Unavailable as error:
-            if error.code == "no_url" or (is_lasting and is_lasting(error)) or time.monotonic() + pause > deadline:
+            is_hopeless = error.code == "no_url" or awaits_finish(error) or (is_lasting and is_lasting(error))
+            if is_hopeless or time.monotonic() + pause > deadline:
                 raise
         await io.sleep(pause * _jitter.uniform(0.5, 1))
         pause = min(pause * 2, REPEAT_PAUSE_MAX)
+
+
+def awaits_finish(error: TribeError) -> bool:
+    """Whether a request needs the operator's `tribe upgrade finish`, so that another try soon is no use."""
+    return error.code == "upgrade_pending" and "tribe upgrade finish" in str(error)
 
 
 def _content_of(answer: Answer) -> dict[str, Any]:

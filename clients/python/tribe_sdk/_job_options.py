@@ -44,6 +44,7 @@ class FollowUp(TypedDict, total=False):
     backoff: Backoff
     timeout: Span
     limit: Limit
+    expires_in: Span
 
 
 class Options(TypedDict, total=False):
@@ -62,6 +63,10 @@ class Options(TypedDict, total=False):
     """While a job has this key, its queue takes no other with it, and `enqueue` returns the first one's id."""
     debounce: Debounce | None
     """Runs the job once no other of its type has come with this key `for` some time, and with the newest payload."""
+    replace: str | None
+    """If a job of this type has this key and has not started, it gets this payload and time, and no job is added."""
+    expires_in: Span | None
+    """No attempt starts later than this after the job was first due. The job is cancelled instead."""
     limit: Limit | None
     """Limits all jobs of the queue with this key together."""
     on_complete: FollowUp | None
@@ -78,7 +83,10 @@ class EnqueueOptions(Options, total=False):
 
 
 _CLIENT_OPTIONS = ("idempotency_key", "trace")
-_WIRE_NAMES = {"run_at": "runAt", "max_attempts": "maxAttempts", "on_complete": "onComplete", "on_dead": "onDead"}
+_WIRE_NAMES = {
+    "run_at": "runAt", "max_attempts": "maxAttempts", "expires_in": "expiresIn", "on_complete": "onComplete",
+    "on_dead": "onDead",
+}
 
 
 def check_options(options: Mapping[str, Any], known: type = Options) -> None:
@@ -117,6 +125,13 @@ def _unique_of(unique: object) -> dict[str, Any]:
     return members | {"until": "window", "window": span_text(until)}
 
 
+def _replace_key_of(key: object) -> str:
+    # `replace=True` would make all jobs of the type replace each other.
+    if isinstance(key, bool | Mapping):
+        raise TypeError(f"expected a key, got {type(key).__name__}")
+    return str(key)
+
+
 def _tags_of(tags: Sequence[str]) -> list[str]:
     if isinstance(tags, str):
         raise TypeError("expected a list, got text")
@@ -125,11 +140,12 @@ def _tags_of(tags: Sequence[str]) -> list[str]:
 
 # By the name of an option, or of a member of one.
 _FORMS: dict[str, Callable[[Any], Any]] = {
-    **dict.fromkeys(["delay", "timeout", "base", "max", "for", "per"], span_text),
+    **dict.fromkeys(["delay", "expires_in", "timeout", "base", "max", "for", "per"], span_text),
     **dict.fromkeys(["backoff", "debounce", "limit", "rate", "on_complete", "on_dead"], _group_of),
     "run_at": time_text,
     "unique": _unique_of,
     "tags": _tags_of,
     "key": str,
+    "replace": _replace_key_of,
     "payload": encode_plain,
 }

@@ -6,7 +6,8 @@ from typing import Any, Literal, TypedDict, Unpack
 from ._connection import insist
 from ._errors import TribeError, Unavailable
 from ._io import ASYNC, BLOCKING, IO, both, finish
-from ._jobs import Prepared, payload_of
+from ._jobs import Prepared, explain_older_node, payload_of
+from ._key_templates import warn_of_addresses
 from ._text import is_name, segment
 from ._time import Span, seconds_of, span_text
 from ._values import encode
@@ -128,6 +129,25 @@ async def _cancel_job(io: IO, id: str, *, children: bool = False) -> bool:
     return bool(job["state"] == "cancelled" or job["cancelledChildren"])
 
 
+async def _cancel_jobs(io: IO, *, tag: str, queue: str | None = None) -> int:
+    """Cancels the unfinished jobs with a tag, and returns their number.
+
+    If some queues cannot be searched, it cancels the jobs of the others, and then raises `Unavailable`.
+    """
+    if not is_name(tag):
+        raise ValueError(f"{tag!r} is not a tag")
+    warn_of_addresses("cancel_jobs", [tag])
+    pages = Pages("/v1/jobs", {"tag": tag, "queue": queue, "state": "unfinished"})
+    count = 0
+    while pages.has_more:
+        for job in await pages.fetch_next(io):
+            count += await _cancel_job(io, job["id"])
+
+    if pages.is_partial:
+        raise Unavailable(f"Some queues could not be searched for the tag '{tag}'", 503, "no_quorum")
+    return count
+
+
 async def _retry_job(io: IO, id: str, *, safe: bool = False) -> bool:
     """Runs a job now that has ended or is delayed. False: it is running, is unknown, or was spared.
 
@@ -207,7 +227,8 @@ async def _schedule(
         content["timeZone"] = str(time_zone)
     if misfire is not None:
         content["misfire"] = misfire
-    answer = await insist(io, "PUT", _schedule_path(id, job.queue), content)
+    with explain_older_node():
+        answer = await insist(io, "PUT", _schedule_path(id, job.queue), content)
     return [datetime.fromisoformat(tick) for tick in answer["next"]]
 
 
@@ -243,6 +264,7 @@ async def _ask_if_there(
 
 get_job, aget_job = both(_get_job)
 cancel_job, acancel_job = both(_cancel_job)
+cancel_jobs, acancel_jobs = both(_cancel_jobs)
 retry_job, aretry_job = both(_retry_job)
 notify, anotify = both(_notify)
 notify_tagged, anotify_tagged = both(_notify_tagged)

@@ -1,9 +1,11 @@
 """Declares and enqueues jobs. The rules are those of jobs.ts."""
+import contextlib
 import copy
 import dataclasses
 import functools
 import inspect
 import os
+import re
 import sys
 import time
 from collections.abc import Callable, Iterable, Iterator, Mapping
@@ -27,6 +29,7 @@ TYPED_TAG = "tribe:typed"
 """Marks a job whose payload has marks. Other payloads are plain JSON, whatever their text looks like."""
 PAGE_JOBS_MAX = 1000
 PAGE_BYTES_MAX = 3 << 20
+_UNKNOWN_OPTION = re.compile(r"(?: (?:/jobs/\d+)?/(replace)|/expiresIn) unknown member")
 
 registry: dict[str, "Job[..., Any]"] = {}
 """The declared jobs, by type."""
@@ -63,10 +66,10 @@ class Prepared:
     def body(self) -> dict[str, Any]:
         """The job as a node takes it."""
         members = members_of(self.options)
-        keys = [members.get(name) for name in ("unique", "debounce", "limit", "tags")]
+        keys = [members.get(name) for name in ("unique", "debounce", "replace", "limit", "tags")]
         warn_of_addresses(f"the job '{self.type}'", [*keys, self.idempotency_key])
-        # A debounced job keeps its first tags, and may get a payload with marks later.
-        if "debounce" in members or has_marks(self.payload):
+        # A debounced or replaced job keeps its first tags, and may get a payload with marks later.
+        if "debounce" in members or "replace" in members or has_marks(self.payload):
             members["tags"] = [*members.get("tags", []), TYPED_TAG]
         return {"type": self.type, "payload": self.payload, **members}
 
@@ -288,7 +291,8 @@ async def _ask_queue(io: IO, path: str, content: object, job: Prepared) -> dict[
     outages = _queues_in_outage()
     seconds = 0 if job.queue in outages else RESTART_SECONDS
     try:
-        answer = await insist(io, "POST", path, content, headers=headers, seconds=seconds)
+        with explain_older_node():
+            answer = await insist(io, "POST", path, content, headers=headers, seconds=seconds)
     except Unavailable as error:
         # A refused option says nothing about the queue's other requests.
         if error.code != "upgrade_pending":
@@ -296,6 +300,18 @@ async def _ask_queue(io: IO, path: str, content: object, job: Prepared) -> dict[
         raise
     outages.discard(job.queue)
     return answer
+
+
+@contextlib.contextmanager
+def explain_older_node() -> Iterator[None]:
+    """Says what is missing if an older node refuses an option of a job as unknown."""
+    try:
+        yield
+    except TribeError as error:
+        if error.status != 422 or not (found := _UNKNOWN_OPTION.search(str(error))):
+            raise
+        message = f"{found[1] or 'expires_in'} needs Tribe 0.10.0 on all nodes, and then `tribe upgrade finish`"
+        raise Unavailable(message, 503, "upgrade_pending") from error
 
 
 def _new_key() -> str:

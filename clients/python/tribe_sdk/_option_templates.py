@@ -4,7 +4,7 @@ from typing import Any
 
 from ._key_templates import KeyTemplate
 
-_TEXT_NAMES = ("unique", "idempotency_key", "key", "tags")
+_TEXT_NAMES = ("unique", "replace", "idempotency_key", "key", "tags")
 _GROUP_NAMES = ("unique", "debounce", "limit", "on_complete", "on_dead")
 
 

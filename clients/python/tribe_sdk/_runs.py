@@ -3,6 +3,7 @@
 A run ends by raising `Stopped` through the handler, after it has noted its ending. So `finally` and `with` blocks run,
 and a bare `except:` changes nothing.
 """
+import asyncio
 import contextlib
 import contextvars
 import dataclasses
@@ -10,6 +11,7 @@ import inspect
 import time
 import types
 from collections.abc import AsyncIterator, Callable, Iterator, Mapping
+from datetime import datetime
 from typing import Any, NoReturn, TypeVar
 
 from ._connection import insist
@@ -24,6 +26,7 @@ from ._failures import (
 from ._io import ASYNC, IO
 from ._jobs import payload_of, registry
 from ._log import log, warn_once
+from ._progress import ProgressReports
 from ._sentry import job_scope, report_failure
 from ._text import segment, to_json
 from ._time import span_text
@@ -76,7 +79,7 @@ def around_job(hook: Hook) -> Hook:
 
 
 @dataclasses.dataclass
-class Progress:
+class StepState:
     """What a run knows of its job's steps. A label is a kind and a name, such as `step 'pay'` or `wait 'paid'`."""
 
     late_at: float
@@ -88,7 +91,7 @@ class Progress:
 
 
 class Run:
-    """A running job. Handlers read `id`, `type`, `queue`, `attempt`, `max_attempts` and `key`."""
+    """A running job. Handlers read `id`, `type`, `queue`, `attempt`, `max_attempts`, `enqueued_at` and `key`."""
 
     def __init__(self, leased: Mapping[str, Any], lease_seconds: float = 30) -> None:
         self.id: str = leased["id"]
@@ -103,16 +106,28 @@ class Run:
         self.leased = leased
         self.job = registry[self.type]
         run_seconds = min(self.job.timeout / 3, RUN_SECONDS_MAX) if self.job.timeout else RUN_SECONDS_MAX
-        self.progress = Progress(late_at=time.monotonic() + run_seconds)
+        self.step_state = StepState(late_at=time.monotonic() + run_seconds)
         self.ending: Ending | None = None
         self.error: BaseException | None = None
         self.is_in_handler = False
         self.is_worker_ending = False
         self.was_interrupted = False
         self._lease_seconds = lease_seconds
+        self._reports = ProgressReports(leased)
         self._refusal: BaseException | None = None
         """The open breaker that the job waits for. That fails no attempt, but the handler's work is unfinished."""
         self._timeout: TimeoutError | None = None
+
+    @property
+    def enqueued_at(self) -> datetime:
+        return datetime.fromisoformat(self.leased["enqueuedAt"])
+
+    def progress(self, value: Any) -> None:
+        """Shows up to 64 KiB of plain JSON in `get_job` and the dashboard. It never waits or raises.
+
+        The newest value is sent at most once a second, and the last one before the job ends.
+        """
+        self._reports.report(value)
 
     async def perform(self, io: IO) -> Ending:
         """Calls the handler inside its hooks, and returns how the run has ended. It never raises."""
@@ -134,6 +149,8 @@ class Run:
                 # Only here does a time-out have the run's scope, and the place at which the handler hung.
                 if self._timeout and self.error is self._timeout:
                     report_failure(self._timeout, FAILURE_LINE, self.id, self.type, self.attempt)
+        with contextlib.suppress(asyncio.CancelledError):  # The handler may have left a stray one behind.
+            await self._reports.end(io)
         current_run.reset(entered)
         assert self.ending
         return self.ending
@@ -185,16 +202,18 @@ class Run:
     @property
     def counted_attempt(self) -> int:
         """A node counts attempts from the last saved step."""
-        return 1 if self.progress.has_saved else self.attempt
+        return 1 if self.step_state.has_saved else self.attempt
 
     def is_late(self) -> bool:
         """Whether the next step belongs to a new run. Time alone ends no run before it has made progress."""
-        return self.is_worker_ending or (self.progress.has_saved and time.monotonic() >= self.progress.late_at)
+        return self.is_worker_ending or (self.step_state.has_saved and time.monotonic() >= self.step_state.late_at)
 
     async def ask_node(
         self, io: IO, route: str, content: Mapping[str, Any] | None = None, headers: Mapping[str, str] | None = None,
     ) -> dict[str, Any]:
         """Tries for as long as a lease lasts, because a step that is not saved runs again."""
+        if route == "wait":  # It may end the lease.
+            await self._reports.flush(io)
         method = "GET" if content is None else "POST"
         body = content and {"token": self.leased["token"], **content}
         path = f"/v1/jobs/{segment(self.id)}/{route}"
@@ -211,8 +230,8 @@ class Run:
                     value = await io.call(self.job.call_with, payload_of(self.leased))
             finally:
                 self.is_in_handler = False
-            if self.progress.open_label and not self.ending:
-                raise Discard(f"The handler has returned during the {self.progress.open_label}; await each step")
+            if self.step_state.open_label and not self.ending:
+                raise Discard(f"The handler has returned during the {self.step_state.open_label}; await each step")
             if isinstance(value, types.GeneratorType | types.AsyncGeneratorType):
                 raise Discard("The handler has returned a generator, whose code a worker never runs")
             if failure := returned_error(value):
@@ -251,7 +270,7 @@ class Run:
 
     def _with_open_step(self, message: str) -> str:
         """The dashboard reads this ending."""
-        label = self.progress.open_label
+        label = self.step_state.open_label
         return f"{message} (in the {label})" if label and label not in message else message
 
 

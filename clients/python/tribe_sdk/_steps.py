@@ -6,6 +6,7 @@ import contextlib
 from collections.abc import Awaitable, Callable, Iterator, Mapping
 from typing import Any
 
+from ._connection import awaits_finish
 from ._errors import StepFailed, Stopped, TribeError
 from ._failures import blame_of, describe, is_breaker_open, is_discard, returned_error
 from ._hidden_work import begin_step
@@ -38,17 +39,17 @@ def open_step(run: Run, name: str, is_wait: bool = False) -> Iterator[str]:
     """Admits a step, and yields its label. An error inside fails the run, even if the handler catches it."""
     if run.ending:
         raise Stopped
-    progress = run.progress
+    state = run.step_state
     if not is_name(name):
         run.discard(f"{name!r:.80} is no name for a step: it needs 1 to 512 bytes without control characters")
     label = label_of(is_wait, name)
-    if progress.open_label:
-        run.discard(f"The {label} overlaps the {progress.open_label}; steps cannot be nested or run side by side")
-    if label in progress.used_labels:
+    if state.open_label:
+        run.discard(f"The {label} overlaps the {state.open_label}; steps cannot be nested or run side by side")
+    if label in state.used_labels:
         run.discard(f"The {label} is used twice; give each its own name")
 
-    progress.used_labels.add(label)
-    progress.open_label = label
+    state.used_labels.add(label)
+    state.open_label = label
     run.key = f"{run.id}:{segment(name)}"
     try:
         for check in step_checks:
@@ -58,21 +59,21 @@ def open_step(run: Run, name: str, is_wait: bool = False) -> Iterator[str]:
         run.fail(error)
         raise
     finally:
-        progress.open_label = None
+        state.open_label = None
         run.key = run.id
 
 
 async def find_saved(io: IO, run: Run, label: str) -> SavedStep | None:
     """Returns a saved step, or makes sure that there is room for a new one."""
-    progress = run.progress
-    if progress.stored is None:
+    state = run.step_state
+    if state.stored is None:
         steps = (await _ask_node(io, run, label, "steps"))["steps"]
-        progress.stored = {label_of(step["state"] != "done", step["name"]): step for step in steps}
+        state.stored = {label_of(step["state"] != "done", step["name"]): step for step in steps}
     if run.ending:
         raise Stopped
-    if label not in progress.stored and len(progress.stored) >= STEPS_MAX:
+    if label not in state.stored and len(state.stored) >= STEPS_MAX:
         run.discard(f"The {label} cannot be kept; a job has up to {STEPS_MAX} steps")
-    return progress.stored.get(label)
+    return state.stored.get(label)
 
 
 async def find_or_perform(io: IO, run: Run, label: str, perform: Callable[[], Awaitable[SavedStep]]) -> SavedStep:
@@ -89,9 +90,9 @@ async def save_step(
 ) -> SavedStep:
     """`route` is `step`, `children` or `wait`."""
     saved = await _ask_node(io, run, label, route, content, headers)
-    assert run.progress.stored is not None
-    run.progress.stored[label] = saved
-    run.progress.has_saved |= route != "wait"
+    assert run.step_state.stored is not None
+    run.step_state.stored[label] = saved
+    run.step_state.has_saved |= route != "wait"
     return saved
 
 
@@ -103,7 +104,8 @@ async def _ask_node(
         return await run.ask_node(io, route, content, headers)
     except TribeError as error:
         if awaits_upgrade(error):
-            warn_once(f"a step of '{run.type}' needs a newer Tribe on all nodes; its job tries again each minute")
+            reason = f"is refused ({error})" if awaits_finish(error) else "needs a newer Tribe on all nodes"
+            warn_once(f"a step of '{run.type}' {reason}; its job tries again each minute")
             run.stop({"outcome": "release", "retryIn": UPGRADE_WAIT})
         if content and (error.code == "conflict" or error.status in (400, 413, 422)):
             run.discard(f"The {label} cannot be kept", error)

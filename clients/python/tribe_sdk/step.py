@@ -186,8 +186,9 @@ def _child_body(job: Run, label: str, child: Prepared) -> dict[str, Any]:
     body = child.body()
     if body.pop("queue", job.queue) != job.queue:
         job.discard(f"The {label} has a job for the queue '{child.queue}', but children go into their parent's")
-    if child.idempotency_key or "unique" in body or "debounce" in body:
-        job.discard(f"The {label} has a job with idempotency_key, unique or debounce, which children cannot have")
+    if child.idempotency_key or body.keys() & {"unique", "debounce", "replace"}:
+        options = "idempotency_key, unique, debounce or replace"
+        job.discard(f"The {label} has a job with {options}, which children cannot have")
     return body
 
 

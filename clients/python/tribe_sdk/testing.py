@@ -8,7 +8,8 @@ import contextvars
 import dataclasses
 import itertools
 import json
-from collections.abc import Iterator, Mapping
+from collections.abc import Callable, Iterator, Mapping
+from datetime import UTC, datetime
 from typing import Any
 
 from ._connection import insist
@@ -40,25 +41,35 @@ def capture() -> Iterator[list[Prepared]]:
         captures[:] = [each for each in captures if each is not jobs]
 
 
-async def _run(io: IO, job: Prepared, events: Mapping[str, Any] | None = None) -> list[str]:
+async def _run(
+    io: IO, job: Prepared, events: Mapping[str, Any] | None = None, *,
+    on_progress: Callable[[Any], object] = lambda value: None,
+) -> list[str]:
     """Runs a prepared job and its children to their end, and returns the names of the job's steps and waits.
 
     The handler starts again after each step, which shows code that cannot be replayed. `events` has the data of the
     notifications, by name; all other waits run out at once. Each job has one attempt, and its failure is raised.
+    `on_progress` gets each value that a handler reports, as a node would keep it.
     """
     if not isinstance(job, Prepared):
         raise TypeError("run takes a prepared job, such as booking.prepare(order)")
     with contextlib.closing(asyncio.Runner()) as loop:
-        return await _Rehearsal(job.body(), events or {}).run_to_end(io, loop)
+        return await _Rehearsal(job.body(), events or {}, on_progress).run_to_end(io, loop)
 
 
 class _Rehearsal:
     """One job, whose steps are kept in a list."""
 
-    def __init__(self, body: Mapping[str, Any], events: Mapping[str, Any]) -> None:
+    def __init__(
+        self, body: Mapping[str, Any], events: Mapping[str, Any], on_progress: Callable[[Any], object],
+    ) -> None:
         if body["type"] not in registry:
             raise LookupError(f"No job '{body['type']}' is declared; import its module")
-        self._leased = {"id": f"{next(_job_numbers):016x}", "queue": "default", **body, "attempt": 1, "maxAttempts": 1}
+        self._leased = {
+            "id": f"{next(_job_numbers):016x}", "queue": "default", **body, "attempt": 1, "maxAttempts": 1,
+            "enqueuedAt": datetime.now(UTC).isoformat(),
+        }
+        self.on_progress = on_progress
         self._events = events
         self._steps: list[dict[str, Any]] = []
         self._new_children: list[dict[str, Any]] = []
@@ -74,7 +85,7 @@ class _Rehearsal:
                 raise BreakerOpen(f"The job '{one.type}' would wait for a breaker", 503, "breaker_open")
 
             while self._new_children:
-                child = _Rehearsal({**self._new_children.pop(0), "queue": one.queue}, self._events)
+                child = _Rehearsal({**self._new_children.pop(0), "queue": one.queue}, self._events, self.on_progress)
                 await child.run_to_end(io, loop)
             if ending["outcome"] == "complete":
                 return [step["name"] for step in self._steps]
@@ -109,6 +120,10 @@ class _RehearsedRun(Run):
         super().__init__(leased)
         self._rehearsal = rehearsal
 
+    def progress(self, value: Any) -> None:
+        if text := self._reports.text_of(value):
+            self._rehearsal.on_progress(json.loads(text))
+
     async def ask_node(
         self, io: IO, route: str, content: Mapping[str, Any] | None = None, headers: Mapping[str, str] | None = None,
     ) -> dict[str, Any]:
@@ -125,7 +140,7 @@ async def _perform(io: IO, loop: asyncio.Runner, one: Run) -> Ending:
 
     For a blocking caller, all async runs share `loop`, as they do in a worker: a connection outlives its step.
     """
-    one.progress.late_at = 0
+    one.step_state.late_at = 0
     if not one.job.is_async:
         return finish(one.perform(BLOCKING))
     return await one.perform(ASYNC) if io is ASYNC else loop.run(one.perform(ASYNC), context=contextvars.copy_context())
