@@ -42,7 +42,7 @@ def test_expired_jobs_do_not_hold_up_a_waiting_worker(cluster, client):
     limit = {"key": "shop", "concurrency": 1}
     late = {"type": "code", "queue": queue, "runAt": "2020-01-01T00:00:00Z", "expiresIn": "1m"}
     for members in (late, late, late, late | {"limit": limit}, late | {"limit": limit}):
-        batch = post_json(client, "/v1/jobs/batch", {"jobs": [members] * 1_000}).json()["jobs"]
+        batch = post_json(client, "/v1/jobs/batch", {"jobs": [members] * 1_000}).json()["results"]
     fresh = [enqueue(client, queue, expiresIn="1h"), enqueue(client, queue, limit=limit)]
     assert {lease(client, queue, wait="20s")[0]["id"] for _ in fresh} == set(fresh)
 
@@ -60,7 +60,7 @@ def test_the_command_line_has_both_options(cluster, client):
     (job,) = (look(client, job_id) for job_id in ids)
     assert job["payload"] == 2 and job["startBy"] > job["runAt"]
 
-    assert tribe("schedules", "put", "daily", "0 3 * * *", "report", "--expires-in", "5m", *url).returncode == 0
+    assert tribe("schedules", "set", "daily", "0 3 * * *", "report", "--expires-in", "5m", *url).returncode == 0
     assert cluster["n1"].get(f"/v1/queues/{queue}/schedules/daily")["job"]["expiresIn"] == "5m"
 
 
@@ -85,6 +85,8 @@ def test_a_thousand_replacements_through_a_failover_leave_one_job():
             leader.kill()
             ids |= {*rest, replace(999)}
 
-        (job,) = cluster.others(leader)[0].get("/v1/jobs?queue=default&payload=true")["jobs"]
+        survivor = cluster.others(leader)[0]
+        (listed,) = survivor.get("/v1/jobs?queue=default")["items"]
+        job = survivor.get(f"/v1/jobs/{listed['id']}")
         assert ids == {job["id"]}
         assert (job["state"], job["payload"], job["runAt"]) == ("scheduled", 999, "2031-01-01T00:00:00.999Z")

@@ -121,6 +121,8 @@ def behind_shut_gates():
         first.stop()
         (data(first) / "registry").unlink()
         with closing(sqlite3.connect(data(first) / "jobs-00.sqlite")) as database:
+            database.executescript("DROP INDEX keyed_by_turn; DROP INDEX keyed_by_type;")
+            database.executescript("ALTER TABLE keyed DROP COLUMN turn; ALTER TABLE keyed DROP COLUMN type;")
             database.executescript("DROP TABLE children; DROP TABLE families;")
             database.executescript("DROP TABLE steps; PRAGMA user_version = 4;")
         first.start()

@@ -30,6 +30,7 @@ from waiting import wait_until
 pytestmark = pytest.mark.full
 
 DAY_SECONDS = 86_400
+FINISH = "/v1/cluster/upgrade/finish"
 
 
 def each_release_with(name: str):
@@ -78,6 +79,7 @@ def test_data_directories_open(file, expected, started):
         if "events" in expected:
             expect_events_to_resume(cluster, *expected["events"])
         expect_newest_tables(cluster)
+        expect_upgrade_to_finish(cluster)
 
 
 @each_release_with("backup.xz")
@@ -190,6 +192,25 @@ def expect_events_to_resume(cluster: Cluster, first: str, *later: str):
         for number, position in enumerate(later, start=1):
             assert listener.next() == ("news", {"n": number, "name": "Zoë"})
             assert listener.position == position
+
+
+def expect_upgrade_to_finish(cluster):
+    job = {"type": "t", "replace": "k"}
+    for node in cluster.nodes:
+        assert "tribe upgrade finish" in node.get("/v1/cluster/status")["notes"][0]
+        refusal = send(node, "POST", "/v1/jobs", job).json()
+        assert refusal["code"] == "upgrade_pending" and "tribe upgrade finish" in refusal["detail"]
+
+    first, _, last = cluster.nodes
+    assert last.stop() == 0
+    wait_until(lambda: "no link to n3" in send(first, "POST", FINISH, {"confirm": False}).json().get("detail", ""),
+               "the finish waits for n3", 20, 0.1)
+    last.start()
+    wait_until(lambda: send(first, "POST", FINISH, {"confirm": False}).json() == {"finished": False}, "n3 is back", 20)
+    run(first, "upgrade", "finish", "--yes")
+    for node in cluster.nodes:
+        assert "notes" not in node.get("/v1/cluster/status")
+        assert send(node, "POST", "/v1/jobs", job).status in (200, 202)
 
 
 def expect_newest_tables(cluster):

@@ -1,4 +1,7 @@
-"""Three nodes go from the previous release to this one and back under load, and the previous one restores a backup."""
+"""Three nodes go from the previous release to this one and back under load, and the previous one restores a backup.
+
+`upgrade_finish` then tries the other way: an upgrade that is finished.
+"""
 import argparse
 import copy
 import json
@@ -15,6 +18,7 @@ from chaos.results import FINDINGS_TOLD_MAX
 from chaos.stage import say
 from production_cluster import ProductionMember, production_cluster
 from servers import TRIBE
+from upgrade_finish import FINISH_TRIALS
 from upgrade_load import (
     CHILDREN,
     DURABLE,
@@ -69,6 +73,10 @@ def prove(arguments: argparse.Namespace) -> tuple[str, bool]:
         nodes[0].operate("jobs", "resume")
         nodes[0].wait_until_whole()
         faults += [f"after the restore: {fault}" for fault in check_cluster(nodes, backed_up, revoked)]
+
+    for trial in FINISH_TRIALS:
+        say(trial.__name__.replace("_", " "))
+        faults += [f"{trial.__name__}: {fault}" for fault in trial(previous)]
 
     summary = (f"From {version(previous)} to {version(TRIBE)} and back: {ledger.summary()}. The backup had "
                f"{waiting_count:,} unfinished parents. Faults found: {len(faults)}.")
