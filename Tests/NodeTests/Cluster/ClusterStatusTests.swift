@@ -38,10 +38,11 @@ private func text(_ status: ClusterStatus) -> [UInt8] {
         #expect(status.issues.isEmpty && status.warnings == ["versions differ: 0.9.0 still runs on n2"])
     }
 
-    @Test(arguments: [
-        (["a", "b", "c"], []), (["a", "a", "b", "b", "c", "c"], []), (["a", "a", "a"], []), ([nil, nil, "a"], []),
-        (["a", "a", "b"], ["a"]), (["a", "a", "b", "b"], ["a", "b"]), (["a", "b"], ["a", "b"]),
-    ] as [([String?], [String])])
+    @Test(
+        arguments: [
+            (["a", "b", "c"], []), (["a", "a", "b", "b", "c", "c"], []), (["a", "a", "a"], []), ([nil, nil, "a"], []),
+            (["a", "a", "b"], ["a"]), (["a", "a", "b", "b"], ["a", "b"]), (["a", "b"], ["a", "b"]),
+        ] as [([String?], [String])])
     func aZoneIsExposedIfItsLossWouldStopJobsOrEmptyKeys(zones: [String?], exposed: [String]) throws {
         let nodes = try zones.enumerated().map { PlacementNode(id: try #require(NodeID("n\($0)")), zone: $1) }
         let seed = PlacementSeed(clusterName: "shop")
