@@ -1,19 +1,33 @@
 """The context variables with which each run begins: those that the application's import has left.
 
-A copy of a context shares its mutable values, so what one job changes could reach the next. Plain containers and
-`decimal`'s context are therefore copied for each run, and Sentry forks its own scopes.
+A copy of a context shares its values: a connection or Flask's `g` would pass between jobs and threads. So runs
+share only immutable values and the objects of tracers, which fork their own. Plain containers of such values, and
+`decimal`'s context, are copied for each run. A variable that holds anything else begins unset.
 
 asgiref's variables, in which Django keeps its state, are left out. They count only on the thread that has set them, and
 hold connections that threads cannot share. Django's script prefix, language and time zone are set anew instead.
 """
 import contextvars
+import dataclasses
+import datetime
 import decimal
+import enum
 import functools
+import numbers
+import pathlib
 import sys
+import uuid
 from collections.abc import Callable
 from typing import Any
 
-_COPIED_TYPES = (dict, list, set, decimal.Context)
+_IMMUTABLE_TYPES = (
+    type(None), str, bytes, numbers.Number, enum.Enum, uuid.UUID, pathlib.PurePath, datetime.date, datetime.time,
+    datetime.timedelta, datetime.tzinfo)
+_TRACER_PACKAGES = ("sentry_sdk", "opentelemetry")
+
+
+class _NotCopyable(Exception):
+    """A value holds an object that runs can neither share nor copy."""
 
 
 class RunContext:
@@ -25,10 +39,14 @@ class RunContext:
         for variable, value in contextvars.copy_context().items():
             if variable.name == "asgiref.local":
                 continue
-            if type(value) in _COPIED_TYPES:
-                self._copied.append((variable, value.copy()))
-            else:
+            try:
+                copy = _copy_value(value)
+            except (_NotCopyable, RecursionError):
+                continue
+            if copy is value:
                 self._shared.run(variable.set, value)
+            else:
+                self._copied.append((variable, copy))
         self._django_setters = _find_django_setters()
 
     def make_copy(self) -> contextvars.Context:
@@ -40,9 +58,35 @@ class RunContext:
 
     def _set_own_values(self) -> None:
         for variable, value in self._copied:
-            variable.set(value.copy())
+            variable.set(_copy_value(value))
         for setter in self._django_setters:
             setter()
+
+
+def _copy_value(value: Any) -> Any:
+    """Returns the value itself if runs can share it."""
+    kind = type(value)
+    if kind is decimal.Context:
+        return value.copy()
+    if kind is dict:
+        return {_copy_value(key): _copy_value(each) for key, each in value.items()}
+    if kind is list or kind is set:
+        return kind(map(_copy_value, value))
+    if _can_share(value):
+        return value
+    raise _NotCopyable
+
+
+def _can_share(value: Any) -> bool:
+    # `isinstance` would evaluate a lazy object.
+    kind = type(value)
+    if issubclass(kind, _IMMUTABLE_TYPES) or kind.__module__.partition(".")[0] in _TRACER_PACKAGES:
+        return True
+    if issubclass(kind, tuple | frozenset):
+        return all(map(_can_share, value))
+    if dataclasses.is_dataclass(kind) and value.__dataclass_params__.frozen:
+        return all(_can_share(getattr(value, field.name, None)) for field in dataclasses.fields(value))
+    return False
 
 
 def _find_django_setters() -> list[Callable[[], None]]:
