@@ -219,6 +219,23 @@ def test_a_commit_restarts_no_task_that_has_run_and_an_outage_is_only_logged(sho
     assert "the next callback has run" in output
 
 
+def test_an_outage_ends_the_tries_of_one_commit_only(shop):
+    output = shop.shell(TRANSACTIONS + """
+        import os
+
+        with transaction.atomic():
+            tribe_url = os.environ["TRIBE_URL"]
+            transaction.on_commit(lambda: tribe.configure(url=[]))
+            held = [unserved.enqueue() for _ in range(3)]
+            transaction.on_commit(lambda: tribe.configure(url=tribe_url))
+            held.append(unserved.enqueue())
+        with transaction.atomic():
+            later = unserved.enqueue()
+        assert [state_of(each) for each in (*held, later)] == ["scheduled"] * 4 + ["ready"]
+    """)
+    assert output.count("may start up to a minute late") == 1
+
+
 def test_a_task_does_not_wait_for_the_commit_of_a_test_case(shop):
     (shop.folder / "test_tasks.py").write_text(textwrap.dedent(TRANSACTIONS + """
         import django.test
