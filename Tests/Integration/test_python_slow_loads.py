@@ -33,6 +33,19 @@ def test_the_lease_grows_to_twice_the_longest_load_and_a_late_value_warns_once(s
     assert re.fullmatch(r"a value of 'report' was not cached: .* and had 20 s; set load_time=", warning)
 
 
+@pytest.mark.parametrize("least", [20, 30])
+def test_the_lease_shrinks_again_after_five_quick_loads(scripted, skip_time, least):
+    node = scripted(lambda request: reply(404, X_Tribe_Refresh="token") if request.method == "GET" else reply(200, {}))
+
+    @tribe.cached("report", load_time=least)
+    def report(seconds):
+        skip_time(seconds)
+
+    for seconds in (45, 1, 1, 1, 1, 1, 1):
+        report(seconds)
+    assert spans_of(node, "refresh") == [least, 90, 90, 90, 90, 90, least]
+
+
 def test_a_node_keeps_the_second_slow_value(dev, key):
     loads = []
 

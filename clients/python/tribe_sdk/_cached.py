@@ -47,7 +47,7 @@ def cached(
     - `key` and `tags` are format strings over the function's parameters, such as "tour:{id}" or "cart:{user.id}".
     - `ttl` is how long the value is fresh. Default: until it is deleted.
     - `stale` is how long after that others still get the old value, while one caller loads a new one.
-    - `load_time` is how long a load may take, up to 10 minutes. Default: 20 s. It grows to twice the longest load.
+    - `load_time` is how long a load may take, up to 10 minutes. Default: 20 s. Recent slow loads raise it.
 
     The value travels as JSON, and comes back as the type that the function is annotated to return.
     """
