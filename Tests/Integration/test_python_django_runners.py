@@ -127,3 +127,28 @@ def test_a_script_that_starts_the_worker_is_not_run_again(shop, queue, call):
     with shop.start("start.py", DJANGO_SETTINGS_MODULE="site_settings") as worker:
         assert result_of("look_and_change", queue) == STATE
         assert worker.output().count("migrating") == 1
+
+
+def write_manage_py(shop, preparation):
+    lines = ["import os, socket, sys", "from django.core.management import execute_from_command_line",
+             "print('preparing')", preparation, "execute_from_command_line()"]
+    (shop.folder / "manage.py").write_text("\n".join(lines))
+
+
+@pytest.mark.parametrize("preparation", [
+    "os.chdir('shop')", "server = socket.create_server(('127.0.0.1', int(os.environ['PORT'])))"])
+def test_a_manage_py_that_runners_do_not_need_runs_only_once(shop, queue, preparation):
+    write_manage_py(shop, preparation)
+    worker = shop.start("manage.py", "tribe_worker", "--queue", queue, DJANGO_SETTINGS_MODULE="site_settings")
+    worker.variables["PORT"] = str(worker.port)
+    with worker:
+        assert result_of("look_and_change", queue) == STATE
+        assert worker.stop() == 0
+        assert worker.output().count("preparing") == 1
+
+
+def test_runners_start_through_manage_py_if_the_settings_module_needs_it(shop, queue):
+    write_manage_py(shop, "sys.modules['made_settings'] = __import__('site_settings')")
+    with shop.start("manage.py", "tribe_worker", "--queue", queue, DJANGO_SETTINGS_MODULE="made_settings") as worker:
+        assert result_of("look_and_change", queue) == STATE
+        assert "Traceback" not in worker.output()

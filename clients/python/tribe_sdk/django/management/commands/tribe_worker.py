@@ -1,12 +1,15 @@
 """`manage.py tribe_worker`
 
-Each runner is started by the same command line, because manage.py may prepare Django, as with django-configurations.
+Runners set Django up by themselves, because not every manage.py can run twice: it may bind a port or change directory.
+They repeat the command line only if Django cannot be set up without manage.py, as with django-configurations.
 """
 import json
 import os
+import subprocess
 import sys
 from typing import Any, NoReturn
 
+from django.conf import settings
 from django.core.management.base import BaseCommand, CommandParser
 
 from ...._worker import runner
@@ -14,7 +17,14 @@ from ...._worker.options import RUNNER_VARIABLE, add_worker_flags
 
 SYS_PATH_VARIABLE = "DJANGO_TRIBE_SYS_PATH"
 """The import path, for runners without manage.py. PYTHONPATH would change its order, and reach subprocesses."""
+TRIAL_SECONDS_MAX = 60
 
+_TRIAL = f"""
+import json, os, sys
+sys.path[:] = json.loads(os.environ.pop("{SYS_PATH_VARIABLE}"))
+import django
+django.setup()
+"""
 _SINGLE_FLAGS = ("processes", "concurrency", "lease", "grace", "max_jobs", "log_level")
 
 
@@ -47,14 +57,26 @@ class Command(BaseCommand):
         modules = ["tribe_sdk.django.installed_apps", *options["modules"]]
         flags = [f"--queue={queue}" for queue in options["queues"]]
         flags += [f"--{name.replace('_', '-')}={options[name]}" for name in _SINGLE_FLAGS if options[name] is not None]
-        environment = dict(os.environ)
-        if self._runner_arguments:
+        environment = os.environ | {SYS_PATH_VARIABLE: json.dumps(sys.path, default=os.fspath)}
+        if self._runner_arguments and _needs_manage_py(environment):
             flags.append(f"--runner-arguments={json.dumps(self._runner_arguments)}")
-        else:
-            environment[SYS_PATH_VARIABLE] = json.dumps(sys.path, default=os.fspath)
+            del environment[SYS_PATH_VARIABLE]
 
         sys.stdout.flush()
         os.execve(sys.executable, [sys.executable, "-m", "tribe_sdk", "worker", *modules, *flags], environment)
+
+
+def _needs_manage_py(environment: dict[str, str]) -> bool:
+    """Tries to set Django up in a new process. Only a trial can tell, because manage.py may do anything."""
+    if not settings.SETTINGS_MODULE:  # manage.py has called `settings.configure`.
+        return True
+    try:
+        trial = subprocess.run(
+            [sys.executable, "-c", _TRIAL], env=environment, timeout=TRIAL_SECONDS_MAX, check=False,
+            stdin=subprocess.DEVNULL, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
+    except subprocess.TimeoutExpired:  # The trial may be waiting for a lock that this process holds.
+        return False
+    return trial.returncode != 0
 
 
 def _arguments_to_repeat(argv: list[str]) -> list[str] | None:
