@@ -71,6 +71,17 @@ test('a failed refresh is logged, and a signal of Next.js is not', async test =>
   assert.deepEqual(said().match(/reason \d/g), ['reason 0', 'reason 1'])
 })
 
+test('the lease shrinks again after five quick loads', async t => {
+  const node = stubNode(({ method }) => method === 'GET' ? miss : {})
+  const { cacheWithRefresh, settled } = connect(node)
+  for (const seconds of [45, 1, 1, 1, 1, 1, 1]) {
+    await cacheWithRefresh('report', () => { passTime(t, seconds * 1000); return 7 })
+    await settled()
+  }
+  const leases = node.requests.filter(({ query }) => query.refresh).map(({ query }) => parseInt(query.refresh))
+  assert.deepEqual(leases.map(time => Math.floor(time / 10_000) * 10), [20, 90, 90, 90, 90, 90, 20])
+})
+
 test('a slow load gets a longer lease next time, and its refused value is told once', async t => {
   const warned = warnings(t)
   const node = stubNode(({ method }) => method === 'GET' ? miss : { status: 409 })
