@@ -3,8 +3,10 @@ import uuid
 from dataclasses import dataclass
 from datetime import date
 
+import flask
 import pytest
 import tribe_sdk as tribe
+from django.http import HttpRequest
 from pydantic import BaseModel, SecretStr
 from python_client import *
 from python_client import reply
@@ -25,8 +27,28 @@ class Row(declarative_base()):
     __tablename__ = "rows"
     id = Column(Integer, primary_key=True)
 
-    def __str__(self):
+    def __repr__(self):
         return "Ada"
+
+
+class DjangoRequest(HttpRequest):
+    def __init__(self):
+        """Django's own would need settings."""
+        self.method = None
+
+
+class Search(BaseModel):
+    text: str
+
+
+@dataclass
+class Box:
+    content: object
+
+
+class LabelledBox(Box):
+    def __str__(self):
+        return "box 7"
 
 
 @dataclass(repr=False)
@@ -36,7 +58,10 @@ class Tour:
 
 @pytest.mark.parametrize("has_node", [True, False])
 @pytest.mark.parametrize("formats", [{"key": "cart:{user}"}, {"key": "cart:{user!r}"}, {"key": "c", "tags": "{user}"}])
-@pytest.mark.parametrize("make", [User, SecretStr, lambda id: [User(id)], lambda id: Login(password=id)])
+@pytest.mark.parametrize("make", [
+    User, SecretStr, Tour, lambda id: [User(id)], lambda id: Login(password=id), lambda id: DjangoRequest(),
+    lambda id: {"request": DjangoRequest()}, lambda id: flask.Request.from_values("/cart"),
+    lambda id: [" at 0x7ff", User(id)], lambda id: ["*" * 10, SecretStr(id)]])
 def test_a_field_that_does_not_identify_its_value_caches_nothing(scripted, caplog, make, formats, has_node):
     node = scripted(reply(200, "another user's cart"))
     if not has_node:
@@ -61,10 +86,31 @@ def test_sound_fields_keep_their_text_whatever_a_visitor_types(scripted, caplog)
     assert caplog.messages == []
 
 
-def test_a_row_with_its_own_text_is_cached_with_a_warning(scripted, caplog):
+@pytest.mark.parametrize("text", ["crash at 0x7ff", "<a at 0x7ff>", "*" * 10])
+@pytest.mark.parametrize("wrap", [lambda it: [it], lambda it: {it: (it, 1)}, lambda it: Search(text=it), Box])
+def test_a_visitors_text_is_sound_at_any_depth(scripted, caplog, wrap, text):
+    scripted(reply(200, "hit"))
+    assert tribe.cached("search:{query}")(lambda query: "miss")(wrap(text)) == "hit"
+    assert caplog.messages == []
+
+    @tribe.job(unique="search:{query}")
+    def search(query: list[str] | dict[str, tuple[str, int]] | Search | Box): ...
+
+    assert search.prepare(wrap(text)).body()["unique"]["key"] == f"search:{wrap(text)}"
+
+
+def test_what_a_field_does_not_print_does_no_harm(scripted):
+    scripted(reply(200, "hit"))
+    content = [User(1), SecretStr("a"), DjangoRequest()]
+    content.append(content)
+    assert tribe.cached("{box}")(lambda box: "miss")(LabelledBox(content)) == "hit"
+
+
+@pytest.mark.parametrize("wrap", [lambda it: it, lambda it: [it], lambda it: Box({"row": it})])
+def test_a_row_with_its_own_text_is_cached_with_a_warning(scripted, caplog, wrap):
     scripted(reply(200, "hit"))
     cart = tribe.cached("cart:{user}")(lambda user: "miss")
-    assert [cart(Row(id=1)), cart(Row(id=2))] == ["hit", "hit"]
+    assert [cart(wrap(Row(id=id))) for id in (1, 2)] == ["hit", "hit"]
     (warning,) = caplog.messages
     assert "name its id, as in {user.id}" in warning
 
@@ -104,3 +150,14 @@ def test_a_job_is_refused_if_its_key_would_hold_an_address():
 
     with pytest.raises(TypeError, match="prints a memory address"):
         reindex.enqueue(Tour(7))
+
+
+@pytest.mark.parametrize(("text", "filled", "warning_count"), [
+    ("{{data[x]}}", None, 0), ("{{data.x}}", None, 0), ("{{id:03}}", None, 0), ("{{{id}}}", None, 1),
+    ("tour:{tour_id}", None, 1), ("{id}:{shop}", "7:{shop}", 1), ("{{id}}:{data[tour-id]}", "{{id}}:8", 0)])
+def test_doubled_braces_stay_and_others_that_name_no_parameter_warn_once(caplog, text, filled, warning_count):
+    @tribe.job(unique=text, tags=[text])
+    def reindex(id: int, data: dict): ...
+
+    assert ["name no parameter" in message for message in caplog.messages] == [True] * warning_count
+    assert reindex.prepare(7, {"x": 1, "tour-id": 8}).body()["unique"]["key"] == (filled or text)

@@ -1,21 +1,19 @@
-"""Fills a call's arguments into keys and tags, and finds the fields whose text does not identify their value.
-
-An object without `__str__` prints its address, which the next object reuses, and every secret prints as the same
-asterisks. Each field is judged by itself, and text never is: otherwise a visitor's text could switch off a cache.
-"""
+"""Fills a call's arguments into keys and tags, and refuses the fields whose text does not identify their value."""
 import dataclasses
 import re
 import string
 from collections.abc import Collection, Iterable, Mapping
 from typing import Any
 
+from ._key_fields import FieldContents
 from ._log import warn_once
 
-_PLACEHOLDER = re.compile(r"\{\{\w+\}\}|\{(?P<field>(?P<name>\w+)(?:\.\w+|\[\w+\])*)(?:!(?P<conversion>[rsa]))?"
+_PLACEHOLDER = re.compile(r"\{\{+|\{(?P<field>(?P<name>\w+)(?:\.\w+|\[[^][{}]+\])*)(?:!(?P<conversion>[rsa]))?"
                           r"(?::(?P<spec>[^{}]*))?\}")
 """The first branch takes doubled braces, so that they stay as they are."""
+_DOUBLED_BRACES = re.compile(r"\{\{[^{}]*\}\}")
+_BRACES = re.compile(r"\{[^{}]*\}")
 _MEMORY_ADDRESS = re.compile(r" at 0x[0-9a-f]+>")
-_HIDDEN_SECRET = "**********"
 _formatter = string.Formatter()
 
 
@@ -64,7 +62,13 @@ class KeyTemplate:
             if match["name"] in parameters:
                 parts += [text[end:match.start()], _Field(match["field"], match["conversion"], match["spec"] or "")]
                 end = match.end()
-        return cls(text, [*parts, text[end:]]) if parts else None
+        parts.append(text[end:])
+
+        unfilled = "".join(part for part in parts if isinstance(part, str))
+        if _BRACES.search(_DOUBLED_BRACES.sub("", unfilled)):
+            names = ", ".join(parameters) or "none"
+            warn_once(f"'{text}' has braces that name no parameter, so they are not filled in; parameters: {names}")
+        return cls(text, parts) if len(parts) > 1 else None
 
     def fill(self, arguments: Mapping[str, Any]) -> str:
         """Raises `AmbiguousField` if the result could stand for other arguments too."""
@@ -79,15 +83,9 @@ class KeyTemplate:
         return text
 
     def _judge_field(self, path: str, value: object, text: str) -> None:
-        # Unlike `type`, this looks through a lazy object, such as Django's `request.user`.
-        kind = value.__class__
-        if " at 0x" in text:
-            reason = "prints a memory address, which other objects reuse"
-        elif hasattr(kind, "get_secret_value") or _HIDDEN_SECRET in text:
-            reason = "hides a secret, so different values print alike"
-        else:
-            if hasattr(kind, "_sa_class_manager") or (hasattr(kind, "_meta") and hasattr(kind, "save")):
-                row = f"{{{path}}} in '{self.text}' is a database row, whose text may not be unique"
-                warn_once(f"{row}; name its id, as in {{{path}.id}}")
-            return
-        raise AmbiguousField(f"{{{path}}} in '{self.text}' {reason}; name an id instead, such as {{{path}.id}}")
+        contents = FieldContents(value)
+        if reason := contents.find_ambiguity(text):
+            raise AmbiguousField(f"{{{path}}} in '{self.text}' {reason}; name an id instead, such as {{{path}.id}}")
+        if contents.has_row:
+            row = f"{{{path}}} in '{self.text}' holds a database row, whose text may not be unique"
+            warn_once(f"{row}; name its id, as in {{{path}.id}}")
