@@ -5,7 +5,7 @@ import json
 import sys
 from collections.abc import Iterable
 from dataclasses import dataclass, field
-from datetime import UTC, date, datetime, timedelta, timezone
+from datetime import UTC, date, datetime, timedelta, timezone, tzinfo
 from decimal import Decimal
 from typing import TYPE_CHECKING, Annotated, Any, Literal, NamedTuple, Self
 from uuid import UUID, uuid4
@@ -328,6 +328,15 @@ def test_the_loss_of_a_named_zone_is_told_once(caplog, zone, warning_count, mark
     for _ in range(2):
         assert encode([start], list[datetime], marks_dates=marks_dates)[0].endswith(("+02:00", "+00:00", "Z"))
     assert ["loses its time zone Europe/Brussels" in text for text in caplog.messages] == [True] * warning_count
+
+
+def test_a_zone_that_needs_a_time_for_its_offset_counts_as_named(caplog):
+    class Local(tzinfo):
+        def utcoffset(self, time):
+            return timedelta(hours=2 if 3 < time.month < 11 else 1)
+
+    assert encode(datetime(2027, 1, 1, tzinfo=Local()), datetime, marks_dates=False) == "2027-01-01T00:00:00+01:00"
+    assert "loses its time zone" in caplog.text
 
 
 def test_a_union_keeps_the_order_of_its_members():

@@ -171,10 +171,17 @@ def _key_text(key: Any) -> str:
 
 
 def _warn_of_lost_zone(time: datetime) -> None:
-    """Only a zone whose offset never changes can tell that offset without being given a time."""
-    if time.tzinfo is not None and time.tzinfo.utcoffset(None) is None and time.tzname() != "UTC":
+    if _has_named_zone(time):
         advice = "call astimezone on it before you add days or show it, or send it in UTC"
         warn_once(f"a datetime keeps its offset, but loses its time zone {time.tzinfo}; {advice}", "lost zone")
+
+
+def _has_named_zone(time: datetime) -> bool:
+    """Only a zone whose offset never changes can tell that offset without being given a time."""
+    try:
+        return time.tzinfo is not None and time.tzinfo.utcoffset(None) is None and time.tzname() != "UTC"
+    except Exception:  # noqa: BLE001 (an application's own zone may need a time, or have no `tzname`)
+        return True
 
 
 def _refuse_lost_value(value: Any) -> None:
