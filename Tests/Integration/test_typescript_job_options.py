@@ -1,8 +1,11 @@
-"""Replacing, expiry, progress, batches and turns. Each test runs against `useTestTribe` and against a real node."""
+"""Replacing, expiry, progress, batches and turns. Tests with `run` use both `useTestTribe` and a real node."""
 
 import imitation
 import pytest
+from application import Application
 from imitation import Run, in_time
+from pushing import KEY, enqueue, job_in, pushed, pushing
+from waiting import wait_until
 
 application = imitation.application
 run = imitation.run
@@ -28,6 +31,13 @@ def test_a_replacement_moves_the_job_either_way_and_keeps_its_other_options(run:
         return [first.duplicate, second.duplicate, second.id === first.id, moved.state, moved.payload, moved.priority,
           Date.parse(moved.runAt) === +runAt, seen.map(set => [...set])]
         """) == [False, True, True, "scheduled", "second", 7, True, [[3]]]
+
+
+def test_a_job_that_is_replaced_by_a_due_one_keeps_its_place(run: Run) -> None:
+    run("await add('a', 'old', { replace: 'k' }); await add('a', 'second')")
+    pass_time(run)
+    assert run(SEEN + "await add('a', 'new', { replace: 'k' }); await work('a', note); return seen") == [
+        "new", "second"]
 
 
 def test_replace_and_debounce_share_their_keys(run: Run) -> None:
@@ -76,6 +86,7 @@ def test_an_expired_job_is_cancelled_and_a_retry_by_hand_runs_it(run: Run) -> No
         const runAt = new Date(Date.now() + 86_400_000)
         const later = await tribe.getJob((await add('a', 'later', { runAt, expiresIn: '1m' })).id)
         kept.id = (await add('a', 'expired', { expiresIn: '100ms' })).id
+        await tribe.notifyJob((await add('a', 'only notified', { expiresIn: '100ms' })).id, 'news')
         await add('a', 'fresh', { expiresIn: 3600 })
         return Date.parse(later.startBy) - runAt""") == 60_000
     pass_time(run)
@@ -165,6 +176,30 @@ def test_progress_shows_while_a_job_runs_and_after_it(run: Run) -> None:
         await kept.work
         const { state, progress, enqueuedAt } = await tribe.getJob(kept.id)
         return [state, progress, enqueuedAt === kept.enqueuedAt]""") == ["completed", {"done": 100}, True]
+
+
+def test_a_pushed_job_reports_its_progress() -> None:
+    with pushing() as cluster:
+        node = cluster.nodes[0]
+        with Application(f"http://127.0.0.1:{node.port}", TRIBE_SIGNING_KEY=KEY) as application:
+            port = application.run("""
+                const [{ createServer }, { text }] = [await import('node:http'), await import('node:stream/consumers')]
+                const route = tribe.receive({ async import(_, job) {
+                  for (let done = 0; done <= 40; done++) job.progress(done)
+                  await new Promise(resolve => { kept.end = resolve })
+                  for (let done = 41; done <= 100; done++) job.progress(done)
+                } })
+                const server = createServer(async (request, response) => {
+                  const content = { method: 'POST', headers: request.headers, body: await text(request) }
+                  response.writeHead((await route(new Request('http://shop/', content))).status).end()
+                })
+                await new Promise(resolve => server.listen(0, '127.0.0.1', resolve))
+                return server.address().port""")
+            id = enqueue(node, pushed(node, f"http://127.0.0.1:{port}/"), type="import")
+            wait_until(lambda: node.get(f"/v1/jobs/{id}").get("progress") == 40, "the newest value shows", 20)
+            application.run("kept.end()")
+            job = job_in(node, id, "completed")
+            assert (job["progress"], job["attempt"]) == (100, 1)
 
 
 @pytest.mark.parametrize("concurrency, jobs, order", [

@@ -53,6 +53,10 @@ export const turnOf = (job: StoredJob): Turn => ({
   keepsPlace: job.keepsPlace ?? false,
 })
 
+/** A job that has run and has steps never expires. */
+export const deadlineToStart = (job: StoredJob): number | undefined =>
+  job.attempts.length && job.steps.list().length ? undefined : job.startBy
+
 export const isUnfinished = (job: StoredJob): boolean => job.state === 'waiting' || job.state === 'leased'
 
 export function childCountsOf({ childStates }: StoredJob): ChildCounts & { unfinished: number } {

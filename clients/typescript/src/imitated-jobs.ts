@@ -1,7 +1,7 @@
 import type { TestJob, TestSchedule } from './api-testing.js'
 import type { JobDetails, TimeSpan } from './api.js'
 import { attemptsMaxOf, childCountsOf, descendantsOf, isUnfinished, joinResultOf } from './imitated-job.js'
-import { keyIn, priorityOf, shownJob, shownParts, turnOf, type StoredJob } from './imitated-job.js'
+import { deadlineToStart, keyIn, priorityOf, shownJob, shownParts, turnOf, type StoredJob } from './imitated-job.js'
 import { ImitatedKeys } from './imitated-keys.js'
 import { ImitatedLimits } from './imitated-limits.js'
 import { checkChildren, checkJob, checkLease, checkSchedule } from './imitated-options.js'
@@ -82,10 +82,9 @@ export function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
 
     job.given.payload = given.payload
     const dueAt = dueTimeOf(given, now())
-    if (!given.debounce) waitUntilDue(job, dueAt)
-    else if (stateOf(job) === 'scheduled') {
-      waitUntilDue(job, Math.min(dueAt, job.enqueuedAt + debounceTimesOf(given.debounce).max))
-    }
+    const latest = given.debounce ? job.enqueuedAt + debounceTimesOf(given.debounce).max : Infinity
+    // A job that is due keeps its place, unless a replacement puts it off.
+    if (stateOf(job) === 'scheduled' || given.replace && dueAt > now()) waitUntilDue(job, Math.min(dueAt, latest))
     job.startBy = startByOf(given, Math.max(job.runAt, now()))
     return job
   }
@@ -141,10 +140,11 @@ export function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
     return answerWith(202, { results: batch.map(given => enqueue(given, headers)) })
   }
 
-  /** Cancels a job that has expired or is superseded, unless it has steps or notifications. */
+  /** Cancels a job that has expired, or that is superseded and has no steps or notifications. */
   function maybeCancelOutdated(job: StoredJob): boolean {
-    const hasExpired = now() > (job.startBy ?? Infinity)
-    if (!hasExpired && !job.isSuperseded || job.steps.list().length) return false
+    const hasExpired = now() >= (deadlineToStart(job) ?? Infinity)
+    const isOutdated = job.isSuperseded && !job.steps.list().length
+    if (!hasExpired && !isOutdated) return false
     job.hasExpired = hasExpired
     cancel(job)
     return true
@@ -373,9 +373,10 @@ export function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
       }
       const job = known(id)
       if (query.has('wait') && isUnfinished(job)) throw notImitated('waiting for a job to end')
+      const startBy = deadlineToStart(job)
       return answerWith(200, {
         ...fieldsOf(job), ...stateTimeOf(job), state: stateOf(job), result: job.result, attempts: job.attempts,
-        progress: job.progress, ...job.startBy && { startBy: new Date(job.startBy) }, ...job.hasExpired && { expired: true },
+        progress: job.progress, ...startBy && { startBy: new Date(startBy) }, ...job.hasExpired && { expired: true },
         ...job.children && { children: childCountsOf(job) },
       })
     },
