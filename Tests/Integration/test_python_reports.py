@@ -4,6 +4,8 @@ import json
 import os
 import subprocess
 import sys
+import threading
+from types import SimpleNamespace
 
 import pytest
 import tribe_sdk as tribe
@@ -18,6 +20,7 @@ from python_client import (
 )
 from python_frameworks import DJANGO_6_PYTHON, django_shop, needs_django_6
 from servers import REPOSITORY
+from tribe_sdk._sentry import BriefFlush
 from waiting import wait_until
 
 pytestmark = pytest.mark.full
@@ -77,6 +80,16 @@ def test_the_applications_log_has_each_failure_once(dev, start_worker):
     assert "ERROR" not in worker.log()
 
 
+def test_a_failure_whose_cleanup_hangs_past_the_time_out_is_logged_once(dev, start_worker):
+    worker = start_worker(dev.url, "python_reported", "--processes", "1")
+    job = wait_for_end(tribe.enqueue("fail_and_hang_in_cleanup", max_attempts=1))
+    run_job("fail")  # The next runner logs what it was handed before it takes a job.
+    assert worker.stop() == 0
+
+    assert sum(line.startswith(f"ERROR job {job['id']}") for line in worker.notes()) == 1
+    assert job["attempts"][-1]["error"]["class"] == "LookupError"
+
+
 def test_a_cancellation_is_no_error_and_the_supervisor_logs_the_last_crash(dev, start_worker):
     worker = start_worker(dev.url, "python_reported", "--processes", "1", "--lease", "1s")
     cancelled = tribe.enqueue("await_cancellation")
@@ -96,7 +109,6 @@ def test_a_cancellation_is_no_error_and_the_supervisor_logs_the_last_crash(dev, 
 @pytest.mark.parametrize("version", ["2", "3"])
 def test_sentry_gets_one_event_for_each_failure_in_the_trace_of_its_request(dev, start_worker, sentry, version):
     variables = variables_for(sentry, version)
-    # A crash would lose an event that is still being sent, so the jobs that end their runners go first.
     kinds = {"crash": "WorkerLost", "hang": "TimeoutError", "hang_async": "TimeoutError", "sign_in": None,
              "fail": "LookupError", "fail_async": "ValueError", "survive_step": "LookupError"}
     trace, ids = json.loads(subprocess.run(
@@ -120,6 +132,33 @@ def test_sentry_gets_one_event_for_each_failure_in_the_trace_of_its_request(dev,
         assert event["sdk"]["version"].startswith(f"{version}.")
         assert (event["contexts"]["trace"]["trace_id"], event["tags"]["shop"]) == (trace, "alps")
         assert "user" not in event
+
+
+@pytest.mark.parametrize("version", ["2", "3"])
+@pytest.mark.parametrize("type", ["fail", "fail_async"])
+def test_a_crash_loses_no_event_of_earlier_failures(dev, start_worker, version, type):
+    # A Sentry that is some way off, so that events queue up.
+    sentry = ScriptedNode(lambda _: threading.Event().wait(0.1) or reply(200, {}))
+    try:
+        ids = [tribe.enqueue(each, max_attempts=1) for each in (type, type, type, "crash")]
+        worker = start_worker(dev.url, "python_reported", "--processes", "1", **variables_for(sentry, version))
+        for id in ids:
+            wait_for_end(id)
+        ids.append(run_job(type))
+        assert worker.stop() == 0
+        assert sorted(event["contexts"]["job"]["id"] for event in events_at(sentry)) == sorted(ids)
+    finally:
+        sentry.end()
+
+
+def test_a_sentry_that_does_not_answer_delays_one_failure_a_minute(monkeypatch, skip_time):
+    monkeypatch.setitem(sys.modules, "sentry_sdk", SimpleNamespace(isolation_scope=None, flush=skip_time))
+    flush = BriefFlush()
+    assert flush.is_wanted()
+    flush.send_events()
+    assert not flush.is_wanted()
+    skip_time(60)
+    assert flush.is_wanted()
 
 
 @needs_django_6

@@ -51,6 +51,20 @@ def hang_until_killed():
     threading.Event().wait()
 
 
+@tribe.job(timeout="1s")
+def fail_and_hang_in_cleanup():
+    fail()
+
+
+@tribe.around_job
+def clean_up(job):
+    try:
+        yield
+    finally:
+        if job.type == "fail_and_hang_in_cleanup":
+            threading.Event().wait()
+
+
 @tribe.job
 def crash():
     os.kill(os.getpid(), signal.SIGKILL)

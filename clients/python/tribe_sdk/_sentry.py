@@ -4,12 +4,15 @@ Logging a failure is not enough, because version 3 makes no events of logs. An S
 """
 import contextlib
 import sys
+import time
 from collections.abc import Iterator, Mapping
 from typing import Any
 
 from ._log import log, warn_once
 
 FLUSH_SECONDS = 2
+BRIEF_FLUSH_SECONDS = 1
+BRIEF_FLUSH_PAUSE_SECONDS = 60
 
 _CAPTURED_MARK = "tribe_is_captured"
 """The attribute of a log record whose error Sentry already has."""
@@ -42,10 +45,29 @@ def report_failure(error: BaseException, text: str, *values: object) -> None:
     log.error(text, *values, exc_info=error, extra={_CAPTURED_MARK: True} if is_captured else None)
 
 
-def flush_events() -> None:
+class BriefFlush:
+    """Sends the event of a failed run at once, because a later crash would lose it.
+
+    A flush that takes all its time begins a pause, so that an outage of Sentry does not slow down every failure.
+    """
+
+    def __init__(self) -> None:
+        self._paused_until = 0.0
+
+    def is_wanted(self) -> bool:
+        return _loaded_sdk() is not None and time.monotonic() >= self._paused_until
+
+    def send_events(self) -> None:
+        began = time.monotonic()
+        flush_events(BRIEF_FLUSH_SECONDS)
+        if time.monotonic() - began >= BRIEF_FLUSH_SECONDS:
+            self._paused_until = time.monotonic() + BRIEF_FLUSH_PAUSE_SECONDS
+
+
+def flush_events(seconds: float = FLUSH_SECONDS) -> None:
     if sdk := _loaded_sdk():
         with _tolerate_sdk():
-            sdk.flush(FLUSH_SECONDS)
+            sdk.flush(seconds)
 
 
 def _loaded_sdk() -> Any:

@@ -5,6 +5,7 @@ main thread, which a signal can interrupt.
 """
 import asyncio
 import contextlib
+import contextvars
 import ctypes
 import dataclasses
 import importlib
@@ -26,7 +27,7 @@ from .._io import ASYNC, BLOCKING, IO, finish
 from .._jobs import further_queues, registry
 from .._log import log
 from .._runs import FAILURE_LINE, Ending, Run, current_run
-from .._sentry import flush_events, job_scope, report_failure
+from .._sentry import BriefFlush, flush_events, job_scope, report_failure
 from .._settings import read_settings
 from .._text import tail_of
 from .options import RUNNER_VARIABLE, WorkerOptions, set_up_logging
@@ -46,6 +47,7 @@ class Runner:
         self._options = options
         self._pid = os.getpid()
         self._context = RunContext()
+        self._flush = BriefFlush()
         self._sending = threading.Lock()
         self._runs: dict[int, Run] = {}
         self._blocking_numbers: queue.SimpleQueue[int | None] = queue.SimpleQueue()
@@ -110,9 +112,11 @@ class Runner:
         run = self._runs.get(number)
         if run is None:
             return
-        # A run that has begun to wait has given up its lease, and is only unwinding.
-        if not run.abort(ending) and run.ending and run.ending["outcome"] != "fail":
-            return
+        if not run.abort(ending) and run.ending:
+            # A run that has begun to wait has given up its lease, and is only unwinding.
+            if run.ending["outcome"] != "fail":
+                return
+            self._send({"kind": "failed", "number": number, "ending": run.ending})
         if run.job.is_async:
             self._loop.call_soon_threadsafe(self._cancel_task, number)
         elif self._options.concurrency == 1:
@@ -163,7 +167,22 @@ class Runner:
         del self._runs[number]
         self._tasks.pop(number, None)
         log.debug("job %s (%s): %s after %.3f s", run.id, run.type, ending["outcome"], time.monotonic() - began)
-        self._send({"kind": "ended", "number": number, "ending": ending, "pause": _pause_after(run.error)})
+        message = {"kind": "ended", "number": number, "ending": ending, "pause": _pause_after(run.error)}
+        if run.error is None or not self._flush.is_wanted():
+            self._send(message)
+        elif io is BLOCKING:
+            self._flush_and_end(message)
+        else:
+            arguments = [self._flush_and_end, message]
+            threading.Thread(target=contextvars.copy_context().run, args=arguments, name="tribe-flush").start()
+
+    def _flush_and_end(self, message: dict[str, Any]) -> None:
+        """The run keeps its place during the flush, because the next job may crash."""
+        self._send(message | {"kind": "failed"})
+        try:
+            self._flush.send_events()
+        finally:
+            self._send(message)
 
     def _send(self, message: dict[str, Any]) -> None:
         line = json.dumps(message).encode() + b"\n"

@@ -31,8 +31,8 @@ class Assignment:
     """For its time limit, and then for killing its runner."""
     forced_ending: Ending | None = None
     """Why it was told to stop."""
-    has_ended: bool = False
-    """Its runner has logged how it has ended, and is exiting."""
+    logged_ending: Ending | None = None
+    """How it has ended, if its runner has logged that already. It stands even if the runner then dies."""
 
 
 class RunnerProcess(asyncio.Protocol):

@@ -188,8 +188,8 @@ class Supervisor:
 
         lost = _RELEASE if runner.was_killed else _failure("WorkerLost", _describe_exit(code))
         for number, assignment in list(runner.assignments.items()):
-            ending = assignment.forced_ending or lost
-            if not assignment.has_ended and ending is not _RELEASE and ending is not _LEASE_LOST:
+            ending = assignment.logged_ending or assignment.forced_ending or lost
+            if not assignment.logged_ending and ending is not _RELEASE and ending is not _LEASE_LOST:
                 self._relay.add(assignment, ending)
             self._end_run(runner, number, ending)
         self._relay.take_back(runner)
@@ -251,6 +251,10 @@ class Supervisor:
     def _handle_message(self, runner: RunnerProcess, message: dict[str, Any]) -> None:
         if message["kind"] == "logged":
             self._relay.note_logged(message["number"])
+        elif message["kind"] == "failed":
+            # Another thread of the runner may have ended the run in the meantime.
+            if assignment := runner.assignments.get(message["number"]):
+                assignment.logged_ending = assignment.logged_ending or message["ending"]
         else:
             self._handle_ended(runner, message)
 
@@ -260,8 +264,7 @@ class Supervisor:
             self._paused_until[assignment.type] = time.monotonic() + message["pause"]
         if assignment.forced_ending and len(runner.assignments) == 1:
             # The runner's exit ends what the handler has started, and `_watch_exit` then reports the attempt.
-            assignment.forced_ending = message["ending"]
-            assignment.has_ended = True
+            assignment.logged_ending = message["ending"]
             runner.ask_to_exit()
         else:
             self._end_run(runner, message["number"], message["ending"])
