@@ -99,7 +99,7 @@ def test_a_row_in_a_cache_key_warns_also_behind_a_lazy_object(shop):
 
         tribe.cached("cart:{user}")(lambda user: 0)(SimpleLazyObject(lambda: User(username="ada")))
     """, TRIBE_URL="")
-    assert "{user} in 'cart:{user}' is a database row" in output
+    assert "{user} in 'cart:{user}' holds a database row" in output
 
 
 def test_an_application_can_test_its_jobs_in_a_test_case(shop):
