@@ -31,7 +31,8 @@ def test_a_bulk_of_quick_scripts_runs_once_when_its_primary_goes_silent():
 
 
 @pytest.mark.parametrize(("command", "words"), [
-    (("JSON.GET", "tour"), b"Nothing was done"), (("JSON.NUMINCRBY", "tour", "$", 1), b"may have taken effect")])
+    (("JSON.GET", "tour"), b"Nothing was done"), (("JSON.NUMINCRBY", "tour", "$", 1), b"may have taken effect"),
+    (("GEOSEARCH", "shops", "FROMLONLAT", 13, 52, "BYRADIUS", 50, "km", "COUNT", 1), b"Nothing was done")])
 def test_heavy_work_is_not_sent_again_and_its_error_says_whether_it_could_write(command, words):
     with running(**durable(replicas=3, limits={"requestTimeout": "3s"})) as cluster:
         ask(cluster["n1"], ("JSON.SET", "tour", "$", 1))
@@ -52,6 +53,16 @@ def test_a_long_pipeline_of_small_changes_finishes_between_distant_nodes():
         assert send(node, "POST", "/pipeline", [["JSON.SET", key, "$", '{"seats":9}'] for key in keys]).status == 200
         answer = send(node, "POST", "/pipeline", [["JSON.NUMINCRBY", key, "$.seats", -1] for key in keys])
         assert answer.json() == [{"result": "[8]"}] * len(keys)
+
+
+@pytest.mark.parametrize("has_deletions", [False, True])
+def test_merges_grow_a_document_by_their_members(shared_cluster, key, has_deletions):
+    patches = [{f"m{number}": "x" * 4_000} | ({f"m{number - 3}": None} if has_deletions else {})
+               for number in range(1_500)]
+    with group(shared_cluster["n1"], 0) as redis:
+        assert redis.call("JSON.SET", key, "$", "{}") == OK
+        replies = transact(redis, [("JSON.MERGE", key, "$", json.dumps(patch)) for patch in patches])
+        assert replies == [OK] * 1_500 if has_deletions else b"over 3 GB" in replies.text
 
 
 @pytest.mark.parametrize("tidying", [

@@ -35,13 +35,17 @@ extension [QueuedCommand] {
     var scanCount: Int { count { $0.command.mayScan && !$0.list.arguments.replacesDocument } }
 
     /// See `Work.isHeavy`. The size of a reply limits commands such as `HGETALL`, but not those that read a whole value
-    /// for a short reply.
+    /// or search an area for a short reply.
     var areHeavy: Bool {
         let wholeReads = count {
-            ($0.command.flags.contains(.readsWholeValue) || $0.command.group == .json)
+            ($0.command.flags.contains(.readsWholeValue) || $0.command.group == .json || $0.command.isAreaSearch)
                 && !$0.list.arguments.replacesDocument
         }
         return contains(where: \.command.isHeavy) || wholeReads > Self.scansMax
             || count(where: \.command.isScript) >= Self.heavyScriptsMin
     }
+}
+
+extension Command {
+    fileprivate var isAreaSearch: Bool { name.hasPrefix("geosearch") || name.hasPrefix("georadius") }
 }

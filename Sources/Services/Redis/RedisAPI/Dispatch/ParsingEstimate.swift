@@ -4,17 +4,39 @@ import RedisCommands
 /// The bytes of JSON that a transaction would parse, since each of its commands reads its whole document again. A
 /// transaction cannot pause, so a cluster refuses one that would stall its node for long (Cache rule 39).
 ///
-/// Growth counts only while it is certain. Any command that removes values may undo all of it.
+/// Growth counts only while it is certain. Any command that removes values may undo all of it, and one that empties a
+/// container may leave nothing of the stored document either.
 struct ParsingEstimate {
     private struct Document {
         /// The length before the transaction, or after the whole document was last replaced.
         let base: Int
         var growth = 0
-        /// The length of each path and its last value or patch. Setting a path again adds only the difference.
+        /// The length of each path and its last value. Setting a path again adds only the difference.
         var setLengths: [[UInt8]: Int] = [:]
         var appendedLengths: [[UInt8]: Int] = [:]
 
         var length: Int { base + growth }
+
+        mutating func set(_ path: [UInt8], valueLength: Int) {
+            let length = path.count + valueLength
+            growth += length - (setLengths.updateValue(length, forKey: path) ?? 0)
+            // The new value replaces what was appended at its path.
+            growth -= appendedLengths.removeValue(forKey: path) ?? 0
+        }
+
+        /// An object sets each of its members, and deletes those that are null.
+        mutating func merge(_ patch: [UInt8], at path: [UInt8]) {
+            guard let parsed = try? JSONDocument(patch), var members = parsed.root.members else {
+                return set(path, valueLength: patch.count)
+            }
+            while let member = members.next() {
+                if member.value.isNull {
+                    self = Document(base: base)
+                } else {
+                    set(path + ".\(member.name.string ?? "")".utf8, valueLength: member.value.span.count)
+                }
+            }
+        }
     }
 
     private var documents: [[UInt8]: Document] = [:]
@@ -22,7 +44,8 @@ struct ParsingEstimate {
 
     /// About five seconds of parsing.
     static let bytesMax = 3_000_000_000
-    private static let removals: Set = ["json.del", "json.forget", "json.clear", "json.arrpop", "json.arrtrim"]
+    private static let removals: Set = ["json.del", "json.forget", "json.arrpop"]
+    private static let emptyings: Set = ["json.clear", "json.arrtrim"]
 
     /// - Parameter length: gives the stored length of a key.
     static func isTooHigh(for commands: [QueuedCommand], length: (Span<UInt8>) -> Int) -> Bool {
@@ -54,6 +77,7 @@ struct ParsingEstimate {
 
         bytes += document.length
         if Self.removals.contains(command.name) { document = Document(base: document.base) }
+        if Self.emptyings.contains(command.name) { document = Document(base: 0) }
         guard command.flags.contains(.denyOOM), index + 2 < arguments.count else { return }
         guard command.flags.contains(.createsDocument) else {
             // The increments and products of numbers hardly change a length.
@@ -65,10 +89,11 @@ struct ParsingEstimate {
         }
 
         let path = arguments.bytes(index + 1)
-        let length = path.count + arguments[index + 2].count
-        document.growth += length - (document.setLengths.updateValue(length, forKey: path) ?? 0)
-        // The new value replaces what was appended at its path.
-        document.growth -= document.appendedLengths.removeValue(forKey: path) ?? 0
+        if command.name == "json.merge" {
+            document.merge(arguments.bytes(index + 2), at: path)
+        } else {
+            document.set(path, valueLength: arguments[index + 2].count)
+        }
     }
 }
 
