@@ -163,6 +163,7 @@ def recovery_steps() -> list[str]:
         on(2, exports + restore), *on_each(timers),
         "timeout 60 sh -c 'until grep -q 202 $WORLD/enqueues && grep -q 200 $WORLD/increments; do sleep 0.1; done'",
         "touch $WORLD/stop; wait $writer; echo @RECOVERED", on(3, "tribe schedules; tribe token list"),
+        on(3, "tribe token list | grep second-admin"),
         "env $(cat $WORLD/admin.env) tribe token list 2>&1 | grep 401",
         f"{application}; {REDIS_CLI} get basket", "for job in $(cat $WORLD/jobs); do tribe jobs show $job --json; done"]
 

@@ -40,6 +40,8 @@ struct TokenBook {
             let list = Array("[".utf8) + (record.value ?? []) + "]".utf8
             return (try? TokenTable.entries(in: list.span)) ?? []
         }
+        let addedDigests = Set(added.map(\.digest.hex))
+        let file = file.filter { $0.name != Self.standInName(for: $0.digest) || !addedDigests.contains($0.digest.hex) }
         inFile = Set(file.map(\.digest.hex))
         revoked = view.entries(prefix: Self.revokedPrefix).reduce(into: [:]) { names, record in
             let digest = String(record.key.dropFirst(Self.revokedPrefix.count))
@@ -50,6 +52,10 @@ struct TokenBook {
         var seen = Set(revoked.keys)
         valid = Array(known.filter { seen.insert($0.digest.hex).inserted }.prefix(TokenTable.countMax))
     }
+
+    /// The name under which `tribe init --await-restore` lists an added token. Once the restore has brought back the
+    /// real entry, that one counts.
+    static func standInName(for digest: SHA256Digest) -> String { "admin-" + digest.hex.prefix(digitsShown) }
 
     private static func name(inRevocation value: [UInt8]) -> String? {
         guard let document = try? JSONDocument(value) else { return nil }

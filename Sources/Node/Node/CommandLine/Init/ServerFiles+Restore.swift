@@ -5,8 +5,6 @@ import Web
 
 // `tribe init --await-restore`. Text that cannot be read stays as it is, and `ServerFolder.check` reports its faults.
 extension ServerFiles {
-    private static let digitsInName = 8
-
     /// The application's URLs and tokens are still valid, so it would write before the restore, and block that.
     mutating func awaitRestore() {
         if let text = self[.settings].flatMap(Self.settingAwaitRestore) { replace(.settings, with: text) }
@@ -51,8 +49,7 @@ extension ServerFiles {
         let digest = SHA256Digest(of: token.utf8.span)
         guard !entries.contains(where: { $0.digest.hex == digest.hex }) else { return nil }
 
-        let name = "admin-" + digest.hex.prefix(Self.digitsInName)
-        let admin = TokenEntry(name: name, digest: digest, roles: [.read, .write, .jobs, .scripts, .admin])
+        let admin = TokenEntry(name: TokenBook.standInName(for: digest), digest: digest, roles: [.read, .admin])
         return "[\n\((entries + [admin]).map(\.line).joined(separator: ",\n"))\n]\n"
     }
 }
