@@ -52,6 +52,15 @@ def test_expired_jobs_do_not_hold_up_a_waiting_worker(cluster, client):
     assert "expired" not in look(client, fresh[0])
 
 
+def test_a_lease_that_does_not_wait_gets_past_expired_jobs(client):
+    queue = new_queue()
+    late = {"type": "code", "queue": queue, "runAt": "2020-01-01T00:00:00Z", "expiresIn": "1m"}
+    for _ in range(3):
+        assert post_json(client, "/v1/jobs/batch", {"jobs": [late] * 1_000}).status < 300
+    fresh = enqueue(client, queue)
+    assert [job["id"] for job in lease(client, queue)] == [fresh]
+
+
 def test_the_command_line_has_both_options(cluster, client):
     queue = new_queue()
     url = ("--queue", queue, "--url", cluster["n3"].url)

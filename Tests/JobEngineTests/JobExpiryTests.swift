@@ -70,6 +70,36 @@ struct JobExpiryTests {
         }
     }
 
+    @Test(arguments: [.started, .finished] as [UniqueKey.Until])
+    func anExpiredJobGivesItsUniqueKeyToAFreshOne(until: UniqueKey.Until) throws {
+        var job = Self.expiring()
+        job.unique = UniqueKey(key: "user:7", until: until)
+        let old = try jobs.enqueue([job])
+        try jobs.pass(999)
+        #expect(try jobs.enqueue([job]) == old)
+        try jobs.pass(1)
+        let fresh = try jobs.enqueue([job])
+        #expect(try fresh != old && jobs.enqueue([job]) == fresh && jobs.lease().map(\.id) == fresh)
+    }
+
+    @Test func aDebounceSetsNoDeadlineInThePast() throws {
+        try jobs.enqueue([Self.replacing("1", .after(.hours(1)))])
+        try jobs.pass(60_000)
+        var job = NewJob.debounced("2", type: "remind")
+        job.expiresIn = 2_000
+        try jobs.enqueue([job])
+        try jobs.pass(1)
+        #expect(try jobs.lease().count == 1)
+    }
+
+    @Test func aSlowWorkerMayStillCompleteAnExpiredJobWithAKey() throws {
+        let id = try jobs.enqueue([Self.expiring(limit: JobLimit(concurrency: 1))])[0]
+        let run = try jobs.lease()[0]
+        try jobs.pass(.minutes(2))
+        try jobs.settle(run)
+        #expect(try jobs.state(of: id) == .completed)
+    }
+
     @Test func noRetryStartsAfterTheDeadlineButOneByHand() throws {
         let id = try jobs.enqueue([Self.expiring()])[0]
         try jobs.settle(try jobs.lease()[0], .failure(retryIn: 2_000))

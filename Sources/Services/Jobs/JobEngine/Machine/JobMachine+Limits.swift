@@ -148,7 +148,8 @@ extension JobMachine {
     /// Returns false if the job has expired, and is cancelled instead.
     private func admit(_ id: JobID) throws(DatabaseFault) -> Bool {
         var job = try namedJob(id)
-        guard !job.isExpired(at: time) else {
+        // The worker of a lost lease may still report, until the job's next lease.
+        guard !job.isExpired(at: time) || job.ending == .lost else {
             try discard(&job)
             return false
         }
