@@ -115,7 +115,7 @@ def test_children_and_follow_ups_expire_but_a_job_with_steps_does_not(run: Run) 
     run("""
         kept.parent = async (_, { step }) => {
           await step.spawn('child', [{ type: 'b', expiresIn: '100ms' }])
-          await step.sleep('pause', '1100ms')
+          await step.waitFor('nothing', '1100ms')
         }
         kept.id = (await add('a', 1, { expiresIn: '1s', onComplete: { type: 'b', expiresIn: 0.1 } })).id
         await work('a', kept.parent)""")
