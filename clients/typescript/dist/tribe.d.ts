@@ -30,6 +30,10 @@ export interface CacheOptions {
     /** Names of groups, for `invalidate({ tag })`. */
     tags?: string[];
 }
+export interface RefreshOptions extends CacheOptions {
+    /** How long a load may take, up to 10 minutes. Default: 20 s. The key's recent slow loads raise it. */
+    loadTime?: TimeSpan;
+}
 export interface EnqueueOptions {
     /** Default: `'default'`. */
     queue?: string;
@@ -67,6 +71,13 @@ export interface EnqueueOptions {
         for: TimeSpan;
         max?: TimeSpan;
     };
+    /**
+     * If a job of this type has this key and has not started, it gets this payload and time, and no job is added. Its other
+     * options stay, except `expiresIn`. Not with `unique` or `debounce`.
+     */
+    replace?: string;
+    /** No attempt starts later than this after the job was first due. The job is cancelled instead. */
+    expiresIn?: TimeSpan;
     /** How long a pushed call may take. Default: `'60s'`. */
     timeout?: TimeSpan;
     /** Limits all jobs of the queue with this key together. */
@@ -87,13 +98,18 @@ export interface EnqueueOptions {
     /** With `traceJobs`, `false` makes the job begin a new trace. For a job that enqueues itself. */
     trace?: boolean;
 }
-export interface FollowUp extends Pick<EnqueueOptions, 'priority' | 'maxAttempts' | 'backoff' | 'timeout' | 'limit'> {
+/** A job for `enqueueMany`. */
+export interface JobToEnqueue extends EnqueueOptions {
+    type: string;
+    payload?: unknown;
+}
+export interface FollowUp extends Pick<EnqueueOptions, 'priority' | 'maxAttempts' | 'backoff' | 'timeout' | 'limit' | 'expiresIn'> {
     type: string;
     /** Plain JSON. */
     payload?: unknown;
 }
 /** A job for `step.spawn`. It goes into its parent's queue. */
-export interface ChildJob extends Omit<EnqueueOptions, 'queue' | 'unique' | 'debounce' | 'idempotencyKey' | 'trace'> {
+export interface ChildJob extends Omit<EnqueueOptions, 'queue' | 'unique' | 'debounce' | 'replace' | 'idempotencyKey' | 'trace'> {
     type: string;
     payload?: unknown;
     /** Up to 8. The node adds `parent:ID`. */
@@ -124,13 +140,13 @@ export interface WorkOptions {
      * Called for each failed attempt, and for each failure that `step.try` saves. The job does not wait for it, and is
      * not affected if it throws.
      */
-    onError?: (error: any, job: Omit<Job, 'signal' | 'step'>) => unknown;
+    onError?: (error: any, job: Omit<Job, 'signal' | 'step' | 'progress'>) => unknown;
 }
 export interface ReceiveOptions extends Pick<WorkOptions, 'timeout' | 'isFailure' | 'keepResult' | 'onError'> {
     /** A line of the nodes' `jobs.push.keysFile`. Default: the variable `TRIBE_SIGNING_KEY`. */
     key?: string | undefined;
 }
-export interface ScheduleOptions extends Omit<EnqueueOptions, 'idempotencyKey' | 'runAt' | 'debounce' | 'trace'> {
+export interface ScheduleOptions extends Omit<EnqueueOptions, 'idempotencyKey' | 'runAt' | 'debounce' | 'replace' | 'trace'> {
     /** A name like `'Europe/Brussels'`. Default: UTC. */
     timeZone?: string;
     /** Ticks that were missed by over a minute get one job together (the default), or none. */
@@ -147,6 +163,8 @@ export interface Job {
     type: string;
     /** 1 for the first attempt. */
     attempt: number;
+    /** An RFC 3339 time. */
+    enqueuedAt: string;
     /** The context in which it was enqueued; see `traceJobs`. */
     trace?: TraceContext;
     /**
@@ -156,81 +174,13 @@ export interface Job {
      */
     signal: AbortSignal;
     step: Steps;
-}
-/** When a wait ends: after a time span, at a `Date`, or at an RFC 3339 time, which is how a `Date` in a payload arrives. */
-export declare type Deadline = TimeSpan | Date | `${number}-${number}-${number}T${string}`;
-/** How a `step.try` has ended. */
-export declare type Tried<Result> = {
-    value: Result;
-    failure?: undefined;
-} | {
-    value?: undefined;
-    failure: {
-        name: string;
-        message: string;
-    };
-};
-/**
- * Lets a job remember what it has done, and wait. After each wait or failure the handler starts from the top, so code
- * outside steps runs again. Steps are matched by name: use each name once.
- */
-export interface Steps {
     /**
-     * Calls `work` and saves its result, or returns the result that is already saved. A step that is cut off runs again
-     * with the same `key`, so pass that on as an idempotency key. An error fails the attempt, even if you catch it.
+     * Shows up to 64 KiB of plain JSON in `getJob` and the dashboard. It never waits or throws. The newest value is sent at
+     * most once a second, and the last one before the job ends.
      *
-     * Results travel as JSON, up to 64 KiB; a `Date`, `bigint`, `Map` or `Set` comes back as such.
-     *
-     * @example const payment = await step.run('charge', key => charge(booking, key))
+     * @example job.progress({ done: 40, of: 100 })
      */
-    run<Result>(name: string, work: (key: string) => Result | PromiseLike<Result>): Promise<Result>;
-    /**
-     * Like `run`, but returns a `failure` once `work` throws a `Discard` or fails the last of its `attempts` (default: 3,
-     * at most the job's). That outcome is saved, so every run takes the same branch. A step that fails for every job
-     * raises the alert `only-failing`.
-     *
-     * @example if ((await step.try('confirm', confirm)).failure) await step.run('refund', refund)
-     */
-    try<Result>(name: string, work: (key: string) => Result | PromiseLike<Result>, options?: {
-        attempts?: number;
-    }): Promise<Tried<Result>>;
-    /** Ends this run of the handler. The job continues at a date, or after a time span. */
-    sleep(name: string, until: Deadline): Promise<void>;
-    /**
-     * Like `sleep`, but ends early with the data of a `notifyJob` for this name. `null`: the wait has run out.
-     * A notification that came before the wait began counts, even if it came after `until`.
-     *
-     * @example const review = await step.waitFor<Review>('review', '3d')
-     */
-    waitFor<Data = unknown>(name: string, until: Deadline): Promise<{
-        data: Data;
-    } | null>;
-    /**
-     * Waits for the earliest notification of 1 to 16 `events`, which may have come before. `null`: the wait ran out.
-     * `name` names the wait, and is not one of the events.
-     *
-     * @example const decision = await step.waitForAny('decision', ['approved', 'rejected'], '3d')
-     */
-    waitForAny<Data = unknown, Name extends string = string>(name: string, events: readonly Name[], until: Deadline): Promise<{
-        event: Name;
-        data: Data;
-    } | null>;
-    /**
-     * Enqueues up to 1,000 children and saves this step, both or neither, so no later run adds them again. For more,
-     * spawn pages under different names. Not for ordered queues. If `jobs` is a function, it is called only while the
-     * step is not saved, so later runs do not repeat its query.
-     *
-     * @example await step.spawn('pay', ids.map(id => ({ type: 'payout', payload: id })))
-     */
-    spawn(name: string, jobs: readonly ChildJob[] | (() => readonly ChildJob[] | PromiseLike<readonly ChildJob[]>)): Promise<{
-        count: number;
-    }>;
-    /**
-     * Waits until all children so far have ended, and counts them. `null`: the wait has run out.
-     *
-     * @example const counts = await step.join('all paid', '1d')
-     */
-    join(name: string, until: Deadline): Promise<ChildCounts | null>;
+    progress(value: unknown): void;
 }
 /**
  * Does a job. To throw is a failed attempt, and so is returning `{ data: null, error }` or a `Response` with 5xx or 429.
@@ -247,9 +197,15 @@ export interface JobDetails<Payload = unknown> {
     payload: Payload;
     /** With the option `keepResult`. */
     result?: unknown;
+    /** The last value of `job.progress`. */
+    progress?: unknown;
     attempt: number;
     maxAttempts: number;
     enqueuedAt: string;
+    /** With the option `expiresIn`: no attempt starts after this time. */
+    startBy?: string;
+    /** The job was cancelled because that time had passed. */
+    expired?: boolean;
     /** The context in which it was enqueued; see `traceJobs`. */
     trace?: TraceContext;
     /** For a job that has spawned some. */
@@ -330,7 +286,7 @@ export interface Tribe {
      *
      * @example const products = await cacheWithRefresh('products', () => db.product.findMany(), { ttl: 300 })
      */
-    cacheWithRefresh<Value>(key: string, load: () => Value | Promise<Value>, options?: CacheOptions): Promise<Value>;
+    cacheWithRefresh<Value>(key: string, load: () => Value | Promise<Value>, options?: RefreshOptions): Promise<Value>;
     /** The cached value; `null` if there is none. */
     get<Value = unknown>(key: string): Promise<Value | null>;
     /** Caches a value. False: no node confirmed it. In an outage, the key is then deleted as by `del`. */
@@ -353,7 +309,7 @@ export interface Tribe {
     }): Promise<boolean>;
     /**
      * Adds a job and resolves once it is on disk. Rejects with a `TribeError` if it may not be. `duplicate`: a job with
-     * the same `unique` or `debounce` key was there, and `id` is that one's.
+     * the same `unique`, `debounce` or `replace` key was there, and `id` is that one's.
      *
      * The handler gets a `bigint`, `Map` or `Set` in the payload as such, and a `Date` as text.
      *
@@ -363,6 +319,16 @@ export interface Tribe {
         id: string;
         duplicate: boolean;
     }>;
+    /**
+     * Adds jobs in batches of up to 1,000, and resolves with their answers in the same order. Each batch is stored whole or
+     * not at all. If one fails, the `ids` of the `TribeError` tells which jobs are stored.
+     *
+     * @example await enqueueMany(orders.map(order => ({ type: 'receipt', payload: order.id })))
+     */
+    enqueueMany(jobs: Iterable<JobToEnqueue>): Promise<{
+        id: string;
+        duplicate: boolean;
+    }[]>;
     /**
      * Does the waiting jobs of a type and returns how many there were: for a cron route. A job that fails is tried again
      * later, with growing pauses. While a limit of the queue holds jobs back, it waits for them, up to `time`.
@@ -420,6 +386,15 @@ export interface Tribe {
     } | undefined): Promise<boolean>;
     /** Cancels a job, and leaves its children alone. False: it has already ended, or is unknown. It fits `ids.map`. */
     cancelJob(id: string): Promise<boolean>;
+    /**
+     * Cancels the unfinished jobs with a tag, and resolves with their number. If it rejects, repeat it.
+     *
+     * @example await cancelJobs({ tag: `booking:${id}` })
+     */
+    cancelJobs(jobs: {
+        tag: string;
+        queue?: string;
+    }): Promise<number>;
     /**
      * With `safe`, leaves a job alone if it has completed or is in a wait. Without it, a retry also reruns a completed
      * job, and ends a wait as if its time were up. Use `safe` for a job that has failed: it may have recovered since.
@@ -511,6 +486,10 @@ export declare class TribeError extends Error {
     code: string;
     constructor(message: string, status?: number, code?: string);
 }
+export interface TribeError {
+    /** From `enqueueMany`: for each job its id, or `null` if it may not be stored. */
+    ids?: (string | null)[];
+}
 /** Thrown by a job's handler: the job has failed for good and is not tried again. */
 export declare class Discard extends Error {
     name: string;
@@ -528,13 +507,88 @@ export interface JobFilter {
     parent?: string | undefined;
 }
 /** A job as `listJobs` finds it. A payload that QStash has redacted is the text `'REDACTED'`. */
-export interface ListedJob<Payload = unknown> extends Omit<JobDetails<Payload>, 'children' | 'attempts' | 'trace'> {
+export interface ListedJob<Payload = unknown> extends Omit<JobDetails<Payload>, 'children' | 'attempts' | 'trace' | 'progress' | 'startBy' | 'expired'> {
     tags: string[];
     /** Null unless the job is dead or retrying. */
     lastError: {
         class: string;
         message: string;
     } | null;
+}
+/** When a wait ends: after a time span, at a `Date`, or at an RFC 3339 time, which is how a `Date` in a payload arrives. */
+export declare type Deadline = TimeSpan | Date | `${number}-${number}-${number}T${string}`;
+/** How a `step.try` has ended. */
+export declare type Tried<Result> = {
+    value: Result;
+    failure?: undefined;
+} | {
+    value?: undefined;
+    failure: {
+        name: string;
+        message: string;
+    };
+};
+/**
+ * Lets a job remember what it has done, and wait. After each wait or failure the handler starts from the top, so code
+ * outside steps runs again. Steps are matched by name: use each name once.
+ */
+export interface Steps {
+    /**
+     * Calls `work` and saves its result, or returns the result that is already saved. A step that is cut off runs again
+     * with the same `key`, so pass that on as an idempotency key. An error fails the attempt, even if you catch it.
+     *
+     * Results travel as JSON, up to 64 KiB; a `Date`, `bigint`, `Map` or `Set` comes back as such.
+     *
+     * @example const payment = await step.run('charge', key => charge(booking, key))
+     */
+    run<Result>(name: string, work: (key: string) => Result | PromiseLike<Result>): Promise<Result>;
+    /**
+     * Like `run`, but returns a `failure` once `work` throws a `Discard` or fails the last of its `attempts` (default: 3,
+     * at most the job's). That outcome is saved, so every run takes the same branch. A step that fails for every job
+     * raises the alert `only-failing`.
+     *
+     * @example if ((await step.try('confirm', confirm)).failure) await step.run('refund', refund)
+     */
+    try<Result>(name: string, work: (key: string) => Result | PromiseLike<Result>, options?: {
+        attempts?: number;
+    }): Promise<Tried<Result>>;
+    /** Ends this run of the handler. The job continues at a date, or after a time span. */
+    sleep(name: string, until: Deadline): Promise<void>;
+    /**
+     * Like `sleep`, but ends early with the data of a `notifyJob` for this name. `null`: the wait has run out.
+     * A notification that came before the wait began counts, even if it came after `until`.
+     *
+     * @example const review = await step.waitFor<Review>('review', '3d')
+     */
+    waitFor<Data = unknown>(name: string, until: Deadline): Promise<{
+        data: Data;
+    } | null>;
+    /**
+     * Waits for the earliest notification of 1 to 16 `events`, which may have come before. `null`: the wait ran out.
+     * `name` names the wait, and is not one of the events.
+     *
+     * @example const decision = await step.waitForAny('decision', ['approved', 'rejected'], '3d')
+     */
+    waitForAny<Data = unknown, Name extends string = string>(name: string, events: readonly Name[], until: Deadline): Promise<{
+        event: Name;
+        data: Data;
+    } | null>;
+    /**
+     * Enqueues up to 1,000 children and saves this step, both or neither, so no later run adds them again. For more,
+     * spawn pages under different names. Not for ordered queues. If `jobs` is a function, it is called only while the
+     * step is not saved, so later runs do not repeat its query.
+     *
+     * @example await step.spawn('pay', ids.map(id => ({ type: 'payout', payload: id })))
+     */
+    spawn(name: string, jobs: readonly ChildJob[] | (() => readonly ChildJob[] | PromiseLike<readonly ChildJob[]>)): Promise<{
+        count: number;
+    }>;
+    /**
+     * Waits until all children so far have ended, and counts them. `null`: the wait has run out.
+     *
+     * @example const counts = await step.join('all paid', '1d')
+     */
+    join(name: string, until: Deadline): Promise<ChildCounts | null>;
 }
 /** A job of a `TestTribe`. */
 export interface TestJob {
@@ -663,6 +717,7 @@ export declare const set: Tribe['set'];
 export declare const del: Tribe['del'];
 export declare const invalidate: Tribe['invalidate'];
 export declare const enqueue: Tribe['enqueue'];
+export declare const enqueueMany: Tribe['enqueueMany'];
 export declare const processQueue: Tribe['processQueue'];
 export declare const worker: Tribe['worker'];
 export declare const receive: Tribe['receive'];
@@ -671,6 +726,7 @@ export declare const unschedule: Tribe['unschedule'];
 export declare const getJob: Tribe['getJob'];
 export declare const listJobs: Tribe['listJobs'];
 export declare const cancelJob: Tribe['cancelJob'];
+export declare const cancelJobs: Tribe['cancelJobs'];
 export declare const retryJob: Tribe['retryJob'];
 export declare const notifyJob: Tribe['notifyJob'];
 export declare const publish: Tribe['publish'];

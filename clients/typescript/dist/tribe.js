@@ -11,7 +11,10 @@ function stopTimer(e){if(e!==undefined)clearTimeout(e)}const sleep=t=>new Promis
 }finally{stopTimer(s)}}async function limited(t,n,e){return within(t,e(),()=>{const e=Object.assign(new Error(
 `No result within ${t} ms`),{name:"TimeoutError"});after(0,()=>n.abort(e));throw e})}const halves=/[\ud800-\udfff]/gu;
 const segment=e=>encodeURIComponent(String(e).replace(halves,e=>`%${e.charCodeAt(0).toString(16)}`));const shortened=(e,
-t)=>String(e).slice(0,t).replace(halves,"");const marked=/^\$+(date|bigint|map|set):/;
+t)=>String(e).slice(0,t).replace(halves,"");const objectText=/\[object (?:Object|Promise)\]/;
+const isAmbiguousKey=e=>objectText.test(String(e));function warnOfKeys(e,t,n){const[s]=objectText.exec(t.join())??[];if(
+!s)return;const r=s==="[object Promise]"?"await it first":"use its id";n(
+`${e}: a key or tag contains ${s}, which is the same for every object; ${r}`)}const marked=/^\$+(date|bigint|map|set):/;
 const isBytes=e=>ArrayBuffer.isView(e)||e instanceof ArrayBuffer||typeof Blob!=="undefined"&&e instanceof Blob;
 const isHollow=e=>typeof e==="object"&&e!==null&&!Array.isArray(e)&&(e.constructor?.name??"Object"
 )!=="Object"&&!Object.keys(e).length;function encode(e,a,i){let o=false;const c=new WeakSet;const t=JSON.stringify(e,
@@ -125,55 +128,56 @@ return new Promise((e,t)=>{if(i.size>=waitersMax)throw new TribeError(
 `${waitersMax} requests already wait in this process`);const n={target:s,resolve:e,reject:t};i.add(n);lookAgainLater(n,
 clock()+waiterTime)})},dismiss(e,t){for(const n of i)if(n.target===e)remove(n).reject(new TribeError(t))}}}
 const connectionTime=3e3;const lateTime=5e3;const cutOffTime=1e4;class ConnectionCut extends Error{}
-const readAnswer=async e=>({status:e.status,headers:e.headers,text:await e.text()});function checkServes({status:e,
-headers:t,text:n}){if(e===503&&/^(draining|joining|refused)|"code":"draining"/.test(n)){throw new Error(
-"it does not serve now")}const s=t.get("Content-Type")?.includes("html")&&!t.has("Cache-Status");if(s&&e!==413
-)throw new Error(`a web page came back, with status ${e}`);if(e>=502&&!t.get("Content-Type")?.includes("json"
-)&&!n.startsWith("filling")){throw new Error(`a proxy answered with status ${e}`)}}const isRefused=({status:e}
-)=>e>=400&&![404,409].includes(e);function lateAnswer(e,t){const n=after(lateTime,t);return e.then(readAnswer).catch((
-)=>undefined).finally(()=>clearTimeout(n))}const urlsIn=(e="")=>e.split(",").map(e=>e.trim().replace(/\/+$/,"")).filter(
-e=>e).map(e=>e.includes("://")?e:`http://${e}`);const withoutPassword=e=>e.replace(/\/\/.*@/,"//");function connect(t){
-const h=platformOf(t);const{warn:u,inBackground:p}=h;const d=makePlaces();let e;let y;h.checkOptions("createTribe",t,
-"url browserUrl token waitUntil");h.onReset(()=>{e=undefined});function allNodes(){if(e)return e;y=(t.token??variable(
-"TRIBE_TOKEN",t.url===undefined))?.trim();if(y&&/[^ -~]/.test(y)){u(
-"TRIBE_TOKEN has a character that no token has, and is not sent");y=undefined}return e=urlsIn(t.url??variable(
-"TRIBE_URL",true)).map(e=>({url:e,idle:[],distance:0,failingSince:0,askAgainAt:0,doubtedUntil:0}))}function browserUrls(
-){const e=urlsIn(t.browserUrl??variable("TRIBE_BROWSER_URL",t.url===undefined));return(e.length?e:allNodes().map(
-e=>e.url)).map(withoutPassword)}async function exchange(e,t,n,s){let r=clock();e.idle=e.idle.filter(
-e=>r-e<connectionTime);const a=e.idle.pop()===undefined;const i=(!e.failingSince&&s.patience||250)+(a?750:0);
-const o=i+e.distance*(a?3:1)+(s.wait??0);const c=new AbortController;const u=()=>new Error(`no answer in ${o} ms`);
-const d=()=>c.abort(u());let l=d;function rethrow(e){const t=!c.signal.aborted&&!isSignal(e)&&!isUnconnected(e);
-throw t?new ConnectionCut("",{cause:e}):e}if(s.signal?.aborted)d();s.signal?.addEventListener("abort",d);let f;
-let h=false;function startTimer(){r=clock();f=after(o/2,()=>{const e=clock()+o/2;f=after(o/2,()=>{f=after(clock(
-)>e+100?i:0,l)})})}try{const p=fetch(e.url+n,{method:t,headers:{"X-Request-Timeout":`${Math.round(i*.8)}ms`,...y&&{
-Authorization:`Bearer ${y}`},...s.body!==undefined&&{"Content-Type":"application/json"},...s.headers},
+const readAnswer=async e=>({status:e.status,headers:e.headers,text:await e.text()});const isTurnedAway=({status:e,text:t
+})=>e===503&&/^(draining|joining|refused)|"code":"draining"/.test(t);function checkServes(e){const{status:t,headers:n,
+text:s}=e;if(isTurnedAway(e))throw new Error("it does not serve now");const r=n.get("Content-Type")?.includes("html"
+)&&!n.has("Cache-Status");if(r&&t!==413)throw new Error(`a web page came back, with status ${t}`);if(t>=502&&!n.get(
+"Content-Type")?.includes("json")&&!s.startsWith("filling")){throw new Error(`a proxy answered with status ${t}`)}}
+const isRefused=({status:e})=>e>=400&&![404,409].includes(e);function lateAnswer(e,t){const n=after(lateTime,t);
+return e.then(readAnswer).catch(()=>undefined).finally(()=>clearTimeout(n))}const urlsIn=(e="")=>e.split(",").map(
+e=>e.trim().replace(/\/+$/,"")).filter(e=>e).map(e=>e.includes("://")?e:`http://${e}`);
+const withoutPassword=e=>e.replace(/\/\/.*@/,"//");function connect(t){const h=platformOf(t);const{warn:u,inBackground:p
+}=h;const d=makePlaces();let e;let y;h.checkOptions("createTribe",t,"url browserUrl token waitUntil");h.onReset(()=>{
+e=undefined});function allNodes(){if(e)return e;y=(t.token??variable("TRIBE_TOKEN",t.url===undefined))?.trim();if(
+y&&/[^ -~]/.test(y)){u("TRIBE_TOKEN has a character that no token has, and is not sent");y=undefined}return e=urlsIn(
+t.url??variable("TRIBE_URL",true)).map(e=>({url:e,idle:[],distance:0,failingSince:0,askAgainAt:0,doubtedUntil:0}))}
+function browserUrls(){const e=urlsIn(t.browserUrl??variable("TRIBE_BROWSER_URL",t.url===undefined));return(
+e.length?e:allNodes().map(e=>e.url)).map(withoutPassword)}async function exchange(e,t,n,s){let r=clock();
+e.idle=e.idle.filter(e=>r-e<connectionTime);const a=e.idle.pop()===undefined;const i=(!e.failingSince&&s.patience||250
+)+(a?750:0);const o=i+e.distance*(a?3:1)+(s.wait??0);const c=new AbortController;const u=()=>new Error(
+`no answer in ${o} ms`);const d=()=>c.abort(u());let l=d;function rethrow(e){const t=!c.signal.aborted&&!isSignal(e
+)&&!isUnconnected(e);throw t?new ConnectionCut("",{cause:e}):e}if(s.signal?.aborted)d();s.signal?.addEventListener(
+"abort",d);let f;let h=false;function startTimer(){r=clock();f=after(o/2,()=>{const e=clock()+o/2;f=after(o/2,()=>{
+f=after(clock()>e+100?i:0,l)})})}try{const p=fetch(e.url+n,{method:t,headers:{"X-Request-Timeout":`${Math.round(i*.8
+)}ms`,...y&&{Authorization:`Bearer ${y}`},...s.body!==undefined&&{"Content-Type":"application/json"},...s.headers},
 ...s.body!==undefined&&{body:s.body},get signal(){if(f===undefined&&!h)startTimer();return c.signal},cache:"no-store",
 ...{next:{internal:true}}});const m=await new Promise((e,t)=>{p.catch(rethrow).then(e,t);l=()=>{t(u());if(s.onGivenUp
-)s.onGivenUp(lateAnswer(p,d));else d()}});stopTimer(f);f=after(1e4,d);const w=await readAnswer(m).catch(rethrow);
-checkServes(w);e.idle.push(clock());e.distance=Math.max(Math.min(e.distance||500,clock()-r),1);e.failingSince=0;return w
-}finally{h=true;stopTimer(f);s.signal?.removeEventListener("abort",d)}}async function askNow(n,e,s,r){for(
-let t=n.distance>0;;t=false){try{return await exchange(n,e,s,r)}catch(e){if(isSignal(e))throw e;const{message:a
-}=describe(e);const i=`${withoutPassword(n.url)}: ${a.replace(/\/\/\S*@/,"//")}`;if(r.signal?.aborted
-)throw new TribeError(i);n.idle=[];const o=e instanceof ConnectionCut;if(o)r.onGivenUp?.(Promise.resolve(undefined));if(
-t&&o)continue;const c=clock();n.failingSince||=c;n.askAgainAt=c+Math.min(Math.max(c-n.failingSince,500),1e4);if(
-!n.distance||/cert/i.test(a))u(`cannot reach ${i}`,n.url);d.dismiss(n,i);throw new TribeError(i)}}}
-async function askNode(e,t,n,s){const r=s.wait?undefined:d.take(e);const a=typeof r==="object"?await r:r;try{
-return await askNow(e,t,n,s)}finally{a?.()}}async function ask(e,t,n={}){const s=h.standIn();if(s)return s.answer(e,t,n)
-if(isBuilding())await fetch("data:,",{cache:"no-store"});const r=allNodes();if(!r.length)throw new TribeError(
-"TRIBE_URL is not set",0,"no_url");const a=r.filter(e=>e.failingSince);for(const l of a.filter(e=>e.askAgainAt<clock())
-){l.askAgainAt=clock()+1e4;p(askNode(l,"GET","/readyz",{}).catch(()=>undefined))}let i="none did lately";let o;const c=[
-];const u=clock();const d=r.filter(e=>!e.failingSince).sort((e,t)=>Number(e.doubtedUntil>u)-Number(t.doubtedUntil>u));
-for(const l of[...d,...n.insist?a:[]]){try{const f=await askNode(l,e,t,n);if(
-n.skipsOlderNodes&&f.status===404&&problemOf(f).code==="no_such_route"){c.push(f);continue}if(f.status!==503||problemOf(
-f).code!=="no_quorum")return f;o=f;l.doubtedUntil=clock()+cutOffTime}catch(e){if(!(e instanceof TribeError))throw e;
-i=e.message;if(n.signal?.aborted)break}}if(o)return o;if(c.length===r.length)return c[0];throw new TribeError(
-`No Tribe node answers (${i})`)}async function askForVerdict(e,t,n){const s=await ask(e,t,n).catch(e=>{if(isSignal(e
-)||isNotImitated(e))throw e;return undefined});if(!s||s.status>=500)return undefined;if(isRefused(s)){const{status:r,
-code:a,message:i}=problemOf(s);u(`a node refuses ${e} ${t.replace(/\?.*/,"")}: ${i}`,a+r)}return s}
-async function tryToAsk(e,t,n){const s=await askForVerdict(e,t,n);return s&&isRefused(s)?undefined:s}const n=(
-)=>h.standIn()!==undefined||allNodes().length>0;return{...h,ask:ask,askForVerdict:askForVerdict,tryToAsk:tryToAsk,
-browserUrls:browserUrls,hasNodes:n}}function problemOf({status:e,text:t}){let n={};try{n=Object(JSON.parse(t))}catch{}
-const{title:s="Refused",detail:r="no reason given",code:a="unknown",errors:i=[]}=n;const o=i.map(
+)s.onGivenUp(lateAnswer(p,d));else d()}});stopTimer(f);f=after(1e4,d);const w=await readAnswer(m).catch(rethrow);if(
+w.status>=500&&!isTurnedAway(w))s.onGivenUp?.(Promise.resolve(undefined));checkServes(w);e.idle.push(clock());
+e.distance=Math.max(Math.min(e.distance||500,clock()-r),1);e.failingSince=0;return w}finally{h=true;stopTimer(f);
+s.signal?.removeEventListener("abort",d)}}async function askNow(n,e,s,r){for(let t=n.distance>0;;t=false){try{
+return await exchange(n,e,s,r)}catch(e){if(isSignal(e))throw e;const{message:a}=describe(e);const i=`${withoutPassword(
+n.url)}: ${a.replace(/\/\/\S*@/,"//")}`;if(r.signal?.aborted)throw new TribeError(i);n.idle=[];
+const o=e instanceof ConnectionCut;if(o)r.onGivenUp?.(Promise.resolve(undefined));if(t&&o)continue;const c=clock();
+n.failingSince||=c;n.askAgainAt=c+Math.min(Math.max(c-n.failingSince,500),1e4);if(!n.distance||/cert/i.test(a))u(
+`cannot reach ${i}`,n.url);d.dismiss(n,i);throw new TribeError(i)}}}async function askNode(e,t,n,s){
+const r=s.wait?undefined:d.take(e);const a=typeof r==="object"?await r:r;try{return await askNow(e,t,n,s)}finally{a?.()}
+}async function ask(e,t,n={}){const s=h.standIn();if(s)return s.answer(e,t,n);if(isBuilding())await fetch("data:,",{
+cache:"no-store"});const r=allNodes();if(!r.length)throw new TribeError("TRIBE_URL is not set",0,"no_url");
+const a=r.filter(e=>e.failingSince);for(const l of a.filter(e=>e.askAgainAt<clock())){l.askAgainAt=clock()+1e4;p(
+askNode(l,"GET","/readyz",{}).catch(()=>undefined))}let i="none did lately";let o;const c=[];const u=clock();
+const d=r.filter(e=>!e.failingSince).sort((e,t)=>Number(e.doubtedUntil>u)-Number(t.doubtedUntil>u));for(const l of[...d,
+...n.insist?a:[]]){try{const f=await askNode(l,e,t,n);if(n.skipsOlderNodes&&f.status===404&&problemOf(f
+).code==="no_such_route"){c.push(f);continue}if(f.status!==503||problemOf(f).code!=="no_quorum")return f;o=f;
+l.doubtedUntil=clock()+cutOffTime}catch(e){if(!(e instanceof TribeError))throw e;i=e.message;if(n.signal?.aborted)break}
+}if(o)return o;if(c.length===r.length)return c[0];throw new TribeError(`No Tribe node answers (${i})`)}
+async function askForVerdict(e,t,n){const s=await ask(e,t,n).catch(e=>{if(isSignal(e)||isNotImitated(e))throw e;
+return undefined});if(!s||s.status>=500)return undefined;if(isRefused(s)){const{status:r,code:a,message:i}=problemOf(s);
+u(`a node refuses ${e} ${t.replace(/\?.*/,"")}: ${i}`,a+r)}return s}async function tryToAsk(e,t,n){
+const s=await askForVerdict(e,t,n);return s&&isRefused(s)?undefined:s}const n=()=>h.standIn()!==undefined||allNodes(
+).length>0;return{...h,ask:ask,askForVerdict:askForVerdict,tryToAsk:tryToAsk,browserUrls:browserUrls,hasNodes:n}}
+function problemOf({status:e,text:t}){let n={};try{n=Object(JSON.parse(t))}catch{}const{title:s="Refused",
+detail:r="no reason given",code:a="unknown",errors:i=[]}=n;const o=i.map(
 e=>`${e.pointer??e.parameter??e.header??""} ${e.detail}`.trim());return new TribeError(`${e} ${s}: ${o.join("; ")||r}`,e
 ,a)}const notImitated=e=>new TribeError(`useTestTribe does not imitate ${e}. Test that against \`tribe dev\`.`,0,
 "not_imitated");const answerWith=(e,t={},n={})=>({status:e,headers:new Headers({"Content-Type":"application/json",...n}
@@ -201,73 +205,93 @@ const n=Promise.resolve().then(()=>{c.delete(e);return t.length>1?send(t):[]});c
 return s}return async function readTogether(e){const t=keyInBatch(e);if(t===undefined||clock()<u)return undefined;
 const n=currentRequest();const s=c.get(n);const{keys:r,results:a}=s&&s.keys.length<batchKeysMax?s:begin(n);
 const i=r.push(t)-1;try{const o=(await a)[i];return o?.status===200&&!o.contentEncoding?answerOfHit(o):undefined}catch{
-return undefined}}}const storeTime=1e3;const deleteTime=2e3;const invalidateTime=5e3;const repairTime=15e3;
-const repairPauseMin=250;const repairPauseMax=2e3;const setTimeMax=6e4;const repairsMax=1e3;const repairRequestsMax=8;
-function cacheChangesOver({askForVerdict:s,hasNodes:i,inBackground:o,onReset:e,standIn:c,warn:u}){const d=new Map;
-const l=new Map;const r=makePlaces(repairRequestsMax,repairTime);let f=0;e(()=>{d.clear();l.forEach(end)});
-const a=e=>l.get(e.path)===e;const h=e=>[...d.get(e)?.sets.values()??[]].some(e=>clock()<e+setTimeMax);const p=(e,t)=>s(
-"DELETE",e,{patience:e.includes("?")?invalidateTime:deleteTime,insist:true,signal:t});async function change(e,t,n){
-const s=++f;const r=d.get(e)??{count:0,sets:new Map,succeeded:0};d.set(e,r);r.count++;if(t){r.sets.set(s,clock());l.get(
-e)?.endRequest?.()}try{const a=await n();const i=d.get(e)!==r;if(!a&&!i&&s>r.succeeded)maybeRepair(e,s);if(
-!a||a.status>=300)return false;r.succeeded=Math.max(r.succeeded,s);const o=l.get(e);if(o&&o.failed<s)end(o);return true
-}finally{r.count--;r.sets.delete(s);if(!r.count&&d.get(e)===r)d.delete(e)}}function maybeRepair(e,t){if(c()||!i())return
-const n=clock();const s={path:e,failed:t,dueAt:n+repairPauseMin,until:n+repairTime};const r=l.get(e);if(r){
-s.failed=Math.max(t,r.failed);s.dueAt=Math.min(s.dueAt,r.dueAt);end(r)}const[a]=l.values();if(a&&a.until<=n)giveUp(a);
-if(l.size>=repairsMax){return u(
-`${repairsMax} cache deletions are pending, so further ones are dropped; old values may stay`)}l.set(e,s);o(run(s))}
-async function run(t){const e=after(repairTime,()=>giveUp(t));try{for(let e=repairPauseMin*2;a(t);e=Math.min(e*2,
-repairPauseMax)){await waitUntilDue(t);if(a(t))await tryOnce(t);t.dueAt=clock()+e}}finally{clearTimeout(e);end(t)}}
-function waitUntilDue(t){const e=new Promise(e=>{t.endPause=e});return within(t.dueAt-clock(),e,()=>undefined)}
-async function tryOnce(t){const e=await Promise.resolve(r.take(t)).catch(()=>undefined);if(!e)return;try{if(clock(
-)>=t.until)giveUp(t);if(!a(t)||h(t.path))return;const n=new AbortController;void new Promise(e=>{t.endRequest=e}).then((
-)=>n.abort());if(await p(t.path,n.signal))end(t)}finally{e()}}function giveUp(e){if(!a(e))return;u(
-`gave up on DELETE ${e.path} after ${repairTime/1e3} s; old values may stay in the cache`,"repair");end(e)}function end(
-e){if(!a(e))return;l.delete(e.path);e.endRequest?.();e.endPause?.();r.dismiss(e,"the repair has ended")}return{put:(e,t,
-n)=>change(e,true,()=>s("PUT",`${e}?${t}`,{body:n,patience:storeTime})),remove:e=>change(e,false,()=>p(e))}}
-const leaseField="X-Tribe-Refresh";const loadTime=2e4;const memoryMax=8e6;const memoryTime=6e4;const batchValueMax=16e3;
-let loadCount=0;function cacheOver(e,a){const{tryToAsk:u,inBackground:d,handOverOrFinish:o,hasNodes:i,warn:c,
-checkOptions:l}=e;const t=readsOver(e);const f=cacheChangesOver(e);const r=new Map;let h=0;const p=new Map;let m=0;
-e.onReset(hasChanged);function forget(e){h-=r.get(e)?.text.length??0;r.delete(e)}function remember(e,t,n){forget(e);
-r.set(e,{text:t,until:clock()+(i()?Math.min(n,memoryTime):n)});h+=t.length;for(const s of r.keys()){if(h<=memoryMax
-)break;forget(s)}}function recall(e){const t=r.get(e);return t&&t.until>clock()?t.text:undefined}
-function rememberAnswer(e,{headers:t,text:n}){const s=/ttl=(-?\d+)/.exec(t.get("Cache-Status")??"")?.[1];remember(e,n,
-s===undefined?Infinity:Number(s)*1e3)}const w=e=>(r.get(e)?.text.length??0)>batchValueMax?undefined:t(e);
-function readOptions(t,e){l(t,e,"ttl stale tags");try{const n=inMilliseconds(e.ttl??Infinity,"ttl");
-const s=inMilliseconds(e.stale??0,"stale");if(n<=0)throw new Error(`ttl: ${e.ttl} is over at once`);const r=[
-n<Infinity&&`ttl=${spanText(n)}`,n<Infinity&&s>0&&`stale=${spanText(Math.min(s,3650*864e5))}`,e.tags?.length&&`tags=${[
-e.tags].flat().map(segment)}`];return{ttl:n,query:r.filter(e=>e).join("&")}}catch(e){c(`${t} caches nothing: ${describe(
-e).message}`);return undefined}}function textOf(e){try{return encode(e,true,c).text}catch(e){c(
-`cannot cache this value: ${describe(e).message}`);return undefined}}const y=(e,t)=>u("DELETE",`/v1/cache/${segment(e
-)}/refresh`,{headers:{[leaseField]:t},insist:true});async function store(e,t,{query:n},s){const r=await u("PUT",
-`/v1/cache/${segment(e)}?${n}`,{body:t,patience:storeTime,headers:{[leaseField]:s}});if(!r)await y(e,s)}
-async function loadAndStore(e,t,n,s){const r=m;let a;try{const i=await t();if(returnedError(i))return()=>i;a=textOf(i);
-if(a===undefined)return()=>i}finally{if(s&&a===undefined)await o(y(e,s))}if(m===r)remember(e,a,n.ttl);if(s)await o(
-store(e,a,n,s));return()=>decode(a)}async function replace(e,t,n,s){try{const r=(await loadAndStore(e,t,n,s))();
-const a=returnedError(r);if(a)throw a;if(r!==undefined)return}catch(a){if(!isNotFound(a))throw a}forget(e);await u(
+return undefined}}}const leaseField="X-Tribe-Refresh";const storeTime=1e3;const deleteTime=2e3;const invalidateTime=5e3;
+const repairTime=15e3;const repairPauseMin=250;const repairPauseMax=2e3;const setTimeMax=6e4;const repairsMax=1e3;
+const leaseRepairsMax=500;const repairRequestsMax=8;const nameOfRepair=({path:e,leaseName:t})=>t??e;
+function cacheChangesOver(e){const{askForVerdict:i,tryToAsk:n,hasNodes:a,inBackground:s,onReset:t,standIn:o,warn:c}=e;
+const u=new Map;const d=new Map;const r=makePlaces(repairRequestsMax,repairTime);const l=makePlaces(repairRequestsMax,
+repairTime);let f=0;t(()=>{u.clear();d.forEach(end)});const h=e=>e.leaseName?l:r;const p=e=>d.get(nameOfRepair(e))===e;
+const m=e=>[...u.get(e)?.sets.values()??[]].some(e=>clock()<e+setTimeMax);const w=(e,t)=>i("DELETE",e,{
+patience:e.includes("?")?invalidateTime:deleteTime,insist:true,signal:t});const y=(e,t)=>n("DELETE",`${e}/refresh`,{
+headers:{[leaseField]:t},insist:true});async function giveBackByName(e,t,n){const s={headers:{[leaseField]:t},
+insist:true,signal:n};const r=await i("GET",`${e}?refresh=1s`,s);const a=r?.headers.get(leaseField);return a?y(e,a):r}
+async function change(e,t,n){const s=++f;const r=u.get(e)??{count:0,sets:new Map,succeeded:0};u.set(e,r);r.count++;if(t
+){r.sets.set(s,clock());d.get(e)?.endRequest?.()}try{const a=await n();const i=u.get(e)!==r;if(!a&&!i&&s>r.succeeded
+)maybeRepair(e,s);if(!a||a.status>=300)return false;r.succeeded=Math.max(r.succeeded,s);const o=d.get(e);if(
+o&&o.failed<s)end(o);return true}finally{r.count--;r.sets.delete(s);if(!r.count&&u.get(e)===r)u.delete(e)}}
+function maybeRepair(e,t){if(o()||!a())return;const n=clock();const s={path:e,failed:t,dueAt:n+repairPauseMin,
+until:n+repairTime};const r=d.get(e);if(r){s.failed=Math.max(t,r.failed);s.dueAt=Math.min(s.dueAt,r.dueAt);end(r)}if(
+!maybeBegin(s,repairsMax)){c(
+`${repairsMax} cache deletions are pending, so further ones are dropped; old values may stay`)}}function maybeBegin(e,t
+){const[n]=d.values();if(n&&n.until<=clock())giveUp(n);if(d.size>=t)return false;d.set(nameOfRepair(e),e);s(run(e));
+return true}async function run(t){const e=after(repairTime,()=>giveUp(t));try{for(let e=repairPauseMin*2;p(t
+);e=Math.min(e*2,repairPauseMax)){await waitUntilDue(t);if(p(t))await tryOnce(t);t.dueAt=clock()+e}}finally{
+clearTimeout(e);end(t)}}function waitUntilDue(t){const e=new Promise(e=>{t.endPause=e});return within(t.dueAt-clock(),e,
+()=>undefined)}async function tryOnce(t){const e=await Promise.resolve(h(t).take(t)).catch(()=>undefined);if(!e)return;
+try{if(clock()>=t.until)giveUp(t);const{path:n,leaseName:s}=t;if(!p(t)||!s&&m(n))return;const r=new AbortController;
+void new Promise(e=>{t.endRequest=e}).then(()=>r.abort());const a=s?giveBackByName(n,s,r.signal):w(n,r.signal);if(
+await a)end(t)}finally{e()}}function giveUp(e){if(!p(e))return;if(!e.leaseName){c(
+`gave up on DELETE ${e.path} after ${repairTime/1e3} s; old values may stay in the cache`,"repair")}end(e)}function end(
+e){if(!p(e))return;d.delete(nameOfRepair(e));e.endRequest?.();e.endPause?.();h(e).dismiss(e,"the repair has ended")}
+return{put:(e,t,n)=>change(e,true,()=>i("PUT",`${e}?${t}`,{body:n,patience:storeTime})),remove:e=>change(e,false,()=>w(e
+)),giveBack:y,giveBackLater(e,t){maybeBegin({path:e,leaseName:t,failed:0,dueAt:clock(),until:clock()+repairTime},
+leaseRepairsMax)}}}const loadTimeDefault="20s";const loadTimeMax=6e5;const loadWaitMax=6e4;const fullWaitShare=.9;
+const slowKeysMax=1e3;const recentLoadsMax=5;const memoryMax=8e6;const memoryTime=6e4;const batchValueMax=16e3;
+let loadCount=0;function cacheOver(e,a){const{tryToAsk:h,inBackground:p,handOverOrFinish:u,hasNodes:i,warn:c,
+checkOptions:o}=e;const t=readsOver(e);const d=cacheChangesOver(e);const r=new Map;let l=0;const f=new Map;
+const m=new Map;let w=0;e.onReset(hasChanged);function forget(e){l-=r.get(e)?.text.length??0;r.delete(e)}
+function remember(e,t,n){forget(e);r.set(e,{text:t,until:clock()+(i()?Math.min(n,memoryTime):n)});l+=t.length;for(
+const s of r.keys()){if(l<=memoryMax)break;forget(s)}}function recall(e){const t=r.get(e);return t&&t.until>clock(
+)?t.text:undefined}function rememberAnswer(e,{headers:t,text:n}){const s=/ttl=(-?\d+)/.exec(t.get("Cache-Status")??""
+)?.[1];remember(e,n,s===undefined?Infinity:Number(s)*1e3)}const y=e=>(r.get(e)?.text.length??0
+)>batchValueMax?undefined:t(e);function readOptions(t,e,n){o(t,n,t==="set"?"ttl stale tags":"ttl stale tags loadTime");
+try{const s=inMilliseconds(n.ttl??Infinity,"ttl");const r=inMilliseconds(n.stale??0,"stale");if(s<=0)throw new Error(
+`ttl: ${n.ttl} is over at once`);const a=inMilliseconds(n.loadTime??loadTimeDefault,"loadTime");if(a<=0||a>loadTimeMax){
+throw new Error(`loadTime: expected more than 0 and up to 10 minutes, got ${n.loadTime}`)}const i=[
+s<Infinity&&`ttl=${spanText(s)}`,s<Infinity&&r>0&&`stale=${spanText(Math.min(r,3650*864e5))}`,n.tags?.length&&`tags=${[
+n.tags].flat().map(segment)}`];return{ttl:s,loadTime:Math.max(a,...m.get(e)??[]),loadTimeMin:a,query:i.filter(e=>e
+).join("&")}}catch(e){c(`${t} caches nothing: ${describe(e).message}`);return undefined}}function textOf(e){try{
+return encode(e,true,c).text}catch(e){c(`cannot cache this value: ${describe(e).message}`);return undefined}}const g=(e,
+t)=>d.giveBack(`/v1/cache/${segment(e)}`,t);async function giveBackUnknown(e,t,n){const s=await Promise.all(n);if(
+s.every(e=>e&&e.status<500))return;d.giveBackLater(`/v1/cache/${segment(e)}`,t)}function learnLoadTime(e,t,{
+loadTimeMin:n}){const s=Math.min(Math.ceil(2*t),loadTimeMax);const r=[...m.get(e)??[],s].slice(-recentLoadsMax);
+m.delete(e);if(Math.max(...r)<=n)return;m.set(e,r);for(const a of m.keys()){if(m.size<=slowKeysMax)break;m.delete(a)}}
+async function store(e,t,n,s,r){const a=await h("PUT",`/v1/cache/${segment(e)}?${n.query}`,{body:t,patience:storeTime,
+headers:{[leaseField]:s}});if(!a)await g(e,s);if(a?.status===409&&r>=n.loadTime){const i=`its load took ${Math.round(r
+)} ms, and had ${n.loadTime} ms`;const o=r<loadTimeMax?"set loadTime":"compute it in a job, and store it with set";c(
+`the value of '${e}' was not cached: ${i}; ${o}`,"late value")}}async function loadAndStore(e,t,n,s){const r=w;
+const a=clock();let i;try{const c=await t();if(returnedError(c))return()=>c;i=textOf(c);if(i===undefined)return()=>c
+}finally{if(s&&i===undefined)await u(g(e,s))}const o=clock()-a;learnLoadTime(e,o,n);if(w===r)remember(e,i,n.ttl);if(s
+)await u(store(e,i,n,s,o));return()=>decode(i)}async function replace(e,t,n,s){try{const r=(await loadAndStore(e,t,n,s)
+)();const a=returnedError(r);if(a)throw a;if(r!==undefined)return}catch(a){if(!isNotFound(a))throw a}forget(e);await h(
 "DELETE",`/v1/cache/${segment(e)}`,{patience:1e3})}async function refresh(e,t,n,s){const r=a.beginLoad(e);try{
 await replace(e,t,n,s);r.succeed()}catch(e){r.fail(e);throw e}}async function loadInForeground(e,t){const n=a.beginLoad(
-e);const s=await t();if(!returnedError(s))n.succeed();return s}async function findOrLoad(n,e,t){let s=false;
-function onGivenUp(e){s=true;d(e.then(async e=>{const t=e?.headers.get(leaseField);if(t)await y(n,t)}))}
-const r=`/v1/cache/${segment(n)}?refresh=${spanText(loadTime)}`;const a={[leaseField
-]:`${performance.timeOrigin}-${performance.now()}-${++loadCount}`};let i=await w(n)??await u("GET",r,{headers:a,
-onGivenUp:onGivenUp});if(i?.status===404&&!i.headers.has(leaseField)&&!s){i=await u("GET",`${r}&wait=${spanText(loadTime
-)}`,{headers:a,wait:loadTime,onGivenUp:onGivenUp})}const o=i?.headers.get(leaseField);if(i?.status===200){const{text:c
-}=i;rememberAnswer(n,i);if(o)d(refresh(n,e,t,o));return()=>decode(c)}const c=i?undefined:recall(n);if(c!==undefined
-)return()=>decode(c);return loadAndStore(n,()=>loadInForeground(n,e),t,o)}function share(e,t,n=false){const s=p.get(e);
-const r=(s?.until??0)-clock();if(s&&r>0&&!isBuilding()){const i=s.found.catch(e=>isSignal(e)?t():Promise.reject(e));
-return n?i:within(r+10,i,()=>share(e,t,true))}const a=t().finally(()=>{if(p.get(e)?.found===a)p.delete(e)});p.set(e,{
-found:a,until:clock()+loadTime});d(a.catch(()=>undefined));return a}function hasChanged(e){m++;for(
-const t of e===undefined?[...r.keys()]:[e])forget(t);if(e===undefined)p.clear();else p.delete(e)}async function remove(e
-,t){const n=await f.remove(e);hasChanged(t);return n||!i()}return{async cacheWithRefresh(e,t,n={}){const s=readOptions(
-"cacheWithRefresh",n);return s?(await share(e,()=>findOrLoad(e,t,s)))():t()},async get(e){const t=await w(e)??await u(
-"GET",`/v1/cache/${segment(e)}`);if(t?.status===200)rememberAnswer(e,t);else if(t)forget(e);
-const n=t?.status===200?t.text:recall(e);return n===undefined?null:decode(n)},async set(e,t,n={}){const s=readOptions(
-"set",n);const r=textOf(t);if(!s||r===undefined)return false;const a=await f.put(`/v1/cache/${segment(e)}`,s.query,r);
-hasChanged(e);remember(e,r,s.ttl);return a||!i()},del:e=>remove(`/v1/cache/${segment(e)}`,e),async invalidate(e){l(
-"invalidate",e,"tag prefix");const t=e.prefix===undefined?[]:[`prefix=${segment(e.prefix)}`];const n=e.tag===undefined?[
-t]:[...new Set([e.tag].flat())].map(e=>[`tag=${segment(e)}`,...t]);const s=await Promise.all(n.map(e=>remove(
-`/v1/cache?${e.join("&")}`)));return s.every(e=>e)}}}const traceHeaderName="Tribe-Trace";const traceBytesMax=1e3;
-const tracerKey=Symbol.for("tribe.tracer");const tracerHome=globalThis;function traceJobs(e){tracerHome[tracerKey]=e}
+e);const s=await t();if(!returnedError(s))n.succeed();return s}async function findOrLoad(n,e,t){const s=[];
+function onGivenUp(e){s.push(e);p(e.then(async e=>{const t=e?.headers.get(leaseField);if(t)await g(n,t)}))}
+const r=`/v1/cache/${segment(n)}?refresh=${spanText(t.loadTime)}`;const a=`${performance.timeOrigin}-${performance.now(
+)}-${++loadCount}`;const i={[leaseField]:a};let o=await y(n)??await h("GET",r,{headers:i,onGivenUp:onGivenUp});
+let c=t.loadTime;while(c>0&&o?.status===404&&!o.headers.has(leaseField)&&!s.length){const[l,f]=[Math.min(c,loadWaitMax),
+clock()];o=await h("GET",`${r}&wait=${spanText(l)}`,{headers:i,wait:l,onGivenUp:onGivenUp});c=clock(
+)-f>=l*fullWaitShare?c-l:0}if(!o&&s.length)p(giveBackUnknown(n,a,s));const u=o?.headers.get(leaseField);if(
+o?.status===200){const{text:d}=o;rememberAnswer(n,o);if(u)p(refresh(n,e,t,u));return()=>decode(d)}
+const d=o?undefined:recall(n);if(d!==undefined)return()=>decode(d);return loadAndStore(n,()=>loadInForeground(n,e),t,u)}
+function share(e,t,n,s=false){const r=f.get(e);const a=(r?.until??0)-clock();if(r&&a>0&&!isBuilding()){
+const o=r.found.catch(e=>isSignal(e)?n():Promise.reject(e));return s?o:within(a+10,o,()=>share(e,t,n,true))}const i=n(
+).finally(()=>{if(f.get(e)?.found===i)f.delete(e)});f.set(e,{found:i,until:clock()+t});p(i.catch(()=>undefined));
+return i}function hasChanged(e){w++;for(const t of e===undefined?[...r.keys()]:[e])forget(t);if(e===undefined)f.clear(
+);else f.delete(e)}async function remove(e,t){const n=await d.remove(e);hasChanged(t);return n||!i()}return{
+async cacheWithRefresh(e,t,n={}){if(isAmbiguousKey(e)){warnOfKeys("cacheWithRefresh caches nothing",[e],c);return t()}
+const s=readOptions("cacheWithRefresh",e,n);return s?(await share(e,s.loadTime,()=>findOrLoad(e,t,s)))():t()},async get(
+e){warnOfKeys("get",[e],c);const t=await y(e)??await h("GET",`/v1/cache/${segment(e)}`);if(t?.status===200
+)rememberAnswer(e,t);else if(t)forget(e);const n=t?.status===200?t.text:recall(e);return n===undefined?null:decode(n)},
+async set(e,t,n={}){warnOfKeys("set",[e],c);const s=readOptions("set",e,n);const r=textOf(t);if(!s||r===undefined
+)return false;const a=await d.put(`/v1/cache/${segment(e)}`,s.query,r);hasChanged(e);remember(e,r,s.ttl);return a||!i()
+},del(e){warnOfKeys("del",[e],c);return remove(`/v1/cache/${segment(e)}`,e)},async invalidate(e){o("invalidate",e,
+"tag prefix");warnOfKeys("invalidate",[e.tag,e.prefix].flat(),c);const t=e.prefix===undefined?[]:[`prefix=${segment(
+e.prefix)}`];const n=e.tag===undefined?[t]:[...new Set([e.tag].flat())].map(e=>[`tag=${segment(e)}`,...t]);
+const s=await Promise.all(n.map(e=>remove(`/v1/cache?${e.join("&")}`)));return s.every(e=>e)}}}
+const traceHeaderName="Tribe-Trace";const traceBytesMax=1e3;const tracerKey=Symbol.for("tribe.tracer");
+const tracerHome=globalThis;function traceJobs(e){tracerHome[tracerKey]=e}
 const fitsTraceHeader=e=>e.length<=traceBytesMax&&!/[^ -~]/.test(e);function traceHeader(){try{const e=tracerHome[
 tracerKey]?.context()??{};const{baggage:t,tracestate:n,...s}=e;const r=[e,s].map(e=>JSON.stringify(e)).find(
 fitsTraceHeader);return r&&r!=="{}"?{[traceHeaderName]:r}:{}}catch{return{}}}function messagingSpan(e,t,n,s={}){
@@ -281,12 +305,16 @@ class StepSpans{open=new Map;failure;async runStep(e,t){if(!tracerHome[tracerKey
 const r=new Promise(e=>{s=e});const a={kind:"step",name:`step ${e.split(" ")[0]}`,attributes:{}};const i=runInSpan(a,
 e=>{n=t();return Promise.race([n,r.then(()=>this.failure&&e.fail(this.failure.error))])}).catch(()=>undefined);
 this.open.set(i,s);await i;this.open.delete(i);return n}async endAll(e){this.failure=e;for(const t of this.open.values()
-)t();await Promise.all(this.open.keys())}}function openTelemetryTracer(d){return{context(){const e={};
-d.propagation.inject(d.context.active(),e);return e},span({kind:e,name:t,attributes:n,from:s},r){const a=e==="process";
-const i=a?d.propagation.extract(d.ROOT_CONTEXT,s??{}):d.context.active();const o=a?[i,d.context.active()].map(
-e=>d.trace.getSpanContext(e)):[];const c={send:d.SpanKind.PRODUCER,process:d.SpanKind.CONSUMER,step:d.SpanKind.INTERNAL}
-const u={kind:c[e],attributes:n,links:o.filter(Boolean).map(e=>({context:e}))};return d.trace.getTracer("tribe"
-).startActiveSpan(t,u,i,n=>{function fail(e){n.recordException(e??"failed");n.setStatus({code:d.SpanStatusCode.ERROR})}
+)t();await Promise.all(this.open.keys())}}const traceparentForm=/^[\da-f]{2}-([\da-f]{32})-([\da-f]{16})-([\da-f]{2})/;
+function extractContext(e,t){const n=e.propagation.extract(e.ROOT_CONTEXT,t);const[,s,r,a]=traceparentForm.exec(
+t.traceparent??"")??[];if(!s||e.trace.getSpanContext(n)?.traceId===s)return n;return e.trace.setSpanContext(n,{
+traceId:s,spanId:r,traceFlags:parseInt(a,16),isRemote:true,...t.tracestate&&{traceState:e.createTraceState?.(
+t.tracestate)}})}function openTelemetryTracer(l){return{context(){const e={};l.propagation.inject(l.context.active(),e);
+return e},span({kind:e,name:t,attributes:n,from:s},r){const a=e==="process";const i=!a?l.context.active(
+):s?extractContext(l,s):l.ROOT_CONTEXT;const o=a?[i,l.context.active()].map(e=>l.trace.getSpanContext(e)):[];const c={
+send:l.SpanKind.PRODUCER,process:l.SpanKind.CONSUMER,step:l.SpanKind.INTERNAL};const u=o.filter(Boolean).map(e=>({
+context:e}));const d={kind:c[e],attributes:n,links:u,...a&&!s&&{root:true}};return l.trace.getTracer("tribe"
+).startActiveSpan(t,d,i,n=>{function fail(e){n.recordException(e??"failed");n.setStatus({code:l.SpanStatusCode.ERROR})}
 return r({set:(e,t)=>n.setAttribute(e,t),fail:fail}).catch(e=>{fail(e);throw e}).finally(()=>n.end())})}}}
 const sentryErrorStatus=2;function sentryTracer(c){return{context:()=>c.getTraceData(),span({kind:e,name:t,attributes:n,
 from:s},r){const a={send:"queue.publish",process:"queue.process",step:"function"}[e];const i=()=>c.startSpan({name:t,
@@ -306,39 +334,56 @@ this.failOlderCalls(t,new TribeError(i));this.wakeNext(e,t)}const a=await within
 failOlderCalls({replaces:e,waiting:t},n){const s=t.at(-1)?.options;let r=t.length-1;while(s!==undefined&&t[r-1
 ]?.options===s)r--;for(const a of[...e,...t.splice(0,r)])a.wake({error:n})}wakeNext(e,t){const{waiting:n}=t;const s=n[0
 ]?.options;const r=s===undefined?1:n.findIndex(e=>e.options!==s);t.replaces=n.splice(0,r<0?n.length:r);t.sentAt=clock();
-const a=t.replaces.pop();if(a)a.wake({replaces:t.replaces});else this.lines.delete(e)}}const restartTime=2e3;
-const familyCancelTime=24e4;const familyRepeatTime=15e3;const listPageSize=200;const typedTag="tribe:typed";
-const payloadOf=({payload:e,tags:t})=>t?.includes(typedTag)?decode(JSON.stringify(e)):e;const resultMax=65536;
-const nameBytesMax=512;const stepsMax=1e3;const waitEventsMax=16;const spawnJobsMax=1e3;const listFilters=["queue",
-"type","state","tag","parent"];const isJobName=e=>typeof e==="string"&&/^[^\x00-\x1f\x7f-\x9f\ud800-\udfff]+$/u.test(e
-)&&(new TextEncoder).encode(e).length<=nameBytesMax;const areEventsOf=(e,t)=>Array.isArray(t)&&t.every(isJobName
+const a=t.replaces.pop();if(a)a.wake({replaces:t.replaces});else this.lines.delete(e)}}const batchJobsMax=1e3;
+const batchBytesMax=3<<20;const mayShareRequest=(e,t)=>e.isTraced===t.isTraced&&!e.idempotencyKey&&!t.idempotencyKey;
+function splitIntoBatches(e){const t=[];const n=new Map;for(const s of e){const r=(new TextEncoder).encode(s.text
+).length;const a=n.get(s.queue);const i=a&&a.jobs.length<batchJobsMax&&a.bytes+r<=batchBytesMax;if(i&&mayShareRequest(
+a.jobs[0],s)){a.jobs.push(s);a.bytes+=r}else{const o=[s];t.push(o);n.set(s.queue,{jobs:o,bytes:r})}}return t}
+const restartTime=2e3;const familyCancelTime=24e4;const familyRepeatTime=15e3;const listPageSize=200;
+const typedTag="tribe:typed";const payloadOf=({payload:e,tags:t})=>t?.includes(typedTag)?decode(JSON.stringify(e)):e;
+const resultMax=65536;const nameBytesMax=512;const stepsMax=1e3;const waitEventsMax=16;const spawnJobsMax=1e3;
+const listFilters=["queue","type","state","tag","parent"];
+const isJobName=e=>typeof e==="string"&&/^[^\x00-\x1f\x7f-\x9f\ud800-\udfff]+$/u.test(e)&&(new TextEncoder).encode(e
+).length<=nameBytesMax;const areEventsOf=(e,t)=>Array.isArray(t)&&t.every(isJobName
 )&&t.length>=1&&t.length<=waitEventsMax&&new Set([e,...t]).size===t.length+1;function stepResultOf(e,t){const{text:n
 }=encode(e,true,t);return n===undefined?undefined:JSON.parse(n)}const isUnknownMember=(e,t
 )=>e?.status===422&&e.message.includes(` /${t} unknown member`);const needsNewerNodes=(e,t="")=>new TribeError(
-`${e} needs Tribe 0.9.0 on all nodes${t}`,503,"upgrade_pending");function uniqueOf(e){if(typeof e!=="object"||!e)return{
-key:e,until:"finished"};const{until:t="finished",...n}=e;if(t==="finished"||t==="started")return{...n,until:t};return{
-...n,until:"window",window:spanText(inMilliseconds(t,"unique.until"))}}function debounceOf(e){return{...e,for:spanText(
+`${e} needs Tribe 0.9.0 on all nodes${t}`,503,"upgrade_pending");
+const awaitsFinish=e=>e?.code==="upgrade_pending"&&e.message.includes("tribe upgrade finish");function explainOlderNode(
+e){const t=/(?: (?:\/jobs\/\d+)?\/(debounce|replace)|\/(expiresIn)) unknown member/;const n=e?.status===422&&t.exec(
+e.message)?.slice(1).join("");if(!n)throw e;
+const s=n==="debounce"?"0.8.0 on all nodes":"0.10.0 on all nodes, and then `tribe upgrade finish`";throw new TribeError(
+`${n} needs Tribe ${s}`,503,"upgrade_pending")}function uniqueOf(e){if(typeof e!=="object"||!e)return{key:e,
+until:"finished"};const{until:t="finished",...n}=e;if(t==="finished"||t==="started")return{...n,until:t};return{...n,
+until:"window",window:spanText(inMilliseconds(t,"unique.until"))}}function debounceOf(e){return{...e,for:spanText(
 inMilliseconds(e.for,"debounce.for")),...e.max!=null&&{max:spanText(inMilliseconds(e.max,"debounce.max"))}}}
-function jobOf(e,t,n,s){const{delay:r,unique:a,debounce:i,...o}=n;if(o.runAt instanceof Date&&Number.isNaN(+o.runAt)
-)throw optionError("runAt is an invalid Date");const{text:c,hasTypes:u}=encode(t,false,s);const d=u||i!=null;
-warnOfLosses([o.onComplete,o.onDead],s);return{type:e,payload:t,...o,...d&&{payload:JSON.parse(c??"null"),tags:[
-...o.tags??[],typedTag]},...r!==undefined&&{delay:spanText(Math.max(inMilliseconds(r,"delay"),0))},...a!==undefined&&{
-unique:uniqueOf(a)},...i!=null&&{debounce:debounceOf(i)}}}const idempotencyHeader=e=>({"Idempotency-Key":e?String(e
-).replace(/[^ -~]+/g,segment):newKey()});function jobRequestsOver({ask:i,onReset:e}){const o=new Set;e(()=>o.clear());
-async function insist(e,t,n,s={}){const r=t&&{body:JSON.stringify(t)};for(let t=100;;t=Math.min(t*2,2e3)){try{
-const a=await i(s.method??(r?"POST":"GET"),e,{patience:5e3,...s,...r,insist:true});if(a.status>=300)throw problemOf(a);
-return JSON.parse(a.text||"{}")}catch(e){if(!isPassing(e)||s.isLasting?.(e)||clock()+t>n||s.signal?.aborted)throw e}
-await sleep(t*(.5+Math.random()/2))}}const c=e=>o.has(e);async function askQueue(t,e,n,s,r=false){try{
-const a=await insist(e,n,clock()+(c(t)&&!r?0:restartTime),s);o.delete(t);return a}catch(e){
-const i=e instanceof TribeError&&e.code==="upgrade_pending";if(isPassing(e)&&!i)o.add(t);throw e}}return{insist:insist,
-askQueue:askQueue,hasOutage:c}}function jobsOver({warn:l,checkOptions:a,standIn:f},{insist:h,askQueue:d,hasOutage:o}){
-const r=(e,t,n)=>h(e,t,clock()+restartTime,n).catch(e=>{if(e instanceof TribeError&&[404,409].includes(e.status)
-)return null;throw e});const i=(e,t,n,s=0)=>r(`/v1/jobs/${segment(e)}${t}`,n,{wait:s});const p=(e,t="default"
-)=>`/v1/queues/${segment(t)}/schedules/${segment(e)}`;const c=new DebounceOrder;async function add(e,t,n,s){const{
-idempotencyKey:r,trace:a}=n;const i=`/v1/jobs${r?"":"?keyFor=10m"}`;const o={...idempotencyHeader(r),...a};const{id:c,
-duplicate:u}=await d(e,i,t,{headers:o},s).catch(e=>{if(!isUnknownMember(e,"debounce"))throw e;throw new TribeError(
-"debounce needs Tribe 0.8.0 on all nodes",503,"upgrade_pending")});return{id:c,duplicate:u===true}}
-function addDebounced(e,t,n){const s=JSON.parse(JSON.stringify(t));const r=JSON.stringify([e,s.type,s.debounce.key]);
+function jobOf(e,t,n,s){const{delay:r,unique:a,debounce:i,expiresIn:o,...c}=n;if(c.runAt instanceof Date&&Number.isNaN(
++c.runAt))throw optionError("runAt is an invalid Date");const{text:u,hasTypes:d}=encode(t,false,s);
+const l=d||i!=null||c.replace!=null;warnOfLosses([c.onComplete,c.onDead],s);const f=[Object(a).key??a,i?.key,c.replace,
+c.limit?.key,c.tags];warnOfKeys(`the job '${e}'`,f,s);return{type:e,payload:t,...c,...l&&{payload:JSON.parse(u??"null"),
+tags:[...c.tags??[],typedTag]},...r!==undefined&&{delay:spanText(Math.max(inMilliseconds(r,"delay"),0))},
+...a!==undefined&&{unique:uniqueOf(a)},...i!=null&&{debounce:debounceOf(i)},...o!=null&&{expiresIn:spanText(
+inMilliseconds(o,"expiresIn"))}}}const idempotencyHeader=e=>({"Idempotency-Key":e?String(e).replace(/[^ -~]+/g,segment
+):newKey()});const enqueuedOf=({id:e,duplicate:t})=>({id:e,duplicate:t===true});function jobRequestsOver({ask:i,
+onReset:e}){const o=new Set;e(()=>o.clear());async function insist(e,t,n,s={}){const r=t&&{body:JSON.stringify(t)};for(
+let t=100;;t=Math.min(t*2,2e3)){try{const a=await i(s.method??(r?"POST":"GET"),e,{patience:5e3,...s,...r,insist:true});
+if(a.status>=300)throw problemOf(a);return JSON.parse(a.text||"{}")}catch(e){if(!isPassing(e)||awaitsFinish(e
+)||s.isLasting?.(e))throw e;if(clock()+t>n||s.signal?.aborted)throw e}await sleep(t*(.5+Math.random()/2))}}
+const c=e=>o.has(e);async function askQueue(t,e,n,s,r=false){try{const a=await insist(e,n,clock()+(c(t
+)&&!r?0:restartTime),s);o.delete(t);return a}catch(e){const i=e instanceof TribeError&&e.code==="upgrade_pending";if(
+isPassing(e)&&!i)o.add(t);throw e}}return{insist:insist,askQueue:askQueue,hasOutage:c}}function jobsOver({warn:l,
+checkOptions:a,standIn:f},{insist:h,askQueue:u,hasOutage:o}){const r=(e,t,n)=>h(e,t,clock()+restartTime,n).catch(e=>{if(
+e instanceof TribeError&&[404,409].includes(e.status))return null;throw e});const i=(e,t,n,s=0)=>r(`/v1/jobs/${segment(e
+)}${t}`,n,{wait:s});const p=(e,t="default")=>`/v1/queues/${segment(t)}/schedules/${segment(e)}`;
+const c=new DebounceOrder;function post(e,t,n,s,r){const{idempotencyKey:a,trace:i}=s;const o=`${e}${a?"":"?keyFor=10m"}`
+const c={...idempotencyHeader(a),...i};return u(t,o,n,{headers:c},r).catch(explainOlderNode)}async function add(e,t,n,s
+){return enqueuedOf(await post("/v1/jobs",e,t,n,s))}function prepare({type:e,payload:t,idempotencyKey:n,trace:s,...r},a
+){const i=JSON.stringify(jobOf(e,t,r,l));warnOfKeys(`the job '${e}'`,[n],l);return{index:a,type:e,
+queue:r.queue??"default",text:i,idempotencyKey:n,isTraced:s!==false}}function addBatch(e){const{type:t,queue:n,
+idempotencyKey:s,isTraced:r}=e[0];const a=e.map(e=>JSON.parse(e.text));return runInSpan(sendSpanOf(t,n),async()=>{
+const e={idempotencyKey:s,trace:r?traceHeader():{}};if(a.length===1)return[await add(n,a[0],e)];return(await post(
+"/v1/jobs/batch",n,{jobs:a},e)).results.map(enqueuedOf)})}function addDebounced(e,t,n){const s=JSON.parse(
+JSON.stringify(t));const r=JSON.stringify([e,s.type,s.debounce?.key??s.replace]);
 const a=n.idempotencyKey?undefined:JSON.stringify({...s,payload:undefined});const i=!o(e);return c.send(r,a,()=>add(e,s,
 n,i))}async function listPage(e){const t=await h(`/v1/jobs?${e}`,undefined,clock()+restartTime).catch(e=>{
 const t=e?.code==="invalid_parameter"&&/[:;] with /.test(e.message);throw t?needsNewerNodes("listJobs"):e});if(
@@ -349,25 +394,32 @@ const r=await h(s,{},Infinity,{wait:familyCancelTime,isLasting:n}).catch(e=>{if(
 e?.status===409)return{};throw e});if(r&&r.cancelledChildren===undefined){throw needsNewerNodes(
 "cancelJob with children",". The job has ended, but its children were not cancelled")}return r!==null&&(
 r.state==="cancelled"||r.cancelledChildren>0)}async function notify(e,t){return(await i(e,"/notify",t)
-)?.state==="notified"}async function notifyTagged({tag:t,queue:n},s){const r=[];let a=false;for(let e="";e!=null;){
-const i=`tag=${segment(t)}${n?`&queue=${segment(n)}`:""}${e&&`&cursor=${segment(e)}`}`;const o=await h(`/v1/jobs?${i}`,
-undefined,clock()+restartTime);await Promise.all(o.items.map(async({id:e,state:t})=>{const n=await notify(e,s);r.push({
-isFinished:["completed","dead","cancelled"].includes(t),isNotified:n})}));a||=o.missing?.length>0;e=o.next}if(a
-)throw new TribeError(`Some queues could not be searched for the tag '${t}'`,503,"no_quorum");const e=r.filter(
-e=>!e.isFinished);return(e.length?e:r).some(e=>e.isNotified)}return{async enqueue(e,t,{idempotencyKey:n,trace:s,...r}={}
-){const a=jobOf(e,t,r,l);const i=r.queue??"default";const o=r.debounce!=null&&!f()?addDebounced:add;return runInSpan(
-sendSpanOf(e,i),async e=>{const t=await o(i,a,{idempotencyKey:n,trace:s===false?{}:traceHeader()});e.set(
-"messaging.message.id",t.id);return t})},async schedule(e,t,n,s,r={}){const{queue:a,timeZone:i,misfire:o,...c}=r;
-const u={cron:t,timeZone:i,misfire:o,job:jobOf(n,s,c,l)};const{next:d}=await h(p(e,a),u,clock()+restartTime,{
-method:"PUT"});return f()?{get next(){throw notImitated("the ticks of a schedule")}}:{next:d}},unschedule:async(e,t={}
-)=>await r(p(e,t.queue),undefined,{method:"DELETE"})!==null,async getJob(e,t={}){const n=Math.max(inMilliseconds(
-t.wait??0,"wait"),0);const s=e?await i(e,n?`?wait=${spanText(n)}`:"",undefined,n):null;return s&&{...s,
-payload:payloadOf(s)}},async*listJobs(e={}){if(typeof e!=="object"||!e||Object.keys(e).some(e=>!listFilters.includes(e))
-){throw optionError(`listJobs takes an object with any of ${listFilters.join(", ")}`)}const t=Object.entries(e).filter((
-[,e])=>e!==undefined);const n=[...t,["with","lastError,payload,result"],["limit",listPageSize]].map(([e,t]
-)=>`${e}=${segment(t)}`).join("&");for(let e="";e!=null;){const{items:s,next:r}=await listPage(n+(e&&`&cursor=${segment(
-e)}`));for(const a of s)yield{...a,payload:payloadOf(a)};e=r}},async cancelJob(e,t){if(typeof t!=="number")a("cancelJob"
-,t??{},"children");return t?.children?cancelFamily(e):await i(e,"/cancel",{})!==null},async retryJob(e,t){if(
+)?.state==="notified"}async function visitTagged({tag:t,queue:n},s,r){let a=false;for(let e="";e!=null;){
+const i=`tag=${segment(t)}${n?`&queue=${segment(n)}`:""}${e&&`&cursor=${segment(e)}`}`;const o=await h(
+`/v1/jobs?${i}${s}`,undefined,clock()+restartTime);await Promise.all(o.items.map(r));a||=o.missing?.length>0;e=o.next}
+if(a)throw new TribeError(`Some queues could not be searched for the tag '${t}'`,503,"no_quorum")}
+async function notifyTagged(e,s){const r=[];await visitTagged(e,"",async({id:e,state:t})=>{const n=await notify(e,s);
+r.push({isFinished:["completed","dead","cancelled"].includes(t),isNotified:n})});const t=r.filter(e=>!e.isFinished);
+return(t.length?t:r).some(e=>e.isNotified)}return{async enqueue(e,t,{idempotencyKey:n,trace:s,...r}={}){const a=jobOf(e,
+t,r,l);warnOfKeys(`the job '${e}'`,[n],l);const i=r.queue??"default";const o=(r.debounce??r.replace)!=null&&!f(
+)?addDebounced:add;return runInSpan(sendSpanOf(e,i),async e=>{const t=await o(i,a,{idempotencyKey:n,
+trace:s===false?{}:traceHeader()});e.set("messaging.message.id",t.id);return t})},async enqueueMany(e){const t=[...e
+].map(prepare);const n=[];try{for(const s of splitIntoBatches(t)){const r=await addBatch(s);s.forEach(({index:e},t)=>{n[
+e]=r[t]})}}catch(e){if(e instanceof TribeError)e.ids=t.map(({index:e})=>n[e]?.id??null);throw e}return n},
+async schedule(e,t,n,s,r={}){const{queue:a,timeZone:i,misfire:o,...c}=r;const u={cron:t,timeZone:i,misfire:o,job:jobOf(n
+,s,c,l)};const{next:d}=await h(p(e,a),u,clock()+restartTime,{method:"PUT"}).catch(explainOlderNode);return f()?{
+get next(){throw notImitated("the ticks of a schedule")}}:{next:d}},unschedule:async(e,t={})=>await r(p(e,t.queue),
+undefined,{method:"DELETE"})!==null,async getJob(e,t={}){const n=Math.max(inMilliseconds(t.wait??0,"wait"),0);
+const s=e?await i(e,n?`?wait=${spanText(n)}`:"",undefined,n):null;return s&&{...s,payload:payloadOf(s)}},async*listJobs(
+e={}){if(typeof e!=="object"||!e||Object.keys(e).some(e=>!listFilters.includes(e))){throw optionError(
+`listJobs takes an object with any of ${listFilters.join(", ")}`)}const t=Object.entries(e).filter(([,e])=>e!==undefined
+);const n=[...t,["with","lastError,payload,result"],["limit",listPageSize]].map(([e,t])=>`${e}=${segment(t)}`).join("&")
+const s=e.state?new Set:undefined;for(let e="";e!=null;){const{items:r,next:a}=await listPage(n+(e&&`&cursor=${segment(e
+)}`));for(const i of r){if(s?.has(i.id))continue;s?.add(i.id);yield{...i,payload:payloadOf(i)}}e=a}},async cancelJob(e,t
+){if(typeof t!=="number")a("cancelJob",t??{},"children");return t?.children?cancelFamily(e):await i(e,"/cancel",{}
+)!==null},async cancelJobs(e){if(!isJobName(e?.tag)||Object.keys(e).some(e=>e!=="tag"&&e!=="queue")){throw optionError(
+"cancelJobs takes { tag } or { tag, queue }")}warnOfKeys("cancelJobs",[e.tag],l);let t=0;await visitTagged(e,
+"&state=unfinished",async({id:e})=>{if(await i(e,"/cancel",{}))t++});return t},async retryJob(e,t){if(
 typeof t!=="number")a("retryJob",t??{},"safe");const n=e?await i(e,""):null;if(!n||n.state==="leased")return false;if(
 n.state==="ready"||n.state==="held")return true;const s={if:{state:n.state,at:n.runAt??n.finishedAt}};
 const r=`/v1/jobs/${segment(e)}/retry${t?.safe?"?safe=true":""}`;return h(r,s,clock()+restartTime).then(()=>true,e=>{if(
@@ -409,31 +461,32 @@ const tryAttemptsDefault=3;const failureMark="$tribe.failure";const graceTime=2e
 const stepLabel=(e,t)=>`${e?"wait":"step"} '${t}'`;const resultOf=({result:e})=>e===undefined?undefined:decode(
 JSON.stringify(e));function deadlineOf(e){const t=e instanceof Date?+e:timeOf(e);if(!Number.isNaN(t))return{
 runAt:new Date(t).toISOString()};return{delay:spanText(Math.max(inMilliseconds(e,"until"),0))}}function missingUpgrade(e
-,t,{on:n,children:s}={}){const r=e?.code==="upgrade_pending";if(t==="children"&&(r||e?.code==="no_such_route")
-)return"step.spawn needs Tribe 0.8.0";if(s&&(r||isUnknownMember(e,"children")))return"step.join needs Tribe 0.8.0";if(
-n&&(r||isUnknownMember(e,"on")))return"step.waitForAny needs Tribe 0.5.0";return undefined}class Run{step={run:(t,n
-)=>this.begin(false,t,e=>this.runStep(t,e,n)),try:(t,n,s)=>this.begin(false,t,e=>this.tryStep(t,e,n,s?.attempts)),
-sleep:(t,n)=>this.begin(true,t,async e=>{await this.wait(t,e,n)}),waitFor:(t,n)=>this.begin(true,t,e=>this.waitFor(t,e,n
-)),waitForAny:(t,n,s)=>this.begin(true,t,e=>this.waitForAny(t,e,s,n)),spawn:(t,n)=>this.begin(false,t,e=>this.spawn(t,e,
-n)),join:(t,n)=>this.begin(true,t,e=>this.join(t,e,n))};settings;order=new StepOrder;end;stored;newCount=0;
-usedLabels=new Set;open=new Map;sources=new Map;maySaveFailures=true;hasLostTrack=false;wasSignalRead=false;stop;
-noteStall=()=>undefined;stalled=new Promise(e=>{this.noteStall=e});constructor(e){this.settings=e;this.end=new RunEnd(e)
-}async follow(e){const t=(async()=>e())().catch(e=>{this.fail(e)});const n=await Promise.race([t,this.stalled]);while(
-this.open.size){const s=Promise.allSettled(this.open.keys());if(!await Promise.race([s,this.stalled.then(()=>within(
-graceTime,s,()=>undefined))]))break}return this.stop??={word:"complete",result:n}}readSignal(){this.wasSignalRead=true;
-return this.settings.controller.signal}checkNotCutShort(){const{signal:e}=this.settings.controller;if(
-this.wasSignalRead&&e.aborted)throw e.reason}timeOut(e){const[t,...n]=this.end.workingLabels;if(t)this.sources.set(e,
-n.length?`${t} and ${n.length} more`:t);this.maySaveFailures=false;return this.fail(e)}describe(e){const t=describe(e);
-const n=this.sources.get(e);return!n||t.message.includes(n)?t:{...t,message:`${t.message} (in the ${n})`}}fail(e){const{
-stop:t}=this;if(t?.word==="wait"||t?.word==="fail"&&(isDiscard(t.error)||!isDiscard(e)))return t;return this.stop={
-word:"fail",error:e}}begin(t,n,e){const s=(async()=>e(this.admit(t,n)))();this.open.set(s,t);const r=s.then(e=>{
-this.open.delete(s);return e},e=>{this.open.delete(s);if(e!==stopped){if(isJobName(n)&&!this.sources.has(e)
-)this.sources.set(e,stepLabel(t,n));this.fail(e);throw e}this.noteStall();return new Promise(()=>undefined)});r.catch((
-)=>undefined);return r}admit(t,e){this.checkGoesOn();const n=stepLabel(t,e);if(!isJobName(e))this.discard(
-`The ${shortened(n,80)} needs a name of 1 to 512 bytes without control characters`);if(this.usedLabels.has(n)
-)this.discard(`The ${n} is used twice; give each its own name`);if([...this.open.values()].some(e=>t||e)){this.discard(
-`The ${n} overlaps another; a wait cannot be beside or inside a step`)}this.usedLabels.add(n);return n}async runStep(e,t
-,n){const{value:s,failure:r}=await this.settle(e,t,n);if(r)this.discard(
+,t,{on:n,children:s}={}){const r=e?.code==="upgrade_pending";const a=(e,t)=>`${e} needs Tribe ${t} on all nodes`;if(
+awaitsFinish(e))return`step.spawn is refused (${e.message})`;if(t==="children"&&(r||e?.code==="no_such_route"))return a(
+"step.spawn","0.8.0");if(s&&(r||isUnknownMember(e,"children")))return a("step.join","0.8.0");if(n&&(r||isUnknownMember(e
+,"on")))return a("step.waitForAny","0.5.0");return undefined}class Run{step={run:(t,n)=>this.begin(false,t,
+e=>this.runStep(t,e,n)),try:(t,n,s)=>this.begin(false,t,e=>this.tryStep(t,e,n,s?.attempts)),sleep:(t,n)=>this.begin(true
+,t,async e=>{await this.wait(t,e,n)}),waitFor:(t,n)=>this.begin(true,t,e=>this.waitFor(t,e,n)),waitForAny:(t,n,s
+)=>this.begin(true,t,e=>this.waitForAny(t,e,s,n)),spawn:(t,n)=>this.begin(false,t,e=>this.spawn(t,e,n)),join:(t,n
+)=>this.begin(true,t,e=>this.join(t,e,n))};settings;order=new StepOrder;end;stored;newCount=0;usedLabels=new Set;
+open=new Map;sources=new Map;maySaveFailures=true;hasLostTrack=false;wasSignalRead=false;stop;noteStall=()=>undefined;
+stalled=new Promise(e=>{this.noteStall=e});constructor(e){this.settings=e;this.end=new RunEnd(e)}get attempt(){
+return this.end.hasSaved?1:this.settings.attempt}async follow(e){const t=(async()=>e())().catch(e=>{this.fail(e)});
+const n=await Promise.race([t,this.stalled]);while(this.open.size){const s=Promise.allSettled(this.open.keys());if(
+!await Promise.race([s,this.stalled.then(()=>within(graceTime,s,()=>undefined))]))break}return this.stop??={
+word:"complete",result:n}}readSignal(){this.wasSignalRead=true;return this.settings.controller.signal}checkNotCutShort(
+){const{signal:e}=this.settings.controller;if(this.wasSignalRead&&e.aborted)throw e.reason}timeOut(e){const[t,...n
+]=this.end.workingLabels;if(t)this.sources.set(e,n.length?`${t} and ${n.length} more`:t);this.maySaveFailures=false;
+return this.fail(e)}describe(e){const t=describe(e);const n=this.sources.get(e);return!n||t.message.includes(n)?t:{...t,
+message:`${t.message} (in the ${n})`}}fail(e){const{stop:t}=this;if(t?.word==="wait"||t?.word==="fail"&&(isDiscard(
+t.error)||!isDiscard(e)))return t;return this.stop={word:"fail",error:e}}begin(t,n,e){const s=(async()=>e(this.admit(t,n
+)))();this.open.set(s,t);const r=s.then(e=>{this.open.delete(s);return e},e=>{this.open.delete(s);if(e!==stopped){if(
+isJobName(n)&&!this.sources.has(e))this.sources.set(e,stepLabel(t,n));this.fail(e);throw e}this.noteStall();
+return new Promise(()=>undefined)});r.catch(()=>undefined);return r}admit(t,e){this.checkGoesOn();const n=stepLabel(t,e)
+if(!isJobName(e))this.discard(`The ${shortened(n,80)} needs a name of 1 to 512 bytes without control characters`);if(
+this.usedLabels.has(n))this.discard(`The ${n} is used twice; give each its own name`);if([...this.open.values()].some(
+e=>t||e)){this.discard(`The ${n} overlaps another; a wait cannot be beside or inside a step`)}this.usedLabels.add(n);
+return n}async runStep(e,t,n){const{value:s,failure:r}=await this.settle(e,t,n);if(r)this.discard(
 `The ${t} has a saved failure, which only step.try can return: ${r.message}`);return s}tryStep(e,t,n,
 s=tryAttemptsDefault){if(!(s>=1&&Math.floor(s)===s)){this.discard(
 `The ${t} needs a whole number of attempts, at least 1`)}return this.settle(e,t,n,s)}async settle(e,t,n,s){
@@ -450,43 +503,57 @@ e=await this.settings.spans.runStep(n,async()=>{const e=await s(`${this.settings
 const t=returnedError(e);if(t)throw t;return e})}catch(e){if(r&&this.isFinalFailure(e,r))return this.saveFailure(n,t,e,a
 );throw e}this.checkNotCutShort();a?.succeed();if(e?.[failureMark])this.discard(
 `The result of the ${t} has the reserved member '${failureMark}'`);return this.save(n,t,e)}isFinalFailure(e,t){const{
-attempt:n,maxAttempts:s,controller:r,waitsForBreakers:a}=this.settings;if(!this.maySaveFailures||r.signal.aborted
-)return false;if(isSignal(e)||isNotImitated(e)||a&&isBreakerOpen(e))return false;return isDiscard(e)||(
-this.end.hasSaved?1:n)>=Math.min(t,s)}async saveFailure(e,t,n,s){const{detail:r,...a}=describe(n);
-const i=await this.save(e,t,{[failureMark]:a},()=>{if(!isDiscard(n)&&blameOf(n)!=="visitor")s.fail(n);
-this.settings.onSavedFailure(n)});if(this.stop?.word==="fail"&&this.stop.error===n)this.stop={word:"release"};return i}
-async save(e,t,n,s){const r=this.orDiscard(`The result of the ${t} cannot be encoded`,()=>stepResultOf(n,
-this.settings.warn));if((new TextEncoder).encode(JSON.stringify(r)).length>resultMax){this.discard(
-`The result of the ${t} has more than 64 KiB`)}return this.store("step",t,{name:e,result:r},s)}async store(e,t,n,s){
-const r=await this.order.afterOtherSaves(()=>this.ask(e,t,n));this.end.hasSaved=true;s?.();if(this.hasLostTrack
-)throw stopped;return r}async waitFor(e,t,n){const s=await this.wait(e,t,n);return s.state==="notified"?{data:resultOf(s
-)}:null}async waitForAny(e,t,n,s){if(!areEventsOf(e,s)){this.discard(
+maxAttempts:n,controller:s,waitsForBreakers:r}=this.settings;if(!this.maySaveFailures||s.signal.aborted)return false;if(
+isSignal(e)||isNotImitated(e)||r&&isBreakerOpen(e))return false;return isDiscard(e)||this.attempt>=Math.min(t,n)}
+async saveFailure(e,t,n,s){const{detail:r,...a}=describe(n);const i=await this.save(e,t,{[failureMark]:a},()=>{if(
+!isDiscard(n)&&blameOf(n)!=="visitor")s.fail(n);this.settings.onSavedFailure(n)});if(
+this.stop?.word==="fail"&&this.stop.error===n)this.stop={word:"release"};return i}async save(e,t,n,s){
+const r=this.orDiscard(`The result of the ${t} cannot be encoded`,()=>stepResultOf(n,this.settings.warn));if((
+new TextEncoder).encode(JSON.stringify(r)).length>resultMax){this.discard(`The result of the ${t} has more than 64 KiB`)
+}return this.store("step",t,{name:e,result:r},s)}async store(e,t,n,s){const r=await this.order.afterOtherSaves((
+)=>this.ask(e,t,n));this.end.hasSaved=true;s?.();if(this.hasLostTrack)throw stopped;return r}async waitFor(e,t,n){
+const s=await this.wait(e,t,n);return s.state==="notified"?{data:resultOf(s)}:null}async waitForAny(e,t,n,s){if(
+!areEventsOf(e,s)){this.discard(
 `The ${t} needs 1 to ${waitEventsMax} events, whose names differ from each other and from its own`)}
 const r=await this.wait(e,t,n,{on:s});if(r.state!=="notified")return null;if(!r.event)this.discard(
 `The ${t} was notified under its own name; notify one of its events`);return{event:r.event,data:resultOf(r)}}async join(
 e,t,n){const s=await this.wait(e,t,n,{children:true});if(s.state!=="notified")return null;if(!s.children)this.discard(
 `The ${t} was notified, but only the job's children can end it`);return resultOf(s)}async wait(e,t,n,s){
 const r=this.orDiscard(`The ${t} needs a valid Date or time span`,()=>deadlineOf(n));const a=await this.find(t);
-this.checkGoesOn();if(a&&a.state!=="waiting")return a;const i=await this.ask("wait",t,{name:e,...s,...r});if(
-i.state!=="waiting")return i;this.stop={word:"wait"};throw stopped}async find(e){if(!this.settings.token){
-const n="Upgrade all nodes; in a unit test, use drain.";this.fail(new TribeError(
-`This job came without a token, so it cannot save steps. ${n}`,0,"upgrade_pending"));throw stopped}
+this.checkGoesOn();if(a&&a.state!=="waiting")return a;await this.settings.beforeWait();this.checkGoesOn();
+const i=await this.ask("wait",t,{name:e,...s,...r});if(i.state!=="waiting")return i;this.stop={word:"wait"};
+throw stopped}async find(e){if(!this.settings.token){const n="Upgrade all nodes; in a unit test, use drain.";this.fail(
+new TribeError(`This job came without a token, so it cannot save steps. ${n}`,0,"upgrade_pending"));throw stopped}
 this.stored??=this.ask("steps",e).then(({steps:e})=>new Map(e.map((e,t)=>[stepLabel(e.state!=="done",e.name),{...e,
 place:t}])));const t=await this.stored;if(t.has(e))return t.get(e);this.newCount++;if(t.size+this.newCount>stepsMax
 )this.discard(`The ${e} cannot be kept; a job has up to ${stepsMax} steps`);return undefined}async ask(t,n,s){const{
 id:e,token:r,lease:a,controller:i,insist:o,warn:c}=this.settings;const u=this.hasLostTrack?0:clock()+a;
 const d=e=>missingUpgrade(e,t,s)!==undefined;const l={isLasting:d,headers:t==="children"?traceHeader():{}};try{
 return await o(`/v1/jobs/${segment(e)}/${t}`,s&&{token:r,...s},u,l)}catch(e){if(d(e)){c(`${missingUpgrade(e,t,s
-)} on all nodes; until then its job tries again each minute`);this.stop??={word:"release",report:{retryIn:"1m"}};
-throw stopped}const{status:f,code:h}=Object(e);if(s&&(h==="conflict"||[400,413,422].includes(f))){this.discard(
-`The ${n} cannot be kept`,{cause:e})}this.hasLostTrack=true;if(s)this.sources.set(e,n);this.fail(e);if([404,409
-].includes(f))i.abort(e);throw stopped}}checkGoesOn(){const{signal:e}=this.settings.controller;if(e.aborted)this.fail(
-e.reason);if(this.stop)throw stopped}orDiscard(t,e){try{return e()}catch(e){return this.discard(t,{cause:e})}}discard(e,
-t){const n=new Discard(e,t);this.maySaveFailures=false;this.fail(n);throw n}}const planOf=(e,t)=>({...t,handler:e,
-lease:inMilliseconds(t.lease??"30s","lease"),timeout:inMilliseconds(t.timeout??Infinity,"timeout")});
+)}; until then its job tries again each minute`);this.stop??={word:"release",report:{retryIn:"1m"}};throw stopped}const{
+status:f,code:h}=Object(e);if(s&&(h==="conflict"||[400,413,422].includes(f))){this.discard(`The ${n} cannot be kept`,{
+cause:e})}this.hasLostTrack=true;if(s)this.sources.set(e,n);this.fail(e);if([404,409].includes(f))i.abort(e);
+throw stopped}}checkGoesOn(){const{signal:e}=this.settings.controller;if(e.aborted)this.fail(e.reason);if(this.stop
+)throw stopped}orDiscard(t,e){try{return e()}catch(e){return this.discard(t,{cause:e})}}discard(e,t){
+const n=new Discard(e,t);this.maySaveFailures=false;this.fail(n);throw n}}const progressInterval=1e3;
+class ProgressReports{settings;unsent;sending;sentAt=-Infinity;timer;hasEnded=false;constructor(e){this.settings=e}
+report=e=>{if(this.hasEnded)return;try{this.unsent=plainJSON(e)??"null"}catch(e){return this.warnOfLoss(e)}
+this.maybeSend()};flush(){if(this.sending)return this.sending.then(()=>this.sendNow());return this.sendNow()}end(){
+this.hasEnded=true;stopTimer(this.timer);return this.flush()}maybeSend(){if(
+this.hasEnded||this.sending||this.unsent===undefined)return;const e=this.sentAt+this.settings.interval-clock();if(e<=0
+)return void this.sendNow();this.timer??=after(e,()=>{this.timer=undefined;this.maybeSend()})}sendNow(){
+const e=this.unsent;if(this.sending||e===undefined)return this.sending;this.unsent=undefined;this.sentAt=clock();
+this.sending=this.deliver(e).then(()=>{this.sending=undefined;this.maybeSend()});return this.sending}async deliver(t){
+try{if((new TextEncoder).encode(t).length>resultMax)throw new Error("it has more than 64 KiB");await this.settings.send(
+JSON.parse(t))}catch(e){if(isPassing(e))this.unsent??=t;else if(![404,409].includes(Object(e).status))this.warnOfLoss(e)
+}}warnOfLoss(e){this.settings.warn(`the progress of a job is not kept: ${describe(e).message}`,"progress")}}
+const planOf=(e,t)=>({...t,handler:e,lease:inMilliseconds(t.lease??"30s","lease"),timeout:inMilliseconds(
+t.timeout??Infinity,"timeout")});
 const workOptions="queue concurrency lease timeout isFailure keepResult waitsForBreakers onError";const pushLease=15e3;
-const pauseMax=1e4;const blockedTimeMax=5e3;function holdWatch(a,r,i,o){let c;async function firstJob(t){for(
-let e="";e!=null;){const n=new URLSearchParams({queue:a,...t,limit:"1",...e&&{cursor:e}});const s=await i(
+const progressPatience=2e3;const pauseMax=1e4;const blockedTimeMax=5e3;const backoffBase=15e3;const backoffMax=36e5;
+function askedPauseOf({error:e,attempt:t}){const n=retryAfterOf(e);if(!n||!t||isDiscard(e))return{};return n<Math.min(
+backoffBase*2**(t-1),backoffMax)?{}:{retryIn:spanText(n)}}function holdWatch(a,r,i,o){let c;async function firstJob(t){
+for(let e="";e!=null;){const n=new URLSearchParams({queue:a,...t,limit:"1",...e&&{cursor:e}});const s=await i(
 `/v1/jobs?${n}`,undefined,0);if(s.items.length)return s.items[0];e=s.next}return undefined}async function hasOwnJob(e){
 const t=e.rate||e.concurrency||e.breakerState==="half_open";for(const n of t?["held","ready"]:["held"]){if(e.counts?.[n
 ]&&await firstJob({type:r,state:n}))return true}return false}async function blockingJob({ordered:e,counts:t,
@@ -497,54 +564,59 @@ return s?.type===r?undefined:s}return async function isHeldBack(){const e=c;c=un
 c=e?.id===n.id?e:{id:n.id,since:clock()};const s=inMilliseconds(t.rate?.per??0,"rate");if(clock(
 )-c.since<s+blockedTimeMax)return true;const r=`they wait for job ${n.id}, and no worker takes '${n.type}'`;o(
 `jobs are left in the ordered queue '${a}': ${r}`,`blocked ${a} ${n.type}`);return false}}function workersOver(e,{
-insist:O,askQueue:T},y){const{warn:v,checkOptions:a,standIn:x,inBackground:g}=e;const i=e=>v(
+insist:x,askQueue:v},b){const{warn:S,checkOptions:a,standIn:M,inBackground:k}=e;const i=e=>S(
 `the result of a job is not kept: ${describe(e).message}`);function kept(e){try{const t=plainJSON(e)??"null";if((
-new TextEncoder).encode(t).length>resultMax)throw new Error("it has more than 64 KiB");warnOfLosses(e,v);return{
-result:JSON.parse(t)}}catch(e){i(e);return{}}}function attempt(r,a,i){return runInSpan(processSpanOf(r),async e=>{
-const t=new StepSpans;const n=await runHandler(r,a,i,t);const s=n.word==="fail"?{error:n.error}:undefined;
-await t.endAll(s);if(s)e.fail(s.error);return n})}async function runHandler(t,n,e,s){const{token:r,payload:a,...i}=t;
-const{lease:o,timeout:c,waitsForBreakers:u=false,isWorkerEnding:d=()=>false}=n;function callOnError(e){const{onError:t
-}=n;if(t)g((async()=>t(e,{...i}))())}const l=new Run({id:t.id,attempt:t.attempt,maxAttempts:t.maxAttempts,token:r,
-lease:o,timeout:c,waitsForBreakers:u,isWorkerEnding:d,endsAfterEachStep:x()?.replay??false,controller:e,spans:s,
-insist:O,warn:v,beginTry:e=>y.beginStep(t.type,e),onSavedFailure:callOnError});const f=()=>n.handler(payloadOf(t),{...i,
-get signal(){return l.readSignal()},set signal(e){Object.defineProperty(this,"signal",{value:e,writable:true})},
-step:l.step});try{const h=await limited(c,e,()=>l.follow(f)).catch(e=>l.timeOut(e));if(h.word==="fail")throw h.error;if(
-h.word!=="complete")return h;const p=returnedError(h.result,n.isFailure);if(p)throw p;l.checkNotCutShort();return{
-word:"complete",report:n.keepResult?kept(h.result):{}}}catch(p){if(isSignal(p)){v(
+new TextEncoder).encode(t).length>resultMax)throw new Error("it has more than 64 KiB");warnOfLosses(e,S);return{
+result:JSON.parse(t)}}catch(e){i(e);return{}}}function progressOf({id:t,token:n}){const e=async e=>n&&x(
+`/v1/jobs/${segment(t)}/extend`,{token:n,progress:e},0,{patience:progressPatience});return new ProgressReports({
+interval:M()?0:progressInterval,send:e,warn:S})}function attempt(a,i,o){return runInSpan(processSpanOf(a),async e=>{
+const t=new StepSpans;const n=progressOf(a);const s=await runHandler(a,i,o,t,n);await n.end();const r=s.word==="fail"?{
+error:s.error}:undefined;await t.endAll(r);if(r)e.fail(r.error);return s})}async function runHandler(t,n,e,s,r){const{
+token:a,payload:i,...o}=t;const{lease:c,timeout:u,waitsForBreakers:d=false,isWorkerEnding:l=()=>false}=n;
+function callOnError(e){const{onError:t}=n;if(t)k((async()=>t(e,{...o}))())}const f=new Run({id:t.id,attempt:t.attempt,
+maxAttempts:t.maxAttempts,token:a,lease:c,timeout:u,waitsForBreakers:d,isWorkerEnding:l,endsAfterEachStep:M(
+)?.replay??false,controller:e,spans:s,insist:x,warn:S,beginTry:e=>b.beginStep(t.type,e),onSavedFailure:callOnError,
+beforeWait:()=>r.flush()});const h=()=>n.handler(payloadOf(t),{...o,get signal(){return f.readSignal()},set signal(e){
+Object.defineProperty(this,"signal",{value:e,writable:true})},step:f.step,progress:r.report});try{const p=await limited(
+u,e,()=>f.follow(h)).catch(e=>f.timeOut(e));if(p.word==="fail")throw p.error;if(p.word!=="complete")return p;
+const m=returnedError(p.result,n.isFailure);if(m)throw m;f.checkNotCutShort();return{word:"complete",
+report:n.keepResult?kept(p.result):{}}}catch(m){if(isSignal(m)){S(
 `the handler of '${t.type}' ended with a signal of Next.js, so its job stays in the queue`);return{word:"release",
-report:{retryIn:"1m"},error:p}}const{name:m,...w}=l.describe(p);if(isBreakerOpen(p)&&u){return{word:"release",report:{
-retryIn:"5s"}}}callOnError(p);return{word:"fail",report:{error:{class:m,...w},...isDiscard(p)&&{retry:false}},error:p}}}
-async function perform(e,t){const{token:n}=e;const{lease:s}=t;const r=`/v1/jobs/${segment(e.id)}`;
-const a=new AbortController;let i=clock();const o=setInterval(()=>{O(`${r}/extend`,{token:n,lease:spanText(s)},clock(
-)+s/3).then(()=>{i=clock()},e=>{if([404,409].includes(e.status)||clock()>i+s)a.abort()})},s/3);const c=await attempt(e,t
-,a).finally(()=>clearInterval(o));return{...c,isNoted:await tell(e,c,s)}}async function tell(t,{word:n,report:s={}},r){
-if(n==="wait")return true;try{await O(`/v1/jobs/${segment(t.id)}/${n}`,{token:t.token,...s},clock()+r);return true
-}catch(e){if(!("result"in s)||![400,413,422].includes(Object(e).status))return false;i(e);return tell(t,{word:n},r)}}
-async function work(t,e,n,s){const{queue:r="default",concurrency:a=1,max:i=Infinity}=n;const o=s?Infinity:clock(
-)+inMilliseconds(n.time??"50s","time");const c={...planOf(e,n),isWorkerEnding:()=>s?.aborted||clock()>=o};const{lease:u
-}=c;const d=`${variable("HOSTNAME")||"client"}-${randomName().slice(-6)}`;const l={done:0,failed:0};const f=new Set;
-const h=holdWatch(r,t,O,v);let[p,m,w]=[0,0,false];let y;function start(e){const s=perform(e,c).then(({word:e,error:t,
-isNoted:n})=>{f.delete(s);if(e==="release"||e==="wait")y??=t;else l[n&&e==="complete"?"done":"failed"]++;if(isRateLimit(
-t)&&!x())m=clock()+Math.min(retryAfterOf(t)??1e3,pauseMax)});f.add(s);p++}while(p<i&&Math.max(clock(),m)<o&&!s?.aborted
-){if(m>clock())await sleep(m-clock());const g=f.size>0;const b=s?2e4:w?Math.max(0,Math.min(1e3,Math.ceil(o-clock()))):0;
-let e=[];try{({jobs:e}=await T(r,`/v1/queues/${segment(r)}/lease`,{worker:d,types:[t],max:Math.min(a-f.size,i-p,1e3),
-lease:spanText(u),wait:spanText(b)},{wait:b,signal:s}));w=!e.length&&!s&&await h()}catch(e){if(!s&&!p||isNotImitated(e)
-)throw e;if(isSignal(e))y=e;if(!s||s.aborted)break;if(!isPassing(e))v(`the worker for '${t}' gets no jobs: ${describe(e
-).message}`);await sleep(1e3)}e.forEach(start);const k=!e.length&&!s&&!w;if(k&&!g)break;if(f.size&&(k||f.size>=a)
-)await Promise.race(f)}await Promise.all(f);if(y&&!s)throw y;return l}const t=(e,t,n)=>perform(e,planOf(t,n));return{
-runLeased:t,processQueue(e,t,n={}){a("processQueue",n,`${workOptions} max time`);return work(e,t,n)},receive:(m,w={}
-)=>async e=>{const t=await e.text();const n=[w.key??variable("TRIBE_SIGNING_KEY",true),x()?.signingKey].filter(e=>e
-).join(" ");if(!n)v("receive refuses all jobs: set TRIBE_SIGNING_KEY");if(!n||!await isSigned(e.headers,t,n)
-)return new Response("Wrong signature",{status:401});const s=JSON.parse(t);if(s.type==="tribe.test")return new Response(
-"{}");if(!Object.keys(m).includes(s.type))return new Response(`No handler for '${s.type}'`,{status:501});const r={...w,
-handler:m[s.type],lease:pushLease};const a=inMilliseconds(w.timeout??Infinity,"timeout");const i=new AbortController;
-const o=()=>i.abort(e.signal.reason);if(e.signal?.aborted)o();e.signal?.addEventListener("abort",o);
-const c=await attempt(s,{...r,timeout:a},i);const{word:u,report:d,error:l}=c;e.signal?.removeEventListener("abort",o);
-if(isSignal(l))throw l;if(u==="wait"||u==="release"){if(await tell(s,c,pushLease))return new Response("{}",{status:202})
-return new Response("The job has steps left, and could not be released",{status:500})}const{result:f,retry:h}=Object(d);
+report:{retryIn:"1m"},error:m}}const{name:w,...y}=f.describe(m);if(isBreakerOpen(m)&&d){return{word:"release",report:{
+retryIn:"5s"}}}callOnError(m);const g={error:{class:w,...y},...isDiscard(m)&&{retry:false}};return{word:"fail",report:g,
+error:m,attempt:f.attempt}}}async function perform(e,t){const{token:n}=e;const{lease:s}=t;const r=`/v1/jobs/${segment(
+e.id)}`;const a=new AbortController;let i=clock();const o=setInterval(()=>{x(`${r}/extend`,{token:n,lease:spanText(s)},
+clock()+s/3).then(()=>{i=clock()},e=>{if([404,409].includes(e.status)||clock()>i+s)a.abort()})},s/3);
+const c=await attempt(e,t,a).finally(()=>clearInterval(o));const u={...c.report,...askedPauseOf(c)};return{...c,
+isNoted:await tell(e,{...c,report:u},s)}}async function tell(t,{word:n,report:s={}},r){if(n==="wait")return true;try{
+await x(`/v1/jobs/${segment(t.id)}/${n}`,{token:t.token,...s},clock()+r);return true}catch(e){if(!("result"in s)||![400,
+413,422].includes(Object(e).status))return false;i(e);return tell(t,{word:n},r)}}async function work(t,e,n,s){const{
+queue:r="default",concurrency:a=1,max:i=Infinity}=n;const o=s?Infinity:clock()+inMilliseconds(n.time??"50s","time");
+const c={...planOf(e,n),isWorkerEnding:()=>s?.aborted||clock()>=o};const{lease:u}=c;const d=`${variable("HOSTNAME"
+)||"client"}-${randomName().slice(-6)}`;const l={done:0,failed:0};const f=new Set;const h=holdWatch(r,t,x,S);let[p,m,w
+]=[0,0,false];let y=false;let g;function start(e){const s=perform(e,c).then(({word:e,error:t,isNoted:n})=>{f.delete(s);
+if(e==="release"||e==="wait")g??=t;else l[n&&e==="complete"?"done":"failed"]++;if(isRateLimit(t)&&!M())m=clock(
+)+Math.min(retryAfterOf(t)??1e3,pauseMax)});f.add(s);p++}while(p<i&&Math.max(clock(),m)<o&&!s?.aborted){if(m>clock()
+)await sleep(m-clock());if(s?.aborted)break;const b=f.size>0;const k=s&&!y;const O=k?2e4:w?Math.max(0,Math.min(1e3,
+Math.ceil(o-clock()))):0;let e=[];try{({jobs:e}=await v(r,`/v1/queues/${segment(r)}/lease`,{worker:d,types:[t],
+max:Math.min(a-f.size,i-p,1e3),lease:spanText(u),wait:spanText(O)},{wait:O,signal:k?s:undefined}));
+w=!e.length&&!s&&await h()}catch(e){if(!s&&!p||isNotImitated(e))throw e;if(isSignal(e))g=e;if(!s||s.aborted)break;if(
+!isPassing(e))S(`the worker for '${t}' gets no jobs: ${describe(e).message}`);await sleep(1e3)}e.forEach(start);
+y=e.length>0;const T=!e.length&&!s&&!w;if(T&&!b)break;if(f.size&&(T||f.size>=a))await Promise.race(f)}await Promise.all(
+f);if(g&&!s)throw g;return l}const t=(e,t,n)=>perform(e,planOf(t,n));return{runLeased:t,processQueue(e,t,n={}){a(
+"processQueue",n,`${workOptions} max time`);return work(e,t,n)},receive:(m,w={})=>async e=>{const t=await e.text();
+const n=[w.key??variable("TRIBE_SIGNING_KEY",true),M()?.signingKey].filter(e=>e).join(" ");if(!n)S(
+"receive refuses all jobs: set TRIBE_SIGNING_KEY");if(!n||!await isSigned(e.headers,t,n))return new Response(
+"Wrong signature",{status:401});const s=JSON.parse(t);if(s.type==="tribe.test")return new Response("{}");if(
+!Object.keys(m).includes(s.type))return new Response(`No handler for '${s.type}'`,{status:501});const r={...w,handler:m[
+s.type],lease:pushLease};const a=inMilliseconds(w.timeout??Infinity,"timeout");const i=new AbortController;const o=(
+)=>i.abort(e.signal.reason);if(e.signal?.aborted)o();e.signal?.addEventListener("abort",o);const c=await attempt(s,{
+...r,timeout:a},i);const{word:u,report:d,error:l}=c;e.signal?.removeEventListener("abort",o);if(isSignal(l))throw l;if(
+u==="wait"||u==="release"){if(await tell(s,c,pushLease))return new Response("{}",{status:202});return new Response(
+"The job has steps left, and could not be released",{status:500})}const{result:f,retry:h}=Object(d);
 const p=retryAfterOf(l);return new Response(JSON.stringify(u==="complete"?f:d),{
 status:u==="complete"?200:h===false?410:500,headers:p?{"Retry-After":`${Math.ceil(p/1e3)}`}:{}})},worker(t,e,n={}){a(
-"worker",n,workOptions);const s=new AbortController;x()?.workers.push(s);const r=work(t,e,n,s.signal).catch(e=>v(
+"worker",n,workOptions);const s=new AbortController;M()?.workers.push(s);const r=work(t,e,n,s.signal).catch(e=>S(
 `the worker for '${t}' cannot start: ${describe(e).message}`));return{async stop(){s.abort();await r}}}}}
 const channelBytesMax=128;function checkChannel(e){if(isJobName(e)&&utf8Of(e
 ).length<=channelBytesMax&&!/\*|^\.\.?$/.test(e))return;throw optionError(`'${shortened(e,200
@@ -698,10 +770,10 @@ o.size>=imitatedValuesMax&&!o.has(t))throw notImitated(`more than ${imitatedValu
 const a of c.values())a.invalidatedTags.add(t)}else if(n&&t===null){for(const s of[...o.keys(),...c.keys()])if(
 s.startsWith(n))drop(s)}else{throw new Refusal(422,"invalid_parameter",
 "Give either a tag or a prefix that is not empty.")}return answerWith(200,{pending:[]})}}}const jobDefaults={
-queue:"default",priority:5,maxAttempts:20,base:15e3,max:36e5};const payloadBytesMax=1<<20;const planBytesMax=64<<10;
-const spawnBytesMax=5<<20;const jobTagsMax=10;const delayMax=inMilliseconds("3650d","delay");const spanBetween=(n,s)=>(e
-,t)=>/^\d+(\.\d+)?(ms|s|m|h|d)?$/.test(String(e))&&inMilliseconds(e,t)>=inMilliseconds(n,t)&&inMilliseconds(e,t
-)<=inMilliseconds(s,t);const tagsUpTo=t=>e=>Array.isArray(e)&&e.length<=t&&e.every(isJobName);
+queue:"default",priority:5,maxAttempts:20,base:backoffBase,max:backoffMax};const payloadBytesMax=1<<20;
+const planBytesMax=64<<10;const spawnBytesMax=5<<20;const jobTagsMax=10;const delayMax=inMilliseconds("3650d","delay");
+const spanBetween=(n,s)=>(e,t)=>/^\d+(\.\d+)?(ms|s|m|h|d)?$/.test(String(e))&&inMilliseconds(e,t)>=inMilliseconds(n,t
+)&&inMilliseconds(e,t)<=inMilliseconds(s,t);const tagsUpTo=t=>e=>Array.isArray(e)&&e.length<=t&&e.every(isJobName);
 const isQueueName=e=>isJobName(e)&&e!=="."&&e!=="..";const integerIn=(t,n)=>e=>Number.isInteger(e)&&e>=t&&e<=n;
 const oneOf=(...t)=>e=>t.includes(e);const objectOf=(i,...o)=>(e,t)=>{if(typeof e!=="object")return false;for(
 const n of[...o,...Object.keys(e)]){const[s,r]=[e[n],`${t}/${n}`];if(!Object.keys(i).includes(n))throw new Refusal(422,
@@ -714,26 +786,29 @@ jitter:e=>typeof e==="number"&&e>=0&&e<=1})(e,t)&&backoffOf({backoff:e}).base<=b
 const isDebounce=(e,t)=>{const n={key:isJobName,for:spanBetween("1ms","365d"),max:spanBetween(0,`${delayMax}ms`)};
 return objectOf(n,"key","for")(e,t)&&debounceTimesOf(e).quiet<=debounceTimesOf(e).max};const isForbidden=()=>false;
 const followUpRules=()=>({type:isJobName,payload:()=>true,priority:integerIn(0,9),maxAttempts:integerIn(1,1e3),
-timeout:spanBetween("100ms","1d"),tags:tagsUpTo(jobTagsMax-1),limit:isLimit,backoff:isBackoff});
-const payloadBytesOf=e=>e?utf8Of(JSON.stringify(e.payload??null)).length:0;function checkJob(n,t,e=""){const s=objectOf(
-followUpRules(),"type");objectOf({...followUpRules(),queue:isQueueName,tags:tagsUpTo(jobTagsMax),onComplete:s,onDead:s,
-delay:spanBetween(0,`${delayMax}ms`),runAt:e=>!n.delay&&timeOf(e)>=0&&timeOf(e)<=t+delayMax,unique:objectOf({
-key:isJobName,until:oneOf("finished","started","window"),window:spanBetween("1ms","365d")},"key"),debounce:(e,t
-)=>!n.unique&&!n.delay&&!n.runAt&&isDebounce(e,t)},"type")(n,e);if(payloadBytesOf(n.onComplete)+payloadBytesOf(n.onDead
-)>planBytesMax){throw new Refusal(422,"invalid_body",`The follow-ups have more than ${planBytesMax} bytes.`)}if(
-payloadBytesOf(n)>payloadBytesMax){throw new Refusal(413,"payload_too_large",
-`The payload has more than ${payloadBytesMax} bytes.`)}}function checkChildren(e,i,o){if(utf8Of(JSON.stringify(e)
-).length>spawnBytesMax){throw new Refusal(413,"payload_too_large",`The jobs have more than ${spawnBytesMax} bytes.`)}
-const c=objectOf({tags:tagsUpTo(jobTagsMax-1),unique:isForbidden,debounce:isForbidden});e.forEach((e,t)=>{const{queue:n,
-tags:s,unique:r,debounce:a}=e;checkJob(e,o,`/jobs/${t}`);c({tags:s,unique:r,debounce:a},`/jobs/${t}`);if(n&&n!==i
-)throw new Refusal(409,"conflict","A child belongs in its parent's queue.")})}function checkSchedule(e,t,n){checkJob(e,n
-);objectOf({misfire:oneOf("fire_once","skip")})({misfire:t},"");const s={tags:tagsUpTo(jobTagsMax-2),runAt:isForbidden,
-debounce:isForbidden};objectOf(s)({tags:e.tags,runAt:e.runAt,debounce:e.debounce},"/job");if(payloadBytesOf(e
-)>planBytesMax){throw new Refusal(422,"invalid_body",`/job/payload has more than ${planBytesMax} bytes`)}}
-function checkLease({types:e,max:t,lease:n}){const s={types:e=>e.every(isJobName),max:integerIn(1,1e3),
-lease:spanBetween("100ms","1d")};objectOf(s)({types:e,max:t,lease:n},"")}function debounceTimesOf(e){
-const t=inMilliseconds(e.for,"for");return{quiet:t,max:e.max?inMilliseconds(e.max,"max"):10*t}}function backoffOf({
-backoff:e}){const[t,n]=[e?.base,e?.max].map(e=>e==null?undefined:inMilliseconds(e,"backoff"));return{base:t??Math.min(
+timeout:spanBetween("100ms","1d"),tags:tagsUpTo(jobTagsMax-1),limit:isLimit,backoff:isBackoff,expiresIn:spanBetween(
+"1ms","365d")});const payloadBytesOf=e=>e?utf8Of(JSON.stringify(e.payload??null)).length:0;function checkJob(n,t,e=""){
+const s=objectOf(followUpRules(),"type");objectOf({...followUpRules(),queue:isQueueName,tags:tagsUpTo(jobTagsMax),
+onComplete:s,onDead:s,delay:spanBetween(0,`${delayMax}ms`),runAt:e=>!n.delay&&timeOf(e)>=0&&timeOf(e)<=t+delayMax,
+unique:objectOf({key:isJobName,until:oneOf("finished","started","window"),window:spanBetween("1ms","365d")},"key"),
+debounce:(e,t)=>!n.unique&&!n.delay&&!n.runAt&&isDebounce(e,t),replace:e=>!n.unique&&!n.debounce&&isJobName(e)},"type")(
+n,e);if(payloadBytesOf(n.onComplete)+payloadBytesOf(n.onDead)>planBytesMax){throw new Refusal(422,"invalid_body",
+`The follow-ups have more than ${planBytesMax} bytes.`)}if(payloadBytesOf(n)>payloadBytesMax){throw new Refusal(413,
+"payload_too_large",`The payload has more than ${payloadBytesMax} bytes.`)}}function checkChildren(e,o,c){if(utf8Of(
+JSON.stringify(e)).length>spawnBytesMax){throw new Refusal(413,"payload_too_large",
+`The jobs have more than ${spawnBytesMax} bytes.`)}const u=objectOf({tags:tagsUpTo(jobTagsMax-1),unique:isForbidden,
+debounce:isForbidden,replace:isForbidden});e.forEach((e,t)=>{const{queue:n,tags:s,unique:r,debounce:a,replace:i}=e;
+checkJob(e,c,`/jobs/${t}`);u({tags:s,unique:r,debounce:a,replace:i},`/jobs/${t}`);if(n&&n!==o)throw new Refusal(409,
+"conflict","A child belongs in its parent's queue.")})}function checkSchedule(e,t,n){checkJob(e,n);objectOf({
+misfire:oneOf("fire_once","skip")})({misfire:t},"");const s={tags:tagsUpTo(jobTagsMax-2),runAt:isForbidden,
+debounce:isForbidden,replace:isForbidden};objectOf(s)({tags:e.tags,runAt:e.runAt,debounce:e.debounce,replace:e.replace},
+"/job");if(payloadBytesOf(e)>planBytesMax){throw new Refusal(422,"invalid_body",
+`/job/payload has more than ${planBytesMax} bytes`)}}function checkLease({types:e,max:t,lease:n}){const s={
+types:e=>e.every(isJobName),max:integerIn(1,1e3),lease:spanBetween("100ms","1d")};objectOf(s)({types:e,max:t,lease:n},""
+)}function debounceTimesOf(e){const t=inMilliseconds(e.for,"for");return{quiet:t,max:e.max?inMilliseconds(e.max,"max"
+):10*t}}function dueTimeOf({runAt:e,debounce:t,delay:n},s){return e?Math.max(Date.parse(e),s):s+inMilliseconds(
+t?.for??n??0,"delay")}const startByOf=({expiresIn:e},t)=>e?t+inMilliseconds(e,"expiresIn"):undefined;function backoffOf(
+{backoff:e}){const[t,n]=[e?.base,e?.max].map(e=>e==null?undefined:inMilliseconds(e,"backoff"));return{base:t??Math.min(
 jobDefaults.base,n??Infinity),max:n??Math.max(jobDefaults.max,t??0)}}function pauseAfter(e,t){const{base:n,max:s
 }=backoffOf(t);const r={fixed:1,linear:e,exponential:2**(e-1)}[t.backoff?.kind??"exponential"];return Math.min(n*r,s)}
 const traceTagPrefix="tribe:trace:";function parseTrace(e){if(!e?.trimStart().startsWith("{")||!fitsTraceHeader(e)
@@ -782,11 +857,15 @@ this.turns[t]=e;this.indexes.set(e,t)}}class ImitatedTurns{turns=new Map;later=n
 this.remove(e.id);this.turns.set(e.id,e);this.later.add(e)}remove(e){const t=this.turns.get(e);this.turns.delete(e);if(
 !t||this.later.remove(t))return;const n=this.due.get(t.type);const s=n.get(t.queue);s.remove(t);if(!s.first)n.delete(
 t.queue)}next(e,t,n){while(this.later.first&&this.later.first.runAt<=e)this.makeDue(this.later.first);for(;;){const[s
-]=t.flatMap(e=>this.heapsOf(e,n)).map(e=>e.first).sort(byTurn);if(!s||s.runAt<=e)return s?.id;this.put(s)}}heapsOf(e,t){
-const n=this.due.get(e);if(t===undefined)return[...n?.values()??[]];const s=n?.get(t);return s?[s]:[]}makeDue(e){
-const t=this.due.get(e.type)??new Map;const n=t.get(e.queue)??new TurnHeap(byTurn);this.due.set(e.type,t.set(e.queue,n))
-this.later.remove(e);n.add(e)}}const priorityOf=e=>e.given.priority??jobDefaults.priority;
-const attemptsMaxOf=e=>e.given.maxAttempts??jobDefaults.maxAttempts;
+]=t.flatMap(e=>this.heapsOf(e,n)).map(e=>e.first).sort(byTurn);if(!s||s.runAt<=e)return s?.id;this.put(s)}}
+nextOfEachQueue(t,n){this.next(t,[]);const e=new Set(n.flatMap(e=>[...this.due.get(e)?.keys()??[]]));return[...e
+].flatMap(e=>this.next(t,n,e)??[])}heapsOf(e,t){const n=this.due.get(e);if(t===undefined)return[...n?.values()??[]];
+const s=n?.get(t);return s?[s]:[]}makeDue(e){const t=this.due.get(e.type)??new Map;const n=t.get(e.queue)??new TurnHeap(
+byTurn);this.due.set(e.type,t.set(e.queue,n));this.later.remove(e);n.add(e)}}const keyIn=(e,...t)=>JSON.stringify([e,
+...t]);const priorityOf=e=>e.given.priority??jobDefaults.priority;
+const attemptsMaxOf=e=>e.given.maxAttempts??jobDefaults.maxAttempts;const turnOf=e=>({id:e.id,queue:e.queue,
+type:e.given.type,priority:priorityOf(e),runAt:e.runAt,keepsPlace:e.keepsPlace??false});
+const deadlineToStart=e=>e.attempts.length&&e.steps.list().length?undefined:e.startBy;
 const isUnfinished=e=>e.state==="waiting"||e.state==="leased";function childCountsOf({childStates:e}){const{waiting:t=0,
 leased:n=0,completed:s=0,dead:r=0,cancelled:a=0}=e??{};return{unfinished:t+n,completed:s,dead:r,cancelled:a}}
 function joinResultOf(e){const{unfinished:t,...n}=childCountsOf(e);return t?undefined:n}function descendantsOf(e){
@@ -795,102 +874,127 @@ type:t,payload:n=null,queue:s,tags:r=[],...a}=JSON.parse(JSON.stringify(e));cons
 ...a,...i?.length&&{tags:i}};return{type:t,payload:payloadOf({payload:n,tags:r}),options:o}}function shownJob({id:e,
 queue:t,given:n,idempotencyKey:s,runAt:r,attempt:a}){const{type:i,payload:o,options:c}=shownParts(withoutTrace(n));
 const{trace:u}=splitTrace(n);const d={...c,...s&&{idempotencyKey:s}};return{id:e,type:i,payload:o,queue:t,options:d,
-runAt:new Date(r),attempt:a,...u&&{trace:u}}}const imitatedJobsMax=1e5;const attemptsShownMax=10;const jobWaitMax=6e4;
-let lastSerial=0;const nextSerial=()=>(++lastSerial).toString(16).padStart(16,"0");const keyIn=(e,...t)=>JSON.stringify(
-[e,...t]);const jobStates=["scheduled","ready","held","leased","retrying","completed","dead","cancelled"];
-const isCondition=e=>jobStates.includes(e?.state)&&Object.keys(e).every(e=>e==="state"||e==="at");
-function retryConditionOf(e){const t=JSON.parse(e);if("if"in t||!Object.values(t).some(isCondition))return t.if;
-throw new Refusal(422,"invalid_body",'unknown member: a condition is called "if"')}function imitatedJobs({now:l,
-waitFor:c}){const u=new Map;const d=new ImitatedTurns;const f=new Set;const h=new Map;const s=new Map;const o=new Map;
-const p=new Map;const a=new Map;function setState(e,t){const{id:n,queue:s,given:{type:r},runAt:a,keepsPlace:i=false,
-parent:o}=e;if(o){o.childStates[e.state]--;o.childStates[t]++}e.state=t;if(t==="waiting")d.put({id:n,queue:s,type:r,
-priority:priorityOf(e),runAt:a,keepsPlace:i});else d.remove(n);if(t==="leased")f.add(e);else f.delete(e)}
-function waitUntilDue(e,t){e.runAt=t;setState(e,"waiting")}function uniqueHolder(e,{unique:t}){const n=t&&s.get(keyIn(e,
-t.key));return n&&l()<n.until?n.job:undefined}function takeUniqueKey(e){const{unique:t}=e.given;if(!t||uniqueHolder(
-e.queue,e.given))return;const n=e.enqueuedAt+inMilliseconds(t.window??Infinity,"window");s.set(keyIn(e.queue,t.key),{
-job:e,until:n})}function freeUniqueKey(e,...t){const{unique:n}=e.given;if(!n||!t.includes(n.until)||uniqueHolder(e.queue
-,e.given)!==e)return;s.delete(keyIn(e.queue,n.key))}function maybeDebounce(e,{type:t,payload:n,debounce:s}){
-const r=s&&o.get(keyIn(e,t,s.key));if(!r||r.attempts.length||r.finishedAt!==undefined)return undefined;r.given.payload=n
-const{quiet:a,max:i}=debounceTimesOf(s);if(stateOf(r)==="scheduled")waitUntilDue(r,Math.min(l()+a,r.enqueuedAt+i));
-return r}function checkRoomFor(e){if(u.size+e>imitatedJobsMax)throw notImitated(`more than ${imitatedJobsMax} jobs`)}
-function add(e,t,n){checkRoomFor(1);const s=l();const r=inMilliseconds(t.debounce?.for??t.delay??0,"delay");
-const a=t.runAt?Date.parse(t.runAt):s+r;const i={id:nextSerial(),queue:e,given:t,idempotencyKey:n,state:"waiting",
-enqueuedAt:s,runAt:Math.max(a,s),attempt:0,attempts:[],steps:new ImitatedSteps};u.set(i.id,i);setState(i,"waiting");if(
-t.debounce)o.set(keyIn(e,t.type,t.debounce.key),i);takeUniqueKey(i);return i}function enqueueOnce({body:e,headers:t,
-query:n}){const s=JSON.parse(e);checkJob(s,l());const r=s.queue??jobDefaults.queue;const a=t["Idempotency-Key"];if(
-!isJobName(a))throw new Refusal(422,"invalid_parameter","An Idempotency-Key has 1 to 512 bytes.");const i=p.get(keyIn(r,
-a));if(i&&l()<i.until){if(i.body===e)return i.answer;throw new Refusal(422,"idempotency_key_reused",
-"This Idempotency-Key was already used with a different body.")}const o=n.get("keyFor");const c=uniqueHolder(r,s
-)??maybeDebounce(r,s);const u=c?answerWith(200,{id:c.id,duplicate:true}):answerWith(202,{id:add(r,withTrace(s,t),
-o?undefined:a).id});p.set(keyIn(r,a),{body:e,answer:u,until:l()+inMilliseconds(o??"24h","keyFor")});return u}
-function countAgainstLimit({queue:t,given:{limit:n}}){if(!n)return;const s=l()-inMilliseconds(n.rate?.per??0,"per");
-const e=(a.get(keyIn(t,n.key))??[]).filter(e=>e>s);const r=[...f].filter(e=>e.queue===t&&e.given.limit?.key===n.key);if(
-e.length>=(n.rate?.count??Infinity)||r.length>=(n.concurrency??Infinity)){throw notImitated(
-`a job that waits for its limit '${n.key}'`)}a.set(keyIn(t,n.key),[...e,l()])}function nextDue(e,t){const n=d.next(l(),e
-,t);return n===undefined?undefined:u.get(n)}function lease(e){countAgainstLimit(e);freeUniqueKey(e,"started");setState(e
-,"leased");e.keepsPlace=false;e.token=nextSerial();e.attempts=[...e.attempts,{number:++e.attempt,outcome:"running"}
-].slice(-attemptsShownMax);return JSON.parse(JSON.stringify({...r(e),token:e.token}))}const r=e=>({id:e.id,
-queue:e.queue,type:e.given.type,payload:e.given.payload??null,...splitTrace(e.given),attempt:e.attempt,
-maxAttempts:attemptsMaxOf(e),priority:priorityOf(e),enqueuedAt:new Date(e.enqueuedAt)});function stateOf(e){if(
-e.state!=="waiting")return e.state;return e.runAt<=l()?"ready":e.attempts.at(-1
+runAt:new Date(r),attempt:a,...u&&{trace:u}}}function replaceKeyOf(e,{type:t,debounce:n,replace:s}){const r=n?.key??s;
+return r?keyIn(e,t,r):undefined}class ImitatedKeys{now;uniqueKeys=new Map;replaceKeys=new Map;constructor(e){this.now=e}
+uniqueHolder(e,{unique:t}){const n=t&&this.uniqueKeys.get(keyIn(e,t.key));return n&&this.now()<n.until?n.job:undefined}
+replaceable(e,t){const n=this.replaceKeys.get(replaceKeyOf(e,t)??"");return n?.attempts.length?undefined:n}noteNew(e){
+this.takeUniqueKey(e);const t=replaceKeyOf(e.queue,e.given);if(!t)return;const n=this.replaceKeys.get(t);if(n
+)n.isSuperseded=true;this.replaceKeys.set(t,e)}noteStart(e){if(e.given.unique?.until==="started")this.freeUniqueKey(e)}
+noteEnd(e){if(e.given.unique?.until!=="window")this.freeUniqueKey(e);const t=replaceKeyOf(e.queue,e.given);if(
+t&&this.replaceKeys.get(t)===e)this.replaceKeys.delete(t)}noteRetry(e){e.isSuperseded=false;if(!isUnfinished(e)
+)this.takeUniqueKey(e)}takeUniqueKey(e){const{unique:t}=e.given;if(!t||this.uniqueHolder(e.queue,e.given))return;
+const n=e.enqueuedAt+inMilliseconds(t.window??Infinity,"window");this.uniqueKeys.set(keyIn(e.queue,t.key),{job:e,until:n
+})}freeUniqueKey(e){if(this.uniqueHolder(e.queue,e.given)===e)this.uniqueKeys.delete(keyIn(e.queue,e.given.unique.key))}
+}const byMoment=(e,t)=>e[0]-t[0]||e[1]-t[1];class ImitatedLimits{now;keys=new Map;lines=new ImitatedTurns;
+waiting=new Map;changeCount=0;constructor(e){this.now=e}noteChange(e){const{limit:t}=e.given;if(!t)return;
+const n=this.keyOf(e);const s=++this.changeCount;const r=e.state!=="leased"&&n.running.delete(e);if(r&&t.concurrency
+)n.freed.push([this.now(),s]);if(e.state==="waiting"){this.waiting.set(e.id,{job:e,due:[e.runAt,s],wasPassed:false});
+this.lines.put({...turnOf(e),queue:keyIn(e.queue,t.key)})}else{this.waiting.delete(e.id);this.lines.remove(e.id)}}
+takeSlot(e){const{limit:t}=e.given;if(!t)return;if(!this.hasRoomFor(e))throw notImitated(
+`a job that waits for its limit '${t.key}'`);const n=this.keyOf(e);if(this.slotFreedFor(e))n.freed.shift();n.starts=[
+...this.recentStartsOf(e),this.now()];n.running.add(e)}passerOf(t,e){const n=this.waiting.get(t.id);if(
+!n||n.wasPassed||t.keepsPlace||this.turnMomentOf(t)===n.due)return undefined;const s=this.lines.nextOfEachQueue(
+this.now(),e).map(e=>this.waiting.get(e).job).filter(e=>e.queue===t.queue&&priorityOf(e)===priorityOf(t
+)&&this.hasRoomFor(e)).reduce((e,t)=>byMoment(this.turnMomentOf(t),this.turnMomentOf(e))<0?t:e,t);n.wasPassed=s!==t;
+return n.wasPassed?s:undefined}turnMomentOf(e){const{due:t}=this.waiting.get(e.id);const n=this.slotFreedFor(e);
+return n&&byMoment(n,t)>0?n:t}slotFreedFor(e){const{running:t,freed:n}=this.keyOf(e);return t.size+n.length>=(
+e.given.limit.concurrency??Infinity)?n[0]:undefined}hasRoomFor(e){const{rate:t,concurrency:n}=e.given.limit;
+return this.recentStartsOf(e).length<(t?.count??Infinity)&&this.keyOf(e).running.size<(n??Infinity)}recentStartsOf(e){
+const t=this.now()-inMilliseconds(e.given.limit.rate?.per??0,"per");return this.keyOf(e).starts.filter(e=>e>t)}keyOf({
+queue:e,given:t}){const n=keyIn(e,t.limit.key);if(!this.keys.has(n))this.keys.set(n,{running:new Set,starts:[],freed:[]}
+);return this.keys.get(n)}}const imitatedJobsMax=1e5;const attemptsShownMax=10;const jobWaitMax=6e4;let lastSerial=0;
+const nextSerial=()=>(++lastSerial).toString(16).padStart(16,"0");const jobStates=["scheduled","ready","held","leased",
+"retrying","completed","dead","cancelled"];const isCondition=e=>jobStates.includes(e?.state)&&Object.keys(e).every(
+e=>e==="state"||e==="at");function retryConditionOf(e){const t=JSON.parse(e);if("if"in t||!Object.values(t).some(
+isCondition))return t.if;throw new Refusal(422,"invalid_body",'unknown member: a condition is called "if"')}
+function imitatedJobs({now:l,waitFor:c}){const u=new Map;const a=new ImitatedTurns;const i=new ImitatedKeys(l);
+const o=new ImitatedLimits(l);const d=new Map;const f=new Map;function setState(e,t){const{parent:n}=e;if(n){
+n.childStates[e.state]--;n.childStates[t]++}e.state=t;if(t==="waiting")a.put(turnOf(e));else a.remove(e.id);
+o.noteChange(e)}function waitUntilDue(e,t){e.runAt=t;setState(e,"waiting")}function maybeReplace(e,t){
+const n=i.replaceable(e,t);if(!n)return undefined;n.given.payload=t.payload;const s=dueTimeOf(t,l());
+const r=t.debounce?n.enqueuedAt+debounceTimesOf(t.debounce).max:Infinity;if(stateOf(n)==="scheduled"||t.replace&&s>l()
+)waitUntilDue(n,Math.min(s,r));n.startBy=startByOf(t,Math.max(n.runAt,l()));return n}function checkRoomFor(e){if(
+u.size+e>imitatedJobsMax)throw notImitated(`more than ${imitatedJobsMax} jobs`)}function add(e,t,n){checkRoomFor(1);
+const s=l();const r=dueTimeOf(t,s);const a={id:nextSerial(),queue:e,given:t,idempotencyKey:n,state:"waiting",
+enqueuedAt:s,runAt:r,startBy:startByOf(t,r),attempt:0,attempts:[],steps:new ImitatedSteps};u.set(a.id,a);setState(a,
+"waiting");i.noteNew(a);return a}function enqueue(e,t,n){const s=e.queue??jobDefaults.queue;const r=i.uniqueHolder(s,e
+)??maybeReplace(s,e);return r?{id:r.id,duplicate:true}:{id:add(s,withTrace(e,t),n).id}}function enqueueOnce({body:e,
+headers:t,query:n}){const s=JSON.parse(e);checkJob(s,l());const r=s.queue??jobDefaults.queue;const a=t["Idempotency-Key"
+];if(!isJobName(a))throw new Refusal(422,"invalid_parameter","An Idempotency-Key has 1 to 512 bytes.");const i=f.get(
+keyIn(r,a));if(i&&l()<i.until){if(i.body===e)return i.answer;throw new Refusal(422,"idempotency_key_reused",
+"This Idempotency-Key was already used with a different body.")}const o=n.get("keyFor");const c=enqueue(s,t,
+o?undefined:a);const u=answerWith(c.duplicate?200:202,c);f.set(keyIn(r,a),{body:e,answer:u,until:l()+inMilliseconds(
+o??"24h","keyFor")});return u}function enqueueBatch({body:e,headers:t}){const n=JSON.parse(e).jobs;n.forEach((e,t
+)=>checkJob(e,l(),`/jobs/${t}`));checkRoomFor(n.length);return answerWith(202,{results:n.map(e=>enqueue(e,t))})}
+function maybeCancelOutdated(e){const t=l()>=(deadlineToStart(e)??Infinity);const n=e.isSuperseded&&!e.steps.list(
+).length;if(!t&&!n)return false;e.hasExpired=t;cancel(e);return true}function nextDue(t,n){for(let e;e=a.next(l(),t,n);
+){const s=u.get(e);const r=o.passerOf(s,t)??s;if(!maybeCancelOutdated(r))return r}return undefined}function lease(e){
+o.takeSlot(e);i.noteStart(e);setState(e,"leased");e.keepsPlace=false;e.token=nextSerial();e.attempts=[...e.attempts,{
+number:++e.attempt,outcome:"running"}].slice(-attemptsShownMax);return JSON.parse(JSON.stringify({...r(e),token:e.token}
+))}const r=e=>({id:e.id,queue:e.queue,type:e.given.type,payload:e.given.payload??null,...splitTrace(e.given),
+attempt:e.attempt,maxAttempts:attemptsMaxOf(e),priority:priorityOf(e),enqueuedAt:new Date(e.enqueuedAt)});
+function stateOf(e){if(e.state!=="waiting")return e.state;return e.runAt<=l()?"ready":e.attempts.at(-1
 )?.outcome==="failed"?"retrying":"scheduled"}function stateTimeOf(e){if(["ready","leased"].includes(stateOf(e)))return{}
 return e.state==="waiting"?{runAt:new Date(e.runAt)}:{finishedAt:new Date(e.finishedAt)}}function isAsSeen(e,t){const{
 runAt:n,finishedAt:s}=stateTimeOf(e);return t.state===stateOf(e)&&t.at===(n??s)?.toISOString()}function known(e){
 const t=u.get(e);if(!t)throw new Refusal(404,"not_found","There is no such job.");return t}function end(e,t,n){setState(
-e,t);e.finishedAt=l();e.keepsPlace=false;freeUniqueKey(e,"started","finished");if(e.parent)maybeWake(e.parent);const s={
+e,t);e.finishedAt=l();e.keepsPlace=false;i.noteEnd(e);if(e.parent)maybeWake(e.parent);const s={
 completed:e.given.onComplete,dead:e.given.onDead,cancelled:undefined}[t];if(!s)return;const r={payload:s.payload??null,
 parent:{id:e.id,state:t,attempt:e.attempt,...n}};add(e.queue,{...s,payload:r,tags:[...s.tags??[],`parent:${e.id}`]})}
 function cancel(e){if(e.state==="leased")e.attempts.at(-1).outcome="cancelled";end(e,"cancelled")}function maybeWake(e){
-if(e.state==="completed"||e.state==="cancelled")return;const t=joinResultOf(e);if(t&&e.steps.endJoins(t,l())&&w(e))m(e,0
+if(e.state==="completed"||e.state==="cancelled")return;const t=joinResultOf(e);if(t&&e.steps.endJoins(t,l())&&p(e))h(e,0
 )}function addChildren(e,t){e.children??=[];e.childStates??={waiting:0,leased:0,completed:0,dead:0,cancelled:0};for(
 const n of t){const s=add(e.queue,{...n,tags:[...n.tags??[],`parent:${e.id}`]});s.parent=e;e.children.push(s);
-e.childStates.waiting++}}function matching(t){const[n,s,r,a,e]=listFilters.map(e=>t.get(e)??undefined);const i=[n,s,a
-].every(e=>e===undefined||isJobName(e))&&(r===undefined||jobStates.includes(r))&&(e===undefined||/^[0-9a-f]{16}$/.test(e
-));if(!i)throw new Refusal(422,"invalid_parameter","A filter needs a valid name, state or id.");const o=e?u.get(e
-)?.children??[]:[...u.values()];return o.filter(e=>e.queue===(n??e.queue)&&e.given.type===(s??e.given.type)&&(
-!r||stateOf(e)===r)&&(!a||e.given.tags?.includes(a)))}function listed(e){const t=stateOf(e);
-const n=t==="dead"||t==="retrying"?e.attempts.at(-1)?.error:undefined;const s=n?{class:n.class,message:n.message}:null;
-return{...r(e),...stateTimeOf(e),state:t,result:e.result,lastError:s,trace:undefined}}function saveStep(e,t,n){
-const s=e.steps.save(t,n);if(s.isNew){e.attempt=1;e.attempts.at(-1).number=1;e.savedWith=e.token}return s}
-function heldWith(e,t){const n=known(t);if(n.state!=="leased"||n.token!==e)throw new Refusal(409,"lease_lost",
-"The lease has ended.");return n}const e=(r,a)=>({body:e},t)=>{const n=JSON.parse(e);const s=heldWith(n.token,t);
-Object.assign(s.attempts.at(-1),{outcome:r},n.error&&{error:n.error});a(s,n);return answerWith(200)};const m=(e,t
-)=>waitUntilDue(e,l()+t);const w=e=>e.state==="waiting"&&e.attempts.at(-1)?.outcome==="released";const y=e=>stateOf(e
-)==="scheduled"&&e.steps.hasOpenWait(l());const i=()=>new Refusal(409,"conflict",
-"The job's current state does not allow this.");const t={"POST /v1/jobs":enqueueOnce,async"POST /v1/queues/*/lease"({
-body:e,signal:t},n){const s=JSON.parse(e);checkLease(s);const{types:r,max:a,wait:i}=s;const o=await c(()=>{const t=[];
-for(let e;t.length<a&&(e=nextDue(r,n));)t.push(lease(e));return t.length?t:undefined},inMilliseconds(i,"wait"),t);
-return answerWith(200,{jobs:o??[]})},"GET /v1/queues/*":(e,t)=>answerWith(200,{name:t,paused:false}),
-"POST /v1/jobs/*/extend":e("running",()=>undefined),"POST /v1/jobs/*/complete":e("completed",(e,{result:t})=>{e.result=t
-end(e,"completed",{result:t??null})}),"POST /v1/jobs/*/fail":e("failed",(e,{error:t,retry:n})=>{if(
-n===false||e.attempt>=attemptsMaxOf(e))end(e,"dead",{error:t});else m(e,pauseAfter(e.attempt,e.given))}),
-"POST /v1/jobs/*/release":e("released",(e,{retryIn:t=0})=>{e.attempt--;const n=inMilliseconds(t,"retryIn");
-e.keepsPlace=n===0&&e.savedWith===e.token;m(e,n)}),"GET /v1/jobs/*/steps":(e,t)=>answerWith(200,{steps:known(t
-).steps.list()}),"POST /v1/jobs/*/step"({body:e},t){const{token:n,name:s,result:r}=JSON.parse(e);return answerWith(200,
-saveStep(heldWith(n,t),s,r).step)},"POST /v1/jobs/*/children"({body:e,headers:t},n){const{token:s,name:r,jobs:a
-}=JSON.parse(e);const i=heldWith(s,n);checkChildren(a,i.queue,l());checkRoomFor(a.length);const{step:o,isNew:c
-}=saveStep(i,r,{count:a.length});if(c)addChildren(i,a.map(e=>withTrace(e,t,true)));return answerWith(200,o)},
-"POST /v1/jobs/*/wait"({body:e},t){const{token:n,name:s,delay:r,runAt:a,on:i,children:o}=JSON.parse(e);const c=heldWith(
-n,t);const u=a?Date.parse(a):l()+inMilliseconds(r,"delay");const d=o?c.steps.join(s,u,l(),joinResultOf(c)):c.steps.wait(
-s,u,l(),{on:i});if(d.state==="waiting"){c.attempts.at(-1).outcome="released";c.attempt--;waitUntilDue(c,d.until)}
-return answerWith(200,d)},"POST /v1/jobs/*/notify"({body:e},t){const[n,{name:s,result:r}]=[known(t),JSON.parse(e)];
-const{step:a,endsWait:i}=n.steps.notify(s,r,l(),["completed","cancelled"].includes(n.state));if(i&&w(n))m(n,0);
-return answerWith(200,a)},"GET /v1/jobs"({query:e}){const t=matching(e).map(listed);return answerWith(200,{items:e.has(
-"with")?t.reverse():t,next:null})},"GET /v1/jobs/*"({query:e},t){if(inMilliseconds(e.get("wait")??0,"wait")>jobWaitMax){
-throw new Refusal(422,"invalid_parameter","wait may be up to a minute")}const n=known(t);if(e.has("wait")&&isUnfinished(
-n))throw notImitated("waiting for a job to end");return answerWith(200,{...r(n),...stateTimeOf(n),state:stateOf(n),
-result:n.result,attempts:n.attempts,...n.children&&{children:childCountsOf(n)}})},"POST /v1/jobs/*/cancel"({query:e},t){
-const n=known(t);const s=e.get("children")==="true";if(n.state!=="completed"&&n.state!=="dead")cancel(n);else if(!s
-)throw i();const r=s?descendantsOf(n).filter(isUnfinished):[];r.forEach(cancel);return answerWith(200,{state:n.state,
-...s&&{cancelledChildren:r.length}})},"POST /v1/jobs/*/retry"({body:e,query:t},n){const s=retryConditionOf(e);
-const r=known(n);if(r.state==="leased"||s&&!isAsSeen(r,s))throw i();if(t.get("safe")==="true"&&(
-r.state==="completed"||y(r))){throw new Refusal(409,"job_spared","The job has completed, or is in one of its waits.")}
-if(w(r))r.steps.endOpenWaits();if(r.state!=="waiting"){r.attempt=0;r.result=undefined;takeUniqueKey(r)}m(r,0);
+e.childStates.waiting++}}function matching(t){const[n,s,r,a,e]=listFilters.map(e=>t.get(e)??undefined);
+const i=r==="unfinished"&&Boolean(a||e);const o=[n,s,a].every(e=>e===undefined||isJobName(e))&&(
+r===undefined||i||jobStates.includes(r))&&(e===undefined||/^[0-9a-f]{16}$/.test(e));if(!o)throw new Refusal(422,
+"invalid_parameter","A filter needs a valid name, state or id.");const c=e?u.get(e)?.children??[]:[...u.values()];
+return c.filter(e=>e.queue===(n??e.queue)&&e.given.type===(s??e.given.type)&&(i?isUnfinished(e):!r||stateOf(e)===r)&&(
+!a||e.given.tags?.includes(a)))}function listed(e){const t=stateOf(e);const n=t==="dead"||t==="retrying"?e.attempts.at(
+-1)?.error:undefined;const s=n?{class:n.class,message:n.message}:null;return{...r(e),...stateTimeOf(e),state:t,
+result:e.result,lastError:s,trace:undefined}}function saveStep(e,t,n){const s=e.steps.save(t,n);if(s.isNew){e.attempt=1;
+e.attempts.at(-1).number=1;e.savedWith=e.token}return s}function heldWith(e,t){const n=known(t);if(
+n.state!=="leased"||n.token!==e)throw new Refusal(409,"lease_lost","The lease has ended.");return n}const e=(r,a)=>({
+body:e},t)=>{const n=JSON.parse(e);const s=heldWith(n.token,t);Object.assign(s.attempts.at(-1),{outcome:r},n.error&&{
+error:n.error});a(s,n);return answerWith(200)};const h=(e,t)=>waitUntilDue(e,l()+t);
+const p=e=>e.state==="waiting"&&e.attempts.at(-1)?.outcome==="released";const w=e=>stateOf(e
+)==="scheduled"&&e.steps.hasOpenWait(l());const m=()=>new Refusal(409,"conflict",
+"The job's current state does not allow this.");const t={"POST /v1/jobs":enqueueOnce,"POST /v1/jobs/batch":enqueueBatch,
+async"POST /v1/queues/*/lease"({body:e,signal:t},n){const s=JSON.parse(e);checkLease(s);const{types:r,max:a,wait:i}=s;
+const o=await c(()=>{const t=[];for(let e;t.length<a&&(e=nextDue(r,n));)t.push(lease(e));return t.length?t:undefined},
+inMilliseconds(i,"wait"),t);return answerWith(200,{jobs:o??[]})},"GET /v1/queues/*":(e,t)=>answerWith(200,{name:t,
+paused:false}),"POST /v1/jobs/*/extend":e("running",(e,{progress:t})=>{e.progress=t??e.progress}),
+"POST /v1/jobs/*/complete":e("completed",(e,{result:t})=>{e.result=t;end(e,"completed",{result:t??null})}),
+"POST /v1/jobs/*/fail":e("failed",(e,{error:t,retry:n,retryIn:s})=>{if(n===false||e.attempt>=attemptsMaxOf(e))end(e,
+"dead",{error:t});else h(e,s?inMilliseconds(s,"retryIn"):pauseAfter(e.attempt,e.given))}),"POST /v1/jobs/*/release":e(
+"released",(e,{retryIn:t=0})=>{e.attempt--;const n=inMilliseconds(t,"retryIn");e.keepsPlace=n===0&&e.savedWith===e.token
+h(e,n)}),"GET /v1/jobs/*/steps":(e,t)=>answerWith(200,{steps:known(t).steps.list()}),"POST /v1/jobs/*/step"({body:e},t){
+const{token:n,name:s,result:r}=JSON.parse(e);return answerWith(200,saveStep(heldWith(n,t),s,r).step)},
+"POST /v1/jobs/*/children"({body:e,headers:t},n){const{token:s,name:r,jobs:a}=JSON.parse(e);const i=heldWith(s,n);
+checkChildren(a,i.queue,l());checkRoomFor(a.length);const{step:o,isNew:c}=saveStep(i,r,{count:a.length});if(c
+)addChildren(i,a.map(e=>withTrace(e,t,true)));return answerWith(200,o)},"POST /v1/jobs/*/wait"({body:e},t){const{
+token:n,name:s,delay:r,runAt:a,on:i,children:o}=JSON.parse(e);const c=heldWith(n,t);const u=a?Date.parse(a):l(
+)+inMilliseconds(r,"delay");const d=o?c.steps.join(s,u,l(),joinResultOf(c)):c.steps.wait(s,u,l(),{on:i});if(
+d.state==="waiting"){c.attempts.at(-1).outcome="released";c.attempt--;waitUntilDue(c,d.until)}return answerWith(200,d)},
+"POST /v1/jobs/*/notify"({body:e},t){const[n,{name:s,result:r}]=[known(t),JSON.parse(e)];const{step:a,endsWait:i
+}=n.steps.notify(s,r,l(),["completed","cancelled"].includes(n.state));if(i&&p(n))h(n,0);return answerWith(200,a)},
+"GET /v1/jobs"({query:e}){const t=matching(e).map(listed);return answerWith(200,{items:e.has("with")?t.reverse():t,
+next:null})},"GET /v1/jobs/*"({query:e},t){if(inMilliseconds(e.get("wait")??0,"wait")>jobWaitMax){throw new Refusal(422,
+"invalid_parameter","wait may be up to a minute")}const n=known(t);if(e.has("wait")&&isUnfinished(n))throw notImitated(
+"waiting for a job to end");const s=deadlineToStart(n);return answerWith(200,{...r(n),...stateTimeOf(n),state:stateOf(n
+),result:n.result,attempts:n.attempts,progress:n.progress,...s&&{startBy:new Date(s)},...n.hasExpired&&{expired:true},
+...n.children&&{children:childCountsOf(n)}})},"POST /v1/jobs/*/cancel"({query:e},t){const n=known(t);const s=e.get(
+"children")==="true";if(n.state!=="completed"&&n.state!=="dead")cancel(n);else if(!s)throw m();const r=s?descendantsOf(n
+).filter(isUnfinished):[];r.forEach(cancel);return answerWith(200,{state:n.state,...s&&{cancelledChildren:r.length}})},
+"POST /v1/jobs/*/retry"({body:e,query:t},n){const s=retryConditionOf(e);const r=known(n);if(
+r.state==="leased"||s&&!isAsSeen(r,s))throw m();if(t.get("safe")==="true"&&(r.state==="completed"||w(r))){
+throw new Refusal(409,"job_spared","The job has completed, or is in one of its waits.")}if(p(r))r.steps.endOpenWaits();
+if(r.state!=="waiting"){r.attempt=0;r.result=undefined}r.startBy=undefined;r.hasExpired=false;i.noteRetry(r);h(r,0);
 return answerWith(200)},"PUT /v1/queues/*/schedules/*"({body:e},t,n){const{cron:s,timeZone:r="UTC",misfire:a,job:i
-}=JSON.parse(e);checkSchedule(i,a,l());const{type:o,payload:c,options:u}=shownParts(i);h.set(keyIn(t,n),{id:n,cron:s,
+}=JSON.parse(e);checkSchedule(i,a,l());const{type:o,payload:c,options:u}=shownParts(i);d.set(keyIn(t,n),{id:n,cron:s,
 timeZone:r,type:o,payload:c,queue:t,options:{...u,...a&&{misfire:a}}});return answerWith(200)},
-"DELETE /v1/queues/*/schedules/*":(e,t,n)=>answerWith(h.delete(keyIn(t,n))?204:404)};return{routes:t,waiting:()=>[
-...u.values()].filter(e=>e.state==="waiting").map(shownJob),schedules:()=>[...h.values()],leaseNext(e){const t=nextDue(e
+"DELETE /v1/queues/*/schedules/*":(e,t,n)=>answerWith(d.delete(keyIn(t,n))?204:404)};return{routes:t,waiting:()=>[
+...u.values()].filter(e=>e.state==="waiting").map(shownJob),schedules:()=>[...d.values()],leaseNext(e){const t=nextDue(e
 );return t&&{leased:lease(t),shown:shownJob(t),isDead:()=>t.state==="dead"}}}}const eventBytesMax=16<<10;
 const eventKeyBytesMax=512;const eventKeyTime=864e5;const grantChannelsMax=32;const grantTimeMax=36e5;
 const imitatedRecordsMax=1e5;function imitatedChannels({now:o}){const c=[];const a=[];const s=[];const u=new Map;
@@ -957,12 +1061,12 @@ const standard=standardParts.tribe;export function useTestTribe(e={}){return tes
 standardParts.runLeased,e)}export{openTelemetryTracer,sentryTracer,traceJobs};
 export const cacheWithRefresh=standard.cacheWithRefresh;export const get=standard.get;export const set=standard.set;
 export const del=standard.del;export const invalidate=standard.invalidate;export const enqueue=standard.enqueue;
-export const processQueue=standard.processQueue;export const worker=standard.worker;
-export const receive=standard.receive;export const schedule=standard.schedule;
+export const enqueueMany=standard.enqueueMany;export const processQueue=standard.processQueue;
+export const worker=standard.worker;export const receive=standard.receive;export const schedule=standard.schedule;
 export const unschedule=standard.unschedule;export const getJob=standard.getJob;export const listJobs=standard.listJobs;
-export const cancelJob=standard.cancelJob;export const retryJob=standard.retryJob;
-export const notifyJob=standard.notifyJob;export const publish=standard.publish;export const grant=standard.grant;
-export const revokeGrants=standard.revokeGrants;export const breaker=standard.breaker;
+export const cancelJob=standard.cancelJob;export const cancelJobs=standard.cancelJobs;
+export const retryJob=standard.retryJob;export const notifyJob=standard.notifyJob;export const publish=standard.publish;
+export const grant=standard.grant;export const revokeGrants=standard.revokeGrants;export const breaker=standard.breaker;
 export const safeStripeCall=standard.safeStripeCall;export const safeEmailCall=standard.safeEmailCall;
 export const safeDatabaseCall=standard.safeDatabaseCall;export const track=standard.track;
 export const withMetrics=standard.withMetrics;export const adminHandler=standard.adminHandler;

@@ -35,6 +35,11 @@ export interface CacheOptions {
   tags?: string[]
 }
 
+export interface RefreshOptions extends CacheOptions {
+  /** How long a load may take, up to 10 minutes. Default: 20 s. The key's recent slow loads raise it. */
+  loadTime?: TimeSpan
+}
+
 export interface EnqueueOptions {
   /** Default: `'default'`. */
   queue?: string
@@ -60,6 +65,13 @@ export interface EnqueueOptions {
    * due at most `max` after the first (default: ten times `for`). Not with `unique`, `delay` or `runAt`.
    */
   debounce?: { key: string; for: TimeSpan; max?: TimeSpan }
+  /**
+   * If a job of this type has this key and has not started, it gets this payload and time, and no job is added. Its other
+   * options stay, except `expiresIn`. Not with `unique` or `debounce`.
+   */
+  replace?: string
+  /** No attempt starts later than this after the job was first due. The job is cancelled instead. */
+  expiresIn?: TimeSpan
   /** How long a pushed call may take. Default: `'60s'`. */
   timeout?: TimeSpan
   /** Limits all jobs of the queue with this key together. */
@@ -74,14 +86,22 @@ export interface EnqueueOptions {
   trace?: boolean
 }
 
-export interface FollowUp extends Pick<EnqueueOptions, 'priority' | 'maxAttempts' | 'backoff' | 'timeout' | 'limit'> {
+/** A job for `enqueueMany`. */
+export interface JobToEnqueue extends EnqueueOptions {
+  type: string
+  payload?: unknown
+}
+
+export interface FollowUp
+  extends Pick<EnqueueOptions, 'priority' | 'maxAttempts' | 'backoff' | 'timeout' | 'limit' | 'expiresIn'> {
   type: string
   /** Plain JSON. */
   payload?: unknown
 }
 
 /** A job for `step.spawn`. It goes into its parent's queue. */
-export interface ChildJob extends Omit<EnqueueOptions, 'queue' | 'unique' | 'debounce' | 'idempotencyKey' | 'trace'> {
+export interface ChildJob
+  extends Omit<EnqueueOptions, 'queue' | 'unique' | 'debounce' | 'replace' | 'idempotencyKey' | 'trace'> {
   type: string
   payload?: unknown
   /** Up to 8. The node adds `parent:ID`. */
@@ -114,7 +134,7 @@ export interface WorkOptions {
    * Called for each failed attempt, and for each failure that `step.try` saves. The job does not wait for it, and is
    * not affected if it throws.
    */
-  onError?: (error: any, job: Omit<Job, 'signal' | 'step'>) => unknown
+  onError?: (error: any, job: Omit<Job, 'signal' | 'step' | 'progress'>) => unknown
 }
 
 export interface ReceiveOptions extends Pick<WorkOptions, 'timeout' | 'isFailure' | 'keepResult' | 'onError'> {
@@ -122,7 +142,8 @@ export interface ReceiveOptions extends Pick<WorkOptions, 'timeout' | 'isFailure
   key?: string | undefined
 }
 
-export interface ScheduleOptions extends Omit<EnqueueOptions, 'idempotencyKey' | 'runAt' | 'debounce' | 'trace'> {
+export interface ScheduleOptions
+  extends Omit<EnqueueOptions, 'idempotencyKey' | 'runAt' | 'debounce' | 'replace' | 'trace'> {
   /** A name like `'Europe/Brussels'`. Default: UTC. */
   timeZone?: string
   /** Ticks that were missed by over a minute get one job together (the default), or none. */
@@ -141,6 +162,8 @@ export interface Job {
   type: string
   /** 1 for the first attempt. */
   attempt: number
+  /** An RFC 3339 time. */
+  enqueuedAt: string
   /** The context in which it was enqueued; see `traceJobs`. */
   trace?: TraceContext
   /**
@@ -150,73 +173,13 @@ export interface Job {
    */
   signal: AbortSignal
   step: Steps
-}
-
-/** When a wait ends: after a time span, at a `Date`, or at an RFC 3339 time, which is how a `Date` in a payload arrives. */
-export type Deadline = TimeSpan | Date | `${number}-${number}-${number}T${string}`
-
-/** How a `step.try` has ended. */
-export type Tried<Result> =
-  | { value: Result; failure?: undefined }
-  | { value?: undefined; failure: { name: string; message: string } }
-
-/**
- * Lets a job remember what it has done, and wait. After each wait or failure the handler starts from the top, so code
- * outside steps runs again. Steps are matched by name: use each name once.
- */
-export interface Steps {
   /**
-   * Calls `work` and saves its result, or returns the result that is already saved. A step that is cut off runs again
-   * with the same `key`, so pass that on as an idempotency key. An error fails the attempt, even if you catch it.
+   * Shows up to 64 KiB of plain JSON in `getJob` and the dashboard. It never waits or throws. The newest value is sent at
+   * most once a second, and the last one before the job ends.
    *
-   * Results travel as JSON, up to 64 KiB; a `Date`, `bigint`, `Map` or `Set` comes back as such.
-   *
-   * @example const payment = await step.run('charge', key => charge(booking, key))
+   * @example job.progress({ done: 40, of: 100 })
    */
-  run<Result>(name: string, work: (key: string) => Result | PromiseLike<Result>): Promise<Result>
-  /**
-   * Like `run`, but returns a `failure` once `work` throws a `Discard` or fails the last of its `attempts` (default: 3,
-   * at most the job's). That outcome is saved, so every run takes the same branch. A step that fails for every job
-   * raises the alert `only-failing`.
-   *
-   * @example if ((await step.try('confirm', confirm)).failure) await step.run('refund', refund)
-   */
-  try<Result>(
-    name: string, work: (key: string) => Result | PromiseLike<Result>, options?: { attempts?: number }
-  ): Promise<Tried<Result>>
-  /** Ends this run of the handler. The job continues at a date, or after a time span. */
-  sleep(name: string, until: Deadline): Promise<void>
-  /**
-   * Like `sleep`, but ends early with the data of a `notifyJob` for this name. `null`: the wait has run out.
-   * A notification that came before the wait began counts, even if it came after `until`.
-   *
-   * @example const review = await step.waitFor<Review>('review', '3d')
-   */
-  waitFor<Data = unknown>(name: string, until: Deadline): Promise<{ data: Data } | null>
-  /**
-   * Waits for the earliest notification of 1 to 16 `events`, which may have come before. `null`: the wait ran out.
-   * `name` names the wait, and is not one of the events.
-   *
-   * @example const decision = await step.waitForAny('decision', ['approved', 'rejected'], '3d')
-   */
-  waitForAny<Data = unknown, Name extends string = string>(
-    name: string, events: readonly Name[], until: Deadline): Promise<{ event: Name; data: Data } | null>
-  /**
-   * Enqueues up to 1,000 children and saves this step, both or neither, so no later run adds them again. For more,
-   * spawn pages under different names. Not for ordered queues. If `jobs` is a function, it is called only while the
-   * step is not saved, so later runs do not repeat its query.
-   *
-   * @example await step.spawn('pay', ids.map(id => ({ type: 'payout', payload: id })))
-   */
-  spawn(
-    name: string, jobs: readonly ChildJob[] | (() => readonly ChildJob[] | PromiseLike<readonly ChildJob[]>)
-  ): Promise<{ count: number }>
-  /**
-   * Waits until all children so far have ended, and counts them. `null`: the wait has run out.
-   *
-   * @example const counts = await step.join('all paid', '1d')
-   */
-  join(name: string, until: Deadline): Promise<ChildCounts | null>
+  progress(value: unknown): void
 }
 
 /**
@@ -235,9 +198,15 @@ export interface JobDetails<Payload = unknown> {
   payload: Payload
   /** With the option `keepResult`. */
   result?: unknown
+  /** The last value of `job.progress`. */
+  progress?: unknown
   attempt: number
   maxAttempts: number
   enqueuedAt: string
+  /** With the option `expiresIn`: no attempt starts after this time. */
+  startBy?: string
+  /** The job was cancelled because that time had passed. */
+  expired?: boolean
   /** The context in which it was enqueued; see `traceJobs`. */
   trace?: TraceContext
   /** For a job that has spawned some. */
@@ -316,7 +285,7 @@ export interface Tribe {
    *
    * @example const products = await cacheWithRefresh('products', () => db.product.findMany(), { ttl: 300 })
    */
-  cacheWithRefresh<Value>(key: string, load: () => Value | Promise<Value>, options?: CacheOptions): Promise<Value>
+  cacheWithRefresh<Value>(key: string, load: () => Value | Promise<Value>, options?: RefreshOptions): Promise<Value>
   /** The cached value; `null` if there is none. */
   get<Value = unknown>(key: string): Promise<Value | null>
   /** Caches a value. False: no node confirmed it. In an outage, the key is then deleted as by `del`. */
@@ -336,7 +305,7 @@ export interface Tribe {
 
   /**
    * Adds a job and resolves once it is on disk. Rejects with a `TribeError` if it may not be. `duplicate`: a job with
-   * the same `unique` or `debounce` key was there, and `id` is that one's.
+   * the same `unique`, `debounce` or `replace` key was there, and `id` is that one's.
    *
    * The handler gets a `bigint`, `Map` or `Set` in the payload as such, and a `Date` as text.
    *
@@ -344,6 +313,13 @@ export interface Tribe {
    */
   enqueue<Payload>(
     type: string, payload: Payload, options?: EnqueueOptions): Promise<{ id: string; duplicate: boolean }>
+  /**
+   * Adds jobs in batches of up to 1,000, and resolves with their answers in the same order. Each batch is stored whole or
+   * not at all. If one fails, the `ids` of the `TribeError` tells which jobs are stored.
+   *
+   * @example await enqueueMany(orders.map(order => ({ type: 'receipt', payload: order.id })))
+   */
+  enqueueMany(jobs: Iterable<JobToEnqueue>): Promise<{ id: string; duplicate: boolean }[]>
   /**
    * Does the waiting jobs of a type and returns how many there were: for a cron route. A job that fails is tried again
    * later, with growing pauses. While a limit of the queue holds jobs back, it waits for them, up to `time`.
@@ -389,6 +365,12 @@ export interface Tribe {
   cancelJob(id: string, options: { children?: boolean } | undefined): Promise<boolean>
   /** Cancels a job, and leaves its children alone. False: it has already ended, or is unknown. It fits `ids.map`. */
   cancelJob(id: string): Promise<boolean>
+  /**
+   * Cancels the unfinished jobs with a tag, and resolves with their number. If it rejects, repeat it.
+   *
+   * @example await cancelJobs({ tag: `booking:${id}` })
+   */
+  cancelJobs(jobs: { tag: string; queue?: string }): Promise<number>
   /**
    * With `safe`, leaves a job alone if it has completed or is in a wait. Without it, a retry also reruns a completed
    * job, and ends a wait as if its time were up. Use `safe` for a job that has failed: it may have recovered since.
@@ -481,6 +463,11 @@ export class TribeError extends Error {
   }
 }
 
+export interface TribeError {
+  /** From `enqueueMany`: for each job its id, or `null` if it may not be stored. */
+  ids?: (string | null)[]
+}
+
 /** Thrown by a job's handler: the job has failed for good and is not tried again. */
 export class Discard extends Error {
   override name = 'Discard'
@@ -500,10 +487,78 @@ export interface JobFilter {
 }
 
 /** A job as `listJobs` finds it. A payload that QStash has redacted is the text `'REDACTED'`. */
-export interface ListedJob<Payload = unknown> extends Omit<JobDetails<Payload>, 'children' | 'attempts' | 'trace'> {
+export interface ListedJob<Payload = unknown>
+  extends Omit<JobDetails<Payload>, 'children' | 'attempts' | 'trace' | 'progress' | 'startBy' | 'expired'> {
   tags: string[]
   /** Null unless the job is dead or retrying. */
   lastError: { class: string; message: string } | null
+}
+
+/** When a wait ends: after a time span, at a `Date`, or at an RFC 3339 time, which is how a `Date` in a payload arrives. */
+export type Deadline = TimeSpan | Date | `${number}-${number}-${number}T${string}`
+
+/** How a `step.try` has ended. */
+export type Tried<Result> =
+  | { value: Result; failure?: undefined }
+  | { value?: undefined; failure: { name: string; message: string } }
+
+/**
+ * Lets a job remember what it has done, and wait. After each wait or failure the handler starts from the top, so code
+ * outside steps runs again. Steps are matched by name: use each name once.
+ */
+export interface Steps {
+  /**
+   * Calls `work` and saves its result, or returns the result that is already saved. A step that is cut off runs again
+   * with the same `key`, so pass that on as an idempotency key. An error fails the attempt, even if you catch it.
+   *
+   * Results travel as JSON, up to 64 KiB; a `Date`, `bigint`, `Map` or `Set` comes back as such.
+   *
+   * @example const payment = await step.run('charge', key => charge(booking, key))
+   */
+  run<Result>(name: string, work: (key: string) => Result | PromiseLike<Result>): Promise<Result>
+  /**
+   * Like `run`, but returns a `failure` once `work` throws a `Discard` or fails the last of its `attempts` (default: 3,
+   * at most the job's). That outcome is saved, so every run takes the same branch. A step that fails for every job
+   * raises the alert `only-failing`.
+   *
+   * @example if ((await step.try('confirm', confirm)).failure) await step.run('refund', refund)
+   */
+  try<Result>(
+    name: string, work: (key: string) => Result | PromiseLike<Result>, options?: { attempts?: number }
+  ): Promise<Tried<Result>>
+  /** Ends this run of the handler. The job continues at a date, or after a time span. */
+  sleep(name: string, until: Deadline): Promise<void>
+  /**
+   * Like `sleep`, but ends early with the data of a `notifyJob` for this name. `null`: the wait has run out.
+   * A notification that came before the wait began counts, even if it came after `until`.
+   *
+   * @example const review = await step.waitFor<Review>('review', '3d')
+   */
+  waitFor<Data = unknown>(name: string, until: Deadline): Promise<{ data: Data } | null>
+  /**
+   * Waits for the earliest notification of 1 to 16 `events`, which may have come before. `null`: the wait ran out.
+   * `name` names the wait, and is not one of the events.
+   *
+   * @example const decision = await step.waitForAny('decision', ['approved', 'rejected'], '3d')
+   */
+  waitForAny<Data = unknown, Name extends string = string>(
+    name: string, events: readonly Name[], until: Deadline): Promise<{ event: Name; data: Data } | null>
+  /**
+   * Enqueues up to 1,000 children and saves this step, both or neither, so no later run adds them again. For more,
+   * spawn pages under different names. Not for ordered queues. If `jobs` is a function, it is called only while the
+   * step is not saved, so later runs do not repeat its query.
+   *
+   * @example await step.spawn('pay', ids.map(id => ({ type: 'payout', payload: id })))
+   */
+  spawn(
+    name: string, jobs: readonly ChildJob[] | (() => readonly ChildJob[] | PromiseLike<readonly ChildJob[]>)
+  ): Promise<{ count: number }>
+  /**
+   * Waits until all children so far have ended, and counts them. `null`: the wait has run out.
+   *
+   * @example const counts = await step.join('all paid', '1d')
+   */
+  join(name: string, until: Deadline): Promise<ChildCounts | null>
 }
 
 /** A job of a `TestTribe`. */
@@ -668,6 +723,19 @@ const segment = (text: string) =>
   encodeURIComponent(String(text).replace(halves, half => `%${half.charCodeAt(0).toString(16)}`))
 
 const shortened = (text: unknown, length: number) => String(text).slice(0, length).replace(halves, '')
+
+const objectText = /\[object (?:Object|Promise)\]/
+
+/** `cart:${user}` is the same key for every user, and so is one with a forgotten `await`. */
+const isAmbiguousKey = (key: unknown): boolean => objectText.test(String(key))
+
+/** Warns once for each `subject`, and names no key, because a visitor's text may be in it. */
+function warnOfKeys(subject: string, keys: unknown[], warn: (text: string) => void): void {
+  const [text] = objectText.exec(keys.join()) ?? []
+  if (!text) return
+  const advice = text === '[object Promise]' ? 'await it first' : 'use its id'
+  warn(`${subject}: a key or tag contains ${text}, which is the same for every object; ${advice}`)
+}
 
 /**
  * Marks what JSON cannot say: `"$date:2026-01-31T00:00:00.000Z"`, `"$bigint:5"`, `["$set:", 1, 2]`. Text that looks
@@ -1273,7 +1341,7 @@ interface Question {
   /** Ask the next node if one does not have this route, as during an upgrade. */
   skipsOlderNodes?: boolean
   signal?: AbortSignal | undefined
-  /** Called for each request that is given up but may have taken effect. `late`: its answer, if one still comes. */
+  /** Called for each request that met silence or a 5xx, and may take effect. `late`: its answer, if one still comes. */
   onGivenUp?: (late: Promise<Answer | undefined>) => void
 }
 
@@ -1292,11 +1360,13 @@ class ConnectionCut extends Error {}
 const readAnswer = async (response: Response): Promise<Answer> =>
   ({ status: response.status, headers: response.headers, text: await response.text() })
 
+const isTurnedAway = ({ status, text }: Answer): boolean =>
+  status === 503 && /^(draining|joining|refused)|"code":"draining"/.test(text)
+
 /** Throws unless the answer comes from a node that serves. */
-function checkServes({ status, headers, text }: Answer) {
-  if (status === 503 && /^(draining|joining|refused)|"code":"draining"/.test(text)) {
-    throw new Error('it does not serve now')
-  }
+function checkServes(answer: Answer) {
+  const { status, headers, text } = answer
+  if (isTurnedAway(answer)) throw new Error('it does not serve now')
   const isWebPage = headers.get('Content-Type')?.includes('html') && !headers.has('Cache-Status')
   if (isWebPage && status !== 413) throw new Error(`a web page came back, with status ${status}`)
   // A node's own errors are JSON, except that /readyz says "filling" while it already serves.
@@ -1405,6 +1475,7 @@ function connect(settings: Settings) {
       stopTimer(timer)
       timer = after(10_000, abort)
       const answer = await readAnswer(response).catch(rethrow)
+      if (answer.status >= 500 && !isTurnedAway(answer)) question.onGivenUp?.(Promise.resolve(undefined))
       checkServes(answer)
       node.idle.push(clock())
       node.distance = Math.max(Math.min(node.distance || 500, clock() - began), 1)
@@ -1748,6 +1819,11 @@ function readsOver({ ask, onReset }: Connection) {
 // background. It never repeats a `set`: a late deletion costs one miss, but a late write could replace a newer value.
 // Each repair has its own timers, because platforms drop those of a response that has ended. Other calls stop
 // it only by resolving a promise, because Cloudflare Workers throw if one request uses another's AbortController.
+//
+// A read that meets silence or a 5xx may still get the key's lease, for which all other callers would then wait. A
+// repair gives that lease back.
+
+const leaseField = 'X-Tribe-Refresh'
 
 /** Milliseconds that a node has to store a value, to delete a key, and to delete by tag or prefix. */
 const storeTime = 1000
@@ -1761,6 +1837,8 @@ const repairPauseMax = 2000
 /** A `set` that has not ended after this time was dropped by the platform. */
 const setTimeMax = 60_000
 const repairsMax = 1000
+/** From this many repairs on, only deletions are added: a lease ends by itself, but an old value may not. */
+const leaseRepairsMax = 500
 const repairRequestsMax = 8
 
 /** The application's calls that are under way for one path. Calls are numbered in the order in which they begin. */
@@ -1774,6 +1852,8 @@ interface RunningChanges {
 
 interface Repair {
   path: string
+  /** With this, the repair deletes nothing, but gives back the lease that was asked for under this name. */
+  leaseName?: string
   /** The highest number of a call that has failed. */
   failed: number
   dueAt: number
@@ -1782,24 +1862,41 @@ interface Repair {
   endPause?(): void
 }
 
-function cacheChangesOver({ askForVerdict, hasNodes, inBackground, onReset, standIn, warn }: Connection) {
+const nameOfRepair = ({ path, leaseName }: Repair): string => leaseName ?? path
+
+function cacheChangesOver(connection: Connection) {
+  const { askForVerdict, tryToAsk, hasNodes, inBackground, onReset, standIn, warn } = connection
   const running = new Map<string, RunningChanges>()
-  /** By path, in the order of `until`. */
+  /** By path or lease name, in the order of `until`. */
   const repairs = new Map<string, Repair>()
-  const places = makePlaces<Repair>(repairRequestsMax, repairTime)
+  const deletionPlaces = makePlaces<Repair>(repairRequestsMax, repairTime)
+  const leasePlaces = makePlaces<Repair>(repairRequestsMax, repairTime)
   let callCount = 0
   onReset(() => {
     running.clear()
     repairs.forEach(end)
   })
 
-  const isPending = (repair: Repair): boolean => repairs.get(repair.path) === repair
+  const placesOf = (repair: Repair) => repair.leaseName ? leasePlaces : deletionPlaces
+
+  const isPending = (repair: Repair): boolean => repairs.get(nameOfRepair(repair)) === repair
 
   const isBeingSet = (path: string): boolean =>
     [...running.get(path)?.sets.values() ?? []].some(began => clock() < began + setTimeMax)
 
   const sendDelete = (path: string, signal?: AbortSignal) =>
     askForVerdict('DELETE', path, { patience: path.includes('?') ? invalidateTime : deleteTime, insist: true, signal })
+
+  const giveBack = (path: string, lease: string) =>
+    tryToAsk('DELETE', `${path}/refresh`, { headers: { [leaseField]: lease }, insist: true })
+
+  /** A repeat under the lease's name gets its token. Undefined: another try may succeed. */
+  async function giveBackByName(path: string, leaseName: string, signal: AbortSignal): Promise<Answer | undefined> {
+    const question = { headers: { [leaseField]: leaseName }, insist: true, signal }
+    const answer = await askForVerdict('GET', `${path}?refresh=1s`, question)
+    const lease = answer?.headers.get(leaseField)
+    return lease ? giveBack(path, lease) : answer
+  }
 
   /** True if a node has made the change. */
   async function change(path: string, isSet: boolean, send: () => Promise<Answer | undefined>): Promise<boolean> {
@@ -1842,15 +1939,21 @@ function cacheChangesOver({ askForVerdict, hasNodes, inBackground, onReset, stan
       end(earlier)
     }
 
+    if (!maybeBegin(repair, repairsMax)) {
+      warn(`${repairsMax} cache deletions are pending, so further ones are dropped; old values may stay`)
+    }
+  }
+
+  /** False: `pendingMax` repairs are pending. */
+  function maybeBegin(repair: Repair, pendingMax: number): boolean {
     // A repair whose timers were dropped must not take up room for ever.
     const [oldest] = repairs.values()
-    if (oldest && oldest.until <= now) giveUp(oldest)
-    if (repairs.size >= repairsMax) {
-      return warn(`${repairsMax} cache deletions are pending, so further ones are dropped; old values may stay`)
-    }
+    if (oldest && oldest.until <= clock()) giveUp(oldest)
+    if (repairs.size >= pendingMax) return false
 
-    repairs.set(path, repair)
+    repairs.set(nameOfRepair(repair), repair)
     inBackground(run(repair))
+    return true
   }
 
   async function run(repair: Repair): Promise<void> {
@@ -1873,16 +1976,18 @@ function cacheChangesOver({ askForVerdict, hasNodes, inBackground, onReset, stan
   }
 
   async function tryOnce(repair: Repair): Promise<void> {
-    const leave = await Promise.resolve(places.take(repair)).catch(() => undefined)
+    const leave = await Promise.resolve(placesOf(repair).take(repair)).catch(() => undefined)
     if (!leave) return
 
     try {
       // In a process that was frozen, the pause ends before the deadline's timer fires.
       if (clock() >= repair.until) giveUp(repair)
-      if (!isPending(repair) || isBeingSet(repair.path)) return
+      const { path, leaseName } = repair
+      if (!isPending(repair) || !leaseName && isBeingSet(path)) return
       const request = new AbortController()
       void new Promise<void>(resolve => { repair.endRequest = resolve }).then(() => request.abort())
-      if (await sendDelete(repair.path, request.signal)) end(repair)
+      const sent = leaseName ? giveBackByName(path, leaseName, request.signal) : sendDelete(path, request.signal)
+      if (await sent) end(repair)
     } finally {
       leave()
     }
@@ -1890,16 +1995,18 @@ function cacheChangesOver({ askForVerdict, hasNodes, inBackground, onReset, stan
 
   function giveUp(repair: Repair): void {
     if (!isPending(repair)) return
-    warn(`gave up on DELETE ${repair.path} after ${repairTime / 1000} s; old values may stay in the cache`, 'repair')
+    if (!repair.leaseName) {
+      warn(`gave up on DELETE ${repair.path} after ${repairTime / 1000} s; old values may stay in the cache`, 'repair')
+    }
     end(repair)
   }
 
   function end(repair: Repair): void {
     if (!isPending(repair)) return
-    repairs.delete(repair.path)
+    repairs.delete(nameOfRepair(repair))
     repair.endRequest?.()
     repair.endPause?.()
-    places.dismiss(repair, 'the repair has ended')
+    placesOf(repair).dismiss(repair, 'the repair has ended')
   }
 
   return {
@@ -1907,14 +2014,27 @@ function cacheChangesOver({ askForVerdict, hasNodes, inBackground, onReset, stan
       change(path, true, () => askForVerdict('PUT', `${path}?${query}`, { body, patience: storeTime })),
     /** `path` names a key, or has a tag or prefix in its query. */
     remove: (path: string) => change(path, false, () => sendDelete(path)),
+    giveBack,
+    /** For a caller that may hold a lease without knowing its token. */
+    giveBackLater(path: string, leaseName: string): void {
+      maybeBegin({ path, leaseName, failed: 0, dueAt: clock(), until: clock() + repairTime }, leaseRepairsMax)
+    },
   }
 }
 
 // ---- The cache ----
 
-const leaseField = 'X-Tribe-Refresh'
 /** How long a load may take, and so how long others wait for it. */
-const loadTime = 20_000
+const loadTimeDefault = '20s'
+/** A node grants no longer lease, and lets no request wait for longer. */
+const loadTimeMax = 600_000
+const loadWaitMax = 60_000
+/** A wait that ends before this share of its time was ended by the node, because the load has failed. */
+const fullWaitShare = 0.9
+/** Keys whose slow loads a process remembers. */
+const slowKeysMax = 1000
+/** Only so many loads of a key count, because callers wait for the whole lease of a loader that has crashed. */
+const recentLoadsMax = 5
 /** Characters of JSON that a process remembers, in case no node answers. */
 const memoryMax = 8_000_000
 /** What was changed elsewhere is not heard of during an outage, so a remembered value counts for a minute at most. */
@@ -1923,9 +2043,12 @@ const memoryTime = 60_000
 const batchValueMax = 16_000
 let loadCount = 0
 
-/** How a value is stored: for how many milliseconds, and the query of its PUT. */
+/** How a value is stored: for how many milliseconds, within how many it must be loaded, and the query of its PUT. */
 interface Storing {
   ttl: number
+  loadTime: number
+  /** The caller's own, which slow loads have not raised. */
+  loadTimeMin: number
   query: string
 }
 
@@ -1939,6 +2062,8 @@ function cacheOver(connection: Connection, hidden: HiddenWork) {
   const memory = new Map<string, { text: string; until: number }>()
   let memorySize = 0
   const loading = new Map<string, { found: Found; until: number }>()
+  /** Twice the time of each slow key's recent loads. Renewing a lease could store old data after a deletion. */
+  const learnedLoadTimes = new Map<string, number[]>()
   /** Rises with each change by this process, so that a load which began before it is not remembered. */
   let changes = 0
   connection.onReset(hasChanged)
@@ -1973,18 +2098,25 @@ function cacheOver(connection: Connection, hidden: HiddenWork) {
     (memory.get(key)?.text.length ?? 0) > batchValueMax ? undefined : readTogether(key)
 
   /** Undefined, after a warning: nothing can be stored with these options. */
-  function readOptions(call: string, options: CacheOptions): Storing | undefined {
-    checkOptions(call, options, 'ttl stale tags')
+  function readOptions(call: string, key: string, options: RefreshOptions): Storing | undefined {
+    checkOptions(call, options, call === 'set' ? 'ttl stale tags' : 'ttl stale tags loadTime')
     try {
       const ttl = inMilliseconds(options.ttl ?? Infinity, 'ttl')
       const stale = inMilliseconds(options.stale ?? 0, 'stale')
       if (ttl <= 0) throw new Error(`ttl: ${options.ttl} is over at once`)
+      const loadTime = inMilliseconds(options.loadTime ?? loadTimeDefault, 'loadTime')
+      if (loadTime <= 0 || loadTime > loadTimeMax) {
+        throw new Error(`loadTime: expected more than 0 and up to 10 minutes, got ${options.loadTime}`)
+      }
       const query = [
         ttl < Infinity && `ttl=${spanText(ttl)}`,
         ttl < Infinity && stale > 0 && `stale=${spanText(Math.min(stale, 3650 * 86_400_000))}`,
         options.tags?.length && `tags=${[options.tags].flat().map(segment)}`,
       ]
-      return { ttl, query: query.filter(part => part).join('&') }
+      return {
+        ttl, loadTime: Math.max(loadTime, ...learnedLoadTimes.get(key) ?? []), loadTimeMin: loadTime,
+        query: query.filter(part => part).join('&'),
+      }
     } catch (error) {
       warn(`${call} caches nothing: ${describe(error).message}`)
       return undefined
@@ -2000,19 +2132,44 @@ function cacheOver(connection: Connection, hidden: HiddenWork) {
     }
   }
 
-  const giveBack = (key: string, lease: string) =>
-    tryToAsk('DELETE', `/v1/cache/${segment(key)}/refresh`, { headers: { [leaseField]: lease }, insist: true })
+  const giveBack = (key: string, lease: string) => cacheChanges.giveBack(`/v1/cache/${segment(key)}`, lease)
 
-  async function store(key: string, text: string, { query }: Storing, lease: string): Promise<void> {
-    const answer = await tryToAsk('PUT', `/v1/cache/${segment(key)}?${query}`, {
+  /** For requests that were given up. If a node has not said what became of one, the lease is looked up by its name. */
+  async function giveBackUnknown(key: string, leaseName: string, lateAnswers: Promise<Answer | undefined>[]) {
+    const answers = await Promise.all(lateAnswers)
+    if (answers.every(answer => answer && answer.status < 500)) return
+    cacheChanges.giveBackLater(`/v1/cache/${segment(key)}`, leaseName)
+  }
+
+  function learnLoadTime(key: string, took: number, { loadTimeMin }: Storing) {
+    const newest = Math.min(Math.ceil(2 * took), loadTimeMax)
+    const recent = [...learnedLoadTimes.get(key) ?? [], newest].slice(-recentLoadsMax)
+    learnedLoadTimes.delete(key)
+    if (Math.max(...recent) <= loadTimeMin) return
+
+    learnedLoadTimes.set(key, recent)
+    for (const oldest of learnedLoadTimes.keys()) {
+      if (learnedLoadTimes.size <= slowKeysMax) break
+      learnedLoadTimes.delete(oldest)
+    }
+  }
+
+  async function store(key: string, text: string, storing: Storing, lease: string, took: number): Promise<void> {
+    const answer = await tryToAsk('PUT', `/v1/cache/${segment(key)}?${storing.query}`, {
       body: text, patience: storeTime, headers: { [leaseField]: lease },
     })
     // Others would wait for a value that does not come.
     if (!answer) await giveBack(key, lease)
+    if (answer?.status === 409 && took >= storing.loadTime) {
+      const times = `its load took ${Math.round(took)} ms, and had ${storing.loadTime} ms`
+      const advice = took < loadTimeMax ? 'set loadTime' : 'compute it in a job, and store it with set'
+      warn(`the value of '${key}' was not cached: ${times}; ${advice}`, 'late value')
+    }
   }
 
   async function loadAndStore(key: string, load: () => unknown, storing: Storing, lease?: string | null): Found {
     const before = changes
+    const began = clock()
     let text: string | undefined
     try {
       const value = await load()
@@ -2022,8 +2179,10 @@ function cacheOver(connection: Connection, hidden: HiddenWork) {
     } finally {
       if (lease && text === undefined) await handOverOrFinish(giveBack(key, lease))
     }
+    const took = clock() - began
+    learnLoadTime(key, took, storing)
     if (changes === before) remember(key, text, storing.ttl)
-    if (lease) await handOverOrFinish(store(key, text, storing, lease))
+    if (lease) await handOverOrFinish(store(key, text, storing, lease, took))
     return () => decode(text!)
   }
 
@@ -2063,9 +2222,9 @@ function cacheOver(connection: Connection, hidden: HiddenWork) {
 
   async function findOrLoad(key: string, load: () => unknown, storing: Storing): Found {
     // A request that was given up may still get the lease, and this caller must not wait for itself.
-    let mayHoldLease = false
+    const lateAnswers: Promise<Answer | undefined>[] = []
     function onGivenUp(late: Promise<Answer | undefined>) {
-      mayHoldLease = true
+      lateAnswers.push(late)
       inBackground(late.then(async answer => {
         const lease = answer?.headers.get(leaseField)
         if (lease) await giveBack(key, lease)
@@ -2074,14 +2233,20 @@ function cacheOver(connection: Connection, hidden: HiddenWork) {
 
     // One caller gets the lease and loads; the others ask again and wait for the value. The first question finds out,
     // without that wait, whether the node hangs.
-    const path = `/v1/cache/${segment(key)}?refresh=${spanText(loadTime)}`
+    const path = `/v1/cache/${segment(key)}?refresh=${spanText(storing.loadTime)}`
     // Bun and Deno repeat a request unseen when its connection breaks, and the node knows the repeat by this name. It
     // is not random, because Next.js forbids random numbers during a prerender.
-    const headers = { [leaseField]: `${performance.timeOrigin}-${performance.now()}-${++loadCount}` }
+    const leaseName = `${performance.timeOrigin}-${performance.now()}-${++loadCount}`
+    const headers = { [leaseField]: leaseName }
     let answer = await freshHit(key) ?? await tryToAsk('GET', path, { headers, onGivenUp })
-    if (answer?.status === 404 && !answer.headers.has(leaseField) && !mayHoldLease) {
-      answer = await tryToAsk('GET', `${path}&wait=${spanText(loadTime)}`, { headers, wait: loadTime, onGivenUp })
+    let left = storing.loadTime
+    while (left > 0 && answer?.status === 404 && !answer.headers.has(leaseField) && !lateAnswers.length) {
+      const [wait, began] = [Math.min(left, loadWaitMax), clock()]
+      answer = await tryToAsk('GET', `${path}&wait=${spanText(wait)}`, { headers, wait, onGivenUp })
+      left = clock() - began >= wait * fullWaitShare ? left - wait : 0
     }
+    if (!answer && lateAnswers.length) inBackground(giveBackUnknown(key, leaseName, lateAnswers))
+
     const lease = answer?.headers.get(leaseField)
     if (answer?.status === 200) {
       const { text } = answer
@@ -2095,13 +2260,13 @@ function cacheOver(connection: Connection, hidden: HiddenWork) {
   }
 
   /** Joins the load that this process has under way. If that takes too long, callers share one more. */
-  function share(key: string, begin: () => Found, isPatient = false): Found {
+  function share(key: string, loadTime: number, begin: () => Found, isPatient = false): Found {
     const other = loading.get(key)
     const left = (other?.until ?? 0) - clock()
     if (other && left > 0 && !isBuilding()) {
       // A redirect or a prerender belongs to the request that began the load.
       const joined = other.found.catch(error => isSignal(error) ? begin() : Promise.reject(error))
-      return isPatient ? joined : within(left + 10, joined, () => share(key, begin, true))
+      return isPatient ? joined : within(left + 10, joined, () => share(key, loadTime, begin, true))
     }
     const found = begin().finally(() => {
       if (loading.get(key)?.found === found) loading.delete(key)
@@ -2127,12 +2292,17 @@ function cacheOver(connection: Connection, hidden: HiddenWork) {
   }
 
   return {
-    async cacheWithRefresh<Value>(key: string, load: () => Value | Promise<Value>, options: CacheOptions = {}) {
-      const storing = readOptions('cacheWithRefresh', options)
-      return storing ? (await share(key, () => findOrLoad(key, load, storing)))() as Value : load()
+    async cacheWithRefresh<Value>(key: string, load: () => Value | Promise<Value>, options: RefreshOptions = {}) {
+      if (isAmbiguousKey(key)) {
+        warnOfKeys('cacheWithRefresh caches nothing', [key], warn)
+        return load()
+      }
+      const storing = readOptions('cacheWithRefresh', key, options)
+      return storing ? (await share(key, storing.loadTime, () => findOrLoad(key, load, storing)))() as Value : load()
     },
 
     async get<Value>(key: string) {
+      warnOfKeys('get', [key], warn)
       const answer = await freshHit(key) ?? await tryToAsk('GET', `/v1/cache/${segment(key)}`)
       if (answer?.status === 200) rememberAnswer(key, answer)
       else if (answer) forget(key)
@@ -2141,7 +2311,8 @@ function cacheOver(connection: Connection, hidden: HiddenWork) {
     },
 
     async set(key: string, value: unknown, options: CacheOptions = {}) {
-      const storing = readOptions('set', options)
+      warnOfKeys('set', [key], warn)
+      const storing = readOptions('set', key, options)
       const text = textOf(value)
       if (!storing || text === undefined) return false
       const isStored = await cacheChanges.put(`/v1/cache/${segment(key)}`, storing.query, text)
@@ -2150,10 +2321,14 @@ function cacheOver(connection: Connection, hidden: HiddenWork) {
       return isStored || !hasNodes()
     },
 
-    del: (key: string) => remove(`/v1/cache/${segment(key)}`, key),
+    del(key: string): Promise<boolean> {
+      warnOfKeys('del', [key], warn)
+      return remove(`/v1/cache/${segment(key)}`, key)
+    },
 
     async invalidate(values: { tag?: string | readonly string[]; prefix?: string }): Promise<boolean> {
       checkOptions('invalidate', values, 'tag prefix')
+      warnOfKeys('invalidate', [values.tag, values.prefix].flat(), warn)
       const prefix = values.prefix === undefined ? [] : [`prefix=${segment(values.prefix)}`]
       // A node takes one tag in a request.
       const queries = values.tag === undefined ? [prefix]
@@ -2283,6 +2458,20 @@ class StepSpans {
 //
 // Each takes its library as an argument, so that the client imports nothing.
 
+const traceparentForm = /^[\da-f]{2}-([\da-f]{32})-([\da-f]{16})-([\da-f]{2})/
+
+/** The context of a job. On Vercel, the last propagator replaces the extracted span with the current request's. */
+function extractContext(api: any, from: TraceContext): unknown {
+  const extracted = api.propagation.extract(api.ROOT_CONTEXT, from)
+  const [, traceId, spanId, flags] = traceparentForm.exec(from.traceparent ?? '') ?? []
+  if (!traceId || api.trace.getSpanContext(extracted)?.traceId === traceId) return extracted
+
+  return api.trace.setSpanContext(extracted, {
+    traceId, spanId, traceFlags: parseInt(flags!, 16), isRemote: true,
+    ...from.tracestate && { traceState: api.createTraceState?.(from.tracestate) },
+  })
+}
+
 /**
  * A tracer for `traceJobs`. `api` is the module `@opentelemetry/api`.
  *
@@ -2298,10 +2487,11 @@ function openTelemetryTracer(api: any): Tracer {
 
     span({ kind, name, attributes, from }, work) {
       const isRun = kind === 'process'
-      const parent = isRun ? api.propagation.extract(api.ROOT_CONTEXT, from ?? {}) : api.context.active()
+      const parent = !isRun ? api.context.active() : from ? extractContext(api, from) : api.ROOT_CONTEXT
       const linked = isRun ? [parent, api.context.active()].map(each => api.trace.getSpanContext(each)) : []
       const kinds = { send: api.SpanKind.PRODUCER, process: api.SpanKind.CONSUMER, step: api.SpanKind.INTERNAL }
-      const options = { kind: kinds[kind], attributes, links: linked.filter(Boolean).map(context => ({ context })) }
+      const links = linked.filter(Boolean).map(context => ({ context }))
+      const options = { kind: kinds[kind], attributes, links, ...isRun && !from && { root: true } }
 
       return api.trace.getTracer('tribe').startActiveSpan(name, options, parent, (span: any) => {
         function fail(error: unknown): void {
@@ -2444,6 +2634,46 @@ class DebounceOrder {
   }
 }
 
+// ---- Dividing the jobs of `enqueueMany` among requests ----
+
+/** A node takes 1,000 jobs and 4 MiB of payloads at once. */
+const batchJobsMax = 1000
+const batchBytesMax = 3 << 20
+
+interface PreparedJob {
+  /** Its place in the caller's list. */
+  index: number
+  type: string
+  queue: string
+  /** JSON, so that the caller's later changes do not reach it. */
+  text: string
+  idempotencyKey: string | undefined
+  isTraced: boolean
+}
+
+const mayShareRequest = (first: PreparedJob, other: PreparedJob): boolean =>
+  first.isTraced === other.isTraced && !first.idempotencyKey && !other.idempotencyKey
+
+/** A request has one trace and one idempotency key, and is atomic in one queue. Each queue's jobs keep their order. */
+function splitIntoBatches(jobs: PreparedJob[]): PreparedJob[][] {
+  const batches: PreparedJob[][] = []
+  const lastOfQueue = new Map<string, { jobs: PreparedJob[]; bytes: number }>()
+  for (const job of jobs) {
+    const bytes = new TextEncoder().encode(job.text).length
+    const last = lastOfQueue.get(job.queue)
+    const hasRoom = last && last.jobs.length < batchJobsMax && last.bytes + bytes <= batchBytesMax
+    if (hasRoom && mayShareRequest(last.jobs[0]!, job)) {
+      last.jobs.push(job)
+      last.bytes += bytes
+    } else {
+      const batch = [job]
+      batches.push(batch)
+      lastOfQueue.set(job.queue, { jobs: batch, bytes })
+    }
+  }
+  return batches
+}
+
 // ---- Jobs ----
 
 /** How long a node takes to start again: so long a request is tried before it fails. */
@@ -2506,6 +2736,19 @@ const isUnknownMember = (error: any, name: string): boolean =>
 const needsNewerNodes = (call: string, consequence = ''): TribeError =>
   new TribeError(`${call} needs Tribe 0.9.0 on all nodes${consequence}`, 503, 'upgrade_pending')
 
+/** The request needs the operator's `tribe upgrade finish`, so another try soon is no use. */
+const awaitsFinish = (error: any): boolean =>
+  error?.code === 'upgrade_pending' && error.message.includes('tribe upgrade finish')
+
+/** Says what is missing if an older node has refused an option of a job as unknown. */
+function explainOlderNode(error: any): never {
+  const unknownOption = /(?: (?:\/jobs\/\d+)?\/(debounce|replace)|\/(expiresIn)) unknown member/
+  const option = error?.status === 422 && unknownOption.exec(error.message)?.slice(1).join('')
+  if (!option) throw error
+  const needs = option === 'debounce' ? '0.8.0 on all nodes' : '0.10.0 on all nodes, and then `tribe upgrade finish`'
+  throw new TribeError(`${option} needs Tribe ${needs}`, 503, 'upgrade_pending')
+}
+
 /** The option `unique` as a node takes it. Members that the client does not know are left for the node to refuse. */
 function uniqueOf(unique: NonNullable<EnqueueOptions['unique']>): object {
   if (typeof unique !== 'object' || !unique) return { key: unique, until: 'finished' }
@@ -2523,19 +2766,22 @@ function debounceOf(debounce: NonNullable<EnqueueOptions['debounce']>): object {
 
 /** A job as a node takes it. */
 function jobOf(type: string, payload: unknown, options: EnqueueOptions, warn: (text: string) => void): object {
-  const { delay, unique, debounce, ...rest } = options
+  const { delay, unique, debounce, expiresIn, ...rest } = options
   // JSON would turn it into null, which means now.
   if (rest.runAt instanceof Date && Number.isNaN(+rest.runAt)) throw optionError('runAt is an invalid Date')
   const { text, hasTypes } = encode(payload, false, warn)
-  // A debounced job keeps its first tags, and may get a payload with marks later.
-  const isTyped = hasTypes || debounce != null
+  // A debounced or replaced job keeps its first tags, and may get a payload with marks later.
+  const isTyped = hasTypes || debounce != null || rest.replace != null
   warnOfLosses([rest.onComplete, rest.onDead], warn)
+  const keys = [Object(unique).key ?? unique, debounce?.key, rest.replace, rest.limit?.key, rest.tags]
+  warnOfKeys(`the job '${type}'`, keys, warn)
   return {
     type, payload, ...rest,
     ...isTyped && { payload: JSON.parse(text ?? 'null'), tags: [...rest.tags ?? [], typedTag] },
     ...delay !== undefined && { delay: spanText(Math.max(inMilliseconds(delay, 'delay'), 0)) },
     ...unique !== undefined && { unique: uniqueOf(unique) },
     ...debounce != null && { debounce: debounceOf(debounce) },
+    ...expiresIn != null && { expiresIn: spanText(inMilliseconds(expiresIn, 'expiresIn')) },
   }
 }
 
@@ -2557,6 +2803,13 @@ interface JobPage {
   next: string | null
 }
 
+interface Tagged {
+  tag: string
+  queue?: string
+}
+
+const enqueuedOf = ({ id, duplicate }: Enqueued): Enqueued => ({ id, duplicate: duplicate === true })
+
 type JobRequests = ReturnType<typeof jobRequestsOver>
 
 function jobRequestsOver({ ask, onReset }: Connection) {
@@ -2573,7 +2826,8 @@ function jobRequestsOver({ ask, onReset }: Connection) {
         if (answer.status >= 300) throw problemOf(answer)
         return JSON.parse(answer.text || '{}')
       } catch (error) {
-        if (!isPassing(error) || question.isLasting?.(error) || clock() + pause > deadline || question.signal?.aborted) throw error
+        if (!isPassing(error) || awaitsFinish(error) || question.isLasting?.(error)) throw error
+        if (clock() + pause > deadline || question.signal?.aborted) throw error
       }
       await sleep(pause * (0.5 + Math.random() / 2))
     }
@@ -2591,7 +2845,7 @@ function jobRequestsOver({ ask, onReset }: Connection) {
       outages.delete(queue)
       return answer
     } catch (error) {
-      // A refused debounce says nothing about the queue's other requests.
+      // A refused option says nothing about the queue's other requests.
       const awaitsUpgrade = error instanceof TribeError && error.code === 'upgrade_pending'
       if (isPassing(error) && !awaitsUpgrade) outages.add(queue)
       throw error
@@ -2614,21 +2868,38 @@ function jobsOver({ warn, checkOptions, standIn }: Connection, { insist, askQueu
 
   const debounceOrder = new DebounceOrder()
 
-  async function add(queue: string, job: object, given: EnqueueHeaders, isEarly?: boolean): Promise<Enqueued> {
+  function post(route: string, queue: string, content: object, given: EnqueueHeaders, isEarly?: boolean) {
     const { idempotencyKey, trace } = given
-    const path = `/v1/jobs${idempotencyKey ? '' : '?keyFor=10m'}`
+    const path = `${route}${idempotencyKey ? '' : '?keyFor=10m'}`
     const headers = { ...idempotencyHeader(idempotencyKey), ...trace }
-    const { id, duplicate } = await askQueue(queue, path, job, { headers }, isEarly).catch(error => {
-      if (!isUnknownMember(error, 'debounce')) throw error
-      throw new TribeError('debounce needs Tribe 0.8.0 on all nodes', 503, 'upgrade_pending')
+    return askQueue(queue, path, content, { headers }, isEarly).catch(explainOlderNode)
+  }
+
+  async function add(queue: string, job: object, given: EnqueueHeaders, isEarly?: boolean): Promise<Enqueued> {
+    return enqueuedOf(await post('/v1/jobs', queue, job, given, isEarly))
+  }
+
+  function prepare({ type, payload, idempotencyKey, trace, ...options }: JobToEnqueue, index: number): PreparedJob {
+    const text = JSON.stringify(jobOf(type, payload, options, warn))
+    warnOfKeys(`the job '${type}'`, [idempotencyKey], warn)
+    return { index, type, queue: options.queue ?? 'default', text, idempotencyKey, isTraced: trace !== false }
+  }
+
+  /** A job that is alone goes as from `enqueue`, because an idempotency key covers the bytes of its request. */
+  function addBatch(batch: PreparedJob[]): Promise<Enqueued[]> {
+    const { type, queue, idempotencyKey, isTraced } = batch[0]!
+    const jobs = batch.map(job => JSON.parse(job.text))
+    return runInSpan(sendSpanOf(type, queue), async () => {
+      const given = { idempotencyKey, trace: isTraced ? traceHeader() : {} }
+      if (jobs.length === 1) return [await add(queue, jobs[0], given)]
+      return (await post('/v1/jobs/batch', queue, { jobs }, given)).results.map(enqueuedOf)
     })
-    return { id, duplicate: duplicate === true }
   }
 
   function addDebounced(queue: string, job: object, given: EnqueueHeaders): Promise<Enqueued> {
     // The caller may change its objects while the call waits.
     const copy = JSON.parse(JSON.stringify(job))
-    const key = JSON.stringify([queue, copy.type, copy.debounce.key])
+    const key = JSON.stringify([queue, copy.type, copy.debounce?.key ?? copy.replace])
     const options = given.idempotencyKey ? undefined : JSON.stringify({ ...copy, payload: undefined })
     const isEarly = !hasOutage(queue)
     return debounceOrder.send(key, options, () => add(queue, copy, given, isEarly))
@@ -2664,22 +2935,26 @@ function jobsOver({ warn, checkOptions, standIn }: Connection, { insist, askQueu
     return (await askAbout(id, '/notify', content))?.state === 'notified'
   }
 
-  /** If some queues cannot be searched, it notifies the jobs of the others and then throws. */
-  async function notifyTagged({ tag, queue }: { tag: string; queue?: string }, content: object): Promise<boolean> {
-    const answers: { isFinished: boolean; isNotified: boolean }[] = []
+  /** If some queues cannot be searched, it visits the jobs of the others and then throws. */
+  async function visitTagged({ tag, queue }: Tagged, filter: string, visit: (job: JobDetails) => Promise<void>) {
     let isPartial = false
     // A page may be empty before the end of its list.
     for (let cursor: string | undefined = ''; cursor != null;) {
       const query: string = `tag=${segment(tag)}${queue ? `&queue=${segment(queue)}` : ''}${cursor && `&cursor=${segment(cursor)}`}`
-      const page = await insist(`/v1/jobs?${query}`, undefined, clock() + restartTime)
-      await Promise.all(page.items.map(async ({ id, state }: JobDetails) => {
-        const isNotified = await notify(id, content)
-        answers.push({ isFinished: ['completed', 'dead', 'cancelled'].includes(state), isNotified })
-      }))
+      const page = await insist(`/v1/jobs?${query}${filter}`, undefined, clock() + restartTime)
+      await Promise.all(page.items.map(visit))
       isPartial ||= page.missing?.length > 0
       cursor = page.next
     }
     if (isPartial) throw new TribeError(`Some queues could not be searched for the tag '${tag}'`, 503, 'no_quorum')
+  }
+
+  async function notifyTagged(jobs: Tagged, content: object): Promise<boolean> {
+    const answers: { isFinished: boolean; isNotified: boolean }[] = []
+    await visitTagged(jobs, '', async ({ id, state }) => {
+      const isNotified = await notify(id, content)
+      answers.push({ isFinished: ['completed', 'dead', 'cancelled'].includes(state), isNotified })
+    })
 
     // A job that ended long ago may have had the same tag and the same notification.
     const unfinished = answers.filter(answer => !answer.isFinished)
@@ -2689,9 +2964,10 @@ function jobsOver({ warn, checkOptions, standIn }: Connection, { insist, askQueu
   return {
     async enqueue(type: string, payload: unknown, { idempotencyKey, trace, ...options }: EnqueueOptions = {}) {
       const job = jobOf(type, payload, options, warn)
+      warnOfKeys(`the job '${type}'`, [idempotencyKey], warn)
       const queue = options.queue ?? 'default'
       // An imitated node takes each call at once, so none can overtake another.
-      const send = options.debounce != null && !standIn() ? addDebounced : add
+      const send = (options.debounce ?? options.replace) != null && !standIn() ? addDebounced : add
       return runInSpan(sendSpanOf(type, queue), async span => {
         const answer = await send(queue, job, { idempotencyKey, trace: trace === false ? {} : traceHeader() })
         span.set('messaging.message.id', answer.id)
@@ -2699,10 +2975,26 @@ function jobsOver({ warn, checkOptions, standIn }: Connection, { insist, askQueu
       })
     },
 
+    async enqueueMany(jobs: Iterable<JobToEnqueue>): Promise<Enqueued[]> {
+      const prepared = [...jobs].map(prepare)
+      const answers: Enqueued[] = []
+      try {
+        for (const batch of splitIntoBatches(prepared)) {
+          const added = await addBatch(batch)
+          batch.forEach(({ index }, place) => { answers[index] = added[place]! })
+        }
+      } catch (error) {
+        if (error instanceof TribeError) error.ids = prepared.map(({ index }) => answers[index]?.id ?? null)
+        throw error
+      }
+      return answers
+    },
+
     async schedule(id: string, cron: string, type: string, payload?: unknown, options: ScheduleOptions = {}) {
       const { queue, timeZone, misfire, ...rest } = options
       const content = { cron, timeZone, misfire, job: jobOf(type, payload, rest, warn) }
       const { next } = await insist(schedulePath(id, queue), content, clock() + restartTime, { method: 'PUT' })
+        .catch(explainOlderNode)
       return standIn() ? { get next(): string[] { throw notImitated('the ticks of a schedule') } } : { next }
     },
 
@@ -2724,10 +3016,17 @@ function jobsOver({ warn, checkOptions, standIn }: Connection, { insist, askQueu
       const query = [...given, ['with', 'lastError,payload,result'], ['limit', listPageSize]]
         .map(([name, value]) => `${name}=${segment(value)}`).join('&')
 
+      // Such a list is in the order of a time that changes, so a job that the caller retries can join its end again.
+      const seen = filter.state ? new Set<string>() : undefined
+
       // A page may be empty before the end of its list.
       for (let cursor: string | null = ''; cursor != null;) {
         const { items, next }: JobPage = await listPage(query + (cursor && `&cursor=${segment(cursor)}`))
-        for (const job of items) yield { ...job, payload: payloadOf(job) as Payload }
+        for (const job of items) {
+          if (seen?.has(job.id)) continue
+          seen?.add(job.id)
+          yield { ...job, payload: payloadOf(job) as Payload }
+        }
         cursor = next
       }
     },
@@ -2736,6 +3035,19 @@ function jobsOver({ warn, checkOptions, standIn }: Connection, { insist, askQueu
       // `ids.map(cancelJob)` passes an index.
       if (typeof options !== 'number') checkOptions('cancelJob', options ?? {}, 'children')
       return options?.children ? cancelFamily(id) : await askAbout(id, '/cancel', {}) !== null
+    },
+
+    async cancelJobs(jobs: Tagged): Promise<number> {
+      // A filter that was ignored would cancel too many.
+      if (!isJobName(jobs?.tag) || Object.keys(jobs).some(name => name !== 'tag' && name !== 'queue')) {
+        throw optionError('cancelJobs takes { tag } or { tag, queue }')
+      }
+      warnOfKeys('cancelJobs', [jobs.tag], warn)
+      let count = 0
+      await visitTagged(jobs, '&state=unfinished', async ({ id }) => {
+        if (await askAbout(id, '/cancel', {})) count++
+      })
+      return count
     },
 
     async retryJob(id: string, options?: { safe?: boolean }): Promise<boolean> {
@@ -2755,7 +3067,7 @@ function jobsOver({ warn, checkOptions, standIn }: Connection, { insist, askQueu
       })
     },
 
-    async notifyJob(job: string | { tag: string; queue?: string }, name: string, data?: unknown) {
+    async notifyJob(job: string | Tagged, name: string, data?: unknown) {
       const content = { name, result: stepResultOf(data, warn) }
       if (typeof job === 'string') return job !== '' && notify(job, content)
       if (!isJobName(job?.tag)) throw optionError("notifyJob needs a job's id, or { tag }")
@@ -3007,6 +3319,8 @@ interface RunSettings extends RunLimits {
   /** Called when the function of a `step.try` starts. */
   beginTry(name: string): HiddenCall
   onSavedFailure(error: unknown): void
+  /** A wait may end the lease. Never rejects. */
+  beforeWait(): Promise<void> | undefined
 }
 
 const tryAttemptsDefault = 3
@@ -3033,9 +3347,11 @@ function deadlineOf(until: Deadline): object {
 /** Names the upgrade that a request waits for, if an older node or a cluster with such nodes has refused it. */
 function missingUpgrade(error: any, route: StepRoute, { on, children }: WaitCause = {}): string | undefined {
   const isPending = error?.code === 'upgrade_pending'
-  if (route === 'children' && (isPending || error?.code === 'no_such_route')) return 'step.spawn needs Tribe 0.8.0'
-  if (children && (isPending || isUnknownMember(error, 'children'))) return 'step.join needs Tribe 0.8.0'
-  if (on && (isPending || isUnknownMember(error, 'on'))) return 'step.waitForAny needs Tribe 0.5.0'
+  const needs = (call: string, version: string): string => `${call} needs Tribe ${version} on all nodes`
+  if (awaitsFinish(error)) return `step.spawn is refused (${error.message})`
+  if (route === 'children' && (isPending || error?.code === 'no_such_route')) return needs('step.spawn', '0.8.0')
+  if (children && (isPending || isUnknownMember(error, 'children'))) return needs('step.join', '0.8.0')
+  if (on && (isPending || isUnknownMember(error, 'on'))) return needs('step.waitForAny', '0.5.0')
   return undefined
 }
 
@@ -3075,6 +3391,11 @@ class Run {
   constructor(settings: RunSettings) {
     this.settings = settings
     this.end = new RunEnd(settings)
+  }
+
+  /** A node counts attempts from the last new result. */
+  get attempt(): number {
+    return this.end.hasSaved ? 1 : this.settings.attempt
   }
 
   /** Calls the handler. Resolves when it has ended or is stopped, and its open steps have finished. */
@@ -3240,11 +3561,10 @@ class Run {
   }
 
   private isFinalFailure(error: unknown, attempts: number): boolean {
-    const { attempt, maxAttempts, controller, waitsForBreakers } = this.settings
+    const { maxAttempts, controller, waitsForBreakers } = this.settings
     if (!this.maySaveFailures || controller.signal.aborted) return false
     if (isSignal(error) || isNotImitated(error) || waitsForBreakers && isBreakerOpen(error)) return false
-    // A node counts attempts from the last new result.
-    return isDiscard(error) || (this.end.hasSaved ? 1 : attempt) >= Math.min(attempts, maxAttempts)
+    return isDiscard(error) || this.attempt >= Math.min(attempts, maxAttempts)
   }
 
   private async saveFailure(name: string, label: string, error: unknown, call: HiddenCall): Promise<StoredStep> {
@@ -3306,6 +3626,8 @@ class Run {
     this.checkGoesOn()
     if (found && found.state !== 'waiting') return found
 
+    await this.settings.beforeWait()
+    this.checkGoesOn()
     const step: StoredStep = await this.ask('wait', label, { name, ...cause, ...deadline })
     if (step.state !== 'waiting') return step
     this.stop = { word: 'wait' }
@@ -3339,7 +3661,7 @@ class Run {
       return await insist(`/v1/jobs/${segment(id)}/${route}`, content && { token, ...content }, deadline, question)
     } catch (error) {
       if (isLasting(error)) {
-        warn(`${missingUpgrade(error, route, content)} on all nodes; until then its job tries again each minute`)
+        warn(`${missingUpgrade(error, route, content)}; until then its job tries again each minute`)
         this.stop ??= { word: 'release', report: { retryIn: '1m' } }
         throw stopped
       }
@@ -3380,9 +3702,99 @@ class Run {
   }
 }
 
+// ---- The progress of a run ----
+//
+// Only the newest value counts, so a handler may report as often as it likes. One request is under way at a time, or an
+// older value could overtake a newer one. No report ever fails a job.
+
+/** Milliseconds from the start of one request to that of the next. */
+const progressInterval = 1000
+
+interface ProgressSettings {
+  /** Without an interval, no timer is set. */
+  interval: number
+  send(value: unknown): Promise<unknown>
+  warn(text: string, topic: string): void
+}
+
+class ProgressReports {
+  private readonly settings: ProgressSettings
+  /** The JSON of the newest value, unless that has been sent. */
+  private unsent: string | undefined
+  private sending: Promise<void> | undefined
+  private sentAt = -Infinity
+  private timer: Timer | undefined
+  private hasEnded = false
+
+  constructor(settings: ProgressSettings) {
+    this.settings = settings
+  }
+
+  /** The handler's `job.progress`. */
+  readonly report = (value: unknown): void => {
+    if (this.hasEnded) return
+    try {
+      this.unsent = plainJSON(value) ?? 'null'
+    } catch (error) {
+      return this.warnOfLoss(error)
+    }
+    this.maybeSend()
+  }
+
+  /** Sends the newest value without waiting for its turn. Undefined: there is nothing to wait for. */
+  flush(): Promise<void> | undefined {
+    if (this.sending) return this.sending.then(() => this.sendNow())
+    return this.sendNow()
+  }
+
+  /** Sends the last value, and ignores later ones. */
+  end(): Promise<void> | undefined {
+    this.hasEnded = true
+    stopTimer(this.timer)
+    return this.flush()
+  }
+
+  private maybeSend(): void {
+    if (this.hasEnded || this.sending || this.unsent === undefined) return
+    const left = this.sentAt + this.settings.interval - clock()
+    if (left <= 0) return void this.sendNow()
+    this.timer ??= after(left, () => {
+      this.timer = undefined
+      this.maybeSend()
+    })
+  }
+
+  private sendNow(): Promise<void> | undefined {
+    const text = this.unsent
+    if (this.sending || text === undefined) return this.sending
+    this.unsent = undefined
+    this.sentAt = clock()
+    this.sending = this.deliver(text).then(() => {
+      this.sending = undefined
+      this.maybeSend()
+    })
+    return this.sending
+  }
+
+  private async deliver(text: string): Promise<void> {
+    try {
+      if (new TextEncoder().encode(text).length > resultMax) throw new Error('it has more than 64 KiB')
+      await this.settings.send(JSON.parse(text))
+    } catch (error) {
+      if (isPassing(error)) this.unsent ??= text
+      // A lease that has ended is no fault of the value.
+      else if (![404, 409].includes(Object(error).status)) this.warnOfLoss(error)
+    }
+  }
+
+  private warnOfLoss(error: unknown): void {
+    this.settings.warn(`the progress of a job is not kept: ${describe(error).message}`, 'progress')
+  }
+}
+
 // ---- Workers ----
 
-interface LeasedJob extends Omit<Job, 'signal' | 'step'> {
+interface LeasedJob extends Omit<Job, 'signal' | 'step' | 'progress'> {
   queue: string
   token: string
   maxAttempts: number
@@ -3402,6 +3814,8 @@ interface Ending {
   word: 'complete' | 'fail' | 'release' | 'wait'
   report?: object
   error?: unknown
+  /** Of a failure: the attempt's number as a node counts it, which is from the last new result of a step. */
+  attempt?: number
 }
 
 /** Runs a job that is leased, and reports how it ended. */
@@ -3415,10 +3829,25 @@ const planOf = (handler: Handler<never>, options: ProcessOptions): Plan => ({
 const workOptions = 'queue concurrency lease timeout isFailure keepResult waitsForBreakers onError'
 /** How long the lease of a pushed job lasts. The node extends it. */
 const pushLease = 15_000
+/** Milliseconds that a node has for a report of progress. The job's ending waits for the last one. */
+const progressPatience = 2000
 /** After a 429, no job is started for as long as the service asks, up to this time. */
 const pauseMax = 10_000
 /** A job that blocks an idle queue for this many milliseconds probably has no worker. */
 const blockedTimeMax = 5000
+/** A node's default backoff doubles between these two. */
+const backoffBase = 15_000
+const backoffMax = 3_600_000
+
+/**
+ * The pause that the service has asked for, unless the default backoff is longer. `retryIn` replaces the job's backoff,
+ * so a short one would use up all attempts within seconds.
+ */
+function askedPauseOf({ error, attempt }: Ending): { retryIn?: string } {
+  const asked = retryAfterOf(error)
+  if (!asked || !attempt || isDiscard(error)) return {}
+  return asked < Math.min(backoffBase * 2 ** (attempt - 1), backoffMax) ? {} : { retryIn: spanText(asked) }
+}
 
 /**
  * For one call of `processQueue`. After a lease without jobs, the returned function says whether some are worth waiting
@@ -3492,11 +3921,20 @@ function workersOver(connection: Connection, { insist, askQueue }: JobRequests, 
     }
   }
 
+  /** The job of a test's `request` is in no queue, and has no token. */
+  function progressOf({ id, token }: LeasedJob): ProgressReports {
+    const send = async (progress: unknown): Promise<unknown> =>
+      token && insist(`/v1/jobs/${segment(id)}/extend`, { token, progress }, 0, { patience: progressPatience })
+    return new ProgressReports({ interval: standIn() ? 0 : progressInterval, send, warn })
+  }
+
   /** The span covers the run rather than the handler, whose promise stays pending for ever at a wait. */
   function attempt(job: LeasedJob, plan: Plan, controller: AbortController): Promise<Ending> {
     return runInSpan(processSpanOf(job), async span => {
       const spans = new StepSpans()
-      const ending = await runHandler(job, plan, controller, spans)
+      const progress = progressOf(job)
+      const ending = await runHandler(job, plan, controller, spans, progress)
+      await progress.end()
       const failure = ending.word === 'fail' ? { error: ending.error } : undefined
       await spans.endAll(failure)
       if (failure) span.fail(failure.error)
@@ -3505,7 +3943,8 @@ function workersOver(connection: Connection, { insist, askQueue }: JobRequests, 
   }
 
   async function runHandler(
-    job: LeasedJob, plan: Plan, controller: AbortController, spans: StepSpans): Promise<Ending> {
+    job: LeasedJob, plan: Plan, controller: AbortController, spans: StepSpans, progress: ProgressReports,
+  ): Promise<Ending> {
     const { token, payload, ...details } = job
     const { lease, timeout, waitsForBreakers = false, isWorkerEnding = () => false } = plan
 
@@ -3517,7 +3956,7 @@ function workersOver(connection: Connection, { insist, askQueue }: JobRequests, 
     const run = new Run({
       id: job.id, attempt: job.attempt, maxAttempts: job.maxAttempts, token, lease, timeout, waitsForBreakers,
       isWorkerEnding, endsAfterEachStep: standIn()?.replay ?? false, controller, spans, insist, warn,
-      beginTry: name => hidden.beginStep(job.type, name), onSavedFailure: callOnError,
+      beginTry: name => hidden.beginStep(job.type, name), onSavedFailure: callOnError, beforeWait: () => progress.flush(),
     })
     const handle = () => plan.handler(payloadOf(job) as never, {
       ...details,
@@ -3525,6 +3964,7 @@ function workersOver(connection: Connection, { insist, askQueue }: JobRequests, 
       // A wrapper around the handler may put its own signal here.
       set signal(value) { Object.defineProperty(this, 'signal', { value, writable: true }) },
       step: run.step,
+      progress: progress.report,
     })
     try {
       const stop = await limited(timeout, controller, () => run.follow(handle)).catch(error => run.timeOut(error))
@@ -3545,7 +3985,8 @@ function workersOver(connection: Connection, { insist, askQueue }: JobRequests, 
         return { word: 'release', report: { retryIn: '5s' } }
       }
       callOnError(error)
-      return { word: 'fail', report: { error: { class: name, ...words }, ...isDiscard(error) && { retry: false } }, error }
+      const report = { error: { class: name, ...words }, ...isDiscard(error) && { retry: false } }
+      return { word: 'fail', report, error, attempt: run.attempt }
     }
   }
 
@@ -3562,7 +4003,8 @@ function workersOver(connection: Connection, { insist, askQueue }: JobRequests, 
         error => { if ([404, 409].includes(error.status) || clock() > extendedAt + lease) controller.abort() })
     }, lease / 3)
     const ending = await attempt(job, plan, controller).finally(() => clearInterval(heartbeat))
-    return { ...ending, isNoted: await tell(job, ending, lease) }
+    const report = { ...ending.report, ...askedPauseOf(ending) }
+    return { ...ending, isNoted: await tell(job, { ...ending, report }, lease) }
   }
 
   /** Whether a node knows the ending. Tries as long as the lease lasts: what is done but not noted would be done again. */
@@ -3589,6 +4031,8 @@ function workersOver(connection: Connection, { insist, askQueue }: JobRequests, 
     const running = new Set<Promise<unknown>>()
     const isHeldBack = holdWatch(queue, type, insist, warn)
     let [started, pausedUntil, isHeld] = [0, 0, false]
+    /** The last lease had jobs, so the next one probably has too. Aborting it would strand them until it expires. */
+    let expectsJobs = false
     let signal: unknown
 
     function start(job: LeasedJob) {
@@ -3605,14 +4049,16 @@ function workersOver(connection: Connection, { insist, askQueue }: JobRequests, 
 
     while (started < max && Math.max(clock(), pausedUntil) < ends && !stopping?.aborted) {
       if (pausedUntil > clock()) await sleep(pausedUntil - clock())
+      if (stopping?.aborted) break
       const wasBusy = running.size > 0
-      const wait = stopping ? 20_000 : isHeld ? Math.max(0, Math.min(1000, Math.ceil(ends - clock()))) : 0
+      const isIdlePoll = stopping && !expectsJobs
+      const wait = isIdlePoll ? 20_000 : isHeld ? Math.max(0, Math.min(1000, Math.ceil(ends - clock()))) : 0
       let jobs: LeasedJob[] = []
       try {
         ({ jobs } = await askQueue(queue, `/v1/queues/${segment(queue)}/lease`, {
           worker, types: [type], max: Math.min(concurrency - running.size, max - started, 1000),
           lease: spanText(lease), wait: spanText(wait),
-        }, { wait, signal: stopping }))
+        }, { wait, signal: isIdlePoll ? stopping : undefined }))
         isHeld = !jobs.length && !stopping && await isHeldBack()
       } catch (error) {
         if (!stopping && !started || isNotImitated(error)) throw error
@@ -3622,6 +4068,7 @@ function workersOver(connection: Connection, { insist, askQueue }: JobRequests, 
         await sleep(1000)
       }
       jobs.forEach(start)
+      expectsJobs = jobs.length > 0
       // A handler that is still running may enqueue the next job.
       const isEmpty = !jobs.length && !stopping && !isHeld
       if (isEmpty && !wasBusy) break
@@ -4519,12 +4966,14 @@ interface NewJob extends Pick<EnqueueOptions, 'queue' | 'delay' | 'priority' | '
   runAt?: string
   unique?: { key: string; until: 'finished' | 'started' | 'window'; window?: TimeSpan }
   debounce?: Debounce
+  replace?: string
+  expiresIn?: TimeSpan
   onComplete?: NewJob
   onDead?: NewJob
 }
 
 /** A node's defaults and limits. */
-const jobDefaults = { queue: 'default', priority: 5, maxAttempts: 20, base: 15_000, max: 3_600_000 }
+const jobDefaults = { queue: 'default', priority: 5, maxAttempts: 20, base: backoffBase, max: backoffMax }
 const payloadBytesMax = 1 << 20
 /** For the payload of a schedule, and for those of a job's follow-ups together. */
 const planBytesMax = 64 << 10
@@ -4577,6 +5026,7 @@ const isForbidden: Rule = () => false
 const followUpRules = (): Record<string, Rule> => ({
   type: isJobName, payload: () => true, priority: integerIn(0, 9), maxAttempts: integerIn(1, 1000),
   timeout: spanBetween('100ms', '1d'), tags: tagsUpTo(jobTagsMax - 1), limit: isLimit, backoff: isBackoff,
+  expiresIn: spanBetween('1ms', '365d'),
 })
 
 const payloadBytesOf = (job: NewJob | undefined): number =>
@@ -4590,6 +5040,7 @@ function checkJob(job: NewJob, now: number, pointer = ''): void {
     delay: spanBetween(0, `${delayMax}ms`), runAt: time => !job.delay && timeOf(time) >= 0 && timeOf(time) <= now + delayMax,
     unique: objectOf({ key: isJobName, until: oneOf('finished', 'started', 'window'), window: spanBetween('1ms', '365d') }, 'key'),
     debounce: (debounce, place) => !job.unique && !job.delay && !job.runAt && isDebounce(debounce, place),
+    replace: key => !job.unique && !job.debounce && isJobName(key),
   }, 'type')(job, pointer)
 
   if (payloadBytesOf(job.onComplete) + payloadBytesOf(job.onDead) > planBytesMax) {
@@ -4605,11 +5056,11 @@ function checkChildren(jobs: NewJob[], parentQueue: string, now: number): void {
   if (utf8Of(JSON.stringify(jobs)).length > spawnBytesMax) {
     throw new Refusal(413, 'payload_too_large', `The jobs have more than ${spawnBytesMax} bytes.`)
   }
-  const checkChild = objectOf({ tags: tagsUpTo(jobTagsMax - 1), unique: isForbidden, debounce: isForbidden })
+  const checkChild = objectOf({ tags: tagsUpTo(jobTagsMax - 1), unique: isForbidden, debounce: isForbidden, replace: isForbidden })
   jobs.forEach((job, index) => {
-    const { queue, tags, unique, debounce } = job
+    const { queue, tags, unique, debounce, replace } = job
     checkJob(job, now, `/jobs/${index}`)
-    checkChild({ tags, unique, debounce }, `/jobs/${index}`)
+    checkChild({ tags, unique, debounce, replace }, `/jobs/${index}`)
     if (queue && queue !== parentQueue) throw new Refusal(409, 'conflict', "A child belongs in its parent's queue.")
   })
 }
@@ -4618,8 +5069,8 @@ function checkChildren(jobs: NewJob[], parentQueue: string, now: number): void {
 function checkSchedule(job: NewJob, misfire: unknown, now: number): void {
   checkJob(job, now)
   objectOf({ misfire: oneOf('fire_once', 'skip') })({ misfire }, '')
-  const rules = { tags: tagsUpTo(jobTagsMax - 2), runAt: isForbidden, debounce: isForbidden }
-  objectOf(rules)({ tags: job.tags, runAt: job.runAt, debounce: job.debounce }, '/job')
+  const rules = { tags: tagsUpTo(jobTagsMax - 2), runAt: isForbidden, debounce: isForbidden, replace: isForbidden }
+  objectOf(rules)({ tags: job.tags, runAt: job.runAt, debounce: job.debounce, replace: job.replace }, '/job')
   if (payloadBytesOf(job) > planBytesMax) {
     throw new Refusal(422, 'invalid_body', `/job/payload has more than ${planBytesMax} bytes`)
   }
@@ -4638,6 +5089,15 @@ function debounceTimesOf(debounce: Debounce): { quiet: number; max: number } {
   const quiet = inMilliseconds(debounce.for, 'for')
   return { quiet, max: debounce.max ? inMilliseconds(debounce.max, 'max') : 10 * quiet }
 }
+
+/** When a new job is due. */
+function dueTimeOf({ runAt, debounce, delay }: NewJob, now: number): number {
+  return runAt ? Math.max(Date.parse(runAt), now) : now + inMilliseconds(debounce?.for ?? delay ?? 0, 'delay')
+}
+
+/** The time after which no attempt starts. */
+const startByOf = ({ expiresIn }: NewJob, dueAt: number): number | undefined =>
+  expiresIn ? dueAt + inMilliseconds(expiresIn, 'expiresIn') : undefined
 
 /** Milliseconds. A bound that is not given makes room for the one that is. */
 function backoffOf({ backoff }: Pick<NewJob, 'backoff'>): { base: number; max: number } {
@@ -4931,6 +5391,13 @@ class ImitatedTurns {
     }
   }
 
+  /** The id of the next due job of these types, for each queue that has one. */
+  nextOfEachQueue(now: number, types: string[]): string[] {
+    this.next(now, [])
+    const queues = new Set(types.flatMap(type => [...this.due.get(type)?.keys() ?? []]))
+    return [...queues].flatMap(queue => this.next(now, types, queue) ?? [])
+  }
+
   private heapsOf(type: string, queue: string | undefined): TurnHeap[] {
     const queues = this.due.get(type)
     if (queue === undefined) return [...queues?.values() ?? []]
@@ -4958,6 +5425,12 @@ interface StoredJob {
   state: 'waiting' | 'leased' | 'completed' | 'dead' | 'cancelled'
   enqueuedAt: number
   runAt: number
+  /** No attempt starts after this time. */
+  startBy?: number | undefined
+  /** It was cancelled for that reason. */
+  hasExpired?: boolean
+  /** It had started when a newer job took its `debounce` or `replace` key. */
+  isSuperseded?: boolean
   /** When it last ended. */
   finishedAt?: number
   attempt: number
@@ -4973,11 +5446,24 @@ interface StoredJob {
   savedWith?: string
   /** It is only changing runs, and goes before the jobs of every priority. */
   keepsPlace?: boolean
+  progress?: unknown
   result?: unknown
 }
 
+/** Keys of all kinds apply within one queue. */
+const keyIn = (queue: string, ...parts: string[]): string => JSON.stringify([queue, ...parts])
+
 const priorityOf = (job: StoredJob): number => job.given.priority ?? jobDefaults.priority
 const attemptsMaxOf = (job: StoredJob): number => job.given.maxAttempts ?? jobDefaults.maxAttempts
+
+const turnOf = (job: StoredJob): Turn => ({
+  id: job.id, queue: job.queue, type: job.given.type, priority: priorityOf(job), runAt: job.runAt,
+  keepsPlace: job.keepsPlace ?? false,
+})
+
+/** A job that has run and has steps never expires. */
+const deadlineToStart = (job: StoredJob): number | undefined =>
+  job.attempts.length && job.steps.list().length ? undefined : job.startBy
 
 const isUnfinished = (job: StoredJob): boolean => job.state === 'waiting' || job.state === 'leased'
 
@@ -5016,6 +5502,176 @@ function shownJob({ id, queue, given, idempotencyKey, runAt, attempt }: StoredJo
   return { id, type, payload, queue, options: shownOptions, runAt: new Date(runAt), attempt, ...trace && { trace } }
 }
 
+// ---- The keys of `unique`, `debounce` and `replace` in the imitated node (docs/jobs.md) ----
+
+/** `debounce` and `replace` share their keys, which apply to one type. */
+function replaceKeyOf(queue: string, { type, debounce, replace }: NewJob): string | undefined {
+  const key = debounce?.key ?? replace
+  return key ? keyIn(queue, type, key) : undefined
+}
+
+class ImitatedKeys {
+  private readonly now: () => number
+  /** `until`: the end of a window, and else infinite. */
+  private readonly uniqueKeys = new Map<string, { job: StoredJob; until: number }>()
+  /** The newest job of each key, until it ends. */
+  private readonly replaceKeys = new Map<string, StoredJob>()
+
+  constructor(now: () => number) {
+    this.now = now
+  }
+
+  uniqueHolder(queue: string, { unique }: NewJob): StoredJob | undefined {
+    const held = unique && this.uniqueKeys.get(keyIn(queue, unique.key))
+    return held && this.now() < held.until ? held.job : undefined
+  }
+
+  /** The job that gets the payload of this one, because it has the key and has never started. */
+  replaceable(queue: string, given: NewJob): StoredJob | undefined {
+    const job = this.replaceKeys.get(replaceKeyOf(queue, given) ?? '')
+    return job?.attempts.length ? undefined : job
+  }
+
+  noteNew(job: StoredJob): void {
+    this.takeUniqueKey(job)
+    const key = replaceKeyOf(job.queue, job.given)
+    if (!key) return
+    const older = this.replaceKeys.get(key)
+    if (older) older.isSuperseded = true
+    this.replaceKeys.set(key, job)
+  }
+
+  noteStart(job: StoredJob): void {
+    if (job.given.unique?.until === 'started') this.freeUniqueKey(job)
+  }
+
+  noteEnd(job: StoredJob): void {
+    if (job.given.unique?.until !== 'window') this.freeUniqueKey(job)
+    const key = replaceKeyOf(job.queue, job.given)
+    if (key && this.replaceKeys.get(key) === job) this.replaceKeys.delete(key)
+  }
+
+  /** Call it before the job waits again. A retry by hand runs even an outdated payload. */
+  noteRetry(job: StoredJob): void {
+    job.isSuperseded = false
+    if (!isUnfinished(job)) this.takeUniqueKey(job)
+  }
+
+  private takeUniqueKey(job: StoredJob): void {
+    const { unique } = job.given
+    if (!unique || this.uniqueHolder(job.queue, job.given)) return
+    const until = job.enqueuedAt + inMilliseconds(unique.window ?? Infinity, 'window')
+    this.uniqueKeys.set(keyIn(job.queue, unique.key), { job, until })
+  }
+
+  private freeUniqueKey(job: StoredJob): void {
+    if (this.uniqueHolder(job.queue, job.given) === job) this.uniqueKeys.delete(keyIn(job.queue, job.given.unique!.key))
+  }
+}
+
+// ---- The limit keys of the imitated node (docs/queues.md) ----
+//
+// No job is ever held here, but keys take turns as on a node. There, a job's turn is the moment at which it was both due
+// and within its key's concurrency. So it is enough to remember when each of a key's slots became free.
+
+/** A time, and a number that orders the changes within one millisecond. */
+type Moment = [time: number, change: number]
+
+const byMoment = (a: Moment, b: Moment): number => a[0] - b[0] || a[1] - b[1]
+
+interface LimitKey {
+  running: Set<StoredJob>
+  /** When its jobs have started, within the period of its rate. */
+  starts: number[]
+  /** When the slots that have been used and are now free became so, oldest first. */
+  freed: Moment[]
+}
+
+class ImitatedLimits {
+  private readonly now: () => number
+  private readonly keys = new Map<string, LimitKey>()
+  /** The waiting jobs with a key, in one line for each key. */
+  private readonly lines = new ImitatedTurns()
+  private readonly waiting = new Map<string, { job: StoredJob; due: Moment; wasPassed: boolean }>()
+  private changeCount = 0
+
+  constructor(now: () => number) {
+    this.now = now
+  }
+
+  /** Call it after each change of a job's state or `runAt`. */
+  noteChange(job: StoredJob): void {
+    const { limit } = job.given
+    if (!limit) return
+    const key = this.keyOf(job)
+    const change = ++this.changeCount
+    const hasStopped = job.state !== 'leased' && key.running.delete(job)
+    if (hasStopped && limit.concurrency) key.freed.push([this.now(), change])
+
+    if (job.state === 'waiting') {
+      this.waiting.set(job.id, { job, due: [job.runAt, change], wasPassed: false })
+      this.lines.put({ ...turnOf(job), queue: keyIn(job.queue, limit.key) })
+    } else {
+      this.waiting.delete(job.id)
+      this.lines.remove(job.id)
+    }
+  }
+
+  /** Counts a job that starts. Throws if its `limit` would hold it back. */
+  takeSlot(job: StoredJob): void {
+    const { limit } = job.given
+    if (!limit) return
+    if (!this.hasRoomFor(job)) throw notImitated(`a job that waits for its limit '${limit.key}'`)
+
+    const key = this.keyOf(job)
+    if (this.slotFreedFor(job)) key.freed.shift()
+    key.starts = [...this.recentStartsOf(job), this.now()]
+    key.running.add(job)
+  }
+
+  /** The job of another key that goes before `head`, because it has the earliest turn. A job is passed only once. */
+  passerOf(head: StoredJob, types: string[]): StoredJob | undefined {
+    const waiting = this.waiting.get(head.id)
+    // A job that has had its turn since it was due has the earliest one.
+    if (!waiting || waiting.wasPassed || head.keepsPlace || this.turnMomentOf(head) === waiting.due) return undefined
+
+    const first = this.lines.nextOfEachQueue(this.now(), types).map(id => this.waiting.get(id)!.job)
+      .filter(job => job.queue === head.queue && priorityOf(job) === priorityOf(head) && this.hasRoomFor(job))
+      .reduce((best, job) => byMoment(this.turnMomentOf(job), this.turnMomentOf(best)) < 0 ? job : best, head)
+    waiting.wasPassed = first !== head
+    return waiting.wasPassed ? first : undefined
+  }
+
+  private turnMomentOf(job: StoredJob): Moment {
+    const { due } = this.waiting.get(job.id)!
+    const freed = this.slotFreedFor(job)
+    return freed && byMoment(freed, due) > 0 ? freed : due
+  }
+
+  /** Undefined if the key has a slot that was never used. */
+  private slotFreedFor(job: StoredJob): Moment | undefined {
+    const { running, freed } = this.keyOf(job)
+    return running.size + freed.length >= (job.given.limit!.concurrency ?? Infinity) ? freed[0] : undefined
+  }
+
+  private hasRoomFor(job: StoredJob): boolean {
+    const { rate, concurrency } = job.given.limit!
+    return this.recentStartsOf(job).length < (rate?.count ?? Infinity)
+      && this.keyOf(job).running.size < (concurrency ?? Infinity)
+  }
+
+  private recentStartsOf(job: StoredJob): number[] {
+    const since = this.now() - inMilliseconds(job.given.limit!.rate?.per ?? 0, 'per')
+    return this.keyOf(job).starts.filter(time => time > since)
+  }
+
+  private keyOf({ queue, given }: StoredJob): LimitKey {
+    const name = keyIn(queue, given.limit!.key)
+    if (!this.keys.has(name)) this.keys.set(name, { running: new Set(), starts: [], freed: [] })
+    return this.keys.get(name)!
+  }
+}
+
 // ---- The jobs of the imitated node (docs/jobs.md) ----
 
 /** Jobs that are kept, ended ones included. */
@@ -5037,9 +5693,6 @@ interface ImitatedJobs {
   leaseNext(types: string[]): { leased: LeasedJob; shown: TestJob; isDead(): boolean } | undefined
 }
 
-/** Keys of all kinds apply within one queue. */
-const keyIn = (queue: string, ...parts: string[]): string => JSON.stringify([queue, ...parts])
-
 const jobStates = ['scheduled', 'ready', 'held', 'leased', 'retrying', 'completed', 'dead', 'cancelled']
 
 const isCondition = (member: any): boolean =>
@@ -5055,29 +5708,23 @@ function retryConditionOf(body: string): { state: string; at?: string } | undefi
 function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
   const jobs = new Map<string, StoredJob>()
   const turns = new ImitatedTurns()
-  const leasedJobs = new Set<StoredJob>()
+  const keys = new ImitatedKeys(now)
+  const limits = new ImitatedLimits(now)
   const schedules = new Map<string, TestSchedule>()
-  /** `until`: the end of a window, and else infinite. */
-  const uniqueKeys = new Map<string, { job: StoredJob; until: number }>()
-  /** The newest job of each key. It holds the key until it is leased or ends. */
-  const debounceKeys = new Map<string, StoredJob>()
   const idempotencyKeys = new Map<string, { body: string; answer: Answer; until: number }>()
-  /** When the jobs with a `limit.key` have started, within the period of its rate. */
-  const limitedStarts = new Map<string, number[]>()
 
   /** Every change of a job's state or `runAt` ends here, so that the indexes and its parent's counts follow. */
   function setState(job: StoredJob, state: StoredJob['state']): void {
-    const { id, queue, given: { type }, runAt, keepsPlace = false, parent } = job
+    const { parent } = job
     if (parent) {
       parent.childStates![job.state]--
       parent.childStates![state]++
     }
     job.state = state
 
-    if (state === 'waiting') turns.put({ id, queue, type, priority: priorityOf(job), runAt, keepsPlace })
-    else turns.remove(id)
-    if (state === 'leased') leasedJobs.add(job)
-    else leasedJobs.delete(job)
+    if (state === 'waiting') turns.put(turnOf(job))
+    else turns.remove(job.id)
+    limits.noteChange(job)
   }
 
   function waitUntilDue(job: StoredJob, runAt: number): void {
@@ -5085,32 +5732,17 @@ function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
     setState(job, 'waiting')
   }
 
-  function uniqueHolder(queue: string, { unique }: NewJob): StoredJob | undefined {
-    const held = unique && uniqueKeys.get(keyIn(queue, unique.key))
-    return held && now() < held.until ? held.job : undefined
-  }
+  /** Gives the payload to the job that has the same `debounce` or `replace` key, and returns that job. */
+  function maybeReplace(queue: string, given: NewJob): StoredJob | undefined {
+    const job = keys.replaceable(queue, given)
+    if (!job) return undefined
 
-  function takeUniqueKey(job: StoredJob): void {
-    const { unique } = job.given
-    if (!unique || uniqueHolder(job.queue, job.given)) return
-    const until = job.enqueuedAt + inMilliseconds(unique.window ?? Infinity, 'window')
-    uniqueKeys.set(keyIn(job.queue, unique.key), { job, until })
-  }
-
-  function freeUniqueKey(job: StoredJob, ...moments: string[]): void {
-    const { unique } = job.given
-    if (!unique || !moments.includes(unique.until) || uniqueHolder(job.queue, job.given) !== job) return
-    uniqueKeys.delete(keyIn(job.queue, unique.key))
-  }
-
-  /** Gives the payload to the job that holds the debounce key, and returns that job. */
-  function maybeDebounce(queue: string, { type, payload, debounce }: NewJob): StoredJob | undefined {
-    const job = debounce && debounceKeys.get(keyIn(queue, type, debounce.key))
-    if (!job || job.attempts.length || job.finishedAt !== undefined) return undefined
-
-    job.given.payload = payload
-    const { quiet, max } = debounceTimesOf(debounce)
-    if (stateOf(job) === 'scheduled') waitUntilDue(job, Math.min(now() + quiet, job.enqueuedAt + max))
+    job.given.payload = given.payload
+    const dueAt = dueTimeOf(given, now())
+    const latest = given.debounce ? job.enqueuedAt + debounceTimesOf(given.debounce).max : Infinity
+    // A job that is due keeps its place, unless a replacement puts it off.
+    if (stateOf(job) === 'scheduled' || given.replace && dueAt > now()) waitUntilDue(job, Math.min(dueAt, latest))
+    job.startBy = startByOf(given, Math.max(job.runAt, now()))
     return job
   }
 
@@ -5121,17 +5753,21 @@ function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
   function add(queue: string, given: NewJob, idempotencyKey?: string): StoredJob {
     checkRoomFor(1)
     const enqueuedAt = now()
-    const delay = inMilliseconds(given.debounce?.for ?? given.delay ?? 0, 'delay')
-    const runAt = given.runAt ? Date.parse(given.runAt) : enqueuedAt + delay
+    const runAt = dueTimeOf(given, enqueuedAt)
     const job: StoredJob = {
-      id: nextSerial(), queue, given, idempotencyKey, state: 'waiting', enqueuedAt, runAt: Math.max(runAt, enqueuedAt),
-      attempt: 0, attempts: [], steps: new ImitatedSteps(),
+      id: nextSerial(), queue, given, idempotencyKey, state: 'waiting', enqueuedAt, runAt,
+      startBy: startByOf(given, runAt), attempt: 0, attempts: [], steps: new ImitatedSteps(),
     }
     jobs.set(job.id, job)
     setState(job, 'waiting')
-    if (given.debounce) debounceKeys.set(keyIn(queue, given.type, given.debounce.key), job)
-    takeUniqueKey(job)
+    keys.noteNew(job)
     return job
+  }
+
+  function enqueue(given: NewJob, headers: Asked['headers'], idempotencyKey?: string): { id: string; duplicate?: true } {
+    const queue = given.queue ?? jobDefaults.queue
+    const holder = keys.uniqueHolder(queue, given) ?? maybeReplace(queue, given)
+    return holder ? { id: holder.id, duplicate: true } : { id: add(queue, withTrace(given, headers), idempotencyKey).id }
   }
 
   function enqueueOnce({ body, headers, query }: Asked): Answer {
@@ -5147,33 +5783,42 @@ function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
     }
     // The client sends `keyFor` with the keys that it makes up itself.
     const keyFor = query.get('keyFor') as TimeSpan | null
-    const holder = uniqueHolder(queue, given) ?? maybeDebounce(queue, given)
-    const answer = holder ? answerWith(200, { id: holder.id, duplicate: true })
-      : answerWith(202, { id: add(queue, withTrace(given, headers), keyFor ? undefined : key).id })
+    const enqueued = enqueue(given, headers, keyFor ? undefined : key)
+    const answer = answerWith(enqueued.duplicate ? 200 : 202, enqueued)
     idempotencyKeys.set(keyIn(queue, key), { body, answer, until: now() + inMilliseconds(keyFor ?? '24h', 'keyFor') })
     return answer
   }
 
-  /** Throws if the job's `limit` would hold it back. */
-  function countAgainstLimit({ queue, given: { limit } }: StoredJob): void {
-    if (!limit) return
-    const since = now() - inMilliseconds(limit.rate?.per ?? 0, 'per')
-    const starts = (limitedStarts.get(keyIn(queue, limit.key)) ?? []).filter(time => time > since)
-    const running = [...leasedJobs].filter(job => job.queue === queue && job.given.limit?.key === limit.key)
-    if (starts.length >= (limit.rate?.count ?? Infinity) || running.length >= (limit.concurrency ?? Infinity)) {
-      throw notImitated(`a job that waits for its limit '${limit.key}'`)
-    }
-    limitedStarts.set(keyIn(queue, limit.key), [...starts, now()])
+  /** The client makes up the idempotency key of a batch, and has no reason to repeat one here. */
+  function enqueueBatch({ body, headers }: Asked): Answer {
+    const batch: NewJob[] = JSON.parse(body).jobs
+    batch.forEach((given, index) => checkJob(given, now(), `/jobs/${index}`))
+    checkRoomFor(batch.length)
+    return answerWith(202, { results: batch.map(given => enqueue(given, headers)) })
+  }
+
+  /** Cancels a job that has expired, or that is superseded and has no steps or notifications. */
+  function maybeCancelOutdated(job: StoredJob): boolean {
+    const hasExpired = now() >= (deadlineToStart(job) ?? Infinity)
+    const isOutdated = job.isSuperseded && !job.steps.list().length
+    if (!hasExpired && !isOutdated) return false
+    job.hasExpired = hasExpired
+    cancel(job)
+    return true
   }
 
   function nextDue(types: string[], queue?: string): StoredJob | undefined {
-    const id = turns.next(now(), types, queue)
-    return id === undefined ? undefined : jobs.get(id)
+    for (let id; (id = turns.next(now(), types, queue));) {
+      const head = jobs.get(id)!
+      const job = limits.passerOf(head, types) ?? head
+      if (!maybeCancelOutdated(job)) return job
+    }
+    return undefined
   }
 
   function lease(job: StoredJob): LeasedJob {
-    countAgainstLimit(job)
-    freeUniqueKey(job, 'started')
+    limits.takeSlot(job)
+    keys.noteStart(job)
     setState(job, 'leased')
     job.keepsPlace = false
     job.token = nextSerial()
@@ -5212,7 +5857,7 @@ function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
     setState(job, state)
     job.finishedAt = now()
     job.keepsPlace = false
-    freeUniqueKey(job, 'started', 'finished')
+    keys.noteEnd(job)
     if (job.parent) maybeWake(job.parent)
     const next = { completed: job.given.onComplete, dead: job.given.onDead, cancelled: undefined }[state]
     if (!next) return
@@ -5245,13 +5890,15 @@ function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
   /** Oldest first. */
   function matching(query: URLSearchParams): StoredJob[] {
     const [queue, type, state, tag, parent] = listFilters.map(name => query.get(name) ?? undefined)
+    const wantsUnfinished = state === 'unfinished' && Boolean(tag || parent)
     const isValid = [queue, type, tag].every(name => name === undefined || isJobName(name))
-      && (state === undefined || jobStates.includes(state)) && (parent === undefined || /^[0-9a-f]{16}$/.test(parent))
+      && (state === undefined || wantsUnfinished || jobStates.includes(state))
+      && (parent === undefined || /^[0-9a-f]{16}$/.test(parent))
     if (!isValid) throw new Refusal(422, 'invalid_parameter', 'A filter needs a valid name, state or id.')
 
     const candidates = parent ? jobs.get(parent)?.children ?? [] : [...jobs.values()]
     return candidates.filter(job => job.queue === (queue ?? job.queue) && job.given.type === (type ?? job.given.type)
-      && (!state || stateOf(job) === state) && (!tag || job.given.tags?.includes(tag)))
+      && (wantsUnfinished ? isUnfinished(job) : !state || stateOf(job) === state) && (!tag || job.given.tags?.includes(tag)))
   }
 
   function listed(job: StoredJob): object {
@@ -5296,6 +5943,7 @@ function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
 
   const routes: Routes = {
     'POST /v1/jobs': enqueueOnce,
+    'POST /v1/jobs/batch': enqueueBatch,
 
     async 'POST /v1/queues/*/lease'({ body, signal }, queue) {
       const request = JSON.parse(body)
@@ -5313,16 +5961,16 @@ function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
     'GET /v1/queues/*': (_, name) => answerWith(200, { name, paused: false }),
 
     // A lease never expires, as its worker lives in the same process.
-    'POST /v1/jobs/*/extend': forHolder('running', () => undefined),
+    'POST /v1/jobs/*/extend': forHolder('running', (job, { progress }) => { job.progress = progress ?? job.progress }),
 
     'POST /v1/jobs/*/complete': forHolder('completed', (job, { result }) => {
       job.result = result
       end(job, 'completed', { result: result ?? null })
     }),
 
-    'POST /v1/jobs/*/fail': forHolder('failed', (job, { error, retry }) => {
+    'POST /v1/jobs/*/fail': forHolder('failed', (job, { error, retry, retryIn }) => {
       if (retry === false || job.attempt >= attemptsMaxOf(job)) end(job, 'dead', { error })
-      else putBack(job, pauseAfter(job.attempt, job.given))
+      else putBack(job, retryIn ? inMilliseconds(retryIn, 'retryIn') : pauseAfter(job.attempt, job.given))
     }),
 
     'POST /v1/jobs/*/release': forHolder('released', (job, { retryIn = 0 }) => {
@@ -5382,8 +6030,10 @@ function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
       }
       const job = known(id)
       if (query.has('wait') && isUnfinished(job)) throw notImitated('waiting for a job to end')
+      const startBy = deadlineToStart(job)
       return answerWith(200, {
         ...fieldsOf(job), ...stateTimeOf(job), state: stateOf(job), result: job.result, attempts: job.attempts,
+        progress: job.progress, ...startBy && { startBy: new Date(startBy) }, ...job.hasExpired && { expired: true },
         ...job.children && { children: childCountsOf(job) },
       })
     },
@@ -5411,8 +6061,10 @@ function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
       if (job.state !== 'waiting') {
         job.attempt = 0
         job.result = undefined
-        takeUniqueKey(job)
       }
+      job.startBy = undefined
+      job.hasExpired = false
+      keys.noteRetry(job)
       putBack(job, 0)
       return answerWith(200)
     },
@@ -5773,6 +6425,7 @@ export const set: Tribe['set'] = standard.set
 export const del: Tribe['del'] = standard.del
 export const invalidate: Tribe['invalidate'] = standard.invalidate
 export const enqueue: Tribe['enqueue'] = standard.enqueue
+export const enqueueMany: Tribe['enqueueMany'] = standard.enqueueMany
 export const processQueue: Tribe['processQueue'] = standard.processQueue
 export const worker: Tribe['worker'] = standard.worker
 export const receive: Tribe['receive'] = standard.receive
@@ -5781,6 +6434,7 @@ export const unschedule: Tribe['unschedule'] = standard.unschedule
 export const getJob: Tribe['getJob'] = standard.getJob
 export const listJobs: Tribe['listJobs'] = standard.listJobs
 export const cancelJob: Tribe['cancelJob'] = standard.cancelJob
+export const cancelJobs: Tribe['cancelJobs'] = standard.cancelJobs
 export const retryJob: Tribe['retryJob'] = standard.retryJob
 export const notifyJob: Tribe['notifyJob'] = standard.notifyJob
 export const publish: Tribe['publish'] = standard.publish
