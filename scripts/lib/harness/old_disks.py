@@ -7,6 +7,7 @@ from pathlib import Path
 
 from cluster import Cluster, ClusterMember
 from receiver import send
+from servers import TRIBE
 from waiting import wait_until
 
 SETTINGS = {"jobPartitions": 4, "loops": 2, "replicas": 3, "groups": {"durable": True}}
@@ -26,7 +27,7 @@ class Trial:
     # The stale node confirms writes before it reaches a peer.
     has_own_writes: bool = False
     is_sound_node_down: bool = False
-    # The program of the stale node, if it is another one.
+    # The program of the stale node, if it is another one. It also founds the cluster, whose upgrade stays unfinished.
     program: Path | None = None
 
 
@@ -62,12 +63,19 @@ def with_old_disk(trial: Trial) -> Iterator[tuple[Cluster, set[str]]]:
     stale = cluster[trial.stale]
     snapshot = stale.folder / "snapshot"
     try:
-        resize(cluster, sorted(everybody, key=lambda node: node is not stale)[:trial.nodes_before])
+        founders = sorted(everybody, key=lambda node: node is not stale)[:trial.nodes_before]
+        for node in founders:
+            node.program = trial.program or TRIBE
+        resize(cluster, founders)
         jobs = store(stale, "open")
         stale.kill()
         shutil.copytree(stale.folder / "data", snapshot)
         old_file = stale.settings_file.read_bytes()
 
+        for node in founders if trial.program else []:
+            if node is not stale:
+                node.stop()
+            node.program = TRIBE
         resize(cluster, everybody)
         jobs |= store(stale, "paid")
         wait_until(lambda: is_copied(stale), "all copies have every entry", PATIENCE_SECONDS, 0.2)

@@ -1,4 +1,4 @@
-"""The trials of `scripts/soak upgrade` around `tribe upgrade finish`. Each takes the previous release, and yields faults."""
+"""The trials around `tribe upgrade finish`. Each takes the previous release, and yields faults."""
 import json
 import sqlite3
 import subprocess
