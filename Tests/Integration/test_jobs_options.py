@@ -40,7 +40,7 @@ def test_bad_options_are_refused(client, members):
 def test_expired_jobs_do_not_hold_up_a_waiting_worker(cluster, client):
     queue = new_queue()
     limit = {"key": "shop", "concurrency": 1}
-    late = {"type": "code", "queue": queue, "runAt": "2020-01-01T00:00:00Z", "expiresIn": "1m"}
+    late = {"type": "code", "queue": queue, "expiresIn": "1ms"}
     for members in (late, late, late, late | {"limit": limit}, late | {"limit": limit}):
         batch = post_json(client, "/v1/jobs/batch", {"jobs": [members] * 1_000}).json()["results"]
     fresh = [enqueue(client, queue, expiresIn="1h"), enqueue(client, queue, limit=limit)]
@@ -48,13 +48,13 @@ def test_expired_jobs_do_not_hold_up_a_waiting_worker(cluster, client):
 
     for node in cluster.nodes:
         job = node.get(f"/v1/jobs/{batch[-1]['id']}")
-        assert (job["state"], job["expired"], job["startBy"]) == ("cancelled", True, "2020-01-01T00:01:00.000Z")
+        assert job["state"] == "cancelled" and job["expired"] and job["startBy"] <= job["finishedAt"]
     assert "expired" not in look(client, fresh[0])
 
 
 def test_a_lease_that_does_not_wait_gets_past_expired_jobs(client):
     queue = new_queue()
-    late = {"type": "code", "queue": queue, "runAt": "2020-01-01T00:00:00Z", "expiresIn": "1m"}
+    late = {"type": "code", "queue": queue, "expiresIn": "1ms"}
     for _ in range(3):
         assert post_json(client, "/v1/jobs/batch", {"jobs": [late] * 1_000}).status < 300
     fresh = enqueue(client, queue)

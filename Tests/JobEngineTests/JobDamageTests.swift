@@ -16,7 +16,7 @@ final class JobDamageTests {
         folder = try HostFile.makeTemporaryFolder(prefix: "tribe-damage-")
         file = JobFile(path: folder + "/jobs")
         let jobs = try RaisedMachine(file.path)
-        try jobs.transact { try jobs.machine.migrateToVersion8() }
+        try jobs.transact { try jobs.machine.migrateToVersion10() }
         try jobs.setRules { $0.limit = JobLimit(concurrency: 9, rate: JobRate(count: 100, per: 1_000)) }
         let keyed = NewJob.keyed("k", JobLimit(concurrency: 1, rate: JobRate(count: 5, per: 1_000)))
         try jobs.enqueue(Array(repeating: .make(), count: 8) + [keyed, keyed])
@@ -112,7 +112,7 @@ final class JobDamageTests {
 
     @Test(arguments: [
         "UPDATE queues SET ready = 1", "UPDATE limits SET bounds = x'ff'", "DELETE FROM keyed",
-        "PRAGMA user_version = 3",
+        "PRAGMA user_version = 3", "UPDATE keyed SET turn = NULL",
     ])
     func aContradictionIsDamageThatASalvageMends(harm: String) throws {
         try Database(file.path).execute(harm)
@@ -120,6 +120,23 @@ final class JobDamageTests {
         let salvage = try salvage()
         #expect(salvage.jobs == 10 && salvage.lost == 0 && salvage.notes == [])
         #expect(try RaisedMachine(file.path).rows(in: "chunks") == 3)
+    }
+
+    @Test func aDebouncedJobRunsIfItsSuccessorIsLost() throws {
+        var ids: [JobID] = []
+        do {
+            let jobs = try RaisedMachine(file.path)
+            ids += try jobs.enqueue([.debounced("1", type: "index")])
+            try jobs.pass(1_000)
+            let run = try #require(try jobs.lease().first { $0.id == ids[0] })
+            try jobs.settle(run, .failure(retryIn: 500))
+            ids += try jobs.enqueue([.debounced("2", type: "index")])
+        }
+        try Database(file.path).execute("UPDATE jobs SET head = x'ff' WHERE id = \(ids[1].rawValue)")
+        #expect(try salvage().lost == 1)
+        let jobs = try RaisedMachine(file.path)
+        try jobs.pass(500)
+        #expect(try jobs.machine.hasFairTurns && jobs.lease().contains { $0.id == ids[0] })
     }
 
     @Test func aPageThatHidesItsRulesPausesTheQueue() throws {

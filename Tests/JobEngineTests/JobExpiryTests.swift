@@ -82,6 +82,13 @@ struct JobExpiryTests {
         #expect(try fresh != old && jobs.enqueue([job]) == fresh && jobs.lease().map(\.id) == fresh)
     }
 
+    @Test func aTimeInThePastCountsAsNow() throws {
+        for payload in ["1", "2"] {
+            let id = try jobs.enqueue([Self.replacing(payload, .at(jobs.time - .hours(1)), expiresIn: 500)])[0]
+            #expect(try jobs.details(of: id)?.startBy == jobs.time + 500)
+        }
+    }
+
     @Test func aDebounceSetsNoDeadlineInThePast() throws {
         try jobs.enqueue([Self.replacing("1", .after(.hours(1)))])
         try jobs.pass(60_000)

@@ -108,6 +108,7 @@ enum JobSamples {
                         id: id, name: "paid", .wait(JobToken(rawValue: 7), until: .at(9)), events: JobStep.joinEvents))
             ),
             ("entry-debounce", .enqueue(EnqueueRequest(queue: "mail", jobs: [.debounced("1")]))),
+            ("entry-replace", .enqueue(EnqueueRequest(queue: "mail", jobs: [reminder]))),
             ("entry-delete-queue", .deleteQueue("mial")),
             ("entry-step-notify", .step(StepRequest(id: id, name: "review", .notify(result: nil)))),
             ("entry-group-claim", .durable(DurableLogCall(database: 8, .claim))),
@@ -124,8 +125,10 @@ enum JobSamples {
         var parent = details
         parent.children = ChildCounts()
         parent.children?.dead = 3
+        var expiring = parent
+        expiring.startBy = time
         return [
-            ("answer-parent", .job(parent)),
+            ("answer-parent", .job(parent)), ("answer-expiring-job", .job(expiring)),
             ("answer-leftovers", .leftovers(QueueLeftovers(schedules: 2, keysUntil: time))),
             ("answer-job-plan", .job(details)), ("answer-queues-rules", .queues([figures, queue])),
             ("answer-schedules", .schedules([scheduled])), ("answer-timings", .timings([timing])),
@@ -253,5 +256,15 @@ extension DurableAppend {
         var append = DurableAppend(epoch: 1, number: 3)
         (append.base, append.tail, append.seals, append.size) = ([4], [5, 6], 2, DurableSize(keys: 7, bytes: 8))
         return append
+    }
+}
+
+extension JobSamples {
+    fileprivate static var reminder: NewJob {
+        .make("remind", "7") {
+            $0.start = .after(5_000)
+            $0.expiresIn = 600
+            $0.unique = UniqueKey(key: "booking:7", until: .replaced)
+        }
     }
 }

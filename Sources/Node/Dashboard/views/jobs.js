@@ -125,7 +125,13 @@ function openJob(id) {
   if (!id) return
 
   let latest = null
-  opened = { id, top, job: new Resource(async (signal) => (latest = await loadJob(id, latest, signal)), 2_000) }
+  const job = new Resource(async (signal) => {
+    latest = await loadJob(id, latest, signal)
+    // Clients send progress once a second, and it should show within two.
+    job.interval = latest.state === 'leased' ? 700 : 2_000
+    return latest
+  }, 2_000)
+  opened = { id, top, job }
   scrollTo(0, 0)
 }
 
