@@ -137,8 +137,8 @@ def test_a_script_counts_the_subscribers_of_all_loops(start_node):
     node = start_node(loops=3)
     with ExitStack() as stack:
         publisher, *listeners = (stack.enter_context(RESPConnection(node.resp_port)) for _ in range(10))
-        for listener, command in zip(listeners, ["SUBSCRIBE"] * 5 + ["PSUBSCRIBE"] * 3 + ["SSUBSCRIBE"]):
-            listener.call(command, "n*" if command == "PSUBSCRIBE" else "news")
+        for listener, word in zip(listeners, ["SUBSCRIBE"] * 5 + ["PSUBSCRIBE"] * 3 + ["SSUBSCRIBE"]):
+            listener.call(word, "n*" if word == "PSUBSCRIBE" else "news")
         script = "return redis.call(ARGV[1], ARGV[2], 'x')"
         for words, count in [(("PUBLISH", "news"), 8), (("PUBLISH", "nb"), 3), (("SPUBLISH", "news"), 1),
                              (("PUBLISH", "other"), 0)]:

@@ -162,7 +162,7 @@ struct ForwarderTests {
     @Test func writeOfALostReignIsTriedAgain() {
         let bench = Bench()
         bench.setRoute(.execute)
-        _ = bench.begin()
+        _ = bench.begin(isChange: true)
         bench.setRoute(.forward([b]))
         #expect(bench.end(1, .refused(.reignLost)).isEmpty)
         #expect(bench.changeRoute(to: .forward([b])) == [.send(1, to: b)])
@@ -197,10 +197,10 @@ struct ForwarderTests {
         bench.setRoute(.wait)
         _ = bench.begin(time: 1_000)
         bench.setRoute(.forward([a]), of: PartitionID(rawValue: 6))
-        _ = bench.begin(PartitionID(rawValue: 6), time: 1_000)
+        _ = bench.begin(PartitionID(rawValue: 6), isChange: true, time: 1_000)
         _ = bench.begin(PartitionID(rawValue: 6), isRead: true, time: 1_000)
         bench.setRoute(.execute, of: PartitionID(rawValue: 7))
-        _ = bench.begin(PartitionID(rawValue: 7), time: 1_000)
+        _ = bench.begin(PartitionID(rawValue: 7), isChange: true, time: 1_000)
         #expect(bench.tick(after: 999).isEmpty)
         #expect(
             bench.tick(after: 1) == [
@@ -272,7 +272,7 @@ struct ForwarderTests {
         for refusal in [ForwardRefusal.late, .full] {
             let bench = Bench()
             bench.setRoute(.forward([a]))
-            _ = bench.begin()
+            _ = bench.begin(isChange: true)
             _ = bench.lose(a)
             #expect(bench.tick(after: Forwarder.Limits.retryTime) == [.send(1, to: a)])
             #expect(
