@@ -83,6 +83,24 @@ def test_until_an_upgrade_is_finished_they_fail_at_once_and_name_the_command(scr
     assert (caught.value.code, len(node.requests)) == ("upgrade_pending", 1)
 
 
+@pytest.mark.parametrize("pointer", ["/jobs/0/expiresIn", "/jobs/0/onDead/expiresIn"])
+def test_a_job_whose_children_expire_waits_at_an_older_node(scripted, caplog, key, pointer: str) -> None:
+    tribe.job(name=key)(lambda: step.spawn("all", [tribe.Prepared("a", 1, {"expires_in": 60})]))
+    jobs = [{"id": "1", "token": "t", "type": key, "queue": "default", "attempt": 1, "maxAttempts": 1}]
+
+    def answer(request: Received) -> bytes:
+        if request.path.endswith("/children"):
+            return reply(422, {"errors": [{"pointer": pointer, "detail": "unknown member"}]})
+        leased = [jobs.pop()] if jobs and request.path == "/v1/lease" else []
+        return reply(200, {"items": [{"name": "default"}], "jobs": leased, "steps": []})
+
+    node = scripted(answer)
+    testing.drain()
+    sent = [each.path for each in node.requests if each.method == "POST" and each.path.startswith("/v1/jobs/")]
+    assert sent == ["/v1/jobs/1/children", "/v1/jobs/1/release"]
+    assert "tribe upgrade finish" in caplog.text
+
+
 def test_cancel_jobs_counts_the_unfinished_jobs_with_a_tag(dev, key) -> None:
     done = tribe.job(name=key, tags=[key])(lambda: None).enqueue()
     testing.drain()

@@ -29,6 +29,8 @@ TYPED_TAG = "tribe:typed"
 """Marks a job whose payload has marks. Other payloads are plain JSON, whatever their text looks like."""
 PAGE_JOBS_MAX = 1000
 PAGE_BYTES_MAX = 3 << 20
+FINISHED_UPGRADE = "0.10.0 on all nodes, and then `tribe upgrade finish`"
+"""What `replace` and `expires_in` need."""
 _UNKNOWN_OPTION = re.compile(r"(?: (?:/jobs/\d+)?/(replace)|/expiresIn) unknown member")
 
 registry: dict[str, "Job[..., Any]"] = {}
@@ -310,7 +312,7 @@ def explain_older_node() -> Iterator[None]:
     except TribeError as error:
         if error.status != 422 or not (found := _UNKNOWN_OPTION.search(str(error))):
             raise
-        message = f"{found[1] or 'expires_in'} needs Tribe 0.10.0 on all nodes, and then `tribe upgrade finish`"
+        message = f"{found[1] or 'expires_in'} needs Tribe {FINISHED_UPGRADE}"
         raise Unavailable(message, 503, "upgrade_pending") from error
 
 

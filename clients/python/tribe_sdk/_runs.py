@@ -278,4 +278,9 @@ def awaits_upgrade(error: TribeError) -> bool:
     """Whether an older node, or a cluster with such nodes, has refused a kind of step."""
     is_unknown_member = error.status == 422 and any(
         f" /{member} unknown member" in str(error) for member in ("on", "children"))
-    return is_unknown_member or error.code in ("upgrade_pending", "no_such_route")
+    return is_unknown_member or lacks_expiry(error) or error.code in ("upgrade_pending", "no_such_route")
+
+
+def lacks_expiry(error: TribeError) -> bool:
+    """Whether an older node has refused the `expires_in` of a child, or of a child's follow-up."""
+    return error.status == 422 and "/expiresIn unknown member" in str(error)

@@ -77,12 +77,15 @@ const needsNewerNodes = (call: string, consequence = ''): TribeError =>
 export const awaitsFinish = (error: any): boolean =>
   error?.code === 'upgrade_pending' && error.message.includes('tribe upgrade finish')
 
+/** What `replace` and `expiresIn` need. */
+export const finishedUpgrade = '0.10.0 on all nodes, and then `tribe upgrade finish`'
+
 /** Says what is missing if an older node has refused an option of a job as unknown. */
 function explainOlderNode(error: any): never {
   const unknownOption = /(?: (?:\/jobs\/\d+)?\/(debounce|replace)|\/(expiresIn)) unknown member/
   const option = error?.status === 422 && unknownOption.exec(error.message)?.slice(1).join('')
   if (!option) throw error
-  const needs = option === 'debounce' ? '0.8.0 on all nodes' : '0.10.0 on all nodes, and then `tribe upgrade finish`'
+  const needs = option === 'debounce' ? '0.8.0 on all nodes' : finishedUpgrade
   throw new TribeError(`${option} needs Tribe ${needs}`, 503, 'upgrade_pending')
 }
 

@@ -4,6 +4,7 @@ import { test } from 'node:test'
 import { connect, gate, stubNode, warnings } from './scripted-node.js'
 
 const pending = { status: 503, body: { code: 'upgrade_pending', detail: 'Run `tribe upgrade finish` first.' } }
+const unknownMember = pointer => ({ status: 422, body: { errors: [{ pointer, detail: 'unknown member' }] } })
 const jobsOf = (count, options) => Array.from({ length: count }, (_, payload) => ({ type: 'a', payload, ...options }))
 const accept = ({ body }) => ({ body: body.jobs ? { results: body.jobs.map(idOf) } : idOf(body) })
 const idOf = ({ queue = 'default', payload }) => ({ id: `${queue} ${String(payload).slice(0, 4)}` })
@@ -17,8 +18,7 @@ const callsWithNewOptions = [
 
 test('until an upgrade is finished, the new options fail at once and name the command', async () => {
   for (const [pointer, call] of callsWithNewOptions) {
-    const unknown = { status: 422, body: { errors: [{ pointer, detail: 'unknown member' }] } }
-    for (const answer of [pending, unknown]) {
+    for (const answer of [pending, unknownMember(pointer)]) {
       const node = stubNode(() => answer)
       await assert.rejects(call(connect(node)), { code: 'upgrade_pending', message: /tribe upgrade finish/ })
       assert.equal(node.requests.length, 1)
@@ -26,14 +26,19 @@ test('until an upgrade is finished, the new options fail at once and name the co
   }
 })
 
-test('a job whose children need that command waits, and the log names it', async test => {
-  const said = warnings(test)
-  const bodies = { lease: { jobs: [{ id: '1', type: 'a', token: 't', attempt: 1 }] }, steps: { steps: [] } }
-  const node = stubNode(({ path }) => path.endsWith('/children') ? pending : { body: bodies[path.split('/').at(-1)] })
-  await connect(node).processQueue('a', (_, { step }) => step.spawn('all', [{ type: 'b', expiresIn: 60 }]), { max: 1 })
-  assert.deepEqual(node.requests.slice(2).map(({ path }) => path), ['/v1/jobs/1/children', '/v1/jobs/1/release'])
-  assert.match(said(), /tribe upgrade finish/)
-})
+for (const [where, refusal] of [
+  ['an unfinished upgrade', pending], ['an older node', unknownMember('/jobs/0/expiresIn')],
+  ['an older node, for a follow-up', unknownMember('/jobs/0/onDead/expiresIn')],
+]) {
+  test(`a job whose children need that command waits, and the log names it: ${where}`, async test => {
+    const said = warnings(test)
+    const bodies = { lease: { jobs: [{ id: '1', type: 'a', token: 't', attempt: 1 }] }, steps: { steps: [] } }
+    const node = stubNode(({ path }) => path.endsWith('/children') ? refusal : { body: bodies[path.split('/').at(-1)] })
+    await connect(node).processQueue('a', (_, { step }) => step.spawn('all', [{ type: 'b', expiresIn: 60 }]), { max: 1 })
+    assert.deepEqual(node.requests.slice(2).map(({ path }) => path), ['/v1/jobs/1/children', '/v1/jobs/1/release'])
+    assert.match(said(), /tribe upgrade finish/)
+  })
+}
 
 test('the replacements of one key are sent in order', async () => {
   const first = gate()
