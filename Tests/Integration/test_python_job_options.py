@@ -101,6 +101,13 @@ def test_a_job_whose_children_expire_waits_at_an_older_node(scripted, caplog, ke
     assert "tribe upgrade finish" in caplog.text
 
 
+def test_an_empty_queue_name_cancels_nothing(dev, key) -> None:
+    id = tribe.enqueue(key, tags=[key])
+    with pytest.raises(tribe.TribeError, match="queue"):
+        tribe.cancel_jobs(tag=key, queue="")
+    assert tribe.get_job(id)["state"] == "ready"
+
+
 def test_cancel_jobs_counts_the_unfinished_jobs_with_a_tag(dev, key) -> None:
     done = tribe.job(name=key, tags=[key])(lambda: None).enqueue()
     testing.drain()

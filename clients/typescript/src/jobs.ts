@@ -382,6 +382,9 @@ export function jobsOver({ warn, checkOptions, standIn }: Connection, { insist, 
       if (!isJobName(jobs?.tag) || Object.keys(jobs).some(name => name !== 'tag' && name !== 'queue')) {
         throw optionError('cancelJobs takes { tag } or { tag, queue }')
       }
+      if (jobs.queue !== undefined && !isJobName(jobs.queue)) {
+        throw optionError('The queue of cancelJobs needs a name of 1 to 512 bytes without control characters')
+      }
       warnOfKeys('cancelJobs', [jobs.tag], warn)
       let count = 0
       await visitTagged(jobs, '&state=unfinished', async ({ id }) => {
@@ -412,6 +415,7 @@ export function jobsOver({ warn, checkOptions, standIn }: Connection, { insist, 
       if (typeof job === 'string') return job !== '' && notify(job, content)
       if (!isJobName(job?.tag)) throw optionError("notifyJob needs a job's id, or { tag }")
       checkOptions('notifyJob', job, 'tag queue')
+      // An empty or null `queue` means all queues, which programs for 0.9.0 may rely on.
       return notifyTagged(job, content)
     },
   }

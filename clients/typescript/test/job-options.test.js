@@ -40,6 +40,17 @@ for (const [where, refusal] of [
   })
 }
 
+test('cancelJobs refuses a queue that is no name, while notifyJob takes an empty one for all queues', async () => {
+  const node = stubNode(() => ({ body: { items: [], next: null } }))
+  const { cancelJobs, notifyJob } = connect(node)
+  for (const queue of ['', null, 0, false, 'a\n']) await assert.rejects(cancelJobs({ tag: 't', queue }), /needs a name/)
+  assert.equal(node.requests.length, 0)
+
+  assert.equal(await cancelJobs({ tag: 't', queue: undefined }), 0)
+  for (const queue of ['', null]) assert.equal(await notifyJob({ tag: 't', queue }, 'news'), false)
+  assert.deepEqual(node.requests.map(({ query }) => query.queue), [undefined, undefined, undefined])
+})
+
 test('the replacements of one key are sent in order', async () => {
   const first = gate()
   const node = stubNode(({ body }) => body.payload === 1 ? first : { body: { id: '1', duplicate: true } })
