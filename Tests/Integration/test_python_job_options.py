@@ -69,6 +69,26 @@ def test_expired_jobs_children_and_follow_ups_do_not_run(dev, key) -> None:
     assert len(tribe.schedule(key, "0 3 * * *", late)) == 5
 
 
+@pytest.mark.parametrize("safe", [False, True])
+def test_a_retry_saves_a_ready_job_whose_deadline_has_passed(dev, key, safe: bool) -> None:
+    id = tribe.job(name=key, expires_in="1ms")(lambda: None).enqueue()
+    deadline = datetime.fromisoformat(tribe.get_job(id)["startBy"])
+    wait_until(lambda: time.time() > deadline.timestamp() + 0.1, "it expires", 10)
+    assert tribe.retry_job(id, safe=safe)
+    assert testing.drain().completed == 1
+
+
+@pytest.mark.parametrize("after, result", [
+    ({"state": "cancelled", "startBy": "then", "expired": True}, False), ({"state": "held", "startBy": "then"}, False),
+    ({"state": "leased", "startBy": "then"}, True), ({"state": "ready"}, True)])
+def test_a_retry_is_false_if_the_job_changes_and_its_deadline_still_counts(scripted, after, result: bool) -> None:
+    seen = {"state": "ready", "readyAt": "first", "startBy": "then"}
+    answers = [reply(200, seen), problem(409, "conflict"), reply(200, after)]
+    node = scripted(lambda _: answers.pop(0))
+    assert tribe.retry_job("1") is result
+    assert node.requests[1].json() == {"if": {"state": "ready", "at": "first"}}
+
+
 @pytest.mark.parametrize("is_older", [False, True])
 @pytest.mark.parametrize("pointer, call", [
     ("/replace", lambda: tribe.enqueue("a", replace="k")),

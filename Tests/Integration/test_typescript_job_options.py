@@ -101,6 +101,16 @@ def test_an_expired_job_is_cancelled_and_a_retry_by_hand_runs_it(run: Run) -> No
         """) == ["cancelled", True, ["fresh", "expired"], False, False]
 
 
+@pytest.mark.parametrize("safe", [False, True])
+def test_a_retry_saves_a_ready_job_whose_deadline_has_passed(run: Run, safe: bool) -> None:
+    run("kept.id = (await add('a', 'late', { expiresIn: '100ms' })).id; await add('a', 'second')")
+    pass_time(run)
+    assert run(SEEN + """
+        const isRetried = await tribe.retryJob(kept.id, { safe })
+        await work('a', note)
+        return [isRetried, seen]""", safe=safe) == [True, ["late", "second"]]
+
+
 def test_a_replacement_computes_the_deadline_anew(run: Run) -> None:
     assert run("""
         const runAt = new Date(Date.now() + 86_400_000)

@@ -18,6 +18,7 @@ FAMILY_CANCEL_SECONDS = 240
 FAMILY_REPEAT_SECONDS = 15
 """How long that request is repeated: enough for a new leader to take over."""
 
+_DUE_STATES = ("ready", "held")
 _FINISHED_STATES = ("completed", "dead", "cancelled")
 
 
@@ -152,23 +153,33 @@ async def _retry_job(io: IO, id: str, *, safe: bool = False) -> bool:
     """Runs a job now that has ended or is delayed. False: it is running, is unknown, or was spared.
 
     This also reruns a completed job, and ends a wait as if its time were up. `safe` spares both.
+    It removes the deadline of `expires_in`, also from a job that is due. False, too: the job has expired meanwhile.
     """
     job = await _ask_about_job(io, "GET", id, "")
     if job is None or job["state"] == "leased":
         return False
-    if job["state"] in ("ready", "held"):
+    # Only a retry that reaches the node removes a deadline.
+    if job["state"] in _DUE_STATES and "startBy" not in job:
         return True
 
     # Without the condition, a request that is sent again would also end the job's next wait.
-    condition = {"state": job["state"], "at": job.get("runAt") or job.get("finishedAt")}
+    condition = {"state": job["state"], "at": job.get("runAt") or job.get("readyAt") or job.get("finishedAt")}
     try:
         await insist(io, "POST", f"/v1/jobs/{segment(id)}/retry{'?safe=true' if safe else ''}", {"if": condition})
     except TribeError as error:
         if error.status not in (404, 409):
             raise
+        if error.status == 404 or error.code == "job_spared":
+            return False
         # A conflict may come from this call's own first try, whose answer was lost.
-        return error.status == 409 and error.code != "job_spared"
+        return "startBy" not in job or await _has_escaped_expiry(io, id)
     return True
+
+
+async def _has_escaped_expiry(io: IO, id: str) -> bool:
+    """For a job that had a deadline, and has changed during a retry."""
+    job = await _ask_about_job(io, "GET", id, "")
+    return job is not None and not job.get("expired") and not (job["state"] in _DUE_STATES and "startBy" in job)
 
 
 async def _notify(io: IO, id: str, name: str, data: Any = None) -> bool:

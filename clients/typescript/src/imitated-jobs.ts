@@ -408,7 +408,7 @@ export function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
       job.startBy = undefined
       job.hasExpired = false
       keys.noteRetry(job)
-      putBack(job, 0)
+      if (stateOf(job) !== 'ready') putBack(job, 0)
       return answerWith(200)
     },
 

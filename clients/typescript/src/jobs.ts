@@ -150,6 +150,8 @@ interface Tagged {
 
 const enqueuedOf = ({ id, duplicate }: Enqueued): Enqueued => ({ id, duplicate: duplicate === true })
 
+const isDue = ({ state }: JobDetails): boolean => state === 'ready' || state === 'held'
+
 export type JobRequests = ReturnType<typeof jobRequestsOver>
 
 export function jobRequestsOver({ ask, onReset }: Connection) {
@@ -269,6 +271,12 @@ export function jobsOver({ warn, checkOptions, standIn }: Connection, { insist, 
       throw needsNewerNodes('cancelJob with children', '. The job has ended, but its children were not cancelled')
     }
     return job !== null && (job.state === 'cancelled' || job.cancelledChildren > 0)
+  }
+
+  /** For a job that had a deadline, and has changed during a retry. */
+  async function hasEscapedExpiry(id: string): Promise<boolean> {
+    const job: JobDetails | null = await askAbout(id, '')
+    return job !== null && !job.expired && !(isDue(job) && job.startBy)
   }
 
   async function notify(id: string, content: object): Promise<boolean> {
@@ -398,15 +406,17 @@ export function jobsOver({ warn, checkOptions, standIn }: Connection, { insist, 
       if (typeof options !== 'number') checkOptions('retryJob', options ?? {}, 'safe')
       const job = id ? await askAbout(id, '') : null
       if (!job || job.state === 'leased') return false
-      if (job.state === 'ready' || job.state === 'held') return true
+      // Only a retry that reaches the node removes a deadline.
+      if (isDue(job) && !job.startBy) return true
 
       // Without the condition, a request that is sent again would also end the job's next wait.
-      const content = { if: { state: job.state, at: job.runAt ?? job.finishedAt } }
+      const content = { if: { state: job.state, at: job.runAt ?? job.readyAt ?? job.finishedAt } }
       const path = `/v1/jobs/${segment(id)}/retry${options?.safe ? '?safe=true' : ''}`
       return insist(path, content, clock() + restartTime).then(() => true, error => {
         if (!(error instanceof TribeError && [404, 409].includes(error.status))) throw error
+        if (error.status === 404 || error.code === 'job_spared') return false
         // A conflict may come from this call's own first try, whose answer was lost.
-        return error.status === 409 && error.code !== 'job_spared'
+        return !job.startBy || hasEscapedExpiry(id)
       })
     },
 

@@ -51,6 +51,18 @@ test('cancelJobs refuses a queue that is no name, while notifyJob takes an empty
   assert.deepEqual(node.requests.map(({ query }) => query.queue), [undefined, undefined, undefined])
 })
 
+test('retryJob returns false if the deadline of a job that changes during the call still counts', async () => {
+  for (const [after, result] of [
+    [{ state: 'cancelled', startBy: 'then', expired: true }, false], [{ state: 'held', startBy: 'then' }, false],
+    [{ state: 'leased', startBy: 'then' }, true], [{ state: 'ready' }, true],
+  ]) {
+    const answers = [{ body: { state: 'ready', readyAt: 'first', startBy: 'then' } }, { status: 409 }, { body: after }]
+    const node = stubNode(() => answers.shift())
+    assert.equal(await connect(node).retryJob('1'), result)
+    assert.deepEqual(node.requests[1].body, { if: { state: 'ready', at: 'first' } })
+  }
+})
+
 test('the replacements of one key are sent in order', async () => {
   const first = gate()
   const node = stubNode(({ body }) => body.payload === 1 ? first : { body: { id: '1', duplicate: true } })
