@@ -111,6 +111,27 @@ def test_a_retry_saves_a_ready_job_whose_deadline_has_passed(run: Run, safe: boo
         return [isRetried, seen]""", safe=safe) == [True, ["late", "second"]]
 
 
+@pytest.mark.parametrize("until, outcome", [
+    ("started", [False, "cancelled", True, ["fresh"]]), ("finished", [False, "cancelled", True, ["fresh"]]),
+    ("1h", [True, "ready", False, []])])
+def test_an_expired_job_gives_up_its_unique_key_but_not_a_window(run: Run, until: str, outcome: list[object]) -> None:
+    run("kept.id = (await add('a', 'old', { unique: { key: 'k', until }, expiresIn: '100ms' })).id", until=until)
+    pass_time(run)
+    assert run(SEEN + """
+        const { duplicate } = await add('a', 'fresh', { unique: { key: 'k', until } })
+        const { state, expired = false } = await tribe.getJob(kept.id)
+        await work('a', note)
+        return [duplicate, state, expired, seen]""", until=until) == outcome
+
+
+def test_a_job_that_is_cancelled_by_hand_shows_whether_it_had_expired(run: Run) -> None:
+    run("kept.ids = [(await add('a', 1, { expiresIn: '100ms' })).id, (await add('a', 2, { expiresIn: '1h' })).id]")
+    pass_time(run)
+    assert run("""
+        for (const id of kept.ids) await tribe.cancelJob(id)
+        return Promise.all(kept.ids.map(async id => (await tribe.getJob(id)).expired ?? false))""") == [True, False]
+
+
 def test_a_replacement_computes_the_deadline_anew(run: Run) -> None:
     assert run("""
         const runAt = new Date(Date.now() + 86_400_000)

@@ -19,7 +19,7 @@ export interface StoredJob {
   runAt: number
   /** No attempt starts after this time. */
   startBy?: number | undefined
-  /** It was cancelled for that reason. */
+  /** It was cancelled after that time, while it was waiting. */
   hasExpired?: boolean
   /** It had started when a newer job took its `debounce` or `replace` key. */
   isSuperseded?: boolean

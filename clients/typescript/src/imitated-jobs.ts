@@ -89,6 +89,8 @@ export function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
     return job
   }
 
+  const isPastDeadline = (job: StoredJob): boolean => now() >= (deadlineToStart(job) ?? Infinity)
+
   function checkRoomFor(count: number): void {
     if (jobs.size + count > imitatedJobsMax) throw notImitated(`more than ${imitatedJobsMax} jobs`)
   }
@@ -107,8 +109,15 @@ export function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
     return job
   }
 
+  /** A waiting job that will never run must not keep a fresh one out. A window outlasts its job anyway. */
+  function maybeCancelExpiredHolder(queue: string, given: NewJob): void {
+    const holder = keys.uniqueHolder(queue, given)
+    if (holder?.state === 'waiting' && holder.given.unique?.until !== 'window' && isPastDeadline(holder)) cancel(holder)
+  }
+
   function enqueue(given: NewJob, headers: Asked['headers'], idempotencyKey?: string): { id: string; duplicate?: true } {
     const queue = given.queue ?? jobDefaults.queue
+    maybeCancelExpiredHolder(queue, given)
     const holder = keys.uniqueHolder(queue, given) ?? maybeReplace(queue, given)
     return holder ? { id: holder.id, duplicate: true } : { id: add(queue, withTrace(given, headers), idempotencyKey).id }
   }
@@ -142,10 +151,8 @@ export function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
 
   /** Cancels a job that has expired, or that is superseded and has no steps or notifications. */
   function maybeCancelOutdated(job: StoredJob): boolean {
-    const hasExpired = now() >= (deadlineToStart(job) ?? Infinity)
     const isOutdated = job.isSuperseded && !job.steps.list().length
-    if (!hasExpired && !isOutdated) return false
-    job.hasExpired = hasExpired
+    if (!isPastDeadline(job) && !isOutdated) return false
     cancel(job)
     return true
   }
@@ -210,6 +217,7 @@ export function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
 
   function cancel(job: StoredJob): void {
     if (job.state === 'leased') job.attempts.at(-1)!.outcome = 'cancelled'
+    if (job.state === 'waiting') job.hasExpired = isPastDeadline(job)
     end(job, 'cancelled')
   }
 
