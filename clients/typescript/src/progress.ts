@@ -35,7 +35,9 @@ export class ProgressReports {
   readonly report = (value: unknown): void => {
     if (this.hasEnded) return
     try {
-      this.unsent = plainJSON(value) ?? 'null'
+      const text = plainJSON(value) ?? 'null'
+      if (new TextEncoder().encode(text).length > resultMax) throw new Error('it has more than 64 KiB')
+      this.unsent = text
     } catch (error) {
       return this.warnOfLoss(error)
     }
@@ -79,7 +81,6 @@ export class ProgressReports {
 
   private async deliver(text: string): Promise<void> {
     try {
-      if (new TextEncoder().encode(text).length > resultMax) throw new Error('it has more than 64 KiB')
       await this.settings.send(JSON.parse(text))
     } catch (error) {
       if (isPassing(error)) this.unsent ??= text

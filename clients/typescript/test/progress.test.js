@@ -56,6 +56,14 @@ test('a report that meets an outage is sent again a second later', async test =>
   assert.deepEqual(sent(), [7, 7, 'complete'])
 })
 
+test('a value that is too long does not displace the last good one', async test => {
+  const said = warnings(test)
+  const { counts, sent } = runJob(job => [1, 2, 'é'.repeat(40_000)].forEach(value => job.progress(value)))
+  await counts
+  assert.deepEqual(sent(), [1, 2, 'complete'])
+  assert.match(said(), /more than 64 KiB/)
+})
+
 test('no report fails a job', async test => {
   const circle = {}
   circle.self = circle
