@@ -400,7 +400,8 @@ export interface Tribe {
      * job, and ends a wait as if its time were up. Use `safe` for a job that has failed: it may have recovered since.
      *
      * Any other job that has ended or is delayed runs now. False: it was spared, is running, or is unknown. A job that is
-     * ready or held, or that changes during the call, is left alone, and the result is true.
+     * ready or held only loses its deadline, one that changes during the call is left alone, and the result is true.
+     * It is false if that change has left the job expired, or due with its deadline.
      *
      * @example await retryJob(id, { safe: true })
      */

@@ -349,41 +349,41 @@ const isJobName=e=>typeof e==="string"&&/^[^\x00-\x1f\x7f-\x9f\ud800-\udfff]+$/u
 }=encode(e,true,t);return n===undefined?undefined:JSON.parse(n)}const isUnknownMember=(e,t
 )=>e?.status===422&&e.message.includes(` /${t} unknown member`);const needsNewerNodes=(e,t="")=>new TribeError(
 `${e} needs Tribe 0.9.0 on all nodes${t}`,503,"upgrade_pending");
-const awaitsFinish=e=>e?.code==="upgrade_pending"&&e.message.includes("tribe upgrade finish");function explainOlderNode(
-e){const t=/(?: (?:\/jobs\/\d+)?\/(debounce|replace)|\/(expiresIn)) unknown member/;const n=e?.status===422&&t.exec(
-e.message)?.slice(1).join("");if(!n)throw e;
-const s=n==="debounce"?"0.8.0 on all nodes":"0.10.0 on all nodes, and then `tribe upgrade finish`";throw new TribeError(
-`${n} needs Tribe ${s}`,503,"upgrade_pending")}function uniqueOf(e){if(typeof e!=="object"||!e)return{key:e,
-until:"finished"};const{until:t="finished",...n}=e;if(t==="finished"||t==="started")return{...n,until:t};return{...n,
-until:"window",window:spanText(inMilliseconds(t,"unique.until"))}}function debounceOf(e){return{...e,for:spanText(
-inMilliseconds(e.for,"debounce.for")),...e.max!=null&&{max:spanText(inMilliseconds(e.max,"debounce.max"))}}}
-function jobOf(e,t,n,s){const{delay:r,unique:a,debounce:i,expiresIn:o,...c}=n;if(c.runAt instanceof Date&&Number.isNaN(
+const awaitsFinish=e=>e?.code==="upgrade_pending"&&e.message.includes("tribe upgrade finish");
+const finishedUpgrade="0.10.0 on all nodes, and then `tribe upgrade finish`";function explainOlderNode(e){
+const t=/(?: (?:\/jobs\/\d+)?\/(debounce|replace)|\/(expiresIn)) unknown member/;const n=e?.status===422&&t.exec(
+e.message)?.slice(1).join("");if(!n)throw e;const s=n==="debounce"?"0.8.0 on all nodes":finishedUpgrade;
+throw new TribeError(`${n} needs Tribe ${s}`,503,"upgrade_pending")}function uniqueOf(e){if(typeof e!=="object"||!e
+)return{key:e,until:"finished"};const{until:t="finished",...n}=e;if(t==="finished"||t==="started")return{...n,until:t};
+return{...n,until:"window",window:spanText(inMilliseconds(t,"unique.until"))}}function debounceOf(e){return{...e,
+for:spanText(inMilliseconds(e.for,"debounce.for")),...e.max!=null&&{max:spanText(inMilliseconds(e.max,"debounce.max"))}}
+}function jobOf(e,t,n,s){const{delay:r,unique:a,debounce:i,expiresIn:o,...c}=n;if(c.runAt instanceof Date&&Number.isNaN(
 +c.runAt))throw optionError("runAt is an invalid Date");const{text:u,hasTypes:d}=encode(t,false,s);
 const l=d||i!=null||c.replace!=null;warnOfLosses([c.onComplete,c.onDead],s);const f=[Object(a).key??a,i?.key,c.replace,
 c.limit?.key,c.tags];warnOfKeys(`the job '${e}'`,f,s);return{type:e,payload:t,...c,...l&&{payload:JSON.parse(u??"null"),
 tags:[...c.tags??[],typedTag]},...r!==undefined&&{delay:spanText(Math.max(inMilliseconds(r,"delay"),0))},
 ...a!==undefined&&{unique:uniqueOf(a)},...i!=null&&{debounce:debounceOf(i)},...o!=null&&{expiresIn:spanText(
 inMilliseconds(o,"expiresIn"))}}}const idempotencyHeader=e=>({"Idempotency-Key":e?String(e).replace(/[^ -~]+/g,segment
-):newKey()});const enqueuedOf=({id:e,duplicate:t})=>({id:e,duplicate:t===true});function jobRequestsOver({ask:i,
-onReset:e}){const o=new Set;e(()=>o.clear());async function insist(e,t,n,s={}){const r=t&&{body:JSON.stringify(t)};for(
-let t=100;;t=Math.min(t*2,2e3)){try{const a=await i(s.method??(r?"POST":"GET"),e,{patience:5e3,...s,...r,insist:true});
-if(a.status>=300)throw problemOf(a);return JSON.parse(a.text||"{}")}catch(e){if(!isPassing(e)||awaitsFinish(e
-)||s.isLasting?.(e))throw e;if(clock()+t>n||s.signal?.aborted)throw e}await sleep(t*(.5+Math.random()/2))}}
-const c=e=>o.has(e);async function askQueue(t,e,n,s,r=false){try{const a=await insist(e,n,clock()+(c(t
-)&&!r?0:restartTime),s);o.delete(t);return a}catch(e){const i=e instanceof TribeError&&e.code==="upgrade_pending";if(
-isPassing(e)&&!i)o.add(t);throw e}}return{insist:insist,askQueue:askQueue,hasOutage:c}}function jobsOver({warn:l,
-checkOptions:a,standIn:f},{insist:h,askQueue:u,hasOutage:o}){const r=(e,t,n)=>h(e,t,clock()+restartTime,n).catch(e=>{if(
-e instanceof TribeError&&[404,409].includes(e.status))return null;throw e});const i=(e,t,n,s=0)=>r(`/v1/jobs/${segment(e
-)}${t}`,n,{wait:s});const p=(e,t="default")=>`/v1/queues/${segment(t)}/schedules/${segment(e)}`;
-const c=new DebounceOrder;function post(e,t,n,s,r){const{idempotencyKey:a,trace:i}=s;const o=`${e}${a?"":"?keyFor=10m"}`
-const c={...idempotencyHeader(a),...i};return u(t,o,n,{headers:c},r).catch(explainOlderNode)}async function add(e,t,n,s
-){return enqueuedOf(await post("/v1/jobs",e,t,n,s))}function prepare({type:e,payload:t,idempotencyKey:n,trace:s,...r},a
-){const i=JSON.stringify(jobOf(e,t,r,l));warnOfKeys(`the job '${e}'`,[n],l);return{index:a,type:e,
-queue:r.queue??"default",text:i,idempotencyKey:n,isTraced:s!==false}}function addBatch(e){const{type:t,queue:n,
-idempotencyKey:s,isTraced:r}=e[0];const a=e.map(e=>JSON.parse(e.text));return runInSpan(sendSpanOf(t,n),async()=>{
-const e={idempotencyKey:s,trace:r?traceHeader():{}};if(a.length===1)return[await add(n,a[0],e)];return(await post(
-"/v1/jobs/batch",n,{jobs:a},e)).results.map(enqueuedOf)})}function addDebounced(e,t,n){const s=JSON.parse(
-JSON.stringify(t));const r=JSON.stringify([e,s.type,s.debounce?.key??s.replace]);
+):newKey()});const enqueuedOf=({id:e,duplicate:t})=>({id:e,duplicate:t===true});const isDue=({state:e}
+)=>e==="ready"||e==="held";function jobRequestsOver({ask:i,onReset:e}){const o=new Set;e(()=>o.clear());
+async function insist(e,t,n,s={}){const r=t&&{body:JSON.stringify(t)};for(let t=100;;t=Math.min(t*2,2e3)){try{
+const a=await i(s.method??(r?"POST":"GET"),e,{patience:5e3,...s,...r,insist:true});if(a.status>=300)throw problemOf(a);
+return JSON.parse(a.text||"{}")}catch(e){if(!isPassing(e)||awaitsFinish(e)||s.isLasting?.(e))throw e;if(clock(
+)+t>n||s.signal?.aborted)throw e}await sleep(t*(.5+Math.random()/2))}}const c=e=>o.has(e);async function askQueue(t,e,n,
+s,r=false){try{const a=await insist(e,n,clock()+(c(t)&&!r?0:restartTime),s);o.delete(t);return a}catch(e){
+const i=e instanceof TribeError&&e.code==="upgrade_pending";if(isPassing(e)&&!i)o.add(t);throw e}}return{insist:insist,
+askQueue:askQueue,hasOutage:c}}function jobsOver({warn:l,checkOptions:a,standIn:f},{insist:h,askQueue:u,hasOutage:o}){
+const r=(e,t,n)=>h(e,t,clock()+restartTime,n).catch(e=>{if(e instanceof TribeError&&[404,409].includes(e.status)
+)return null;throw e});const i=(e,t,n,s=0)=>r(`/v1/jobs/${segment(e)}${t}`,n,{wait:s});const p=(e,t="default"
+)=>`/v1/queues/${segment(t)}/schedules/${segment(e)}`;const c=new DebounceOrder;function post(e,t,n,s,r){const{
+idempotencyKey:a,trace:i}=s;const o=`${e}${a?"":"?keyFor=10m"}`;const c={...idempotencyHeader(a),...i};return u(t,o,n,{
+headers:c},r).catch(explainOlderNode)}async function add(e,t,n,s){return enqueuedOf(await post("/v1/jobs",e,t,n,s))}
+function prepare({type:e,payload:t,idempotencyKey:n,trace:s,...r},a){const i=JSON.stringify(jobOf(e,t,r,l));warnOfKeys(
+`the job '${e}'`,[n],l);return{index:a,type:e,queue:r.queue??"default",text:i,idempotencyKey:n,isTraced:s!==false}}
+function addBatch(e){const{type:t,queue:n,idempotencyKey:s,isTraced:r}=e[0];const a=e.map(e=>JSON.parse(e.text));
+return runInSpan(sendSpanOf(t,n),async()=>{const e={idempotencyKey:s,trace:r?traceHeader():{}};if(a.length===1)return[
+await add(n,a[0],e)];return(await post("/v1/jobs/batch",n,{jobs:a},e)).results.map(enqueuedOf)})}function addDebounced(e
+,t,n){const s=JSON.parse(JSON.stringify(t));const r=JSON.stringify([e,s.type,s.debounce?.key??s.replace]);
 const a=n.idempotencyKey?undefined:JSON.stringify({...s,payload:undefined});const i=!o(e);return c.send(r,a,()=>add(e,s,
 n,i))}async function listPage(e){const t=await h(`/v1/jobs?${e}`,undefined,clock()+restartTime).catch(e=>{
 const t=e?.code==="invalid_parameter"&&/[:;] with /.test(e.message);throw t?needsNewerNodes("listJobs"):e});if(
@@ -393,7 +393,8 @@ const t=e?.code==="invalid_parameter"&&/[:;] with /.test(e.message);throw t?need
 const r=await h(s,{},Infinity,{wait:familyCancelTime,isLasting:n}).catch(e=>{if(e?.status===404)return null;if(
 e?.status===409)return{};throw e});if(r&&r.cancelledChildren===undefined){throw needsNewerNodes(
 "cancelJob with children",". The job has ended, but its children were not cancelled")}return r!==null&&(
-r.state==="cancelled"||r.cancelledChildren>0)}async function notify(e,t){return(await i(e,"/notify",t)
+r.state==="cancelled"||r.cancelledChildren>0)}async function hasEscapedExpiry(e){const t=await i(e,"");
+return t!==null&&!t.expired&&!(isDue(t)&&t.startBy)}async function notify(e,t){return(await i(e,"/notify",t)
 )?.state==="notified"}async function visitTagged({tag:t,queue:n},s,r){let a=false;for(let e="";e!=null;){
 const i=`tag=${segment(t)}${n?`&queue=${segment(n)}`:""}${e&&`&cursor=${segment(e)}`}`;const o=await h(
 `/v1/jobs?${i}${s}`,undefined,clock()+restartTime);await Promise.all(o.items.map(r));a||=o.missing?.length>0;e=o.next}
@@ -418,32 +419,33 @@ const s=e.state?new Set:undefined;for(let e="";e!=null;){const{items:r,next:a}=a
 )}`));for(const i of r){if(s?.has(i.id))continue;s?.add(i.id);yield{...i,payload:payloadOf(i)}}e=a}},async cancelJob(e,t
 ){if(typeof t!=="number")a("cancelJob",t??{},"children");return t?.children?cancelFamily(e):await i(e,"/cancel",{}
 )!==null},async cancelJobs(e){if(!isJobName(e?.tag)||Object.keys(e).some(e=>e!=="tag"&&e!=="queue")){throw optionError(
-"cancelJobs takes { tag } or { tag, queue }")}warnOfKeys("cancelJobs",[e.tag],l);let t=0;await visitTagged(e,
-"&state=unfinished",async({id:e})=>{if(await i(e,"/cancel",{}))t++});return t},async retryJob(e,t){if(
-typeof t!=="number")a("retryJob",t??{},"safe");const n=e?await i(e,""):null;if(!n||n.state==="leased")return false;if(
-n.state==="ready"||n.state==="held")return true;const s={if:{state:n.state,at:n.runAt??n.finishedAt}};
-const r=`/v1/jobs/${segment(e)}/retry${t?.safe?"?safe=true":""}`;return h(r,s,clock()+restartTime).then(()=>true,e=>{if(
-!(e instanceof TribeError&&[404,409].includes(e.status)))throw e;return e.status===409&&e.code!=="job_spared"})},
-async notifyJob(e,t,n){const s={name:t,result:stepResultOf(n,l)};if(typeof e==="string")return e!==""&&notify(e,s);if(
-!isJobName(e?.tag))throw optionError("notifyJob needs a job's id, or { tag }");a("notifyJob",e,"tag queue");
-return notifyTagged(e,s)}}}const newKey=()=>`${Date.now().toString(36)}-${randomName()}`;
-const bytesOf=e=>Uint8Array.from(atob(e),e=>e.charCodeAt(0));function sha256(e,t){const n=e.length+t.length;
-const s=new Uint8Array(Math.ceil((n+9)/64)*64);s.set(e);s.set(t,e.length);s[n]=128;const d=new DataView(s.buffer);
-d.setUint32(s.length-8,n/2**29);d.setUint32(s.length-4,n*8);const r=[];for(let t=2;r.length<64;t++)if(r.every(e=>t%e)
-)r.push(t);const l=Int32Array.from(r,e=>Math.cbrt(e)%1*2**32);const f=Int32Array.from(r.slice(0,8),e=>Math.sqrt(e
-)%1*2**32);const h=(e,t)=>e>>>t|e<<32-t;const p=new Int32Array(64);for(let u=0;u<s.length;u+=64){for(let e=0;e<16;e++)p[
-e]=d.getInt32(u+4*e);for(let e=16;e<64;e++){const m=p[e-15],w=p[e-2];p[e]=p[e-16]+(h(m,7)^h(m,18)^m>>>3)+p[e-7]+(h(w,17
-)^h(w,19)^w>>>10)}let[t=0,n=0,s=0,r=0,a=0,i=0,o=0,c=0]=Array.from(f);for(let e=0;e<64;e++){const y=c+(h(a,6)^h(a,11)^h(a
-,25))+(a&i^~a&o)+l[e]+p[e];const g=(h(t,2)^h(t,13)^h(t,22))+(t&n^t&s^n&s);c=o;o=i;i=a;a=r+y|0;r=s;s=n;n=t;t=y+g|0}f.set(
-[t,n,s,r,a,i,o,c].map((e,t)=>e+f[t]))}return new Uint8Array(32).map((e,t)=>f[t>>2]>>>24-t%4*8)}function hmacOf(e,t){
-const n=new Uint8Array(64);n.set(e.length>64?sha256(e.subarray(0,64),e.subarray(64)):e);return sha256(n.map(e=>e^92),
-sha256(n.map(e=>e^54),t))}function isHMAC(s,e,t){const n=hmacOf(e,t);return e.length>0&&!n.reduce((e,t,n)=>e|t^s[n],0)}
-async function isSigned(t,e,n){const[s,r,a]=["id","timestamp","signature"].map(e=>t.get(`webhook-${e}`)??"");if(!(
-Math.abs(Date.now()/1e3-+r)<300))return false;const i=(new TextEncoder).encode(`${s}.${r}.${e}`);
-const o=globals.crypto?.subtle;for(const[,c]of n.matchAll(/whsec_([\w+/=]+)/g)){const u=bytesOf(c);
-const d=await o?.importKey("raw",u,{name:"HMAC",hash:"SHA-256"},false,["verify"]);for(const[,l]of a.matchAll(
-/v1,([a-z\d+/]{43}=)/gi)){const f=bytesOf(l);if(d?await o.verify("HMAC",d,f,i):isHMAC(f,u,i))return true}}return false}
-const reactionTicks=200;class StepOrder{lastSave=Promise.resolve();turns=[];replayEnd;afterOtherSaves(e){
+"cancelJobs takes { tag } or { tag, queue }")}if(e.queue!==undefined&&!isJobName(e.queue)){throw optionError(
+"The queue of cancelJobs needs a name of 1 to 512 bytes without control characters")}warnOfKeys("cancelJobs",[e.tag],l);
+let t=0;await visitTagged(e,"&state=unfinished",async({id:e})=>{if(await i(e,"/cancel",{}))t++});return t},
+async retryJob(t,e){if(typeof e!=="number")a("retryJob",e??{},"safe");const n=t?await i(t,""):null;if(
+!n||n.state==="leased")return false;if(isDue(n)&&!n.startBy)return true;const s={if:{state:n.state,
+at:n.runAt??n.readyAt??n.finishedAt}};const r=`/v1/jobs/${segment(t)}/retry${e?.safe?"?safe=true":""}`;return h(r,s,
+clock()+restartTime).then(()=>true,e=>{if(!(e instanceof TribeError&&[404,409].includes(e.status)))throw e;if(
+e.status===404||e.code==="job_spared")return false;return!n.startBy||hasEscapedExpiry(t)})},async notifyJob(e,t,n){
+const s={name:t,result:stepResultOf(n,l)};if(typeof e==="string")return e!==""&&notify(e,s);if(!isJobName(e?.tag)
+)throw optionError("notifyJob needs a job's id, or { tag }");a("notifyJob",e,"tag queue");return notifyTagged(e,s)}}}
+const newKey=()=>`${Date.now().toString(36)}-${randomName()}`;const bytesOf=e=>Uint8Array.from(atob(e),e=>e.charCodeAt(0
+));function sha256(e,t){const n=e.length+t.length;const s=new Uint8Array(Math.ceil((n+9)/64)*64);s.set(e);s.set(t,
+e.length);s[n]=128;const d=new DataView(s.buffer);d.setUint32(s.length-8,n/2**29);d.setUint32(s.length-4,n*8);const r=[]
+for(let t=2;r.length<64;t++)if(r.every(e=>t%e))r.push(t);const l=Int32Array.from(r,e=>Math.cbrt(e)%1*2**32);
+const f=Int32Array.from(r.slice(0,8),e=>Math.sqrt(e)%1*2**32);const h=(e,t)=>e>>>t|e<<32-t;const p=new Int32Array(64);
+for(let u=0;u<s.length;u+=64){for(let e=0;e<16;e++)p[e]=d.getInt32(u+4*e);for(let e=16;e<64;e++){const m=p[e-15],w=p[e-2
+];p[e]=p[e-16]+(h(m,7)^h(m,18)^m>>>3)+p[e-7]+(h(w,17)^h(w,19)^w>>>10)}let[t=0,n=0,s=0,r=0,a=0,i=0,o=0,c=0]=Array.from(f)
+for(let e=0;e<64;e++){const y=c+(h(a,6)^h(a,11)^h(a,25))+(a&i^~a&o)+l[e]+p[e];const g=(h(t,2)^h(t,13)^h(t,22))+(
+t&n^t&s^n&s);c=o;o=i;i=a;a=r+y|0;r=s;s=n;n=t;t=y+g|0}f.set([t,n,s,r,a,i,o,c].map((e,t)=>e+f[t]))}return new Uint8Array(
+32).map((e,t)=>f[t>>2]>>>24-t%4*8)}function hmacOf(e,t){const n=new Uint8Array(64);n.set(e.length>64?sha256(e.subarray(0
+,64),e.subarray(64)):e);return sha256(n.map(e=>e^92),sha256(n.map(e=>e^54),t))}function isHMAC(s,e,t){const n=hmacOf(e,t
+);return e.length>0&&!n.reduce((e,t,n)=>e|t^s[n],0)}async function isSigned(t,e,n){const[s,r,a]=["id","timestamp",
+"signature"].map(e=>t.get(`webhook-${e}`)??"");if(!(Math.abs(Date.now()/1e3-+r)<300))return false;const i=(
+new TextEncoder).encode(`${s}.${r}.${e}`);const o=globals.crypto?.subtle;for(const[,c]of n.matchAll(/whsec_([\w+/=]+)/g)
+){const u=bytesOf(c);const d=await o?.importKey("raw",u,{name:"HMAC",hash:"SHA-256"},false,["verify"]);for(const[,l
+]of a.matchAll(/v1,([a-z\d+/]{43}=)/gi)){const f=bytesOf(l);if(d?await o.verify("HMAC",d,f,i):isHMAC(f,u,i))return true}
+}return false}const reactionTicks=200;class StepOrder{lastSave=Promise.resolve();turns=[];replayEnd;afterOtherSaves(e){
 const t=this.lastSave.then(e,e);this.lastSave=t;return t}turnOf(n=Infinity){return new Promise(e=>{
 const t=this.turns.findIndex(e=>e.place>n);this.turns.splice(t<0?this.turns.length:t,0,{place:n,resolve:e});if(
 this.turns.length===1)void this.handOut()})}afterReplay(){this.replayEnd??=this.turnOf(stepsMax).then(()=>{
@@ -462,31 +464,33 @@ const stepLabel=(e,t)=>`${e?"wait":"step"} '${t}'`;const resultOf=({result:e})=>
 JSON.stringify(e));function deadlineOf(e){const t=e instanceof Date?+e:timeOf(e);if(!Number.isNaN(t))return{
 runAt:new Date(t).toISOString()};return{delay:spanText(Math.max(inMilliseconds(e,"until"),0))}}function missingUpgrade(e
 ,t,{on:n,children:s}={}){const r=e?.code==="upgrade_pending";const a=(e,t)=>`${e} needs Tribe ${t} on all nodes`;if(
-awaitsFinish(e))return`step.spawn is refused (${e.message})`;if(t==="children"&&(r||e?.code==="no_such_route"))return a(
-"step.spawn","0.8.0");if(s&&(r||isUnknownMember(e,"children")))return a("step.join","0.8.0");if(n&&(r||isUnknownMember(e
-,"on")))return a("step.waitForAny","0.5.0");return undefined}class Run{step={run:(t,n)=>this.begin(false,t,
-e=>this.runStep(t,e,n)),try:(t,n,s)=>this.begin(false,t,e=>this.tryStep(t,e,n,s?.attempts)),sleep:(t,n)=>this.begin(true
-,t,async e=>{await this.wait(t,e,n)}),waitFor:(t,n)=>this.begin(true,t,e=>this.waitFor(t,e,n)),waitForAny:(t,n,s
-)=>this.begin(true,t,e=>this.waitForAny(t,e,s,n)),spawn:(t,n)=>this.begin(false,t,e=>this.spawn(t,e,n)),join:(t,n
-)=>this.begin(true,t,e=>this.join(t,e,n))};settings;order=new StepOrder;end;stored;newCount=0;usedLabels=new Set;
-open=new Map;sources=new Map;maySaveFailures=true;hasLostTrack=false;wasSignalRead=false;stop;noteStall=()=>undefined;
-stalled=new Promise(e=>{this.noteStall=e});constructor(e){this.settings=e;this.end=new RunEnd(e)}get attempt(){
-return this.end.hasSaved?1:this.settings.attempt}async follow(e){const t=(async()=>e())().catch(e=>{this.fail(e)});
-const n=await Promise.race([t,this.stalled]);while(this.open.size){const s=Promise.allSettled(this.open.keys());if(
-!await Promise.race([s,this.stalled.then(()=>within(graceTime,s,()=>undefined))]))break}return this.stop??={
-word:"complete",result:n}}readSignal(){this.wasSignalRead=true;return this.settings.controller.signal}checkNotCutShort(
-){const{signal:e}=this.settings.controller;if(this.wasSignalRead&&e.aborted)throw e.reason}timeOut(e){const[t,...n
-]=this.end.workingLabels;if(t)this.sources.set(e,n.length?`${t} and ${n.length} more`:t);this.maySaveFailures=false;
-return this.fail(e)}describe(e){const t=describe(e);const n=this.sources.get(e);return!n||t.message.includes(n)?t:{...t,
-message:`${t.message} (in the ${n})`}}fail(e){const{stop:t}=this;if(t?.word==="wait"||t?.word==="fail"&&(isDiscard(
-t.error)||!isDiscard(e)))return t;return this.stop={word:"fail",error:e}}begin(t,n,e){const s=(async()=>e(this.admit(t,n
-)))();this.open.set(s,t);const r=s.then(e=>{this.open.delete(s);return e},e=>{this.open.delete(s);if(e!==stopped){if(
-isJobName(n)&&!this.sources.has(e))this.sources.set(e,stepLabel(t,n));this.fail(e);throw e}this.noteStall();
-return new Promise(()=>undefined)});r.catch(()=>undefined);return r}admit(t,e){this.checkGoesOn();const n=stepLabel(t,e)
-if(!isJobName(e))this.discard(`The ${shortened(n,80)} needs a name of 1 to 512 bytes without control characters`);if(
-this.usedLabels.has(n))this.discard(`The ${n} is used twice; give each its own name`);if([...this.open.values()].some(
-e=>t||e)){this.discard(`The ${n} overlaps another; a wait cannot be beside or inside a step`)}this.usedLabels.add(n);
-return n}async runStep(e,t,n){const{value:s,failure:r}=await this.settle(e,t,n);if(r)this.discard(
+awaitsFinish(e))return`step.spawn is refused (${e.message})`;if(t==="children"&&e?.status===422&&e.message.includes(
+"/expiresIn unknown member")){return`step.spawn with expiresIn needs Tribe ${finishedUpgrade}`}if(t==="children"&&(
+r||e?.code==="no_such_route"))return a("step.spawn","0.8.0");if(s&&(r||isUnknownMember(e,"children")))return a(
+"step.join","0.8.0");if(n&&(r||isUnknownMember(e,"on")))return a("step.waitForAny","0.5.0");return undefined}class Run{
+step={run:(t,n)=>this.begin(false,t,e=>this.runStep(t,e,n)),try:(t,n,s)=>this.begin(false,t,e=>this.tryStep(t,e,n,
+s?.attempts)),sleep:(t,n)=>this.begin(true,t,async e=>{await this.wait(t,e,n)}),waitFor:(t,n)=>this.begin(true,t,
+e=>this.waitFor(t,e,n)),waitForAny:(t,n,s)=>this.begin(true,t,e=>this.waitForAny(t,e,s,n)),spawn:(t,n)=>this.begin(false
+,t,e=>this.spawn(t,e,n)),join:(t,n)=>this.begin(true,t,e=>this.join(t,e,n))};settings;order=new StepOrder;end;stored;
+newCount=0;usedLabels=new Set;open=new Map;sources=new Map;maySaveFailures=true;hasLostTrack=false;wasSignalRead=false;
+stop;noteStall=()=>undefined;stalled=new Promise(e=>{this.noteStall=e});constructor(e){this.settings=e;
+this.end=new RunEnd(e)}get attempt(){return this.end.hasSaved?1:this.settings.attempt}async follow(e){const t=(async(
+)=>e())().catch(e=>{this.fail(e)});const n=await Promise.race([t,this.stalled]);while(this.open.size){
+const s=Promise.allSettled(this.open.keys());if(!await Promise.race([s,this.stalled.then(()=>within(graceTime,s,(
+)=>undefined))]))break}return this.stop??={word:"complete",result:n}}readSignal(){this.wasSignalRead=true;
+return this.settings.controller.signal}checkNotCutShort(){const{signal:e}=this.settings.controller;if(
+this.wasSignalRead&&e.aborted)throw e.reason}timeOut(e){const[t,...n]=this.end.workingLabels;if(t)this.sources.set(e,
+n.length?`${t} and ${n.length} more`:t);this.maySaveFailures=false;return this.fail(e)}describe(e){const t=describe(e);
+const n=this.sources.get(e);return!n||t.message.includes(n)?t:{...t,message:`${t.message} (in the ${n})`}}fail(e){const{
+stop:t}=this;if(t?.word==="wait"||t?.word==="fail"&&(isDiscard(t.error)||!isDiscard(e)))return t;return this.stop={
+word:"fail",error:e}}begin(t,n,e){const s=(async()=>e(this.admit(t,n)))();this.open.set(s,t);const r=s.then(e=>{
+this.open.delete(s);return e},e=>{this.open.delete(s);if(e!==stopped){if(isJobName(n)&&!this.sources.has(e)
+)this.sources.set(e,stepLabel(t,n));this.fail(e);throw e}this.noteStall();return new Promise(()=>undefined)});r.catch((
+)=>undefined);return r}admit(t,e){this.checkGoesOn();const n=stepLabel(t,e);if(!isJobName(e))this.discard(
+`The ${shortened(n,80)} needs a name of 1 to 512 bytes without control characters`);if(this.usedLabels.has(n)
+)this.discard(`The ${n} is used twice; give each its own name`);if([...this.open.values()].some(e=>t||e)){this.discard(
+`The ${n} overlaps another; a wait cannot be beside or inside a step`)}this.usedLabels.add(n);return n}async runStep(e,t
+,n){const{value:s,failure:r}=await this.settle(e,t,n);if(r)this.discard(
 `The ${t} has a saved failure, which only step.try can return: ${r.message}`);return s}tryStep(e,t,n,
 s=tryAttemptsDefault){if(!(s>=1&&Math.floor(s)===s)){this.discard(
 `The ${t} needs a whole number of attempts, at least 1`)}return this.settle(e,t,n,s)}async settle(e,t,n,s){
@@ -537,18 +541,17 @@ throw stopped}}checkGoesOn(){const{signal:e}=this.settings.controller;if(e.abort
 )throw stopped}orDiscard(t,e){try{return e()}catch(e){return this.discard(t,{cause:e})}}discard(e,t){
 const n=new Discard(e,t);this.maySaveFailures=false;this.fail(n);throw n}}const progressInterval=1e3;
 class ProgressReports{settings;unsent;sending;sentAt=-Infinity;timer;hasEnded=false;constructor(e){this.settings=e}
-report=e=>{if(this.hasEnded)return;try{this.unsent=plainJSON(e)??"null"}catch(e){return this.warnOfLoss(e)}
-this.maybeSend()};flush(){if(this.sending)return this.sending.then(()=>this.sendNow());return this.sendNow()}end(){
-this.hasEnded=true;stopTimer(this.timer);return this.flush()}maybeSend(){if(
-this.hasEnded||this.sending||this.unsent===undefined)return;const e=this.sentAt+this.settings.interval-clock();if(e<=0
-)return void this.sendNow();this.timer??=after(e,()=>{this.timer=undefined;this.maybeSend()})}sendNow(){
-const e=this.unsent;if(this.sending||e===undefined)return this.sending;this.unsent=undefined;this.sentAt=clock();
-this.sending=this.deliver(e).then(()=>{this.sending=undefined;this.maybeSend()});return this.sending}async deliver(t){
-try{if((new TextEncoder).encode(t).length>resultMax)throw new Error("it has more than 64 KiB");await this.settings.send(
-JSON.parse(t))}catch(e){if(isPassing(e))this.unsent??=t;else if(![404,409].includes(Object(e).status))this.warnOfLoss(e)
-}}warnOfLoss(e){this.settings.warn(`the progress of a job is not kept: ${describe(e).message}`,"progress")}}
-const planOf=(e,t)=>({...t,handler:e,lease:inMilliseconds(t.lease??"30s","lease"),timeout:inMilliseconds(
-t.timeout??Infinity,"timeout")});
+report=e=>{if(this.hasEnded)return;try{const t=plainJSON(e)??"null";if((new TextEncoder).encode(t).length>resultMax
+)throw new Error("it has more than 64 KiB");this.unsent=t}catch(e){return this.warnOfLoss(e)}this.maybeSend()};flush(){
+if(this.sending)return this.sending.then(()=>this.sendNow());return this.sendNow()}end(){this.hasEnded=true;stopTimer(
+this.timer);return this.flush()}maybeSend(){if(this.hasEnded||this.sending||this.unsent===undefined)return;
+const e=this.sentAt+this.settings.interval-clock();if(e<=0)return void this.sendNow();this.timer??=after(e,()=>{
+this.timer=undefined;this.maybeSend()})}sendNow(){const e=this.unsent;if(this.sending||e===undefined)return this.sending
+this.unsent=undefined;this.sentAt=clock();this.sending=this.deliver(e).then(()=>{this.sending=undefined;this.maybeSend()
+});return this.sending}async deliver(t){try{await this.settings.send(JSON.parse(t))}catch(e){if(isPassing(e)
+)this.unsent??=t;else if(![404,409].includes(Object(e).status))this.warnOfLoss(e)}}warnOfLoss(e){this.settings.warn(
+`the progress of a job is not kept: ${describe(e).message}`,"progress")}}const planOf=(e,t)=>({...t,handler:e,
+lease:inMilliseconds(t.lease??"30s","lease"),timeout:inMilliseconds(t.timeout??Infinity,"timeout")});
 const workOptions="queue concurrency lease timeout isFailure keepResult waitsForBreakers onError";const pushLease=15e3;
 const progressPatience=2e3;const pauseMax=1e4;const blockedTimeMax=5e3;const backoffBase=15e3;const backoffMax=36e5;
 function askedPauseOf({error:e,attempt:t}){const n=retryAfterOf(e);if(!n||!t||isDiscard(e))return{};return n<Math.min(
@@ -913,11 +916,13 @@ n.childStates[e.state]--;n.childStates[t]++}e.state=t;if(t==="waiting")a.put(tur
 o.noteChange(e)}function waitUntilDue(e,t){e.runAt=t;setState(e,"waiting")}function maybeReplace(e,t){
 const n=i.replaceable(e,t);if(!n)return undefined;n.given.payload=t.payload;const s=dueTimeOf(t,l());
 const r=t.debounce?n.enqueuedAt+debounceTimesOf(t.debounce).max:Infinity;if(stateOf(n)==="scheduled"||t.replace&&s>l()
-)waitUntilDue(n,Math.min(s,r));n.startBy=startByOf(t,Math.max(n.runAt,l()));return n}function checkRoomFor(e){if(
-u.size+e>imitatedJobsMax)throw notImitated(`more than ${imitatedJobsMax} jobs`)}function add(e,t,n){checkRoomFor(1);
-const s=l();const r=dueTimeOf(t,s);const a={id:nextSerial(),queue:e,given:t,idempotencyKey:n,state:"waiting",
-enqueuedAt:s,runAt:r,startBy:startByOf(t,r),attempt:0,attempts:[],steps:new ImitatedSteps};u.set(a.id,a);setState(a,
-"waiting");i.noteNew(a);return a}function enqueue(e,t,n){const s=e.queue??jobDefaults.queue;const r=i.uniqueHolder(s,e
+)waitUntilDue(n,Math.min(s,r));n.startBy=startByOf(t,Math.max(n.runAt,l()));return n}const s=e=>l()>=(deadlineToStart(e
+)??Infinity);function checkRoomFor(e){if(u.size+e>imitatedJobsMax)throw notImitated(`more than ${imitatedJobsMax} jobs`)
+}function add(e,t,n){checkRoomFor(1);const s=l();const r=dueTimeOf(t,s);const a={id:nextSerial(),queue:e,given:t,
+idempotencyKey:n,state:"waiting",enqueuedAt:s,runAt:r,startBy:startByOf(t,r),attempt:0,attempts:[],
+steps:new ImitatedSteps};u.set(a.id,a);setState(a,"waiting");i.noteNew(a);return a}function maybeCancelExpiredHolder(e,t
+){const n=i.uniqueHolder(e,t);if(n?.state==="waiting"&&n.given.unique?.until!=="window"&&s(n))cancel(n)}
+function enqueue(e,t,n){const s=e.queue??jobDefaults.queue;maybeCancelExpiredHolder(s,e);const r=i.uniqueHolder(s,e
 )??maybeReplace(s,e);return r?{id:r.id,duplicate:true}:{id:add(s,withTrace(e,t),n).id}}function enqueueOnce({body:e,
 headers:t,query:n}){const s=JSON.parse(e);checkJob(s,l());const r=s.queue??jobDefaults.queue;const a=t["Idempotency-Key"
 ];if(!isJobName(a))throw new Refusal(422,"invalid_parameter","An Idempotency-Key has 1 to 512 bytes.");const i=f.get(
@@ -926,24 +931,24 @@ keyIn(r,a));if(i&&l()<i.until){if(i.body===e)return i.answer;throw new Refusal(4
 o?undefined:a);const u=answerWith(c.duplicate?200:202,c);f.set(keyIn(r,a),{body:e,answer:u,until:l()+inMilliseconds(
 o??"24h","keyFor")});return u}function enqueueBatch({body:e,headers:t}){const n=JSON.parse(e).jobs;n.forEach((e,t
 )=>checkJob(e,l(),`/jobs/${t}`));checkRoomFor(n.length);return answerWith(202,{results:n.map(e=>enqueue(e,t))})}
-function maybeCancelOutdated(e){const t=l()>=(deadlineToStart(e)??Infinity);const n=e.isSuperseded&&!e.steps.list(
-).length;if(!t&&!n)return false;e.hasExpired=t;cancel(e);return true}function nextDue(t,n){for(let e;e=a.next(l(),t,n);
-){const s=u.get(e);const r=o.passerOf(s,t)??s;if(!maybeCancelOutdated(r))return r}return undefined}function lease(e){
-o.takeSlot(e);i.noteStart(e);setState(e,"leased");e.keepsPlace=false;e.token=nextSerial();e.attempts=[...e.attempts,{
-number:++e.attempt,outcome:"running"}].slice(-attemptsShownMax);return JSON.parse(JSON.stringify({...r(e),token:e.token}
-))}const r=e=>({id:e.id,queue:e.queue,type:e.given.type,payload:e.given.payload??null,...splitTrace(e.given),
-attempt:e.attempt,maxAttempts:attemptsMaxOf(e),priority:priorityOf(e),enqueuedAt:new Date(e.enqueuedAt)});
-function stateOf(e){if(e.state!=="waiting")return e.state;return e.runAt<=l()?"ready":e.attempts.at(-1
-)?.outcome==="failed"?"retrying":"scheduled"}function stateTimeOf(e){if(["ready","leased"].includes(stateOf(e)))return{}
-return e.state==="waiting"?{runAt:new Date(e.runAt)}:{finishedAt:new Date(e.finishedAt)}}function isAsSeen(e,t){const{
-runAt:n,finishedAt:s}=stateTimeOf(e);return t.state===stateOf(e)&&t.at===(n??s)?.toISOString()}function known(e){
-const t=u.get(e);if(!t)throw new Refusal(404,"not_found","There is no such job.");return t}function end(e,t,n){setState(
-e,t);e.finishedAt=l();e.keepsPlace=false;i.noteEnd(e);if(e.parent)maybeWake(e.parent);const s={
-completed:e.given.onComplete,dead:e.given.onDead,cancelled:undefined}[t];if(!s)return;const r={payload:s.payload??null,
-parent:{id:e.id,state:t,attempt:e.attempt,...n}};add(e.queue,{...s,payload:r,tags:[...s.tags??[],`parent:${e.id}`]})}
-function cancel(e){if(e.state==="leased")e.attempts.at(-1).outcome="cancelled";end(e,"cancelled")}function maybeWake(e){
-if(e.state==="completed"||e.state==="cancelled")return;const t=joinResultOf(e);if(t&&e.steps.endJoins(t,l())&&p(e))h(e,0
-)}function addChildren(e,t){e.children??=[];e.childStates??={waiting:0,leased:0,completed:0,dead:0,cancelled:0};for(
+function maybeCancelOutdated(e){const t=e.isSuperseded&&!e.steps.list().length;if(!s(e)&&!t)return false;cancel(e);
+return true}function nextDue(t,n){for(let e;e=a.next(l(),t,n);){const s=u.get(e);const r=o.passerOf(s,t)??s;if(
+!maybeCancelOutdated(r))return r}return undefined}function lease(e){o.takeSlot(e);i.noteStart(e);setState(e,"leased");
+e.keepsPlace=false;e.token=nextSerial();e.attempts=[...e.attempts,{number:++e.attempt,outcome:"running"}].slice(
+-attemptsShownMax);return JSON.parse(JSON.stringify({...r(e),token:e.token}))}const r=e=>({id:e.id,queue:e.queue,
+type:e.given.type,payload:e.given.payload??null,...splitTrace(e.given),attempt:e.attempt,maxAttempts:attemptsMaxOf(e),
+priority:priorityOf(e),enqueuedAt:new Date(e.enqueuedAt)});function stateOf(e){if(e.state!=="waiting")return e.state;
+return e.runAt<=l()?"ready":e.attempts.at(-1)?.outcome==="failed"?"retrying":"scheduled"}function stateTimeOf(e){if([
+"ready","leased"].includes(stateOf(e)))return{};return e.state==="waiting"?{runAt:new Date(e.runAt)}:{
+finishedAt:new Date(e.finishedAt)}}function isAsSeen(e,t){const{runAt:n,finishedAt:s}=stateTimeOf(e);
+return t.state===stateOf(e)&&t.at===(n??s)?.toISOString()}function known(e){const t=u.get(e);if(!t)throw new Refusal(404
+,"not_found","There is no such job.");return t}function end(e,t,n){setState(e,t);e.finishedAt=l();e.keepsPlace=false;
+i.noteEnd(e);if(e.parent)maybeWake(e.parent);const s={completed:e.given.onComplete,dead:e.given.onDead,
+cancelled:undefined}[t];if(!s)return;const r={payload:s.payload??null,parent:{id:e.id,state:t,attempt:e.attempt,...n}};
+add(e.queue,{...s,payload:r,tags:[...s.tags??[],`parent:${e.id}`]})}function cancel(e){if(e.state==="leased"
+)e.attempts.at(-1).outcome="cancelled";if(e.state==="waiting")e.hasExpired=s(e);end(e,"cancelled")}function maybeWake(e
+){if(e.state==="completed"||e.state==="cancelled")return;const t=joinResultOf(e);if(t&&e.steps.endJoins(t,l())&&p(e))h(e
+,0)}function addChildren(e,t){e.children??=[];e.childStates??={waiting:0,leased:0,completed:0,dead:0,cancelled:0};for(
 const n of t){const s=add(e.queue,{...n,tags:[...n.tags??[],`parent:${e.id}`]});s.parent=e;e.children.push(s);
 e.childStates.waiting++}}function matching(t){const[n,s,r,a,e]=listFilters.map(e=>t.get(e)??undefined);
 const i=r==="unfinished"&&Boolean(a||e);const o=[n,s,a].every(e=>e===undefined||isJobName(e))&&(
@@ -989,10 +994,10 @@ next:null})},"GET /v1/jobs/*"({query:e},t){if(inMilliseconds(e.get("wait")??0,"w
 "POST /v1/jobs/*/retry"({body:e,query:t},n){const s=retryConditionOf(e);const r=known(n);if(
 r.state==="leased"||s&&!isAsSeen(r,s))throw m();if(t.get("safe")==="true"&&(r.state==="completed"||w(r))){
 throw new Refusal(409,"job_spared","The job has completed, or is in one of its waits.")}if(p(r))r.steps.endOpenWaits();
-if(r.state!=="waiting"){r.attempt=0;r.result=undefined}r.startBy=undefined;r.hasExpired=false;i.noteRetry(r);h(r,0);
-return answerWith(200)},"PUT /v1/queues/*/schedules/*"({body:e},t,n){const{cron:s,timeZone:r="UTC",misfire:a,job:i
-}=JSON.parse(e);checkSchedule(i,a,l());const{type:o,payload:c,options:u}=shownParts(i);d.set(keyIn(t,n),{id:n,cron:s,
-timeZone:r,type:o,payload:c,queue:t,options:{...u,...a&&{misfire:a}}});return answerWith(200)},
+if(r.state!=="waiting"){r.attempt=0;r.result=undefined}r.startBy=undefined;r.hasExpired=false;i.noteRetry(r);if(stateOf(
+r)!=="ready")h(r,0);return answerWith(200)},"PUT /v1/queues/*/schedules/*"({body:e},t,n){const{cron:s,timeZone:r="UTC",
+misfire:a,job:i}=JSON.parse(e);checkSchedule(i,a,l());const{type:o,payload:c,options:u}=shownParts(i);d.set(keyIn(t,n),{
+id:n,cron:s,timeZone:r,type:o,payload:c,queue:t,options:{...u,...a&&{misfire:a}}});return answerWith(200)},
 "DELETE /v1/queues/*/schedules/*":(e,t,n)=>answerWith(d.delete(keyIn(t,n))?204:404)};return{routes:t,waiting:()=>[
 ...u.values()].filter(e=>e.state==="waiting").map(shownJob),schedules:()=>[...d.values()],leaseNext(e){const t=nextDue(e
 );return t&&{leased:lease(t),shown:shownJob(t),isDead:()=>t.state==="dead"}}}}const eventBytesMax=16<<10;

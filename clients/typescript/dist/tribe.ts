@@ -376,7 +376,8 @@ export interface Tribe {
    * job, and ends a wait as if its time were up. Use `safe` for a job that has failed: it may have recovered since.
    *
    * Any other job that has ended or is delayed runs now. False: it was spared, is running, or is unknown. A job that is
-   * ready or held, or that changes during the call, is left alone, and the result is true.
+   * ready or held only loses its deadline, one that changes during the call is left alone, and the result is true.
+   * It is false if that change has left the job expired, or due with its deadline.
    *
    * @example await retryJob(id, { safe: true })
    */
@@ -2740,12 +2741,15 @@ const needsNewerNodes = (call: string, consequence = ''): TribeError =>
 const awaitsFinish = (error: any): boolean =>
   error?.code === 'upgrade_pending' && error.message.includes('tribe upgrade finish')
 
+/** What `replace` and `expiresIn` need. */
+const finishedUpgrade = '0.10.0 on all nodes, and then `tribe upgrade finish`'
+
 /** Says what is missing if an older node has refused an option of a job as unknown. */
 function explainOlderNode(error: any): never {
   const unknownOption = /(?: (?:\/jobs\/\d+)?\/(debounce|replace)|\/(expiresIn)) unknown member/
   const option = error?.status === 422 && unknownOption.exec(error.message)?.slice(1).join('')
   if (!option) throw error
-  const needs = option === 'debounce' ? '0.8.0 on all nodes' : '0.10.0 on all nodes, and then `tribe upgrade finish`'
+  const needs = option === 'debounce' ? '0.8.0 on all nodes' : finishedUpgrade
   throw new TribeError(`${option} needs Tribe ${needs}`, 503, 'upgrade_pending')
 }
 
@@ -2809,6 +2813,8 @@ interface Tagged {
 }
 
 const enqueuedOf = ({ id, duplicate }: Enqueued): Enqueued => ({ id, duplicate: duplicate === true })
+
+const isDue = ({ state }: JobDetails): boolean => state === 'ready' || state === 'held'
 
 type JobRequests = ReturnType<typeof jobRequestsOver>
 
@@ -2931,6 +2937,12 @@ function jobsOver({ warn, checkOptions, standIn }: Connection, { insist, askQueu
     return job !== null && (job.state === 'cancelled' || job.cancelledChildren > 0)
   }
 
+  /** For a job that had a deadline, and has changed during a retry. */
+  async function hasEscapedExpiry(id: string): Promise<boolean> {
+    const job: JobDetails | null = await askAbout(id, '')
+    return job !== null && !job.expired && !(isDue(job) && job.startBy)
+  }
+
   async function notify(id: string, content: object): Promise<boolean> {
     return (await askAbout(id, '/notify', content))?.state === 'notified'
   }
@@ -3042,6 +3054,9 @@ function jobsOver({ warn, checkOptions, standIn }: Connection, { insist, askQueu
       if (!isJobName(jobs?.tag) || Object.keys(jobs).some(name => name !== 'tag' && name !== 'queue')) {
         throw optionError('cancelJobs takes { tag } or { tag, queue }')
       }
+      if (jobs.queue !== undefined && !isJobName(jobs.queue)) {
+        throw optionError('The queue of cancelJobs needs a name of 1 to 512 bytes without control characters')
+      }
       warnOfKeys('cancelJobs', [jobs.tag], warn)
       let count = 0
       await visitTagged(jobs, '&state=unfinished', async ({ id }) => {
@@ -3055,15 +3070,17 @@ function jobsOver({ warn, checkOptions, standIn }: Connection, { insist, askQueu
       if (typeof options !== 'number') checkOptions('retryJob', options ?? {}, 'safe')
       const job = id ? await askAbout(id, '') : null
       if (!job || job.state === 'leased') return false
-      if (job.state === 'ready' || job.state === 'held') return true
+      // Only a retry that reaches the node removes a deadline.
+      if (isDue(job) && !job.startBy) return true
 
       // Without the condition, a request that is sent again would also end the job's next wait.
-      const content = { if: { state: job.state, at: job.runAt ?? job.finishedAt } }
+      const content = { if: { state: job.state, at: job.runAt ?? job.readyAt ?? job.finishedAt } }
       const path = `/v1/jobs/${segment(id)}/retry${options?.safe ? '?safe=true' : ''}`
       return insist(path, content, clock() + restartTime).then(() => true, error => {
         if (!(error instanceof TribeError && [404, 409].includes(error.status))) throw error
+        if (error.status === 404 || error.code === 'job_spared') return false
         // A conflict may come from this call's own first try, whose answer was lost.
-        return error.status === 409 && error.code !== 'job_spared'
+        return !job.startBy || hasEscapedExpiry(id)
       })
     },
 
@@ -3072,6 +3089,7 @@ function jobsOver({ warn, checkOptions, standIn }: Connection, { insist, askQueu
       if (typeof job === 'string') return job !== '' && notify(job, content)
       if (!isJobName(job?.tag)) throw optionError("notifyJob needs a job's id, or { tag }")
       checkOptions('notifyJob', job, 'tag queue')
+      // An empty or null `queue` means all queues, which programs for 0.9.0 may rely on.
       return notifyTagged(job, content)
     },
   }
@@ -3349,6 +3367,9 @@ function missingUpgrade(error: any, route: StepRoute, { on, children }: WaitCaus
   const isPending = error?.code === 'upgrade_pending'
   const needs = (call: string, version: string): string => `${call} needs Tribe ${version} on all nodes`
   if (awaitsFinish(error)) return `step.spawn is refused (${error.message})`
+  if (route === 'children' && error?.status === 422 && error.message.includes('/expiresIn unknown member')) {
+    return `step.spawn with expiresIn needs Tribe ${finishedUpgrade}`
+  }
   if (route === 'children' && (isPending || error?.code === 'no_such_route')) return needs('step.spawn', '0.8.0')
   if (children && (isPending || isUnknownMember(error, 'children'))) return needs('step.join', '0.8.0')
   if (on && (isPending || isUnknownMember(error, 'on'))) return needs('step.waitForAny', '0.5.0')
@@ -3734,7 +3755,9 @@ class ProgressReports {
   readonly report = (value: unknown): void => {
     if (this.hasEnded) return
     try {
-      this.unsent = plainJSON(value) ?? 'null'
+      const text = plainJSON(value) ?? 'null'
+      if (new TextEncoder().encode(text).length > resultMax) throw new Error('it has more than 64 KiB')
+      this.unsent = text
     } catch (error) {
       return this.warnOfLoss(error)
     }
@@ -3778,7 +3801,6 @@ class ProgressReports {
 
   private async deliver(text: string): Promise<void> {
     try {
-      if (new TextEncoder().encode(text).length > resultMax) throw new Error('it has more than 64 KiB')
       await this.settings.send(JSON.parse(text))
     } catch (error) {
       if (isPassing(error)) this.unsent ??= text
@@ -5427,7 +5449,7 @@ interface StoredJob {
   runAt: number
   /** No attempt starts after this time. */
   startBy?: number | undefined
-  /** It was cancelled for that reason. */
+  /** It was cancelled after that time, while it was waiting. */
   hasExpired?: boolean
   /** It had started when a newer job took its `debounce` or `replace` key. */
   isSuperseded?: boolean
@@ -5746,6 +5768,8 @@ function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
     return job
   }
 
+  const isPastDeadline = (job: StoredJob): boolean => now() >= (deadlineToStart(job) ?? Infinity)
+
   function checkRoomFor(count: number): void {
     if (jobs.size + count > imitatedJobsMax) throw notImitated(`more than ${imitatedJobsMax} jobs`)
   }
@@ -5764,8 +5788,15 @@ function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
     return job
   }
 
+  /** A waiting job that will never run must not keep a fresh one out. A window outlasts its job anyway. */
+  function maybeCancelExpiredHolder(queue: string, given: NewJob): void {
+    const holder = keys.uniqueHolder(queue, given)
+    if (holder?.state === 'waiting' && holder.given.unique?.until !== 'window' && isPastDeadline(holder)) cancel(holder)
+  }
+
   function enqueue(given: NewJob, headers: Asked['headers'], idempotencyKey?: string): { id: string; duplicate?: true } {
     const queue = given.queue ?? jobDefaults.queue
+    maybeCancelExpiredHolder(queue, given)
     const holder = keys.uniqueHolder(queue, given) ?? maybeReplace(queue, given)
     return holder ? { id: holder.id, duplicate: true } : { id: add(queue, withTrace(given, headers), idempotencyKey).id }
   }
@@ -5799,10 +5830,8 @@ function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
 
   /** Cancels a job that has expired, or that is superseded and has no steps or notifications. */
   function maybeCancelOutdated(job: StoredJob): boolean {
-    const hasExpired = now() >= (deadlineToStart(job) ?? Infinity)
     const isOutdated = job.isSuperseded && !job.steps.list().length
-    if (!hasExpired && !isOutdated) return false
-    job.hasExpired = hasExpired
+    if (!isPastDeadline(job) && !isOutdated) return false
     cancel(job)
     return true
   }
@@ -5867,6 +5896,7 @@ function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
 
   function cancel(job: StoredJob): void {
     if (job.state === 'leased') job.attempts.at(-1)!.outcome = 'cancelled'
+    if (job.state === 'waiting') job.hasExpired = isPastDeadline(job)
     end(job, 'cancelled')
   }
 
@@ -6065,7 +6095,7 @@ function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
       job.startBy = undefined
       job.hasExpired = false
       keys.noteRetry(job)
-      putBack(job, 0)
+      if (stateOf(job) !== 'ready') putBack(job, 0)
       return answerWith(200)
     },
 
