@@ -17,7 +17,8 @@ package struct BackupCommand: ParsableCommand {
               tribe backup shop.backup --cache
               set -o pipefail; tribe backup - | gzip > shop.backup.gz
               tribe backup --check shop.backup
-              tribe backup --unconfirmed shop.backup && scp shop.backup vault: && tribe backup --confirm
+              tribe backup --unconfirmed shop.backup && scp shop.backup vault: &&
+                tribe backup --confirm
             """)
 
     @Argument(help: "The backup file, or - for standard output; with --check, for standard input.")
