@@ -326,3 +326,17 @@ def test_a_forwarded_put_keeps_its_stale_time(cluster):
         assert http(node, "PUT", "/v1/cache/soon-stale?ttl=1ms&stale=1h", node.id.encode()).status in (201, 204)
         wait_until(lambda: http(cluster.nodes[0], "GET", "/v1/cache/soon-stale").status == 404, "it has expired", 10)
         assert http(node, "GET", "/v1/cache/soon-stale?refresh=1s").body == node.id.encode()
+
+
+def test_a_lease_that_a_stalled_primary_grants_late_is_given_back(cluster):
+    asked, primary = cluster["n1"], cluster["n2"]
+    for key in primary.own_keys("late-lease", 50)[:3]:
+        # With `wait`, the node asks for the lease at once, without looking for a fresh value first.
+        path = f"/v1/cache/{key}?refresh=1m&wait="
+        primary.pause()
+        try:
+            refused = http(asked, "GET", path + "1ms", None, {"X-Tribe-Refresh": "lost", "X-Request-Timeout": "100ms"})
+        finally:
+            primary.resume()
+        assert refused.status == 503
+        assert "x-tribe-refresh" in http(asked, "GET", path + "5s").headers

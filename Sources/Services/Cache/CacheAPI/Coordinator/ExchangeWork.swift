@@ -73,7 +73,8 @@ final class ExchangeWork: Work, AnswerReceiver {
         guard !outcome.bytes.isEmpty else { return }
         guard !request.isPlainGet else { return respond(entry: outcome.bytes) }
         let answer = CapturedAnswer(outcome.bytes)
-        if exchange.isClientLeaving, let token = answer?.value(of: "X-Tribe-Refresh") {
+        // The request's own timeout can end before the forwarder's.
+        if exchange.isClientLeaving || !exchange.isAnswerable, let token = answer?.value(of: "X-Tribe-Refresh") {
             leaseReturn.giveUp(token)
         }
         guard exchange.isAnswerable else { return }
