@@ -89,3 +89,30 @@ def test_a_rightful_node_waits_for_a_removed_one_that_returns_with_its_files(way
     finally:
         cluster.nodes = everybody
         cluster.end()
+
+
+def test_the_lost_cluster_does_not_capture_its_restored_successor(tmp_path):
+    cluster = Cluster(3, SETTINGS)
+    everybody = successor, *lost = list(cluster.nodes)
+    try:
+        resize(cluster, everybody)
+        jobs = store(successor, "open")
+        assert tribe("backup", str(tmp_path / "backup"), "--url", successor.url).returncode == 0
+        for node in everybody:
+            node.kill()
+
+        shutil.rmtree(data(successor))
+        cluster.nodes = [successor]
+        cluster.give_settings(successor, generation=1)
+        successor.start()
+        assert tribe("restore", str(tmp_path / "backup"), "--url", successor.url).returncode == 0
+        jobs |= store(successor, "paid")
+
+        for node in lost:
+            node.start()
+        with pytest.raises(TimeoutError):
+            wait_until(lambda: len(successor.states()) > 1, "n1 takes the old roster", 4, 0.1)
+        expect_data(successor, jobs)
+    finally:
+        cluster.nodes = everybody
+        cluster.end()

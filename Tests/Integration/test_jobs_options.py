@@ -7,7 +7,7 @@ from cluster import tribe
 from expectations import expect_problem, post_json
 from http_client import Connection
 from job_client import enqueue, lease, look, new_queue
-from job_clusters import running
+from job_clusters import planned, running
 from job_groups import groups
 from waiting import wait_until
 
@@ -99,3 +99,23 @@ def test_a_thousand_replacements_through_a_failover_leave_one_job():
         job = survivor.get(f"/v1/jobs/{listed['id']}")
         assert ids == {job["id"]}
         assert (job["state"], job["payload"], job["runAt"]) == ("scheduled", 999, "2031-01-01T00:00:00.999Z")
+
+
+def test_jobs_begin_leaves_the_upgrade_unfinished_and_a_newer_backup_waits_for_it(cluster, client, tmp_path):
+    job = enqueue(client, new_queue(), expiresIn="1h")
+    backup = str(tmp_path / "backup")
+    assert tribe("backup", backup, "--url", cluster["n1"].url).returncode == 0
+
+    with planned(3, jobPartitions=1) as target:
+        first, second, late = target.nodes
+        first.start()
+        second.start()
+        url = ("--url", first.url)
+        wait_until(lambda: tribe("jobs", "begin", "--without", "n3", *url).returncode == 0, "jobs begin", 30, 0.2)
+        late.start()
+        target.wait_until_settled()
+
+        assert "tribe upgrade finish" in tribe("restore", backup, *url).stderr
+        assert tribe("upgrade", "finish", "--yes", *url).returncode == 0
+        assert tribe("restore", backup, *url).returncode == 0
+        assert "startBy" in late.get(f"/v1/jobs/{job}")
