@@ -21,7 +21,10 @@ extension QueuePartition {
 
     func receive(_ message: CopyMessage, from member: RaftMember) {
         if case .part(let part) = message { return receiveSnapshotPart(part, from: member) }
-        guard !isHeldBack else { return }
+        // A copy that installs a snapshot is reopened, which can hold its sender back again. Without the receipt, the
+        // transfer would last until its timeout.
+        let isReceipt = if case .receipt = message { true } else { false }
+        guard !isHeldBack || isReceipt else { return }
         if case .raft(let raft) = message, case .append = raft.body {
             guard raft.logID == origin?.logID, admitLeader(member, in: raft.term) else { return }
             if case .absent = state { return host.send(.noCopy(logID: raft.logID), of: id, to: member) }
