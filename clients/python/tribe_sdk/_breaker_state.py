@@ -1,4 +1,4 @@
-"""What one process knows of a circuit breaker, and what it tells the nodes. The rules are those of breakers.ts."""
+"""What one process knows of a circuit breaker, and what it tells the nodes."""
 import dataclasses
 import math
 import threading

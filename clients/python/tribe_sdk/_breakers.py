@@ -1,4 +1,4 @@
-"""Guards calls with a circuit breaker, and judges how each has ended. The rules are those of breakers.ts."""
+"""Guards calls with a circuit breaker, and judges how each has ended."""
 import contextvars
 import dataclasses
 import time

@@ -1,4 +1,4 @@
-"""Reads and changes single values of the cache. The rules are those of cache.ts.
+"""Reads and changes single values of the cache.
 
 Nothing here raises because of Tribe. Without TRIBE_URL, nothing is cached.
 """

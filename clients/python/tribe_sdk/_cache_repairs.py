@@ -1,4 +1,4 @@
-"""Makes up for cache requests that failed. The rules are those of cache-changes.ts.
+"""Makes up for cache requests that failed.
 
 A change that meets silence or a 5xx may leave an old value in the cache. A repair then deletes that value in the
 background. It never repeats a `set`: a late deletion costs one miss, but a late write could replace a newer value.

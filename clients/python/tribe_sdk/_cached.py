@@ -1,4 +1,4 @@
-"""Caches what a function returns, with one load at a time for each key. The rules are those of cache.ts.
+"""Caches what a function returns, with one load at a time for each key.
 
 A load always runs in its caller, also when it refreshes a stale value. The caller's request, transaction and session
 live there, and would be gone or unsafe to use in a background thread.

@@ -1,4 +1,4 @@
-"""Asks one node after the other, and remembers which of them answer. The rules are those of connection.ts."""
+"""Asks one node after the other, and remembers which of them answer."""
 import dataclasses
 import json
 import random

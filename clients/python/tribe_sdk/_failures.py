@@ -1,4 +1,4 @@
-"""Whose failure an exception is, and how it reads. The rules are those of failures.ts.
+"""Whose failure an exception is, and how it reads.
 
 Libraries are known by the names and attributes of their exceptions, and are never imported. An `ExceptionGroup`, as a
 `TaskGroup` raises it, is judged by its leaves.

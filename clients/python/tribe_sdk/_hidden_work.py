@@ -1,4 +1,4 @@
-"""Reports work whose errors the application may never see. The rules are those of hidden-work.ts.
+"""Reports work whose errors the application may never see.
 
 A fallback, a stale value and `step.attempt` all hide errors. For the alert `only-failing`, an operation fails by an
 error event under its name, which has to follow the operation's own event.

@@ -1,4 +1,4 @@
-"""The options of a job, and their form in a request. They are those of the TypeScript client, in snake case."""
+"""The options of a job, and their form in a request."""
 from collections.abc import Callable, Mapping, Sequence
 from datetime import datetime
 from typing import Any, Literal, NotRequired, Required, TypedDict

@@ -1,4 +1,4 @@
-"""Finds, cancels, retries, notifies and schedules jobs. The rules are those of jobs.ts."""
+"""Finds, cancels, retries, notifies and schedules jobs."""
 from collections.abc import AsyncIterator, Iterator, Mapping
 from datetime import datetime
 from typing import Any, Literal, TypedDict, Unpack

@@ -1,4 +1,4 @@
-"""Declares and enqueues jobs. The rules are those of jobs.ts."""
+"""Declares and enqueues jobs."""
 import contextlib
 import copy
 import dataclasses

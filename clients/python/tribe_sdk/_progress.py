@@ -1,4 +1,4 @@
-"""Sends what a handler reports of its progress. The rules are those of progress.ts.
+"""Sends what a handler reports of its progress.
 
 Only the newest value counts, so a handler may report as often as it likes. The background thread sends it, because a
 handler need not pause for that. One request is under way at a time, or an older value could overtake a newer one.

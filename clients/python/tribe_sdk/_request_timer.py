@@ -1,4 +1,4 @@
-"""Counts a request once, for the middleware of any framework. The rules are those of metrics.ts."""
+"""Counts a request once, for the middleware of any framework."""
 import time
 from collections.abc import Callable
 

@@ -1,4 +1,4 @@
-"""A run: one call of a handler, and how it ends. The rules are those of workers.ts and run-end.ts.
+"""A run: one call of a handler, and how it ends.
 
 A run ends by raising `Stopped` through the handler, after it has noted its ending. So `finally` and `with` blocks run,
 and a bare `except:` changes nothing.

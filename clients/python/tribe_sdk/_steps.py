@@ -1,4 +1,4 @@
-"""Replays the steps that a job has saved, and saves new ones. The rules are those of steps.ts.
+"""Replays the steps that a job has saved, and saves new ones.
 
 Steps never overlap: a job that needs parallel work spawns children. So the order of a replay needs no rule.
 """

@@ -1,6 +1,6 @@
 """Turns values into JSON and back, without ever pickling.
 
-Pydantic does the work, guided by annotations. On top come the marks of values.ts, for what JSON cannot say:
+Pydantic does the work, guided by annotations. On top come marks for what JSON cannot say, which all clients share:
 `"$date:2026-01-31T00:00:00Z"`, `"$bigint:5"`, `["$set:", 1, 2]` and `["$map:", [1, 2]]`. Text that looks like a mark
 gets another `$`.
 """

@@ -1,4 +1,4 @@
-"""Keeps the runners alive, gives them jobs, and ends the runs that must stop. The rules are those of workers.ts."""
+"""Keeps the runners alive, gives them jobs, and ends the runs that must stop."""
 import asyncio
 import contextlib
 import itertools
