@@ -2,6 +2,7 @@
 import argparse
 import sys
 
+import aims
 import bench_channels
 import bench_cluster
 import bench_commands
@@ -58,6 +59,7 @@ def main() -> int:
     arguments = parse_arguments()
     raise_descriptor_limit()
     result, targets = BENCHES[arguments.name].measure(arguments)
+    targets = aims.with_floors(arguments.name, targets)
     words = [word for word in sys.argv[1:] if word != "--write"]
     command = " ".join(["scripts/bench", *words])
     text = report.section(command, result, report.verdicts(targets))
