@@ -79,21 +79,17 @@ def test_the_timeline_has_the_last_ten_attempts_in_order(browser, node, client, 
     job = enqueue(client, queue)
     for number in range(12):
         [leased] = lease(client, queue, wait="10s")
-        if number == 0:
-            work(client, leased, "step", name=IMAGE, result=IMAGE)
         # The pause before the last attempt outlasts all attempts.
         work(client, leased, "fail", retryIn="1s" if number == 11 else "1ms")
     work(client, lease(client, queue, wait="10s")[0])
 
     page = open_page(browser, node.port, f"jobs/{job}")
     wait_for_focus(page, ".details")
-    wait_for_text(page, f"{IMAGE}Done", ".steps")
+    wait_for_text(page, "Attempt13 of 20", ".facts")
     assert texts(page, ".timeline .state") == [*(f"{number}. Failed" for number in range(4, 13)), "13. Completed"]
-    assert page.evaluate("document.querySelector('.timeline .point').title") == IMAGE
-    assert page.evaluate("document.querySelectorAll('img').length") == 0
 
-    [lane, *_], [step], bars = (boxes(page, f".timeline .{kind}") for kind in ("lane", "point", "run"))
-    starts = [step["left"], *(bar["left"] for bar in bars)]
+    [lane, *_], bars = (boxes(page, f".timeline .{kind}") for kind in ("lane", "run"))
+    starts = [bar["left"] for bar in bars]
     assert starts == sorted(starts) and bars[-1]["left"] <= lane["right"] + 1
     pause = boxes(page, ".timeline .pause")[-1]
     assert texts(page, ".timeline .pause")[-1].endswith(" s") and pause["right"] == pytest.approx(starts[-1], abs=1)
@@ -107,13 +103,12 @@ def test_each_of_a_thousand_steps_can_be_found(browser, node, client, axe):
     job = enqueue(client, queue)
     [leased] = lease(client, queue, lease="10m")
     for number in range(1, 1_001):
-        work(client, leased, "step", name=f"page {number}", result=number)
+        result = {"$tribe.failure": {"name": "Error", "message": "torn"}} if number == 7 else number
+        work(client, leased, "step", name=f"page {number}", result=result)
     page = open_page(browser, node.port, f"jobs/{job}")
     wait_for_text(page, "981 to 1,000 of 1,000", ".details")
     assert texts(page, ".steps b") == [f"page {number}" for number in range(981, 1_001)]
     assert page.evaluate("document.querySelectorAll('.details *').length") < 1_000
-    titles = page.evaluate("[...document.querySelectorAll('.point')].map((point) => point.title.split(' '))")
-    assert sum(1 + (int(words[3]) if "more" in words else 0) for words in titles) == 1_000
 
     page.tab_to(lambda name: name == "Earlier steps", steps=10)
     page.press("Enter")
@@ -126,6 +121,10 @@ def test_each_of_a_thousand_steps_can_be_found(browser, node, client, axe):
     assert texts(page, ".steps b")[:2] == ["page 37", "page 370"]
     page.press("Escape")
     wait_for_text(page, "981 to 1,000 of 1,000", ".details")
+    page.tab_to(lambda name: name == "Only failures", steps=5)
+    page.press(" ")
+    wait_for_text(page, "1 to 1 of 1", ".details")
+    assert texts(page, ".steps b") == ["page 7"]
     assert page.evaluate(f"{axe}; {JUDGE}") == []
     assert page.errors == []
 

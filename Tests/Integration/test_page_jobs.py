@@ -46,7 +46,7 @@ def test_a_waiting_booking_shows_its_steps_and_run_now_completes_it(browser, nod
         })""", markup=MARKUP)
         page = open_page(browser, node.port, f"jobs/{job}")
         page.evaluate(f"{axe}; 0")
-        wait_for_text(page, "waits for review, 3 days left", ".details .headline")
+        wait_for_text(page, "Waits for review, 3 days left", ".details .headline")
         wait_for_text(page, f"{MARKUP}Done", ".steps")
         assert json.loads(page.evaluate("document.querySelector('.steps pre').textContent")) == {"receipt": MARKUP}
         judge(page, "jobs-waiting")
@@ -72,9 +72,9 @@ def test_a_job_shows_the_events_of_its_wait_and_the_steps_that_failed(browser, n
         })""", markup=MARKUP)
         page = open_page(browser, node.port, f"jobs/{job}")
         page.evaluate(f"{axe}; 0")
-        wait_for_text(page, "waits for yes or no, 3 days left", ".details .headline")
+        wait_for_text(page, "Waits for yes or no, 3 days left", ".details .headline")
         application.run("await tribe.notifyJob(job, 'no')", job=job)
-        for text in ("confirmFailed", "Events: yes, no. Ended by no.", f"{MARKUP}Failed", "after the previous step"):
+        for text in ("confirmFailed", "Waited for yes or no, and got no.", f"{MARKUP}Failed"):
             wait_for_text(page, text, ".steps")
         judge(page, "jobs-failed-step")
     assert page.errors == []

@@ -53,7 +53,7 @@ def test_a_second_enter_presses_no_other_button(browser, node, client):
     assert page.evaluate(CARD_HAS_FOCUS)
 
     park(client)
-    wait_for_text(page, "waits for review", HEADLINE)
+    wait_for_text(page, "Waits for review", HEADLINE)
     page.press("Enter")
     press(page, "Cancel")
     wait_for_text(page, "Cancelled", HEADLINE)
@@ -73,7 +73,7 @@ def test_run_now_asks_before_it_ends_a_wait(browser, node, client, is_ordered):
     wait_for_text(page, "Ready", HEADLINE)
 
     park(client)
-    wait_for_text(page, "waits for review", HEADLINE)
+    wait_for_text(page, "Waits for review", HEADLINE)
     deadline = page.evaluate(f"document.querySelector('{HEADLINE} time').title")
     press(page, "Run now")
     for _ in range(2):
@@ -116,7 +116,7 @@ def test_a_late_confirmation_does_not_end_the_next_wait(browser, node, client):
     post_json(client, f"/v1/jobs/{job}/notify", {"name": "review"})
     wait_for_text(page, "Ready", HEADLINE)
     work(client, "wait", name="payout", delay="30d")
-    wait_for_text(page, "waits for payout", HEADLINE)
+    wait_for_text(page, "Waits for payout", HEADLINE)
 
     click(page, "End the wait")
     page.wait("document.querySelector('.news .bad')", "the retry is refused")

@@ -143,7 +143,7 @@ def test_a_parent_shows_its_children_and_its_join(owner, sign_in, axe):
         settle(owner, child)
 
     page = sign_in(f"jobs/{job}")
-    wait_for_text(page, "waits for its children", ".headline")
+    wait_for_text(page, "Waits for its children", ".headline")
     assert texts(page, ".children .legend a") == ["2 completed", "1 dead", "1 unfinished"]
     assert page.evaluate(f"{axe}; {JUDGE}") == []
     settle(owner, late)

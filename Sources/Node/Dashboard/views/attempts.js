@@ -1,4 +1,4 @@
-// The attempts of one job. A node keeps the last ten.
+// The attempts of one job.
 
 import { h } from '../dom.js'
 import { ago, full, milliseconds } from '../format.js'
@@ -13,6 +13,9 @@ import { stateIn } from '../parts.js'
  * @property {string} [worker]
  * @property {{ class?: string, message?: string, detail?: unknown }} [error]
  */
+
+/** A node keeps only the latest attempts of a job. Each run between two waits counts as one. */
+export const attemptsKeptMax = 10
 
 export const outcomes = {
   completed: ['good', 'Completed'],
@@ -32,7 +35,7 @@ export const attemptList = (attempts) =>
 function attemptItem({ number, outcome, startedAt, endedAt, worker, error }) {
   const took = endedAt && Date.parse(endedAt) - Date.parse(startedAt)
   return h.li(
-    // Numbers repeat after a release or a step.
+    // Numbers repeat after a release or a retry by hand.
     { key: `${number} ${startedAt}` },
     h.p(
       h.b(`${number}.`),
@@ -42,14 +45,12 @@ function attemptItem({ number, outcome, startedAt, endedAt, worker, error }) {
       worker && h.span(`by ${worker}`)
     ),
     Boolean(error?.class || error?.message || error?.detail) &&
-      h.div(
-        { class: 'error' },
-        h.p(h.b(error.class), error.class && error.message && ': ', error.message),
-        error.detail &&
-          h.pre(
-            { tabindex: 0 },
-            typeof error.detail === 'string' ? error.detail : JSON.stringify(error.detail, null, 2)
-          )
-      )
+      h.div({ class: 'error' }, errorLine(error), error.detail && errorTrace(error))
   )
 }
+
+export const errorLine = ({ class: kind, message }) =>
+  Boolean(kind || message) && h.p(h.strong(kind), kind && message && ': ', message)
+
+export const errorTrace = ({ detail }) =>
+  h.pre({ tabindex: 0 }, typeof detail === 'string' ? detail : JSON.stringify(detail, null, 2))

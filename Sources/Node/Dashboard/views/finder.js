@@ -4,8 +4,8 @@ import { h } from '../dom.js'
 import { get, query, segment } from '../api.js'
 import { ago, count, exact, full } from '../format.js'
 import { page, Resource } from '../live.js'
-import { button, empty, field, shape, stateIn, table } from '../parts.js'
-import { isOver, jobStates } from './job.js'
+import { button, empty, field, section, shape, stateIn, table } from '../parts.js'
+import { enqueueNew, isOver, jobStates } from './job.js'
 import { gaps, itemsOf } from './schedules.js'
 import { selection, selectionColumn, sweeps } from './sweeps.js'
 
@@ -97,8 +97,10 @@ export function finder(queues) {
   const rows = itemsOf(list)
   const trouble = gaps(list, 'jobs')
   const hasFilter = Object.values(filter).some(Boolean)
-  return h.section(
-    { class: 'card finder', 'aria-label': 'Find jobs', key: 'finder', tabindex: -1 },
+  const actions = button('New job', () => enqueueNew(filter, address, reloadList))
+  return section(
+    'Find jobs',
+    { class: 'card finder', key: 'finder', tabindex: -1, actions },
     stateLinks(queues),
     form(queues),
     filter.parent && parentLine(),

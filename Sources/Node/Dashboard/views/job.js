@@ -6,7 +6,7 @@ import { ago, bytes, exact, full, span } from '../format.js'
 import { ask, attempt, button, empty, guarded, problem, section, state, stateIn, tell } from '../parts.js'
 import { parseTyped, valueOf } from '../value.js'
 import { attemptList } from './attempts.js'
-import { stepList, stepsOf } from './steps.js'
+import { awaited, stepList, workflowOf } from './steps.js'
 import { timeline } from './timeline.js'
 
 export const jobStates = {
@@ -74,36 +74,42 @@ export function jobDetails(id, job, back, changed) {
   }
   if (!found) return section('Job', more, problem(job.problem) ?? empty('Loading…'))
 
-  const steps = stepsOf(found)
+  // Without its saved steps, a step that has long succeeded would look failed.
+  const workflow = found.stepsProblem ? [] : workflowOf(found.steps, found.attempts)
+  const hasSteps = workflow.length > 0
   return section(
     found.type,
     more,
-    problem(job.problem),
+    problem(job.problem ?? found.stepsProblem),
     h.p(
       { class: 'headline', key: 'headline' },
       stateIn(jobStates, found.state),
+      failedStep(found, workflow),
       timeLeft(openWait(found)) ?? when(found),
       h.span({ class: 'actions' }, actions(job, back, changed))
     ),
-    facts(found),
+    facts(found, hasSteps),
     found.children && children(found),
-    timeline(found.attempts, steps),
-    halves(found, steps)
+    !hasSteps && timeline(found.attempts),
+    h.div(
+      { class: 'halves', key: 'halves' },
+      hasSteps && stepList(found, workflow),
+      h.div({ key: 'values' }, values(found)),
+      !hasSteps && attemptList(found.attempts)
+    )
   )
 }
 
-/** Steps get a column of their own, so that a long list does not push the errors of the attempts out of sight. */
-function halves(job, steps) {
-  const stepColumn = stepList(job, steps, isOver(job.state))
-  const attempts = attemptList(job.attempts)
-  return h.div(
-    { class: 'halves', key: 'halves' },
-    h.div({ key: 'values' }, values(job), stepColumn && attempts),
-    stepColumn ?? attempts
-  )
+/** Names the step that keeps the job from going on, if there is one. */
+function failedStep({ state: now, attempts }, workflow) {
+  if (now !== 'retrying' && now !== 'dead') return null
+  const row = workflow.find(({ failures }) => failures.includes(attempts.at(-1)))
+  return row?.name && h.b({ class: 'standing' }, `Failed in ${row.name}`)
 }
 
-function facts({ id, queue, priority, attempt: number, maxAttempts, enqueuedAt, startBy, expired, tags, trace }) {
+function facts(job, hasSteps) {
+  const { id, queue, priority, enqueuedAt, startBy, expired, tags, trace } = job
+  const worker = hasSteps && job.attempts.at(-1)?.worker
   const parent = tags.map((tag) => /^parent:([0-9a-f]{16})$/.exec(tag)?.[1]).findLast(Boolean)
   const traceId = traceIdOf(trace)
   const tagLink = (tag) => h.a({ class: 'tag', key: tag, href: `#/jobs${query({ tag })}` }, tag)
@@ -112,13 +118,20 @@ function facts({ id, queue, priority, attempt: number, maxAttempts, enqueuedAt, 
     fact('Id', h.code(id)),
     fact('Queue', h.a({ href: `#/queue/${segment(queue)}` }, queue)),
     fact('Priority', priority),
-    fact('Attempt', `${number} of ${maxAttempts}`),
+    attemptFact(job, hasSteps),
+    worker && fact(job.state === 'leased' ? 'Worker' : 'Last worker', worker),
     fact('Enqueued', `${full(enqueuedAt)}, ${ago(enqueuedAt)}`),
     startBy && fact(expired ? 'Expired' : 'Must start by', full(startBy)),
     parent && fact('Parent', h.a({ href: `#/jobs/${parent}` }, h.code(parent))),
     traceId && fact('Trace', h.code({ class: 'trace' }, traceId)),
     tags.length > 0 && fact('Tags', tags.map(tagLink))
   )
+}
+
+/** Each saved result gives a job all its attempts again, so its own number says little about a job with steps. */
+function attemptFact({ attempt: number, maxAttempts }, hasSteps) {
+  if (hasSteps) return fact('Attempts', `up to ${maxAttempts} for each step`)
+  return number > 0 ? fact('Attempt', `${number} of ${maxAttempts}`) : fact('Attempts', `up to ${maxAttempts}`)
 }
 
 /** @param {Record<string, string>} [trace] The enqueuer's context, from OpenTelemetry or from Sentry. */
@@ -212,16 +225,14 @@ function openWait({ state: now, steps, attempts }) {
   return steps.findLast((step) => step.state === 'waiting')
 }
 
-const awaited = (wait) => (wait.children ? 'its children' : (wait.on?.join(' or ') ?? wait.name))
-
-/** `waits for review, 3 days left`, or null without a wait. */
+/** `Waits for review, 3 days left`, or null without a wait. */
 function timeLeft(wait) {
   if (!wait) return null
   const left = (Date.parse(wait.runAt) - Date.now()) / 1000
   // `span` rounds down, so a wait of three days would begin with two left.
   const unit = left >= 2 * 86_400 ? 86_400 : ([3_600, 60].find((size) => left >= size) ?? 1)
-  const text = `waits for ${awaited(wait)}, ${span(Math.round(left / unit) * unit)} left`
-  return h.time({ datetime: wait.runAt, title: full(wait.runAt) }, text)
+  const text = `Waits for ${awaited(wait)}, ${span(Math.round(left / unit) * unit)} left`
+  return h.time({ class: 'standing', datetime: wait.runAt, title: full(wait.runAt) }, text)
 }
 
 // MARK: Children
@@ -274,7 +285,7 @@ async function cancelFamily({ id }) {
 const familyNews = ({ type, state: now, cancelledChildren }) =>
   `Cancelled ${now === 'cancelled' ? `${type} and ` : ''}${countOf(cancelledChildren, 'descendant', 'descendants')}.`
 
-// MARK: Copies
+// MARK: New jobs and copies
 
 /** A QStash message has a secret target, which a copy would lack. */
 const canCopy = ({ type, payload }) => type !== 'qstash' && payload !== 'REDACTED'
@@ -286,25 +297,53 @@ function enqueueCopy(job, changed) {
   const { priority, maxAttempts, limit, onComplete, onDead } = job
   const tags = job.tags.filter((tag) => !originPattern.test(tag))
   const kept = { priority, maxAttempts, limit, onComplete, onDead, tags }
-  // One key for the dialog, so that a second try after a lost answer adds nothing. `randomUUID` would need HTTPS.
-  const headers = { 'idempotency-key': `copy-${crypto.getRandomValues(new Uint32Array(4)).join('-')}` }
-  const former = location.hash
-  const submit = async ({ type, queue, payload }) => {
-    const copy = { ...kept, type: type.trim(), queue: queue.trim(), payload: parseTyped(payload) }
-    // The key is brief, because a mistyped queue cannot be deleted while it has one.
-    const { id } = await (await request('POST', '/v1/jobs?keyFor=10m', copy, undefined, headers)).json()
-    tell(`The copy is enqueued in ${copy.queue}.`)
-    if (location.hash === former) location.hash = former.replace(job.id, id)
-    changed()
-  }
-
-  const fields = [
-    { name: 'type', label: 'Type', value: job.type, required: true },
-    { name: 'queue', label: 'Queue', value: job.queue, required: true },
-    { name: 'payload', label: 'Payload', value: JSON.stringify(job.payload, null, 2), rows: 10, class: 'payload' }
-  ]
   const text =
     'The copy runs all steps anew. It keeps the priority, number of attempts, tags, limit and follow-ups, ' +
     'and gets the default timeout and backoff. The original stays as it is.'
-  return ask({ title: 'Enqueue a copy', text, action: 'Enqueue', fields, submit })
+  const former = location.hash
+  return askForJob({ title: 'Enqueue a copy', text, draft: job, kept }, ({ id, queue }) => {
+    tell(`The copy is enqueued in ${queue}.`)
+    if (location.hash === former) location.hash = former.replace(job.id, id)
+    changed()
+  })
+}
+
+/**
+ * @param {{ type?: string, queue?: string }} filter The search, which suggests the type and the queue.
+ * @param {(id: string) => string} addressOf
+ * @param {() => void} changed
+ */
+export function enqueueNew({ type, queue }, addressOf, changed) {
+  const draft = { type: type ?? '', queue: queue || 'default', payload: {} }
+  const text = 'The job is ready at once, and gets the default priority, attempts, timeout and backoff.'
+  const former = location.hash
+  return askForJob({ title: 'New job', text, draft }, (job) => {
+    tell(`The job is enqueued in ${job.queue}.`)
+    if (location.hash === former) location.hash = addressOf(job.id)
+    changed()
+  })
+}
+
+/**
+ * Lets the user edit the type, queue and payload of `draft`, and enqueues them with the options in `kept`.
+ * @param {{ title: string, text: string, draft: object, kept?: object }} form
+ * @param {(job: { id: string, queue: string }) => void} enqueued
+ */
+function askForJob({ title, text, draft, kept }, enqueued) {
+  // One key for the dialog, so that a second try after a lost answer adds nothing. `randomUUID` would need HTTPS.
+  const headers = { 'idempotency-key': `dashboard-${crypto.getRandomValues(new Uint32Array(4)).join('-')}` }
+  const submit = async ({ type, queue, payload }) => {
+    const job = { ...kept, type: type.trim(), queue: queue.trim(), payload: parseTyped(payload) }
+    // The key is brief, because a mistyped queue cannot be deleted while it has one.
+    const { id } = await (await request('POST', '/v1/jobs?keyFor=10m', job, undefined, headers)).json()
+    enqueued({ id, queue: job.queue })
+  }
+
+  const payload = JSON.stringify(draft.payload, null, 2)
+  const fields = [
+    { name: 'type', label: 'Type', value: draft.type, required: true },
+    { name: 'queue', label: 'Queue', value: draft.queue, required: true },
+    { name: 'payload', label: 'Payload, as JSON', value: payload, rows: 10, class: 'payload' }
+  ]
+  return ask({ title, text, action: 'Enqueue', fields, submit })
 }

@@ -1,95 +1,122 @@
-// The steps of one job.
+// The workflow of a job with steps: what its author wrote, rather than the runs in which a worker got through it.
+//
+// A node stores when a step ended, but not when it began. An attempt spans many steps. So no row has a duration.
 
 import { h } from '../dom.js'
-import { ago, exact, full, milliseconds } from '../format.js'
+import { ago, exact, full, plural } from '../format.js'
 import { page } from '../live.js'
-import { button, problem, state, stateIn } from '../parts.js'
-import { valueOf } from '../value.js'
+import { button, stateIn } from '../parts.js'
+import { indentedJSON, valueOf } from '../value.js'
+import { attemptsKeptMax, errorLine, errorTrace, outcomes } from './attempts.js'
 
 /**
- * A step as the node sends it, and:
- * @typedef {object} Step
- * @property {string} name
+ * @typedef {import('./attempts.js').Attempt} Attempt
+ *
+ * @typedef {object} Row A step as the node sends it, or a place where the job failed.
+ * @property {?string} name Null for a failure that names no step.
+ * @property {boolean} isWait A step and a wait can have the same name.
  * @property {string} state
- * @property {number} index Its place among all steps of the job.
- * @property {number} time `at` in milliseconds.
- * @property {?number} gap Milliseconds since the step before.
+ * @property {string} at
+ * @property {Attempt[]} failures Oldest first.
+ * @property {{ name?: string, message?: string }} [savedFailure]
  */
 
-export const stepStates = {
-  done: ['good', 'Done'],
-  waiting: ['busy', 'Waiting'],
-  notified: ['good', 'Notified'],
-  elapsed: ['idle', 'Elapsed'],
-  failed: ['bad', 'Failed']
+/** The clients end an error's message with the place where it happened. */
+const placePattern = /^(?<message>.*) \(in the (?<kind>step|wait) '(?<name>.+)'(?: and \d+ more)?\)$/s
+
+/**
+ * Merges a job's steps and attempts into the rows of its workflow. `tribe jobs show` follows the same rules.
+ *
+ * 1. Each saved step is a row. It is a wait unless its state is `done`. A result with `$tribe.failure` is `failed`.
+ * 2. Only attempts that are `failed` or `lost` count. Each joins the row whose kind and name end its error's message.
+ * 3. If there is no such row, the attempt adds one. Without a name, that row is never joined.
+ * 4. An added row has the outcome and the end of its latest attempt as its `state` and `at`.
+ * 5. Rows are sorted by `at`. Ties keep their order, with saved steps first.
+ * 6. If no row has a name, the job has no workflow.
+ *
+ * @param {object[]} steps
+ * @param {Attempt[]} attempts Oldest first.
+ * @returns {Row[]}
+ */
+export function workflowOf(steps, attempts) {
+  const saved = steps.map((step) => {
+    const isWait = step.state !== 'done'
+    const savedFailure = isWait ? undefined : step.result?.['$tribe.failure']
+    return { ...step, isWait, state: savedFailure ? 'failed' : step.state, savedFailure, failures: [] }
+  })
+
+  const added = []
+  for (const attempt of attempts.filter(({ outcome }) => outcome === 'failed' || outcome === 'lost')) {
+    const { kind, name = null } = placePattern.exec(attempt.error?.message ?? '')?.groups ?? {}
+    const isWait = kind === 'wait'
+    const isPlace = (row) => name !== null && row.name === name && row.isWait === isWait
+    const row = saved.find(isPlace) ?? added.find(isPlace) ?? { name, isWait, failures: [] }
+    row.failures.push(attempt)
+    if (saved.includes(row)) continue
+
+    Object.assign(row, { state: attempt.outcome, at: attempt.endedAt })
+    if (!added.includes(row)) added.push(row)
+  }
+
+  const rows = [...saved, ...added].sort((a, b) => Date.parse(a.at) - Date.parse(b.at))
+  return rows.some(({ name }) => name !== null) ? rows : []
 }
-const joinStates = { ...stepStates, notified: ['good', 'Joined'] }
+
+/** The words after "waits for". */
+export const awaited = (wait) => (wait.children ? 'its children' : (wait.on?.join(' or ') ?? wait.name))
+
+// MARK: List
 
 const pageSize = 20
 
-/** The id of the job to which `wanted` and `end` belong. @type {?string} */
+/** The id of the job to which the next three belong. @type {?string} */
 let owner = null
-/** Only steps whose names contain this are listed. */
+/** Only rows whose names contain this are listed. */
 let wanted = ''
-/** The index after the last step that is shown. Null follows the latest steps. @type {?number} */
+let wantsOnlyFailures = false
+/** The index after the last row that is shown. Null follows the latest rows. @type {?number} */
 let end = null
 
-/** The saved steps of a job, and the one that failed its last attempt. @returns {Step[]} */
-export function stepsOf(job) {
-  const steps = [...job.steps.map(withSavedFailure), ...unsavedFailures(job)]
-  // A wait keeps its place in the list when it ends, so the times may be out of order.
-  let latest = 0
-  return steps.map((step, index) => {
-    const time = Date.parse(step.at)
-    const gap = latest > 0 && time >= latest ? time - latest : null
-    latest = Math.max(latest, time)
-    return { ...step, index, time, gap }
-  })
-}
+/** @param {Row} row */
+const hasFailure = ({ failures, savedFailure }) => failures.length > 0 || Boolean(savedFailure)
 
-/** The client's `step.try` saves a failure as a result. */
-function withSavedFailure(step) {
-  const failure = step.state === 'done' && step.result?.['$tribe.failure']
-  return failure ? { ...step, state: 'failed', result: failure } : step
-}
-
-/** A step that fails its attempt is not saved, but the client names it at the end of the error. */
-function unsavedFailures({ steps, attempts }) {
-  const last = attempts.at(-1)
-  const name = /\(in the step '(.+)'(?: and \d+ more)?\)$/.exec(last?.error?.message ?? '')?.[1]
-  const isSaved = steps.some((step) => step.state === 'done' && step.name === name)
-  return name && !isSaved ? [{ name, state: 'failed', at: last.endedAt }] : []
-}
+/** @param {Row} row */
+const isWanted = (row) =>
+  (row.name ?? '').toLowerCase().includes(wanted.toLowerCase()) && (!wantsOnlyFailures || hasFailure(row))
 
 /**
  * A job can have 1,000 steps, so they are shown a page at a time.
- * @param {{ id: string, stepsProblem?: Error }} job
- * @param {Step[]} steps
- * @param {boolean} isJobOver
+ * @param {{ id: string, attempts: Attempt[], finishedAt?: string }} job
+ * @param {Row[]} rows
  */
-export function stepList({ id, stepsProblem }, steps, isJobOver) {
+export function stepList({ id, attempts, finishedAt }, rows) {
   if (id !== owner) {
     owner = id
     wanted = ''
+    wantsOnlyFailures = false
     end = null
   }
-  if (steps.length === 0 && !stepsProblem) return null
 
-  const matches = steps.filter(({ name }) => name.toLowerCase().includes(wanted.toLowerCase()))
+  const matches = rows.filter(isWanted)
   const last = Math.min(end ?? Infinity, matches.length)
   const first = Math.max(0, last - pageSize)
-  const items = matches.slice(first, last).map((step) => stepItem(step, isJobOver))
+  const items = matches.slice(first, last).map((row) => rowItem(row, Boolean(finishedAt)))
+  const hasPager = rows.length > pageSize || wanted !== '' || wantsOnlyFailures
   return h.div(
     { key: 'steps' },
-    h.h3('Steps', steps.length > 0 && h.small(exact(steps.length))),
-    problem(stepsProblem),
-    (steps.length > pageSize || wanted !== '') && pager(first, last, matches.length),
-    items.length > 0 && h.ol({ class: 'attempts steps', key: 'list' }, items)
+    h.h3('Steps', h.small(exact(rows.filter(({ name }) => name !== null).length))),
+    hasPager && pager(first, last, matches.length, rows.some(hasFailure)),
+    items.length > 0 && h.ol({ class: 'attempts steps', key: 'list' }, items),
+    attempts.length >= attemptsKeptMax &&
+      h.small(
+        { class: 'forgotten', key: 'forgotten' },
+        `Failures before ${full(attempts[0].startedAt)} may be missing: Tribe keeps only a job's last ten runs.`
+      )
   )
 }
 
-/** @type {(first: number, last: number, total: number) => unknown} */
-function pager(first, last, total) {
+/** @type {(first: number, last: number, total: number, hasFailures: boolean) => unknown} */
+function pager(first, last, total, hasFailures) {
   const turn = (label, to, isPossible) => {
     const onclick = () => {
       if (!isPossible) return
@@ -104,30 +131,122 @@ function pager(first, last, total) {
     end = null
     page.draw()
   }
+  const onchange = ({ target }) => {
+    wantsOnlyFailures = target.checked
+    end = null
+    page.draw()
+  }
   const onceThere = (input) => (input.value = wanted)
   return h.div(
     { class: 'pages', key: 'pager' },
     h.input({ type: 'search', 'aria-label': 'Find a step', placeholder: 'Find a step', oninput, onceThere }),
     turn('Earlier', first, first > 0),
     turn('Later', last + pageSize, last < total),
-    h.small({ role: 'status' }, total > 0 ? `${exact(first + 1)} to ${exact(last)} of ${exact(total)}` : 'No match')
+    h.small({ role: 'status' }, total > 0 ? `${exact(first + 1)} to ${exact(last)} of ${exact(total)}` : 'No match'),
+    (hasFailures || wantsOnlyFailures) &&
+      h.label(h.input({ type: 'checkbox', checked: wantsOnlyFailures, onchange }), 'Only failures')
   )
 }
 
-/** @type {(step: Step, isJobOver: boolean) => unknown} */
-function stepItem({ name, state: now, at, runAt, result, on, event, children: isJoin, index, gap }, isJobOver) {
-  const isOpen = now === 'waiting'
+// MARK: Rows
+
+const rowStates = {
+  done: ['good', 'Done'],
+  waiting: ['busy', 'Waiting'],
+  notified: ['good', 'Notified'],
+  joined: ['good', 'Joined'],
+  elapsed: ['idle', 'Elapsed'],
+  unfinished: ['idle', 'Unfinished'],
+  failed: outcomes.failed,
+  lost: outcomes.lost
+}
+
+/** A result whose JSON is at most this long is shown on one line. */
+const briefResultMax = 60
+
+/** @type {(row: Row, isJobOver: boolean) => unknown} */
+function rowItem(row, isJobOver) {
+  const { name, isWait, at, result, savedFailure, children: isJoin } = row
+  const shown = shownState(row, isJobOver)
+  const note = isWait && waitNote(row, shown)
+  // A saved failure does not stop the job, so it must not draw the eye from the row that does.
+  const tone = savedFailure ? null : rowStates[shown]?.[0]
   return h.li(
-    { key: index },
+    { key: name === null ? at : `${isWait} ${name}`, class: tone },
     h.p(
-      h.b(name),
-      isOpen && isJobOver ? state('idle', 'Unfinished') : stateIn(isJoin ? joinStates : stepStates, now),
-      h.time({ datetime: at, title: full(at) }, isOpen ? `since ${full(at)}` : ago(at)),
-      isOpen && h.time({ datetime: runAt }, `until ${full(runAt)}`),
-      !isOpen && gap !== null && h.span(`${milliseconds(gap)} after the previous step`)
+      name === null ? h.i('The handler') : h.b(name),
+      stateIn(rowStates, shown),
+      shown === 'done' && row.failures.length > 0 && h.span('on a retry'),
+      h.time({ datetime: at, title: ago(at) }, row.state === 'waiting' && 'since ', full(at))
     ),
-    on && h.p({ class: 'awaited' }, `Events: ${on.join(', ')}.`, event && ` Ended by ${event}.`),
-    isJoin && h.p({ class: 'awaited' }, 'A wait for all children to finish.'),
-    result !== undefined && valueOf(result)
+    note && h.p({ class: 'awaited' }, note),
+    failureList(row),
+    result != null && !savedFailure && !isJoin && resultOf(result)
   )
 }
+
+/** A node leaves a wait `waiting` until the job runs again. @type {(row: Row, isJobOver: boolean) => string} */
+function shownState({ state, runAt, children: isJoin }, isJobOver) {
+  if (state === 'notified' && isJoin) return 'joined'
+  if (state !== 'waiting') return state
+  if (isJobOver) return 'unfinished'
+  return Date.parse(runAt) > Date.now() ? 'waiting' : 'elapsed'
+}
+
+/** @type {(wait: Row, shown: string) => ?string} */
+function waitNote(wait, shown) {
+  const start = `Waited for ${awaited(wait)}`
+  if (shown === 'waiting') return `Waits for ${awaited(wait)} until ${full(wait.runAt)}.`
+  if (shown === 'unfinished') return `${start} until the job ended.`
+  if (shown === 'elapsed') return `${start} until the time was up.`
+  if (shown === 'joined') return `${start}: ${countsOf(wait.result)}.`
+  if (shown !== 'notified') return null
+  if (wait.event) return `${start}, and got ${wait.event}.`
+  return wait.runAt ? `${start}, and got it.` : 'A notification to this job.'
+}
+
+/** `3 completed, 1 dead`. @param {Record<string, number>} [counts] */
+function countsOf(counts) {
+  const found = Object.entries(counts ?? {}).filter(([, count]) => count > 0)
+  return found.map(([kind, count]) => `${exact(count)} ${kind}`).join(', ') || 'it had none'
+}
+
+function resultOf(result) {
+  const text = JSON.stringify(result)
+  return text.length <= briefResultMax ? indentedJSON(text) : valueOf(result)
+}
+
+/** The latest failure, with the others folded away below it. @param {Row} row */
+function failureList({ state, failures, savedFailure }) {
+  const isMended = !['failed', 'lost'].includes(state)
+  const [latest, ...earlier] = [
+    ...failures.map((attempt) => failureItem(attempt, isMended)),
+    ...(savedFailure ? [savedFailureItem(savedFailure)] : [])
+  ].reverse()
+  return [
+    latest,
+    earlier.length > 0 && h.details({ key: 'earlier' }, h.summary(plural(earlier.length, 'earlier failure')), earlier)
+  ]
+}
+
+/** @type {(attempt: Attempt, isMended: boolean) => unknown} */
+function failureItem({ number, outcome, startedAt, endedAt, worker, error }, isMended) {
+  const message = placePattern.exec(error?.message ?? '')?.groups.message ?? error?.message
+  return h.div(
+    { class: isMended ? 'error mended' : 'error', key: startedAt },
+    h.small(
+      `Attempt ${number} ${outcome === 'lost' ? 'was lost' : 'failed'} `,
+      h.time({ datetime: endedAt, title: full(endedAt) }, ago(endedAt)),
+      worker && ` on ${worker}`
+    ),
+    errorLine({ ...error, message }),
+    error?.detail && h.details(h.summary('Details'), errorTrace(error))
+  )
+}
+
+const savedFailureItem = ({ name, message }) =>
+  h.div(
+    { class: 'error', key: 'saved' },
+    h.small('The step gave up, and returned this failure to the handler.'),
+    errorLine({ class: name, message })
+  )
