@@ -92,7 +92,7 @@ function explain({ state: now, nextProbe, reason, override }) {
   }
   if (now === 'open')
     return [reason, nextProbe && `tries again in ${span(seconds(nextProbe))}`].filter(Boolean).join('; ')
-  return now === 'half_open' ? 'testing whether the service has recovered' : ''
+  return now === 'half_open' ? 'awaits a trial call; press Reset if the service is back, or no longer used' : ''
 }
 
 const numbers = { min: 0, type: 'number', required: true }

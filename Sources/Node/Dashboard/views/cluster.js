@@ -7,7 +7,7 @@ import { live, line, Resource, timeline } from '../live.js'
 import { plot, tableSwitch } from '../plot.js'
 import { ask, attempt, button, empty, figure, meter, problem, section, shape, state, table } from '../parts.js'
 import { capital, statusFindings, toneOf } from '../trouble.js'
-import { nodeState } from './overview.js'
+import { memoryMeter, nodeState } from './overview.js'
 
 let status = null
 let partitions = null
@@ -173,11 +173,23 @@ function outage(id) {
   )
 }
 
+function memory(figures) {
+  const note = figures && `${bytes(figures.memoryUsed)} of ${bytes(figures.memoryBudget)} for the cache`
+  return figure('Memory', memoryMeter(figures), note)
+}
+
+/** The alert `memory` watches this share of what the machine or container allows. */
+function processMemory({ memoryUsed, memoryLimit } = {}) {
+  const note = memoryLimit > 0 && `${percent(memoryUsed / memoryLimit)} of ${bytes(memoryLimit)}`
+  return figure('Process memory', bytes(memoryUsed), note)
+}
+
 /** Nodes of older versions do not report their disk. */
 function disk({ diskFree, diskTotal } = {}) {
   if (diskTotal == null) return figure('Disk', 'Unknown')
   if (diskTotal === 0) return figure('Disk', 'None', 'no data directory')
-  return figure('Disk', meter(1 - diskFree / diskTotal, undefined, 0.85), `${bytes(diskFree)} free of ${bytes(diskTotal)}`)
+  const note = `${bytes(diskFree)} free of ${bytes(diskTotal)}`
+  return figure('Disk', meter(1 - diskFree / diskTotal, undefined, 0.85), note)
 }
 
 function node({ id, state: held, http, resp, figures, partitions: share }) {
@@ -213,24 +225,19 @@ function node({ id, state: held, http, resp, figures, partitions: share }) {
           : [`${plural(figures.needing, 'partition')} left to move`, ...(figures.waitsFor ?? [])].join('; ')
       ),
     h.dl(
-      figure(
-        'Memory',
-        member?.memoryLimit
-          ? meter(member.memoryUsed / member.memoryLimit, percent(member.memoryUsed / member.memoryLimit))
-          : '–',
-        member?.memoryLimit && `${bytes(member.memoryUsed)} of ${bytes(member.memoryLimit)}`
-      ),
+      memory(figures),
+      processMemory(member),
       disk(member),
-      figure('Keys', count(figures?.keys), figures && `${bytes(figures.memoryUsed)} of ${bytes(figures.memoryBudget)}`),
+      figure('Keys', count(figures?.keys)),
       figure('Connections', count(figures?.connections)),
       share && figure('Partitions', count(share.primary + share.copy), `primary of ${exact(share.primary)}`),
       figure('Longest pause', figures ? milliseconds(figures.lagMaxMilliseconds) : '–', 'since start'),
       member?.certificateEndsAt && certificate(member.certificateEndsAt)
     ),
-    h.div({ class: 'caption' }, h.small('Memory over time'), tableSwitch()),
+    h.div({ class: 'caption' }, h.small('Process memory over time'), tableSwitch()),
     times.length > 1 &&
       plot({
-        title: `Memory of ${id}`,
+        title: `Process memory of ${id}`,
         times,
         lines: [{ name: 'memory', values: line(`memory:${id}`) }],
         format: percent,

@@ -206,6 +206,19 @@ const nodeStates = { suspect: ['warn', 'Silent'], unreachable: ['bad', 'Unreacha
 export const nodeState = (name, answers) =>
   name !== 'alive' ? (nodeStates[name] ?? ['idle', name]) : answers ? ['good', 'Alive'] : ['warn', 'No answer']
 
+/**
+ * The share of `cache.memory` that a node uses, rounded as in `tribe status`. It never warns, because a full cache that
+ * evicts is healthy.
+ * @param {?{ memoryUsed: number, memoryBudget: number }} figures A node's figures in the cluster's status.
+ */
+export function memoryMeter(figures) {
+  if (!figures) return '–'
+  const percentage = Math.floor((figures.memoryUsed * 100) / Math.max(figures.memoryBudget, 1))
+  return meter(percentage / 100, `${percentage}%`, Infinity)
+}
+
+const figuresOf = (id) => live.status?.data?.nodes.find((node) => node.id === id)?.figures
+
 function nodes({ members }) {
   return section(
     'Nodes',
@@ -215,11 +228,7 @@ function nodes({ members }) {
       [
         { name: 'Node', cell: (member) => h.b(member.id) },
         { name: 'State', cell: (member) => state(...nodeState(member.state, member.answers)) },
-        {
-          name: 'Memory',
-          cell: (member) =>
-            member.memoryLimit ? meter(member.memoryUsed / member.memoryLimit, bytes(member.memoryUsed)) : '–'
-        }
+        { name: 'Memory', cell: (member) => memoryMeter(member.answers && figuresOf(member.id)) }
       ],
       members,
       (member) => member.id

@@ -81,6 +81,7 @@ function conditionOf(queue) {
   if (queue.paused) return ['idle', 'Paused']
   const figures = figuresOf(queue.name)
   if (!figures) return ['idle', '–']
+  if (awaitsTrialCall(queue)) return ['warn', `Breaker ${queue.breaker} awaits a trial call`]
   if (isBreakerOpen(queue)) return ['warn', `Breaker ${queue.breaker} is open`]
   if (lacksWorkers(queue)) return ['bad', 'No workers']
   if (figures.deadRecently > 0) return ['bad', 'Jobs dying']
@@ -91,7 +92,9 @@ function conditionOf(queue) {
 
 const figuresOf = (name) => live.now?.queues.find((queue) => queue.name === name)
 
-const isBreakerOpen = ({ breaker }) => /open/i.test(live.now.breakers.find(({ name }) => name === breaker)?.state)
+const breakerStateOf = ({ breaker }) => live.now.breakers.find(({ name }) => name === breaker)?.state
+const isBreakerOpen = (queue) => /open/i.test(breakerStateOf(queue))
+const awaitsTrialCall = (queue) => breakerStateOf(queue) === 'half_open'
 
 /** @param {import('./queue.js').Queue} queue */
 export function lacksWorkers(queue) {
@@ -100,7 +103,13 @@ export function lacksWorkers(queue) {
   return queue.counts.ready > 0 && queue.counts.leased === 0 && !figures.waitingWorkers && figures.oldestSeconds > 30
 }
 
-export const queueState = (queue) => state(...conditionOf(queue))
+export const queueState = (queue) => [
+  state(...conditionOf(queue)),
+  !queue.paused &&
+    figuresOf(queue.name) &&
+    awaitsTrialCall(queue) &&
+    h.small({ class: 'remedy' }, h.a({ href: '#/breakers' }, 'Reset it under Breakers'))
+]
 
 /** `warn` or `bad`, or null if the queue needs no attention. */
 export function queueTrouble(queue) {
