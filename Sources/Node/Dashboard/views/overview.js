@@ -217,7 +217,7 @@ export function memoryMeter(figures) {
   return meter(percentage / 100, `${percentage}%`, Infinity)
 }
 
-const figuresOf = (id) => live.status?.data?.nodes.find((node) => node.id === id)?.figures
+const figuresOf = (id) => live.status?.data?.nodes?.find((node) => node.id === id)?.figures
 
 function nodes({ members }) {
   return section(
