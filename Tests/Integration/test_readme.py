@@ -1,4 +1,4 @@
-"""The README, start.md and cache.md, as they are written but for the ports, on the nodes that `scripts/run` starts."""
+"""The README, start.md, failover.md and cache.md, as written but for the ports, on the nodes of `scripts/run`."""
 import json
 import os
 import re
@@ -17,15 +17,17 @@ from waiting import wait_until
 
 README = (REPOSITORY / "README.md").read_text()
 START = (REPOSITORY / "docs/start.md").read_text()
+FAILOVER = (REPOSITORY / "docs/failover.md").read_text()
 CACHE_GUIDE = (REPOSITORY / "docs/cache.md").read_text()
 BLOCK = re.compile(r"```\w*\n(.*?)```", re.DOTALL)
 RUN, TEST = re.findall(r"(?m)^    (\S+) +#", README)
 # A new block fails here until it has a test.
 INSTALL, CODE, PYTHON_INSTALL, PYTHON_CODE = BLOCK.findall(README)
-PATH_LINE, CACHE, SESSION, JOB, BREAKER, METRICS, GROW, SURVIVORS, RESTART, STOP = BLOCK.findall(START)
+PATH_LINE, CACHE, SESSION, JOB, BREAKER, RESET, METRICS = BLOCK.findall(START)
+GROW, SURVIVORS, RESTART, STOP = BLOCK.findall(FAILOVER)
 STORE, COUNTER, REFRESH = BLOCK.findall(CACHE_GUIDE)
-(SHOP,) = re.findall(r"`(node \S+)`", START)
-(FOURTH_NODE,) = re.findall(r'`(\{"id".*?)`', START)
+(SHOP,) = re.findall(r"`(node \S+)`", FAILOVER)
+(FOURTH_NODE,) = re.findall(r'`(\{"id".*?)`', FAILOVER)
 
 STAND_INS = """
 const database = { findTours: async () => ['Bruges'] }
@@ -165,12 +167,15 @@ def test_the_cache_guide_stores_counts_and_refreshes_under_a_lease(typed, moved)
     assert ask(moved("http://localhost:8081/v1/cache/products"))[0] == 200
 
 
-def test_twenty_failures_open_the_breaker(typed):
+def test_twenty_failures_open_the_breaker_and_a_reset_closes_it(typed):
     typed(BREAKER)
     address, *_, acquire = BREAKER.splitlines()
     wait_until(lambda: '"allow":false' in typed(f"{address}\n{acquire}"), "calls are refused", interval=0.2)
     failures = re.compile(r'tribe_breaker_failures\w*\{.*"payments".*\} 20\n')
     wait_until(lambda: failures.search(typed("curl localhost:8080/metrics?scope=cluster")), "it counts", interval=0.2)
+
+    typed(RESET)
+    assert json.loads(typed(f"{address}\n{acquire}"))["state"] == "closed"
 
 
 def test_a_request_is_counted(typed):
@@ -192,7 +197,7 @@ def test_a_fourth_node_joins_and_the_first_is_killed_and_restarted(running, move
 
     file = Path(re.search(r"Settings: (.*)", running.output())[1])
     settings = json.loads(file.read_text())
-    settings["generation"] = int(re.search(r"raise `generation` to (\d+)", START)[1])
+    settings["generation"] = int(re.search(r"Raise `generation` to (\d+)", FAILOVER)[1])
     settings["nodes"].append(json.loads(moved(FOURTH_NODE)))
     file.write_text(json.dumps(settings))
     # Users count for five minutes, and only the first node hears of this one.
