@@ -185,7 +185,7 @@ export interface Job {
 /**
  * Does a job. To throw is a failed attempt, and so is returning `{ data: null, error }` or a `Response` with 5xx or 429.
  * An array fails if it holds such an `error` for an outage or a 401.
- * `throw new Discard()` makes the attempt the last one.
+ * `throw new Discard()` makes the attempt the last one, and `throw new Retry({ after })` times the next.
  */
 export declare type Handler<Payload> = (payload: Payload, job: Job) => unknown;
 /** A job as `getJob` finds it. Times are text. */
@@ -496,6 +496,19 @@ export declare class Discard extends Error {
     name: string;
     /** Survives a subclass's own name, and a bundle with two copies of this file. */
     readonly isDiscard = true;
+}
+/** Thrown by a job's handler: the attempt has failed, and the next is due `after` some time, or else after the backoff. */
+export declare class Retry extends Error {
+    name: string;
+    /** In milliseconds. Like `isDiscard`, it marks the error in every copy of this file. */
+    readonly tribeRetry: {
+        after: number | undefined;
+    };
+    constructor(options?: {
+        after?: TimeSpan;
+        message?: string;
+        cause?: unknown;
+    });
 }
 /** Which jobs `listJobs` yields. A job has to match every member. */
 export interface JobFilter {

@@ -1,11 +1,16 @@
 export class TribeError extends Error{name="TribeError";status;code;constructor(e,t=0,n="unreachable"){super(e);
-this.status=t;this.code=n}}export class Discard extends Error{name="Discard";isDiscard=true}const clock=()=>Math.floor(
+this.status=t;this.code=n}}export class Discard extends Error{name="Discard";isDiscard=true}
+export class Retry extends Error{name="Retry";tribeRetry;constructor(e={}){super(
+e.message??"The job has asked for a retry",e);this.tribeRetry={after:retryPauseOf(e)}}}const clock=()=>Math.floor(
 performance.timeOrigin+performance.now());const units={ms:1,s:1e3,m:6e4,h:36e5,d:864e5};function inMilliseconds(e,t){
 const[,n,s="s"]=/^(-?[\d.]+(?:e[+-]?\d+)?|Infinity)(ms|s|m|h|d)?$/.exec(String(e))??[];const r=Number(n)*units[s];if(
 Number.isNaN(r))throw optionError(`${t}: '${e}' is not a time span such as 300, '5m' or '250ms'`);return r}
-function timeOf(e){const[,t]=/^(\d{4}-\d\d-\d\d)[T ](?!24)\d\d:\d\d:\d\d(?:\.\d+)?(?:Z|[+-]\d\d:\d\d)$/i.exec(String(e)
-)??[];return t&&new Date(t).toJSON()?.startsWith(t)?Date.parse(String(e)):NaN}const optionError=e=>new TribeError(e,422,
-"invalid_option");const spanText=e=>`${Math.ceil(e)}ms`;const after=(e,t)=>setTimeout(t,Math.min(Math.max(e,0),2**31-1))
+function retryPauseOf(e){if(typeof e!=="object")throw optionError(`Retry takes options, such as { after: '10m' }`);if(
+e.after===undefined)return undefined;const t=inMilliseconds(e.after,"after");if(t>3650*units.d)throw optionError(
+`after: '${e.after}' is more than 3,650 days`);return Math.max(t,0)}function timeOf(e){const[,t
+]=/^(\d{4}-\d\d-\d\d)[T ](?!24)\d\d:\d\d:\d\d(?:\.\d+)?(?:Z|[+-]\d\d:\d\d)$/i.exec(String(e))??[];return t&&new Date(t
+).toJSON()?.startsWith(t)?Date.parse(String(e)):NaN}const optionError=e=>new TribeError(e,422,"invalid_option");
+const spanText=e=>`${Math.ceil(e)}ms`;const after=(e,t)=>setTimeout(t,Math.min(Math.max(e,0),2**31-1));
 function stopTimer(e){if(e!==undefined)clearTimeout(e)}const sleep=t=>new Promise(e=>after(t,e));async function within(t
 ,e,n){if(t===Infinity)return e;let s;const r=new Promise(e=>{s=after(t,e)}).then(n);try{return await Promise.race([e,r])
 }finally{stopTimer(s)}}async function limited(t,n,e){return within(t,e(),()=>{const e=Object.assign(new Error(
@@ -38,8 +43,8 @@ Object(t.at(-1)).cause);return t}
 const signalDigest=/^(NEXT_|DYNAMIC_SERVER_USAGE|BAILOUT_TO_C|HANGING_PROMISE_REJECTION)/;const isSignal=e=>causes(e
 ).some(e=>signalDigest.test(e?.digest)||e?.code==="NEXT_STATIC_GEN_BAILOUT"||e?.$$typeof===Symbol.for("react.postpone"))
 const isBreakerOpen=e=>causes(e).some(e=>e?.code==="breaker_open");const isDiscard=e=>Object(e
-).isDiscard===true||describe(e).name==="Discard";const isNotImitated=e=>e?.code==="not_imitated";
-const unconnected=new RegExp([
+).isDiscard===true||describe(e).name==="Discard";const isRetry=e=>Object(e).tribeRetry!==undefined;
+const isNotImitated=e=>e?.code==="not_imitated";const unconnected=new RegExp([
 "ERR_INVALID_URL|Invalid URL|Failed to parse URL|bad port|unknown scheme|includes credentials",
 "ENOTFOUND|EAI_AGAIN|getaddrinfo|dns error",
 "ECONNREFUSED|\\bconnect E[A-Z]+|UND_ERR_CONNECT_TIMEOUT|Connection ?Refused|FailedToOpenSocket|Unable to connect",
@@ -301,17 +306,18 @@ const r={"messaging.system":"tribe","messaging.operation.name":e,"messaging.oper
 return{...messagingSpan("process",e.type,e.queue,t),from:e.trace}}function guardSpan(n){function ignoreErrors(e){try{e()
 }catch{}}return{set:(e,t)=>ignoreErrors(()=>n?.set(e,t)),fail:e=>ignoreErrors(()=>n?.fail(e))}}async function runInSpan(
 e,t){const n=tracerHome[tracerKey];let s;const r=e=>s??=t(guardSpan(e));try{if(n)await n.span(e,r)}catch{}return r()}
-class StepSpans{open=new Map;failure;async runStep(e,t){if(!tracerHome[tracerKey])return t();let n;let s=()=>undefined;
-const r=new Promise(e=>{s=e});const a={kind:"step",name:`step ${e.split(" ")[0]}`,attributes:{}};const i=runInSpan(a,
-e=>{n=t();return Promise.race([n,r.then(()=>this.failure&&e.fail(this.failure.error))])}).catch(()=>undefined);
-this.open.set(i,s);await i;this.open.delete(i);return n}async endAll(e){this.failure=e;for(const t of this.open.values()
-)t();await Promise.all(this.open.keys())}}const traceparentForm=/^[\da-f]{2}-([\da-f]{32})-([\da-f]{16})-([\da-f]{2})/;
-function extractContext(e,t){const n=e.propagation.extract(e.ROOT_CONTEXT,t);const[,s,r,a]=traceparentForm.exec(
-t.traceparent??"")??[];if(!s||e.trace.getSpanContext(n)?.traceId===s)return n;return e.trace.setSpanContext(n,{
-traceId:s,spanId:r,traceFlags:parseInt(a,16),isRemote:true,...t.tracestate&&{traceState:e.createTraceState?.(
-t.tracestate)}})}function openTelemetryTracer(l){return{context(){const e={};l.propagation.inject(l.context.active(),e);
-return e},span({kind:e,name:t,attributes:n,from:s},r){const a=e==="process";const i=!a?l.context.active(
-):s?extractContext(l,s):l.ROOT_CONTEXT;const o=a?[i,l.context.active()].map(e=>l.trace.getSpanContext(e)):[];const c={
+class StepSpans{open=new Map;failure;async runStep(e,n){if(!tracerHome[tracerKey])return n();let s;let t=()=>undefined;
+const r=new Promise(e=>{t=e});const a={kind:"step",name:`step ${e.split(" ")[0]}`,attributes:{}};const i=runInSpan(a,
+e=>{s=n();const t=s.catch(e=>{if(!isRetry(e))throw e});return Promise.race([t,r.then(()=>this.failure&&e.fail(
+this.failure.error))])}).catch(()=>undefined);this.open.set(i,t);await i;this.open.delete(i);return s}async endAll(e){
+this.failure=e;for(const t of this.open.values())t();await Promise.all(this.open.keys())}}
+const traceparentForm=/^[\da-f]{2}-([\da-f]{32})-([\da-f]{16})-([\da-f]{2})/;function extractContext(e,t){
+const n=e.propagation.extract(e.ROOT_CONTEXT,t);const[,s,r,a]=traceparentForm.exec(t.traceparent??"")??[];if(
+!s||e.trace.getSpanContext(n)?.traceId===s)return n;return e.trace.setSpanContext(n,{traceId:s,spanId:r,
+traceFlags:parseInt(a,16),isRemote:true,...t.tracestate&&{traceState:e.createTraceState?.(t.tracestate)}})}
+function openTelemetryTracer(l){return{context(){const e={};l.propagation.inject(l.context.active(),e);return e},span({
+kind:e,name:t,attributes:n,from:s},r){const a=e==="process";const i=!a?l.context.active():s?extractContext(l,s
+):l.ROOT_CONTEXT;const o=a?[i,l.context.active()].map(e=>l.trace.getSpanContext(e)):[];const c={
 send:l.SpanKind.PRODUCER,process:l.SpanKind.CONSUMER,step:l.SpanKind.INTERNAL};const u=o.filter(Boolean).map(e=>({
 context:e}));const d={kind:c[e],attributes:n,links:u,...a&&!s&&{root:true}};return l.trace.getTracer("tribe"
 ).startActiveSpan(t,d,i,n=>{function fail(e){n.recordException(e??"failed");n.setStatus({code:l.SpanStatusCode.ERROR})}
@@ -475,22 +481,22 @@ e=>this.waitFor(t,e,n)),waitForAny:(t,n,s)=>this.begin(true,t,e=>this.waitForAny
 newCount=0;usedLabels=new Set;open=new Map;sources=new Map;maySaveFailures=true;hasLostTrack=false;wasSignalRead=false;
 stop;noteStall=()=>undefined;stalled=new Promise(e=>{this.noteStall=e});constructor(e){this.settings=e;
 this.end=new RunEnd(e)}get attempt(){return this.end.hasSaved?1:this.settings.attempt}async follow(e){const t=(async(
-)=>e())().catch(e=>{this.fail(e)});const n=await Promise.race([t,this.stalled]);while(this.open.size){
+)=>e())().catch(e=>{this.fail(e,true)});const n=await Promise.race([t,this.stalled]);while(this.open.size){
 const s=Promise.allSettled(this.open.keys());if(!await Promise.race([s,this.stalled.then(()=>within(graceTime,s,(
 )=>undefined))]))break}return this.stop??={word:"complete",result:n}}readSignal(){this.wasSignalRead=true;
 return this.settings.controller.signal}checkNotCutShort(){const{signal:e}=this.settings.controller;if(
 this.wasSignalRead&&e.aborted)throw e.reason}timeOut(e){const[t,...n]=this.end.workingLabels;if(t)this.sources.set(e,
 n.length?`${t} and ${n.length} more`:t);this.maySaveFailures=false;return this.fail(e)}describe(e){const t=describe(e);
-const n=this.sources.get(e);return!n||t.message.includes(n)?t:{...t,message:`${t.message} (in the ${n})`}}fail(e){const{
-stop:t}=this;if(t?.word==="wait"||t?.word==="fail"&&(isDiscard(t.error)||!isDiscard(e)))return t;return this.stop={
-word:"fail",error:e}}begin(t,n,e){const s=(async()=>e(this.admit(t,n)))();this.open.set(s,t);const r=s.then(e=>{
-this.open.delete(s);return e},e=>{this.open.delete(s);if(e!==stopped){if(isJobName(n)&&!this.sources.has(e)
-)this.sources.set(e,stepLabel(t,n));this.fail(e);throw e}this.noteStall();return new Promise(()=>undefined)});r.catch((
-)=>undefined);return r}admit(t,e){this.checkGoesOn();const n=stepLabel(t,e);if(!isJobName(e))this.discard(
-`The ${shortened(n,80)} needs a name of 1 to 512 bytes without control characters`);if(this.usedLabels.has(n)
-)this.discard(`The ${n} is used twice; give each its own name`);if([...this.open.values()].some(e=>t||e)){this.discard(
-`The ${n} overlaps another; a wait cannot be beside or inside a step`)}this.usedLabels.add(n);return n}async runStep(e,t
-,n){const{value:s,failure:r}=await this.settle(e,t,n);if(r)this.discard(
+const n=this.sources.get(e);return!n||t.message.includes(n)?t:{...t,message:`${t.message} (in the ${n})`}}fail(e,t=false
+){const{stop:n}=this;const s=isDiscard(e)||t&&isRetry(e);if(n?.word==="wait"||n?.word==="fail"&&(isDiscard(n.error)||!s)
+)return n;return this.stop={word:"fail",error:e}}begin(t,n,e){const s=(async()=>e(this.admit(t,n)))();this.open.set(s,t)
+const r=s.then(e=>{this.open.delete(s);return e},e=>{this.open.delete(s);if(e!==stopped){if(isJobName(n
+)&&!this.sources.has(e))this.sources.set(e,stepLabel(t,n));this.fail(e);throw e}this.noteStall();return new Promise((
+)=>undefined)});r.catch(()=>undefined);return r}admit(t,e){this.checkGoesOn();const n=stepLabel(t,e);if(!isJobName(e)
+)this.discard(`The ${shortened(n,80)} needs a name of 1 to 512 bytes without control characters`);if(
+this.usedLabels.has(n))this.discard(`The ${n} is used twice; give each its own name`);if([...this.open.values()].some(
+e=>t||e)){this.discard(`The ${n} overlaps another; a wait cannot be beside or inside a step`)}this.usedLabels.add(n);
+return n}async runStep(e,t,n){const{value:s,failure:r}=await this.settle(e,t,n);if(r)this.discard(
 `The ${t} has a saved failure, which only step.try can return: ${r.message}`);return s}tryStep(e,t,n,
 s=tryAttemptsDefault){if(!(s>=1&&Math.floor(s)===s)){this.discard(
 `The ${t} needs a whole number of attempts, at least 1`)}return this.settle(e,t,n,s)}async settle(e,t,n,s){
@@ -554,70 +560,73 @@ this.unsent=undefined;this.sentAt=clock();this.sending=this.deliver(e).then(()=>
 lease:inMilliseconds(t.lease??"30s","lease"),timeout:inMilliseconds(t.timeout??Infinity,"timeout")});
 const workOptions="queue concurrency lease timeout isFailure keepResult waitsForBreakers onError";const pushLease=15e3;
 const progressPatience=2e3;const pauseMax=1e4;const blockedTimeMax=5e3;const backoffBase=15e3;const backoffMax=36e5;
-function askedPauseOf({error:e,attempt:t}){const n=retryAfterOf(e);if(!n||!t||isDiscard(e))return{};return n<Math.min(
-backoffBase*2**(t-1),backoffMax)?{}:{retryIn:spanText(n)}}function holdWatch(a,r,i,o){let c;async function firstJob(t){
-for(let e="";e!=null;){const n=new URLSearchParams({queue:a,...t,limit:"1",...e&&{cursor:e}});const s=await i(
-`/v1/jobs?${n}`,undefined,0);if(s.items.length)return s.items[0];e=s.next}return undefined}async function hasOwnJob(e){
-const t=e.rate||e.concurrency||e.breakerState==="half_open";for(const n of t?["held","ready"]:["held"]){if(e.counts?.[n
-]&&await firstJob({type:r,state:n}))return true}return false}async function blockingJob({ordered:e,counts:t,
-concurrency:n}){if(!e||t.leased||t.retrying>=n)return undefined;const s=await firstJob({state:"ready"});
-return s?.type===r?undefined:s}return async function isHeldBack(){const e=c;c=undefined;const t=await i(
-`/v1/queues/${segment(a)}`,undefined,0).catch(e=>{if(e.status!==404)throw e});if(
+function askedPauseOf({error:e,attempt:t}){if(isRetry(e)&&e.tribeRetry.after!==undefined)return{retryIn:spanText(
+e.tribeRetry.after)};const n=retryAfterOf(e);if(!n||!t||isDiscard(e))return{};return n<Math.min(backoffBase*2**(t-1),
+backoffMax)?{}:{retryIn:spanText(n)}}const isExpected=({error:e,attempt:t=0},n)=>isRetry(e)&&t<n.maxAttempts;
+function holdWatch(a,r,i,o){let c;async function firstJob(t){for(let e="";e!=null;){const n=new URLSearchParams({
+queue:a,...t,limit:"1",...e&&{cursor:e}});const s=await i(`/v1/jobs?${n}`,undefined,0);if(s.items.length)return s.items[
+0];e=s.next}return undefined}async function hasOwnJob(e){const t=e.rate||e.concurrency||e.breakerState==="half_open";
+for(const n of t?["held","ready"]:["held"]){if(e.counts?.[n]&&await firstJob({type:r,state:n}))return true}return false}
+async function blockingJob({ordered:e,counts:t,concurrency:n}){if(!e||t.leased||t.retrying>=n)return undefined;
+const s=await firstJob({state:"ready"});return s?.type===r?undefined:s}return async function isHeldBack(){const e=c;
+c=undefined;const t=await i(`/v1/queues/${segment(a)}`,undefined,0).catch(e=>{if(e.status!==404)throw e});if(
 !t||t.paused||t.breakerState==="open"||!await hasOwnJob(t))return false;const n=await blockingJob(t);if(!n)return true;
 c=e?.id===n.id?e:{id:n.id,since:clock()};const s=inMilliseconds(t.rate?.per??0,"rate");if(clock(
 )-c.since<s+blockedTimeMax)return true;const r=`they wait for job ${n.id}, and no worker takes '${n.type}'`;o(
 `jobs are left in the ordered queue '${a}': ${r}`,`blocked ${a} ${n.type}`);return false}}function workersOver(e,{
-insist:x,askQueue:v},b){const{warn:S,checkOptions:a,standIn:M,inBackground:k}=e;const i=e=>S(
+insist:x,askQueue:v},k){const{warn:S,checkOptions:a,standIn:M,inBackground:O}=e;const i=e=>S(
 `the result of a job is not kept: ${describe(e).message}`);function kept(e){try{const t=plainJSON(e)??"null";if((
 new TextEncoder).encode(t).length>resultMax)throw new Error("it has more than 64 KiB");warnOfLosses(e,S);return{
 result:JSON.parse(t)}}catch(e){i(e);return{}}}function progressOf({id:t,token:n}){const e=async e=>n&&x(
 `/v1/jobs/${segment(t)}/extend`,{token:n,progress:e},0,{patience:progressPatience});return new ProgressReports({
 interval:M()?0:progressInterval,send:e,warn:S})}function attempt(a,i,o){return runInSpan(processSpanOf(a),async e=>{
-const t=new StepSpans;const n=progressOf(a);const s=await runHandler(a,i,o,t,n);await n.end();const r=s.word==="fail"?{
-error:s.error}:undefined;await t.endAll(r);if(r)e.fail(r.error);return s})}async function runHandler(t,n,e,s,r){const{
-token:a,payload:i,...o}=t;const{lease:c,timeout:u,waitsForBreakers:d=false,isWorkerEnding:l=()=>false}=n;
-function callOnError(e){const{onError:t}=n;if(t)k((async()=>t(e,{...o}))())}const f=new Run({id:t.id,attempt:t.attempt,
-maxAttempts:t.maxAttempts,token:a,lease:c,timeout:u,waitsForBreakers:d,isWorkerEnding:l,endsAfterEachStep:M(
-)?.replay??false,controller:e,spans:s,insist:x,warn:S,beginTry:e=>b.beginStep(t.type,e),onSavedFailure:callOnError,
-beforeWait:()=>r.flush()});const h=()=>n.handler(payloadOf(t),{...o,get signal(){return f.readSignal()},set signal(e){
-Object.defineProperty(this,"signal",{value:e,writable:true})},step:f.step,progress:r.report});try{const p=await limited(
-u,e,()=>f.follow(h)).catch(e=>f.timeOut(e));if(p.word==="fail")throw p.error;if(p.word!=="complete")return p;
-const m=returnedError(p.result,n.isFailure);if(m)throw m;f.checkNotCutShort();return{word:"complete",
-report:n.keepResult?kept(p.result):{}}}catch(m){if(isSignal(m)){S(
+const t=new StepSpans;const n=progressOf(a);const s=await runHandler(a,i,o,t,n);await n.end();
+const r=s.word==="fail"&&!isExpected(s,a)?{error:s.error}:undefined;await t.endAll(r);if(r)e.fail(r.error);return s})}
+async function runHandler(t,n,e,s,r){const{token:a,payload:i,...o}=t;const{lease:c,timeout:u,waitsForBreakers:d=false,
+isWorkerEnding:l=()=>false}=n;function callOnError(e){const{onError:t}=n;if(t)O((async()=>t(e,{...o}))())}
+const f=new Run({id:t.id,attempt:t.attempt,maxAttempts:t.maxAttempts,token:a,lease:c,timeout:u,waitsForBreakers:d,
+isWorkerEnding:l,endsAfterEachStep:M()?.replay??false,controller:e,spans:s,insist:x,warn:S,beginTry:e=>k.beginStep(
+t.type,e),onSavedFailure:callOnError,beforeWait:()=>r.flush()});const h=()=>n.handler(payloadOf(t),{...o,get signal(){
+return f.readSignal()},set signal(e){Object.defineProperty(this,"signal",{value:e,writable:true})},step:f.step,
+progress:r.report});try{const p=await limited(u,e,()=>f.follow(h)).catch(e=>f.timeOut(e));if(p.word==="fail"
+)throw p.error;if(p.word!=="complete")return p;const m=returnedError(p.result,n.isFailure);if(m)throw m;
+f.checkNotCutShort();return{word:"complete",report:n.keepResult?kept(p.result):{}}}catch(m){if(isSignal(m)){S(
 `the handler of '${t.type}' ended with a signal of Next.js, so its job stays in the queue`);return{word:"release",
-report:{retryIn:"1m"},error:m}}const{name:w,...y}=f.describe(m);if(isBreakerOpen(m)&&d){return{word:"release",report:{
-retryIn:"5s"}}}callOnError(m);const g={error:{class:w,...y},...isDiscard(m)&&{retry:false}};return{word:"fail",report:g,
-error:m,attempt:f.attempt}}}async function perform(e,t){const{token:n}=e;const{lease:s}=t;const r=`/v1/jobs/${segment(
-e.id)}`;const a=new AbortController;let i=clock();const o=setInterval(()=>{x(`${r}/extend`,{token:n,lease:spanText(s)},
-clock()+s/3).then(()=>{i=clock()},e=>{if([404,409].includes(e.status)||clock()>i+s)a.abort()})},s/3);
-const c=await attempt(e,t,a).finally(()=>clearInterval(o));const u={...c.report,...askedPauseOf(c)};return{...c,
-isNoted:await tell(e,{...c,report:u},s)}}async function tell(t,{word:n,report:s={}},r){if(n==="wait")return true;try{
-await x(`/v1/jobs/${segment(t.id)}/${n}`,{token:t.token,...s},clock()+r);return true}catch(e){if(!("result"in s)||![400,
-413,422].includes(Object(e).status))return false;i(e);return tell(t,{word:n},r)}}async function work(t,e,n,s){const{
-queue:r="default",concurrency:a=1,max:i=Infinity}=n;const o=s?Infinity:clock()+inMilliseconds(n.time??"50s","time");
-const c={...planOf(e,n),isWorkerEnding:()=>s?.aborted||clock()>=o};const{lease:u}=c;const d=`${variable("HOSTNAME"
-)||"client"}-${randomName().slice(-6)}`;const l={done:0,failed:0};const f=new Set;const h=holdWatch(r,t,x,S);let[p,m,w
-]=[0,0,false];let y=false;let g;function start(e){const s=perform(e,c).then(({word:e,error:t,isNoted:n})=>{f.delete(s);
-if(e==="release"||e==="wait")g??=t;else l[n&&e==="complete"?"done":"failed"]++;if(isRateLimit(t)&&!M())m=clock(
-)+Math.min(retryAfterOf(t)??1e3,pauseMax)});f.add(s);p++}while(p<i&&Math.max(clock(),m)<o&&!s?.aborted){if(m>clock()
-)await sleep(m-clock());if(s?.aborted)break;const b=f.size>0;const k=s&&!y;const O=k?2e4:w?Math.max(0,Math.min(1e3,
-Math.ceil(o-clock()))):0;let e=[];try{({jobs:e}=await v(r,`/v1/queues/${segment(r)}/lease`,{worker:d,types:[t],
-max:Math.min(a-f.size,i-p,1e3),lease:spanText(u),wait:spanText(O)},{wait:O,signal:k?s:undefined}));
-w=!e.length&&!s&&await h()}catch(e){if(!s&&!p||isNotImitated(e))throw e;if(isSignal(e))g=e;if(!s||s.aborted)break;if(
-!isPassing(e))S(`the worker for '${t}' gets no jobs: ${describe(e).message}`);await sleep(1e3)}e.forEach(start);
-y=e.length>0;const T=!e.length&&!s&&!w;if(T&&!b)break;if(f.size&&(T||f.size>=a))await Promise.race(f)}await Promise.all(
-f);if(g&&!s)throw g;return l}const t=(e,t,n)=>perform(e,planOf(t,n));return{runLeased:t,processQueue(e,t,n={}){a(
-"processQueue",n,`${workOptions} max time`);return work(e,t,n)},receive:(m,w={})=>async e=>{const t=await e.text();
-const n=[w.key??variable("TRIBE_SIGNING_KEY",true),M()?.signingKey].filter(e=>e).join(" ");if(!n)S(
+report:{retryIn:"1m"},error:m}}const{name:w,...y}=f.describe(m);if(isBreakerOpen(m)&&d&&!isRetry(m)){return{
+word:"release",report:{retryIn:"5s"}}}const g={error:{class:w,...y},...isDiscard(m)&&{retry:false}};const b={
+word:"fail",report:g,error:m,attempt:f.attempt};if(!isExpected(b,t))callOnError(m);return b}}async function perform(e,t
+){const{token:n}=e;const{lease:s}=t;const r=`/v1/jobs/${segment(e.id)}`;const a=new AbortController;let i=clock();
+const o=setInterval(()=>{x(`${r}/extend`,{token:n,lease:spanText(s)},clock()+s/3).then(()=>{i=clock()},e=>{if([404,409
+].includes(e.status)||clock()>i+s)a.abort()})},s/3);const c=await attempt(e,t,a).finally(()=>clearInterval(o));const u={
+...c.report,...askedPauseOf(c)};return{...c,isNoted:await tell(e,{...c,report:u},s)}}async function tell(t,{word:n,
+report:s={}},r){if(n==="wait")return true;try{await x(`/v1/jobs/${segment(t.id)}/${n}`,{token:t.token,...s},clock()+r);
+return true}catch(e){if(!("result"in s)||![400,413,422].includes(Object(e).status))return false;i(e);return tell(t,{
+word:n},r)}}async function work(t,e,n,s){const{queue:r="default",concurrency:a=1,max:i=Infinity}=n;
+const o=s?Infinity:clock()+inMilliseconds(n.time??"50s","time");const c={...planOf(e,n),isWorkerEnding:(
+)=>s?.aborted||clock()>=o};const{lease:u}=c;const d=`${variable("HOSTNAME")||"client"}-${randomName().slice(-6)}`;
+const l={done:0,failed:0};const f=new Set;const h=holdWatch(r,t,x,S);let[p,m,w]=[0,0,false];let y=false;let g;
+function start(e){const s=perform(e,c).then(({word:e,error:t,isNoted:n})=>{f.delete(s);if(e==="release"||e==="wait"
+)g??=t;else l[n&&e==="complete"?"done":"failed"]++;if(isRateLimit(t)&&!M())m=clock()+Math.min(retryAfterOf(t)??1e3,
+pauseMax)});f.add(s);p++}while(p<i&&Math.max(clock(),m)<o&&!s?.aborted){if(m>clock())await sleep(m-clock());if(
+s?.aborted)break;const b=f.size>0;const k=s&&!y;const O=k?2e4:w?Math.max(0,Math.min(1e3,Math.ceil(o-clock()))):0;let e=[
+];try{({jobs:e}=await v(r,`/v1/queues/${segment(r)}/lease`,{worker:d,types:[t],max:Math.min(a-f.size,i-p,1e3),
+lease:spanText(u),wait:spanText(O)},{wait:O,signal:k?s:undefined}));w=!e.length&&!s&&await h()}catch(e){if(
+!s&&!p||isNotImitated(e))throw e;if(isSignal(e))g=e;if(!s||s.aborted)break;if(!isPassing(e))S(
+`the worker for '${t}' gets no jobs: ${describe(e).message}`);await sleep(1e3)}e.forEach(start);y=e.length>0;
+const T=!e.length&&!s&&!w;if(T&&!b)break;if(f.size&&(T||f.size>=a))await Promise.race(f)}await Promise.all(f);if(g&&!s
+)throw g;return l}const t=(e,t,n)=>perform(e,planOf(t,n));return{runLeased:t,processQueue(e,t,n={}){a("processQueue",n,
+`${workOptions} max time`);return work(e,t,n)},receive:(w,y={})=>async e=>{const t=await e.text();const n=[
+y.key??variable("TRIBE_SIGNING_KEY",true),M()?.signingKey].filter(e=>e).join(" ");if(!n)S(
 "receive refuses all jobs: set TRIBE_SIGNING_KEY");if(!n||!await isSigned(e.headers,t,n))return new Response(
 "Wrong signature",{status:401});const s=JSON.parse(t);if(s.type==="tribe.test")return new Response("{}");if(
-!Object.keys(m).includes(s.type))return new Response(`No handler for '${s.type}'`,{status:501});const r={...w,handler:m[
-s.type],lease:pushLease};const a=inMilliseconds(w.timeout??Infinity,"timeout");const i=new AbortController;const o=(
+!Object.keys(w).includes(s.type))return new Response(`No handler for '${s.type}'`,{status:501});const r={...y,handler:w[
+s.type],lease:pushLease};const a=inMilliseconds(y.timeout??Infinity,"timeout");const i=new AbortController;const o=(
 )=>i.abort(e.signal.reason);if(e.signal?.aborted)o();e.signal?.addEventListener("abort",o);const c=await attempt(s,{
 ...r,timeout:a},i);const{word:u,report:d,error:l}=c;e.signal?.removeEventListener("abort",o);if(isSignal(l))throw l;if(
 u==="wait"||u==="release"){if(await tell(s,c,pushLease))return new Response("{}",{status:202});return new Response(
-"The job has steps left, and could not be released",{status:500})}const{result:f,retry:h}=Object(d);
-const p=retryAfterOf(l);return new Response(JSON.stringify(u==="complete"?f:d),{
+"The job has steps left, and could not be released",{status:500})}if(isRetry(l)&&s.token){const m={word:u,report:{...d,
+...askedPauseOf(c)}};if(await tell(s,m,pushLease))return new Response("{}",{status:202})}const{result:f,retry:h}=Object(
+d);const p=retryAfterOf(l);return new Response(JSON.stringify(u==="complete"?f:d),{
 status:u==="complete"?200:h===false?410:500,headers:p?{"Retry-After":`${Math.ceil(p/1e3)}`}:{}})},worker(t,e,n={}){a(
 "worker",n,workOptions);const s=new AbortController;M()?.workers.push(s);const r=work(t,e,n,s.signal).catch(e=>S(
 `the worker for '${t}' cannot start: ${describe(e).message}`));return{async stop(){s.abort();await r}}}}}
@@ -664,8 +673,8 @@ return hear(await a("POST",`${i}/acquire`,{onGivenUp:c}))??decideLocally(p.acqui
 e==="failure"||e==="running")k=clock();const n=spanText(Math.min(performance.now()-c,864e5));const s=r?{token:r}:{
 local:true};O({outcome:e,duration:n,...t,...s,...d&&{wasRunning:d}})}function reportSlow(){report("running");d=true}
 const l=b?after(b,reportSlow):undefined;return(e,t,n=false)=>{stopTimer(l);const s=isBreakerOpen(e?.error);u?.(s);if(
-s||isSignal(e?.error)){if(o||d)report("ignored");return}f.operation(m,!e&&!n,performance.now()-c);if(t
-)h.maybeReportError(m,t);if(!e){p.note(false);return report("success")}const{outcome:r,status:a}=outcomeOf(e);if(
+s||isSignal(e?.error)||isRetry(e?.error)){if(o||d)report("ignored");return}f.operation(m,!e&&!n,performance.now()-c);if(
+t)h.maybeReportError(m,t);if(!e){p.note(false);return report("success")}const{outcome:r,status:a}=outcomeOf(e);if(
 r==="failure"||a)p.note(!(e.isMistake??isCallerError(e.error)));const i=retryAfterOf(e.error);report(r,{class:describe(
 e.error).name,status:a,retryAfter:i&&spanText(i)})}}function classify(e,t){try{return t?.isCallerError?.(e)}catch(e){n(
 `isCallerError threw: ${describe(e).message}`,"isCallerError");return undefined}}const T=(e,t)=>t&&blameOf(e
@@ -678,8 +687,8 @@ throw new TribeError(`The circuit breaker '${m}' is open`,503,"breaker_open")}co
 const i=new AbortController;const o=await limited(s,i,()=>n?e(i.signal):e());const c=returnedError(o,n?.isFailure);
 const u=c??deniedResponse(o);const d=T(u,c!==undefined)&&!classify(u,n);const l=c&&{error:c,...n?.isFailure&&{
 isMistake:false}};a(l,d?u:undefined,u!==undefined);if(c&&t===undefined&&!n?.isFailure)warnOfReturned(c);return o}catch(c
-){const f=classify(c,n);const h=t===undefined||isSignal(c)||n?.throwIfTried||n?.throwCallerErrors&&(f??isCallerError(c))
-const p=T(c,!h)||!h&&isSchemaMismatch(c);a({error:c,isMistake:f},p&&!f?c:undefined);if(h)throw c;y(
+){const f=classify(c,n);const h=t===undefined||isSignal(c)||isRetry(c)||n?.throwIfTried||n?.throwCallerErrors&&(
+f??isCallerError(c));const p=T(c,!h)||!h&&isSchemaMismatch(c);a({error:c,isMistake:f},p&&!f?c:undefined);if(h)throw c;y(
 `the breaker '${m}' gave its fallback`,c);return t}}return{call:call}}function breakersOver(n,s,r){const a=new Map;
 function breaker(e){const t=a.get(e)??makeBreaker(e,n,s,r);a.set(e,t);return t}return{breaker:breaker,
 safeStripeCall:breaker("stripe").call,safeEmailCall:breaker("email").call,safeDatabaseCall:breaker("database").call}}

@@ -185,7 +185,7 @@ export interface Job {
 /**
  * Does a job. To throw is a failed attempt, and so is returning `{ data: null, error }` or a `Response` with 5xx or 429.
  * An array fails if it holds such an `error` for an outage or a 401.
- * `throw new Discard()` makes the attempt the last one.
+ * `throw new Discard()` makes the attempt the last one, and `throw new Retry({ after })` times the next.
  */
 export type Handler<Payload> = (payload: Payload, job: Job) => unknown
 
@@ -476,6 +476,18 @@ export class Discard extends Error {
   readonly isDiscard = true
 }
 
+/** Thrown by a job's handler: the attempt has failed, and the next is due `after` some time, or else after the backoff. */
+export class Retry extends Error {
+  override name = 'Retry'
+  /** In milliseconds. Like `isDiscard`, it marks the error in every copy of this file. */
+  readonly tribeRetry: { after: number | undefined }
+
+  constructor(options: { after?: TimeSpan; message?: string; cause?: unknown } = {}) {
+    super(options.message ?? 'The job has asked for a retry', options)
+    this.tribeRetry = { after: retryPauseOf(options) }
+  }
+}
+
 /** Which jobs `listJobs` yields. A job has to match every member. */
 export interface JobFilter {
   /** Default: all queues. */
@@ -666,6 +678,15 @@ function inMilliseconds(span: TimeSpan, name: string): number {
   return time
 }
 
+/** The milliseconds of a `Retry`. A node would refuse the whole report of a failure with a pause that is out of range. */
+function retryPauseOf(options: { after?: TimeSpan }): number | undefined {
+  if (typeof options !== 'object') throw optionError(`Retry takes options, such as { after: '10m' }`)
+  if (options.after === undefined) return undefined
+  const pause = inMilliseconds(options.after, 'after')
+  if (pause > 3650 * units.d!) throw optionError(`after: '${options.after}' is more than 3,650 days`)
+  return Math.max(pause, 0)
+}
+
 /** Milliseconds since 1970 of an RFC 3339 time, which has a zone. NaN for anything else. */
 function timeOf(text: unknown): number {
   const [, date] = /^(\d{4}-\d\d-\d\d)[T ](?!24)\d\d:\d\d:\d\d(?:\.\d+)?(?:Z|[+-]\d\d:\d\d)$/i.exec(String(text)) ?? []
@@ -842,6 +863,9 @@ const isBreakerOpen = (error: unknown) => causes(error).some(each => each?.code 
 
 /** The job must not be tried again. */
 const isDiscard = (error: unknown): boolean => Object(error).isDiscard === true || describe(error).name === 'Discard'
+
+/** The handler has asked for another attempt. That is no failure of any service. */
+const isRetry = (error: unknown): error is Retry => Object(error).tribeRetry !== undefined
 
 /** `useTestTribe` was asked for something that only a real node does. The test has to hear of it. */
 const isNotImitated = (error: any): boolean => error?.code === 'not_imitated'
@@ -2439,7 +2463,8 @@ class StepSpans {
     const request: SpanRequest = { kind: 'step', name: `step ${name.split(' ')[0]}`, attributes: {} }
     const spanEnded = runInSpan(request, span => {
       outcome = work()
-      return Promise.race([outcome, runEnded.then(() => this.failure && span.fail(this.failure.error))])
+      const ended = outcome.catch(error => { if (!isRetry(error)) throw error })
+      return Promise.race([ended, runEnded.then(() => this.failure && span.fail(this.failure.error))])
     }).catch(() => undefined)
     this.open.set(spanEnded, cutOff)
     await spanEnded
@@ -3421,7 +3446,7 @@ class Run {
 
   /** Calls the handler. Resolves when it has ended or is stopped, and its open steps have finished. */
   async follow(handler: () => unknown): Promise<Stop> {
-    const handled = (async () => handler())().catch(error => { this.fail(error) })
+    const handled = (async () => handler())().catch(error => { this.fail(error, true) })
     const result = await Promise.race([handled, this.stalled])
     while (this.open.size) {
       const finished = Promise.allSettled(this.open.keys())
@@ -3460,10 +3485,14 @@ class Run {
     return !source || words.message.includes(source) ? words : { ...words, message: `${words.message} (in the ${source})` }
   }
 
-  /** The first error stands, unless a later one forbids a retry. A job that waits has no attempt left to fail. */
-  private fail(error: unknown): Stop {
+  /**
+   * The first error stands, unless a later one forbids a retry, or the handler answers it with a `Retry`. A job that
+   * waits has no attempt left to fail.
+   */
+  private fail(error: unknown, isFromHandler = false): Stop {
     const { stop } = this
-    if (stop?.word === 'wait' || stop?.word === 'fail' && (isDiscard(stop.error) || !isDiscard(error))) return stop
+    const isOverruling = isDiscard(error) || isFromHandler && isRetry(error)
+    if (stop?.word === 'wait' || stop?.word === 'fail' && (isDiscard(stop.error) || !isOverruling)) return stop
     return this.stop = { word: 'fail', error }
   }
 
@@ -3862,14 +3891,18 @@ const backoffBase = 15_000
 const backoffMax = 3_600_000
 
 /**
- * The pause that the service has asked for, unless the default backoff is longer. `retryIn` replaces the job's backoff,
- * so a short one would use up all attempts within seconds.
+ * The pause of a `Retry`. Or else the one that the service has asked for, unless the default backoff is longer: `retryIn`
+ * replaces the job's backoff, so a short one would use up all attempts within seconds.
  */
 function askedPauseOf({ error, attempt }: Ending): { retryIn?: string } {
+  if (isRetry(error) && error.tribeRetry.after !== undefined) return { retryIn: spanText(error.tribeRetry.after) }
   const asked = retryAfterOf(error)
   if (!asked || !attempt || isDiscard(error)) return {}
   return asked < Math.min(backoffBase * 2 ** (attempt - 1), backoffMax) ? {} : { retryIn: spanText(asked) }
 }
+
+/** A `Retry` is no error, except in the last attempt: a job must not die without a word. */
+const isExpected = ({ error, attempt = 0 }: Ending, job: LeasedJob): boolean => isRetry(error) && attempt < job.maxAttempts
 
 /**
  * For one call of `processQueue`. After a lease without jobs, the returned function says whether some are worth waiting
@@ -3957,7 +3990,7 @@ function workersOver(connection: Connection, { insist, askQueue }: JobRequests, 
       const progress = progressOf(job)
       const ending = await runHandler(job, plan, controller, spans, progress)
       await progress.end()
-      const failure = ending.word === 'fail' ? { error: ending.error } : undefined
+      const failure = ending.word === 'fail' && !isExpected(ending, job) ? { error: ending.error } : undefined
       await spans.endAll(failure)
       if (failure) span.fail(failure.error)
       return ending
@@ -4003,12 +4036,13 @@ function workersOver(connection: Connection, { insist, askQueue }: JobRequests, 
       }
       const { name, ...words } = run.describe(error)
       // The service is known to be down, which is no fault of the job.
-      if (isBreakerOpen(error) && waitsForBreakers) {
+      if (isBreakerOpen(error) && waitsForBreakers && !isRetry(error)) {
         return { word: 'release', report: { retryIn: '5s' } }
       }
-      callOnError(error)
       const report = { error: { class: name, ...words }, ...isDiscard(error) && { retry: false } }
-      return { word: 'fail', report, error, attempt: run.attempt }
+      const ending: Ending = { word: 'fail', report, error, attempt: run.attempt }
+      if (!isExpected(ending, job)) callOnError(error)
+      return ending
     }
   }
 
@@ -4134,6 +4168,11 @@ function workersOver(connection: Connection, { insist, askQueue }: JobRequests, 
         // While the lease holds, any 2xx would complete the job.
         if (await tell(job, ending, pushLease)) return new Response('{}', { status: 202 })
         return new Response('The job has steps left, and could not be released', { status: 500 })
+      }
+      // A 500 would count against the queue's breaker, and its `Retry-After` cannot shorten the backoff.
+      if (isRetry(error) && job.token) {
+        const failure = { word, report: { ...report, ...askedPauseOf(ending) } }
+        if (await tell(job, failure, pushLease)) return new Response('{}', { status: 202 })
       }
       const { result, retry } = Object(report)
       const wait = retryAfterOf(error)
@@ -4407,7 +4446,7 @@ function makeBreaker(name: string, connection: Connection, track: Tracker, hidde
       stopTimer(timer)
       const wasRefused = isBreakerOpen(failure?.error)
       endProbe?.(wasRefused)
-      if (wasRefused || isSignal(failure?.error)) {
+      if (wasRefused || isSignal(failure?.error) || isRetry(failure?.error)) {
         if (isProbe || wasRunning) report('ignored')
         return
       }
@@ -4468,7 +4507,7 @@ function makeBreaker(name: string, connection: Connection, track: Tracker, hidde
       return result
     } catch (error) {
       const isMistake = classify(error, options)
-      const isThrown = fallback === undefined || isSignal(error) || options?.throwIfTried
+      const isThrown = fallback === undefined || isSignal(error) || isRetry(error) || options?.throwIfTried
         || options?.throwCallerErrors && (isMistake ?? isCallerError(error))
       // A schema mismatch that reaches the caller is usually a bad form. Behind a fallback, it may be an outage.
       const needsReport = isReported(error, !isThrown) || !isThrown && isSchemaMismatch(error)

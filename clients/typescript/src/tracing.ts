@@ -1,4 +1,5 @@
 import type { OpenSpan, SpanRequest, TraceContext, Tracer } from './api-tracing.js'
+import { isRetry } from './failures.js'
 
 // ---- Tracing (docs/traces.md) ----
 //
@@ -99,7 +100,8 @@ export class StepSpans {
     const request: SpanRequest = { kind: 'step', name: `step ${name.split(' ')[0]}`, attributes: {} }
     const spanEnded = runInSpan(request, span => {
       outcome = work()
-      return Promise.race([outcome, runEnded.then(() => this.failure && span.fail(this.failure.error))])
+      const ended = outcome.catch(error => { if (!isRetry(error)) throw error })
+      return Promise.race([ended, runEnded.then(() => this.failure && span.fail(this.failure.error))])
     }).catch(() => undefined)
     this.open.set(spanEnded, cutOff)
     await spanEnded

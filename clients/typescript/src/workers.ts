@@ -1,7 +1,7 @@
 import type { Handler, Job, JobDetails, ProcessOptions, ReceiveOptions, WorkOptions } from './api.js'
 import type { Connection } from './connection.js'
 import { describe, isBreakerOpen, isDiscard, isNotImitated, isPassing, isRateLimit } from './failures.js'
-import { isSignal, retryAfterOf, returnedError } from './failures.js'
+import { isRetry, isSignal, retryAfterOf, returnedError } from './failures.js'
 import type { HiddenWork } from './hidden-work.js'
 import { payloadOf, resultMax, type JobRequests } from './jobs.js'
 import { randomName, variable } from './platform.js'
@@ -60,14 +60,18 @@ export const backoffBase = 15_000
 export const backoffMax = 3_600_000
 
 /**
- * The pause that the service has asked for, unless the default backoff is longer. `retryIn` replaces the job's backoff,
- * so a short one would use up all attempts within seconds.
+ * The pause of a `Retry`. Or else the one that the service has asked for, unless the default backoff is longer: `retryIn`
+ * replaces the job's backoff, so a short one would use up all attempts within seconds.
  */
 function askedPauseOf({ error, attempt }: Ending): { retryIn?: string } {
+  if (isRetry(error) && error.tribeRetry.after !== undefined) return { retryIn: spanText(error.tribeRetry.after) }
   const asked = retryAfterOf(error)
   if (!asked || !attempt || isDiscard(error)) return {}
   return asked < Math.min(backoffBase * 2 ** (attempt - 1), backoffMax) ? {} : { retryIn: spanText(asked) }
 }
+
+/** A `Retry` is no error, except in the last attempt: a job must not die without a word. */
+const isExpected = ({ error, attempt = 0 }: Ending, job: LeasedJob): boolean => isRetry(error) && attempt < job.maxAttempts
 
 /**
  * For one call of `processQueue`. After a lease without jobs, the returned function says whether some are worth waiting
@@ -155,7 +159,7 @@ export function workersOver(connection: Connection, { insist, askQueue }: JobReq
       const progress = progressOf(job)
       const ending = await runHandler(job, plan, controller, spans, progress)
       await progress.end()
-      const failure = ending.word === 'fail' ? { error: ending.error } : undefined
+      const failure = ending.word === 'fail' && !isExpected(ending, job) ? { error: ending.error } : undefined
       await spans.endAll(failure)
       if (failure) span.fail(failure.error)
       return ending
@@ -201,12 +205,13 @@ export function workersOver(connection: Connection, { insist, askQueue }: JobReq
       }
       const { name, ...words } = run.describe(error)
       // The service is known to be down, which is no fault of the job.
-      if (isBreakerOpen(error) && waitsForBreakers) {
+      if (isBreakerOpen(error) && waitsForBreakers && !isRetry(error)) {
         return { word: 'release', report: { retryIn: '5s' } }
       }
-      callOnError(error)
       const report = { error: { class: name, ...words }, ...isDiscard(error) && { retry: false } }
-      return { word: 'fail', report, error, attempt: run.attempt }
+      const ending: Ending = { word: 'fail', report, error, attempt: run.attempt }
+      if (!isExpected(ending, job)) callOnError(error)
+      return ending
     }
   }
 
@@ -332,6 +337,11 @@ export function workersOver(connection: Connection, { insist, askQueue }: JobReq
         // While the lease holds, any 2xx would complete the job.
         if (await tell(job, ending, pushLease)) return new Response('{}', { status: 202 })
         return new Response('The job has steps left, and could not be released', { status: 500 })
+      }
+      // A 500 would count against the queue's breaker, and its `Retry-After` cannot shorten the backoff.
+      if (isRetry(error) && job.token) {
+        const failure = { word, report: { ...report, ...askedPauseOf(ending) } }
+        if (await tell(job, failure, pushLease)) return new Response('{}', { status: 202 })
       }
       const { result, retry } = Object(report)
       const wait = retryAfterOf(error)
