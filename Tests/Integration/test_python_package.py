@@ -7,6 +7,7 @@ import tomllib
 import zipfile
 
 import pytest
+import tribe_sdk
 from python_client import *
 from python_client import PACKAGE, environment_for
 
@@ -36,6 +37,7 @@ def test_the_committed_wheel_has_the_source():
     assert README in metadata
     assert re.findall("^Requires-Dist: ([^;\n]*)$", metadata, re.MULTILINE) == PROJECT["dependencies"]
     assert WHEEL in README
+    assert tribe_sdk.__version__ == PROJECT["version"]
 
 
 @pytest.mark.full

@@ -9,8 +9,9 @@ from . import step, track
 from ._background import flush
 from ._breakers import Breaker, breaker
 from ._cache import adelete, aget, ainvalidate, aset, delete, get, invalidate, set
-from ._cached import cached
-from ._errors import BreakerOpen, Discard, StepFailed, TribeError, Unavailable
+from ._cached import CachedFunction, cached
+from ._channels import agrant, apublish, arevoke_grants, grant, publish, revoke_grants
+from ._errors import BreakerOpen, Discard, Retry, StepFailed, TribeError, Unavailable
 from ._job_options import Options
 from ._job_requests import (
     acancel_job,
@@ -35,12 +36,16 @@ from ._job_requests import (
 from ._jobs import Job, Prepared, aenqueue, aenqueue_many, enqueue, enqueue_many, job
 from ._runs import Run, around_job, current_job
 from ._settings import configure
+from ._worker_hooks import on_worker_start, on_worker_stop
+
+__version__ = "0.10.0"
 
 __all__ = [
-    "Breaker", "BreakerOpen", "Discard", "Job", "Options", "Prepared", "Run", "StepFailed", "TribeError", "Unavailable",
-    "acancel_job", "acancel_jobs", "adelete", "aenqueue", "aenqueue_many", "aget", "aget_job", "ainvalidate",
-    "alist_jobs", "anotify", "anotify_tagged", "aretry_job", "around_job", "aschedule", "aset", "aunschedule",
-    "breaker", "cached", "cancel_job", "cancel_jobs", "configure", "current_job", "delete", "enqueue", "enqueue_many",
-    "flush", "get", "get_job", "invalidate", "job", "list_jobs", "notify", "notify_tagged", "retry_job", "schedule",
-    "set", "step", "track", "unschedule",
+    "Breaker", "BreakerOpen", "CachedFunction", "Discard", "Job", "Options", "Prepared", "Retry", "Run", "StepFailed",
+    "TribeError", "Unavailable", "acancel_job", "acancel_jobs", "adelete", "aenqueue", "aenqueue_many", "aget",
+    "aget_job", "agrant", "ainvalidate", "alist_jobs", "anotify", "anotify_tagged", "apublish", "aretry_job",
+    "arevoke_grants", "around_job", "aschedule", "aset", "aunschedule", "breaker", "cached", "cancel_job",
+    "cancel_jobs", "configure", "current_job", "delete", "enqueue", "enqueue_many", "flush", "get", "get_job", "grant",
+    "invalidate", "job", "list_jobs", "notify", "notify_tagged", "on_worker_start", "on_worker_stop", "publish",
+    "retry_job", "revoke_grants", "schedule", "set", "step", "track", "unschedule",
 ]

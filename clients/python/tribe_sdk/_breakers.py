@@ -17,6 +17,7 @@ from ._failures import (
     is_unsent,
     leaves_of,
     retry_after_of,
+    retry_of,
     returned_denial,
     returned_error,
     status_of,
@@ -48,6 +49,9 @@ def breaker(
     is_failure: Callable[[Any], bool] | None = None,
 ) -> "Breaker":
     """The circuit breaker of this name, which all processes share. Use it as a decorator, or with `with`.
+
+        with tribe.breaker("rates"):
+            rates = httpx.get(RATES_URL, timeout=2).raise_for_status().json()
 
     While the service is known to be down, a guarded call is not made, and raises `BreakerOpen`. All other exceptions
     pass through. For a fallback, catch them.
@@ -134,7 +138,7 @@ class Breaker:
 
         if error is None:
             self._note_success(guard, returned_denial(value), seconds)
-        elif is_breaker_open(error) or _is_cut_short(error, seconds):
+        elif is_breaker_open(error) or retry_of(error) or _is_cut_short(error, seconds):
             guard.state.end_call(guard.call, None, None)
         else:
             is_mistake = self._apply_rule(self.is_caller_error, error) if isinstance(error, Exception) else False

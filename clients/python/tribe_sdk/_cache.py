@@ -4,12 +4,12 @@ Nothing here raises because of Tribe. Without TRIBE_URL, nothing is cached.
 """
 import math
 from collections.abc import Sequence
-from typing import Any
+from typing import Any, Protocol, TypeVar, cast, overload
 
 from ._cache_memory import memory
 from ._cache_repairs import STORE_PATIENCE, deletion_of, send_change
 from ._connection import Request, all_nodes, try_to_ask
-from ._io import IO, both
+from ._io import IO, T, both
 from ._key_templates import warn_of_addresses
 from ._log import warn_once
 from ._text import segment, to_json
@@ -17,6 +17,8 @@ from ._time import Span, seconds_of, span_text
 from ._values import decode, encode
 
 STALE_SECONDS_MAX = 3650 * 86_400
+
+Default = TypeVar("Default")
 
 
 class Lifetime:
@@ -54,7 +56,10 @@ def list_of(tags: str | Sequence[str]) -> list[str]:
 
 
 async def _get(io: IO, key: str, type: Any = Any, *, default: Any = None) -> Any:
-    """The cached value, converted to `type`. Returns `default` if there is none, or if it does not fit."""
+    """The cached value, converted to `type`. Returns `default` if there is none, or if it does not fit.
+
+        visits = tribe.get("visits", int, default=0)
+    """
     warn_of_addresses("get", [key])
     if not (path := path_of(key)):
         return default
@@ -137,7 +142,27 @@ async def remove(io: IO, path: str, key: str | None) -> bool:
         memory().note_change(key)
 
 
-get, aget = both(_get)
+class _Get(Protocol):
+    """The last form is for a union and the like, which are no classes."""
+
+    @overload
+    def __call__(self, key: str, type: type[T]) -> T | None: ...
+    @overload
+    def __call__(self, key: str, type: type[T], *, default: Default) -> T | Default: ...
+    @overload
+    def __call__(self, key: str, type: object = ..., *, default: object = ...) -> Any: ...
+
+
+class _AsyncGet(Protocol):
+    @overload
+    async def __call__(self, key: str, type: type[T]) -> T | None: ...
+    @overload
+    async def __call__(self, key: str, type: type[T], *, default: Default) -> T | Default: ...
+    @overload
+    async def __call__(self, key: str, type: object = ..., *, default: object = ...) -> Any: ...
+
+
+get, aget = cast(tuple[_Get, _AsyncGet], both(_get))
 set, aset = both(_set)
 delete, adelete = both(_delete)
 invalidate, ainvalidate = both(_invalidate)

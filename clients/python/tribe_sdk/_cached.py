@@ -8,9 +8,9 @@ import functools
 import os
 import time
 from collections.abc import Callable, Mapping, Sequence
-from typing import Any
+from typing import Any, Protocol, TypeVar, overload
 
-from ._cache import Lifetime, list_of, path_of
+from ._cache import Lifetime, list_of, path_of, remove
 from ._cache_memory import SharedLoad, memory
 from ._cache_repairs import (
     LEASE_HEADER,
@@ -24,7 +24,7 @@ from ._failures import is_not_found, returned_error
 from ._hidden_work import begin_load
 from ._hints import hint_of, signature_of
 from ._http import Answer
-from ._io import IO, P, T, wrap
+from ._io import IO, P, T, both, wrap
 from ._key_templates import AmbiguousField, KeyTemplate
 from ._load_times import LEASE_SECONDS_MAX, WAIT_SECONDS_MAX, LoadTime
 from ._log import warn_once
@@ -37,12 +37,54 @@ JOINS_MAX = 2
 FULL_WAIT_SHARE = 0.9
 """A wait that ends before this share of its time was ended by the node, because the load has failed."""
 
+Result_co = TypeVar("Result_co", covariant=True)
+
+
+class CachedFunction(Protocol[P, Result_co]):
+    """What `@cached` returns. It is an ordinary function, so that frameworks and other decorators take it for one."""
+
+    __name__: str
+    __qualname__: str
+
+    def __call__(self, /, *args: P.args, **kwargs: P.kwargs) -> Result_co: ...
+
+    def delete(self, /, *args: P.args, **kwargs: P.kwargs) -> bool:
+        """Deletes the value that a call with these arguments has cached. False: no node has confirmed it."""
+
+    async def adelete(self, /, *args: P.args, **kwargs: P.kwargs) -> bool:
+        """Like `delete`, for asyncio."""
+
+
+class _TakesSelf(Protocol):
+    def __call__(_, /, self: Any, *args: Any, **kwargs: Any) -> Any: ...
+
+
+class _TakesClass(Protocol):
+    def __call__(self, /, cls: Any, *args: Any, **kwargs: Any) -> Any: ...
+
+
+Method = TypeVar("Method", bound=_TakesSelf | _TakesClass)
+
+
+class _Decorator(Protocol):
+    """A method keeps its own type, because type checkers bind and override only functions."""
+
+    @overload
+    def __call__(self, function: Method, /) -> Method: ...
+    @overload
+    def __call__(self, function: Callable[P, T], /) -> CachedFunction[P, T]: ...
+
 
 def cached(
     key: str, *, ttl: Span | None = None, stale: Span = 0, tags: str | Sequence[str] = (),
     load_time: Span | None = None,
-) -> Callable[[Callable[P, T]], Callable[P, T]]:
+) -> _Decorator:
     """Caches a function, blocking or async. Of all callers that miss a key together, in all processes, one loads.
+
+        @tribe.cached("tour:{id}", ttl="1m")
+        def find_tour(id: int) -> Tour: ...
+
+        find_tour.delete(7)
 
     - `key` and `tags` are format strings over the function's parameters, such as "tour:{id}" or "cart:{user.id}".
     - `ttl` is how long the value is fresh. Default: until it is deleted.
@@ -54,7 +96,7 @@ def cached(
     lifetime = Lifetime(ttl, stale)
     tag_formats = list_of(tags)
 
-    def decorate(function: Callable[P, T]) -> Callable[P, T]:
+    def decorate(function: Callable[..., Any]) -> Any:
         signature = signature_of(function)
         key_template, *tag_templates = (_template_of(each, list(signature.parameters)) for each in (key, *tag_formats))
         learned_time = LoadTime(load_time)
@@ -76,9 +118,27 @@ def cached(
             hint = hint_of(function, "return")
             return await _Lookup(io, full_key, path, load, hint, lifetime, full_tags, key, learned_time).find_or_join()
 
-        return wrap(function, call)
+        async def delete(io: IO, /, *args: Any, **kwargs: Any) -> bool:
+            """Deletes the value that a call with these arguments has cached. False: no node has confirmed it."""
+            bound = signature.bind(*args, **kwargs)
+            bound.apply_defaults()
+            return await _delete_call(io, key_template, bound.arguments)
+
+        wrapper = wrap(function, call)
+        vars(wrapper).update(zip(("delete", "adelete"), both(delete)))
+        return wrapper
 
     return decorate
+
+
+async def _delete_call(io: IO, template: KeyTemplate, arguments: Mapping[str, Any]) -> bool:
+    try:
+        key = template.fill(arguments)
+    except AmbiguousField as error:
+        warn_once(f"nothing is cached: {error}")
+        return True
+    path = path_of(key)
+    return path is None or await remove(io, path, key)
 
 
 def _template_of(text: str, parameters: list[str]) -> KeyTemplate:

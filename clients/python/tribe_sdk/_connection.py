@@ -33,6 +33,7 @@ REPEAT_PAUSE_MAX = 2
 
 _NOT_SERVING = re.compile(rb'^(draining|joining|refused)|"code":"draining"')
 _jitter = random.SystemRandom()
+_subjects_in_outage = per_process(set[str])
 
 
 @dataclasses.dataclass(slots=True)
@@ -236,7 +237,7 @@ async def insist(
 
     Raises what stood in the way. `is_lasting` names the errors that are not worth another try, whatever their status.
     """
-    body = "" if content is None else to_json(content)
+    body = "" if content is None and method != "POST" else to_json(content)
     request = Request(method, path, body, headers, patience, wait, insists=True)
     deadline = time.monotonic() + seconds
     pause = REPEAT_PAUSE_MIN
@@ -249,6 +250,23 @@ async def insist(
                 raise
         await io.sleep(pause * _jitter.uniform(0.5, 1))
         pause = min(pause * 2, REPEAT_PAUSE_MAX)
+
+
+async def insist_unless_down(
+    io: IO, subject: str, path: str, content: object, headers: Mapping[str, str] | None = None,
+) -> dict[str, Any]:
+    """Posts like `insist`. The first caller in an outage of `subject` waits for its end. Later ones try once."""
+    outages = _subjects_in_outage()
+    seconds = 0 if subject in outages else RESTART_SECONDS
+    try:
+        answer = await insist(io, "POST", path, content, headers=headers, seconds=seconds)
+    except Unavailable as error:
+        # A refused option says nothing about other requests.
+        if error.code != "upgrade_pending":
+            outages.add(subject)
+        raise
+    outages.discard(subject)
+    return answer
 
 
 def awaits_finish(error: TribeError) -> bool:

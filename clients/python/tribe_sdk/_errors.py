@@ -1,4 +1,7 @@
 """The exceptions of this package."""
+from ._time import Span, seconds_of
+
+RETRY_SECONDS_MAX = 3650 * 86_400
 
 
 class TribeError(Exception):
@@ -25,7 +28,27 @@ class BreakerOpen(TribeError):
 
 
 class Discard(Exception):
-    """Raised by a handler: the job has failed for good, and is not tried again."""
+    """Raised by a handler: the job has failed for good, and is not tried again.
+
+        raise tribe.Discard("the address does not exist")
+    """
+
+
+class Retry(Exception):
+    """Raised by a handler: the attempt has failed, and the next one is due `after` some time.
+
+        raise tribe.Retry("the export is not ready", after="10m")
+
+    Without `after`, the job's backoff applies. It is no error for Sentry or the log, unless no attempt is left, and it
+    never counts against a breaker.
+    """
+
+    def __init__(self, message: str = "The job has asked for a retry", *, after: Span | None = None) -> None:
+        super().__init__(message)
+        self.after = None if after is None else seconds_of(after)
+        """In seconds."""
+        if self.after is not None and self.after > RETRY_SECONDS_MAX:
+            raise ValueError(f"after: {after!r} is more than 3,650 days")
 
 
 class StepFailed(Discard):

@@ -9,7 +9,7 @@ import traceback
 from collections.abc import Callable, Iterator
 from typing import Any, Literal, TypedDict
 
-from ._errors import BreakerOpen, Discard
+from ._errors import BreakerOpen, Discard, Retry
 from ._text import head_of, tail_of
 
 Blame = Literal["service", "application", "request", "visitor"]
@@ -124,6 +124,13 @@ def is_breaker_open(error: BaseException) -> bool:
 
 def is_discard(error: BaseException) -> bool:
     return any(isinstance(leaf, Discard) for leaf in leaves_of(error))
+
+
+def retry_of(error: BaseException) -> Retry | None:
+    """The `Retry` that asks for the longest pause. None if anything else went wrong."""
+    leaves = leaves_of(error)
+    retries = [leaf for leaf in leaves if isinstance(leaf, Retry)]
+    return max(retries, key=lambda retry: retry.after or 0) if len(retries) == len(leaves) else None
 
 
 def leaves_of(error: BaseException) -> list[BaseException]:

@@ -228,6 +228,16 @@ async def _schedule(
     """
     if not isinstance(job, Prepared):
         raise TypeError("schedule takes a prepared job, such as report.prepare()")
+    content = schedule_content(cron, job, time_zone)
+    if misfire is not None:
+        content["misfire"] = misfire
+    with explain_older_node():
+        answer = await insist(io, "PUT", schedule_path(id, job.queue), content)
+    return [datetime.fromisoformat(tick) for tick in answer["next"]]
+
+
+def schedule_content(cron: str, job: Prepared, time_zone: str | None) -> dict[str, Any]:
+    """A schedule as a node takes it. It has no member `paused`, so an operator's pause stays."""
     if job.idempotency_key:
         raise ValueError("A scheduled job cannot have an idempotency_key")
     body = job.body()
@@ -236,19 +246,15 @@ async def _schedule(
     content = {"cron": cron, "job": body}
     if time_zone is not None:
         content["timeZone"] = str(time_zone)
-    if misfire is not None:
-        content["misfire"] = misfire
-    with explain_older_node():
-        answer = await insist(io, "PUT", _schedule_path(id, job.queue), content)
-    return [datetime.fromisoformat(tick) for tick in answer["next"]]
+    return content
 
 
 async def _unschedule(io: IO, id: str, *, queue: str = "default") -> bool:
     """Deletes a schedule. False: there was none."""
-    return await _ask_if_there(io, "DELETE", _schedule_path(id, queue)) is not None
+    return await _ask_if_there(io, "DELETE", schedule_path(id, queue)) is not None
 
 
-def _schedule_path(id: str, queue: str) -> str:
+def schedule_path(id: str, queue: str) -> str:
     if not is_name(id):
         raise ValueError(f"{id!r} is no id for a schedule: it needs 1 to 512 bytes without control characters")
     return f"/v1/queues/{segment(queue)}/schedules/{segment(id)}"

@@ -12,14 +12,13 @@ from collections.abc import Callable, Iterable, Iterator, Mapping
 from types import CodeType
 from typing import Any, Generic, Unpack, overload
 
-from ._connection import RESTART_SECONDS, error_of, insist
+from ._connection import error_of, insist_unless_down
 from ._errors import TribeError, Unavailable
 from ._hints import hint_of, signature_of
 from ._io import ASYNC, BLOCKING, IO, P, T, both, finish
 from ._job_options import EnqueueOptions, Options, check_options, members_of
 from ._key_templates import warn_of_addresses
 from ._option_templates import fill_templates, find_templates
-from ._process import per_process
 from ._text import header_text, is_name, to_json
 from ._time import Span, seconds_of
 from ._tracing import TraceContext, current_trace, send_span, trace_header
@@ -27,6 +26,9 @@ from ._values import encode, has_marks, typed, unmarked
 
 TYPED_TAG = "tribe:typed"
 """Marks a job whose payload has marks. Other payloads are plain JSON, whatever their text looks like."""
+SCHEDULE_PREFIX = "job-"
+"""The id of the schedule that a job declares is this and the job's name."""
+SCHEDULE_ID_BYTES_MAX = 256
 PAGE_JOBS_MAX = 1000
 PAGE_BYTES_MAX = 3 << 20
 FINISHED_UPGRADE = "0.10.0 on all nodes, and then `tribe upgrade finish`"
@@ -39,7 +41,6 @@ further_queues: set[str] = set()
 """What a worker without `--queue` serves besides the queues of the declared jobs."""
 captures: list[list["Prepared"]] = []
 """While `testing.capture` has a list here, jobs go into it and not to a node."""
-_queues_in_outage = per_process(set[str])
 
 
 @dataclasses.dataclass(frozen=True)
@@ -89,7 +90,8 @@ class Job(Generic[P, T]):
 
     def __init__(
         self, function: Callable[P, T], name: str, options: Mapping[str, Any], timeout: float | None = None,
-        keep_result: bool = False, waits_for_breakers: bool = False,
+        keep_result: bool = False, waits_for_breakers: bool = False, cron: str | None = None,
+        time_zone: str | None = None,
     ) -> None:
         functools.update_wrapper(self, function, ("__module__", "__name__", "__qualname__", "__doc__"), ())
         self.function = function
@@ -98,12 +100,16 @@ class Job(Generic[P, T]):
         self.timeout = timeout
         self.keep_result = keep_result
         self.waits_for_breakers = waits_for_breakers
+        self.cron = cron
+        self.time_zone = time_zone
         self.is_async = inspect.iscoroutinefunction(function)
         self.module_spec = getattr(sys.modules.get(self.__module__), "__spec__", None)
         """Each loading of a module makes a new one. A script or a notebook has none."""
         self._signature = signature_of(function)
         self._whole_payload = _whole_payload_parameter(name, self._signature)
         self._templates = find_templates(options, self._signature.parameters)
+        if cron is not None:
+            _check_scheduled(name, self._signature, options)
 
     def __call__(self, /, *args: P.args, **kwargs: P.kwargs) -> T:
         return self.function(*args, **kwargs)
@@ -179,6 +185,18 @@ def _whole_payload_parameter(job_name: str, signature: inspect.Signature) -> str
     return None
 
 
+def _check_scheduled(job_name: str, signature: inspect.Signature, options: Mapping[str, Any]) -> None:
+    """Raises if no tick could make this job. Only a node can judge the expression and the time zone."""
+    for parameter in signature.parameters.values():
+        if parameter.default is parameter.empty:
+            raise TypeError(f"The job '{job_name}' has cron=, so its parameter '{parameter.name}' needs a default")
+    for option in ("debounce", "replace", "idempotency_key", "run_at"):
+        if options.get(option) is not None:
+            raise ValueError(f"The job '{job_name}' has cron=, so it cannot have {option}=")
+    if is_name(job_name) and not is_name(SCHEDULE_PREFIX + job_name, SCHEDULE_ID_BYTES_MAX):
+        raise ValueError(f"A job with cron= has a name of up to {SCHEDULE_ID_BYTES_MAX - len(SCHEDULE_PREFIX)} bytes")
+
+
 @overload
 def job(function: Callable[P, T], /) -> Job[P, T]: ...
 
@@ -186,20 +204,28 @@ def job(function: Callable[P, T], /) -> Job[P, T]: ...
 @overload
 def job(
     *, name: str | None = None, timeout: Span | None = None, keep_result: bool = False,
-    waits_for_breakers: bool = False, **options: Unpack[Options],
+    waits_for_breakers: bool = False, cron: str | None = None, time_zone: str | None = None, **options: Unpack[Options],
 ) -> Callable[[Callable[P, T]], Job[P, T]]: ...
 
 
 def job(
     function: Callable[..., Any] | None = None, /, *, name: str | None = None, timeout: Span | None = None,
-    keep_result: bool = False, waits_for_breakers: bool = False, **options: Unpack[Options],
+    keep_result: bool = False, waits_for_breakers: bool = False, cron: str | None = None, time_zone: str | None = None,
+    **options: Unpack[Options],
 ) -> Any:
     """Declares a function, blocking or async, as the handler of a job.
+
+        @tribe.job(max_attempts=5)
+        def send_mail(to: str) -> None: ...
+
+        send_mail.enqueue("ada@example.com")
 
     - `name` is the job's type. Default: the function's name.
     - `timeout` ends a run that takes longer, which fails its attempt. Default: no limit.
     - `keep_result` stores what the handler returns, up to 64 KiB of JSON, for `get_job`.
     - `waits_for_breakers` lets a job that meets an open breaker wait 5 s, without spending an attempt.
+    - `cron`, such as "0 3 * * *", runs the job on a schedule, which a worker stores when it starts.
+    - `time_zone` is that of `cron`, such as "Europe/Brussels". Default: UTC.
 
     Keys and tags may name the function's parameters, as in `unique="tour:{id}"`.
     """
@@ -207,6 +233,10 @@ def job(
     seconds = None if timeout is None else seconds_of(timeout)
     if seconds is not None and seconds <= 0:
         raise ValueError(f"timeout: {timeout!r} is over at once")
+    if not isinstance(cron, str | None):
+        raise TypeError(f'cron: expected text such as "0 3 * * *", got {type(cron).__name__}')
+    if cron is None and time_zone is not None:
+        raise TypeError("time_zone= needs cron=")
 
     def declare(handler: Callable[P, T]) -> Job[P, T]:
         if not callable(handler):
@@ -214,7 +244,7 @@ def job(
         if inspect.isgeneratorfunction(handler) or inspect.isasyncgenfunction(handler):
             raise TypeError(f"{handler.__qualname__} is a generator, whose code a worker would never run")
         job_type = handler.__name__ if name is None else name
-        declared = Job(handler, job_type, options, seconds, keep_result, waits_for_breakers)
+        declared = Job(handler, job_type, options, seconds, keep_result, waits_for_breakers, cron, time_zone)
         _register(declared)
         return declared
 
@@ -281,27 +311,16 @@ async def send(io: IO, job: Prepared) -> str:
 
 
 async def _ask_queue(io: IO, path: str, content: object, job: Prepared) -> dict[str, Any]:
-    """The first caller in an outage waits for its end. Those after it try once."""
     if job.idempotency_key:
         headers = {"Idempotency-Key": header_text(job.idempotency_key)}
     else:
-        headers = {"Idempotency-Key": _new_key()}
+        headers = {"Idempotency-Key": new_idempotency_key()}
         path += "?keyFor=10m"
     if job.is_traced:
         headers |= trace_header(current_trace() or job.trace)
 
-    outages = _queues_in_outage()
-    seconds = 0 if job.queue in outages else RESTART_SECONDS
-    try:
-        with explain_older_node():
-            answer = await insist(io, "POST", path, content, headers=headers, seconds=seconds)
-    except Unavailable as error:
-        # A refused option says nothing about the queue's other requests.
-        if error.code != "upgrade_pending":
-            outages.add(job.queue)
-        raise
-    outages.discard(job.queue)
-    return answer
+    with explain_older_node():
+        return await insist_unless_down(io, f"queue {job.queue}", path, content, headers)
 
 
 @contextlib.contextmanager
@@ -316,13 +335,15 @@ def explain_older_node() -> Iterator[None]:
         raise Unavailable(message, 503, "upgrade_pending") from error
 
 
-def _new_key() -> str:
+def new_idempotency_key() -> str:
     """Begins with the time, as nodes keep keys sorted on disk. It avoids `random`, which applications seed."""
     return f"{time.time_ns() // 1_000_000:x}-{os.urandom(12).hex()}"
 
 
 async def _enqueue(io: IO, type: str, payload: Any = None, **options: Unpack[EnqueueOptions]) -> str:
     """Enqueues a job whose handler is elsewhere, as in TypeScript, and returns its id once it is stored.
+
+        tribe.enqueue("resize", {"url": url}, queue="images")
 
     No annotation says what the payload becomes again, so a `datetime` or `Decimal` in it arrives as text.
     """
@@ -334,6 +355,8 @@ async def _enqueue(io: IO, type: str, payload: Any = None, **options: Unpack[Enq
 
 async def _enqueue_many(io: IO, jobs: Iterable[Prepared]) -> list[str]:
     """Enqueues prepared jobs in pages of up to 1,000, and returns their ids in the same order.
+
+        tribe.enqueue_many(send_mail.prepare(to) for to in guests)
 
     Each page is stored whole or not at all. If one fails, the error's `ids` tells which jobs are stored.
     """

@@ -21,6 +21,7 @@ from ._failures import (
     is_breaker_open,
     is_discard,
     retry_after_of,
+    retry_of,
     returned_error,
 )
 from ._io import ASYNC, IO
@@ -56,7 +57,10 @@ current_run: contextvars.ContextVar["Run"] = contextvars.ContextVar("tribe.run")
 
 
 def current_job() -> "Run":
-    """The job whose handler is running. Raises LookupError anywhere else."""
+    """The job whose handler is running. Raises LookupError anywhere else.
+
+        pay(order, idempotency_key=tribe.current_job().key)
+    """
     try:
         return current_run.get()
     except LookupError:
@@ -65,6 +69,13 @@ def current_job() -> "Run":
 
 def around_job(hook: Hook) -> Hook:
     """Registers a generator that takes the running job and yields once, while the handler runs.
+
+        @tribe.around_job
+        def fresh_session(job):
+            try:
+                yield
+            finally:
+                Session.remove()
 
     A failure is raised at the `yield`; a wait is none. An async generator wraps only async handlers.
     """
@@ -125,6 +136,8 @@ class Run:
     def progress(self, value: Any) -> None:
         """Shows up to 64 KiB of plain JSON in `get_job` and the dashboard. It never waits or raises.
 
+            tribe.current_job().progress({"done": 40, "of": 100})
+
         The newest value is sent at most once a second, and the last one before the job ends.
         """
         self._reports.report(value)
@@ -144,7 +157,7 @@ class Run:
                     self.ending = {"outcome": "complete", **self._kept_result(value)}
             except BaseException as error:  # noqa: BLE001 (also sys.exit, and a stray CancelledError)
                 self.fail(error)
-            if self.error is not None:
+            if self.error is not None and not self._is_expected(self.error):
                 span.note_failure(self.error)
                 # Only here does a time-out have the run's scope, and the place at which the handler hung.
                 if self._timeout and self.error is self._timeout:
@@ -156,11 +169,17 @@ class Run:
         return self.ending
 
     def fail(self, error: BaseException) -> None:
-        """Notes a failure. The first ending stands, unless a later failure forbids a retry."""
+        """Notes a failure. The first ending stands, unless a later failure forbids a retry, or sets its time."""
         is_final = is_discard(error)
-        if self.ending and not (is_final and self.ending["outcome"] == "fail" and "retry" not in self.ending):
-            return
-        if self.job.waits_for_breakers and is_breaker_open(error) and not is_final:
+        retry = retry_of(error)
+        pause = {"retryIn": span_text(retry.after)} if retry and retry.after is not None else {}
+        if self.ending:
+            if self.ending["outcome"] != "fail" or "retry" in self.ending:
+                return
+            if not is_final:
+                self.ending |= pause
+                return
+        if self.job.waits_for_breakers and is_breaker_open(error) and not is_final and not retry:
             self.ending = {"outcome": "release", "retryIn": BREAKER_WAIT}
             self._refusal = error
             return
@@ -171,10 +190,16 @@ class Run:
         self.ending = {"outcome": "fail", "error": words}
         if is_final:
             self.ending["retry"] = False
+        elif pause:
+            self.ending |= pause
         elif (asked := retry_after_of(error)) and asked >= self._default_backoff_seconds():
             # This replaces the job's backoff, so a short time would use up all attempts within seconds.
             self.ending["retryIn"] = span_text(asked)
-        report_failure(error, FAILURE_LINE, self.id, self.type, self.attempt)
+
+        if self._is_expected(error):
+            log.info("job %s (%s) is retried after attempt %d: %s", self.id, self.type, self.attempt, words["message"])
+        else:
+            report_failure(error, FAILURE_LINE, self.id, self.type, self.attempt)
 
     def abort(self, ending: Ending) -> bool:
         """Notes an ending that comes from outside, such as the time limit. False: the run had its own already."""
@@ -249,6 +274,10 @@ class Run:
         if self._refusal is not None:
             raise self._refusal
         return value
+
+    def _is_expected(self, error: BaseException) -> bool:
+        """A `Retry` is no error, except in the last attempt: a job must not die without a word."""
+        return retry_of(error) is not None and self.counted_attempt < self.max_attempts
 
     def _default_backoff_seconds(self) -> int:
         return min(BACKOFF_BASE_SECONDS << max(self.counted_attempt - 1, 0), BACKOFF_SECONDS_MAX)

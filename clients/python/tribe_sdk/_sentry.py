@@ -35,8 +35,14 @@ def job_scope(job: Mapping[str, Any]) -> contextlib.AbstractContextManager[None]
     return _open_scope(sdk, job) if sdk else _NO_SCOPE
 
 
+def error_scope() -> contextlib.AbstractContextManager[None]:
+    """For a failure outside any job."""
+    sdk = _loaded_sdk()
+    return _open_scope(sdk, None) if sdk else _NO_SCOPE
+
+
 def report_failure(error: BaseException, text: str, *values: object) -> None:
-    """Logs an error, and makes one event of it. Call it inside `job_scope`."""
+    """Logs an error, and makes one event of it. Call it inside `job_scope` or `error_scope`."""
     is_captured = False
     if sdk := _loaded_sdk():
         with _tolerate_sdk():
@@ -76,17 +82,18 @@ def _loaded_sdk() -> Any:
 
 
 @contextlib.contextmanager
-def _open_scope(sdk: Any, job: Mapping[str, Any]) -> Iterator[None]:
+def _open_scope(sdk: Any, job: Mapping[str, Any] | None) -> Iterator[None]:
     with contextlib.ExitStack() as cleanup:
         with _tolerate_sdk():
             scope = cleanup.enter_context(sdk.isolation_scope())
             scope.add_event_processor(_drop_captured_log)
-            scope.clear_breadcrumbs()
-            scope.set_context("job", {name: job[name] for name in ("id", "queue", "attempt")})
-            scope.set_tag("job", job["type"])
-            # Without headers, early releases of version 2 would stay in the trace of the import.
-            scope.set_new_propagation_context()
-            sdk.continue_trace(dict(job.get("trace") or {}))
+            if job:
+                scope.clear_breadcrumbs()
+                scope.set_context("job", {name: job[name] for name in ("id", "queue", "attempt")})
+                scope.set_tag("job", job["type"])
+                # Without headers, early releases of version 2 would stay in the trace of the import.
+                scope.set_new_propagation_context()
+                sdk.continue_trace(dict(job.get("trace") or {}))
         yield
 
 

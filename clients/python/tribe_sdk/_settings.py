@@ -46,10 +46,15 @@ class Settings:
     url: str
     token: str = dataclasses.field(repr=False)
     ca_file: str
+    browser_url: str
 
     @property
     def urls(self) -> list[str]:
-        return [url.strip() for url in self.url.split(",") if url.strip()]
+        return split_urls(self.url)
+
+
+def split_urls(text: str) -> list[str]:
+    return [url.strip() for url in text.split(",") if url.strip()]
 
 
 _configured: dict[str, str] = {}
@@ -57,21 +62,26 @@ _configured: dict[str, str] = {}
 
 def configure(
     *, url: str | Sequence[str] | None = None, token: str | None = None, ca_file: str | os.PathLike[str] | None = None,
+    browser_url: str | Sequence[str] | None = None,
 ) -> None:
-    """Takes the place of the variables TRIBE_URL, TRIBE_TOKEN and TRIBE_CA_FILE, and of any earlier call.
+    """Takes the place of TRIBE_URL, TRIBE_TOKEN, TRIBE_CA_FILE and TRIBE_BROWSER_URL, and of any earlier call.
 
-    `url` is a list of the nodes' addresses, or text with commas between them. What is left out is read from its
+        tribe.configure(url=["https://n1:8080", "https://n2:8080"], token=secrets.tribe_token)
+
+    `url` and `browser_url` are lists of addresses, or text with commas between them. What is left out is read from its
     variable at the next request. A worker also uses what its modules configure when they are imported.
     """
     given: dict[str, str] = {}
     if url is not None:
         given["TRIBE_URL"] = url if isinstance(url, str) else ",".join(url)
-        for each in Settings(given["TRIBE_URL"], "", "").urls:
+        for each in split_urls(given["TRIBE_URL"]):
             Address.parse(each)
     if token is not None:
         given["TRIBE_TOKEN"] = token
     if ca_file is not None:
         given["TRIBE_CA_FILE"] = os.fspath(ca_file)
+    if browser_url is not None:
+        given["TRIBE_BROWSER_URL"] = browser_url if isinstance(browser_url, str) else ",".join(browser_url)
 
     flush()
     _configured.clear()
@@ -83,4 +93,4 @@ def read_settings() -> Settings:
     def read(name: str) -> str:
         return _configured.get(name, os.environ.get(name, "")).strip()
 
-    return Settings(url=read("TRIBE_URL"), token=read("TRIBE_TOKEN"), ca_file=read("TRIBE_CA_FILE"))
+    return Settings(read("TRIBE_URL"), read("TRIBE_TOKEN"), read("TRIBE_CA_FILE"), read("TRIBE_BROWSER_URL"))

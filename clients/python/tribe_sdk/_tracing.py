@@ -8,6 +8,7 @@ import sys
 from collections.abc import Iterator, Mapping
 from typing import Any
 
+from ._failures import retry_of
 from ._log import warn_once
 from ._sentry import sentry_headers
 
@@ -131,7 +132,8 @@ def _open_span(
     try:
         yield span
     except Exception as error:
-        span.note_failure(error)
+        if not retry_of(error):
+            span.note_failure(error)
         raise
     finally:
         with _tolerate_tracer():

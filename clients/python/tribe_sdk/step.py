@@ -6,7 +6,7 @@ name: use each name once. A wait leaves the handler by an exception, so its `fin
 import dataclasses
 from collections.abc import Awaitable, Callable, Iterable, Mapping, Sequence
 from datetime import datetime
-from typing import Any, cast
+from typing import TYPE_CHECKING, Any, Generic, Protocol, TypeVar, cast, overload
 
 from ._io import ASYNC, BLOCKING, IO, P, T, both, finish
 from ._jobs import Prepared
@@ -35,13 +35,21 @@ _CHILDREN_MAX = 1000
 Deadline = Span | datetime
 Children = Iterable[Prepared] | Callable[[], Iterable[Prepared] | Awaitable[Iterable[Prepared]]]
 
+if TYPE_CHECKING:
+    import typing_extensions
+
+    # With a default, a plain `Notification` is a complete annotation. Python's own TypeVar has none before 3.13.
+    Data = typing_extensions.TypeVar("Data", default=Any)
+else:
+    Data = TypeVar("Data")
+
 
 @dataclasses.dataclass(frozen=True)
-class Notification:
+class Notification(Generic[Data]):
     """What has ended a wait: the name and the data of a `notify`."""
 
     event: str
-    data: Any
+    data: Data
 
 
 @dataclasses.dataclass(frozen=True)
@@ -192,8 +200,44 @@ def _child_body(job: Run, label: str, child: Prepared) -> dict[str, Any]:
     return body
 
 
+class _WaitFor(Protocol):
+    """The last form is for a union and the like, which are no classes."""
+
+    @overload
+    def __call__(self, name: str, until: Deadline, type: type[T]) -> Notification[T] | None: ...
+    @overload
+    def __call__(self, name: str, until: Deadline, type: object = ...) -> Notification | None: ...
+
+
+class _AsyncWaitFor(Protocol):
+    @overload
+    async def __call__(self, name: str, until: Deadline, type: type[T]) -> Notification[T] | None: ...
+    @overload
+    async def __call__(self, name: str, until: Deadline, type: object = ...) -> Notification | None: ...
+
+
+class _WaitForAny(Protocol):
+    @overload
+    def __call__(self, name: str, events: Sequence[str], until: Deadline, type: type[T]) -> Notification[T] | None: ...
+    @overload
+    def __call__(
+        self, name: str, events: Sequence[str], until: Deadline, type: object = ...,
+    ) -> Notification | None: ...
+
+
+class _AsyncWaitForAny(Protocol):
+    @overload
+    async def __call__(
+        self, name: str, events: Sequence[str], until: Deadline, type: type[T],
+    ) -> Notification[T] | None: ...
+    @overload
+    async def __call__(
+        self, name: str, events: Sequence[str], until: Deadline, type: object = ...,
+    ) -> Notification | None: ...
+
+
 sleep, asleep = both(_sleep)
-wait_for, await_for = both(_wait_for)
-wait_for_any, await_for_any = both(_wait_for_any)
+wait_for, await_for = cast(tuple[_WaitFor, _AsyncWaitFor], both(_wait_for))
+wait_for_any, await_for_any = cast(tuple[_WaitForAny, _AsyncWaitForAny], both(_wait_for_any))
 spawn, aspawn = both(_spawn)
 join, ajoin = both(_join)

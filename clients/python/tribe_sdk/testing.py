@@ -21,7 +21,7 @@ from ._runs import Ending, Run
 from ._text import to_json
 from ._values import encode
 
-__all__ = ["Drained", "adrain", "arun", "capture", "drain", "run"]
+__all__ = ["Drained", "Rehearsed", "adrain", "arun", "capture", "drain", "run"]
 
 _DRAIN_RUNS_MAX = 10_000
 _LEASE_QUEUES_MAX = 100
@@ -41,11 +41,21 @@ def capture() -> Iterator[list[Prepared]]:
         captures[:] = [each for each in captures if each is not jobs]
 
 
+class Rehearsed(list[str]):
+    """The names of a job's steps and waits. It equals a plain list of them."""
+
+    result: Any = None
+    """What the handler has returned, with or without `keep_result`."""
+
+
 async def _run(
     io: IO, job: Prepared, events: Mapping[str, Any] | None = None, *,
     on_progress: Callable[[Any], object] = lambda value: None,
-) -> list[str]:
+) -> Rehearsed:
     """Runs a prepared job and its children to their end, and returns the names of the job's steps and waits.
+
+        ran = testing.run(booking.prepare(order), events={"cancelled": None})
+        assert ran == ["charge", "cancelled", "refund"] and ran.result == "refunded"
 
     The handler starts again after each step, which shows code that cannot be replayed. `events` has the data of the
     notifications, by name; all other waits run out at once. Each job has one attempt, and its failure is raised.
@@ -75,7 +85,7 @@ class _Rehearsal:
         self._new_children: list[dict[str, Any]] = []
         self._child_count = 0
 
-    async def run_to_end(self, io: IO, loop: asyncio.Runner) -> list[str]:
+    async def run_to_end(self, io: IO, loop: asyncio.Runner) -> Rehearsed:
         while True:
             one = _RehearsedRun(_copy_of(self._leased), self)
             ending = await _perform(io, loop, one)
@@ -88,7 +98,9 @@ class _Rehearsal:
                 child = _Rehearsal({**self._new_children.pop(0), "queue": one.queue}, self._events, self.on_progress)
                 await child.run_to_end(io, loop)
             if ending["outcome"] == "complete":
-                return [step["name"] for step in self._steps]
+                rehearsed = Rehearsed(step["name"] for step in self._steps)
+                rehearsed.result = one.returned
+                return rehearsed
 
     def answer(self, route: str, content: Mapping[str, Any]) -> dict[str, Any]:
         if route == "steps":
@@ -119,6 +131,7 @@ class _RehearsedRun(Run):
     def __init__(self, leased: Mapping[str, Any], rehearsal: _Rehearsal) -> None:
         super().__init__(leased)
         self._rehearsal = rehearsal
+        self.returned: Any = None
 
     def progress(self, value: Any) -> None:
         if text := self._reports.text_of(value):
@@ -129,6 +142,10 @@ class _RehearsedRun(Run):
     ) -> dict[str, Any]:
         await io.sleep(0)  # As with a node, other tasks get a turn, so steps that overlap are noticed.
         return self._rehearsal.answer(route, content or {})
+
+    async def _call_handler(self, io: IO) -> Any:
+        self.returned = await super()._call_handler(io)
+        return self.returned
 
 
 def _copy_of(data: Any) -> Any:

@@ -3,6 +3,7 @@ import argparse
 import dataclasses
 import json
 import logging
+import os
 import sys
 from collections.abc import Callable, Sequence
 
@@ -11,6 +12,8 @@ from .._time import seconds_of
 QUEUES_MAX = 100
 """In one request for jobs."""
 LOG_FORMAT = "%(asctime)s %(levelname)s %(name)s[%(process)d]: %(message)s"
+START_FAILED_CODE = os.EX_TEMPFAIL
+"""The exit code of a runner in which a hook of `on_worker_start` has failed."""
 RUNNER_VARIABLE = "PYTHON_TRIBE_RUNNER"
 """Tells a process that it is a runner. It holds JSON: the descriptor of the supervisor's socket, and the options."""
 
@@ -29,6 +32,7 @@ class WorkerOptions:
     log_level: str
     runner_arguments: list[str]
     """Those with which Python starts a runner."""
+    reload: bool = False
 
 
 def parse_options(arguments: Sequence[str] | None = None) -> WorkerOptions:
@@ -66,6 +70,8 @@ def add_worker_flags(parser: argparse.ArgumentParser) -> None:
     parser.add_argument(
         "--max-jobs", type=_count_up_to(10**9), metavar="N",
         help="replace a process after this many runs (default: never)")
+    parser.add_argument(
+        "--reload", action="store_true", help="for development: replace the processes when their code is edited")
     parser.add_argument(
         "--log-level", type=str.lower, choices=["debug", "info", "warning", "error"], default="info",
         help="for the worker, and for an application that sets up no logging (default: info)")

@@ -9,7 +9,9 @@ import contextvars
 import ctypes
 import dataclasses
 import importlib
+import inspect
 import json
+import logging
 import os
 import queue
 import signal
@@ -18,6 +20,7 @@ import sys
 import threading
 import time
 import traceback
+from collections.abc import Awaitable
 from types import FrameType
 from typing import Any
 
@@ -27,11 +30,14 @@ from .._io import ASYNC, BLOCKING, IO, finish
 from .._jobs import further_queues, registry
 from .._log import log
 from .._runs import FAILURE_LINE, Ending, Run, current_run
-from .._sentry import BriefFlush, flush_events, job_scope, report_failure
+from .._sentry import BriefFlush, error_scope, flush_events, job_scope, report_failure
 from .._settings import read_settings
 from .._text import tail_of
-from .options import RUNNER_VARIABLE, WorkerOptions, set_up_logging
+from .._worker_hooks import WorkerHook, start_hooks, stop_hooks
+from .options import RUNNER_VARIABLE, START_FAILED_CODE, WorkerOptions, set_up_logging
 from .run_context import RunContext
+from .schedules import declared_schedules
+from .source_files import LoadedFiles
 
 PAUSE_SECONDS_DEFAULT = 1
 PAUSE_SECONDS_MAX = 10
@@ -41,42 +47,97 @@ STOP_SIGNALS = (signal.SIGTERM, signal.SIGINT)
 PR_SET_PDEATHSIG = 1
 
 
+class Link:
+    """The runner's end of the socket to its supervisor. Any thread may send."""
+
+    def __init__(self, descriptor: int, options: WorkerOptions) -> None:
+        self.socket = socket.socket(fileno=descriptor)
+        self.socket.settimeout(None)  # The application may have set a default.
+        self._sending = threading.Lock()
+        self._files = LoadedFiles() if options.reload else None
+
+    def send(self, message: dict[str, Any]) -> None:
+        line = json.dumps(message).encode() + b"\n"
+        with self._sending:
+            self.socket.sendall(line)
+
+    def maybe_send_files(self, error: BaseException | None = None) -> None:
+        if self._files and (paths := self._files.list_new(error)):
+            self.send({"kind": "files", "paths": paths})
+
+
 class Runner:
-    def __init__(self, link: socket.socket, options: WorkerOptions) -> None:
+    def __init__(self, link: Link, options: WorkerOptions) -> None:
         self._link = link
         self._options = options
         self._pid = os.getpid()
-        self._context = RunContext()
+        self._context: RunContext
+        """Made after the start hooks, so that runs begin with what those have set."""
         self._flush = BriefFlush()
-        self._sending = threading.Lock()
         self._runs: dict[int, Run] = {}
         self._blocking_numbers: queue.SimpleQueue[int | None] = queue.SimpleQueue()
         """The runs that wait for a thread. None ends a thread."""
         self._loop = asyncio.new_event_loop()
+        self._loop_thread = threading.Thread(target=self._run_event_loop, name="tribe-runner", daemon=True)
         self._tasks: dict[int, asyncio.Task[None]] = {}
 
     def serve(self) -> None:
         """Returns when the supervisor says so."""
+        self._call_start_hooks()
+        self._link.maybe_send_files()
+        self._context = RunContext()
+        _ignore_stop_signals()  # A hook may have set its own.
         signal.signal(INTERRUPT_SIGNAL, _interrupt_handler)
-        targets = [self._read_messages]
+
         if any(job.is_async for job in registry.values()):
-            targets.append(self._run_event_loop)
+            self._maybe_start_loop()
+        targets = [self._read_messages]
         if not all(job.is_async for job in registry.values()):
             targets += [self._run_blocking_handlers] * (self._options.concurrency - 1)
         for target in targets:
             threading.Thread(target=target, name="tribe-runner", daemon=True).start()
 
-        self._send({
+        self._link.send({
             "kind": "hello",
             "types": {name: {"timeout": job.timeout} for name, job in registry.items()},
             "queues": sorted({job.options.get("queue") or "default" for job in registry.values()} | further_queues),
+            "schedules": declared_schedules(),
             "settings": dataclasses.asdict(read_settings()),
         })
         self._run_blocking_handlers()
+        self._call_stop_hooks()
+
+    def _call_start_hooks(self) -> None:
+        if not all(map(self._call_hook, start_hooks)):
+            flush_events()
+            logging.shutdown()
+            # An ordinary exit would wait for the threads of a pool that an earlier hook has opened.
+            os._exit(START_FAILED_CODE)
+
+    def _call_stop_hooks(self) -> None:
+        for hook in reversed(stop_hooks):
+            self._call_hook(hook)
+
+    def _call_hook(self, hook: WorkerHook) -> bool:
+        """False: it has failed, and that is logged."""
+        try:
+            if inspect.isawaitable(outcome := hook()):
+                self._maybe_start_loop()
+                asyncio.run_coroutine_threadsafe(_await_outcome(outcome), self._loop).result()
+        except BaseException as error:  # noqa: BLE001 (also sys.exit)
+            self._link.maybe_send_files(error)
+            with error_scope():
+                report_failure(error, "the worker's hook %s has failed", getattr(hook, "__qualname__", hook))
+            return False
+        return True
+
+    def _maybe_start_loop(self) -> None:
+        if self._loop_thread.ident is None:
+            self._loop_thread.start()
 
     def _read_messages(self) -> None:
         try:
-            for line in self._link.makefile("rb"):
+            for line in self._link.socket.makefile("rb"):
                 self._handle_message(json.loads(line))
         except OSError:
             pass
@@ -116,7 +177,7 @@ class Runner:
             # A run that has begun to wait has given up its lease, and is only unwinding.
             if run.ending["outcome"] != "fail":
                 return
-            self._send({"kind": "failed", "number": number, "ending": run.ending})
+            self._link.send({"kind": "failed", "number": number, "ending": run.ending})
         if run.job.is_async:
             self._loop.call_soon_threadsafe(self._cancel_task, number)
         elif self._options.concurrency == 1:
@@ -129,7 +190,7 @@ class Runner:
         try:
             self._context.make_copy().run(_report_lost_run, job, kind(words["message"]))
         finally:
-            self._send({"kind": "logged", "number": message["number"]})
+            self._link.send({"kind": "logged", "number": message["number"]})
 
     def _run_blocking_handlers(self) -> None:
         while (number := self._blocking_numbers.get()) is not None:
@@ -164,12 +225,13 @@ class Runner:
         if os.getpid() != self._pid:  # The handler has forked, and its child has left it by `return` or `sys.exit`.
             os._exit(_exit_code_of(run.error))
 
+        self._link.maybe_send_files(run.error)
         del self._runs[number]
         self._tasks.pop(number, None)
         log.debug("job %s (%s): %s after %.3f s", run.id, run.type, ending["outcome"], time.monotonic() - began)
         message = {"kind": "ended", "number": number, "ending": ending, "pause": _pause_after(run.error)}
         if run.error is None or not self._flush.is_wanted():
-            self._send(message)
+            self._link.send(message)
         elif io is BLOCKING:
             self._flush_and_end(message)
         else:
@@ -178,16 +240,15 @@ class Runner:
 
     def _flush_and_end(self, message: dict[str, Any]) -> None:
         """The run keeps its place during the flush, because the next job may crash."""
-        self._send(message | {"kind": "failed"})
+        self._link.send(message | {"kind": "failed"})
         try:
             self._flush.send_events()
         finally:
-            self._send(message)
+            self._link.send(message)
 
-    def _send(self, message: dict[str, Any]) -> None:
-        line = json.dumps(message).encode() + b"\n"
-        with self._sending:
-            self._link.sendall(line)
+
+async def _await_outcome(outcome: Awaitable[object]) -> None:
+    await outcome
 
 
 def _report_lost_run(job: dict[str, Any], error: Exception) -> None:
@@ -265,11 +326,14 @@ def main() -> None:
     if reconfigure := getattr(sys.stdout, "reconfigure", None):
         reconfigure(line_buffering=True)
 
-    _import_application(options.modules)
+    try:
+        _import_application(options.modules)
+    except BaseException as error:
+        Link(descriptor, options).maybe_send_files(error)
+        raise
     _ignore_stop_signals()  # A library may have set its own.
     set_up_logging(options.log_level)
-    link = socket.socket(fileno=descriptor)
-    link.settimeout(None)  # The application may have set a default.
+    link = Link(descriptor, options)
     Runner(link, options).serve()
 
 

@@ -7,6 +7,7 @@ import os
 import signal
 import socket
 import sys
+import time
 from collections.abc import Callable
 from typing import Any
 
@@ -40,6 +41,7 @@ class RunnerProcess(asyncio.Protocol):
         loop = asyncio.get_running_loop()
         self.types: dict[str, dict[str, Any]] = {}
         self.assignments: dict[int, Assignment] = {}
+        self.started_at = time.time()
         self.run_count = 0
         self.was_killed = False
         self.hello: asyncio.Future[dict[str, Any]] = loop.create_future()

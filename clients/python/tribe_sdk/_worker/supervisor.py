@@ -18,9 +18,11 @@ from .._runs import Ending
 from .._settings import configure
 from .._time import span_text
 from .failure_relay import FailureRelay
-from .options import QUEUES_MAX, WorkerOptions
+from .options import QUEUES_MAX, START_FAILED_CODE, WorkerOptions
 from .runner_process import KILL_SECONDS, Assignment, RunnerProcess
+from .schedules import ScheduleKeeper
 from .settler import Settler
+from .source_files import SourceWatch
 
 POLL_SECONDS = 5
 LEASE_JOBS_MAX = 1000
@@ -33,6 +35,9 @@ HOLD_SECONDS = 0.05
 UNWIND_SECONDS = 0.5
 """A run that begins a wait also loses its lease. It gets this long to end before it is taken for cancelled."""
 IMPORT_SECONDS_MAX = 300
+"""For the import and the start hooks together."""
+FAILED_START_PAUSE = 3
+WATCH_SECONDS = 0.25
 LAST_POLL_SECONDS = 0.5
 """At the end, even an idle poll's answer may be on its way with jobs. Dropping it would strand them for a lease."""
 SIGNAL_ECHO_SECONDS = 0.5
@@ -51,6 +56,10 @@ class Supervisor:
         self._loop = asyncio.get_running_loop()
         self._group = asyncio.TaskGroup()
         self._settler = Settler(options.lease)
+        self._schedules = ScheduleKeeper()
+        self._sources = SourceWatch() if options.reload else None
+        self._next_edit = asyncio.Event()
+        """Each edit sets it, and puts a new one in its place."""
         self._runners: list[RunnerProcess] = []
         self._exits: set[asyncio.Task[int]] = set()
         self._types: dict[str, dict[str, Any]] = {}
@@ -79,8 +88,11 @@ class Supervisor:
             leasing = group.create_task(self._lease_jobs())
             renewing = group.create_task(self._renew_leases())
             settling = group.create_task(self._settler.run())
+            scheduling = group.create_task(self._schedules.run())
+            group.create_task(self._watch_sources())
             await self._ending.wait()
 
+            scheduling.cancel()
             grace_timer = self._loop.call_later(self._options.grace, self._kill_runners)
             await asyncio.wait([leasing], timeout=LAST_POLL_SECONDS)
             if self._expects_jobs:
@@ -131,23 +143,25 @@ class Supervisor:
     async def _keep_runner(self) -> None:
         """Starts a runner, and another as soon as that takes no more jobs."""
         while not self._ending.is_set():
+            edit = self._next_edit
             runner = RunnerProcess(self._handle_message)
             await runner.start(self._options)
             exit = self._group.create_task(self._watch_exit(runner))
             self._exits.add(exit)
             exit.add_done_callback(self._exits.discard)
 
-            await _wait_for_first(runner.hello, exit, self._ending.wait(), seconds=IMPORT_SECONDS_MAX)
-            if runner.hello.done() and self._admit_runner(runner):
+            await _wait_for_first(runner.hello, exit, self._ending.wait(), edit.wait(), seconds=IMPORT_SECONDS_MAX)
+            if runner.hello.done() and not edit.is_set() and self._admit_runner(runner):
                 await runner.retired.wait()
+                pause: float | None = 0 if runner.run_count else REPEAT_PAUSE
             else:
-                await self._dismiss_runner(runner, exit)
-            if not runner.run_count:
-                await _wait_for_first(self._ending.wait(), seconds=REPEAT_PAUSE)
+                pause = await self._dismiss_runner(runner, exit, edit)
+            if pause != 0:
+                await _wait_for_first(self._ending.wait(), edit.wait(), seconds=pause)
 
     def _admit_runner(self, runner: RunnerProcess) -> bool:
         if not runner.types:
-            self._give_up(f"there is no job in {', '.join(self._options.modules)}; declare one with @tribe_sdk.job")
+            return False
         if not self._types:
             # The application may have called `configure`.
             with contextlib.suppress(ValueError):
@@ -157,26 +171,64 @@ class Supervisor:
         if self._ending.is_set() or runner.retired.is_set():
             return False
 
-        is_first = not self._types
+        hello = runner.hello.result()
+        queues = self._options.queues or hello["queues"]
+        if runner.types.keys() != self._types.keys():
+            log.info("taking jobs from %s: %s", ", ".join(queues), ", ".join(runner.types))
         self._types = runner.types
-        self._declared_queues = runner.hello.result()["queues"]
-        if is_first:
-            queues = ", ".join(self._options.queues or self._declared_queues)
-            log.info("taking jobs from %s: %s", queues, ", ".join(self._types))
+        self._declared_queues = hello["queues"]
+        self._schedules.declare(hello["schedules"], queues)
         self._runners.append(runner)
         self._relay.hand_out(self._runners)
         self._has_news.set()
         return True
 
-    async def _dismiss_runner(self, runner: RunnerProcess, exit: asyncio.Task[int]) -> None:
-        """For a runner that has not begun to work."""
-        runner.kill()
+    async def _dismiss_runner(
+        self, runner: RunnerProcess, exit: asyncio.Task[int], edit: asyncio.Event,
+    ) -> float | None:
+        """For a runner that has not begun to work. Returns the pause before the next one. None: until an edit."""
+        if runner.hello.done():
+            runner.retire()
+        else:
+            runner.kill()
         code = await exit
         # A signal to all processes may reach a runner before it can ignore it.
-        if runner.hello.done() or code in (-signal.SIGTERM, -signal.SIGINT):
-            return
-        reason = f"it took more than {IMPORT_SECONDS_MAX} s" if runner.was_killed else _describe_exit(code)
-        self._give_up(f"cannot import {', '.join(self._options.modules)}: {reason}")
+        if runner.types or edit.is_set() or self._ending.is_set() or code in (-signal.SIGTERM, -signal.SIGINT):
+            return REPEAT_PAUSE
+
+        modules = ", ".join(self._options.modules)
+        if runner.hello.done():
+            reason = f"there is no job in {modules}; declare one with @tribe_sdk.job"
+        elif code == START_FAILED_CODE:
+            reason = "a hook of on_worker_start has failed"
+            # The hook has worked before, so its database is probably down. That must not end the other runners.
+            if self._types or self._sources:
+                log.warning("%s; another process tries in %d s", reason, FAILED_START_PAUSE)
+                return FAILED_START_PAUSE
+        else:
+            cause = f"it took more than {IMPORT_SECONDS_MAX} s" if runner.was_killed else _describe_exit(code)
+            reason = f"cannot import {modules}: {cause}"
+
+        if self._sources:
+            self._sources.add_neighbours(runner.started_at)
+            log.error("%s; waiting for an edit", reason)
+        else:
+            self._give_up(reason)
+        return None
+
+    async def _watch_sources(self) -> None:
+        while self._sources and not self._ending.is_set():
+            self._maybe_reload()
+            await _wait_for_first(self._ending.wait(), seconds=WATCH_SECONDS)
+
+    def _maybe_reload(self) -> None:
+        """After an edit, running jobs finish with the old code, while new runners take the next ones."""
+        if self._sources and (changed := self._sources.find_changes()):
+            log.info("reloading, because %s has changed", changed[0])
+            self._next_edit.set()
+            self._next_edit = asyncio.Event()
+            for runner in self._runners:
+                runner.retire()
 
     async def _watch_exit(self, runner: RunnerProcess) -> int:
         """A crash fails the runner's attempts. If it was killed for one job's sake, its other jobs are released."""
@@ -251,6 +303,9 @@ class Supervisor:
     def _handle_message(self, runner: RunnerProcess, message: dict[str, Any]) -> None:
         if message["kind"] == "logged":
             self._relay.note_logged(message["number"])
+        elif message["kind"] == "files":
+            assert self._sources
+            self._sources.add_files(message["paths"], runner.started_at)
         elif message["kind"] == "failed":
             # Another thread of the runner may have ended the run in the meantime.
             if assignment := runner.assignments.get(message["number"]):
@@ -315,6 +370,8 @@ class Supervisor:
                 log.info("the worker gets jobs again")
             last_problem = None
             self._expects_jobs = bool(answer["jobs"])
+            if answer["jobs"]:
+                self._maybe_reload()  # A job may come sooner after an edit than the next look at the files.
             for job in answer["jobs"]:
                 self._start_run(job)
 

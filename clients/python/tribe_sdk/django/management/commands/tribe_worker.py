@@ -57,6 +57,7 @@ class Command(BaseCommand):
         modules = ["tribe_sdk.django.installed_apps", *options["modules"]]
         flags = [f"--queue={queue}" for queue in options["queues"]]
         flags += [f"--{name.replace('_', '-')}={options[name]}" for name in _SINGLE_FLAGS if options[name] is not None]
+        flags += ["--reload"] if options["reload"] else []
         environment = os.environ | {SYS_PATH_VARIABLE: json.dumps(sys.path, default=os.fspath)}
         if self._runner_arguments and _needs_manage_py(environment):
             flags.append(f"--runner-arguments={json.dumps(self._runner_arguments)}")
