@@ -11,14 +11,14 @@ from tribe_sdk._worker.source_files import SourceWatch
 from waiting import wait_until
 
 JOBS = """
-import os, time
+import os
 import tribe_sdk as tribe
 from shop import words
+from waiting import wait_until
 
 @tribe.job(keep_result=True, max_attempts=1)
 def speak(gate: str = "") -> str:
-    while gate and not os.path.exists(gate):
-        time.sleep(0.01)
+    wait_until(lambda: not gate or os.path.exists(gate), "the gate is open", 120)
     return words.WORD
 
 @tribe.job(keep_result=True, max_attempts=1)

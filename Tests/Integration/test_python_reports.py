@@ -173,3 +173,19 @@ def test_djangos_own_line_about_a_failed_task_makes_no_second_event(dev, sentry,
     events = [event for event in events_at(sentry) if event.get("logger") != "django.dispatch"]
     assert sorted(event["exception"]["values"][-1]["type"] for event in events) == [
         "KeyError", "SoldOut", "TimeoutError"]
+
+
+@pytest.mark.parametrize("version", ["2", "3"])
+def test_sentry_hears_once_of_a_failed_hook_and_only_of_the_last_retry(dev, start_worker, sentry, tmp_path, version):
+    (tmp_path / "retrying.py").write_text("""if True:
+        import python_reported, tribe_sdk as tribe
+
+        tribe.on_worker_stop(python_reported.fail)
+
+        @tribe.job
+        def poll():
+            raise tribe.Retry(after=0)""")
+    worker = start_worker(dev.url, "retrying", "--processes", "1", **variables_for(sentry, version))
+    assert len(wait_for_end(tribe.enqueue("poll", max_attempts=3))["attempts"]) == 3
+    assert worker.stop() == 0
+    assert [event["exception"]["values"][-1]["type"] for event in events_at(sentry)] == ["Retry", "LookupError"]
