@@ -87,6 +87,8 @@ async def _set(
 ) -> bool:
     """Caches a value, by default until it is deleted. Raises TypeError if JSON cannot hold it.
 
+        tribe.set("rates", rates, ttl="1h")
+
     False: no node has confirmed it. In an outage, the key is then deleted as by `delete`.
     """
     text = to_json(encode(value, is_exact=False))
@@ -107,6 +109,8 @@ async def _set(
 async def _delete(io: IO, key: str) -> bool:
     """Deletes a cached value. False: no node has confirmed it.
 
+        tribe.delete("rates")
+
     After silence or a 5xx, the client goes on trying in the background for 15 seconds. If that fails too, others may
     get the old value until its `ttl` ends.
     """
@@ -117,6 +121,8 @@ async def _delete(io: IO, key: str) -> bool:
 
 async def _invalidate(io: IO, *, tag: str | Sequence[str] | None = None, prefix: str | None = None) -> bool:
     """Deletes every cached value with a tag, or whose key has a prefix. With a list of tags, one of them is enough.
+
+        tribe.invalidate(tag="tours")
 
     False: no node has confirmed it, for one tag at least. It is then tried again like `delete`.
     """

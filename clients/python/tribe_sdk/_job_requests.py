@@ -34,7 +34,10 @@ class JobFilter(TypedDict, total=False):
 
 
 async def _get_job(io: IO, id: str, *, wait: Span = 0) -> dict[str, Any] | None:
-    """The job as the node describes it, or None. `wait`: for up to a minute, until the job has ended."""
+    """The job as the node describes it, or None. `wait`: for up to a minute, until the job has ended.
+
+        job = tribe.get_job(id, wait="30s")
+    """
     seconds = max(seconds_of(wait), 0)
     job = await _ask_about_job(io, "GET", id, f"?wait={span_text(seconds)}" if seconds else "", wait=seconds)
     return job and job | {"payload": payload_of(job)}
@@ -42,6 +45,9 @@ async def _get_job(io: IO, id: str, *, wait: Span = 0) -> dict[str, Any] | None:
 
 def list_jobs(**filter: Unpack[JobFilter]) -> Iterator[dict[str, Any]]:
     """Yields the matching jobs with their payloads, results and last errors, and fetches them page by page.
+
+        for job in tribe.list_jobs(queue="mail", state="dead"):
+            print(job["id"], job["lastError"])
 
     It raises `Unavailable` if a part of the job store does not answer, so a loop that ends has seen the whole list.
     """
@@ -106,6 +112,8 @@ def _listed_jobs(jobs: list[dict[str, Any]], pages: Pages) -> list[dict[str, Any
 async def _cancel_job(io: IO, id: str, *, children: bool = False) -> bool:
     """Cancels a job. False: it has already ended, or is unknown.
 
+        tribe.cancel_job(id, children=True)
+
     With `children`, it also cancels the job's unfinished descendants, even if the job itself has ended. If that
     raises, repeat it.
     """
@@ -133,6 +141,8 @@ async def _cancel_job(io: IO, id: str, *, children: bool = False) -> bool:
 async def _cancel_jobs(io: IO, *, tag: str, queue: str | None = None) -> int:
     """Cancels the unfinished jobs with a tag, and returns their number.
 
+        tribe.cancel_jobs(tag=f"booking:{booking.id}")
+
     If some queues cannot be searched, it cancels the jobs of the others, and then raises `Unavailable`.
     """
     if not is_name(tag):
@@ -151,6 +161,8 @@ async def _cancel_jobs(io: IO, *, tag: str, queue: str | None = None) -> int:
 
 async def _retry_job(io: IO, id: str, *, safe: bool = False) -> bool:
     """Runs a job now that has ended or is delayed. False: it is running, is unknown, or was spared.
+
+        tribe.retry_job(id, safe=True)
 
     This also reruns a completed job, and ends a wait as if its time were up. `safe` spares both.
     It removes the deadline of `expires_in`, also from a job that is due. False, too: the job has expired meanwhile.
@@ -185,6 +197,8 @@ async def _has_escaped_expiry(io: IO, id: str) -> bool:
 async def _notify(io: IO, id: str, name: str, data: Any = None) -> bool:
     """Ends a job's wait for this name. False: it came too late, or there is no such job.
 
+        tribe.notify(id, "paid", {"total": 40})
+
     A job that is not waiting yet keeps the notification, and the first one stands.
     """
     return await _send_notification(io, id, {"name": name, "result": encode(data, is_exact=False)})
@@ -192,6 +206,8 @@ async def _notify(io: IO, id: str, name: str, data: Any = None) -> bool:
 
 async def _notify_tagged(io: IO, tag: str, name: str, data: Any = None, *, queue: str | None = None) -> bool:
     """Like `notify`, for all jobs with a tag. If some of them are unfinished, only those decide the answer.
+
+        tribe.notify_tagged(f"order:{order.id}", "paid")
 
     If some queues cannot be searched, it notifies the jobs of the others, and then raises `Unavailable`.
     """
@@ -223,6 +239,8 @@ async def _schedule(
 ) -> list[datetime]:
     """Has Tribe enqueue a prepared job at each tick of `cron`, and returns the next five ticks.
 
+        tribe.schedule(f"report-{shop.id}", "0 3 * * *", report.prepare(shop.id))
+
     Calling it again with the same `id` replaces the schedule and loses no tick. `time_zone` is a name such as
     "Europe/Brussels"; the default is UTC. `misfire` says whether ticks that were missed get one job, or none.
     """
@@ -250,7 +268,10 @@ def schedule_content(cron: str, job: Prepared, time_zone: str | None) -> dict[st
 
 
 async def _unschedule(io: IO, id: str, *, queue: str = "default") -> bool:
-    """Deletes a schedule. False: there was none."""
+    """Deletes a schedule. False: there was none.
+
+        tribe.unschedule(f"report-{shop.id}")
+    """
     return await _ask_if_there(io, "DELETE", schedule_path(id, queue)) is not None
 
 

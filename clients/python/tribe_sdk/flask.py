@@ -23,6 +23,8 @@ _app_for_jobs: flask.Flask | None = None
 def install(app: flask.Flask) -> None:
     """Reports the application's requests and unhandled exceptions, and runs each job inside `app.app_context()`.
 
+        tribe_sdk.flask.install(app)
+
     If a process installs several applications, as tests do with a factory, jobs get the last one.
     """
     global _app_for_jobs

@@ -34,6 +34,8 @@ def enqueue_on_commit(
 ) -> None:
     """Enqueues a prepared job after the session's transaction has committed, and never after a rollback.
 
+        enqueue_on_commit(session, welcome.prepare(user.id))
+
     Like `session.add`, it begins a transaction if there is none, and needs no `await`. A failure to enqueue is logged
     and not raised, so an outage, or a crash right after the commit, loses the job.
     """

@@ -64,6 +64,8 @@ class ChildCounts:
 def run(name: str, work: Callable[P, T], /, *args: P.args, **kwargs: P.kwargs) -> T:
     """Calls `work` with the arguments and saves its result, or returns the result that is already saved.
 
+        payment = step.run("charge", charge, order)
+
     A step that is cut off runs again with the same `current_job().key`, so pass that on as an idempotency key. An error
     fails the attempt, even if you catch it. The result travels as up to 64 KiB of JSON, and comes back as the type that
     `work` is annotated to return.
@@ -79,6 +81,11 @@ async def arun(name: str, work: Callable[P, Awaitable[T]], /, *args: P.args, **k
 def attempt(name: str, attempts: int, work: Callable[P, T], /, *args: P.args, **kwargs: P.kwargs) -> T:
     """Like `run`, but raises `StepFailed` once `work` raises `Discard` or fails the last of its `attempts`.
 
+        try:
+            step.attempt("confirm", 5, confirm_with_hotel, order)
+        except tribe.StepFailed:
+            step.run("refund", refund, payment)
+
     You can catch that. The failure is saved, so every run takes the same branch. The job's `max_attempts` is the upper
     limit for `attempts`.
     """
@@ -93,7 +100,10 @@ async def aattempt(
 
 
 async def _sleep(io: IO, name: str, until: Deadline) -> None:
-    """Ends this run of the handler. The job continues after a time span, or at a `datetime` with a time zone."""
+    """Ends this run of the handler. The job continues after a time span, or at a `datetime` with a time zone.
+
+        step.sleep("cool off", "3d")
+    """
     job = current_job()
     with open_step(job, name, is_wait=True) as label:
         await _wait(io, job, name, label, until, {})
@@ -101,6 +111,9 @@ async def _sleep(io: IO, name: str, until: Deadline) -> None:
 
 async def _wait_for(io: IO, name: str, until: Deadline, type: Any = Any) -> Notification | None:
     """Like `sleep`, but ends early at a `notify` with this name. None: the wait has run out.
+
+        if paid := step.wait_for("paid", "1h", Payment):
+            step.run("receipt", send_receipt, paid.data.total)
 
     A notification that came before the wait began counts too. Its data is converted to `type`.
     """
@@ -114,6 +127,8 @@ async def _wait_for_any(
     io: IO, name: str, events: Sequence[str], until: Deadline, type: Any = Any,
 ) -> Notification | None:
     """Waits for the earliest notification of 1 to 16 `events`. None: the wait has run out.
+
+        answer = step.wait_for_any("answer", ["accepted", "declined"], "2d")
 
     `name` names the wait, and is not one of the events.
     """
@@ -132,6 +147,8 @@ async def _wait_for_any(
 
 async def _spawn(io: IO, name: str, jobs: Children) -> int:
     """Enqueues up to 1,000 prepared jobs as children and saves this step, both or neither. Returns their number.
+
+        step.spawn("mails", [send_mail.prepare(to) for to in guests])
 
     Children go into their parent's queue. If `jobs` is a function or a generator, it runs only while the step is not
     saved, so later runs do not repeat its query.
@@ -154,7 +171,10 @@ async def _spawn(io: IO, name: str, jobs: Children) -> int:
 
 
 async def _join(io: IO, name: str, until: Deadline) -> ChildCounts | None:
-    """Waits until all children so far have ended, and counts them. None: the wait has run out."""
+    """Waits until all children so far have ended, and counts them. None: the wait has run out.
+
+        counts = step.join("sent", "1d")
+    """
     job = current_job()
     with open_step(job, name, is_wait=True) as label:
         saved = await _wait(io, job, name, label, until, {"children": True})

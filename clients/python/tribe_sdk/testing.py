@@ -32,7 +32,12 @@ _job_numbers = itertools.count(1)
 
 @contextlib.contextmanager
 def capture() -> Iterator[list[Prepared]]:
-    """Yields a list that gets every job which any thread enqueues meanwhile. None of them reaches a node."""
+    """Yields a list that gets every job which any thread enqueues meanwhile. None of them reaches a node.
+
+        with testing.capture() as jobs:
+            sign_up("ada")
+        assert jobs == [welcome.prepare("ada")]
+    """
     jobs: list[Prepared] = []
     captures.append(jobs)
     try:
@@ -174,6 +179,8 @@ class Drained:
 
 async def _drain(io: IO, *, skip_waits: bool = False) -> Drained:
     """Runs the due jobs of the node at TRIBE_URL on this thread, until none is left. Never use it on real data.
+
+        assert testing.drain(skip_waits=True).errors == []
 
     `skip_waits` also ends delays and waits, the earliest first. A job that has failed waits for its next attempt.
     """

@@ -28,24 +28,36 @@ _events = per_process(lambda: Batches("/v1/metrics/events", "events", interval=1
 
 
 def request(route: str, status: int, seconds: float | timedelta) -> None:
-    """A request that was answered. `route` is a pattern, such as `/tours/{id}`."""
+    """A request that was answered. `route` is a pattern, such as `/tours/{id}`.
+
+        track.request("/tours/{id}", 200, seconds)
+    """
     number = _number(status)
     status = int(number) if 100 <= number < 600 else 500
     _events().add({"kind": "request", "route": _name(route), "status": status, "duration": _duration(seconds)})
 
 
 def query(seconds: float | timedelta) -> None:
-    """A database query."""
+    """A database query.
+
+        track.query(time.monotonic() - began)
+    """
     _events().add({"kind": "query", "duration": _duration(seconds)})
 
 
 def user(id: object) -> None:
-    """A user who is active now. Nodes keep only a hash of the id."""
+    """A user who is active now. Nodes keep only a hash of the id.
+
+        track.user(request.user.id)
+    """
     _events().add({"kind": "user", "id": _name(id)})
 
 
 def error(error: BaseException, route: str | None = None) -> None:
-    """An exception, with the route or operation in which it happened."""
+    """An exception, with the route or operation in which it happened.
+
+        track.error(error, "/checkout")
+    """
     if not isinstance(error, BaseException):
         error = Exception(error)
     words = describe(error)
@@ -56,23 +68,35 @@ def error(error: BaseException, route: str | None = None) -> None:
 
 
 def operation(name: str, is_ok: bool, seconds: float | timedelta) -> None:
-    """A call to another service. Calls through a breaker are counted without this."""
+    """A call to another service. Calls through a breaker are counted without this.
+
+        track.operation("geocoder", response.is_success, response.elapsed)
+    """
     outcome = "success" if is_ok else "failure"
     _events().add({"kind": "operation", "name": _name(name), "outcome": outcome, "duration": _duration(seconds)})
 
 
 def count(name: str, /, by: float = 1, **labels: object) -> None:
-    """Adds to a counter of your own. `by` is not negative."""
+    """Adds to a counter of your own. `by` is not negative.
+
+        track.count("orders", country="BE")
+    """
     _add_own_metric("counter", name, by, labels)
 
 
 def gauge(name: str, /, value: float, **labels: object) -> None:
-    """Sets a gauge of your own, which keeps its latest value."""
+    """Sets a gauge of your own, which keeps its latest value.
+
+        track.gauge("free_seats", 12, tour="alps")
+    """
     _add_own_metric("gauge", name, value, labels)
 
 
 def timing(name: str, /, seconds: float | timedelta, **labels: object) -> None:
-    """Records how long something of your own took."""
+    """Records how long something of your own took.
+
+        track.timing("invoice_pdf", seconds)
+    """
     _add_own_metric("timing", name, _duration(seconds), labels)
 
 

@@ -11,6 +11,8 @@ from .._runs import step_checks
 def enqueue_on_commit(job: Prepared, using: str | None = None) -> None:
     """Enqueues a prepared job after the transaction has committed, and never after a rollback.
 
+        enqueue_on_commit(welcome.prepare(user.id))
+
     Outside `atomic()`, it enqueues at once. `using` is the alias of the database. A failure to enqueue is logged and
     not raised, so an outage, or a crash right after the commit, loses the job.
     """
