@@ -98,6 +98,8 @@ def test_a_busy_worker_that_is_stopped_strands_no_job_that_is_on_its_way(scripte
     may_answer = threading.Event()
 
     def answer(request: Received) -> bytes:
+        if request.path.startswith("/v1/schedules"):
+            return reply(200, {"items": []})
         if request.path != "/v1/lease":
             return reply(200, {"results": [{"status": 200}] * len(request.json()["settlements"])})
         number = len(node.lines("/lease"))
