@@ -42,6 +42,29 @@ struct DurableCoreTests {
         #expect(log.seals > 5)
     }
 
+    @Test func aFillOfNewKeysSealsNoBaseAndOverwritingThemTwiceDoes() throws {
+        let log = NaiveLog()
+        let primary = try Primary()
+        try primary.load(log)
+        func writeAll(_ byte: UInt8) throws {
+            for number in 0..<200 {
+                let name = Array("new\(number)".utf8)
+                try primary.harness.putPlain(database.key(for: name.span), Array(repeating: byte, count: 1_000))
+                primary.store(log)
+            }
+            for _ in 0..<500 { primary.step(log) }
+        }
+
+        for _ in 0..<100 { primary.step(log) }
+        let seals = log.seals
+        try writeAll(1)
+        #expect(log.seals == seals)
+
+        try writeAll(2)
+        try writeAll(3)
+        #expect(log.seals > seals)
+    }
+
     /// Each request reads the length of a list, and some push to it.
     @Test(.optimisedOnly, arguments: UInt64(1)...10) func twoPrimariesOnALossyLogAnswerNothingStaleAndNothingTwice(
         seed: UInt64

@@ -32,10 +32,11 @@ extension DatabaseNode {
 
     fileprivate func compact(_ log: NaiveLog) throws {
         let seals = log.seals
-        for _ in 0..<30 { try harness.putPlain(durableKey(5), Array(repeating: 0, count: 1_000)) }
-        edit(durableNames[4]) { list in for _ in 0..<(log.seals * 2_000) { list.append(Span()) } }
-        store(log)
-        for _ in 0..<200 where log.seals == seals { step(log) }
+        // Only overwritten values make a log wasteful.
+        for _ in 0..<200 where log.seals == seals {
+            try harness.putPlain(durableKey(5), Array(repeating: 0, count: 1_000))
+            store(log)
+        }
         try #require(log.seals > seals)
     }
 }

@@ -109,6 +109,10 @@ final class DurableWatch {
             return fail(.progress, "n\(homes.primary + 1) does not serve", world)
         }
         do { try ledger.check(against: primary.keys.history) } catch { fail(error.invariant, error.text, world) }
+        // Clients overwrite a few keys all the time. A run without compactions would leave their rules untested.
+        if let log = primary.core.known?.state, log.start <= log.last / 4 {
+            fail(.progress, "the log of \(log.last) appends was last compacted at \(log.start)", world)
+        }
         for id in firstCalmID..<ledger.nextID where !ledger.isAnswered(id) {
             fail(.progress, "request \(id) has no reply", world)
         }

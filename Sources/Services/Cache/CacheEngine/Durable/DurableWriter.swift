@@ -4,7 +4,7 @@ import Replication
 
 /// Splits the records of one primary's epoch into appends to the log, and compacts the log at the same time. The log
 /// has a *base*, a copy of all keys, and a *tail*, the changes made since. Compaction writes a new base once the tail
-/// outgrows the old base, or most of the base's keys are deleted (Durable rule 6).
+/// outgrows the old base and a third of the log is garbage, or most of the base's keys are deleted (Durable rule 6).
 struct DurableWriter {
     var tail = DurableRecordWriter()
     private let database: DatabaseID
@@ -71,9 +71,12 @@ struct DurableWriter {
         return isNews || isCopying || state.hasGarbage ? append : nil
     }
 
-    /// Whether the log needs compacting: its tail has outgrown its base, or most keys of the base are gone.
+    /// Whether the log needs compacting. A long tail of new keys does not, since a new base would be just as long.
     private func isWasteful(_ size: DurableSize) -> Bool {
-        stored.tail > max(limits.tailBytesMin, stored.base) || stored.base > limits.tailBytesMin + 4 * size.bytes
+        let hasLongTail = stored.tail > max(limits.tailBytesMin, stored.base)
+        let hasGarbage = stored.base + stored.tail > size.bytes + size.bytes / 2
+        let isBaseMostlyDeleted = stored.base > limits.tailBytesMin + 4 * size.bytes
+        return (hasLongTail && hasGarbage) || isBaseMostlyDeleted
     }
 }
 
