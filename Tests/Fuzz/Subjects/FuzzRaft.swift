@@ -31,11 +31,13 @@ struct FuzzRaft: FuzzSubject {
         let messages = bodies.map { RaftMessage(logID: 1, term: term, $0) }
         var part = SnapshotPart()
         (part.members, part.bytes) = (Self.members, [1, 2])
+        var sparse = part
+        (sparse.isSparse, sparse.bytes) = (true, repeatElement(0, count: 8_192) + [1, 2])
         let checksum = StateChecksum(
             StateProbe(position: position, first: JobID(firstAfter: WallTime(milliseconds: 1))), value: 3)
         let others: [CopyMessage] = [
             .raft(messages[3]), .noCopy(logID: 1), .part(part), .receipt(transfer: 1, .next), .probe(checksum.probe),
-            .checksum(checksum), .differs(checksum),
+            .checksum(checksum), .differs(checksum), .part(sparse),
         ]
         return messages.map(\.bytes) + others.map { write([$0]) }
     }

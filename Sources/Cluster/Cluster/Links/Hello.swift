@@ -37,6 +37,8 @@ package struct Hello: Hashable, Sendable {
     package static let versionWithWatches: UInt16 = 12
     /// Job tables of version 10. Release 0.9.0 speaks up to version 12.
     package static let versionWithFairTurns: UInt16 = 13
+    /// Parts of a job file without their pages of zeros. Each link decides this for itself.
+    package static let versionWithSparseParts: UInt16 = 13
     /// Peers that do not speak this version are always refused.
     package static let versionOldest: UInt16 = 11
 

@@ -54,12 +54,12 @@ package actor JobService: NodeService {
     // MARK: Lifecycle
 
     package func start(_ node: NodeContext, _ cluster: NodeCluster) {
-        let peers = JobPeers(node.clusterAtStart) { [unowned cluster] in cluster.send($0) }
+        let peers = JobPeers(
+            node.clusterAtStart, linkVersion: { [unowned cluster] in cluster.linkVersion(of: $0) },
+            transmit: { [unowned cluster] in cluster.send($0) })
         let held = HeldPartitions(begin, folder, peers)
         let leases = WaitingLeases(held, breakers: node.services.all.lazy.compactMap { $0 as? any BreakerStates }.first)
-        let calls = JobForwarder(held, leases, send: peers.send) { [unowned cluster] node in
-            peers.isDirect(node) && cluster.linkVersion(of: node) ?? 0 >= Hello.versionWithWatches
-        }
+        let calls = JobForwarder(held, leases, send: peers.send) { peers.speaks(Hello.versionWithWatches, with: $0) }
 
         held.onReady = { [unowned leases] in leases.wake($0) }
         held.onReview = { [unowned self] in

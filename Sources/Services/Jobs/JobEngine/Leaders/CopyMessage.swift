@@ -49,6 +49,8 @@ package struct SnapshotPart: Hashable, Sendable {
     package var offset: UInt64 = 0
     package var isLast = false
     package var bytes: [UInt8] = []
+    /// Whether its pages of zeros stay off the wire. Only a peer of `Hello.versionWithSparseParts` can read that.
+    package var isSparse = false
 
     package static let bytesMax = 256 << 10
 
@@ -85,6 +87,7 @@ extension CopyMessage {
         case probe = 5
         case checksum = 6
         case differs = 7
+        case sparsePart = 8
     }
 
     package func write(_ partition: JobPartitionID, to writer: inout WireWriter) {
@@ -97,12 +100,12 @@ extension CopyMessage {
             writer.append(Kind.noCopy.rawValue)
             writer.append(logID)
         case .part(let part):
-            writer.append(Kind.part.rawValue)
+            writer.append((part.isSparse ? Kind.sparsePart : .part).rawValue)
             for number in [part.logID, part.transfer, part.term.rawValue, part.offset] { writer.append(number) }
             writer.append(part.last)
             writer.append(part.members)
             writer.append(part.isLast)
-            writer.append { $0.append(raw: part.bytes) }
+            if part.isSparse { writer.append(sparse: part.bytes) } else { writer.append { $0.append(raw: part.bytes) } }
         case .receipt(let transfer, let receipt):
             writer.append(Kind.receipt.rawValue)
             writer.append(transfer)
@@ -125,13 +128,15 @@ extension CopyMessage {
     }
 
     private init(reading reader: inout WireReader) throws(WireFault) {
-        switch try reader.word(Kind.self) {
+        let kind = try reader.word(Kind.self)
+        switch kind {
         case .raft:
             let length = Int(try reader.number(UInt32.self))
             self = .raft(try RaftMessage(reading: try reader.span(length)))
         case .noCopy: self = .noCopy(logID: try reader.number())
-        case .part:
+        case .part, .sparsePart:
             var part = SnapshotPart()
+            part.isSparse = kind == .sparsePart
             part.logID = try reader.number()
             part.transfer = try reader.number()
             part.term = try reader.term()
@@ -141,7 +146,7 @@ extension CopyMessage {
             part.isLast = try reader.flag()
             let length = Int(try reader.number(UInt32.self))
             guard length <= SnapshotPart.bytesMax else { throw .tooLong }
-            part.bytes = try reader.raw(length)
+            if part.isSparse { part.bytes = try reader.sparse(length) } else { part.bytes = try reader.raw(length) }
             self = .part(part)
         case .receipt: self = .receipt(transfer: try reader.number(), try reader.word())
         case .probe: self = .probe(try reader.stateProbe())
@@ -151,7 +156,23 @@ extension CopyMessage {
     }
 }
 
+/// The unit in which a sparse part leaves out zeros:
+///
+///     sparse  length 4 | (has bytes 1 | the page, if it has bytes) …
+private let sparsePageBytes = 4_096
+
 extension WireWriter {
+    fileprivate mutating func append(sparse bytes: [UInt8]) {
+        append(UInt32(bytes.count))
+        let zeros = [UInt8](repeating: 0, count: sparsePageBytes)
+        for start in stride(from: 0, to: bytes.count, by: sparsePageBytes) {
+            let page = Array(bytes[start..<min(start + sparsePageBytes, bytes.count)])
+            let hasBytes = page != zeros
+            append(hasBytes)
+            if hasBytes { append(raw: page) }
+        }
+    }
+
     fileprivate mutating func append(_ probe: StateProbe) {
         append(probe.position)
         append(probe.first.rawValue)
@@ -159,6 +180,16 @@ extension WireWriter {
 }
 
 extension WireReader {
+    fileprivate mutating func sparse(_ length: Int) throws(WireFault) -> [UInt8] {
+        var bytes: [UInt8] = []
+        bytes.reserveCapacity(length)
+        while bytes.count < length {
+            let count = min(sparsePageBytes, length - bytes.count)
+            if try flag() { bytes += try raw(count) } else { bytes += repeatElement(0, count: count) }
+        }
+        return bytes
+    }
+
     fileprivate mutating func stateProbe() throws(WireFault) -> StateProbe {
         StateProbe(position: try logPosition(), first: try jobID())
     }

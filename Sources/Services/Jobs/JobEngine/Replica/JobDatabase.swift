@@ -140,6 +140,15 @@ extension JobDatabase {
         try commit()
     }
 
+    /// Deletes the oldest entries up to `index`, and commits. Returns false if there were none.
+    func dropEntries(through index: LogIndex) throws(DatabaseFault) -> Bool {
+        guard log.state.base.index < min(index, log.state.applied.index) else { return false }
+        if !database.isInTransaction { try machine.begin() }
+        try log.drop(through: index)
+        try saveAll()
+        return true
+    }
+
     /// Whether no other member knows the entries of these tasks, so that this copy may still refuse them.
     package func isAlone(with tasks: [JobTask]) -> Bool {
         log.state.members.members.all.count == 1 && log.state.base == log.state.applied && log.unapplied.isEmpty
