@@ -23,6 +23,8 @@ package final class JobDatabase {
     /// Entries are kept for absent members until they exceed both this size and half of the file. Beyond that, a
     /// snapshot is cheaper.
     private static let logBytesMax = 256 << 20
+    /// A snapshot replaces entries only if it saves this much, and an eighth of its own size.
+    private static let snapshotSavingMin = 8 << 20
 
     /// The commands that a copy without other members accepts as its disk fills up (Job rule 15).
     package enum Admission: Sendable {
@@ -101,7 +103,9 @@ extension JobDatabase {
             case .apply(let index): try apply(through: index, admission, &results)
             case .release(let index): try log.drop(through: index)
             case .read(let ticket, let read): results.reads.append((ticket, try answer(read)))
-            case .fetch(let fetch):
+            case .fetch(let fetch, allowsSnapshot: true) where try isSnapshotSmaller(than: fetch):
+                results.fetched.append((fetch.member, []))
+            case .fetch(let fetch, _):
                 let entries = try log.read(fetch.first, through: fetch.last, bytesMax: fetch.bytesMax)
                 results.fetched.append((fetch.member, Array(entries.prefix(RaftMessage.entriesMax))))
             case .checksum(let probe):
@@ -186,6 +190,15 @@ extension JobDatabase {
         try log.append(write.entries, isKept: isKept)
         try apply(through: write.committed, admission, &results)
         if !isKept { try log.clear() }
+    }
+
+    /// Compares all entries that the follower lacks with the rest of the file.
+    private func isSnapshotSmaller(than fetch: RaftFetch) throws(DatabaseFault) -> Bool {
+        guard log.bytes > Self.snapshotSavingMin else { return false }
+        let snapshotBytes = try database.usedBytes - log.bytes
+        let limit = snapshotBytes + snapshotBytes / 8 + Self.snapshotSavingMin
+        guard log.bytes > limit else { return false }
+        return try log.bytes(from: fetch.first) > limit
     }
 
     private func runUpkeep(at time: WallTime?, _ results: inout JobResults) throws(DatabaseFault) {

@@ -128,6 +128,11 @@ final class JobLog {
         return entries
     }
 
+    /// The total size of the entries in the table from `first` on.
+    func bytes(from first: LogIndex) throws(DatabaseFault) -> Int {
+        try measure.bind(first.rawValue).bind(Self.end.rawValue).first { $0.int(0) } ?? 0
+    }
+
     /// Deletes applied entries up to `index`, or the oldest of them if there are many.
     func drop(through index: LogIndex) throws(DatabaseFault) {
         let end = min(index, state.applied.index, LogIndex(rawValue: state.base.index.rawValue + Self.dropsMax))

@@ -10,7 +10,8 @@ package enum JobTask: Sendable {
     /// No member needs entries up to this one any more.
     case release(LogIndex)
     case read(ticket: UInt64, JobRead)
-    case fetch(RaftFetch)
+    /// With `allowsSnapshot`, it finds no entries if a snapshot is much smaller than they are.
+    case fetch(RaftFetch, allowsSnapshot: Bool)
     /// Runs when the probe's entry is applied. It is skipped if the copy is already past that entry.
     case checksum(StateProbe)
     /// Once a second. A leader gives its time, to learn whether there are jobs to drop.
