@@ -20,6 +20,7 @@ from chaos.stage import network_fault, say
 
 MEGABITS = 50
 FACTOR_MAX = 1.5
+DURABLE_FACTOR_MAX = 1.3
 MEGABYTE = 1_000_000
 CACHE_BYTES = 12 * MEGABYTE
 # Several seconds of the link, so that the last partition waits longer than a leader does for an answer.
@@ -125,23 +126,27 @@ def run(is_short: bool) -> tuple[str, bool]:
         with hosts_on(network) as hosts:
             play = Play(network, hosts, Contents())
             play.measure_overhead()
-            judged = play.three_phases("cache and jobs", play.fill_cache_and_jobs)
+            phases = play.three_phases("cache and jobs", play.fill_cache_and_jobs)
             lost = play.contents.lost_count(hosts.spare)
-        phases = list(judged)
+        limits = {phase.name: FACTOR_MAX for phase in phases}
         stored = [play.contents]
 
         if not is_short:
             with hosts_on(network) as hosts:
                 play = Play(network, hosts, Contents(), play.overhead)
-                phases += play.three_phases("database 8", play.fill_database)
+                durable = play.three_phases("database 8", play.fill_database)
+                limits |= {phase.name: DURABLE_FACTOR_MAX for phase in durable}
+                phases += durable
                 play.fill_cache_and_jobs(hosts.members[0])
                 phases.append(play.replace("all three", hosts.members[0]))
                 lost += play.contents.lost_count(hosts.members[0])
             stored.append(play.contents)
-    return tell(phases, judged, stored, lost)
+    return tell(phases, limits, stored, lost)
 
 
-def tell(phases: list[Phase], judged: list[Phase], stored: list[Contents], lost: int) -> tuple[str, bool]:
+def tell(phases: list[Phase], limits: dict[str, float], stored: list[Contents], lost: int) -> tuple[str, bool]:
+    """`limits` has the highest factor for each phase that is judged."""
+    judged = [phase for phase in phases if phase.name in limits]
     failures = sum((contents.failures for contents in stored), Counter[str]())
     for text, count in failures.most_common(results.FINDINGS_TOLD_MAX):
         say(f"  failed {count} times {text}")
@@ -149,10 +154,10 @@ def tell(phases: list[Phase], judged: list[Phase], stored: list[Contents], lost:
         Target("requests to the other nodes", sum(contents.client_requests for contents in stored), 100),
         Target("of which failed", failures.total(), 0, True),
         Target("acknowledged keys and jobs that are lost", lost, 0, True),
-        *(Target(f"{phase.name}: factor", phase.factor, FACTOR_MAX, True) for phase in judged),
+        *(Target(f"{phase.name}: factor", phase.factor, limits[phase.name], True) for phase in judged),
         *(Failed(f"{phase.name}: settled", f"not within {PHASE_SECONDS_MAX} s")
           for phase in phases if not phase.is_settled)]
-    heading = (f"At {MEGABITS} Mbit/s, cache and jobs crossed the link up to "
+    heading = (f"At {MEGABITS} Mbit/s, the data crossed the link up to "
                f"{max(phase.factor for phase in judged):.2f} times. "
                f"The factors leave out {phases[0].overhead / MEGABYTE:.1f} MB, which an empty cluster sends too.")
     table = report.table(["phase", "seconds", "MB needed", "MB to the node", "MB from it", "factor"],
