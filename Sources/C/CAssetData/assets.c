@@ -52,6 +52,9 @@ static const uint8_t views_breakers_js[] = {
 static const uint8_t views_cache_js[] = {
 #embed "../../Node/Dashboard/views/cache.js"
 };
+static const uint8_t views_changes_js[] = {
+#embed "../../Node/Dashboard/views/changes.js"
+};
 static const uint8_t views_cluster_js[] = {
 #embed "../../Node/Dashboard/views/cluster.js"
 };
@@ -135,6 +138,7 @@ static const tribe_asset assets[] = {
     ASSET("page/views/application.js", views_application_js),
     ASSET("page/views/breakers.js", views_breakers_js),
     ASSET("page/views/cache.js", views_cache_js),
+    ASSET("page/views/changes.js", views_changes_js),
     ASSET("page/views/cluster.js", views_cluster_js),
     ASSET("page/views/job.js", views_job_js),
     ASSET("page/views/jobs.js", views_jobs_js),

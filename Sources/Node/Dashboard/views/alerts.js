@@ -18,6 +18,7 @@ import {
   table,
   tell
 } from '../parts.js'
+import { describe } from './changes.js'
 
 const periods = [
   ['30m', '30 minutes'],
@@ -352,13 +353,6 @@ async function changeRule(rule) {
   )
 }
 
-const actions = {
-  'breaker-state/': 'Breaker',
-  'breaker/': 'Settings of breaker',
-  'alerts/rules/': 'Rule',
-  'alerts/silences/': 'Silence'
-}
-
 function changes() {
   const rows = (log.data?.items ?? []).filter((row) => !row.key.startsWith('state/'))
   return section(
@@ -381,10 +375,3 @@ function changes() {
 }
 
 const quoted = (reason) => reason && h.small(`“${reason}”`)
-
-function describe({ key, action, value }) {
-  const prefix = Object.keys(actions).find((start) => key.startsWith(start))
-  const what = prefix ? `${actions[prefix]} ${key.slice(prefix.length)}` : key
-  const now = value && (value.state ?? (value.enabled === false ? 'off' : null))
-  return `${what} ${action}${now ? `: ${String(now).replace('_', ' ')}` : ''}`
-}

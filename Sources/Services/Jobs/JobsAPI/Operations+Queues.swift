@@ -69,7 +69,8 @@ extension Operation {
 
     static let deleteQueue = Operation(
         "deleteQueue", "Delete a queue and its settings",
-        detail: "Refused while it has a job in any state, a schedule or a live key. The next enqueue creates it anew.",
+        detail: "Refused while it has a job in any state, a schedule, or an idempotency key or unique window that has "
+            + "not expired. The next enqueue creates it anew.",
         tag: .jobs, role: .admin, parameters: [queue], answers: [Answer(204, "The queue is gone.")],
         problems: [.invalidKey, .notFound, .conflict] + jobProblems)
 

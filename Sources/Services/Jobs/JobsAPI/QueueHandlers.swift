@@ -87,17 +87,39 @@ enum QueueHandlers {
             var last = present
             for command in commands { last = try await call.run(command, in: partition) }
 
-            // Always audit a request that sets a target: the figures hide its path, so a change cannot be detected.
-            if case .queues(let queues) = last, let new = queues.first,
-                rules.values.target != nil || new.setup?.rules != former?.setup?.rules
-                    || new.isPaused != former?.isPaused
-            {
-                call.node.audit("queues/" + queue, by: author) { json in
-                    json.member("paused", new.isPaused)
-                    new.setup?.rules.write(to: &json)
-                }
+            if case .queues(let queues) = last, let new = queues.first {
+                let changed = changedSettings(from: former, to: new, asked: rules, change)
+                if !changed.isEmpty { audit(changed, of: new, queue, by: author, call.node) }
             }
             if call.exchange.isAnswerable { answer(call, last, isNew: former == nil) }
+        }
+    }
+
+    private static func changedSettings(
+        from former: QueueFigures?, to new: QueueFigures, asked rules: RulesChange, _ change: QueueChange
+    ) -> [String] {
+        let before = former?.setup?.rules ?? QueueRules()
+        let after = new.setup?.rules ?? QueueRules()
+        let changes = [
+            ("paused", new.isPaused != (former?.isPaused ?? false)),
+            ("concurrency", after.limit.concurrency != before.limit.concurrency),
+            ("rate", after.limit.rate != before.limit.rate),
+            ("ordered", after.isOrdered != before.isOrdered),
+            ("breaker", after.breaker != before.breaker),
+            // The figures hide a target's path and the values of its headers, so setting one always counts.
+            ("push", rules.values.target != nil || after.target != before.target || after.isPushed != before.isPushed),
+            ("retention", change.retention != nil && new.retention != former?.retention),
+        ]
+        return changes.filter(\.1).map(\.0)
+    }
+
+    private static func audit(
+        _ changed: [String], of new: QueueFigures, _ queue: String, by author: String, _ node: NodeContext
+    ) {
+        node.audit("queues/" + queue, by: author) { json in
+            json.member("changed", texts: changed)
+            json.member("paused", new.isPaused)
+            new.setup?.rules.write(to: &json)
         }
     }
 

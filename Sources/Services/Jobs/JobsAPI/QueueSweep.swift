@@ -1,3 +1,4 @@
+import Host
 import JobEngine
 import Reactor
 import Web
@@ -7,9 +8,12 @@ import Web
 
 extension JobExchange {
     func purge(_ queue: String, states: [JobState]) {
+        let author = exchange.authorName
         perform {
             let end = exchange.loop.monotonicNow + time / 2
             var count = 0
+            // Also if a later step fails.
+            defer { if count > 0 { auditPurge(of: count, in: states, queue, by: author) } }
             var step: (count: Int, hasMore: Bool)
             repeat {
                 step = try await change(queue, .purge(queue: queue, states: states))
@@ -20,6 +24,13 @@ extension JobExchange {
                 json.member("jobs", count)
                 json.member("more", step.hasMore)
             }
+        }
+    }
+
+    private func auditPurge(of count: Int, in states: [JobState], _ queue: String, by author: String) {
+        node.audit("queues/" + queue, by: author) { json in
+            json.member("purged", count)
+            json.member("states", texts: states.map { "\($0)" })
         }
     }
 
