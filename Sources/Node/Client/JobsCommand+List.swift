@@ -171,7 +171,7 @@ enum JobText {
         return nil
     }
 
-    static func details(_ job: JSONValue) -> String {
+    static func details(_ job: JSONValue, hasAttempts: Bool = true) -> String {
         var rows: [[String]] = []
         let names = [
             "id", "queue", "type", "state", "priority", "enqueuedAt", "runAt", "readyAt", "expiresAt", "finishedAt",
@@ -189,7 +189,7 @@ enum JobText {
             }
             rows.append(["children", counts.joined(separator: ", ")])
         }
-        guard var attempts = job.member("attempts")?.elements else { return Terminal.table(rows) }
+        guard hasAttempts, var attempts = job.member("attempts")?.elements else { return Terminal.table(rows) }
         while let attempt = attempts.next() {
             let words = ["outcome", "startedAt", "worker"].compactMap { attempt.member($0)?.string }
             rows.append([

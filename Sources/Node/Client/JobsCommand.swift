@@ -157,7 +157,7 @@ extension JobsCommand {
 
     struct Show: ParsableCommand {
         static let configuration = CommandConfiguration(
-            abstract: "Show a job, its attempts and its steps.",
+            abstract: "Show a job with its attempts, or with its steps and where they failed.",
             discussion: """
                 EXAMPLES
                   tribe jobs show 019b4c2f8a100003
@@ -197,10 +197,9 @@ extension JobsCommand {
                 return Terminal.print(json: Array(job[..<end]) + [UInt8(ascii: ",")] + steps.dropFirst())
             }
             let document = try JSONDocument(job, limits: .payloads)
-            HostProcess.writeToStandardOutput(JobText.details(document.root))
-            guard let steps else { return }
+            guard let steps else { return HostProcess.writeToStandardOutput(JobText.details(document.root)) }
             let list = try JSONDocument(steps, limits: .payloads)
-            HostProcess.writeToStandardOutput(StepText.table(list.root, of: document.root))
+            HostProcess.writeToStandardOutput(StepText.details(list.root, of: document.root))
         }
     }
 

@@ -8,18 +8,13 @@ enum StepText {
         answer.status == 404 || answer.hasProblem(.upgradePending)
     }
 
-    /// Empty if there are no steps.
-    static func table(_ list: JSONValue, of job: JSONValue) -> String {
-        guard var steps = list.member("steps")?.elements, steps.count > 0 else { return "" }
-        var rows = [["STEP", "STATE", "AT", "RESULT"]]
-        while let step = steps.next() {
-            let cells = ["name", "state", "at"].map { Terminal.plain(step.member($0)?.string ?? "") }
-            let outcome = [step.member("event")?.string, step.member("result")?.sourceText].compactMap(\.self)
-            rows.append(cells + [Terminal.printable(outcome.joined(separator: " "))])
-        }
+    /// A job for `tribe jobs show`. One with steps shows its workflow in place of its attempts.
+    static func details(_ list: JSONValue, of job: JSONValue) -> String {
+        let workflow = Workflow(list, of: job)
+        guard !workflow.rows.isEmpty else { return JobText.details(job) }
         let deadline = job.member("runAt")?.string ?? ""
         let wait = openWait(in: list, of: job).map { "\nwaits for \($0), \(timeLeft(until: deadline)) left\n" }
-        return "\n" + Terminal.table(rows) + (wait ?? "")
+        return JobText.details(job, hasAttempts: false) + "\n" + workflow.text + (wait ?? "")
     }
 
     /// The name or the events of the wait on which the job is parked.
@@ -33,7 +28,7 @@ enum StepText {
         return found
     }
 
-    private static func awaited(by step: JSONValue) -> String {
+    static func awaited(by step: JSONValue) -> String {
         if step.member("children")?.boolean == true { return "its children" }
         guard var events = step.member("on")?.elements else { return Terminal.plain(step.member("name")?.string ?? "") }
         var names: [String] = []
@@ -41,9 +36,13 @@ enum StepText {
         return Terminal.plain(names.joined(separator: " or "))
     }
 
-    private static func timeLeft(until deadline: String) -> String {
+    static func millisecondsLeft(until deadline: String) -> UInt64 {
         let end = (try? Timestamp(rfc3339: deadline.utf8.span)).map { UInt64(clamping: $0.milliseconds) } ?? 0
-        let seconds = (end - min(end, WallClock.microseconds / 1_000)) / 1_000
+        return end - min(end, WallClock.microseconds / 1_000)
+    }
+
+    private static func timeLeft(until deadline: String) -> String {
+        let seconds = millisecondsLeft(until: deadline) / 1_000
         let units: [(seconds: UInt64, name: String)] = [(86_400, "day"), (3_600, "hour"), (60, "minute")]
         let unit = units.first { $0.seconds <= seconds } ?? (1, "second")
         let count = (seconds + unit.seconds / 2) / unit.seconds
