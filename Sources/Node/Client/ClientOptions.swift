@@ -78,6 +78,7 @@ package struct CommandFailure: Error {
     package let message: String
     /// The node has answered with a server error, so further requests are likely to fail too.
     let isOutage: Bool
+    var refused: [RefusedValue] = []
 
     package init(kind: Kind, message: String, isOutage: Bool = false) {
         self.kind = kind
@@ -98,7 +99,7 @@ extension ParsableCommand {
         do {
             try body()
         } catch let failure as CommandFailure {
-            throw failure.report()
+            throw failure.namingOptions(among: CommandLine.arguments).report()
         }
     }
 }

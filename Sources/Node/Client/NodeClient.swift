@@ -95,18 +95,21 @@ package struct NodeClient {
         }
         let words = document.root.member("detail")?.string ?? document.root.member("error")?.string ?? "no reason given"
         let code = document.root.member("code")?.string.map { " \($0)" } ?? ""
-        let faults = faults(in: document.root).map { "\n  \($0)" }.joined()
-        return CommandFailure(
+        let refused = refusedValues(in: document.root)
+        let faults = refused.map { "\n  " + ($0.place.isEmpty ? "" : "\($0.place): ") + $0.detail }.joined()
+        var failure = CommandFailure(
             kind: kind, message: "\(response.status)\(code): \(words)\(hint)\(faults)", isOutage: isOutage)
+        if response.status == 422 { failure.refused = refused }
+        return failure
     }
 
     /// Each thing that is wrong with the request: `ttl: More than 0 and at most 36500d.`
-    private static func faults(in problem: JSONValue) -> [String] {
+    private static func refusedValues(in problem: JSONValue) -> [RefusedValue] {
         guard var elements = problem.member("errors")?.elements else { return [] }
-        var faults: [String] = []
+        var faults: [RefusedValue] = []
         while let fault = elements.next() {
             let place = ["parameter", "header", "pointer"].compactMap { fault.member($0)?.string }.first ?? ""
-            faults.append((place.isEmpty ? "" : "\(place): ") + (fault.member("detail")?.string ?? ""))
+            faults.append(RefusedValue(place: place, detail: fault.member("detail")?.string ?? ""))
         }
         return faults
     }

@@ -6,7 +6,8 @@ extension QueuesCommand {
         static let configuration = CommandConfiguration(
             abstract: "Delete jobs of a queue.",
             discussion: """
-                Deletes all unfinished jobs that no worker has, or only those in the given --state. Asks for \
+                Deletes all unfinished jobs that no worker has, or only those in the given --state. A held job \
+                becomes ready when the one before it goes, so --state ready deletes held jobs too. Asks for \
                 confirmation unless --yes is given.
 
                 EXAMPLES
@@ -28,7 +29,7 @@ extension QueuesCommand {
 
         func run() throws {
             try reportingFailures {
-                guard yes || Terminal.confirmOrAskForYes("Delete jobs of the queue '\(name)'?") else {
+                guard try yes ? true : Terminal.confirmOrAskForYes(question()) else {
                     throw CommandFailure(kind: .negative, message: "nothing was deleted")
                 }
                 var json = JSONWriter()
@@ -39,14 +40,28 @@ extension QueuesCommand {
                 try QueuesCommand.sweep(name, "purge", json.bytes, options, what: "deleted")
             }
         }
+
+        /// Counts the jobs of each state that will go.
+        private func question() throws -> String {
+            let answer = try options.client().request("GET", "/v1/queues/" + NodeClient.percentEncoded(name))
+            let document = try JSONDocument(answer.body)
+            let asked = states.isEmpty ? ["scheduled", "ready", "retrying"] : states.map(JobText.state(named:))
+            let all = Set(asked + (asked.contains("ready") ? ["held"] : [])).sorted()
+            let counts = all.map { (state: $0, jobs: document.root.member("counts")?.member($0)?.int64 ?? 0) }
+            let total = counts.reduce(0) { $0 + $1.jobs }
+            let parts = counts.filter { $0.jobs > 0 }.map { "\($0.jobs) \($0.state)" }.joined(separator: ", ")
+            let jobs = total == 1 ? "1 job" : "\(total) jobs"
+            return "Delete \(jobs) of the queue '\(name)'" + (parts.isEmpty ? "?" : " (\(parts))?")
+        }
     }
 
     struct Delete: ParsableCommand {
         static let configuration = CommandConfiguration(
             abstract: "Delete an empty queue and its settings.",
             discussion: """
-                Refused while the queue has a job in any state, a schedule or a live key. The next enqueue creates it \
-                anew.
+                Refused while the queue has a schedule or a job, even a finished one. It is also refused until the \
+                idempotency keys of its jobs have expired, after 24 hours by default, and their unique windows too. \
+                The next enqueue creates the queue anew.
 
                 EXAMPLES
                   tribe queues delete mial

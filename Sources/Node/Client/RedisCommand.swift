@@ -36,10 +36,19 @@ package struct RedisCommand: ParsableCommand {
         if words.first == "--help" || words.first == "-h" { throw CleanExit.helpRequest(Self.self) }
         if command.isEmpty { throw ValidationError("which command? For example: tribe redis GET greeting") }
         if let database, !(0...15).contains(database) { throw ValidationError("-n: a database from 0 to 15") }
-        // Taken as a key, it would send the command to the wrong cluster.
-        if words.first != "--", words.contains(where: { $0 == "--url" || $0.hasPrefix("--url=") }) {
-            throw ValidationError("put --url before the command. To send it as a word, put -- before the command")
+        if let option = misplacedOption {
+            throw ValidationError("put \(option) before the command. To send it as a word, put -- before the command")
         }
+    }
+
+    /// Taken as a key, such an option would send the command to the wrong cluster or database.
+    private var misplacedOption: String? {
+        guard words.first != "--" else { return nil }
+        let long = ["--url", "--database"].first { name in words.contains { $0 == name || $0.hasPrefix(name + "=") } }
+        // `-n` alone is likely enough as a value.
+        let endsWithShort =
+            words.dropLast().last == "-n" && words.last.flatMap { Int($0) }.map((0...15).contains) == true
+        return long ?? (endsWithShort ? "-n" : nil)
     }
 
     private var command: ArraySlice<String> { words.dropFirst(words.first == "--" ? 1 : 0) }

@@ -90,6 +90,10 @@ struct TokenOptions: ParsableArguments {
             return role
         }
         guard burst == nil || rate != nil else { throw ValidationError("--burst needs --rate") }
+        for case (let option, let value?) in [("--rate", rate), ("--burst", burst)]
+        where !(1...RateLimit.max).contains(value) {
+            throw ValidationError("\(option) must be 1 to \(RateLimit.max)")
+        }
         let start = database.flatMap { DatabaseID(exactly: $0) }
         guard database == nil || start != nil else { throw ValidationError("--database must be 0 to 15") }
         let limit = rate.map { rate in RateLimit(perSecond: rate, burst: burst ?? min(rate, RateLimit.max / 2) * 2) }
