@@ -72,7 +72,7 @@ package enum Terminal {
     package static let columns = 80
 
     /// `label` and behind it the text, broken between words so that it fits.
-    static func wrapped(_ text: String, label: String) -> String {
+    static func wrapped(_ text: String, label: String, columns: Int = Terminal.columns) -> String {
         let indent = String(repeating: " ", count: label.count)
         var lines = [String]()
         var line = label

@@ -1,17 +1,19 @@
+import Host
 import Reactor
 
-/// Formats `GET /v1/metrics/figures` for one terminal screen. If space is short, lists are cut before issues.
+/// Formats `GET /v1/metrics/figures` for one terminal screen. If space is short, lists are cut before concerns.
 struct TopScreen {
     private let header: String
-    private let issues: [String]
+    private let concerns: [Concern]
     private let application: [[String]]
     private let nodes: [[String]]
     private let queues: [[String]]
     private let breakers: [[String]]
 
-    init(_ root: JSONValue) {
-        header = Self.header(root)
-        issues = Self.issues(root)
+    /// - Parameter ofStatus: the concerns of the status, for a node of 0.9.0, whose document has only its health.
+    init(_ root: JSONValue, ofStatus: [Concern] = []) {
+        concerns = [Concern](in: root) ?? Self.healthIssues(root) + ofStatus
+        header = Self.header(root, areConcernsHarmless: concerns.areHarmless)
         application = Self.application(root)
         nodes = Self.nodes(root)
         queues = Self.queues(root)
@@ -20,7 +22,7 @@ struct TopScreen {
 
     /// At most `lines` lines of at most `columns` characters.
     func text(columns: Int, lines: Int) -> String {
-        var text = [header, ""] + (issues.isEmpty ? ["Nothing needs attention."] : issues)
+        var text = [header, ""] + concernLines(columns: columns, room: lines - 2)
         text += [""] + Self.table(application)
         for rows in [nodes, queues, breakers] where rows.count > 1 {
             let room = lines - text.count - 1
@@ -28,6 +30,28 @@ struct TopScreen {
             text += [""] + Self.table(Array(rows.prefix(room)))
         }
         return text.prefix(lines).map { Self.cut($0, to: columns) }.joined(separator: "\n") + "\n"
+    }
+
+    /// If space is short, the remedies go first, then the ends of long texts, and then the least severe concerns.
+    private func concernLines(columns: Int, room: Int) -> [String] {
+        let calm = concerns.areHarmless ? ["Nothing needs attention."] : []
+        let texts = concerns.map { concern in
+            let (label, colour): (String, Terminal.Colour?) =
+                switch concern.severity {
+                case .critical: ("!! ", .red)
+                case .warning: ("!  ", .yellow)
+                case .unknown: ("?  ", nil)
+                case .note: ("note: ", nil)
+                }
+            return concern.textLines(label: label, colour: colour, columns: columns)
+        }
+        let full = zip(texts, concerns).flatMap { $0 + $1.remedyLines(indent: 3, columns: columns) }
+        let short = texts.compactMap(\.first)
+        if let fitting = [full, Array(texts.joined()), short].first(where: { calm.count + $0.count <= room }) {
+            return calm + fitting
+        }
+        let shown = max(0, room - calm.count - 1)
+        return calm + short.prefix(shown) + ["and \(short.count - shown) more: see tribe status"]
     }
 
     private static func table(_ rows: [[String]]) -> [String] {
@@ -66,23 +90,26 @@ struct TopScreen {
     private static func number(_ name: String, of value: JSONValue?) -> Double { value?.member(name)?.double ?? 0 }
     private static func count(_ name: String, of value: JSONValue?) -> String { "\(Int(number(name, of: value)))" }
 
-    private static func header(_ root: JSONValue) -> String {
+    private static func header(_ root: JSONValue, areConcernsHarmless: Bool) -> String {
         let health = root.member("health")
         let status = text("status", of: health)
-        let colour: Terminal.Colour = status == "healthy" ? .green : status == "degraded" ? .yellow : .red
+        let isWell = status == "healthy" && areConcernsHarmless
+        let colour: Terminal.Colour = isWell ? .green : status == "unhealthy" ? .red : .yellow
+        let caveat = status == "healthy" && !isWell ? " with warnings" : ""
         let time = text("time", of: root).split(separator: "T").last?.prefix(8) ?? ""
-        let verdict = Terminal.coloured("\(status), \(count("score", of: health)) of 100", colour)
+        let verdict = Terminal.coloured("\(status)\(caveat), \(count("score", of: health)) of 100", colour)
         return "\(text("cluster", of: root)) is \(verdict), says \(text("node", of: root)) at \(time) UTC"
     }
 
-    private static func issues(_ root: JSONValue) -> [String] {
-        guard let health = root.member("health") else { return [] }
-        return rows(health, "issues") { issue in
-            let isFailing = issue.member("state")?.string == "failing" || issue.member("severity")?.string == "critical"
-            return [
-                Terminal.coloured((isFailing ? "!! " : "!  ") + text("text", of: issue), isFailing ? .red : .yellow)
-            ]
-        }.map { $0[0] }
+    private static func healthIssues(_ root: JSONValue) -> [Concern] {
+        var issues = root.member("health")?.member("issues")?.elements
+        var concerns: [Concern] = []
+        while let issue = issues?.next() {
+            guard var concern = Concern(issue) else { continue }
+            if issue.member("state")?.string == "failing" { concern.severity = .critical }
+            concerns.append(concern)
+        }
+        return concerns
     }
 
     private static func application(_ root: JSONValue) -> [[String]] {

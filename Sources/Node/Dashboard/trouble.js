@@ -1,12 +1,14 @@
-// What needs attention, from the health checks and from the cluster's status, and where to look at it.
+// How the page shows the node's list of concerns, and where to look at each.
 
 import { query, segment } from './api.js'
+import { h } from './dom.js'
 import { live } from './live.js'
 
 /**
- * @typedef {{ check: string, severity: string, text: string, rule?: string, subject?: string }} Issue
+ * @typedef {{ check?: string, severity: string, text: string, rule?: string, subject?: string }} Issue
+ * @typedef {Issue & { remedy?: string, degrades: boolean }} Concern Only those of a health check have `check`.
  * @typedef {{ href: string, advice: string }} Place
- * @typedef {{ text: string, tone: 'warn' | 'bad', place?: Place }} Trouble
+ * @typedef {Concern & { tone: string, place?: Place }} Shown
  */
 
 /** @type {Record<string, Place>} */
@@ -41,7 +43,7 @@ export const isAboutJobs = ({ check, rule = '' }) => check === 'jobs' || rule.in
 
 /** @type {(issue: Issue) => Place | undefined} */
 function placeOf(issue) {
-  if (!isAboutJobs(issue)) return placesByCheck[issue.check]
+  if (!isAboutJobs(issue)) return placesByCheck[issue.check ?? 'cluster']
 
   // Beyond 100 queues, a node reports the rest under one name.
   const queue = issue.subject === '(others)' ? null : issue.subject
@@ -58,40 +60,34 @@ export const toneOf = (...checks) =>
     ? 'bad'
     : 'warn'
 
-/** Until the status has answered or failed, nobody knows whether all is well. */
-export const isStatusPending = () => !live.status?.data && !live.status?.problem
-
 /** The node's refusal of a token without the role read. Such a token gets no live figures. */
 export const readRefusal = () => (live.status?.problem?.code === 'forbidden' ? live.status.problem : null)
 
-/** A single node also warns of calls that a cluster would refuse. As in `tribe status`, it is still well. */
-function risksOf({ nodes = [], warnings = [] }) {
-  if (nodes.length !== 1) return warnings
-  const [{ id, figures }] = nodes
-  return (figures?.warnings ?? []).map((text) => `${id} ${text}`)
-}
-
-/** What `tribe status` reports beyond the health checks. It changes neither the score nor any alert. */
-export function statusFindings() {
-  const { data, problem } = live.status ?? {}
-  if (problem) return [`the cluster's status is unknown: ${problem.message}`]
-
-  // A lost node has several issues in the status, and the health checks already name it.
-  const isReported = live.now.health.issues.some(({ check }) => check === 'nodes' || check === 'cluster')
-  return [...(isReported ? [] : (data?.issues ?? [])), ...risksOf(data ?? {})]
-}
-
 /** Capitalises a sentence, unless it begins with the name of a node. @param {string} text */
-export const capital = (text) =>
-  live.now?.members.some(({ id }) => text.startsWith(`${id} `)) ? text : text.charAt(0).toUpperCase() + text.slice(1)
+const capital = (text) =>
+  live.now?.members.some(({ id }) => text.startsWith(`${id} `) || text.startsWith(`${id}:`))
+    ? text
+    : text.charAt(0).toUpperCase() + text.slice(1)
 
-/** Everything that needs attention, worst first. The health issues include alerts. @returns {Trouble[]} */
-export function troubles() {
-  const issues = live.now.health.issues.map((issue) => ({
-    text: capital(issue.text),
-    tone: issue.severity === 'warning' ? 'warn' : 'bad',
-    place: placeOf(issue)
+const tones = { critical: 'bad', warning: 'warn', unknown: 'idle', note: 'good' }
+
+/**
+ * The node's list of concerns, worst first, as the page shows them.
+ * @param {{ concerns?: Concern[] }} document The live document, or the cluster's status.
+ * @returns {Shown[]}
+ */
+export const concernsOf = ({ concerns = [] }) =>
+  concerns.map((concern) => ({
+    ...concern,
+    text: capital(concern.text),
+    tone: tones[concern.severity] ?? 'warn',
+    place: placeOf(concern)
   }))
-  const findings = statusFindings().map((text) => ({ text: capital(text), tone: 'warn', place: views.cluster }))
-  return [...issues, ...findings].sort((a, b) => (b.tone === 'bad') - (a.tone === 'bad'))
-}
+
+/** Whether it is a trouble, rather than a note or something that is not known yet. @param {Concern} concern */
+export const needsAttention = ({ severity }) => severity !== 'note' && severity !== 'unknown'
+
+/** What to do about a concern. Commands stand between backticks. @param {Concern} concern */
+export const remedyOf = ({ remedy }) =>
+  remedy &&
+  h.small({ class: 'remedy' }, 'To do: ', remedy.split('`').map((part, index) => (index % 2 ? h.code(part) : part)))

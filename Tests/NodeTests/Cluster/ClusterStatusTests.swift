@@ -23,7 +23,7 @@ private func status(_ view: ClusterView, _ change: (inout [NodeID: NodeFigures])
 
 private func text(_ status: ClusterStatus) -> [UInt8] {
     var json = JSONWriter()
-    status.write(to: &json)
+    status.write(status.concerns, to: &json)
     return json.bytes
 }
 

@@ -19,9 +19,9 @@ struct FindingTests {
         let rows = Trouble.all.filter { effects.contains($0.effect) }.map { trouble in
             let start = trouble.example ?? String(trouble.text.prefix { $0 != ":" })
             let conditions = trouble.conditions.map { "`\($0.rawValue)`" }.joined(separator: ", ")
-            return "| \(start) | \(conditions) | \(trouble.note) |\n"
+            return "| \(start) | \(conditions) | \(trouble.remedy) |\n"
         }
-        return "| it says | condition | notes |\n|---|---|---|\n" + rows.joined()
+        return "| it says | condition | what to do |\n|---|---|---|\n" + rows.joined()
     }
 
     @Test func aDetailStaysTextEvenIfItLooksLikeAGap() {

@@ -21,7 +21,7 @@ enum CommandLineManual {
 
         <!-- Generated from the program's help texts: TRIBE_WRITE_MANUAL=1 swift test --filter CommandLineManual -->
 
-        `tribe help cache set` prints the help of a command, with examples.
+        `tribe help cache set` prints the help of one command.
 
         Results go to standard output, messages to standard error. `NO_COLOR` turns colours off.
 
@@ -64,12 +64,13 @@ enum CommandLineManual {
             let explanation = subcommand.paragraphs.joined(separator: " ")
             items.append("- **`\(subcommand.usage)\(repeated.joined())`** \(explanation)")
             items += subcommand.options.filter { !explained.contains($0) }.map { "  - `\($0.usage)` \($0.text)" }
+            items += subcommand.examples.map { $0.isEmpty ? "" : "  " + $0 }
             explained.formUnion(subcommand.options)
         }
         let lines =
             ["", "## tribe \(command.usage)", "", command.paragraphs.joined(separator: "\n\n")]
-            + (items.isEmpty ? [] : [""] + items)
-        return lines.joined(separator: "\n") + "\n"
+            + command.examples.dropLast() + (items.isEmpty ? [] : [""] + items)
+        return "\n" + lines.joined(separator: "\n").trimmingCharacters(in: .newlines) + "\n"
     }
 
     /// The parts of ArgumentParser's help dump that the manual needs.
@@ -89,6 +90,14 @@ enum CommandLineManual {
                     return argument.isOptional ? "[\(value)]" : value
                 }
                 return ([commandName] + values).joined(separator: " ")
+            }
+
+            /// As a code block between empty lines.
+            var examples: [String] {
+                let parts = (discussion ?? "").split(separator: "EXAMPLES\n", omittingEmptySubsequences: false)
+                guard parts.count > 1 else { return [] }
+                let lines = parts[1].split(separator: "\n").prefix { $0.hasPrefix("  ") }
+                return ["", "```"] + lines.map { String($0.dropFirst(2)) } + ["```", ""]
             }
 
             /// Without the examples.

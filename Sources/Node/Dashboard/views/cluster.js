@@ -6,7 +6,7 @@ import { ago, bytes, count, exact, full, milliseconds, percent, plural, span } f
 import { live, line, Resource, timeline } from '../live.js'
 import { plot, tableSwitch } from '../plot.js'
 import { ask, attempt, button, empty, figure, meter, problem, section, shape, state, table } from '../parts.js'
-import { capital, statusFindings, toneOf } from '../trouble.js'
+import { concernsOf, needsAttention, remedyOf } from '../trouble.js'
 import { memoryMeter, nodeState } from './overview.js'
 
 let status = null
@@ -18,10 +18,10 @@ let listeners = null
 
 export const cluster = {
   title: 'Cluster',
-  trouble: () => [
-    live.now.members.filter((member) => member.state !== 'alive' || !member.answers).length + statusFindings().length,
-    toneOf('nodes')
-  ],
+  trouble() {
+    const found = concernsOf(live.now).filter(isOfCluster).filter(needsAttention)
+    return [found.length, found[0]?.tone]
+  },
   open() {
     let placement = null
     let formerDown = null
@@ -55,8 +55,7 @@ export const cluster = {
       problem(status.problem),
       found
         ? [
-            issues(found),
-            warnings(found),
+            concerns(found),
             live.now && backup(live.now),
             listeners.data > 0 && liveEvents(listeners.data),
             h.div({ class: 'nodes' }, downFirst(found.nodes).map(node)),
@@ -77,23 +76,28 @@ async function countListeners(signal) {
 const liveEvents = (total) =>
   section('Live events', { key: 'events' }, h.p({ class: 'headline listeners' }, plural(total, 'listener')))
 
-/** These issues are only text, so the list as a whole gets the tone of the worst. */
-const issues = ({ issues: found }) =>
-  found.length > 0 &&
-  h.div(
-    { class: 'issues card' },
-    state(toneOf('nodes', 'cluster', 'jobs'), 'The cluster needs attention'),
-    h.ul(found.map((issue) => h.li({ key: issue }, issue)))
-  )
+/** The other concerns have views of their own. */
+const isOfCluster = ({ check }) => [undefined, 'nodes', 'cluster', 'memory'].includes(check)
 
-/** @param {{ warnings?: string[] }} status */
-const warnings = ({ warnings: found = [] }) =>
-  found.length > 0 &&
-  h.div(
-    { class: 'issues warnings card', key: 'warnings' },
-    state('warn', plural(found.length, 'warning')),
-    h.ul(found.map((warning) => h.li({ key: warning }, capital(warning))))
-  )
+/** @param {object} status */
+function concerns(status) {
+  const all = concernsOf(status).filter(isOfCluster)
+  const card = (found, kind, title) =>
+    found.length > 0 &&
+    h.div(
+      { class: `issues ${kind} card`, key: kind },
+      state(found[0].tone, title),
+      h.ul(found.map((concern) => h.li({ key: concern.text }, concern.text, remedyOf(concern))))
+    )
+  const issues = all.filter(({ degrades }) => degrades)
+  const warnings = all.filter((concern) => !concern.degrades && needsAttention(concern))
+  const notes = all.filter((concern) => !needsAttention(concern))
+  return [
+    card(issues, 'degraded', 'The cluster needs attention'),
+    card(warnings, 'warnings', plural(warnings.length, 'warning')),
+    card(notes, 'notes', plural(notes.length, 'note'))
+  ]
+}
 
 /** Without this, the other nodes would seem to have no copy. @param {{ nodes: object[] }} status */
 const durableNote = ({ nodes }) =>

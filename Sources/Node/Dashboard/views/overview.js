@@ -6,7 +6,7 @@ import { bytes, count, exact, milliseconds, percent, plural, span } from '../for
 import { endedAlerts, firingIn, lastMinute, live, line, Past, perMinute } from '../live.js'
 import { plot, shadeLegend, tableSwitch } from '../plot.js'
 import { empty, meter, problem, rangeSelector, section, shape, share, state, stateIn, table } from '../parts.js'
-import { isStatusPending, readRefusal, troubles } from '../trouble.js'
+import { concernsOf, needsAttention, readRefusal, remedyOf } from '../trouble.js'
 import { errorList, loadErrors } from './errors.js'
 
 const numbers = ['No', 'One', 'Two', 'Three', 'Four', 'Five', 'Six', 'Seven', 'Eight', 'Nine']
@@ -28,8 +28,8 @@ export const overview = {
     }
   },
   trouble: () => {
-    const found = troubles()
-    return [found.length, found[0]?.tone ?? (isStatusPending() ? 'idle' : 'good')]
+    const all = concernsOf(live.now)
+    return [all.filter(needsAttention).length, all[0]?.tone ?? 'good']
   },
   draw() {
     const { now } = live
@@ -54,9 +54,11 @@ const noVerdict = (title) => h.section({ class: 'verdict idle', 'aria-label': 'H
 
 function verdict(now) {
   if (live.link === 'lost') return noVerdict('Health is unknown')
-  const found = troubles()
-  if (found.length === 0 && isStatusPending()) return noVerdict('Checking the cluster…')
+  const all = concernsOf(now)
+  if (all[0]?.severity === 'unknown') return noVerdict('Checking the cluster…')
 
+  const found = all.filter(needsAttention)
+  const others = all.filter((concern) => !needsAttention(concern))
   const tone = found[0]?.tone ?? 'good'
   const link = ({ place }) => place && h.a({ href: place.href }, place.advice)
   const isList = found.length > 1 || found[0]?.text.length > headingMax
@@ -70,8 +72,10 @@ function verdict(now) {
     h.h1(title),
     h.p({ class: 'score' }, h.b(now.health.score), ' of 100'),
     found.length === 0 && h.p('Nothing needs attention.'),
-    found.length === 1 && !isList && h.p(link(found[0])),
-    isList && h.ul(found.map((item) => h.li({ key: item.text }, state(item.tone, item.text), link(item)))),
+    found.length === 1 && !isList && h.p(link(found[0]), remedyOf(found[0])),
+    isList &&
+      h.ul(found.map((item) => h.li({ key: item.text }, state(item.tone, item.text), link(item), remedyOf(item)))),
+    others.map((item) => h.p({ class: 'aside', key: item.text }, item.text, remedyOf(item))),
     lastDay(now)
   )
 }

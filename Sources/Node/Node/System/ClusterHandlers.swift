@@ -1,5 +1,6 @@
 import Cluster
 import Host
+import MetricsAPI
 import Reactor
 import Web
 
@@ -31,11 +32,10 @@ enum ClusterHandlers {
 
     /// Asks all members on the first loop.
     static let status: APIRoute.Handler = { service, exchange, _ in
-        let first = service.node.group.loops[0]
-        exchange.perform {
-            let status = await first.call { await LoopParts.of(first).nodeCluster.status() }
+        exchange.perform { [node = service.node] in
+            let (status, concerns) = await Metrics.of(node).survey()
             var json = JSONWriter()
-            status.write(to: &json)
+            status.write(concerns, to: &json)
             exchange.answer(json: json.span)
         }
     }

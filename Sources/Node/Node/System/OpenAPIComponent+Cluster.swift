@@ -1,3 +1,4 @@
+import Host
 import Web
 
 // The response schemas of the cluster routes.
@@ -81,6 +82,7 @@ extension OpenAPIComponent {
         .required("issues", .array(.string), "Human-readable reasons why it is degraded."),
         .optional("warnings", .array(.string), "Data at risk, and uses of a single node that a cluster would refuse."),
         .optional("notes", .array(.string), "What is good to know, such as an upgrade that is not finished."),
+        Concern.schemaMember,
         .required("nodes", .array(.component(.nodeStatus)), "All nodes in the roster, by id."),
         .required("missing", .array(.string), "Nodes that did not answer in time."),
         .optional("departing", .array(.string), "Nodes that were removed from the roster, and are still handing over."),

@@ -9,6 +9,8 @@ extension CacheService {
     private static let lossNoticeTime = 3_600
     /// Versions that are this far ahead of the wall clock cause a warning.
     private static let versionLeadMax = Interval.minutes(1)
+    /// With eviction off, the node warns beyond this share of its budget.
+    private static let fullWarningPercent = 90
 
     package var findings: [Finding] {
         var findings: [Finding] = []
@@ -19,8 +21,16 @@ extension CacheService {
         if let recentLoss { findings.append(recentLoss) }
         if case let count = replication.orphanCount, count > 0 { findings.append(Finding(.copiesAway, "\(count)")) }
         if isKeptNearlyFull { findings.append(Finding(.keptMemoryFull, "\(MemoryLimits.keptWarningPercent)")) }
+        if isFullWithoutEviction { findings.append(Finding(.cacheFull, "\(Self.fullWarningPercent)")) }
         if let versionsAheadUntil { findings.append(Finding(.versionsAhead, versionsAheadUntil.rfc3339.text)) }
         return findings + durableFindings
+    }
+
+    /// `CONFIG SET` changes the policy too, so the settings do not tell.
+    private var isFullWithoutEviction: Bool {
+        let account = directory.account
+        return LoopParts.of(loop).node.live.eviction == .refuse
+            && account.used > account.budget / 100 * Self.fullWarningPercent
     }
 
     private var isKeptNearlyFull: Bool {

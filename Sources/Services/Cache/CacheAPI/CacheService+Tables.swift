@@ -47,7 +47,7 @@ extension CacheService {
             "cache.memory", \.memory, .size(NodeSettings.memoryMin...NodeSettings.memoryMax, share: true), .live,
             default: "25% of the machine's or control group's memory",
             "Memory for the cache, overhead included: a size, or a share such as `50%`. A running node can raise it to "
-                + "about twice its first value."),
+                + "1.9 times its first value, or to 975MiB if that is more."),
         Setting(
             "cache.eviction", \.eviction, .word([("evict", .evict), ("refuse", .refuse)]), .live,
             "What happens when the cache is full: evict the entries that are read least, or refuse new ones."),

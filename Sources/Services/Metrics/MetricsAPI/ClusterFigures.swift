@@ -26,8 +26,8 @@ struct ClusterFigures: Sendable {
     /// The values of each metric, merged as its family says. Those of applications are among them.
     var families: [MetricFamily] = []
     var details: [AlertDetail] = []
-    /// Descriptions of the cluster problems that this node sees.
-    let conditions: [String]
+    /// The cluster problems that this node sees, with their descriptions.
+    let conditions: [(ClusterCondition, String)]
 
     /// How long members have to answer.
     static let answerTime = Interval.milliseconds(300)
@@ -70,7 +70,7 @@ struct ClusterFigures: Sendable {
 
 extension ClusterFigures {
     init(of snapshot: ClusterSnapshot, own: NodeReport, others: [NodeID: NodeReport], now: WallTime) {
-        conditions = snapshot.conditions.map(\.1)
+        conditions = snapshot.conditions
         var reports = others
         reports[snapshot.own.id] = own
         missing = snapshot.members.map(\.id).filter { reports[$0] == nil }.sorted()

@@ -1,4 +1,5 @@
 import Cluster
+import Host
 import MetricsEngine
 import Reactor
 import Web
@@ -13,18 +14,31 @@ struct Health: Equatable, Sendable {
     /// One thing that is wrong.
     struct Issue: Equatable, Sendable {
         /// In plain words, for people.
-        let text: String
+        let symptom: String
+        /// Whether `tribe status` has the cause, to which `/api/health` then points.
+        var pointsToStatus = false
+        var remedy: String?
+        /// Set if the status may report the same thing.
+        var topic: Concern.Topic?
         var severity = AlertRule.Severity.warning
         /// The alert rule that reports the same trouble, so that it is listed once and has one severity.
         var rule: String?
         /// The node, queue or breaker that it is about.
         var subject: String?
 
-        init(_ text: String, rule: String? = nil, subject: String? = nil) {
-            self.text = text
+        init(
+            _ symptom: String, rule: String? = nil, subject: String? = nil, topic: Concern.Topic? = nil,
+            pointsToStatus: Bool = false, remedy: String? = nil
+        ) {
+            self.symptom = symptom
             self.rule = rule
             self.subject = subject
+            self.topic = topic
+            self.pointsToStatus = pointsToStatus
+            self.remedy = remedy
         }
+
+        var text: String { pointsToStatus ? symptom + ": see tribe status" : symptom }
 
         func isReported(by alert: Alert) -> Bool {
             let labels = alert.key.labels
@@ -94,10 +108,24 @@ struct Health: Equatable, Sendable {
         }
         let values = alert.key.labels.map(\.value)
         let text = values.isEmpty ? alert.summary : "\(alert.summary): \(values.joined(separator: ", "))"
-        var issue = Issue(text, rule: alert.key.rule, subject: values.first)
+        var issue = Issue(
+            text, rule: alert.key.rule, subject: values.first, topic: Self.topic(of: alert),
+            remedy: "the alert \(alert.key.rule) ends with its cause. `tribe alerts silence` mutes it meanwhile")
         issue.severity = alert.severity
         // After a split, both sides have the same alert for a while.
         if !isListed, !alerts.issues.contains(issue) { alerts.issues.append(issue) }
+    }
+
+    /// Some of the default rules report what the status says in more detail.
+    private static func topic(of alert: Alert) -> Concern.Topic? {
+        let labels = alert.key.labels
+        return switch alert.key.rule {
+        case "member-unreachable": labels.first.map { .absence(node: $0.value) }
+        case "needs-attention": labels.first { $0.name == "name" }.map { .condition($0.value) }
+        case "jobs-no-quorum": .jobMajority
+        case "jobs-quorum-at-risk": .jobCopies
+        default: nil
+        }
     }
 
     var score: Int {
@@ -122,12 +150,14 @@ extension Health {
     private static func nodes(_ figures: ClusterFigures) -> Check {
         var check = Check(name: "nodes")
         for id in figures.missing {
-            var issue = Issue("\(id) does not answer", rule: "member-unreachable", subject: id.text)
+            var issue = Issue(
+                "\(id) does not answer", rule: "member-unreachable", subject: id.text, topic: .absence(node: id.text))
             if figures.unreachable.contains(id) { issue.severity = .critical }
             check.warn(15, max: 30, issue)
         }
         if figures.missing.count > figures.nodes.count {
-            check.fail(60, Issue("more than half of the nodes do not answer"))
+            check.fail(
+                60, Issue("more than half of the nodes do not answer", remedy: "start them, or mend the network"))
         }
         return check
     }
@@ -135,7 +165,9 @@ extension Health {
     private static func memory(_ figures: ClusterFigures) -> Check {
         var check = Check(name: "memory")
         for (id, vitals) in figures.nodes.sorted(by: { $0.key < $1.key }) where vitals.memoryUsage > 0.9 {
-            let issue = Issue("\(id) uses \(percent(vitals.memoryUsage)) of its memory", rule: "memory")
+            let issue = Issue(
+                "\(id) uses \(percent(vitals.memoryUsage)) of its memory", rule: "memory",
+                remedy: "lower `cache.memory`, or give the server more (docs/memory.md#size-a-server)")
             if vitals.memoryUsage > 0.97 { check.fail(40, issue) } else { check.warn(15, max: 15, issue) }
         }
         return check
@@ -147,7 +179,9 @@ extension Health {
         let requests = figures.application.requests
         let rate = figures.application.errorRate
         guard requests.count >= 20, rate > 0.05 else { return check }
-        let issue = Issue("\(percent(rate)) of all requests fail", rule: "errors")
+        let issue = Issue(
+            "\(percent(rate)) of all requests fail", rule: "errors",
+            remedy: "the dashboard's Application view shows the routes and their errors")
         if rate > 0.5 { check.fail(60, issue) } else { check.warn(20, issue) }
         return check
     }
@@ -160,7 +194,9 @@ extension Health {
         let median = figures.application.durations.percentile(0.5)
         guard milliseconds > 1_000, count >= 100 || (count >= 3 && median > 1e6) else { return check }
         let seconds = (milliseconds / 100).rounded() / 10
-        let issue = Issue("requests take \(seconds) s on average", rule: "slow-responses")
+        let issue = Issue(
+            "requests take \(seconds) s on average", rule: "slow-responses",
+            remedy: "the dashboard's Application view shows the slow routes")
         if milliseconds > 5_000 { check.fail(40, issue) } else { check.warn(15, issue) }
         return check
     }
@@ -169,7 +205,14 @@ extension Health {
         var check = Check(name: "circuitBreakers")
         for sample in figures.families.samples(of: MetricName.breakerOpen) where sample.value.number > 0 {
             let name = sample.firstLabel
-            check.warn(10, max: 30, Issue("the circuit breaker \(name) is open", rule: "breaker-open", subject: name))
+            let awaitsTrial =
+                MetricFamily.value(
+                    MetricName.breakerState, ("name", name), ("state", "half_open"), in: figures.families) != nil
+            let text = "the circuit breaker \(name) " + (awaitsTrial ? "awaits a trial call" : "is open")
+            let remedy =
+                "it closes when calls succeed again. "
+                + "If you know that the service is back, run `tribe breakers reset \(name)`"
+            check.warn(10, max: 30, Issue(text, rule: "breaker-open", subject: name, remedy: remedy))
         }
         return check
     }
@@ -177,7 +220,10 @@ extension Health {
     private static func jobs(_ figures: ClusterFigures) -> Check {
         var check = Check(name: "jobs")
         for sample in figures.families.samples(of: MetricName.jobsPartitionsFailed) where sample.value.number > 0 {
-            check.warn(15, max: 15, Issue("a node has trouble with its job files or its disk: see tribe status"))
+            let issue = Issue(
+                "a node has trouble with its job files or its disk", topic: .jobStore, pointsToStatus: true,
+                remedy: "see docs/job-store.md#when-a-disk-is-in-trouble")
+            check.warn(15, max: 15, issue)
         }
         let paused = MetricFamily.pausedQueues(in: figures.families)
         for sample in figures.families.samples(of: MetricName.jobsOldestReadySeconds)
@@ -185,7 +231,9 @@ extension Health {
             guard !paused.contains(sample.firstLabel) else { continue }
             let minutes = Int(sample.value.number / 60)
             let text = "a job of the queue \(sample.firstLabel) has been waiting for \(minutes) minutes"
-            let issue = Issue(text, rule: "jobs-late", subject: sample.firstLabel)
+            let issue = Issue(
+                text, rule: "jobs-late", subject: sample.firstLabel,
+                remedy: "`tribe queues list` says why the queue stands still")
             if minutes >= 60 { check.fail(40, issue) } else { check.warn(15, max: 15, issue) }
         }
         for sample in figures.families.samples(of: MetricName.jobsPartitionsWithoutQuorum) where sample.value.number > 0
@@ -193,16 +241,21 @@ extension Health {
             let count = Int(sample.value.number)
             let subject = count == 1 ? "1 job partition has" : "\(count) job partitions have"
             let text = "\(subject) stopped: too few copies are available"
-            check.fail(40, Issue(text, rule: "jobs-no-quorum"))
+            check.fail(40, Issue(text, rule: "jobs-no-quorum", topic: .jobMajority, remedy: "start the missing nodes"))
         }
         return check
     }
 
     private static func cluster(_ figures: ClusterFigures) -> Check {
         var check = Check(name: "cluster")
-        for condition in figures.conditions { check.warn(10, max: 20, Issue(condition)) }
+        for (condition, text) in figures.conditions {
+            check.warn(10, max: 20, Issue(text, topic: .condition(condition.rawValue)))
+        }
         for sample in figures.families.samples(of: MetricName.durableDown) where sample.value.number > 0 {
-            check.fail(60, Issue("database \(sample.firstLabel) is not served: see tribe status"))
+            let issue = Issue(
+                "database \(sample.firstLabel) is not served", pointsToStatus: true,
+                remedy: "see docs/durable-databases.md#watching-it")
+            check.fail(60, issue)
         }
         return check
     }
@@ -210,7 +263,8 @@ extension Health {
     private static func alerts(_ figures: ClusterFigures) -> Check {
         var check = Check(name: "alerts")
         for sample in figures.families.samples(of: MetricName.alertTargetFailing) where sample.value.number > 0 {
-            check.warn(15, max: 15, Issue("alerts do not reach \(sample.firstLabel): `tribe alerts test` shows why"))
+            let text = "alerts do not reach \(sample.firstLabel): `tribe alerts test` shows why"
+            check.warn(15, max: 15, Issue(text, remedy: "correct that target in the settings"))
         }
         return check
     }

@@ -1,5 +1,5 @@
 import Cluster
-import Host
+package import Host
 import Reactor
 import Settings
 
@@ -21,6 +21,20 @@ extension Metrics {
         figures.alerts = AlertDocument.unsilenced(in: LoopParts.of(loop).registry.view)
         figures.jobPartitions = cluster.node.settings.jobPartitions
         return figures
+    }
+
+    /// Asks all members for their status and their metrics at once.
+    package func survey() async -> (status: ClusterStatus, concerns: [Concern]) {
+        let (status, _, concerns) = await surveyWithFigures()
+        return (status, concerns)
+    }
+
+    func surveyWithFigures() async -> (status: ClusterStatus, figures: ClusterFigures, concerns: [Concern]) {
+        // Members answer a request without parts from a report that is up to a second old.
+        let gathering = Task(executorPreference: loop) { await self.figures(.users) }
+        let status = await cluster.status()
+        let figures = await gathering.value
+        return (status, figures, ConcernList.merge(status, Health(figures), isFresh: true))
     }
 
     /// Each member's answer to `request`, this node's first, and the members that did not answer in time.

@@ -1,3 +1,4 @@
+import Host
 import MetricsEngine
 import Reactor
 import Web
@@ -163,6 +164,7 @@ extension Operation {
                             ),
                             .required(
                                 "metrics", .object(metricMembers), "What applications reported in the last minute."),
+                            Concern.schemaMember,
                             .required("cache", .object([]), "Entries, memory, and operations since the start."),
                             .required("databases", .array(.object([])), "The Redis databases that have keys."),
                             .required("queues", .array(.object([])), "Up to 100 for each node, by name."),

@@ -12,6 +12,7 @@ import Web
 struct LiveDocument {
     let figures: ClusterFigures
     let health: Health
+    let concerns: [Concern]
     let view: ClusterView
     let registry: RegistryView
     let time: WallTime
@@ -23,6 +24,7 @@ struct LiveDocument {
             json.member("cluster", view.snapshot.roster.cluster)
             json.member("version", TribeVersion.text)
             json.object("health", writeHealth)
+            concerns.write(to: &json)
             json.object("metrics", MetricsSummary(figures, breakers: nil).writeMetrics)
             json.object("cache", writeCache)
             json.array("databases") { json in for database in DatabaseID.all { write(database, to: &json) } }

@@ -13,21 +13,22 @@ enum PlainPage {
         guard query.finish(exchange) else { return }
         guard isPlain else { return PageFiles.index.answer(exchange) }
         service.loop.run { [node = service.node] in
-            let figures = await Metrics.of(node).figures(.users)
+            let (_, figures, concerns) = await Metrics.of(node).surveyWithFigures()
             guard exchange.isAnswerable else { return }
             let response = exchange.respond(.ok)
             response.headers("Content-Type: text/html; charset=utf-8\r\nCache-Control: no-store\r\n")
             response.headers("X-Content-Type-Options: nosniff\r\nX-Frame-Options: DENY\r\n")
             response.headers("Content-Security-Policy: default-src 'none'; style-src 'unsafe-inline'\r\n")
             let view = LoopParts.of(exchange.loop).cluster.view
-            response.finish(body: text(figures, view))
+            response.finish(body: text(figures, concerns, view))
         }
     }
 
-    static func text(_ figures: ClusterFigures, _ view: ClusterView) -> String {
+    static func text(_ figures: ClusterFigures, _ concerns: [Concern], _ view: ClusterView) -> String {
         let health = Health(figures)
-        let issues = health.issues.map { "<li>\(escaped($0))" }.joined(separator: "\n")
+        let issues = concerns.map(item).joined(separator: "\n")
         let name = escaped(view.snapshot.roster.cluster)
+        let caveat = health.status == .healthy && !concerns.areHarmless ? ", with warnings" : ""
         return """
             <!doctype html>
             <html lang="en">
@@ -37,8 +38,8 @@ enum PlainPage {
             <title>Tribe: \(name)</title>
             <style>body{font:16px/1.5 system-ui,sans-serif;margin:2rem auto;max-width:40rem;padding:0 1rem}
             th{text-align:left;padding-right:2rem;font-weight:500}</style>
-            <h1>\(name) is \(health.status.rawValue)</h1>
-            <p>\(health.score) of 100. \(issues.isEmpty ? "Nothing needs attention." : "This needs attention:")</p>
+            <h1>\(name) is \(health.status.rawValue)\(caveat)</h1>
+            <p>\(health.score) of 100. \(concerns.areHarmless ? "Nothing needs attention." : "This needs attention:")</p>
             <ul>
             \(issues)
             </ul>
@@ -51,6 +52,11 @@ enum PlainPage {
             </html>
 
             """
+    }
+
+    private static func item(_ concern: Concern) -> String {
+        let remedy = concern.remedy.map { "<br>What to do: \(escaped($0))" } ?? ""
+        return "<li><b>\(concern.severity.rawValue):</b> \(escaped(concern.text))\(remedy)"
     }
 
     private static func rows(_ figures: ClusterFigures) -> [(String, String)] {

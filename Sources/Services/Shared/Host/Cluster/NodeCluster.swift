@@ -29,6 +29,8 @@ package final class NodeCluster: @unchecked Sendable {
     private var conditionsChanged: [(condition: ClusterCondition, text: String?)] = []
 
     private var refusals = RefusalLog()
+    /// Only NodeCluster+Status.swift uses it.
+    var peerFigures = PeerFigures()
 
     /// The default time that a member has to answer a question.
     static let answerTime = Interval.seconds(1)
@@ -162,7 +164,7 @@ package final class NodeCluster: @unchecked Sendable {
         return eventCount
     }
 
-    private func note(version: String, of id: NodeID) {
+    func note(version: String, of id: NodeID) {
         guard view.versions[id] != version else { return }
         view.versions[id] = version
         spread([])
@@ -180,22 +182,6 @@ package final class NodeCluster: @unchecked Sendable {
     }
 
     // MARK: Asking and answering
-
-    /// Builds the status from the figures of the members that answer in time. Call it from a task on the first loop.
-    package func status() async -> ClusterStatus {
-        loop.assertInLoop()
-        let others = await node.askMembers(.figures) { NodeFigures(bytes: $0) }
-        for (id, figures) in others.answers { note(version: figures.version, of: id) }
-        var figures = Dictionary(uniqueKeysWithValues: others.answers)
-        figures[view.snapshot.own.id] = await NodeFigures.gather(node, on: loop)
-        let exposedZones = ZoneExposure.find(
-            in: view.snapshot.placement.order, jobReplicas: node.settings.jobReplicas,
-            jobPartitions: node.settings.jobPartitions, seed: node.settings.placementSeed)
-        return ClusterStatus(
-            view: view, figures: figures, findings: node.services.findings,
-            holders: Set(node.services.enterEach { $0.holders }.joined()), exposedZones: exposedZones,
-            lastBackup: registry.view.lastBackup.map { ($0, loop.now.since($0)) })
-    }
 
     /// Sends another node the question's byte followed by `body`, at most `RequestTable.payloadMax` bytes in all. The
     /// answer is nil if none arrives within `time`, and empty if the node does not know the question.

@@ -3,6 +3,7 @@ import Web
 /// A `Trouble` that a service has now. It starts with the catalogue's effect and conditions, which the service may
 /// change where they depend on how bad the trouble is.
 package struct Finding: Sendable {
+    let trouble: Trouble
     package let text: String
     package var effect: Trouble.Effect
     package var conditions: [Trouble.Condition]
@@ -10,9 +11,12 @@ package struct Finding: Sendable {
     package var label: (name: String, value: String)?
 
     /// - Parameter details: one for each `…` in the trouble's text.
-    package init(_ trouble: Trouble, _ details: String...) {
+    package init(_ trouble: Trouble, _ details: String...) { self.init(trouble, details: details) }
+
+    init(_ trouble: Trouble, details: [String]) {
         let parts = trouble.text.split(separator: "…", omittingEmptySubsequences: false)
         assert(parts.count == details.count + 1, "\(details) do not fit '\(trouble.text)'")
+        self.trouble = trouble
         text = zip(parts, details + [""]).map { String($0) + $1 }.joined()
         effect = trouble.effect
         conditions = trouble.conditions

@@ -1,5 +1,5 @@
-/// A kind of problem that a service can report. `TroubleCatalogue.swift` states each one once, and `tribe status`,
-/// the gauge `tribe_condition` and the tables of docs/troubleshooting.md all come from there.
+/// A kind of problem that a service can report. `TroubleCatalogue.swift` states each one once. Its `Concern` in every
+/// view, the gauge `tribe_condition` and the tables of docs/troubleshooting.md all come from there.
 package struct Trouble: Sendable {
     package enum Effect: Sendable {
         /// Data of this node is missing or at risk. The text follows the node's id.
@@ -18,6 +18,7 @@ package struct Trouble: Sendable {
     package enum Condition: String, CaseIterable, Sendable {
         case copiesAway = "copies_away"
         case keptMemoryFull = "kept_memory_full"
+        case cacheFull = "cache_full"
         case databaseRefuses = "group_refuses"
         case versionsAhead = "versions_ahead"
         case snapshotFailed = "snapshot_failed"
@@ -35,19 +36,43 @@ package struct Trouble: Sendable {
     let conditions: [Condition]
     /// Replaces `text` in the manual, where that is little but gaps.
     let example: String?
-    /// Markdown for the manual, where the text alone says too little.
-    let note: String
+    /// What to do. Markdown, whose links lead to pages of the manual.
+    let remedy: String
+    /// What it has in common with a health check, beside its conditions.
+    let topic: Concern.Topic?
 
-    init(_ effect: Effect, _ text: String, sets conditions: Condition..., example: String? = nil, note: String = "") {
+    init(
+        _ effect: Effect, _ text: String, sets conditions: Condition..., example: String? = nil,
+        topic: Concern.Topic? = nil, remedy: String
+    ) {
         self.effect = effect
         self.text = text
         self.conditions = conditions
         self.example = example
-        self.note = note
+        self.topic = topic
+        self.remedy = remedy
+    }
+
+    /// The remedy for a terminal: `[pages](a.md#b)` becomes `pages (docs/a.md#b)`.
+    var plainRemedy: String {
+        let parts = remedy.split(separator: "](").map { $0.filter { $0 != "[" } }
+        return String(parts.joined(separator: " (docs/"))
+    }
+
+    /// Finds the trouble behind a text that a node has sent. Another release may know troubles that this one does not.
+    static func sent(as finding: String) -> Trouble? {
+        all.first { ($0.effect == .warns || $0.effect == .degradesNode) && $0.matches(finding) }
     }
 
     /// Whether the text of a `Finding` is one of this trouble.
     func matches(_ finding: String) -> Bool {
-        text.split(separator: "…").allSatisfy { finding.contains($0) }
+        let parts = text.split(separator: "…", omittingEmptySubsequences: false)
+        guard let first = parts.first, finding.hasPrefix(first) else { return false }
+        var rest = finding.dropFirst(first.count)
+        for part in parts.dropFirst() where !part.isEmpty {
+            guard let found = rest.firstRange(of: part) else { return false }
+            rest = rest[found.upperBound...]
+        }
+        return true
     }
 }

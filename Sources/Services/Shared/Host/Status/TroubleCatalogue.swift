@@ -4,7 +4,8 @@ extension Trouble {
     package static let all: [Trouble] = [
         settingsRejected, certificateExpired, certificateEnding, registryLost, revokedTokenListed, revokedTokenUsed,
         keptUnsaved, snapshotFailed, snapshotUnusable, snapshotDamaged, snapshotTooLarge, copiesAway, keptMemoryFull,
-        versionsAhead, databasesSwitching, standbyLoading, databasesAwaitSwitch, databasesNotSwitched, switchUnsaved,
+        cacheFull, versionsAhead, databasesSwitching,
+        standbyLoading, databasesAwaitSwitch, databasesNotSwitched, switchUnsaved,
         databasesLackDirectory, databasesVolatile, databaseLoading, databaseLogless, databaseCannotMoveIn,
         databaseTooLarge, databaseMemoryShort, databaseUnreadable, databaseDiskShort, callsRefused, scriptsEnded,
         commandsMissing, subscriberDeaf, singleNodeCalls, listenersFull, jobsWithoutMajority, jobsAwaitUnlisted,
@@ -16,29 +17,33 @@ extension Trouble {
     package static let settingsRejected = Trouble(
         .degradesNode,
         "has rejected its settings, and reads no new tokens file or certificate until a reload passes: …",
-        sets: .settingsRejected, note: "fix the mistake that it names, and reload")
+        sets: .settingsRejected,
+        remedy: "fix the mistake that it names, and run `tribe reload`")
     /// `certificate_ending` stays on, or the moment of the expiry would bring an all-clear.
     package static let certificateExpired = Trouble(
         .degradesNode, "has an expired certificate, so clients cannot connect: renew it", sets: .certificateExpired,
-        .certificateEnding, note: "run `certbot renew`")
+        .certificateEnding,
+        remedy: "run `certbot renew`")
     package static let certificateEnding = Trouble(
         .warns, "has a certificate that ends in …: renew it", sets: .certificateEnding,
-        note: "within 14 days, or a sixth of its lifetime if that is less")
+        remedy: "run `certbot renew`. The warning begins 14 days before the end, or at the last sixth of a short "
+            + "lifetime")
     package static let registryLost = Trouble(
         .degradesNode,
         "could not read its registry, so it may accept revoked tokens and lack alert rules: it fetches them "
             + "from the other nodes; on a single node, repeat those changes and restart it",
-        note: "it fetches them from other nodes; on a single node, repeat those changes and restart it")
+        remedy: "in a cluster, wait. On a single node, revoke those tokens and set those rules again, then "
+            + "restart it")
     package static let revokedTokenListed = Trouble(
         .warns,
         "still lists the revoked token … in its tokens file: remove it there, or a replaced server accepts "
             + "it",
-        note: "remove it from the file, or a replaced server accepts it")
+        remedy: "delete the token's entry from the file, and run `tribe reload`")
     package static let revokedTokenUsed = Trouble(
         .warns,
         "keeps refusing a client that has the revoked token …: give it a new one, or see docs/security.md "
             + "if the token has leaked", sets: .revokedTokenUsed,
-        note: "the label `token` names the [revoked token](security.md#rare-cases)")
+        remedy: "find the application that still sends it, and [replace its token](security.md#rare-cases)")
 
     // MARK: The cache
 
@@ -46,82 +51,93 @@ extension Trouble {
         .warns,
         "holds never-evicted entries, such as lists or database 8, that are not saved to disk: set "
             + "cache.snapshot.every",
-        note: "snapshots are off; [switch them on](operations.md#the-cache-on-disk)")
+        remedy: "[switch snapshots on](operations.md#the-cache-on-disk)")
     package static let snapshotFailed = Trouble(
         .warns, "could not save its last snapshot: its log says why", sets: .snapshotFailed,
-        note: "the old snapshot stays. The log gives the cause, such as a full disk")
+        remedy: "remove the cause, such as a full disk. Until then the old snapshot stays")
     package static let snapshotUnusable = Trouble(
         .warns, "started without its snapshot, which it could not use: its log names the file",
-        sets: .snapshotIncomplete, note: "it is unreadable or of a later release; shown for an hour")
+        sets: .snapshotIncomplete,
+        remedy: "check the disk, and whether a later release wrote the file. The warning ends after an hour")
     package static let snapshotDamaged = Trouble(
         .warns, "started from a damaged snapshot, so entries may be missing", sets: .snapshotIncomplete,
-        note: "shown for an hour")
+        remedy: "check the disk. The warning ends after an hour")
     package static let snapshotTooLarge = Trouble(
         .warns, "had no room for … never-evicted entries of its snapshot: raise cache.memory",
-        sets: .snapshotIncomplete, note: "shown for an hour")
+        sets: .snapshotIncomplete,
+        remedy: "[give the node more memory](memory.md#size-a-server). The warning ends after an hour")
     package static let copiesAway = Trouble(
         .warns, "serves … partitions whose newest data may be only on nodes that are away", sets: .copiesAway,
-        note: "reads may give old values; start the missing nodes")
+        remedy: "start the missing nodes. Until then, reads may give old values")
     /// `ClusterStatus` recognises this text in the figures of other releases.
     package static let keptMemoryFull = Trouble(
         .warns,
         "has used over …% of its memory for never-evicted entries, and refuses additions with OOM when that "
             + "is full: remove keys, or raise cache.memory", sets: .keptMemoryFull,
-        note: "90 % of [that memory](memory.md#what-is-evicted), counting all durable databases")
+        remedy: "see [which entries are never evicted](memory.md#what-is-evicted). All durable databases count")
+    package static let cacheFull = Trouble(
+        .warns, "has used over …% of cache.memory with eviction off, and refuses all writes with OOM when that is full",
+        sets: .cacheFull, remedy: "remove keys, raise `cache.memory`, or set `cache.eviction` to `evict`")
     package static let versionsAhead = Trouble(
         .warns,
         "has cache versions from a clock that was ahead: restart no node before …, or old values can come "
-            + "back", sets: .versionsAhead, note: "see [below](#versions-in-the-future)")
+            + "back", sets: .versionsAhead,
+        remedy: "[wait until that time](troubleshooting.md#versions-in-the-future)")
 
     // MARK: Durable databases
 
     package static let databasesSwitching = Trouble(
         .degradesCluster, "databases 8 to 15 are not served yet", sets: .databaseRefuses,
-        note: "the nodes are [switching them on](operations.md#switch-on-durable-databases)")
+        remedy: "wait while the nodes [switch them on](operations.md#switch-on-durable-databases)")
     package static let standbyLoading = Trouble(
-        .degradesNode, "is still loading its standby of database …", note: "wait")
+        .degradesNode, "is still loading its standby of database …",
+        remedy: "wait")
     package static let databasesAwaitSwitch = Trouble(
         .warns, "does not serve databases 8 to 15…",
-        note: "the [switch](operations.md#switch-on-durable-databases) waits; start the nodes that it names")
+        remedy: "start the nodes that it names, for which the "
+            + "[switch](operations.md#switch-on-durable-databases) waits")
     package static let databasesNotSwitched = Trouble(
         .warns, "keeps databases 8 to 15 only in memory…",
-        note: "the switch has not begun; set `groups.durable` on the nodes that it names")
+        remedy: "set `groups.durable` on the nodes that it names")
     package static let switchUnsaved = Trouble(
         .warns, "cannot record that databases 8 to 15 are durable: …",
-        note: "it serves them, but has to ask its peers again after a restart. Free disk space, or repair the disk")
+        remedy: "free disk space, or repair the disk. It serves them, but has to ask its peers again after a "
+            + "restart")
     package static let databasesLackDirectory = Trouble(
         .warns, "cannot make databases 8 to 15 durable: set dataDir",
-        note: "the node has no data directory; set `dataDir`")
+        remedy: "give the node a data directory, and restart it")
     package static let databasesVolatile = Trouble(
         .warns, "keeps database … in memory only, so a crash can lose keys: set groups.durable",
-        note: "durable databases are off; [switch them on](operations.md#switch-on-durable-databases)")
+        remedy: "[switch durable databases on](operations.md#switch-on-durable-databases)")
     package static let databaseLoading = Trouble(
         .warns, "is still loading database …",
-        note: "no standby was ready, as after a restart of all nodes; wait")
+        remedy: "wait. This happens when no standby was ready, as after a restart of all nodes")
     package static let databaseLogless = Trouble(
         .warns, "cannot serve database …: the job partition with its log does not answer…", sets: .databaseRefuses,
-        note: "a node that reaches the [log](job-store.md) then [takes over](durable-databases.md#watching-it)")
+        remedy: "bring back the nodes with copies of that job partition. A node that reaches it then [takes "
+            + "over](durable-databases.md#watching-it)")
     package static let databaseCannotMoveIn = Trouble(
         .warns, "cannot serve database … until the nodes that may have its newest keys are back",
         sets: .databaseRefuses,
-        note: "the switch needs their keys; start those nodes")
+        remedy: "start those nodes")
     package static let databaseTooLarge = Trouble(
         .warns, "cannot load database …, which does not fit: raise cache.memory and restart the node",
         sets: .databaseRefuses,
-        note: "raise [`cache.memory`](memory.md#durable-databases), and restart the node")
+        remedy: "see [how much memory durable databases need](memory.md#durable-databases)")
     package static let databaseMemoryShort = Trouble(
         .warns, "has too little memory to take over database …: raise cache.memory", sets: .databaseRefuses,
-        note: "it leaves the database to other nodes; raise `cache.memory`")
+        remedy: "see [how much memory durable databases need](memory.md#durable-databases). Until then it leaves "
+            + "the database to other nodes")
     package static let databaseUnreadable = Trouble(
         .warns,
         "cannot load database …, whose log has a record that this release cannot read: run the release that "
             + "wrote it, or restore a backup into empty data directories", sets: .databaseRefuses,
-        note: "run the release that wrote the record, or [restore a backup](backup.md#a-real-restore)")
+        remedy: "upgrade the node, or [restore a backup](backup.md#a-real-restore)")
     package static let databaseDiskShort = Trouble(
         .warns,
         "refuses additions to database …: the disks of its log have less free space than jobs.diskReserve "
             + "plus twice the size of all durable databases", sets: .databaseRefuses,
-        note: "its [disks are nearly full](durable-databases.md#limits); free some space")
+        remedy: "[free disk space](durable-databases.md#limits), or delete keys")
 
     // MARK: Redis commands and channels
 
@@ -129,63 +145,72 @@ extension Trouble {
         .warns,
         "has refused calls in the last hour whose keys may be on several nodes: …. Give their keys the same "
             + "{hash tag}, or …", sets: .commandsRefused,
-        note: "[database 8](redis.md#databases) would have run them; the condition needs three")
+        remedy: "let that client use [database 8](redis.md#databases), which runs such calls. The alert fires "
+            + "after three refusals")
     package static let scriptsEnded = Trouble(
         .warns,
         "has ended and undone scripts in the last hour that met their time or memory limit: …. Give each "
             + "call less work; a queue library may be deleting too many old jobs at once", sets: .commandsRefused,
-        note: "see [scripts](redis.md#scripts)")
+        remedy: "see the [limits of scripts](redis.md#scripts)")
     package static let commandsMissing = Trouble(
         .warns,
         "was sent commands in the last hour that Tribe lacks: …. A library may need them; see "
-            + "docs/redis-differences.md", note: "see [What is missing](redis-differences.md#what-is-missing)")
+            + "docs/redis-differences.md",
+        remedy: "check that the library works without [the missing "
+            + "commands](redis-differences.md#what-is-missing)")
     package static let subscriberDeaf = Trouble(
         .warns,
         "has had a subscriber to … in the last hour whose token starts in database …, so it may hear "
             + "nothing of its keys: set the program's database to …",
-        note: "keyspace events belong to one database; set the program's database to that of its token")
+        remedy: "keyspace events belong to one database, so subscribe to those of the token's database")
     package static let singleNodeCalls = Trouble(
         .hindersGrowth,
         "a cluster would refuse these calls, whose keys are in several partitions: …. Give their keys the "
-            + "same {hash tag}, or …", note: "only on a single node")
+            + "same {hash tag}, or …",
+        remedy: "change these calls before you add a second node")
     package static let listenersFull = Trouble(
         .warns,
         "has turned listeners of channels away in the last hour: it holds …, which is three quarters of "
             + "limits.connections",
-        note: "it has reached its [limit](limits.md#channels); raise `limits.connections`")
+        remedy: "raise `limits.connections`, which [limits listeners](limits.md#channels)")
 
     // MARK: Jobs
 
     package static let jobsWithoutMajority = Trouble(
         .degradesCluster, "… lost … majority", example: "… job partitions have lost their majority",
-        note: "see [When most copies are lost](job-store.md#when-most-copies-are-lost)")
+        topic: .jobMajority,
+        remedy: "start the missing nodes. If they are gone, [recover the "
+            + "jobs](job-store.md#when-most-copies-are-lost)")
     package static let jobsAwaitUnlisted = Trouble(
         .degradesCluster,
         "jobs wait for …, which the roster no longer lists: put each back into cluster.json with a higher "
-            + "generation, and start it", note: "then [remove one node at a time](operations.md#remove-a-node)")
+            + "generation, and start it", topic: .jobMajority,
+        remedy: "once they are back, [remove one node at a time](operations.md#remove-a-node)")
     package static let soleVoterDoubted = Trouble(
-        .degradesCluster, "nodes disagree about the jobs: …",
-        note: "see [A node on an old disk](job-store.md#a-node-on-an-old-disk)")
+        .degradesCluster, "nodes disagree about the jobs: …", topic: .jobMajority,
+        remedy: "find out whether a node started from [an old disk](job-store.md#a-node-on-an-old-disk)")
     package static let jobsAtRisk = Trouble(
         .degradesCluster, "… too few sound copies", example: "… job partitions have too few sound copies",
-        note: "a node with copies is down or catching up, and another failure may stop jobs. Bring it "
-            + "back, or remove it")
+        topic: .jobCopies,
+        remedy: "if a node is down, bring it back or remove it, since another failure may stop jobs. If one is "
+            + "catching up, wait")
     package static let jobsMoving = Trouble(
-        .degradesCluster, "… not yet where …", example: "… job partitions are not yet where they belong", note: "wait")
+        .degradesCluster, "… not yet where …", example: "… job partitions are not yet where they belong",
+        remedy: "wait")
     /// Each node words these itself (`JobNotices`), and sends them to its peers.
     package static let jobNotice = Trouble(
-        .degradesCluster, "…: …", example: "n2: …",
-        note: "a problem of that node's [job store](job-store.md), and the remedy")
+        .degradesCluster, "…: …", example: "n2: …", topic: .jobStore,
+        remedy: "see the manual of the [job store](job-store.md)")
     package static let upgradeUnfinished = Trouble(
         .informs,
         "the upgrade is not finished, so the cluster can still go back to 0.9.0. Once all nodes run well on this "
             + "release: tribe upgrade finish",
-        note: "only a note; see [Finish the upgrade](operations.md#finish-the-upgrade)")
+        remedy: "see [Finish the upgrade](operations.md#finish-the-upgrade)")
     /// Only a warning, because the operator waits for a healthy cluster before restoring.
     package static let restoreAwaited = Trouble(
         .warns, "takes no jobs and serves no durable database until `tribe restore` has run (jobs.awaitRestore)",
-        note: "[restore a backup](backup.md#a-real-restore), or switch the setting off")
+        remedy: "[restore a backup](backup.md#a-real-restore), or switch the setting off")
     package static let redoFilesFailing = Trouble(
         .warns, "cannot write … of its redo files (…). Writes are safe, but slower: check the disk",
-        note: "the disk fails or hangs; [check it](job-store.md#when-a-disk-is-in-trouble)")
+        remedy: "see [When a disk is in trouble](job-store.md#when-a-disk-is-in-trouble)")
 }
