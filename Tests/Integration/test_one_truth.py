@@ -22,7 +22,7 @@ def words(text):
 def texts_of(node):
     with Connection(node.port) as client:
         page = html.unescape(client.request("GET", "/?plain").body.decode())
-    return [words(text) for text in (tribe("status", "--url", node.url).stdout, tribe("top", "--url", node.url).stdout, page)]
+    return [words(tribe(command, "--url", node.url).stdout) for command in ("status", "top")] + [words(page)]
 
 
 def fill(node):
@@ -87,10 +87,11 @@ def test_the_dashboard_shows_the_list_and_what_changed(start_node):
             assert REMEDY.replace("`", "") in page.evaluate(text)
 
         show(page, "alerts")
-        rows = "[...document.querySelectorAll('td.rest')].map((cell) => cell.innerText).filter((text) => /^Queue/.test(text))"
+        rows = "[...document.querySelectorAll('td.rest')].map((cell) => cell.innerText)"
         page.wait(f"{rows}.length === 5", "the changes", SECONDS)
         assert page.evaluate(rows) == [f"Queue mail {what}" for what in (
-            "deleted", "purged: 1 job (scheduled, ready, held, retrying)", "changed: concurrency 3", "resumed", "paused")]
+            "deleted", "purged: 1 job (scheduled, ready, held, retrying)", "changed: concurrency 3", "resumed",
+            "paused")]
 
 
 @pytest.mark.parametrize("words_after", [["--database", "8"], ["--database=8"], ["-n", "8"]])
@@ -104,10 +105,11 @@ def test_a_database_after_the_redis_command_is_refused_unless_it_is_data(start_n
 
 # What each command needs before it looks at its options. The others need nothing.
 ARGUMENTS = {
-    "cache set": "k v", "breakers open": "b", "breakers disable": "b", "breakers observe": "b", "alerts silence": "disk",
-    "jobs enqueue": "t", "jobs show": "019b4c2f8a100003", "queues redrive": "q", "queues limit": "q",
-    "schedules set": "s @daily t", "worker": "--exec true --until-empty", "redis": "PING", "token new": "t --roles read",
-    "token add": "t --roles read", "import": "redis://127.0.0.1:1", "export": "redis://127.0.0.1:1"}
+    "cache set": "k v", "breakers open": "b", "breakers disable": "b", "breakers observe": "b",
+    "alerts silence": "disk", "jobs enqueue": "t", "jobs show": "019b4c2f8a100003", "queues redrive": "q",
+    "queues limit": "q", "schedules set": "s @daily t", "worker": "--exec true --until-empty", "redis": "PING",
+    "token new": "t --roles read", "token add": "t --roles read", "import": "redis://127.0.0.1:1",
+    "export": "redis://127.0.0.1:1"}
 COMPANIONS = {"debounce-for": "--debounce k", "debounce-max": "--debounce k --debounce-for 1s", "burst": "--rate 1"}
 MEASURES = {"duration", "size", "time", "number", "n", "count", "count/period", "code", "port", "for", "rate", "burst",
             "database"}
@@ -117,7 +119,8 @@ def measured_options(command, path=()):
     for argument in command.get("arguments", []):
         name = argument.get("preferredName", {}).get("name")
         # `--timeout` is one option of all commands.
-        if argument["kind"] == "option" and argument["valueName"] in MEASURES and (name != "timeout" or path == ("top",)):
+        is_new = name != "timeout" or path == ("top",)
+        if argument["kind"] == "option" and argument["valueName"] in MEASURES and is_new:
             yield " ".join(path), name
     for subcommand in command.get("subcommands", []):
         yield from measured_options(subcommand, (*path, subcommand["commandName"]))

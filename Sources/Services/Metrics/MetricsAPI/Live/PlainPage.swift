@@ -28,6 +28,7 @@ enum PlainPage {
         let health = Health(figures)
         let issues = concerns.map(item).joined(separator: "\n")
         let name = escaped(view.snapshot.roster.cluster)
+        let verdict = concerns.areHarmless ? "Nothing needs attention." : "This needs attention:"
         let caveat = health.status == .healthy && !concerns.areHarmless ? ", with warnings" : ""
         return """
             <!doctype html>
@@ -39,7 +40,7 @@ enum PlainPage {
             <style>body{font:16px/1.5 system-ui,sans-serif;margin:2rem auto;max-width:40rem;padding:0 1rem}
             th{text-align:left;padding-right:2rem;font-weight:500}</style>
             <h1>\(name) is \(health.status.rawValue)\(caveat)</h1>
-            <p>\(health.score) of 100. \(concerns.areHarmless ? "Nothing needs attention." : "This needs attention:")</p>
+            <p>\(health.score) of 100. \(verdict)</p>
             <ul>
             \(issues)
             </ul>
