@@ -11,6 +11,7 @@ from resp_client import RESPConnection
 from waiting import wait_until
 
 SECONDS = 60
+SMALL = {"cache": {"memory": "16MiB"}}
 FULL = "of cache.memory with eviction off"
 REMEDY = "set `cache.eviction` to `evict`"
 
@@ -35,8 +36,8 @@ def set_policy(node, policy):
         redis.pipeline([("CONFIG", "SET", "maxmemory-policy", policy)])
 
 
-def test_a_full_cache_is_a_trouble_only_while_it_refuses_writes(start_node):
-    node = start_node(memory="16MiB")
+def test_a_full_cache_is_a_trouble_only_while_it_refuses_writes(start_cluster):
+    (node,) = start_cluster(1, settings=SMALL).nodes
     fill(node)
     assert node.get("/v1/cluster/status")["concerns"] == []
 
@@ -70,8 +71,8 @@ def test_a_warning_of_another_node_and_an_open_breaker_reach_every_view(start_cl
 
 
 @pytest.mark.full
-def test_the_dashboard_shows_the_list_and_what_changed(start_node):
-    node = start_node(memory="16MiB")
+def test_the_dashboard_shows_the_list_and_what_changed(start_cluster):
+    (node,) = start_cluster(1, settings=SMALL).nodes
     fill(node)
     set_policy(node, "noeviction")
     for command in ("jobs enqueue t --queue mail", "queues pause mail", "queues resume mail",
@@ -88,6 +89,7 @@ def test_the_dashboard_shows_the_list_and_what_changed(start_node):
 
         show(page, "alerts")
         rows = "[...document.querySelectorAll('td.rest')].map((cell) => cell.innerText)"
+        rows += ".filter((text) => text.startsWith('Queue mail'))"
         page.wait(f"{rows}.length === 5", "the changes", SECONDS)
         assert page.evaluate(rows) == [f"Queue mail {what}" for what in (
             "deleted", "purged: 1 job (scheduled, ready, held, retrying)", "changed: concurrency 3", "resumed",
@@ -95,8 +97,8 @@ def test_the_dashboard_shows_the_list_and_what_changed(start_node):
 
 
 @pytest.mark.parametrize("words_after", [["--database", "8"], ["--database=8"], ["-n", "8"]])
-def test_a_database_after_the_redis_command_is_refused_unless_it_is_data(start_node, words_after):
-    node = start_node()
+def test_a_database_after_the_redis_command_is_refused_unless_it_is_data(start_cluster, words_after):
+    (node,) = start_cluster(1).nodes
     assert tribe("redis", "--url", node.url, "SET", "misplaced", "1").returncode == 0
     result = tribe("redis", "--url", node.url, "DEL", "misplaced", *words_after)
     assert result.returncode == 2 and "before the command" in result.stderr
@@ -109,7 +111,7 @@ ARGUMENTS = {
     "alerts silence": "disk", "jobs enqueue": "t", "jobs show": "019b4c2f8a100003", "queues redrive": "q",
     "queues limit": "q", "schedules set": "s @daily t", "worker": "--exec true --until-empty", "redis": "PING",
     "token new": "t --roles read", "token add": "t --roles read", "import": "redis://127.0.0.1:1",
-    "export": "redis://127.0.0.1:1"}
+    "export": "redis://127.0.0.1:1", "start": "--node n1"}
 COMPANIONS = {"debounce-for": "--debounce k", "debounce-max": "--debounce k --debounce-for 1s", "burst": "--rate 1"}
 MEASURES = {"duration", "size", "time", "number", "n", "count", "count/period", "code", "port", "for", "rate", "burst",
             "database"}
@@ -127,8 +129,8 @@ def measured_options(command, path=()):
 
 
 @pytest.mark.parametrize("value", ["5 minutes", "-1"])
-def test_a_bad_measure_in_any_option_exits_with_2_and_names_the_option(start_node, value, monkeypatch):
-    node = start_node()
+def test_a_bad_measure_in_any_option_exits_with_2_and_names_the_option(start_cluster, value, monkeypatch):
+    (node,) = start_cluster(1).nodes
     monkeypatch.setenv("TRIBE_URL", node.url)
     options = list(measured_options(json.loads(tribe("--experimental-dump-help").stdout)["command"]))
     assert len(options) > 40
@@ -137,6 +139,6 @@ def test_a_bad_measure_in_any_option_exits_with_2_and_names_the_option(start_nod
         rest = f"{COMPANIONS.get(name, '')} {ARGUMENTS.get(command, '')}".split()
         result = tribe(*command.split(), f"--{name}={value}", *rest)
         message = result.stderr.partition("Usage:")[0]
-        if result.returncode != 2 or not (f"--{name}" in message or f"-{name[0]}:" in message):
+        if result.returncode != 2 or f"--{name}" not in message:
             wrong.append((command, name, result.returncode, message))
     assert not wrong

@@ -35,7 +35,7 @@ package struct RedisCommand: ParsableCommand {
         // Everything behind the first word belongs to the Redis command, and ArgumentParser counts these too.
         if words.first == "--help" || words.first == "-h" { throw CleanExit.helpRequest(Self.self) }
         if command.isEmpty { throw ValidationError("which command? For example: tribe redis GET greeting") }
-        if let database, !(0...15).contains(database) { throw ValidationError("-n: a database from 0 to 15") }
+        if let database, !(0...15).contains(database) { throw ValidationError("-n, --database: a number from 0 to 15") }
         if let option = misplacedOption {
             throw ValidationError("put \(option) before the command. To send it as a word, put -- before the command")
         }
