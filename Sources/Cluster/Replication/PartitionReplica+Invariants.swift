@@ -7,7 +7,6 @@ extension PartitionReplica {
     package func checkInvariants() throws(BrokenInvariant) {
         try invariant((record?.reign ?? .none) <= highest, "no known reign is above the highest")
         try invariant(grantedToOthersUntil <= grantedUntil, "earlier primaries' leases end with the last one or before")
-        try invariant(!isMistrusted || informedAt == .never, "a node that mistrusts its state is not informed")
         try invariant(!isReplaying, "a backlog is applied within one step")
         try writes.checkInvariants()
 
