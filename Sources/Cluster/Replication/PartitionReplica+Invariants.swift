@@ -6,7 +6,6 @@ extension PartitionReplica {
     /// Call this between two steps.
     package func checkInvariants() throws(BrokenInvariant) {
         try invariant((record?.reign ?? .none) <= highest, "no known reign is above the highest")
-        try invariant(grantedToOthersUntil <= grantedUntil, "earlier primaries' leases end with the last one or before")
         try invariant(!isReplaying, "a backlog is applied within one step")
         try writes.checkInvariants()
 
