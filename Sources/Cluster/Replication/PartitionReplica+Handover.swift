@@ -37,7 +37,7 @@ extension PartitionReplica {
         reviewRefusal()
         switch reigning?.phase {
         case .serving:
-            guard !hasUnawareCopies, now >= max(reigning?.nextYieldAt ?? .zero, leaveTurnAt) else { return }
+            guard !hasUnawareCopies, now >= max(reigning?.nextYieldAt ?? .zero, offers.leaveTurnAt) else { return }
             guard let heir = heirToBe else { return restAfterAllRefused() }
             reigning?.phase = .yielding(heir: heir, offer: nil, until: now + settings.offerTime)
             offerIfSettled(heir, &store)
@@ -139,15 +139,9 @@ extension PartitionReplica {
 
     /// Whether this node wants the role. Call it once for each offer.
     private mutating func wantsRole(of primary: CopyID) -> Bool {
-        let isFirstOwner = owners.first == own.node
-        let repeats = lastOffer.map { now < $0.at + repetitionTime ? $0.repeats + 1 : 0 } ?? 0
-        lastOffer = (now, repeats)
-        if fitness == .fit || (fitness == .tight && isFirstOwner) { return true }
-        if fitness == .tight || fitness == .full, !isFirstOwner, repeats >= 1 { return true }
-        if fitness == .unable, !isFirstOwner, repeats >= 2 { return true }
-        guard view.peer(primary.node)?.isLeaving == true else { return false }
-        defer { hasDeclinedLeaver = true }
-        return hasDeclinedLeaver
+        offers.noteOffer(
+            fitness, isFirstOwner: owners.first == own.node,
+            isPrimaryLeaving: view.peer(primary.node)?.isLeaving == true, at: now, window: repetitionTime)
     }
 
     /// The heir's side of an offer.
