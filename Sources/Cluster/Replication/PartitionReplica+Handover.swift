@@ -168,10 +168,10 @@ extension PartitionReplica {
         let followers = writes.followers
         reigning = nil
         writes = WriteStream()
-        highest = highest.next
         let next = PartitionRecord(
-            reign: highest, primary: copy, complete: record.complete, missed: record.missed, base: record.base)
-        self.record = next
+            reign: known.highest.next, primary: copy, complete: record.complete, missed: record.missed,
+            base: record.base)
+        replaceRecord(with: next)
         source = nil
         nextHoldingAt = now
         outbox.append(.publish(next))

@@ -5,7 +5,6 @@ import Reactor
 extension PartitionReplica {
     /// Call this between two steps.
     package func checkInvariants() throws(BrokenInvariant) {
-        try invariant((record?.reign ?? .none) <= highest, "no known reign is above the highest")
         try invariant(!isReplaying, "a backlog is applied within one step")
         try writes.checkInvariants()
 

@@ -61,7 +61,7 @@ extension PartitionReplica {
 
     /// Whether this node may have receipts that the primary lacks. Only receipts from before the last change of primary
     /// can be such, and they expire after `memoryTime`.
-    var mayKnowMore: Bool { now < ruledSince + settings.memoryTime }
+    var mayKnowMore: Bool { now < known.ruledSince + settings.memoryTime }
 
     mutating func sendReceipts(to id: NodeID, over lane: LinkKind) { send(recent.all, to: id, over: lane) }
 

@@ -1,0 +1,46 @@
+import Cluster
+import Reactor
+
+/// The best record of a partition that this node knows (Cache rule 2), and the highest reign that it has heard of.
+///
+/// Invariant: `record.reign <= highest`, so a reign that is numbered above `highest` beats every known one.
+struct KnownRecord: Sendable {
+    /// Nil if the node knows none yet.
+    private(set) var record: PartitionRecord?
+    private(set) var highest = Reign.none
+    /// When this node last saw the primary change. Every change increases it, so voters send it as their tenure.
+    private(set) var ruledSince: MonotonicTime
+    /// Stored so that routing a request allocates nothing.
+    private(set) var routeToPrimary = ReplicaRoute.wait
+    /// When each peer may be sent the record again, in answer to another one.
+    private var answerAt: [NodeID: MonotonicTime] = [:]
+
+    /// Without a pause between answers, two nodes that disagree on which nodes are alive would trade records forever.
+    private static let answerInterval = Interval.milliseconds(100)
+
+    init(at now: MonotonicTime) { ruledSince = now }
+
+    /// Notes a record's reign, whether or not that record wins. Returns whether it is higher than all before.
+    mutating func noteReign(_ reign: Reign) -> Bool {
+        defer { highest = max(highest, reign) }
+        return reign > highest
+    }
+
+    /// Returns whether the primary has changed.
+    mutating func adopt(_ new: PartitionRecord, at now: MonotonicTime) -> Bool {
+        let isSamePrimary = record?.primary == new.primary
+        record = new
+        highest = max(highest, new.reign)
+        guard !isSamePrimary else { return false }
+        ruledSince = max(now, ruledSince + .milliseconds(1))
+        routeToPrimary = .forward([new.primary.node])
+        return true
+    }
+
+    /// The record for a peer whose message was based on a different one. Nil if that peer has just been sent it.
+    mutating func takeAnswer(for id: NodeID, at now: MonotonicTime) -> PartitionRecord? {
+        guard let record, now >= (answerAt[id] ?? .zero) else { return nil }
+        answerAt[id] = now + Self.answerInterval
+        return record
+    }
+}
