@@ -8,11 +8,11 @@ extension PartitionReplica {
 
     /// A node with entries that it should not keep reminds the primary periodically, until it is dismissed.
     mutating func reportHolding(_ store: inout some ReplicaStore & ~Copyable) {
-        guard reigning == nil, now >= nextHoldingAt, let record, !store.isVacant, !isReleased, !record.isComplete(own),
-            isSurrendering || !owners.contains(own.node), view.isAlive(record.primary),
+        guard reigning == nil, dismissal.isReportDue(at: now), let record, !store.isVacant, !record.isComplete(own),
+            dismissal.isRequested || !owners.contains(own.node), view.isAlive(record.primary),
             view.peer(record.primary.node)?.isLinked ?? false
         else { return }
-        nextHoldingAt = now + settings.compareInterval
+        dismissal.noteReport(nextAt: now + settings.compareInterval)
         send(.holding, to: record.primary.node)
     }
 
@@ -31,15 +31,9 @@ extension PartitionReplica {
     }
 
     mutating func dismissed(_ root: UInt64, _ store: inout some ReplicaStore & ~Copyable) {
-        guard let record, !record.isComplete(own), isSurrendering || !owners.contains(own.node) else { return }
-        guard store.digestRoot == root, !isMistrusted else {
-            nextHoldingAt = min(nextHoldingAt, now)
-            return
-        }
-        guard !view.isStopping else {
-            isReleased = true
-            return
-        }
+        guard let record, !record.isComplete(own), dismissal.isRequested || !owners.contains(own.node) else { return }
+        guard store.digestRoot == root, !isMistrusted else { return dismissal.noteReportOutdated(at: now) }
+        guard !view.isStopping else { return dismissal.noteDismissalWhileStopping() }
         dropAll(&store)
         // These write receipts belong to the dropped contents. The primary sends them again if this node follows again.
         receiptsAhead = [:]
@@ -57,7 +51,7 @@ extension PartitionReplica {
         store.dropAll()
         source = nil
         lent = [:]
-        isSurrendering = false
+        dismissal.noteContentsDropped()
         outbox.append(.dropped)
     }
 

@@ -173,7 +173,7 @@ extension PartitionReplica {
             base: record.base)
         replaceRecord(with: next)
         source = nil
-        nextHoldingAt = now
+        dismissal.noteReportOutdated(at: now)
         outbox.append(.publish(next))
         for follower in followers { send(.record(next), to: follower.copy.node) }
     }

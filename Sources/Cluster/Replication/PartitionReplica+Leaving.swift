@@ -10,7 +10,7 @@ extension PartitionReplica {
         let heirs = owners.filter { $0 != own.node }
         guard !heirs.isEmpty else { return false }
         if reigning != nil { return true }
-        guard !store.isVacant, !isReleased else { return false }
+        guard !store.isVacant, !dismissal.isReleased else { return false }
         guard !isMistrusted, let record, record.isComplete(own) else { return true }
         // Any complete copy counts, not only the heirs: an owner without room has a stand-in.
         let staying = record.complete.count { copy in

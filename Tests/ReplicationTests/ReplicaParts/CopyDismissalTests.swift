@@ -1,0 +1,24 @@
+import Cluster
+import Reactor
+import Testing
+
+@testable import Replication
+
+struct CopyDismissalTests {
+    @Test func aReportWaitsUnlessItIsOutdated() {
+        var dismissal = CopyDismissal()
+        dismissal.noteReport(nextAt: 100)
+        #expect(!dismissal.isReportDue(at: 99) && dismissal.isReportDue(at: 100))
+        dismissal.noteReportOutdated(at: 50)
+        #expect(dismissal.isReportDue(at: 50))
+    }
+
+    @Test func aReleasedCopyIsNotReportedUntilItsNodeReigns() {
+        var dismissal = CopyDismissal()
+        dismissal.noteOutOfMemory()
+        dismissal.noteDismissalWhileStopping()
+        #expect(dismissal.isRequested && !dismissal.isReportDue(at: 1))
+        dismissal.noteReignBegun()
+        #expect(!dismissal.isRequested && dismissal.isReportDue(at: 1))
+    }
+}
