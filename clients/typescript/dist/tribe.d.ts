@@ -10,8 +10,6 @@
  * The cache, breakers and metrics never throw because of Tribe: without a node, pages still work. Jobs tell the truth:
  * `enqueue` rejects unless the job is on disk.
  */
-/** A time span: seconds, or text with a unit. `300`, `'5m'` and `'250ms'` are time spans. */
-export declare type TimeSpan = number | `${number}${'ms' | 's' | 'm' | 'h' | 'd'}`;
 export interface Settings {
     /** Addresses of nodes, with commas between. Default: the variable `TRIBE_URL`. */
     url?: string | undefined;
@@ -33,93 +31,6 @@ export interface CacheOptions {
 export interface RefreshOptions extends CacheOptions {
     /** How long a load may take, up to 10 minutes. Default: 20 s. The key's recent slow loads raise it. */
     loadTime?: TimeSpan;
-}
-export interface EnqueueOptions {
-    /** Default: `'default'`. */
-    queue?: string;
-    /** Do not start before this much time has passed. A negative one means now. */
-    delay?: TimeSpan;
-    /** Do not start before this time. */
-    runAt?: Date;
-    /** 9 goes first, 0 last. Default: 5. */
-    priority?: number;
-    /** The first attempt included. Default: 20. */
-    maxAttempts?: number;
-    /** Pauses between attempts. Default: from 15 seconds, doubling up to an hour. */
-    backoff?: {
-        kind?: 'fixed' | 'linear' | 'exponential';
-        base?: TimeSpan;
-        max?: TimeSpan;
-        jitter?: number;
-    };
-    /** Up to 9, to search by. */
-    tags?: string[];
-    /**
-     * While a job has this key, its queue takes no other with it: `enqueue` gives the id of the first. `until` frees the
-     * key when the job has `'finished'` (the default), when it has `'started'`, or a time span after it was enqueued.
-     */
-    unique?: string | {
-        key: string;
-        until?: 'finished' | 'started' | TimeSpan;
-    };
-    /**
-     * Runs the job once no other of its type has come with this key `for` some time, and with the newest payload. It is
-     * due at most `max` after the first (default: ten times `for`). Not with `unique`, `delay` or `runAt`.
-     */
-    debounce?: {
-        key: string;
-        for: TimeSpan;
-        max?: TimeSpan;
-    };
-    /**
-     * If a job of this type has this key and has not started, it gets this payload and time, and no job is added. Its other
-     * options stay, except `expiresIn`. Not with `unique` or `debounce`.
-     */
-    replace?: string;
-    /** No attempt starts later than this after the job was first due. The job is cancelled instead. */
-    expiresIn?: TimeSpan;
-    /** How long a pushed call may take. Default: `'60s'`. */
-    timeout?: TimeSpan;
-    /** Limits all jobs of the queue with this key together. */
-    limit?: {
-        key: string;
-        concurrency?: number;
-        rate?: {
-            count: number;
-            per: TimeSpan;
-        };
-    };
-    /** A job for the same queue, enqueued when this one completes. Its handler gets `{ payload, parent }`. */
-    onComplete?: FollowUp;
-    /** The same, when this one has failed for good. */
-    onDead?: FollowUp;
-    /** For callers that try again later: of all calls with the same key within 24 hours, one adds a job. */
-    idempotencyKey?: string;
-    /** With `traceJobs`, `false` makes the job begin a new trace. For a job that enqueues itself. */
-    trace?: boolean;
-}
-/** A job for `enqueueMany`. */
-export interface JobToEnqueue extends EnqueueOptions {
-    type: string;
-    payload?: unknown;
-}
-export interface FollowUp extends Pick<EnqueueOptions, 'priority' | 'maxAttempts' | 'backoff' | 'timeout' | 'limit' | 'expiresIn'> {
-    type: string;
-    /** Plain JSON. */
-    payload?: unknown;
-}
-/** A job for `step.spawn`. It goes into its parent's queue. */
-export interface ChildJob extends Omit<EnqueueOptions, 'queue' | 'unique' | 'debounce' | 'replace' | 'idempotencyKey' | 'trace'> {
-    type: string;
-    payload?: unknown;
-    /** Up to 8. The node adds `parent:ID`. */
-    tags?: string[];
-}
-/** How many of a job's children have ended in each state. */
-export interface ChildCounts {
-    completed: number;
-    dead: number;
-    cancelled: number;
 }
 export interface WorkOptions {
     /** Default: `'default'`. */
@@ -188,41 +99,6 @@ export interface Job {
  * `throw new Discard()` makes the attempt the last one, and `throw new Retry({ after })` times the next.
  */
 export declare type Handler<Payload> = (payload: Payload, job: Job) => unknown;
-/** A job as `getJob` finds it. Times are text. */
-export interface JobDetails<Payload = unknown> {
-    id: string;
-    queue: string;
-    type: string;
-    state: 'scheduled' | 'ready' | 'held' | 'leased' | 'retrying' | 'completed' | 'dead' | 'cancelled';
-    payload: Payload;
-    /** With the option `keepResult`. */
-    result?: unknown;
-    /** The last value of `job.progress`. */
-    progress?: unknown;
-    attempt: number;
-    maxAttempts: number;
-    enqueuedAt: string;
-    /** With the option `expiresIn`: no attempt starts after this time. */
-    startBy?: string;
-    /** The job was cancelled because that time had passed. */
-    expired?: boolean;
-    /** The context in which it was enqueued; see `traceJobs`. */
-    trace?: TraceContext;
-    /** For a job that has spawned some. */
-    children?: ChildCounts & {
-        unfinished: number;
-    };
-    /** The last ten. */
-    attempts: {
-        number: number;
-        outcome: string;
-        error?: {
-            class: string;
-            message: string;
-            detail: string;
-        };
-    }[];
-}
 export interface CallOptions<Result = unknown> {
     /** The call fails after this time, and its signal is aborted. Default: no limit. */
     timeout?: TimeSpan;
@@ -509,6 +385,130 @@ export declare class Retry extends Error {
         message?: string;
         cause?: unknown;
     });
+}
+/** A time span: seconds, or text with a unit. `300`, `'5m'` and `'250ms'` are time spans. */
+export declare type TimeSpan = number | `${number}${'ms' | 's' | 'm' | 'h' | 'd'}`;
+export interface EnqueueOptions {
+    /** Default: `'default'`. */
+    queue?: string;
+    /** Do not start before this much time has passed. A negative one means now. */
+    delay?: TimeSpan;
+    /** Do not start before this time. */
+    runAt?: Date;
+    /** 9 goes first, 0 last. Default: 5. */
+    priority?: number;
+    /** The first attempt included. Default: 20. */
+    maxAttempts?: number;
+    /** Pauses between attempts. Default: from 15 seconds, doubling up to an hour. */
+    backoff?: {
+        kind?: 'fixed' | 'linear' | 'exponential';
+        base?: TimeSpan;
+        max?: TimeSpan;
+        jitter?: number;
+    };
+    /** Up to 9, to search by. */
+    tags?: string[];
+    /**
+     * While a job has this key, its queue takes no other with it: `enqueue` gives the id of the first. `until` frees the
+     * key when the job has `'finished'` (the default), when it has `'started'`, or a time span after it was enqueued.
+     */
+    unique?: string | {
+        key: string;
+        until?: 'finished' | 'started' | TimeSpan;
+    };
+    /**
+     * Runs the job once no other of its type has come with this key `for` some time, and with the newest payload. It is
+     * due at most `max` after the first (default: ten times `for`). Not with `unique`, `delay` or `runAt`.
+     */
+    debounce?: {
+        key: string;
+        for: TimeSpan;
+        max?: TimeSpan;
+    };
+    /**
+     * If a job of this type has this key and has not started, it gets this payload and time, and no job is added. Its other
+     * options stay, except `expiresIn`. Not with `unique` or `debounce`.
+     */
+    replace?: string;
+    /** No attempt starts later than this after the job was first due. The job is cancelled instead. */
+    expiresIn?: TimeSpan;
+    /** How long a pushed call may take. Default: `'60s'`. */
+    timeout?: TimeSpan;
+    /** Limits all jobs of the queue with this key together. */
+    limit?: {
+        key: string;
+        concurrency?: number;
+        rate?: {
+            count: number;
+            per: TimeSpan;
+        };
+    };
+    /** A job for the same queue, enqueued when this one completes. Its handler gets `{ payload, parent }`. */
+    onComplete?: FollowUp;
+    /** The same, when this one has failed for good. */
+    onDead?: FollowUp;
+    /** For callers that try again later: of all calls with the same key within 24 hours, one adds a job. */
+    idempotencyKey?: string;
+    /** With `traceJobs`, `false` makes the job begin a new trace. For a job that enqueues itself. */
+    trace?: boolean;
+}
+/** A job for `enqueueMany`. */
+export interface JobToEnqueue extends EnqueueOptions {
+    type: string;
+    payload?: unknown;
+}
+export interface FollowUp extends Pick<EnqueueOptions, 'priority' | 'maxAttempts' | 'backoff' | 'timeout' | 'limit' | 'expiresIn'> {
+    type: string;
+    /** Plain JSON. */
+    payload?: unknown;
+}
+/** A job for `step.spawn`. It goes into its parent's queue. */
+export interface ChildJob extends Omit<EnqueueOptions, 'queue' | 'unique' | 'debounce' | 'replace' | 'idempotencyKey' | 'trace'> {
+    type: string;
+    payload?: unknown;
+    /** Up to 8. The node adds `parent:ID`. */
+    tags?: string[];
+}
+/** How many of a job's children have ended in each state. */
+export interface ChildCounts {
+    completed: number;
+    dead: number;
+    cancelled: number;
+}
+/** A job as `getJob` finds it. Times are text. */
+export interface JobDetails<Payload = unknown> {
+    id: string;
+    queue: string;
+    type: string;
+    state: 'scheduled' | 'ready' | 'held' | 'leased' | 'retrying' | 'completed' | 'dead' | 'cancelled';
+    payload: Payload;
+    /** With the option `keepResult`. */
+    result?: unknown;
+    /** The last value of `job.progress`. */
+    progress?: unknown;
+    attempt: number;
+    maxAttempts: number;
+    enqueuedAt: string;
+    /** With the option `expiresIn`: no attempt starts after this time. */
+    startBy?: string;
+    /** The job was cancelled because that time had passed. */
+    expired?: boolean;
+    /** The context in which it was enqueued; see `traceJobs`. */
+    trace?: TraceContext;
+    /** For a job that has spawned some. */
+    children?: ChildCounts & {
+        unfinished: number;
+    };
+    /** The last ten. */
+    attempts: {
+        number: number;
+        outcome: string;
+        error?: {
+            class: string;
+            message: string;
+            detail: string;
+        };
+    }[];
 }
 /** Which jobs `listJobs` yields. A job has to match every member. */
 export interface JobFilter {

@@ -1,4 +1,4 @@
-import type { JobDetails } from './api.js'
+import type { JobDetails } from './api-jobs.js'
 
 /** Which jobs `listJobs` yields. A job has to match every member. */
 export interface JobFilter {

@@ -1,4 +1,5 @@
-import type { ChildCounts, ChildJob, TimeSpan } from './api.js'
+import type { ChildCounts, ChildJob } from './api-jobs.js'
+import type { TimeSpan } from './api-time.js'
 
 /** When a wait ends: after a time span, at a `Date`, or at an RFC 3339 time, which is how a `Date` in a payload arrives. */
 export type Deadline = TimeSpan | Date | `${number}-${number}-${number}T${string}`

@@ -1,5 +1,6 @@
+import type { TimeSpan } from './api-time.js'
 import type { TraceContext } from './api-tracing.js'
-import type { Handler, TimeSpan, WorkOptions } from './api.js'
+import type { Handler, WorkOptions } from './api.js'
 
 /** A job of a `TestTribe`. */
 export interface TestJob {

@@ -1,5 +1,5 @@
+import type { ChildCounts, JobDetails } from './api-jobs.js'
 import type { TestJob } from './api-testing.js'
-import type { ChildCounts, JobDetails } from './api.js'
 import { jobDefaults, type NewJob } from './imitated-options.js'
 import type { ImitatedSteps } from './imitated-steps.js'
 import { splitTrace, withoutTrace } from './imitated-traces.js'

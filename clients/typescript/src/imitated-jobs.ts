@@ -1,5 +1,6 @@
+import type { JobDetails } from './api-jobs.js'
 import type { TestJob, TestSchedule } from './api-testing.js'
-import type { JobDetails, TimeSpan } from './api.js'
+import type { TimeSpan } from './api-time.js'
 import { attemptsMaxOf, childCountsOf, descendantsOf, isUnfinished, joinResultOf } from './imitated-job.js'
 import { deadlineToStart, keyIn, priorityOf, shownJob, shownParts, turnOf, type StoredJob } from './imitated-job.js'
 import { ImitatedKeys } from './imitated-keys.js'

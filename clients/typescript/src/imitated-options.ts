@@ -1,4 +1,5 @@
-import type { EnqueueOptions, TimeSpan } from './api.js'
+import type { EnqueueOptions } from './api-jobs.js'
+import type { TimeSpan } from './api-time.js'
 import { Refusal, utf8Of } from './imitation.js'
 import { isJobName } from './jobs.js'
 import { inMilliseconds, timeOf } from './time.js'

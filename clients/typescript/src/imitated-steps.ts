@@ -1,4 +1,4 @@
-import type { ChildCounts } from './api.js'
+import type { ChildCounts } from './api-jobs.js'
 import { delayMax } from './imitated-options.js'
 import { Refusal, utf8Of } from './imitation.js'
 import { isJobName, resultMax, stepsMax, type StoredStep } from './jobs.js'

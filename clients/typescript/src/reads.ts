@@ -1,4 +1,4 @@
-import type { TimeSpan } from './api.js'
+import type { TimeSpan } from './api-time.js'
 import type { Connection } from './connection.js'
 import { currentRequest, type Answer } from './platform.js'
 import { clock, inMilliseconds } from './time.js'

@@ -1,4 +1,5 @@
-import type { Handler, Job, JobDetails, ProcessOptions, ReceiveOptions, WorkOptions } from './api.js'
+import type { JobDetails } from './api-jobs.js'
+import type { Handler, Job, ProcessOptions, ReceiveOptions, WorkOptions } from './api.js'
 import type { Connection } from './connection.js'
 import { describe, isBreakerOpen, isDiscard, isNotImitated, isPassing, isRateLimit } from './failures.js'
 import { isRetry, isSignal, retryAfterOf, returnedError } from './failures.js'
