@@ -67,7 +67,8 @@ def test_a_job_that_no_tick_could_make_raises_at_its_declaration():
 def test_two_workers_leave_one_schedule_whose_ticks_and_pause_outlast_restarts(dev, start, queue):
     """The second worker reaches the node through a relay, which begins with an outage."""
     def relay(request):
-        if is_down:
+        # The relay would keep a poll open after its worker has gone, and a tick's job would be leased to nobody.
+        if is_down or request.path == "/v1/lease":
             return problem(503, "no_quorum")
         answer = dev.request(request.method, request.path, request.body or None)
         return reply(answer.status, answer.body)
@@ -80,6 +81,7 @@ def test_two_workers_leave_one_schedule_whose_ticks_and_pause_outlast_restarts(d
         wait_for_line(first, "'job-tick' is stored")
         wait_for_line(second, "is not stored yet")
         is_down = False
+        wait_for_line(second, "'job-tick' is stored")
         wait_for_line(second, "'job-yearly' is stored")
         assert (first.stop(), second.stop()) == (0, 0)
     finally:

@@ -97,6 +97,17 @@ def test_an_edit_during_the_import_counts_once_and_a_time_in_the_future_does_not
         assert watch.find_changes() == changes
 
 
+def test_a_new_package_counts_as_an_edit_and_another_folder_does_not(tmp_path):
+    (tmp_path / "jobs.py").touch()
+    watch = SourceWatch()
+    watch.add_files([str(tmp_path / "jobs.py")], started_at=time.time() + 60)
+
+    (tmp_path / "billing").mkdir()
+    assert watch.find_changes() == []
+    (tmp_path / "billing/__init__.py").touch()
+    assert watch.find_changes() == [str(tmp_path / "billing/__init__.py")]
+
+
 @pytest.mark.full
 def test_djangos_worker_reloads_and_has_schedules_and_hooks(dev, tmp_path):
     project = django_shop(tmp_path, dev.url)

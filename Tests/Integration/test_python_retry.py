@@ -2,7 +2,7 @@
 import contextlib
 import logging
 import pickle
-from datetime import datetime
+from datetime import datetime, timedelta
 
 import pytest
 import tribe_sdk as tribe
@@ -85,6 +85,13 @@ def test_it_says_nothing_to_a_breaker(scripted):
         raise tribe.Retry(after=1)
     tribe.flush()
     assert node.lines() == ["POST /v1/breakers/rates/acquire"]
+
+
+@pytest.mark.parametrize("pause", [600, "10m", timedelta(minutes=10)])
+def test_a_pause_in_the_place_of_the_message_is_refused(pause):
+    with pytest.raises(TypeError, match="after="):
+        tribe.Retry(pause)
+    assert str(tribe.Retry("503")) == str(tribe.Retry(503, after=pause)) == "503"
 
 
 def test_it_refuses_a_pause_that_a_node_would_and_can_cross_processes():

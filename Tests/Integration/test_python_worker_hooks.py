@@ -3,6 +3,7 @@ import pytest
 import tribe_sdk as tribe
 from python_client import *
 from python_client import wait_for_end
+from python_frameworks import django_shop
 from waiting import wait_until
 
 JOBS = """
@@ -77,6 +78,53 @@ def test_a_failed_start_takes_no_job_and_ends_only_a_worker_that_has_never_worke
     worker.wait_for_note("close True")
     (tmp_path / "down").unlink()
     assert [attempt["outcome"] for attempt in wait_for_end(waiting)["attempts"]] == ["completed"]
+
+
+def test_jobs_begin_with_what_an_async_hook_has_set_and_no_hook_silences_their_failures(dev, start_worker, tmp_path):
+    (tmp_path / "set_up.py").write_text("""if True:
+        import contextvars, logging.config
+        import tribe_sdk as tribe
+
+        shop = contextvars.ContextVar("shop", default="unset")
+
+        @tribe.on_worker_start
+        async def set_up():
+            shop.set("alps")
+            logging.config.dictConfig({"version": 1})
+
+        @tribe.job
+        def fail():
+            raise OSError(f"the shop is {shop.get()}")""")
+
+    worker = start_worker(dev.url, "set_up", "--processes=1")
+    job = wait_for_end(tribe.enqueue("fail", max_attempts=1))
+    assert worker.stop() == 0
+    assert (job["attempts"][0]["error"]["message"], "(fail) failed" in worker.log()) == ("the shop is alps", True)
+
+
+@pytest.mark.full
+def test_start_hooks_keep_none_of_djangos_connections(dev, tmp_path):
+    project = django_shop(tmp_path, dev.url)
+    (tmp_path / "extra.py").write_text("""if True:
+        import tribe_sdk as tribe
+        from asgiref.sync import sync_to_async
+        from django.db import connections
+
+        used = []
+
+        @tribe.on_worker_start
+        def query():
+            used.append(connections["default"])
+            used[-1].ensure_connection()
+
+        tribe.on_worker_start(sync_to_async(query))
+
+        @tribe.job(keep_result=True)
+        async def find_open():
+            return [each.connection is not None for each in used]""")
+
+    with project.start("manage.py", "tribe_worker", "extra", "--processes=1"):
+        assert wait_for_end(tribe.enqueue("find_open"))["result"] == [False, False]
 
 
 @pytest.mark.parametrize("decorator", [tribe.on_worker_start, tribe.on_worker_stop])

@@ -1,5 +1,5 @@
 """The exceptions of this package."""
-from ._time import Span, seconds_of
+from ._time import Span, looks_like_span, seconds_of
 
 RETRY_SECONDS_MAX = 3650 * 86_400
 
@@ -44,7 +44,9 @@ class Retry(Exception):
     """
 
     def __init__(self, message: str = "The job has asked for a retry", *, after: Span | None = None) -> None:
-        super().__init__(message)
+        if after is None and looks_like_span(message):
+            raise TypeError(f"Retry takes a message first; for a pause, write Retry(after={message!r})")
+        super().__init__(str(message))
         self.after = None if after is None else seconds_of(after)
         """In seconds."""
         if self.after is not None and self.after > RETRY_SECONDS_MAX:

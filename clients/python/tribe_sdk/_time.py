@@ -21,6 +21,13 @@ def seconds_of(span: Span) -> float:
     raise ValueError(f"{span!r} is not a time span such as 300, '5m' or timedelta(hours=1)")
 
 
+def looks_like_span(value: object) -> bool:
+    """Text counts only with a unit, because bare digits may be anything, such as a status."""
+    if isinstance(value, str):
+        return bool((match := _SPAN.fullmatch(value)) and match[2])
+    return isinstance(value, int | float | timedelta)
+
+
 def span_text(span: Span) -> str:
     """Rounds up to whole milliseconds. A negative span means now."""
     milliseconds = math.ceil(round(seconds_of(span) * 1000, 3))

@@ -9,6 +9,8 @@ WorkerHook = Callable[[], object]
 Hook = TypeVar("Hook", bound=WorkerHook)
 
 start_hooks: list[WorkerHook] = []
+start_cleanups: list[WorkerHook] = []
+"""An integration's own functions, which follow the last start hook, if there is any."""
 stop_hooks: list[WorkerHook] = []
 
 

@@ -24,6 +24,7 @@ _IMMUTABLE_TYPES = (
     type(None), str, bytes, numbers.Number, enum.Enum, uuid.UUID, pathlib.PurePath, datetime.date, datetime.time,
     datetime.timedelta, datetime.tzinfo)
 _TRACER_PACKAGES = ("sentry_sdk", "opentelemetry")
+_ASGIREF_VARIABLE = "asgiref.local"
 
 
 class _NotCopyable(Exception):
@@ -37,7 +38,7 @@ class RunContext:
         self._shared = contextvars.Context()
         self._copied: list[tuple[contextvars.ContextVar[Any], Any]] = []
         for variable, value in contextvars.copy_context().items():
-            if variable.name == "asgiref.local":
+            if variable.name == _ASGIREF_VARIABLE:
                 continue
             try:
                 copy = _copy_value(value)
@@ -61,6 +62,13 @@ class RunContext:
             variable.set(_copy_value(value))
         for setter in self._django_setters:
             setter()
+
+
+def adopt_variables(context: contextvars.Context) -> None:
+    """Sets here what a task has set in its own context."""
+    for variable, value in context.items():
+        if variable.name != _ASGIREF_VARIABLE:
+            variable.set(value)
 
 
 def _copy_value(value: Any) -> Any:

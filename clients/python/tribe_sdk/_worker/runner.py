@@ -10,6 +10,7 @@ import ctypes
 import dataclasses
 import importlib
 import inspect
+import itertools
 import json
 import logging
 import os
@@ -33,9 +34,9 @@ from .._runs import FAILURE_LINE, Ending, Run, current_run
 from .._sentry import BriefFlush, error_scope, flush_events, job_scope, report_failure
 from .._settings import read_settings
 from .._text import tail_of
-from .._worker_hooks import WorkerHook, start_hooks, stop_hooks
+from .._worker_hooks import WorkerHook, start_cleanups, start_hooks, stop_hooks
 from .options import RUNNER_VARIABLE, START_FAILED_CODE, WorkerOptions, set_up_logging
-from .run_context import RunContext
+from .run_context import RunContext, adopt_variables
 from .schedules import declared_schedules
 from .source_files import LoadedFiles
 
@@ -108,7 +109,7 @@ class Runner:
         self._call_stop_hooks()
 
     def _call_start_hooks(self) -> None:
-        if not all(map(self._call_hook, start_hooks)):
+        if start_hooks and not all(map(self._call_hook, itertools.chain(start_hooks, start_cleanups))):
             flush_events()
             logging.shutdown()
             # An ordinary exit would wait for the threads of a pool that an earlier hook has opened.
@@ -121,15 +122,21 @@ class Runner:
     def _call_hook(self, hook: WorkerHook) -> bool:
         """False: it has failed, and that is logged."""
         try:
-            if inspect.isawaitable(outcome := hook()):
-                self._maybe_start_loop()
-                asyncio.run_coroutine_threadsafe(_await_outcome(outcome), self._loop).result()
+            self._run_hook(hook)
         except BaseException as error:  # noqa: BLE001 (also sys.exit)
             self._link.maybe_send_files(error)
             with error_scope():
                 report_failure(error, "the worker's hook %s has failed", getattr(hook, "__qualname__", hook))
             return False
         return True
+
+    def _run_hook(self, hook: WorkerHook) -> None:
+        try:
+            if inspect.isawaitable(outcome := hook()):
+                self._maybe_start_loop()
+                adopt_variables(asyncio.run_coroutine_threadsafe(_await_outcome(outcome), self._loop).result())
+        finally:
+            set_up_logging(self._options.log_level)  # The hook may have called `dictConfig`.
 
     def _maybe_start_loop(self) -> None:
         if self._loop_thread.ident is None:
@@ -247,8 +254,9 @@ class Runner:
             self._link.send(message)
 
 
-async def _await_outcome(outcome: Awaitable[object]) -> None:
+async def _await_outcome(outcome: Awaitable[object]) -> contextvars.Context:
     await outcome
+    return contextvars.copy_context()
 
 
 def _report_lost_run(job: dict[str, Any], error: Exception) -> None:

@@ -99,12 +99,14 @@ def _stamp_of(path: str) -> _Stamp:
 
 
 def _modules_in(folder: str) -> set[str]:
-    """Leaves out an editor's own files, such as `.#jobs.py`."""
+    """A package counts by its `__init__.py`. Leaves out an editor's own files, such as `.#jobs.py`."""
     try:
         names = os.listdir(folder)
     except OSError:
         return set()
-    return {os.path.join(folder, name) for name in names if name.endswith(".py") and name[:-3].isidentifier()}
+    modules = {os.path.join(folder, name) for name in names if name.endswith(".py") and name[:-3].isidentifier()}
+    packages = (os.path.join(folder, name, "__init__.py") for name in names if name.isidentifier())
+    return modules.union(filter(os.path.isfile, packages))
 
 
 def _delete_bytecode(path: str) -> None:

@@ -16,6 +16,7 @@ from django.db import close_old_connections, connections, reset_queries
 from django.utils.module_loading import autodiscover_modules
 
 from .._runs import Run, around_job
+from .._worker_hooks import start_cleanups
 from .management.commands.tribe_worker import SYS_PATH_VARIABLE
 
 _idle_caches: list[dict[str, BaseCache]] = []
@@ -68,6 +69,9 @@ async def _give_own_thread(run: Run) -> AsyncIterator[None]:
             # The thread ends with the run, so its connections cannot be used again.
             await sync_to_async(connections.close_all)()
 
+
+# No run may ever use the threads of the start hooks, whose connections would then stay out of Django's pool.
+start_cleanups.extend([connections.close_all, sync_to_async(connections.close_all)])
 
 if SYS_PATH_VARIABLE in os.environ:
     sys.path[:] = json.loads(os.environ.pop(SYS_PATH_VARIABLE))
