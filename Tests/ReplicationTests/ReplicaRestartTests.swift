@@ -12,13 +12,13 @@ struct Kept {
 }
 
 extension ReplicaNetwork {
-    /// - Parameter isOvertaken: the process goes on after this, and will end without notice.
-    func kept(_ index: Int, isOvertaken: Bool = false) -> Kept {
+    /// - Parameter mayBeStale: the process goes on after this, and will end without notice.
+    func kept(_ index: Int, mayBeStale: Bool = false) -> Kept {
         let savedState = nodes[index].replica.savedState
         return Kept(
             store: nodes[index].store,
             savedState: SavedReplicaState(
-                confirmedAt: savedState.confirmedAt, floor: savedState.floor, isOvertaken: isOvertaken))
+                confirmedAt: savedState.confirmedAt, floor: savedState.floor, mayBeStale: mayBeStale))
     }
 
     func isNeeded(_ index: Int) -> Bool { nodes[index].replica.isNeeded(nodes[index].store) }
@@ -105,7 +105,7 @@ struct ReplicaRestartTests {
         let network = try ReplicaNetwork.settled()
         _ = try network.write(.put(1), key: 1)
         _ = try network.write(.put(2), key: 2)
-        let kept = network.kept(index, isOvertaken: true)
+        let kept = network.kept(index, mayBeStale: true)
         _ = try network.write(.put(10), key: 1)
         network.run(for: 100)
         network.end(1, .evicted)
@@ -122,10 +122,10 @@ struct ReplicaRestartTests {
         let network = try ReplicaNetwork.settled()
         _ = try network.write(.put(1), key: 1)
         _ = try network.write(.put(2), key: 2)
-        let early = network.kept(0, isOvertaken: true)
+        let early = network.kept(0, mayBeStale: true)
         _ = try network.write(.put(10), key: 1)
         _ = try network.write(.put(3), key: 3)
-        let late = (1..<3).map { network.kept($0, isOvertaken: true) }
+        let late = (1..<3).map { network.kept($0, mayBeStale: true) }
         _ = try network.write(.put(4), key: 4)
         network.restartAll(from: [early] + late)
         #expect(network.run(atMost: 6_000) { network.isSettled })
@@ -136,7 +136,7 @@ struct ReplicaRestartTests {
     @Test func aReignEndsThatWasBegunAfterACrash() throws {
         let network = try ReplicaNetwork.settled()
         _ = try network.write(.put(1), key: 1)
-        network.restartAll(from: (0..<3).map { network.kept($0, isOvertaken: true) })
+        network.restartAll(from: (0..<3).map { network.kept($0, mayBeStale: true) })
         #expect(network.run(atMost: 6_000) { network.isSettled })
         network.kill(0)
         #expect(network.run(atMost: 6_000) { network.reign(1) > network.reign(0) && network[1].store.value(1) == 1 })

@@ -107,7 +107,7 @@ extension PartitionReplica {
         }
         _ = store.expire(through: WallTime(hybrid: comparison.time), leavesTombstones: comparison.leavesTombstones)
         if store.digestRoot == comparison.root {
-            confirmedAt = max(confirmedAt, comparison.time)
+            savedState.noteConfirmation(at: comparison.time)
             let lane: LinkKind = comparison.mode == .pull ? .bulk : .control
             return send(.equal(session: comparison.session), to: copy.node, over: lane, in: reign)
         }
@@ -120,7 +120,7 @@ extension PartitionReplica {
         case .pull:
             parts = [part(comparison.cursor...UInt64.max, countMax: ReplicationMessage.Versions.heldMax, store)]
         }
-        if store.isVacant { confirmedAt = max(confirmedAt, comparison.time) }
+        if store.isVacant { savedState.noteConfirmation(at: comparison.time) }
         let versions = ReplicationMessage.Versions(
             session: comparison.session, parts: parts, root: store.digestRoot, isVacant: store.isVacant)
         send(.versions(versions), to: copy.node, over: .bulk, in: reign)

@@ -102,7 +102,7 @@ extension PartitionReplica {
     mutating func forgetTombstonesIfDue(_ store: inout some ReplicaStore & ~Copyable) {
         guard let reigning, case .serving = reigning.phase, store.tombstoneCount > 0 else { return }
         guard let forgetting = reigning.forgetting else {
-            if wall.hybrid > floor { self.reigning?.forgetting = Forgetting(time: wall.hybrid) }
+            if wall.hybrid > savedState.floor { self.reigning?.forgetting = Forgetting(time: wall.hybrid) }
             return
         }
         if let since = forgetting.knownSince {
@@ -153,15 +153,15 @@ extension PartitionReplica {
 
     mutating func forgetTombstones(through time: UInt64, _ store: inout some ReplicaStore & ~Copyable) {
         store.forgetTombstones(through: time)
-        floor = time
+        savedState.noteTombstonesForgotten(through: time)
     }
 
     /// Drops this copy if, while it was away, the primary forgot tombstones that it may never have seen.
     mutating func voidIfForgotten(
         _ comparison: ReplicationMessage.Comparison, _ store: inout some ReplicaStore & ~Copyable
     ) {
-        guard comparison.floor > floor else { return }
-        if confirmedAt < comparison.floor, !store.isVacant {
+        guard comparison.floor > savedState.floor else { return }
+        if savedState.confirmedAt < comparison.floor, !store.isVacant {
             dropAll(&store)
             // The writes made here are lost, so a retry must run again instead of getting the remembered outcome.
             recent = RecentWrites()

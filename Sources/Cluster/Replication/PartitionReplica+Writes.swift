@@ -129,7 +129,7 @@ extension PartitionReplica {
         switch batch.upkeep {
         case .expire(let wall, let leavesTombstones):
             _ = store.expire(through: wall, leavesTombstones: leavesTombstones)
-        case .forget(let time) where time > floor: forgetTombstones(through: time, &store)
+        case .forget(let time) where time > savedState.floor: forgetTombstones(through: time, &store)
         case .forget, nil: break
         }
         if time > 0 { outbox.append(.merge(time: time)) }

@@ -172,11 +172,11 @@ import Testing
         defer { try? FileManager.default.removeItem(at: folder) }
         let cache = try TestCache(loops: 1)
         cache.put("key", "value")
-        for (isLast, former, isOvertaken) in [(true, 5, false), (true, 6, true), (false, 5, true)] {
+        for (isLast, former, mayBeStale) in [(true, 5, false), (true, 6, true), (false, 5, true)] {
             _ = write(cache, isLast: isLast)
             let loading = try read(
                 into: try TestCache(loops: 1), formerBoot: BootID(rawValue: UInt64(former)))
-            #expect(loading.savedStates.values.map(\.isOvertaken) == [isOvertaken])
+            #expect(loading.savedStates.values.map(\.mayBeStale) == [mayBeStale])
         }
     }
 

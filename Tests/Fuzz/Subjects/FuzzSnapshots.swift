@@ -18,7 +18,7 @@ struct FuzzSnapshots: FuzzSubject {
 
     var seeds: [[UInt8]] {
         let header = SnapshotHeader(seed: PlacementSeed(rawValue: 7), boot: BootID(rawValue: 1), time: 2, isLast: true)
-        let savedState = SavedReplicaState(confirmedAt: 1, floor: 2, isOvertaken: false).block(
+        let savedState = SavedReplicaState(confirmedAt: 1, floor: 2, mayBeStale: false).block(
             of: PartitionID(rawValue: 0))
         return [[0, 0, 0, 0] + [UInt8](fields: [[0] + header.block.contents, [1] + savedState.contents, [2, 9]])]
     }
@@ -49,7 +49,7 @@ struct FuzzSnapshots: FuzzSubject {
 
     private func checkContents(of block: SnapshotBlock) {
         if block.kind == .begin, let header = try? SnapshotHeader(block) { check(header.block == block, "\(header)") }
-        if block.kind == .savedState, let savedState = try? SavedReplicaState(block, isOvertaken: false) {
+        if block.kind == .savedState, let savedState = try? SavedReplicaState(block, mayBeStale: false) {
             check(savedState.block(of: block.partition) == block, "\(savedState)")
         }
     }

@@ -40,15 +40,15 @@ final class SnapshotIntake: @unchecked Sendable {
     private let shard: CacheShard
     private lazy var keyspace = shard.lendKeyspace()
     /// Whether the node's data may have changed after the snapshot began.
-    private let isOvertaken: Bool
+    private let mayBeStale: Bool
     private(set) var tally = SnapshotTally()
     private(set) var savedStates: [PartitionID: SavedReplicaState] = [:]
     /// Structures whose last part has not come yet.
     private var trees: [PartitionID: TreeEntry] = [:]
 
-    init(_ shard: CacheShard, isOvertaken: Bool) {
+    init(_ shard: CacheShard, mayBeStale: Bool) {
         self.shard = shard
-        self.isOvertaken = isOvertaken
+        self.mayBeStale = mayBeStale
     }
 
     /// Loads one block into the shard. Call on the shard's loop.
@@ -73,18 +73,18 @@ final class SnapshotIntake: @unchecked Sendable {
     /// Loads a replica's state without its times in the future, which come from a wrong clock. Such a floor would make
     /// every new entry look like one whose tombstone was forgotten.
     private func takeSavedState(_ block: SnapshotBlock) {
-        guard let saved = try? SavedReplicaState(block, isOvertaken: isOvertaken) else { return }
+        guard let saved = try? SavedReplicaState(block, mayBeStale: mayBeStale) else { return }
         let latest = (shard.loop.now + HybridClock.aheadMax).hybrid
         savedStates[block.partition] = SavedReplicaState(
             confirmedAt: saved.confirmedAt > latest ? shard.loop.now.hybrid : saved.confirmedAt,
-            floor: saved.floor > latest ? 0 : saved.floor, isOvertaken: saved.isOvertaken)
+            floor: saved.floor > latest ? 0 : saved.floor, mayBeStale: saved.mayBeStale)
     }
 
     /// Gives the partition the oldest possible replica state if its `savedState` block was damaged. That is the safe
     /// assumption, since other nodes may have forgotten any tombstone by now.
     private func noteSavedState(of partition: PartitionID) {
         if savedStates[partition] == nil {
-            savedStates[partition] = SavedReplicaState(confirmedAt: 0, floor: 0, isOvertaken: isOvertaken)
+            savedStates[partition] = SavedReplicaState(confirmedAt: 0, floor: 0, mayBeStale: mayBeStale)
         }
     }
 

@@ -35,9 +35,9 @@ package struct SnapshotLoading: Sendable {
         var scanner = scanner
         var next = scanner.next()
         header = try Self.header(next, cache.seed)
-        let isOvertaken = header.map { !$0.isLast || $0.boot != formerBoot } ?? true
-        isOfCleanStop = !isOvertaken
-        let intakes = cache.shards.map { SnapshotIntake($0, isOvertaken: isOvertaken) }
+        let mayBeStale = header.map { !$0.isLast || $0.boot != formerBoot } ?? true
+        isOfCleanStop = !mayBeStale
+        let intakes = cache.shards.map { SnapshotIntake($0, mayBeStale: mayBeStale) }
         while next != nil {
             var batch: [[SnapshotBlock]] = Array(repeating: [], count: intakes.count)
             var bytes = 0

@@ -161,20 +161,20 @@ extension SavedReplicaState {
         var writer = WireWriter()
         writer.append(confirmedAt)
         writer.append(floor)
-        writer.append(isOvertaken)
+        writer.append(mayBeStale)
         return SnapshotBlock(.savedState, id, contents: writer.bytes)
     }
 
     /// Decodes a `savedState` block.
     ///
-    /// - Parameter isOvertaken: whether the node's data may have changed after the snapshot began. If so, the state is
+    /// - Parameter mayBeStale: whether the node's data may have changed after the snapshot began. If so, the state is
     ///   marked as overtaken even if the block does not say so.
-    init(_ block: SnapshotBlock, isOvertaken: Bool) throws(WireFault) {
+    init(_ block: SnapshotBlock, mayBeStale: Bool) throws(WireFault) {
         var reader = WireReader(block.contents.span)
         let confirmedAt = try reader.number(UInt64.self)
         let floor = try reader.number(UInt64.self)
         let wasOvertaken = try reader.flag()
         try reader.finish()
-        self.init(confirmedAt: confirmedAt, floor: floor, isOvertaken: isOvertaken || wasOvertaken)
+        self.init(confirmedAt: confirmedAt, floor: floor, mayBeStale: mayBeStale || wasOvertaken)
     }
 }
