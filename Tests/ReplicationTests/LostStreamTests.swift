@@ -8,7 +8,7 @@ struct LostStreamTests {
     /// compared once a minute.
     @Test func aCopyWithoutItsStreamBecomesWholeAgainWithoutWrites() throws {
         let network = try ReplicaNetwork.settled()
-        network.nodes[1].replica.source = nil
+        network.nodes[1].replica.followed.noteBreak()
         #expect(network.run(atMost: 65_000) { network.nodes[1].replica.isWhole })
     }
 }

@@ -97,7 +97,7 @@ extension PartitionReplica {
         _ comparison: ReplicationMessage.Comparison, from copy: CopyID, in reign: Reign,
         _ store: inout some ReplicaStore & ~Copyable
     ) {
-        askedSession = comparison.session
+        followed.noteComparison(session: comparison.session)
         outbox.append(.merge(time: comparison.time))
         voidIfForgotten(comparison, &store)
         // A copy without a stream must not be found equal, or it would count as complete and never become whole.
@@ -156,8 +156,8 @@ extension PartitionReplica {
         _ exchange: ReplicationMessage.Exchange, from copy: CopyID, in reign: Reign,
         _ store: inout some ReplicaStore & ~Copyable
     ) {
-        guard exchange.session == askedSession else { return }
-        if !exchange.entries.isEmpty { source?.isReady = false }
+        guard exchange.session == followed.askedSession else { return }
+        if !exchange.entries.isEmpty { followed.noteOtherEntries() }
         for entry in exchange.entries { _ = store.apply(entry) }
         if let time = exchange.entries.map(\.version.time).max() { outbox.append(.merge(time: time)) }
         let wanted = store.entries(of: exchange.wanted, bytesMax: ReplicationLimits.bulkBytes)

@@ -49,7 +49,7 @@ extension PartitionReplica {
 
     mutating func dropAll(_ store: inout some ReplicaStore & ~Copyable) {
         store.dropAll()
-        source = nil
+        followed.noteBreak()
         lent = [:]
         dismissal.noteContentsDropped()
         outbox.append(.dropped)

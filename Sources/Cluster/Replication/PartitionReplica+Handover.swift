@@ -156,7 +156,7 @@ extension PartitionReplica {
             return
         }
         outbox.append(.merge(time: offer.time))
-        source?.isReady = true
+        followed.noteMatchedOffer()
         send(.ready(session: offer.session), to: primary.node, in: reign)
     }
 
@@ -172,7 +172,7 @@ extension PartitionReplica {
             reign: known.highest.next, primary: copy, complete: record.complete, missed: record.missed,
             base: record.base)
         replaceRecord(with: next)
-        source = nil
+        followed.noteBreak()
         dismissal.noteReportOutdated(at: now)
         outbox.append(.publish(next))
         for follower in followers { send(.record(next), to: follower.copy.node) }

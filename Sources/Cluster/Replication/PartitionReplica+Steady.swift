@@ -52,9 +52,8 @@ extension PartitionReplica {
         _ store: inout some ReplicaStore & ~Copyable, into frames: inout PeerOutbox, at moment: Moment
     ) -> UInt64? {
         guard steadyReign(at: moment) == position.reign, !isPrimary, record.isOnePut, let receipt = record.receipt,
-            let known = source, known.primary == sender, known.last + 1 == position.sequence
+            followed.noteNextRecord(position.sequence, from: sender)
         else { return nil }
-        source = Source(primary: sender, link: known.link, last: position.sequence)
         let entry = record.entries[0]
         _ = store.apply(entry)
         recent.insert(receipt, now: now)

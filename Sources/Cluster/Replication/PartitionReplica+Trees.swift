@@ -172,7 +172,7 @@ extension PartitionReplica {
             guard let tree = pulled.tree, store.install(tree, as: stub) else { continue }
             ended[keyHash] = nil
             outbox.append(.merge(time: pulled.version.time))
-            source?.isReady = false
+            followed.noteOtherEntries()
             guard let session = reigning?.session(with: backlog.sender.node) else { continue }
             append(ReplicaRecord(entries: [stub]))
             reigning?.sessions[session].pulled += 1
@@ -193,7 +193,7 @@ extension PartitionReplica {
         backlogs[id] = nil
         isReviewDue = true
         guard record?.primary.node == id else { return }
-        source = nil
+        followed.noteBreak()
         send(.gap, to: id)
     }
 

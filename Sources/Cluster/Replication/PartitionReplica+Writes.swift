@@ -107,14 +107,10 @@ extension PartitionReplica {
         _ store: inout some ReplicaStore & ~Copyable
     ) {
         guard let link = view.peer(primary.node)?.link else { return }
-        let isNext = source.map { $0.primary == primary && $0.link == link && $0.last + 1 == batch.first } ?? false
-        guard batch.isStart || isNext else {
-            source = nil
+        guard followed.noteBatch(batch, from: primary, link: link) else {
             isReviewDue = true
             return send(.gap, to: primary.node, in: reign)
         }
-        let isReady = batch.records.isEmpty && !batch.isStart && source?.isReady ?? false
-        source = Source(primary: primary, link: link, last: batch.last, isReady: isReady)
         var time: UInt64 = 0
         for record in batch.records {
             for entry in record.entries { time = max(time, entry.version.time) }
@@ -124,7 +120,7 @@ extension PartitionReplica {
                 for entry in record.entries { _ = store.apply(entry) }
             }
             if let receipt = record.receipt { recent.insert(receipt, now: now) }
-            noteTear(after: record)
+            followed.noteApplied(record, restDueBy: now + settings.tornTime)
         }
         switch batch.upkeep {
         case .expire(let wall, let leavesTombstones):
