@@ -50,7 +50,7 @@ extension PartitionReplica {
     mutating func dropAll(_ store: inout some ReplicaStore & ~Copyable) {
         store.dropAll()
         followed.noteBreak()
-        lent = [:]
+        trees.dropLoans()
         dismissal.noteContentsDropped()
         outbox.append(.dropped)
     }

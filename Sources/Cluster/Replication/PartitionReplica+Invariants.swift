@@ -5,7 +5,7 @@ import Reactor
 extension PartitionReplica {
     /// Call this between two steps.
     package func checkInvariants() throws(BrokenInvariant) {
-        try invariant(!isReplaying, "a backlog is applied within one step")
+        try invariant(!trees.isReplaying, "a backlog is applied within one step")
         try writes.checkInvariants()
 
         guard let reigning else {

@@ -2,47 +2,6 @@ import Cluster
 import Reactor
 import Structures
 
-/// Messages from one sender that are held back until this node has pulled the trees that they need.
-struct Backlog: Sendable {
-    let sender: CopyID
-    let link: UInt64
-    var messages: [ReplicationMessage] = []
-    /// The approximate size of `messages`: `byteCount <= ReplicationLimits.backlogBytesMax` between steps.
-    var byteCount = 0
-    /// The finished pulls, by key hash. Their trees enter the store together with the messages.
-    var pulled: [UInt64: Pulled] = [:]
-    /// The key hashes still to be pulled. The last one is under way.
-    var wanted: [UInt64] = []
-    /// Identifies the current pull, so that parts of an earlier one are ignored.
-    var pullNumber: UInt64 = 0
-    /// The newest version that the sender had named when this pull began.
-    var namedVersion = Version.zero
-    /// The parts of the current pull that have arrived so far.
-    var draft: (any ReplicaTree)?
-    /// When the current pull began or last received a part.
-    var heardAt: MonotonicTime
-
-    struct Pulled: Sendable {
-        let version: Version
-        /// Nil if the sender no longer has a tree under this key.
-        let tree: (any ReplicaTree)?
-    }
-
-    fileprivate func newest(of keyHash: UInt64) -> Version {
-        let entries = messages.flatMap(\.body.records).joined()
-        return entries.filter { $0.keyHash == keyHash && $0.needsTree }.map(\.version).max() ?? .zero
-    }
-}
-
-/// A fixed version of a tree, kept while one node pulls it.
-struct LentTree: Sendable {
-    let pullNumber: UInt64
-    let version: Version
-    let tree: any ReplicaTree
-    /// When the node last asked for a part. The tree is dropped `partTime` later.
-    var askedAt: MonotonicTime
-}
-
 /// Structures that are too long to be sent unasked (Cache rules 26 to 29).
 ///
 /// A changed tree travels as an edit, which applies only to exactly its base. A node that lacks the base, or is sent a
@@ -73,33 +32,6 @@ extension PartitionReplica {
         }
     }
 
-    /// The keys whose trees have to be pulled before these records can be applied.
-    func lacking(
-        _ records: some Sequence<[ReplicaEntry]>, pulled: [UInt64: Backlog.Pulled] = [:],
-        _ store: borrowing some ReplicaStore & ~Copyable
-    ) -> [UInt64] {
-        // Each key's version after the records so far, and whether it would hold a tree.
-        var known = pulled.mapValues { (version: $0.version, isTree: $0.tree != nil) }
-        var lacking: Set<UInt64> = []
-        for entries in records {
-            var written: [ReplicaEntry] = []
-            for entry in entries {
-                let held = max(known[entry.keyHash]?.version ?? .zero, store.version(of: entry.keyHash) ?? .zero)
-                guard entry.version > held else { continue }
-                if case .edit(let base, _) = entry.content {
-                    let stored = store.version(of: base.keyHash) ?? .zero
-                    let found = known[base.keyHash].flatMap { $0.version > stored ? $0 : nil }
-                    if (found ?? (stored, true)) != (base.version, true) { lacking.insert(entry.keyHash) }
-                } else if case .stub = entry.content {
-                    lacking.insert(entry.keyHash)
-                }
-                written.append(entry)
-            }
-            for entry in written { known[entry.keyHash] = (entry.version, true) }
-        }
-        return lacking.sorted()
-    }
-
     // MARK: Holding back
 
     /// Adds the message to its sender's backlog, if there is one or the message needs one. Returns false if the caller
@@ -107,64 +39,47 @@ extension PartitionReplica {
     mutating func holdBack(
         _ message: ReplicationMessage, from sender: CopyID, _ store: inout some ReplicaStore & ~Copyable
     ) -> Bool {
-        guard !isReplaying else { return false }
-        if backlogs[sender.node] == nil {
+        guard !trees.isReplaying else { return false }
+        if trees.backlogs[sender.node] == nil {
             guard message.body.needsTrees, let link = view.peer(sender.node)?.link,
-                !lacking(message.body.records, store).isEmpty
+                !Backlog.lacking(message.body.records, store).isEmpty
             else { return false }
-            backlogs[sender.node] = Backlog(sender: sender, link: link, heardAt: now)
+            trees.beginBacklog(of: sender, link: link, at: now)
             isReviewDue = true
         }
-        backlogs[sender.node]?.messages.append(message)
-        backlogs[sender.node]?.byteCount += message.body.records.joined().reduce(64) { $0 + $1.byteCount }
-        if (backlogs[sender.node]?.byteCount ?? 0) > ReplicationLimits.backlogBytesMax {
-            giveUpBacklog(of: sender.node)
-        } else if backlogs[sender.node]?.wanted.isEmpty == true {
-            pullNext(from: sender.node, &store)
-        }
+        let next = trees.hold(message, from: sender.node)
+        proceed(next, with: sender.node, &store)
         return true
-    }
-
-    /// Begins the next pull, or applies the backlog if it needs none.
-    private mutating func pullNext(from id: NodeID, _ store: inout some ReplicaStore & ~Copyable) {
-        guard var backlog = backlogs.removeValue(forKey: id) else { return }
-        if backlog.wanted.isEmpty {
-            backlog.wanted = lacking(backlog.messages.flatMap(\.body.records), pulled: backlog.pulled, store)
-        }
-        guard let keyHash = backlog.wanted.last else { return replay(backlog, &store) }
-        lastNumber += 1
-        backlog.pullNumber = lastNumber
-        backlog.draft = store.emptyTree()
-        backlog.heardAt = now
-        backlog.namedVersion = backlog.newest(of: keyHash)
-        backlogs[id] = backlog
-        send(.pull(number: lastNumber, keyHash: keyHash, start: 0), to: id)
     }
 
     mutating func handleTreePart(
         _ part: ReplicationMessage.Part, from sender: CopyID, _ store: inout some ReplicaStore & ~Copyable
     ) {
-        let id = sender.node
-        guard backlogs[id]?.pullNumber == part.number, backlogs[id]?.sender == sender,
-            let keyHash = backlogs[id]?.wanted.last
-        else { return }
-        backlogs[id]?.heardAt = now
-        keepSessionAlive(with: id)
-        if part.bytes.isEmpty || part.version < (backlogs[id]?.namedVersion ?? .zero) {
-            // The sender has flushed its stream, so whatever replaced the tree is in the backlog.
-            let version = backlogs[id]?.newest(of: keyHash) ?? .zero
-            backlogs[id]?.pulled[keyHash] = Backlog.Pulled(version: version, tree: nil)
-        } else {
-            guard backlogs[id]?.draft?.add(part: part.bytes.span) == true else { return giveUpBacklog(of: id) }
-            if let next = part.next { return send(.pull(number: part.number, keyHash: keyHash, start: next), to: id) }
-            let tree = backlogs[id]?.draft
-            backlogs[id]?.pulled[keyHash] = Backlog.Pulled(version: part.version, tree: tree)
-        }
-        backlogs[id]?.wanted.removeLast()
-        pullNext(from: id, &store)
+        guard let next = trees.notePart(part, from: sender, at: now) else { return }
+        keepSessionAlive(with: sender.node)
+        proceed(next, with: sender.node, &store)
     }
 
-    private mutating func replay(_ backlog: Backlog, _ store: inout some ReplicaStore & ~Copyable) {
+    private mutating func proceed(
+        _ next: TreeTransfers.Next, with id: NodeID, _ store: inout some ReplicaStore & ~Copyable
+    ) {
+        switch next {
+        case .wait: break
+        case .giveUp: giveUpBacklog(of: id)
+        case .ask(let number, let keyHash, let start):
+            send(.pull(number: number, keyHash: keyHash, start: start), to: id)
+        case .pull:
+            guard let keyHash = trees.beginPull(from: id, number: lastNumber + 1, &store, at: now) else {
+                return replayBacklog(of: id, &store)
+            }
+            lastNumber += 1
+            send(.pull(number: lastNumber, keyHash: keyHash, start: 0), to: id)
+        }
+    }
+
+    private mutating func replayBacklog(of id: NodeID, _ store: inout some ReplicaStore & ~Copyable) {
+        guard let backlog = trees.beginReplay(of: id) else { return }
+        defer { trees.endReplay() }
         isReviewDue = true
         var ended = backlog.pulled
         for (keyHash, pulled) in backlog.pulled.sorted(by: { $0.key < $1.key }) {
@@ -177,11 +92,9 @@ extension PartitionReplica {
             append(ReplicaRecord(entries: [stub]))
             reigning?.sessions[session].pulled += 1
         }
-        isReplaying = true
-        defer { isReplaying = false }
         for message in backlog.messages {
             // The base of an edit may have been in an earlier message that was ignored, such as a stale exchange.
-            if message.body.needsTrees, !lacking(message.body.records, pulled: ended, store).isEmpty {
+            if message.body.needsTrees, !Backlog.lacking(message.body.records, pulled: ended, store).isEmpty {
                 return giveUpBacklog(of: backlog.sender.node)
             }
             handle(message, from: backlog.sender, &store)
@@ -190,7 +103,7 @@ extension PartitionReplica {
 
     /// Discards the backlog. If it came from the primary, this follower now has a gap in its stream and reports it.
     private mutating func giveUpBacklog(of id: NodeID) {
-        backlogs[id] = nil
+        trees.dropBacklog(of: id)
         isReviewDue = true
         guard record?.primary.node == id else { return }
         followed.noteBreak()
@@ -199,8 +112,8 @@ extension PartitionReplica {
 
     /// Drops backlogs whose link, reign or session has ended, and trees that are no longer asked for.
     mutating func reviewTrees() {
-        for id in backlogs.keys.sorted() {
-            guard let backlog = backlogs[id] else { continue }
+        for id in trees.backlogs.keys.sorted() {
+            guard let backlog = trees.backlogs[id] else { continue }
             var isNeeded = record?.primary == backlog.sender
             if case .exchanged(let session, _) = backlog.messages[0].body { isNeeded = isCurrent(session, with: id) }
             guard !isNeeded || view.peer(id)?.link != backlog.link || now >= backlog.heardAt + settings.partTime else {
@@ -208,7 +121,7 @@ extension PartitionReplica {
             }
             giveUpBacklog(of: id)
         }
-        if !lent.isEmpty { lent = lent.filter { [now, settings] in now < $0.value.askedAt + settings.partTime } }
+        trees.dropLoans(idleFor: settings.partTime, at: now)
     }
 
     // MARK: Lending
@@ -230,30 +143,14 @@ extension PartitionReplica {
             guard let tree = store.tree(of: keyHash), let version = store.version(of: keyHash) else {
                 return send(.part(.init(number: pullNumber, version: .zero, bytes: [], next: nil)), to: id)
             }
-            lent[id] = LentTree(pullNumber: pullNumber, version: version, tree: tree, askedAt: now)
+            trees.lend(tree, version, to: id, pullNumber: pullNumber, at: now)
         }
-        guard let held = lent[id], held.pullNumber == pullNumber else { return }
-        let (bytes, next) = held.tree.part(from: start, bytesMax: ReplicationLimits.controlBytes)
-        if next == nil { lent[id] = nil } else { lent[id]?.askedAt = now }
-        send(.part(.init(number: pullNumber, version: held.version, bytes: bytes, next: next)), to: id)
+        if let part = trees.takePart(for: id, pullNumber: pullNumber, from: start, at: now) {
+            send(.part(part), to: id)
+        }
     }
 
     private mutating func keepSessionAlive(with id: NodeID) {
         if let index = reigning?.session(with: id) { reigning?.sessions[index].heardAt = now }
-    }
-}
-
-extension ReplicationMessage.Body {
-    /// The message's entries, in groups that are applied atomically.
-    fileprivate var records: [[ReplicaEntry]] {
-        if case .replicate(let batch) = self { return batch.records.map(\.entries) }
-        if case .exchange(let exchange) = self { return [exchange.entries] }
-        if case .exchanged(_, let entries) = self { return [entries] }
-        return []
-    }
-
-    fileprivate var needsTrees: Bool {
-        guard case .replicate(let batch) = self else { return records.joined().contains(where: \.needsTree) }
-        return batch.records.contains { $0.entries.contains(where: \.needsTree) }
     }
 }
