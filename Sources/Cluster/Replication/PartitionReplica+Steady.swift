@@ -79,7 +79,7 @@ extension PartitionReplica {
     private mutating func steadyReign(at moment: Moment) -> Reign? {
         now = max(now, moment.monotonic)
         wall = moment.wall
-        guard !isReviewDue, !isMistrusted, !wasFull, now < reviewAt else { return nil }
+        guard !isReviewDue, !isMistrusted, !announced.isFull, now < reviewAt else { return nil }
         recent.forget(before: now - settings.memoryTime)
         return reignIfSteady
     }

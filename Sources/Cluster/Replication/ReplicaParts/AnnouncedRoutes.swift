@@ -1,0 +1,28 @@
+import Reactor
+
+/// What the shell was last told about where requests go. It parks requests that cannot go anywhere, and tries them
+/// again only after `routeChanged`.
+///
+/// Invariant: every change that could release a parked request is announced once.
+struct AnnouncedRoutes: Sendable {
+    /// For a read and a write. Nil before the first announcement.
+    private var routes: (read: ReplicaRoute, write: ReplicaRoute)?
+    private var grant = StructureGrant()
+    /// Whether the write route is `full`. Stored, because every step asks.
+    private(set) var isFull = false
+
+    /// Returns whether the shell must be told.
+    ///
+    /// - Parameter isLeaseWanted: requests may be parked until structures can change.
+    mutating func update(
+        read: ReplicaRoute, write: ReplicaRoute, _ new: StructureGrant, isLeaseWanted: Bool, at wall: WallTime
+    ) -> Bool {
+        let access = new.access(at: wall)
+        let isAwaited = access != .soon && access != grant.access(at: wall) && isLeaseWanted
+        grant = new
+        if let routes, routes == (read, write), !isAwaited { return false }
+        routes = (read, write)
+        isFull = write == .full
+        return true
+    }
+}
