@@ -7,10 +7,10 @@ extension PartitionReplica {
     {
         switch message.body {
         case .acknowledge, .receipts, .pull, .part, .leaseRequest: break
-        case .replicate(let batch): isReviewDue = isReviewDue || batch.isStart || source == nil
+        case .replicate(let batch): if batch.isStart || source == nil { review.request() }
         case .record, .gap, .compare, .equal, .differs, .versions, .exchange, .exchanged, .holding, .dismiss, .offer,
             .ready, .outOfMemory, .leaseGrant:
-            isReviewDue = true
+            review.request()
         }
         switch message.body {
         case .record(let record): mergeRecord(record, from: copy.node)

@@ -105,7 +105,7 @@ extension PartitionReplica {
             if !isHurried, reigning?.refusal == nil { reigning?.refusal = (heir, since: now) }
             reigning?.passedOver.insert(heir.node)
             reigning?.nextYieldAt = now
-            isReviewDue = true
+            review.request()
             return
         }
         if reigning?.refusal?.heir != heir { reigning?.refusal = (heir, since: now) }

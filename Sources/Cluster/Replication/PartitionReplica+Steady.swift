@@ -43,7 +43,7 @@ extension PartitionReplica {
                 at: .init(partition: partition, reign: reign, stream: writes.followers[index].stream, sequence),
                 to: writes.followers[index].copy.node, in: &frames)
         }
-        return min(reviewAt, due)
+        return min(review.dueAt, due)
     }
 
     /// Applies and acknowledges the next record of the stream. Returns its time, which the shell merges into its clock.
@@ -72,16 +72,16 @@ extension PartitionReplica {
         else { return nil }
         writes.followers[index].acknowledge(position.sequence)
         writes.releaseHeld(into: &ended)
-        return max(now + .milliseconds(1), min(reviewAt, writes.pending.first?.patientUntil ?? .never))
+        return max(now + .milliseconds(1), min(review.dueAt, writes.pending.first?.patientUntil ?? .never))
     }
 
     @inline(__always)
     private mutating func steadyReign(at moment: Moment) -> Reign? {
         now = max(now, moment.monotonic)
         wall = moment.wall
-        guard !isReviewDue, !isMistrusted, !announced.isFull, now < reviewAt else { return nil }
+        guard review.isCurrent(at: now), !isMistrusted, !announced.isFull else { return nil }
         recent.forget(before: now - settings.memoryTime)
-        return reignIfSteady
+        return review.steadyReign
     }
 }
 

@@ -45,7 +45,7 @@ extension PartitionReplica {
                 !Backlog.lacking(message.body.records, store).isEmpty
             else { return false }
             trees.beginBacklog(of: sender, link: link, at: now)
-            isReviewDue = true
+            review.request()
         }
         let next = trees.hold(message, from: sender.node)
         proceed(next, with: sender.node, &store)
@@ -80,7 +80,7 @@ extension PartitionReplica {
     private mutating func replayBacklog(of id: NodeID, _ store: inout some ReplicaStore & ~Copyable) {
         guard let backlog = trees.beginReplay(of: id) else { return }
         defer { trees.endReplay() }
-        isReviewDue = true
+        review.request()
         var ended = backlog.pulled
         for (keyHash, pulled) in backlog.pulled.sorted(by: { $0.key < $1.key }) {
             let stub = ReplicaEntry(keyHash: keyHash, version: pulled.version, content: .stub)
@@ -104,7 +104,7 @@ extension PartitionReplica {
     /// Discards the backlog. If it came from the primary, this follower now has a gap in its stream and reports it.
     private mutating func giveUpBacklog(of id: NodeID) {
         trees.dropBacklog(of: id)
-        isReviewDue = true
+        review.request()
         guard record?.primary.node == id else { return }
         followed.noteBreak()
         send(.gap, to: id)

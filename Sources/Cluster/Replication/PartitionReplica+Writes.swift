@@ -108,7 +108,7 @@ extension PartitionReplica {
     ) {
         guard let link = view.peer(primary.node)?.link else { return }
         guard followed.noteBatch(batch, from: primary, link: link) else {
-            isReviewDue = true
+            review.request()
             return send(.gap, to: primary.node, in: reign)
         }
         var time: UInt64 = 0
@@ -140,7 +140,7 @@ extension PartitionReplica {
         guard before.copy == copy, before.stream == stream, sequence <= before.sent else { return }
         var follower = before
         follower.acknowledge(sequence)
-        if before.isLagging, !follower.isLagging { isReviewDue = true }
+        if before.isLagging, !follower.isLagging { review.request() }
         writes.followers[index] = follower
         grantIfHeld(index)
     }
@@ -166,7 +166,7 @@ extension PartitionReplica {
             // A stand-in that was admitted while a write was overdue gets its own full time to acknowledge.
             if follower.base != nil, now < follower.since + settings.acknowledgeTime, writes.hasSecond { continue }
             // The review admits a stand-in for this follower.
-            if !follower.isLagging { isReviewDue = true }
+            if !follower.isLagging { review.request() }
             writes.followers[index].catchesUpAt = writes.sequence
             struck.insert(follower.copy)
         }

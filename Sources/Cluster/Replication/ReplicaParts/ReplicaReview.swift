@@ -1,0 +1,45 @@
+import Reactor
+
+/// When a replica must look at its role, followers and sessions again, and what it found last time. Most inputs are
+/// writes and acknowledgements, which affect none of these and so skip the review.
+///
+/// Invariant: the findings are true while no review is due. So any change that may affect them must call `request`.
+struct ReplicaReview: Sendable {
+    private(set) var isRequested = true
+    /// When a deadline next calls for a review. The deadlines of pending writes are not included.
+    private(set) var dueAt = MonotonicTime.zero
+    /// Rises with each review and stall. Other steps change neither the reign nor the comparisons.
+    private(set) var revision: UInt64 = 0
+    /// Whether expiry and eviction must leave tombstones (Cache rule 19).
+    private(set) var dropsLeaveTombstones = true
+    /// The reign, if the partition was steady; see `PartitionReplica+Steady`.
+    private(set) var steadyReign: Reign?
+    private var wasBehind = false
+
+    /// Asks for a review at the end of this step, or at once after it if that review is already running.
+    @inline(__always)
+    mutating func request() { isRequested = true }
+
+    /// Requests a review if its time has come, or the copy has fallen behind or caught up.
+    @inline(__always)
+    mutating func noteStep(isBehind: Bool, at now: MonotonicTime) {
+        if now >= dueAt || wasBehind != isBehind { isRequested = true }
+    }
+
+    mutating func noteStall() { revision += 1 }
+
+    mutating func begin() {
+        isRequested = false
+        revision += 1
+    }
+
+    mutating func finish(steadyIn reign: Reign?, isBehind: Bool, dropsLeaveTombstones: Bool, nextAt: MonotonicTime) {
+        steadyReign = reign
+        wasBehind = isBehind
+        self.dropsLeaveTombstones = dropsLeaveTombstones
+        dueAt = nextAt
+    }
+
+    @inline(__always)
+    func isCurrent(at now: MonotonicTime) -> Bool { !isRequested && now < dueAt }
+}
