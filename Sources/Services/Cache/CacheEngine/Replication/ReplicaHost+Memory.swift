@@ -5,37 +5,31 @@ import Replication
 /// Responds to memory pressure. A primary evicts for followers that are over budget, and a node that is far over its
 /// own budget gives up copies (Cache rule 22).
 extension ReplicaHost {
-    /// The time between checks for too many tombstones or copies.
-    private static let excessInterval = Interval.seconds(1)
     /// The number of partitions whose primaries one check tells that this node is over its budget.
     private static let reportsMax = 32
 
     func checkMemory() {
-        guard ranAt >= memorySeenAt + Self.pulseInterval, !replicas.isEmpty else { return }
-        memorySeenAt = ranAt
+        guard !replicas.isEmpty, memory.beginCheck(at: ranAt) else { return }
         for partition in shard.takeOverfull() {
             let localPartition = localPartition(of: partition)
             if !withReplica(localPartition, { $0.isPrimary }) {
                 step(localPartition) { $0.requestDismissal(&$1, at: $2) }
             }
         }
-        isOverfull = false
-        isNearlyFull = shard.pressure > MemoryLimits.samplingPressure
+        memory.finishCheck(percent: shard.pressure)
         if stores[0].pressure > MemoryLimits.fullPressure { reportPressure() }
-        guard ranAt >= excessSeenAt + Self.excessInterval else { return }
-        excessSeenAt = ranAt
+        guard memory.beginExcessCheck(at: ranAt) else { return }
         if shard.hasTooManyTombstones { voidAbsent() }
-        surrenderExcess()
+        giveUpExcess()
     }
 
-    /// Asks primaries to evict even if they stream no writes. The partitions take turns, because each report reaches
-    /// only one loop of a primary, which may have more loops than this node.
+    /// Asks primaries to evict even if they stream no writes.
     private func reportPressure() {
         var left = Self.reportsMax
         for _ in replicas.indices where left > 0 {
-            reportedIndex = (reportedIndex + 1) % replicas.count
-            guard reviews[reportedIndex].isFollowing else { continue }
-            step(reportedIndex) { $0.reportPressure(&$1, at: $2) }
+            let localPartition = memory.nextReporter(of: replicas.count)
+            guard reviews[localPartition].isFollowing else { continue }
+            step(localPartition) { $0.reportPressure(&$1, at: $2) }
             left -= 1
         }
     }
@@ -76,13 +70,10 @@ extension ReplicaHost {
     }
 
     /// Gives up copies of partitions, largest first, if the node is far over its budget. It aims to free only half of
-    /// the excess, because the memory takes a moment to be freed. Two checks in a row must find an excess, because a
-    /// list that is being renamed is briefly charged twice.
-    private func surrenderExcess() {
+    /// the excess, because the memory takes a moment to be freed.
+    private func giveUpExcess() {
         let pressure = Int(shard.pressure)
-        let hasExcess = pressure > MemoryLimits.pressureMax
-        defer { hadExcess = hasExcess }
-        guard hasExcess, hadExcess else { return }
+        guard memory.finishExcessCheck(percent: UInt8(pressure)) else { return }
 
         let counts = replicas.indices.map { shard.store(of: partition(at: $0)).entryCount }
         var excess = counts.reduce(0, +) * (pressure - 100) / pressure / 2

@@ -22,7 +22,8 @@ extension ReplicaHost {
         guard let giver = reviews[localPartition(of: partition)].leaseGiver else { return false }
         let moment = moment
         if let (ask, peer) = readLeases.ask(giver, at: moment) { send(ask, to: peer) }
-        return readLeases.holds(partition, from: giver, at: moment) && !isOverfull && !(isNearlyFull && isSampled)
+        return readLeases.holds(partition, from: giver, at: moment) && !memory.isOverfull
+            && !(memory.isNearlyFull && isSampled)
     }
 
     /// Whether the current read is among those forwarded to the primary when memory is nearly full, which holds for one
