@@ -6,18 +6,6 @@ import Replication
 /// messages for `ReadLeases`. It also holds back notifications, such as keyspace events, that must not arrive before
 /// the values they announce.
 extension ReplicaHost {
-    /// Side effects of writes, such as keyspace events, that are held back until the writes have reached the copies.
-    struct HeldEffects {
-        var byToken: [WriteToken: [(effect: () -> Void, bytes: Int)]] = [:]
-        var bytes = 0
-        /// The last token given to an effect. Effect tokens have the highest bit set, so they never collide with the
-        /// tokens of requests, whose top bits are a loop's index.
-        var lastToken: UInt64 = 1 << 63
-
-        /// Once this many bytes are held, further effects run at once.
-        static let bytesMax = 16 << 20
-    }
-
     package func holdsReadLease(_ partition: PartitionID) -> Bool {
         guard let giver = reviews[localPartition(of: partition)].leaseGiver else { return false }
         let moment = moment
@@ -54,24 +42,19 @@ extension ReplicaHost {
             return
         }
         guard Int(partition.rawValue) % loopCount == loop.index, !replicas.isEmpty,
-            heldEffects.bytes + bytes <= HeldEffects.bytesMax
+            let unused = heldEffects.makeToken(forBytes: bytes)
         else { return effect() }
-        heldEffects.lastToken += 1
         let localPartition = localPartition(of: partition)
-        let unused = WriteToken(rawValue: heldEffects.lastToken)
         guard let token = replicas[localPartition].awaitPending(token: unused, at: moment) else { return effect() }
-        heldEffects.byToken[token, default: []].append((effect, bytes))
-        heldEffects.bytes += bytes
+        heldEffects.hold(effect, bytes: bytes, until: token)
         note(dirty: localPartition)
     }
 
     /// Runs the effects that wait for `token`. Returns false if the token belongs to a request instead.
     func runHeldEffects(_ token: WriteToken) -> Bool {
-        guard !heldEffects.byToken.isEmpty, let held = heldEffects.byToken.removeValue(forKey: token) else {
-            return false
-        }
+        guard let held = heldEffects.take(for: token) else { return false }
         for (effect, bytes) in held {
-            heldEffects.bytes -= bytes
+            heldEffects.noteRun(ofBytes: bytes)
             effect()
         }
         return true
