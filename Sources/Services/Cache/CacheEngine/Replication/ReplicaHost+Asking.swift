@@ -19,8 +19,8 @@ extension ReplicaHost {
         guard !partition.isDurable else { return durableHosts[partition]?.route(hops: hops) ?? .wait }
         checkStallAfterInput()
         let localPartition = localPartition(of: partition)
-        if isRead, reviews[localPartition].isServing { return .execute }
-        if hops == 0, let route = reviews[localPartition].steadyRoute { return route }
+        if isRead, summaries[localPartition].isServing { return .execute }
+        if hops == 0, let route = summaries[localPartition].steadyRoute { return route }
         guard !replicas.isEmpty else { return .wait }
         return withReplica(localPartition) { $0.route(isRead: isRead, hops: hops) }
     }

@@ -28,7 +28,7 @@ extension ReplicaHost {
         var left = Self.reportsMax
         for _ in replicas.indices where left > 0 {
             let localPartition = memory.nextReporter(of: replicas.count)
-            guard reviews[localPartition].isFollowing else { continue }
+            guard summaries[localPartition].isFollowing else { continue }
             step(localPartition) { $0.reportPressure(&$1, at: $2) }
             left -= 1
         }
@@ -52,7 +52,9 @@ extension ReplicaHost {
             return relief.repeatRound(for: node)
         }
 
-        let followed = replicas.indices.filter { reviews[$0].isServing && withReplica($0) { $0.isFollowed(by: node) } }
+        let followed = replicas.indices.filter {
+            summaries[$0].isServing && withReplica($0) { $0.isFollowed(by: node) }
+        }
         if shard.evictShare(of: followed.map(partition)) == 0 { relief.repeatRound(for: node) }
         commitDrops()
         relief.awaited[node] = followed.compactMap { localPartition in

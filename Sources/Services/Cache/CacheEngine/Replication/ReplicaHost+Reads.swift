@@ -7,7 +7,7 @@ import Replication
 /// the values they announce.
 extension ReplicaHost {
     package func holdsReadLease(_ partition: PartitionID) -> Bool {
-        guard let giver = reviews[localPartition(of: partition)].leaseGiver else { return false }
+        guard let giver = summaries[localPartition(of: partition)].leaseGiver else { return false }
         let moment = moment
         if let (ask, peer) = readLeases.ask(giver, at: moment) { send(ask, to: peer) }
         return readLeases.holds(partition, from: giver, at: moment) && !memory.isOverfull
