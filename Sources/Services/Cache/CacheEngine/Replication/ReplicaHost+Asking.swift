@@ -4,6 +4,11 @@ package import Replication
 
 /// Queries about the replicas.
 extension ReplicaHost {
+    /// See `NodeStanding`.
+    package var isOutside: Bool { standing.isOutside }
+    package var isAlone: Bool { standing.isAlone }
+    package var copiesWanted: Int { standing.copiesWanted }
+
     /// Queries the replica at `localPartition` without copying it. Reading it out of the array would copy it and retain
     /// each of its tables.
     func withReplica<Answer>(_ localPartition: Int, _ question: (borrowing PartitionReplica) -> Answer) -> Answer {

@@ -20,7 +20,7 @@ extension ReplicaHost {
     private var isSampled: Bool { (loop.inputCount &* 0x9E37_79B9_7F4A_7C15) >> 61 == 0 }
 
     func handleReadLease(_ message: ReadLeaseMessage, from sender: CopyID) {
-        let mayGrant = trust.isTrusted && view?.mayGrantReadLease(to: sender) == true
+        let mayGrant = trust.isTrusted && standing.view?.mayGrantReadLease(to: sender) == true
         guard let grant = readLeases.handleMessage(message, from: sender.node, mayGrant: mayGrant, now: ranAt) else {
             return
         }
