@@ -59,7 +59,7 @@ struct FieldTimesTests {
         let before = harness.encoded(key)
         for (time, expected) in [(4, []), (5, [key])] as [(UInt64, Set<[UInt8]>)] {
             let removed = harness.table.expireSome(now: harness.now + time, visits: 100_000)
-            let due = harness.table.dueHashes
+            let due = harness.table.upkeep.dueHashes
             #expect(removed == 0 && due == expected)
         }
         let after = harness.encoded(key)

@@ -17,16 +17,15 @@ extension CacheTable {
         var left = visits
         var removed = 0
         while left > 0 {
-            expiryCursor = sweep(from: expiryCursor, visits: &left) { $0.mayExpire(at: $1) }
+            let next = sweep(from: upkeep.expiryCursor, visits: &left) { $0.mayExpire(at: $1) }
+            upkeep.noteExpiryStep(to: next)
             for ref in collected {
                 let record = arena.record(ref)
                 if record.isGone(now) {
                     drop(ref, key(record.key), .expired, record.version)
                     removed += 1
-                } else if case let first = record.fieldTimes.first, first != 0, first <= now,
-                    dueHashes.count < Self.dueHashesMax
-                {
-                    dueHashes.insert([UInt8](span: record.key))
+                } else if case let first = record.fieldTimes.first, first != 0, first <= now {
+                    upkeep.noteDueHash(record.key)
                 }
             }
         }
@@ -34,25 +33,22 @@ extension CacheTable {
     }
 
     /// Like `expireSome`, but removes entries with an invalidated tag. This sweep has its own cursor, because it has to
-    /// visit every partition, which would delay expiry. A pass always runs to its end, and the next one begins only if
-    /// `needsInvalidSweep` is set.
+    /// visit every partition, which would delay expiry.
     mutating func dropSomeInvalid<Tags: TagLookup & ~Copyable>(tags: borrowing Tags, visits: Int) -> Int {
-        if invalidCursor == .start {
-            guard needsInvalidSweep else { return 0 }
-            needsInvalidSweep = false
-        }
+        guard upkeep.resumeInvalidSweep() else { return 0 }
         var left = visits
         var removed = 0
         repeat {
-            invalidCursor = sweep(from: invalidCursor, visits: &left) { table, localPartition in
+            let next = sweep(from: upkeep.invalidCursor, visits: &left) { table, localPartition in
                 table.partitions[localPartition].index.count > 0 && table.isOwn(localPartition)
             }
+            upkeep.noteInvalidStep(to: next)
             for ref in collected where arena.record(ref).isInvalid(tags) {
                 let record = arena.record(ref)
                 drop(ref, key(record.key), .invalidated, record.version)
                 removed += 1
             }
-        } while left > 0 && invalidCursor != .start
+        } while left > 0 && upkeep.invalidCursor != .start
         return removed
     }
 
@@ -83,7 +79,8 @@ extension CacheTable {
     }
 
     private func mayExpire(at localPartition: Int) -> Bool {
-        (partitions[localPartition].deadlines > 0 || (hasFieldDeadlines && partitions[localPartition].index.count > 0))
+        (partitions[localPartition].deadlines > 0
+            || (upkeep.hasFieldDeadlines && partitions[localPartition].index.count > 0))
             && isOwn(localPartition)
     }
 
@@ -113,11 +110,11 @@ extension CacheTable {
     /// budget, and compacts pages. Call it every few milliseconds when there is time. Returns true if work remains.
     package mutating func maintain(now: UInt64) -> Bool {
         for _ in 0..<min(Self.upkeepPartitions, partitions.count) {
-            if partitions[upkeepPartition].index.isMoving {
-                changePartition(upkeepPartition) { $0.index.move(visits: Self.upkeepMoves) }
+            let localPartition = upkeep.takeNextPartition(of: partitions.count)
+            if partitions[localPartition].index.isMoving {
+                changePartition(localPartition) { $0.index.move(visits: Self.upkeepMoves) }
             }
-            maintainCopy(upkeepPartition, visits: Self.upkeepMoves)
-            upkeepPartition = upkeepPartition + 1 == partitions.count ? 0 : upkeepPartition + 1
+            maintainCopy(localPartition, visits: Self.upkeepMoves)
         }
         ghosts.release()
         maybeReportFreedTrees()

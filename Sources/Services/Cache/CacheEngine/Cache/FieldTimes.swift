@@ -55,15 +55,12 @@ extension CacheRecord {
 }
 
 extension CacheTable {
-    /// The most keys in `dueHashes`. A later round of `expireSome` finds the rest.
-    static let dueHashesMax = 1_000
-
     /// Updates the cached field deadlines of a hash. Call it after the value of a record has changed.
     @inline(__always)
     mutating func noteFieldTimes(of record: CacheRecord) {
         guard record.flags.kind == ValueKind.hash.rawValue else { return }
         if record.flags.hasTree { record.tree.fieldTimes = FieldTimes(record.tree.elements) }
-        if record.fieldTimes.first != 0 { hasFieldDeadlines = true }
+        if record.fieldTimes.first != 0 { upkeep.noteFieldDeadline() }
     }
 }
 
@@ -72,7 +69,7 @@ extension ShardKeyspace {
     /// is replicated like any write.
     package func takeDueHashes(countMax: Int) -> [[UInt8]] {
         var keys: [[UInt8]] = []
-        while keys.count < countMax, let key = box.contents.table.dueHashes.popFirst() { keys.append(key) }
+        while keys.count < countMax, let key = box.contents.table.upkeep.takeDueHash() { keys.append(key) }
         return keys
     }
 }

@@ -52,7 +52,7 @@ extension CacheTable {
             return false
         }
         unlog(key, parts.kind)
-        if !parts.tags.isEmpty, isOwn(localPartition) { needsInvalidSweep = true }
+        if !parts.tags.isEmpty, isOwn(localPartition) { upkeep.requestInvalidSweep() }
         return true
     }
 

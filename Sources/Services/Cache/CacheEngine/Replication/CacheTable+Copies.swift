@@ -30,7 +30,7 @@ extension CacheTable {
     /// - Parameter leavesTombstones: whether evicted, expired and invalidated entries leave tombstones from now on.
     mutating func setReign(at localPartition: Int, isPrimary: Bool, leavesTombstones: Bool) {
         if copies[localPartition].isPrimary != isPrimary {
-            if isPrimary { needsInvalidSweep = true }
+            if isPrimary { upkeep.requestInvalidSweep() }
             foreignCount += isPrimary ? -evictableEntries(at: localPartition) : evictableEntries(at: localPartition)
             if !partitions.isDurable(localPartition) { ownPartitions += isPrimary ? 1 : -1 }
         }
