@@ -89,7 +89,9 @@ struct CacheTableTreesTests {
         #expect(edits > 500)
         primary.table.dropAll(at: 0)
         copy.table.dropAll(at: 0)
-        let left = [primary.table.use.trees, copy.table.use.trees, primary.table.keptReported, copy.table.foreignCount]
+        let left = [
+            primary.table.use.trees, copy.table.use.trees, primary.table.charges.kept.bytes, copy.table.foreignCount,
+        ]
         #expect(left == [0, 0, 0, 0])
     }
 

@@ -65,20 +65,13 @@ extension CacheTable {
     /// Reports the size and number of this table's never-evicted entries to the memory account.
     @inline(__always)
     mutating func settleKept() {
-        guard queues.kept.bytes != keptReported || queues.kept.count != keptEntriesReported else { return }
-        account.adjustKept(
-            queues.kept.bytes - keptReported, entries: queues.kept.count - keptEntriesReported,
-            unlogged: queues.unloggedBytes - unloggedReported)
-        keptReported = queues.kept.bytes
-        keptEntriesReported = queues.kept.count
-        unloggedReported = queues.unloggedBytes
+        charges.noteKept(bytes: queues.kept.bytes, entries: queues.kept.count, unloggedBytes: queues.unloggedBytes)
     }
 
     /// Whether this table must free memory before it takes `extra` more bytes. Never-evicted entries do not count
     /// against its share of the budget, because all tables make room for them together.
     func mustShed(extra: Int) -> Bool {
-        account.mustShed(
-            held: use.total - keptReported - keptEntriesReported * MemoryLimits.keptIndexBytes, extra: extra)
+        account.mustShed(held: charges.evictableBytes, extra: extra)
     }
 
     // MARK: Flushing on a single node

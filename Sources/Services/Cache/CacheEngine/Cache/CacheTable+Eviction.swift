@@ -163,14 +163,6 @@ extension CacheTable {
     private mutating func leaveGhost(of key: borrowing CacheKey) {
         ghosts.fit(queues.evictableCount)
         ghosts.insert(key.hash)
-        settleGhosts()
-    }
-
-    /// Charges the memory account for the growth of `ghosts`, the table of recently evicted keys.
-    mutating func settleGhosts() {
-        let growth = ghosts.bytes - use.ghosts
-        guard growth != 0 else { return }
-        use.ghosts += growth
-        account.charge(growth)
+        charges.noteGhosts(bytes: ghosts.bytes)
     }
 }

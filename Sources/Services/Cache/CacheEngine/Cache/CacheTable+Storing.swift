@@ -173,7 +173,7 @@ extension CacheTable {
         case .tree(let tree): adopt(tree, into: record)
         }
         if shape.hasBlob {
-            countBlobBytes(record.blobBytes)
+            charges.noteBlobGrowth(record.blobBytes)
         }
         noteFieldTimes(of: record)
     }

@@ -117,8 +117,8 @@ extension CacheTable {
             maintainCopy(localPartition, visits: Self.upkeepMoves)
         }
         ghosts.release()
-        maybeReportFreedTrees()
-        settleGhosts()
+        charges.maybeReportFreedTrees()
+        charges.noteGhosts(bytes: ghosts.bytes)
         account.forgetWanted(now: now)
         var units = Self.upkeepUnits
         while units > 0, mustShed(extra: 0) {

@@ -197,10 +197,7 @@ extension CacheTable {
         }
         let indexGrowth = copies[localPartition].indexBytes - indexBytes
         let tombstoneGrowth = copies[localPartition].tombstones.bytes - tombstoneBytes
-        guard indexGrowth != 0 || tombstoneGrowth != 0 else { return result }
-        use.indexes += indexGrowth
-        use.tombstones += tombstoneGrowth
-        account.charge(indexGrowth + tombstoneGrowth)
+        charges.noteGrowth(indexes: indexGrowth, tombstones: tombstoneGrowth)
         return result
     }
 
