@@ -185,7 +185,7 @@ extension CacheTable {
         }
         #expect(records == queues.count && records == indexed)
         #expect(use == expected)
-        #expect(foreign == foreignCount)
+        #expect(foreign == roles.foreignCount)
         if arena.evacuating == CacheArena.noPage {
             #expect(blocks + arena.freeBytes <= arena.pageCount * CacheArena.pageBytes)
             #expect(blocks + arena.freeBytes >= arena.pageCount * CacheArena.pageBytes * 9 / 10 || arena.pageCount < 60)

@@ -83,14 +83,15 @@ struct CacheTableTreesTests {
             }
             let (ours, theirs) = (primary.encoded(key), copy.encoded(key))
             #expect(ours == theirs)
-            let (foreign, evictable) = (copy.table.foreignCount, primary.table.queues.evictableCount)
+            let (foreign, evictable) = (copy.table.roles.foreignCount, primary.table.queues.evictableCount)
             #expect(foreign == evictable)
         }
         #expect(edits > 500)
         primary.table.dropAll(at: 0)
         copy.table.dropAll(at: 0)
         let left = [
-            primary.table.use.trees, copy.table.use.trees, primary.table.charges.kept.bytes, copy.table.foreignCount,
+            primary.table.use.trees, copy.table.use.trees, primary.table.charges.kept.bytes,
+            copy.table.roles.foreignCount,
         ]
         #expect(left == [0, 0, 0, 0])
     }

@@ -48,7 +48,7 @@ struct SharedEvictionTests {
             if partition < 400, partition >= 200 || number < 30_000 { try harness.put(key, value) }
         }
         for index in 200..<1_024 { harness.table.setReign(at: index, isPrimary: false, leavesTombstones: false) }
-        harness.table.followedPartitions = 200
+        harness.table.roles.noteFollowed(200)
         let (account, entries) = (harness.account, harness.table.entries)
 
         account.budget = account.used * 100 / 102

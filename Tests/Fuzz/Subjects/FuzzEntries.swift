@@ -73,7 +73,9 @@ final class FuzzEntries: FuzzSubject {
         }
         parts = TreeEntry()
         table.dropAll(at: 0)
-        let left = [table.use.trees, table.charges.kept.bytes, table.foreignCount, table.partitions[0].tombstones]
+        let left = [
+            table.use.trees, table.charges.kept.bytes, table.roles.foreignCount, table.partitions[0].tombstones,
+        ]
         check(left == [0, 0, 0, 0], "an empty table still counts \(left)")
         return isAccepted
     }

@@ -12,9 +12,6 @@ extension CacheTable {
     /// When a follower is short of memory, each round of eviction removes `1 / shareFraction` of the evictable entries
     /// in the partitions that it follows.
     private static let shareFraction = 100
-    /// The threshold for `isEmptierThanCopies`, which holds when the partitions that this node leads have on average
-    /// less than this percentage of the entries in the partitions that it follows. A smaller difference may be random.
-    private static let emptierPercent = 95
 
     /// Makes room for `blobBytes` and a block of `sizeClass`, if given, or throws to refuse the put. Returns true if
     /// entries may have been evicted or moved, which invalidates refs.
@@ -61,22 +58,14 @@ extension CacheTable {
         if arena.evacuating != CacheArena.noPage { return evacuate(units: units) }
         if let sizeClass = arena.roomiestClass(slack: 0) { return beginEvacuation(of: sizeClass, units: units) }
         guard policy == .evict else { return 0 }
-        return isEmptierThanCopies && account.mayDeferEviction(extra: extra) ? 0 : evict(units: units, now: now)
-    }
-
-    /// Whether this node has already evicted more than the other primaries, judging by how full its own partitions are
-    /// compared with those that it follows. If so, it goes over its budget, which makes the other primaries evict too.
-    /// Otherwise the node with the least room would evict its own keys for every node's writes.
-    private var isEmptierThanCopies: Bool {
-        let own = queues.evictableCount - foreignCount
-        return followedPartitions > 0
-            && own * followedPartitions * 100 < foreignCount * ownPartitions * Self.emptierPercent
+        let isEmptier = roles.isEmptierThanCopies(evictableCount: queues.evictableCount)
+        return isEmptier && account.mayDeferEviction(extra: extra) ? 0 : evict(units: units, now: now)
     }
 
     /// Evicts one entry and returns the number of candidates checked. Entries whose primary is another node are
     /// requeued instead, and the search gives up after `units` of those.
     private mutating func evict(units: Int, now: UInt64) -> Int {
-        guard queues.evictableCount > foreignCount else { return 0 }
+        guard queues.evictableCount > roles.foreignCount else { return 0 }
         var kept = 0
         var foreign = 0
         while foreign < units {
@@ -120,7 +109,7 @@ extension CacheTable {
     /// Checks the next eviction candidate. It is evicted only if this node is the primary of its partition. If given,
     /// `wanted` selects the partitions to evict from, by their index in the table.
     private mutating func evictNext(now: UInt64, mustGo: Bool, of wanted: [Bool]? = nil) -> Verdict {
-        let isMainBarren = max(foreignCount, skippedInARow) >= queues.main.count
+        let isMainBarren = max(roles.foreignCount, skippedInARow) >= queues.main.count
         let isSmall = queues.isSmallNext || (isMainBarren && queues.small.count > 0)
         let ref = isSmall ? queues.small.oldest : queues.main.oldest
         let record = arena.record(ref)

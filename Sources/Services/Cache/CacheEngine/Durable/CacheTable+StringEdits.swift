@@ -88,7 +88,7 @@ extension CacheTable {
             hasReservedRoom = true
             defer { hasReservedRoom = false }
             guard (try? overwrite(key, ref, from: end, with: Span(), now: now, version: version)) != nil else {
-                overfull.insert(localPartition)
+                roles.noteOverfull(localPartition)
                 return false
             }
             changes.removeLast()

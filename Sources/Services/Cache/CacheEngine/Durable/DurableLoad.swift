@@ -84,7 +84,7 @@ package struct DurableLoad {
             reader.add(chunk)
             while let (entries, receipt) = try nextRecord() {
                 for entry in entries where !replay(translate(entry, for: table), in: &table, now: now) {
-                    throw table.overfull.remove(localPartition) == nil ? .unreadable : .tooLarge
+                    throw table.roles.takeOverfull(localPartition) ? .tooLarge : .unreadable
                 }
                 if let receipt { remember(receipt) }
             }

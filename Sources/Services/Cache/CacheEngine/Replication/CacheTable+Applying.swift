@@ -48,7 +48,7 @@ extension CacheTable {
                 try write(key, .bytes(parts.value), metadata, over: locate(key), now: now, version: entry.version)
             }
         } catch {
-            overfull.insert(localPartition)
+            roles.noteOverfull(localPartition)
             return false
         }
         unlog(key, parts.kind)

@@ -31,8 +31,9 @@ extension CacheTable {
     mutating func setReign(at localPartition: Int, isPrimary: Bool, leavesTombstones: Bool) {
         if copies[localPartition].isPrimary != isPrimary {
             if isPrimary { upkeep.requestInvalidSweep() }
-            foreignCount += isPrimary ? -evictableEntries(at: localPartition) : evictableEntries(at: localPartition)
-            if !partitions.isDurable(localPartition) { ownPartitions += isPrimary ? 1 : -1 }
+            let entries = evictableEntries(at: localPartition)
+            roles.noteRoleChange(
+                isPrimary: isPrimary, entries: entries, isDurable: partitions.isDurable(localPartition))
         }
         copies.change(localPartition) {
             $0.isPrimary = isPrimary
@@ -56,13 +57,13 @@ extension CacheTable {
         _ = removeUnlessNewer(keyHash, through: .latest, at: localPartition)
         changeCopy(localPartition) { $0.byKeyHash.insert(PartitionCopy.indexHash(keyHash), ref) }
         removeTombstone(keyHash, at: localPartition)
-        if !copies[localPartition].isPrimary, !arena.record(ref).flags.isKept { foreignCount += 1 }
+        if !copies[localPartition].isPrimary, !arena.record(ref).flags.isKept { roles.noteForeignEntries(1) }
     }
 
     /// Removes an entry from the index that replication uses (`byKeyHash`), before the entry leaves the table.
     mutating func removeFromHashIndex(_ ref: UInt32, _ keyHash: UInt64, at localPartition: Int) {
         changeCopy(localPartition) { $0.byKeyHash.remove(PartitionCopy.indexHash(keyHash), ref) }
-        if !copies[localPartition].isPrimary, !arena.record(ref).flags.isKept { foreignCount -= 1 }
+        if !copies[localPartition].isPrimary, !arena.record(ref).flags.isKept { roles.noteForeignEntries(-1) }
     }
 
     /// Leaves a tombstone for a deleted key that is absent here, because another copy may hold it. Does nothing if

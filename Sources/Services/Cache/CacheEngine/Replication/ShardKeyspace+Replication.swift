@@ -69,7 +69,7 @@ extension ShardKeyspace: ReplicaShard {
         return box.contents.clock.reading(now: loop.now)
     }
 
-    package func countFollowed(_ change: Int) { box.contents.table.followedPartitions += change }
+    package func countFollowed(_ change: Int) { box.contents.table.roles.noteFollowed(change) }
 
     package var pressure: UInt8 { account.pressure }
 
@@ -82,12 +82,11 @@ extension ShardKeyspace: ReplicaShard {
     /// and must be given up.
     package func takeOverfull() -> [PartitionID] {
         loop.assertInLoop()
-        guard !box.contents.table.overfull.isEmpty else { return [] }
-        defer { box.contents.table.overfull = [] }
-        return box.contents.table.overfull.sorted().map { box.contents.table.partitions.id(at: $0) }
+        guard !box.contents.table.roles.overfull.isEmpty else { return [] }
+        return box.contents.table.roles.takeAllOverfull().map { box.contents.table.partitions.id(at: $0) }
     }
 
-    package var isOverfull: Bool { !box.contents.table.overfull.isEmpty }
+    package var isOverfull: Bool { !box.contents.table.roles.overfull.isEmpty }
 
     /// Whether tombstones exceed a 20th of this shard's share of the budget. If so, the primary forgets them without
     /// waiting for absent nodes (Cache rule 19).
