@@ -154,7 +154,7 @@ extension CacheTable {
         var expected = MemoryUse()
         expected.fixed = use.fixed
         var foreign = 0
-        expected.ghosts = ghosts.bytes
+        expected.ghosts = evictor.ghostBytes
         expected.pages = arena.pageCount * CacheArena.pageCost
         var indexed = 0
         for index in 0..<partitions.count {

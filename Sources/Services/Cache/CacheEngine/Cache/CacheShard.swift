@@ -66,7 +66,7 @@ package actor CacheShard: LoopActor {
     }
 
     /// Changes the policy for a full cache.
-    func adopt(_ policy: CacheTable.Policy) { box.contents.table.policy = policy }
+    func adopt(_ policy: CacheTable.Policy) { box.contents.table.evictor.adopt(policy) }
 
     /// Milliseconds since 1970.
     package var now: UInt64 { loop.now.milliseconds }

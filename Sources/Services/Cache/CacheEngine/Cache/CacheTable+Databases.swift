@@ -37,8 +37,8 @@ extension CacheTable {
     func exceededLimits(in database: DatabaseID) -> WriteBatch.Limits {
         var limits: WriteBatch.Limits = []
         if !account.hasRoomToKeep(1) || databases[database.index].refusesGrowth { limits.insert(.keptShare) }
-        if policy == .refuse, account.used > account.budget { limits.insert(.budget) }
-        if account.enforcesCeiling(evicts: policy == .evict) { limits.insert(.ceiling) }
+        if evictor.policy == .refuse, account.used > account.budget { limits.insert(.budget) }
+        if account.enforcesCeiling(evicts: evictor.policy == .evict) { limits.insert(.ceiling) }
         return limits
     }
 

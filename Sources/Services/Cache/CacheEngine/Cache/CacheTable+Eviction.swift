@@ -45,7 +45,9 @@ extension CacheTable {
         return true
     }
 
-    func usedMax(taking bytes: Int) -> Int { batch.usedMax(taking: bytes, account.limits, evicts: policy == .evict) }
+    func usedMax(taking bytes: Int) -> Int {
+        batch.usedMax(taking: bytes, account.limits, evicts: evictor.policy == .evict)
+    }
 
     private func pageCost(for sizeClass: Int?) -> Int {
         guard let sizeClass, arena.needsPage(sizeClass) else { return 0 }
@@ -57,7 +59,7 @@ extension CacheTable {
     mutating func shed(units: Int, for extra: Int, now: UInt64) -> Int {
         if arena.evacuating != CacheArena.noPage { return evacuate(units: units) }
         if let sizeClass = arena.roomiestClass(slack: 0) { return beginEvacuation(of: sizeClass, units: units) }
-        guard policy == .evict else { return 0 }
+        guard evictor.policy == .evict else { return 0 }
         let isEmptier = roles.isEmptierThanCopies(evictableCount: queues.evictableCount)
         return isEmptier && account.mayDeferEviction(extra: extra) ? 0 : evict(units: units, now: now)
     }
@@ -88,7 +90,7 @@ extension CacheTable {
             wanted[localPartition] = true
             entries += evictableEntries(at: localPartition)
         }
-        guard policy == .evict, entries > 0 else { return nil }
+        guard evictor.policy == .evict, entries > 0 else { return nil }
 
         let count = max(1, entries / Self.shareFraction)
         var gone = 0
@@ -109,7 +111,7 @@ extension CacheTable {
     /// Checks the next eviction candidate. It is evicted only if this node is the primary of its partition. If given,
     /// `wanted` selects the partitions to evict from, by their index in the table.
     private mutating func evictNext(now: UInt64, mustGo: Bool, of wanted: [Bool]? = nil) -> Verdict {
-        let isMainBarren = max(roles.foreignCount, skippedInARow) >= queues.main.count
+        let isMainBarren = evictor.isMainBarren(mainCount: queues.main.count, foreignCount: roles.foreignCount)
         let isSmall = queues.isSmallNext || (isMainBarren && queues.small.count > 0)
         let ref = isSmall ? queues.small.oldest : queues.main.oldest
         let record = arena.record(ref)
@@ -119,10 +121,10 @@ extension CacheTable {
             // Move skipped entries to the main queue. Otherwise they would keep the small queue over its share, and
             // only new keys would be evicted.
             requeue(ref, isMain: true)
-            skippedInARow += 1
+            evictor.noteCandidate(isSkipped: true)
             return .foreign
         }
-        skippedInARow = 0
+        evictor.noteCandidate(isSkipped: false)
         if record.isGone(now) {
             drop(ref, key, .expired, record.version)
             return .gone
@@ -150,8 +152,7 @@ extension CacheTable {
     }
 
     private mutating func leaveGhost(of key: borrowing CacheKey) {
-        ghosts.fit(queues.evictableCount)
-        ghosts.insert(key.hash)
-        charges.noteGhosts(bytes: ghosts.bytes)
+        evictor.noteEvictionFromSmall(of: key.hash, evictableCount: queues.evictableCount)
+        charges.noteGhosts(bytes: evictor.ghostBytes)
     }
 }

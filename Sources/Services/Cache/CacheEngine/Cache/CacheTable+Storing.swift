@@ -100,7 +100,8 @@ extension CacheTable {
             partition.noteDeadline(expiresAt, instead: 0)
         }
         addToHashIndex(ref, keyHash, at: localPartition)
-        queues.append(ref, isMain: ghosts.removeGhost(key.hash) || !isOwn(localPartition), bytes: footprint(ref), arena)
+        let isMain = evictor.noteInsertion(of: key.hash) || !isOwn(localPartition)
+        queues.append(ref, isMain: isMain, bytes: footprint(ref), arena)
         tally(arena.record(ref), 1, at: localPartition)
         settleKept()
         log(put: keyHash, version, key.partition)

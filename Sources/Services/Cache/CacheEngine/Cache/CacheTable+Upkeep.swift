@@ -116,9 +116,9 @@ extension CacheTable {
             }
             maintainCopy(localPartition, visits: Self.upkeepMoves)
         }
-        ghosts.release()
+        evictor.maintain()
         charges.maybeReportFreedTrees()
-        charges.noteGhosts(bytes: ghosts.bytes)
+        charges.noteGhosts(bytes: evictor.ghostBytes)
         account.forgetWanted(now: now)
         var units = Self.upkeepUnits
         while units > 0, mustShed(extra: 0) {
