@@ -204,7 +204,7 @@ def test_a_killed_node_is_seen_and_the_score_says_why(browser, start_cluster):
     page = open_page(browser, cluster["n1"].port)
     page.wait("document.querySelector('h1').textContent === 'All is well'", "all is well", 20)
     cluster["n3"].kill()
-    page.wait("/n3 does not answer/.test(document.querySelector('.verdict').textContent)", "n3 is missed")
+    page.wait("/n3 is unreachable/.test(document.querySelector('.verdict').textContent)", "n3 is missed")
     assert page.evaluate("Number(document.querySelector('.score b').textContent)") < 100
     cluster["n1"].kill()
     page.wait("/n1 does not answer/.test(document.querySelector('.lost')?.textContent)", "the page says so", 10)

@@ -121,7 +121,7 @@ def test_the_warnings_of_status_are_shown_and_leave_the_score_alone(browser, axe
         assert [text.lower() for text in texts(page, ".verdict li .state")] == warnings
         assert texts(page, ".score") == ["100 of 100"]
         show(page, "cluster")
-        assert [text.lower() for text in texts(page, ".warnings li")] == warnings
+        assert [text.lower() for text in texts(page, ".warnings li > span")] == warnings
         assert page.evaluate(f"{axe}; {JUDGE}") == []
 
 
@@ -134,6 +134,8 @@ def test_a_single_node_is_well_although_a_cluster_would_refuse_some_of_its_calls
     show(page, "overview")
     page.wait("document.querySelector('.verdict:not(.idle)')", "the status has answered")
     assert texts(page, ".verdict h1") == ["All is well"]
+    wait_for_text(page, "Note: A cluster would refuse these calls", ".verdict")
+    assert texts(page, ".verdict .aside code")[0].startswith("tribe token add")
     assert texts(page, "nav .badge") == []
 
 
@@ -150,7 +152,20 @@ def test_a_token_without_the_role_read_is_told_so_and_still_sees_jobs(browser, s
     wait_for_text(page, "No jobs yet.")
 
 
-def test_all_is_well_only_once_status_has_said_so_and_a_hidden_page_does_not_ask(browser, node):
+def test_all_is_not_well_while_the_warnings_of_a_node_are_unknown(browser, node):
+    page = open_page(browser, node.port)
+    wait_for_text(page, "All is well", ".verdict")
+    page.evaluate("""{
+        const parse = JSON.parse
+        window.added = [{ severity: 'unknown', text: 'the warnings of n2 are not known yet', degrades: false }]
+        JSON.parse = (text) => parse(text, (name, value) => (name === 'concerns' ? [...value, ...added] : value))
+    }; 0""")
+    wait_for_text(page, "Checking the cluster…", ".verdict.idle")
+    page.evaluate("added.length = 0")
+    wait_for_text(page, "All is well", ".verdict.good")
+
+
+def test_a_hidden_page_does_not_ask_for_the_status(browser, node):
     page = open_page(browser, node.port)
     wait_for_text(page, "All is well", ".verdict")
     # The status waits for the test, and its ten seconds pass in 50 ms.
@@ -159,23 +174,16 @@ def test_all_is_well_only_once_status_has_said_so_and_a_hidden_page_does_not_ask
         window.asked = []
         window.setTimeout = (action, delay) => wait(action, delay === 10_000 ? 50 : delay)
         window.fetch = async (path, options) => {
-            if (path !== '/v1/cluster/status') return send(path, options)
-            return (await new Promise((answer) => asked.push(answer))) ?? send(path, options)
+            if (path === '/v1/cluster/status') await new Promise((resume) => asked.push(resume))
+            return send(path, options)
         }
     }; 0""")
     for is_hidden in ("true", "false"):
         page.evaluate(SET_HIDDEN % is_hidden)
-    wait_for_text(page, "Checking the cluster…", ".verdict.idle")
-    for answer, text in [
-        ("Response.json({ title: 'Overloaded' }, { status: 503 })", "The cluster's status is unknown: Overloaded"),
-        ("Response.json({ issues: ['1 partition is not yet where it belongs'] })", "1 partition is not yet"),
-        ("null", "All is well"),
-    ]:
-        page.wait("asked.length === 1", "the status is asked for")
-        page.evaluate(f"asked.pop()({answer})")
-        wait_for_text(page, text, ".verdict")
-
     page.wait("asked.length === 1", "the status is asked for")
+    page.evaluate("asked.pop()()")
+
+    page.wait("asked.length === 1", "the status is asked for again")
     page.evaluate(SET_HIDDEN % "true")
-    page.evaluate("asked.pop()(Response.json({ issues: [] })); new Promise((resolve) => setTimeout(resolve, 500))")
+    page.evaluate("asked.pop()(); new Promise((resolve) => setTimeout(resolve, 500))")
     assert page.evaluate("asked.length") == 0

@@ -87,7 +87,14 @@ export const concernsOf = ({ concerns = [] }) =>
 /** Whether it is a trouble, rather than a note or something that is not known yet. @param {Concern} concern */
 export const needsAttention = ({ severity }) => severity !== 'note' && severity !== 'unknown'
 
-/** What to do about a concern. Commands stand between backticks. @param {Concern} concern */
-export const remedyOf = ({ remedy }) =>
-  remedy &&
-  h.small({ class: 'remedy' }, 'To do: ', remedy.split('`').map((part, index) => (index % 2 ? h.code(part) : part)))
+/** Commands stand between backticks. With an odd number, one of them belongs to a name. @param {string} text */
+function withCode(text) {
+  const parts = text.split('`')
+  return parts.length % 2 ? parts.map((part, index) => (index % 2 ? h.code(part) : part)) : text
+}
+
+/** What is wrong. @param {Concern} concern */
+export const textOf = ({ text }) => h.span(withCode(text))
+
+/** What to do about a concern. @param {Concern} concern */
+export const remedyOf = ({ remedy }) => remedy && h.small({ class: 'remedy' }, 'To do: ', withCode(remedy))

@@ -6,7 +6,7 @@ import { ago, bytes, count, exact, full, milliseconds, percent, plural, span } f
 import { live, line, Resource, timeline } from '../live.js'
 import { plot, tableSwitch } from '../plot.js'
 import { ask, attempt, button, empty, figure, meter, problem, section, shape, state, table } from '../parts.js'
-import { concernsOf, needsAttention, remedyOf } from '../trouble.js'
+import { concernsOf, needsAttention, remedyOf, textOf } from '../trouble.js'
 import { memoryMeter, nodeState } from './overview.js'
 
 let status = null
@@ -87,10 +87,11 @@ function concerns(status) {
     h.div(
       { class: `issues ${kind} card`, key: kind },
       state(found[0].tone, title),
-      h.ul(found.map((concern) => h.li({ key: concern.text }, concern.text, remedyOf(concern))))
+      h.ul(found.map((concern) => h.li({ key: concern.text }, textOf(concern), remedyOf(concern))))
     )
-  const issues = all.filter(({ degrades }) => degrades)
-  const warnings = all.filter((concern) => !concern.degrades && needsAttention(concern))
+  const isIssue = ({ degrades, severity }) => degrades || severity === 'critical'
+  const issues = all.filter(isIssue)
+  const warnings = all.filter((concern) => !isIssue(concern) && needsAttention(concern))
   const notes = all.filter((concern) => !needsAttention(concern))
   return [
     card(issues, 'degraded', 'The cluster needs attention'),

@@ -6,7 +6,7 @@ import { bytes, count, exact, milliseconds, percent, plural, span } from '../for
 import { endedAlerts, firingIn, lastMinute, live, line, Past, perMinute } from '../live.js'
 import { plot, shadeLegend, tableSwitch } from '../plot.js'
 import { empty, meter, problem, rangeSelector, section, shape, share, state, stateIn, table } from '../parts.js'
-import { concernsOf, needsAttention, readRefusal, remedyOf } from '../trouble.js'
+import { concernsOf, needsAttention, readRefusal, remedyOf, textOf } from '../trouble.js'
 import { errorList, loadErrors } from './errors.js'
 
 const numbers = ['No', 'One', 'Two', 'Three', 'Four', 'Five', 'Six', 'Seven', 'Eight', 'Nine']
@@ -61,6 +61,8 @@ function verdict(now) {
   const others = all.filter((concern) => !needsAttention(concern))
   const tone = found[0]?.tone ?? 'good'
   const link = ({ place }) => place && h.a({ href: place.href }, place.advice)
+  const entry = (item) => h.li({ key: item.text }, state(item.tone, textOf(item)), link(item), remedyOf(item))
+  const aside = (item) => h.p({ class: 'aside', key: item.text }, h.b('Note: '), textOf(item), remedyOf(item))
   const isList = found.length > 1 || found[0]?.text.length > headingMax
   const things = found.length === 1 ? 'thing needs' : 'things need'
   const title = isList
@@ -73,9 +75,8 @@ function verdict(now) {
     h.p({ class: 'score' }, h.b(now.health.score), ' of 100'),
     found.length === 0 && h.p('Nothing needs attention.'),
     found.length === 1 && !isList && h.p(link(found[0]), remedyOf(found[0])),
-    isList &&
-      h.ul(found.map((item) => h.li({ key: item.text }, state(item.tone, item.text), link(item), remedyOf(item)))),
-    others.map((item) => h.p({ class: 'aside', key: item.text }, item.text, remedyOf(item))),
+    isList && h.ul(found.map(entry)),
+    others.map(aside),
     lastDay(now)
   )
 }
