@@ -91,7 +91,7 @@ extension CacheTable {
         let localPartition = partitions.localPartition(of: partition)
         let keyHash = database.flushHash
         guard isOwn(localPartition) else { return }
-        changes.append(
+        pending.append(
             CacheChange(keyHash: keyHash, version: version, partition: partition, kind: .deleted, leavesTombstone: true)
         )
         _ = leaveTombstone(keyHash, version, at: localPartition)

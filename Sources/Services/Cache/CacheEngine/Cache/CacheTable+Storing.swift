@@ -207,7 +207,7 @@ extension CacheTable {
 
     @inline(__always)
     private mutating func log(put keyHash: UInt64, _ version: Version, _ partition: PartitionID) {
-        changes.append(
+        pending.append(
             CacheChange(keyHash: keyHash, version: version, partition: partition, kind: .put, leavesTombstone: false))
     }
 

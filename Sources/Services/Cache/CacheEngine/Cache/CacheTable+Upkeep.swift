@@ -99,7 +99,7 @@ extension CacheTable {
         let localPartition = partitions.localPartition(of: partition)
         guard isOwn(localPartition) else { return }
         if let database, !partition.isDurable { return flush(database, in: partition, version: version) }
-        changes.append(
+        pending.append(
             CacheChange(
                 keyHash: Self.clearedHash, version: version, partition: partition, kind: .cleared,
                 leavesTombstone: false))

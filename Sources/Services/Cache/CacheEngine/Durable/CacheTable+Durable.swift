@@ -31,8 +31,8 @@ extension CacheTable {
     /// Takes the changes of durable databases and discards all other changes, which a node without followers does not
     /// need.
     package mutating func takeDurableChanges() -> ShardChanges {
-        defer { keepsJournals = false }
-        changes.keepDurable()
+        defer { pending.noteTaker(replicatesCache: false) }
+        pending.discardThoseOfCache()
         return changes.isEmpty ? ShardChanges() : takeChanges()
     }
 }

@@ -9,19 +9,6 @@ import Structures
 //
 // The cache has no such edits, because a follower that cannot apply one could not fetch the string instead.
 
-/// The changes of one string that are still in the change log.
-struct StringEdit {
-    /// The version that the database's log has.
-    let base: Version
-    /// The version after the last of these changes. Any other change gives the key another, and so voids the edit.
-    var version: Version
-    var ranges: [Range<Int>] = []
-    /// The size of the encoded list.
-    var byteCount = 0
-
-    static let headBytes = 8
-}
-
 // MARK: - Writing
 
 extension CacheTable {
@@ -30,29 +17,15 @@ extension CacheTable {
 
     /// Notes a change that is about to give `record` this version. `range` is nil if only its deadline changes.
     mutating func noteEdit(_ key: borrowing CacheKey, _ record: CacheRecord, _ range: Range<Int>?, version: Version) {
-        guard key.database.isDurable, !record.isStructure, record.valueLength > editsStringsAbove,
+        guard key.database.isDurable, !record.isStructure, record.valueLength > pending.editsStringsAbove,
             record.staleUntil == 0
         else { return }
-        var edit = stringEdits.removeValue(forKey: key.sharedHash)
-        if edit?.version != record.version {
-            // Versions rise, so one below the first pending put has been logged.
-            guard changes.first(where: { $0.kind == .put }).map({ record.version < $0.version }) ?? true else { return }
-            edit = StringEdit(base: record.version, version: version)
-        }
-
-        edit?.version = version
-        if let range {
-            edit?.ranges.append(range)
-            edit?.byteCount += StringEdit.headBytes + range.count
-        }
-        if let edit, edit.byteCount < record.valueLength / 2 { stringEdits[key.sharedHash] = edit }
+        pending.noteEdit(of: key.sharedHash, range, length: record.valueLength, from: record.version, to: version)
     }
 
     /// Returns nil if the record has to be logged whole.
     func pendingEdit(of record: CacheRecord, keyHash: UInt64) -> StringEdit? {
-        guard !stringEdits.isEmpty, let edit = stringEdits[keyHash], edit.version == record.version,
-            record.staleUntil == 0
-        else { return nil }
+        guard let edit = pending.edit(of: keyHash, to: record.version), record.staleUntil == 0 else { return nil }
         return edit
     }
 
@@ -91,13 +64,13 @@ extension CacheTable {
                 roles.noteOverfull(localPartition)
                 return false
             }
-            changes.removeLast()
+            pending.removeLast()
         }
 
         let ref = locate(key)
         for (offset, bytes) in pieces { arena.record(ref).overwrite(from: offset, with: parts.value.extracting(bytes)) }
         recordChange(key, ref, version, parts.deadlines)
-        changes.removeLast()
+        pending.removeLast()
         return true
     }
 

@@ -58,7 +58,7 @@ extension CacheTable {
 
     /// Removes the last write from the change log. It came from another node, so it need not be replicated.
     mutating func unlog(_ key: borrowing CacheKey, _ kind: ValueKind) {
-        changes.removeLast()
+        pending.removeLast()
         guard kind != .bytes else { return }
         let record = arena.record(locate(key))
         if record.flags.hasTree { record.tree.elements.journal = nil }

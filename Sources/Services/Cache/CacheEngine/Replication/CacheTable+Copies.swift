@@ -71,7 +71,7 @@ extension CacheTable {
     mutating func dropAbsent(_ key: borrowing CacheKey, _ version: Version) {
         let keyHash = key.sharedHash
         guard ref(of: keyHash, at: partitions.localPartition(of: key.partition)) == 0 else { return }
-        changes.append(
+        pending.append(
             CacheChange(
                 keyHash: keyHash, version: version, partition: key.partition, kind: .deleted, leavesTombstone: true))
         _ = leaveTombstone(keyHash, version, at: partitions.localPartition(of: key.partition))
