@@ -119,7 +119,7 @@ extension CacheShard {
     /// the keys that it has read from the log so far.
     package func statistics(of database: DatabaseID) -> DatabaseStatistics {
         var generator = SystemRandomNumberGenerator()
-        let state = box.contents.table.databases[database.index]
+        let state = box.contents.table.databases[database]
         let timeLeft = box.contents.table.meanTimeLeft(of: database, now: now, using: &generator)
         return DatabaseStatistics(entries: state.entries, expiring: state.expiring, meanTimeLeft: timeLeft)
     }

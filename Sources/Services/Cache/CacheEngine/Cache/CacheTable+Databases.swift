@@ -3,7 +3,7 @@ package import Cluster
 /// Databases share the indexes and the arena. The table counts their entries, limits the memory of entries that are
 /// never evicted, and flushes one database without touching the others.
 extension CacheTable {
-    package func entries(of database: DatabaseID) -> Int { databases[database.index].entries }
+    package func entries(of database: DatabaseID) -> Int { databases[database].entries }
 
     package func entries(of database: DatabaseID, in partition: PartitionID) -> Int {
         partitions[partitions.localPartition(of: partition)].entries(of: database)
@@ -12,8 +12,7 @@ extension CacheTable {
     /// Counts an entry that is added (1) or removed (-1).
     mutating func tally(_ record: CacheRecord, _ change: Int, at localPartition: Int) {
         let database = record.database
-        databases[database.index].entries += change
-        if record.expiresAt != 0 { databases[database.index].expiring += change }
+        databases.noteChange(in: database, entries: change, expiring: record.expiresAt == 0 ? 0 : change)
         if record.flags.isKept { partitions.change(localPartition) { $0.kept += change } }
         if database != .zero { partitions.change(localPartition) { $0.tally(database, change) } }
     }
@@ -36,7 +35,7 @@ extension CacheTable {
     /// The memory limits that are already exceeded for a script or transaction that starts now in `database`.
     func exceededLimits(in database: DatabaseID) -> WriteBatch.Limits {
         var limits: WriteBatch.Limits = []
-        if !account.hasRoomToKeep(1) || databases[database.index].refusesGrowth { limits.insert(.keptShare) }
+        if !account.hasRoomToKeep(1) || databases[database].refusesGrowth { limits.insert(.keptShare) }
         if evictor.policy == .refuse, account.used > account.budget { limits.insert(.budget) }
         if account.enforcesCeiling(evicts: evictor.policy == .evict) { limits.insert(.ceiling) }
         return limits
@@ -46,7 +45,7 @@ extension CacheTable {
         guard growth > 0, !hasReservedRoom else { return }
         try checkDisk(of: database)
         let fits = isRestoring ? account.hasRoomToRestore(growth) : account.hasRoomToKeep(growth)
-        let isClosed = databases[database.index].refusesGrowth && !batch.isLifted
+        let isClosed = databases[database].refusesGrowth && !batch.isLifted
         guard isClosed || (!fits && batch.enforces(.keptShare)) else { return }
         counts.refused += 1
         throw .full
@@ -57,7 +56,7 @@ extension CacheTable {
     /// compaction.
     @inline(__always)
     mutating func checkDisk(of database: DatabaseID) throws(CacheFault) {
-        guard databases[database.index].isDiskShort, !batch.hasWritten else { return }
+        guard databases[database].isDiskShort, !batch.hasWritten else { return }
         counts.refused += 1
         throw .diskShort
     }
@@ -79,7 +78,7 @@ extension CacheTable {
     /// Whether the record was flushed and is only waiting to be removed.
     @inline(__always)
     func isVoid(_ record: CacheRecord) -> Bool {
-        record.version < clearedAt && record.version < databases[record.database.index].clearedAt
+        record.version < databases.latestClear && record.version < databases[record.database].clearedAt
     }
 
     // MARK: Flushing with replicas
@@ -110,20 +109,6 @@ extension CacheTable {
             removeUnlogged(ref, key(record.key).indexHash, keyHash(record), localPartition)
         }
     }
-}
-
-/// One table's state for a database.
-struct DatabaseState {
-    var entries = 0
-    /// Entries with a deadline.
-    var expiring = 0
-    /// Entries older than this version have been flushed and count as absent. Set only in a single-node cluster.
-    var clearedAt = Version.zero
-    /// Whether writes that add data are refused. Set once the durable database with the same number has replaced this
-    /// in-memory database.
-    var refusesGrowth = false
-    /// Whether the log of this durable database is short of disk space.
-    var isDiskShort = false
 }
 
 /// One shard's statistics for a database, for the INFO command.

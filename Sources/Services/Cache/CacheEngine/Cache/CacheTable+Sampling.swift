@@ -41,7 +41,7 @@ extension CacheTable {
     package mutating func meanTimeLeft(
         of database: DatabaseID, now: UInt64, using generator: inout some RandomNumberGenerator
     ) -> UInt64 {
-        guard databases[database.index].expiring > 0 else { return 0 }
+        guard databases[database].expiring > 0 else { return 0 }
         let first = Int.random(in: 0..<partitions.count, using: &generator)
         var sum = UInt64(0)
         var count = UInt64(0)

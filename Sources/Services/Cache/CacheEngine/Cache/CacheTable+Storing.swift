@@ -198,7 +198,7 @@ extension CacheTable {
             partition.noteDeadline(deadlines.expiresAt, instead: record.expiresAt)
         }
         if (deadlines.expiresAt == 0) != (record.expiresAt == 0) {
-            databases[key.database.index].expiring += deadlines.expiresAt == 0 ? -1 : 1
+            databases.noteChange(in: key.database, entries: 0, expiring: deadlines.expiresAt == 0 ? -1 : 1)
         }
         record.version = version
         record.expiresAt = deadlines.expiresAt

@@ -88,10 +88,7 @@ extension CacheTable {
     ///
     /// - Parameter database: the database to hide, or nil for all databases that are not durable.
     package mutating func voidAll(of database: DatabaseID? = nil, before version: Version) {
-        for index in 0..<DatabaseID.count where database == nil || database?.index == index {
-            databases[index].clearedAt = max(databases[index].clearedAt, version)
-        }
-        clearedAt = max(clearedAt, version)
+        databases.noteFlush(of: database, before: version)
     }
 
     /// Removes the entries of a partition that were written before `version`, and remembers that with a tombstone.
