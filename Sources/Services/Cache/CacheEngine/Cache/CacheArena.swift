@@ -39,6 +39,8 @@ struct CacheArena: ~Copyable {
     private(set) var pageCount = 0
     /// The page that is being emptied by moving its records to other pages (*evacuation*), or zero for none.
     private(set) var evacuating: UInt32 = Self.noPage
+    /// The index of the block in that page at which the search for records resumes.
+    private var evacuationPosition = 0
 
     /// Reserves addresses, not memory. `bytes` is rounded down to pages.
     init(reserving bytes: Int) throws(CacheFault) {
@@ -232,6 +234,7 @@ extension CacheArena {
             return false
         }
         evacuating = number
+        evacuationPosition = 0
         return true
     }
 
@@ -246,15 +249,14 @@ extension CacheArena {
 
     var evacuatingClass: Int { Int(pages[evacuating].sizeClass) }
 
-    /// The first live block at or after index `from` in the page being evacuated, and its index.
-    func nextLive(from: Int) -> (ref: UInt32, index: Int)? {
+    /// The next live block of the page being evacuated.
+    mutating func takeNextLive() -> UInt32? {
         let page = pages[evacuating]
         let units = classes.bytes(Int(page.sizeClass)) / Self.unitBytes
-        var index = from
-        while index < Int(page.fresh) {
-            let ref = evacuating * UInt32(Self.pageUnits) + UInt32(index * units)
-            if record(ref).flags.isLive { return (ref, index) }
-            index += 1
+        while evacuationPosition < Int(page.fresh) {
+            let ref = evacuating * UInt32(Self.pageUnits) + UInt32(evacuationPosition * units)
+            evacuationPosition += 1
+            if record(ref).flags.isLive { return ref }
         }
         return nil
     }

@@ -7,7 +7,6 @@ extension CacheTable {
             updatePageCharge()
             return 1
         }
-        evacuationPosition = 0
         return evacuate(units: units)
     }
 
@@ -23,10 +22,9 @@ extension CacheTable {
                 arena.abandonEvacuation()
                 return spent
             }
-            guard let (ref, position) = arena.nextLive(from: evacuationPosition) else {
+            guard let ref = arena.takeNextLive() else {
                 preconditionFailure("page \(arena.evacuating) counts records that are not there")
             }
-            evacuationPosition = position + 1
             move(ref, sizeClass)
         }
         if arena.evacuating == CacheArena.noPage {
