@@ -20,7 +20,7 @@ extension RESPConnection {
     private static let refusalTimeMax = Interval.seconds(5)
 
     /// Whether the client has sent anything that has not run yet. Do not ask while decoding.
-    var hasInputWaiting: Bool { inputCount > 0 || decoder.hasBlobs || connection.hasUnreadInput }
+    var hasInputWaiting: Bool { input.count > 0 || decoder.hasBlobs || connection.hasUnreadInput }
 
     /// Called once for each run of input.
     func judgeInput() {
