@@ -6,7 +6,7 @@ import RedisCommands
 extension RESPConnection {
     /// Runs a command that may block, as `runAlone` does others. The time that it waits is not measured.
     func runBlocking(_ call: CommandCall, _ arguments: Arguments) -> Bool {
-        guard !hasOrder else { return false }
+        guard !order.isPending else { return false }
         let command = call.command
         // The handler reports a malformed call.
         guard let blocking = try? BlockingCall(command.name, arguments), blocking.timeout != nil,

@@ -13,7 +13,9 @@ extension RESPConnection {
     /// Enforces `CONFIG SET timeout`. Clients that wait for messages or for a reply are exempt.
     func closeIfSilent(now: MonotonicTime) {
         let limit = server.node.live.silenceMax
-        guard limit > .zero, session.latestAt + limit < now, connection.isAwaited, !isWaiting, !hasOrder else { return }
+        guard limit > .zero, session.latestAt + limit < now, connection.isAwaited, !isWaiting, !order.isPending else {
+            return
+        }
         if !session.isSubscriber, !session.isMonitor { connection.close() }
     }
 

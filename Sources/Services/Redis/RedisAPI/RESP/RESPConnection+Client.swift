@@ -121,7 +121,7 @@ extension RESPConnection {
 
     /// Writes a push regardless of the reply mode. No earlier reply may be pending.
     func pushInTurn(_ write: (RESPWriter) -> Void) {
-        precondition(!hasOrder, "a push ahead of replies that wait")
+        precondition(!order.isPending, "a push ahead of replies that wait")
         write(RESPWriter(connection.output, session.version))
     }
 }

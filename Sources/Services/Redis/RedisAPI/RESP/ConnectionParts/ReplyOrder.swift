@@ -3,6 +3,8 @@ import Reactor
 
 /// A connection's pending replies, in command order. It is nearly always empty: while nothing is pending, immediate
 /// replies go straight to the output.
+///
+/// Invariant: replies leave in the order of their numbers, and no reply may go straight out while `isPending`.
 struct ReplyOrder {
     private enum Slot {
         case waiting
@@ -14,18 +16,43 @@ struct ReplyOrder {
     private(set) var first = 0
     /// Bytes that were copied for replies which are ready, and wait for others.
     private(set) var heldBytes = 0
+    /// True from the first reply that has to wait until a `release` leaves none. Stored, because every command checks
+    /// it several times.
+    private(set) var isPending = false
+    /// A write may be among the commands that await their replies.
+    private(set) var hasWrites = false
+    /// Where replies go that have to wait for earlier ones.
+    private var held: OutputBuffer?
 
-    var isEmpty: Bool { slots.isEmpty }
+    private static let heldBytesMax = 64 << 10
+
     var count: Int { slots.count }
 
     /// Reserves a slot for a later reply, and returns its number.
     mutating func appendWaiting() -> Int {
+        isPending = true
         slots.append(.waiting)
         return first + slots.count - 1
     }
 
+    /// Returns whether it is the first write among the pending commands.
+    mutating func noteWrite() -> Bool {
+        defer { hasWrites = true }
+        return !hasWrites
+    }
+
+    /// The buffer for the next reply that has to wait. A buffer lives until all its contents are sent, so a full one is
+    /// replaced. Otherwise it would grow forever for a client that always has replies pending.
+    mutating func bufferForHeld() -> OutputBuffer {
+        if let held, held.remaining < Self.heldBytesMax { return held }
+        let buffer = OutputBuffer()
+        held = buffer
+        return buffer
+    }
+
     /// Queues a reply that is ready before its turn.
     mutating func append(_ output: OutputBuffer, from start: OutputMark, to end: OutputMark) {
+        isPending = true
         slots.append(.ready(output, from: start, to: end))
         heldBytes += end.copied(since: start)
     }
@@ -51,5 +78,9 @@ struct ReplyOrder {
             slots.removeFirst()
             first += 1
         }
+        isPending = !slots.isEmpty
+        guard !isPending else { return }
+        held = nil
+        hasWrites = false
     }
 }

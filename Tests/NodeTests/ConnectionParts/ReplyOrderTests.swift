@@ -1,0 +1,42 @@
+import Reactor
+import Testing
+
+@testable import RedisAPI
+
+struct ReplyOrderTests {
+    private var order = ReplyOrder()
+    private let output = OutputBuffer()
+
+    private mutating func fulfil(_ number: Int, bytes: Int) {
+        let buffer = order.bufferForHeld()
+        let start = buffer.mark
+        buffer.append([UInt8](repeating: 1, count: bytes))
+        order.fulfil(number, buffer, from: start, to: buffer.mark)
+        order.release(into: output)
+    }
+
+    @Test mutating func aReplyWaitsForThoseBeforeIt() {
+        let numbers = [order.appendWaiting(), order.appendWaiting()]
+        fulfil(numbers[1], bytes: 5)
+        #expect(output.remaining == 0 && order.heldBytes == 5 && order.isPending)
+        fulfil(numbers[0], bytes: 2)
+        #expect(output.remaining == 7 && order.heldBytes == 0 && !order.isPending)
+    }
+
+    @Test mutating func aWriteCountsUntilNoReplyIsPending() {
+        let numbers = [order.appendWaiting(), order.appendWaiting()]
+        let areFirst = [order.noteWrite(), order.noteWrite()]
+        fulfil(numbers[0], bytes: 1)
+        #expect(areFirst == [true, false] && order.hasWrites)
+        fulfil(numbers[1], bytes: 1)
+        #expect(!order.hasWrites)
+    }
+
+    @Test mutating func aFullBufferIsReplaced() {
+        let first = order.bufferForHeld()
+        let same = order.bufferForHeld()
+        first.append([UInt8](repeating: 1, count: 64 << 10))
+        let next = order.bufferForHeld()
+        #expect(same === first && next !== first)
+    }
+}
