@@ -13,7 +13,8 @@ extension RESPConnection {
     /// Enforces `CONFIG SET timeout`. Clients that wait for messages or for a reply are exempt.
     func closeIfSilent(now: MonotonicTime) {
         let limit = server.node.live.silenceMax
-        guard limit > .zero, session.latestAt + limit < now, connection.isAwaited, !isWaiting, !order.isPending else {
+        guard limit > .zero, session.latestAt + limit < now, connection.isAwaited, !flow.isWaiting, !order.isPending
+        else {
             return
         }
         if !session.isSubscriber, !session.isMonitor { connection.close() }
@@ -21,7 +22,7 @@ extension RESPConnection {
 
     /// Ends a connection whose charged command arrives too slowly, unless the node itself has paused reading.
     func checkArrival(now: MonotonicTime) {
-        guard isArriving, !isWaiting, connection.isAwaited else {
+        guard isArriving, !flow.isWaiting, connection.isAwaited else {
             return arrivalWindow.begin(now: now)
         }
         if arrivalWindow.isTooSlow(now: now, rateMin: server.node.live.bodyRateMin) {

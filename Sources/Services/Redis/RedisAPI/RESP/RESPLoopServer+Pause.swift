@@ -47,14 +47,14 @@ extension RESPLoopServer {
     }
 
     func hold(_ connection: RESPConnection) {
-        connection.isHeld = true
+        connection.flow.notePause()
         held[connection.session.id] = connection
     }
 }
 
 extension RESPConnection {
     fileprivate func resumeAfterPause() {
-        isHeld = false
+        flow.notePauseEnd()
         connection.resumeAtEndOfTurn()
     }
 }
