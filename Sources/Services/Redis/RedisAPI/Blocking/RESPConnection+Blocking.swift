@@ -12,7 +12,7 @@ extension RESPConnection {
         guard let blocking = try? BlockingCall(command.name, arguments), blocking.timeout != nil,
             (try? executor.place(of: command.keys.indexes(in: arguments), in: arguments)) != nil
         else { return runAlone(call, arguments) }
-        let queued = QueuedCommand(command: command, list: ArgumentList(arguments), database: database)
+        let queued = QueuedCommand(command: command, list: ArgumentList(arguments), database: mode.database)
         let bound = executor.bind(queued, session.caller)
         let started = BlockedCommand(bound, blocking, client: self, executor: executor) { [self] found in
             blocked = nil

@@ -26,7 +26,7 @@ extension RESPConnection {
         {
             return false
         }
-        guard !hasPaid, !command.roles.contains(.open) else { return true }
+        guard !admission.hasPaid, !command.roles.contains(.open) else { return true }
         // Refusing MULTI, EXEC, DISCARD or UNWATCH would leave the connection in a state that its client does not
         // expect.
         guard command.group != .transactions || command.name == "watch" else { return true }
@@ -34,7 +34,7 @@ extension RESPConnection {
             if command.name == "watch" { session.watched.isIncomplete = true }
             if command.name == "select" {
                 session.databaseFault = .selectRateLimited
-                updatePlainness()
+                updateMode()
             }
             reject(.rateLimited(wait), row)
             return false
@@ -58,7 +58,7 @@ extension RESPConnection {
             session.caller = .token(token)
             session.lostToken = nil
             if !session.hasSelected { session.database = executor.node.live.database(token.database) }
-            updatePlainness()
+            updateMode()
             updateSufficientRoles()
         case .wrong:
             throw .wrongPassword
@@ -71,17 +71,7 @@ extension RESPConnection {
         }
     }
 
-    func updateSufficientRoles() {
-        guard !staleness.isStale else {
-            sufficientRoles = []
-            return
-        }
-        switch session.caller {
-        case .anybody: sufficientRoles = .everything
-        case .stranger: sufficientRoles = .open
-        case .token(let token): sufficientRoles = token.isPlain ? token.roles : []
-        }
-    }
+    func updateSufficientRoles() { admission.noteCaller(session.caller, isInputStale: staleness.isStale) }
 
     /// Rechecks the caller after the tokens have changed. If its token is gone, the client becomes unauthenticated and
     /// loses its transaction. If it may no longer receive its messages, the connection closes.
@@ -96,7 +86,7 @@ extension RESPConnection {
         session.transaction = nil
         session.watched = WatchedKeys()
         limitAsStranger()
-        updatePlainness()
+        updateMode()
     }
 
     /// Whether the client is monitoring or subscribed without permission.
@@ -138,12 +128,12 @@ extension RESPConnection {
 
     func limitAsStranger() {
         decoder.limits = Self.limits(of: session, server)
-        isLimitedAsStranger = true
+        admission.noteLimits(areForStranger: true)
     }
 
     /// Returns the limits for the next command. They stay strict until the client has authenticated.
     func liftLimits() -> RESPLimits {
-        isLimitedAsStranger = isStranger
+        admission.noteLimits(areForStranger: isStranger)
         return Self.limits(of: session, server)
     }
 }

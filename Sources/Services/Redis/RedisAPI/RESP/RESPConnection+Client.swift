@@ -45,7 +45,7 @@ extension RESPConnection {
 
         session.version = version
         if let name { session.name = name }
-        updatePlainness()
+        updateMode()
         let reply = Self.helloReply(session)
         replyInTurn { $0.write(reply) }
     }
@@ -64,14 +64,14 @@ extension RESPConnection {
         session.reset()
         session.caller = server.access.newcomer
         updateSufficientRoles()
-        isLimitedAsStranger = isStranger
-        updatePlainness()
+        admission.noteLimits(areForStranger: isStranger)
+        updateMode()
         replyInTurn { $0.simple("RESET") }
     }
 
     /// `SELECT database`. It also runs when it is queued, because later commands depend on it.
     func select(_ arguments: Arguments) throws(CommandError) {
-        defer { updatePlainness() }
+        defer { updateMode() }
         do throws(CommandError) {
             let database = executor.node.live.database(try arguments.database(1))
             if session.transaction == nil {
@@ -116,7 +116,7 @@ extension RESPConnection {
     func endSkipping() {
         guard session.replyMode == .skipping else { return }
         session.replyMode = .on
-        updatePlainness()
+        updateMode()
     }
 
     /// Writes a push regardless of the reply mode. No earlier reply may be pending.

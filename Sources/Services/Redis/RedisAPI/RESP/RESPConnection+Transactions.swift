@@ -21,7 +21,7 @@ extension RESPConnection {
         let reason = error.text.hasPrefix("ERR ") ? String(error.text.dropFirst(4)) : error.text
         let aborted = CommandError("EXECABORT Transaction discarded because of: \(reason)")
         reject(aborted, executor.table.row(of: command))
-        updatePlainness()
+        updateMode()
     }
 
     func queue(_ command: Command, _ row: Int, _ arguments: Arguments) -> Bool {
@@ -75,16 +75,10 @@ extension RESPConnection {
         }
 
         if call.startedAt != 0 { noteTime(call.row, nanoseconds: EventLoop.nanoseconds - call.startedAt, arguments) }
-        updatePlainness()
+        updateMode()
     }
 
-    func updatePlainness() {
-        isPlain =
-            session.transaction == nil && !session.isConfinedToSubscriptions && !session.isMonitor
-            && session.replyMode == .on && session.databaseFault == nil
-        version = session.version
-        database = session.database
-    }
+    func updateMode() { mode = SessionMode(of: session) }
 
     private func begin() throws(CommandError) {
         guard session.transaction == nil else { throw CommandError("ERR MULTI calls can not be nested") }

@@ -1,0 +1,27 @@
+import Web
+
+/// How much of the access check a Redis connection's next command may skip.
+///
+/// Invariant: `sufficientRoles` is empty unless the caller's roles alone decide. So a bound token, a rate limit and
+/// stale input all send every command through the full check.
+struct Admission {
+    private(set) var sufficientRoles = Roles.everything
+    /// The postponed command has already been charged to the token's rate limit.
+    private(set) var hasPaid = false
+    /// The decoder has the limits for unauthenticated clients. They stay until the command that logs in has ended.
+    private(set) var isLimitedAsStranger = false
+
+    mutating func noteCaller(_ caller: Caller, isInputStale: Bool) {
+        switch caller {
+        case _ where isInputStale: sufficientRoles = []
+        case .anybody: sufficientRoles = .everything
+        case .stranger: sufficientRoles = .open
+        case .token(let token): sufficientRoles = token.isPlain ? token.roles : []
+        }
+    }
+
+    mutating func noteLimits(areForStranger: Bool) { isLimitedAsStranger = areForStranger }
+
+    /// A command has passed the full check. If it has to wait, it comes again, and must not pay twice.
+    mutating func noteAdmitted(isPostponed: Bool) { hasPaid = isPostponed }
+}

@@ -1,0 +1,25 @@
+import Cluster
+import Reactor
+
+/// What every command reads of its `ClientSession`, stored in the connection so that it need not follow the reference.
+///
+/// Invariant: it is never changed, only replaced. Whatever changes these parts of a session calls `updateMode`.
+struct SessionMode {
+    /// Whether commands may take the fast path: no transaction is open, and the connection is in no special mode.
+    let isPlain: Bool
+    let version: RESPVersion
+    let database: DatabaseID
+
+    /// That of a new connection.
+    static let initial = SessionMode(isPlain: true, version: .two, database: .zero)
+}
+
+extension SessionMode {
+    init(of session: ClientSession) {
+        isPlain =
+            session.transaction == nil && !session.isConfinedToSubscriptions && !session.isMonitor
+            && session.replyMode == .on && session.databaseFault == nil
+        version = session.version
+        database = session.database
+    }
+}
