@@ -21,15 +21,15 @@ struct DurableKeys: ~Copyable {
 
     init(machine: Int, using random: inout SeededRandom) {
         // One loop of many has few partitions, which keeps the search for expired keys short.
-        let settings = CacheTable.Settings(
+        var settings = CacheTable.Settings(
             loop: 8, loopCount: 64, seed: 7, secret: HashSecret(using: &random), reservation: 256 << 20, policy: .evict)
+        settings.editsStringsAbove = 100
         clock = HybridClock(node: UInt16(machine))
         do {
             table = try CacheTable(settings, account: MemoryAccount(budget: 1 << 40, shards: 1))
         } catch {
             preconditionFailure("no addresses for a table: \(error)")
         }
-        table.editsStringsAbove = 100
     }
 
     var history: [DurableReply] {
