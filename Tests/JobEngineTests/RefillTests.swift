@@ -88,6 +88,19 @@ final class RefillTests {
         #expect(try (1..<256 << 10).contains(transfer()))
     }
 
+    @Test func freePagesTakeNoSpaceAtTheReceiverAndDoNotCountAsRoom() throws {
+        trim(through: last)
+        _ = try transfer()
+        let status = try #require(HostFile.status(of: folder + "/other"))
+        #expect(status.byteCount > Self.entryMiB << 20 && status.byteCount - status.holeBytes < 1 << 20)
+
+        worker = try JobDiskWorker(TestJobStore.opening(folder + "/other", .resume), JobStoreSettings())
+        let spare = work(.order(.tasks([.tidy(time: nil)], commits: true))).compactMap { report in
+            if case .done(_, _, let statistics) = report { statistics.spareBytes } else { nil }
+        }
+        #expect(spare.count == 1 && spare[0] < 1 << 20)
+    }
+
     @Test func anOlderPeerGetsWholePagesThatAreSound() throws {
         trim(through: last)
         #expect(try transfer(isSparse: false) > Self.entryMiB << 20)

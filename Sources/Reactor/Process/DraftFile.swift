@@ -68,6 +68,24 @@ package final class DraftFile: @unchecked Sendable {
         count += bytes.count
     }
 
+    /// Like `append`, but whole blocks of zeros become holes, which take no space on most file systems.
+    package func appendSparsely(_ bytes: [UInt8]) throws(HostFile.Fault) {
+        let zeros = [UInt8](repeating: 0, count: Self.blockBytes)
+        var start = 0
+        func appendData(upTo end: Int) throws(HostFile.Fault) { try append(bytes.span.extracting(start..<end)) }
+        for block in stride(from: 0, through: bytes.count - zeros.count, by: zeros.count)
+        where bytes[block..<block + zeros.count].elementsEqual(zeros) {
+            try appendData(upTo: block)
+            start = block + zeros.count
+            count += zeros.count
+            guard lseek(descriptor, count, SEEK_SET) >= 0 else { throw HostFile.fault(draft) }
+        }
+        try appendData(upTo: bytes.count)
+        guard ftruncate(descriptor, count) == 0 else { throw HostFile.fault(draft) }
+    }
+
+    private static let blockBytes = 4_096
+
     /// The bytes written so far.
     package func openForReading() throws(HostFile.Fault) -> StoredFile { try StoredFile(draft) }
 

@@ -22,7 +22,8 @@ package final class IncomingSnapshot: @unchecked Sendable {
                 discard()
                 draft = try DraftFile(of: file.incoming.path)
             }
-            try draft?.append(part.bytes.span)
+            // Most of a file can be free pages, for which this disk may have no room.
+            try draft?.appendSparsely(part.bytes)
             guard part.isLast else { return }
 
             try draft?.commit()
