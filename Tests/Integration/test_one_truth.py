@@ -1,6 +1,9 @@
 """`tribe status`, `tribe top`, the dashboard and the plain page print one list, and options name their mistakes."""
 import html
 import json
+import os
+import pty
+import subprocess
 
 import pytest
 from browser import Browser
@@ -8,6 +11,7 @@ from cluster import tribe
 from dashboard import open_page, show
 from http_client import Connection
 from resp_client import RESPConnection
+from servers import TRIBE
 from waiting import wait_until
 
 SECONDS = 60
@@ -103,6 +107,29 @@ def test_a_database_after_the_redis_command_is_refused_unless_it_is_data(start_c
     result = tribe("redis", "--url", node.url, "DEL", "misplaced", *words_after)
     assert result.returncode == 2 and "before the command" in result.stderr
     assert tribe("redis", "--url", node.url, "--", "DEL", "misplaced", *words_after).stdout == "1\n"
+
+
+def test_only_the_option_behind_a_refused_value_is_named(start_cluster):
+    (node,) = start_cluster(1).nodes
+    for command, code, start in [("queues push p ftp://127.0.0.1/x", 1, "422"),
+                                 ("breakers settings s openFor=x", 2, "openFor: "),
+                                 ("worker --exec true --lease 999d", 2, "--lease: ")]:
+        result = tribe(*command.split(), "--url", node.url)
+        assert result.returncode == code and f"tribe: {start}" in result.stderr, result.stderr
+
+
+def test_the_question_of_a_purge_counts_the_held_jobs_that_may_go(start_cluster):
+    (node,) = start_cluster(1).nodes
+    for command in ["queues limit mail --concurrency 1", *["jobs enqueue t --queue mail"] * 3]:
+        assert tribe(*command.split(), "--url", node.url).returncode == 0
+
+    keyboard, terminal = pty.openpty()
+    os.write(keyboard, b"n\n")
+    result = subprocess.run([TRIBE, "queues", "purge", "mail", "--state", "ready", "--url", node.url], stdin=terminal,
+                            capture_output=True, text=True, timeout=SECONDS)
+    os.close(keyboard)
+    os.close(terminal)
+    assert "Delete 1 job of the queue 'mail' (1 ready), and up to 2 held ones" in result.stdout + result.stderr
 
 
 # What each command needs before it looks at its options. The others need nothing.

@@ -7,7 +7,7 @@ extension QueuesCommand {
             abstract: "Delete jobs of a queue.",
             discussion: """
                 Deletes all unfinished jobs that no worker has, or only those in the given --state. A held job \
-                becomes ready when the one before it goes, so --state ready deletes held jobs too. Asks for \
+                becomes ready when the one before it goes, so --state ready may delete held jobs too. Asks for \
                 confirmation unless --yes is given.
 
                 EXAMPLES
@@ -27,6 +27,15 @@ extension QueuesCommand {
 
         @OptionGroup var options: ClientOptions
 
+        private static let knownStates = ["scheduled", "ready", "held", "retrying", "completed", "dead", "cancelled"]
+
+        func validate() throws {
+            guard let state = states.first(where: { !Self.knownStates.contains(JobText.state(named: $0)) }) else {
+                return
+            }
+            throw ValidationError("--state: '\(state)' is not one of \(Self.knownStates.joined(separator: ", "))")
+        }
+
         func run() throws {
             try reportingFailures {
                 guard try yes ? true : Terminal.confirmOrAskForYes(question()) else {
@@ -45,13 +54,15 @@ extension QueuesCommand {
         private func question() throws -> String {
             let answer = try options.client().request("GET", "/v1/queues/" + NodeClient.percentEncoded(name))
             let document = try JSONDocument(answer.body)
-            let asked = states.isEmpty ? ["scheduled", "ready", "retrying"] : states.map(JobText.state(named:))
-            let all = Set(asked + (asked.contains("ready") ? ["held"] : [])).sorted()
-            let counts = all.map { (state: $0, jobs: document.root.member("counts")?.member($0)?.int64 ?? 0) }
-            let total = counts.reduce(0) { $0 + $1.jobs }
-            let parts = counts.filter { $0.jobs > 0 }.map { "\($0.jobs) \($0.state)" }.joined(separator: ", ")
-            let jobs = total == 1 ? "1 job" : "\(total) jobs"
-            return "Delete \(jobs) of the queue '\(name)'" + (parts.isEmpty ? "?" : " (\(parts))?")
+            func count(_ state: String) -> Int64 { document.root.member("counts")?.member(state)?.int64 ?? 0 }
+            let asked = states.isEmpty ? Array(Self.knownStates.prefix(4)) : states.map(JobText.state(named:))
+            let present = Self.knownStates.filter { asked.contains($0) && count($0) > 0 }
+            let total = present.map(count).reduce(0, +)
+
+            let parts = total == 0 ? "" : " (" + present.map { "\(count($0)) \($0)" }.joined(separator: ", ") + ")"
+            let held = present.contains("ready") && !asked.contains("held") ? count("held") : 0
+            let more = held == 0 ? "" : ", and up to \(held) held ones that become ready meanwhile"
+            return "Delete \(total) \(total == 1 ? "job" : "jobs") of the queue '\(name)'\(parts)\(more)?"
         }
     }
 

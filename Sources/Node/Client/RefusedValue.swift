@@ -14,7 +14,13 @@ struct RefusedValue {
             part.map { $0.isUppercase ? "-" + $0.lowercased() : String($0) }.joined()
         }
         let names = [parts.joined(separator: "-")] + parts.reversed()
-        let given = arguments.prefix { $0 != "--" }.map { $0.prefix { $0 != "=" } }
+        let words = arguments.prefix { $0 != "--" }
+        // `tribe breakers settings` takes `openFor=30s`.
+        let setting = place.split(separator: "/").joined(separator: ".")
+        if !setting.isEmpty, words.contains(where: { $0.hasPrefix(setting + "=") }) { return setting }
+
+        // `--url` names the node, and is in no request.
+        let given = words.map { $0.prefix { $0 != "=" } }.filter { $0 != "--url" }
         return (names + names.compactMap { Self.renamed[$0] }).map { "--" + $0 }.first { given.contains($0[...]) }
     }
 }

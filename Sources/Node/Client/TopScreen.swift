@@ -12,8 +12,8 @@ struct TopScreen {
 
     /// - Parameter ofStatus: the concerns of the status, for a node of 0.9.0, whose document has only its health.
     init(_ root: JSONValue, ofStatus: [Concern] = []) {
-        concerns = [Concern](in: root) ?? Self.healthIssues(root) + ofStatus
-        header = Self.header(root, areConcernsHarmless: concerns.areHarmless)
+        concerns = [Concern](in: root) ?? Self.healthIssues(root, beside: ofStatus) + ofStatus
+        header = Self.header(root, concerns)
         application = Self.application(root)
         nodes = Self.nodes(root)
         queues = Self.queues(root)
@@ -90,22 +90,23 @@ struct TopScreen {
     private static func number(_ name: String, of value: JSONValue?) -> Double { value?.member(name)?.double ?? 0 }
     private static func count(_ name: String, of value: JSONValue?) -> String { "\(Int(number(name, of: value)))" }
 
-    private static func header(_ root: JSONValue, areConcernsHarmless: Bool) -> String {
+    private static func header(_ root: JSONValue, _ concerns: [Concern]) -> String {
         let health = root.member("health")
-        let status = text("status", of: health)
-        let isWell = status == "healthy" && areConcernsHarmless
-        let colour: Terminal.Colour = isWell ? .green : status == "unhealthy" ? .red : .yellow
-        let caveat = status == "healthy" && !isWell ? " with warnings" : ""
+        let status = concerns.qualifying(text("status", of: health))
+        let colour: Terminal.Colour = status == "healthy" ? .green : status == "unhealthy" ? .red : .yellow
         let time = text("time", of: root).split(separator: "T").last?.prefix(8) ?? ""
-        let verdict = Terminal.coloured("\(status)\(caveat), \(count("score", of: health)) of 100", colour)
+        let verdict = Terminal.coloured("\(status), \(count("score", of: health)) of 100", colour)
         return "\(text("cluster", of: root)) is \(verdict), says \(text("node", of: root)) at \(time) UTC"
     }
 
-    private static func healthIssues(_ root: JSONValue) -> [Concern] {
+    private static func healthIssues(_ root: JSONValue, beside ofStatus: [Concern]) -> [Concern] {
         var issues = root.member("health")?.member("issues")?.elements
         var concerns: [Concern] = []
         while let issue = issues?.next() {
-            guard var concern = Concern(issue) else { continue }
+            // The status names a lost node too.
+            let isRepeated =
+                issue.member("rule")?.string == "member-unreachable" && ofStatus.contains(where: \.degrades)
+            guard var concern = Concern(issue), !isRepeated else { continue }
             if issue.member("state")?.string == "failing" { concern.severity = .critical }
             concerns.append(concern)
         }

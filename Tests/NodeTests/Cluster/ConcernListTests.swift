@@ -107,6 +107,26 @@ struct ConcernListTests {
         #expect(test.list(isFresh: false).map(\.text) == ["n2 is unreachable"])
     }
 
+    @Test func nobodyIsAdvisedToRemoveNodesOfALostMajority() throws {
+        let remedies = try [[.alive, .unreachable, .alive], [.alive, .unreachable, .left]].map { states in
+            try ConcernListTests(view: makeView(states)).list()[0].remedy ?? ""
+        }
+        #expect(remedies.map { $0.contains("before you remove it") } == [false, true])
+    }
+
+    @Test(arguments: [("half_open", "awaits a trial call", "it closes"), ("forced_open", "is open", "an operator")])
+    func aBreakersRemedyFitsItsStateAndCanBeCopied(state: String, text: String, cause: String) throws {
+        var test = self
+        var (open, states) = (
+            MetricFamily(MetricName.breakerOpen, .gauge, ""), MetricFamily(MetricName.breakerState, .gauge, "")
+        )
+        open.add(1, ("name", "Al's $(api)"))
+        states.add(1, ("name", "Al's $(api)"), ("state", state))
+        test.figures.families = [open, states]
+        let remedy = try #require(test.list().first { $0.text.hasSuffix(text) }?.remedy)
+        #expect(remedy.hasPrefix(cause) && remedy.hasSuffix(#"reset 'Al'\''s $(api)'`"#))
+    }
+
     @Test func anAlertRaisesTheSeverityOfTheWarningBehindIt() {
         var test = self
         test.nodes[Self.second]?.warnings = [Finding(.cacheFull, "90").text]

@@ -138,7 +138,8 @@ struct WorkerPlan: Sendable {
             let answer = try client.ask(
                 "POST", "/v1/lease", headers: headers, body: json.bytes, waitingFor: wait * 1_000)
             guard answer.status != 422 else {
-                throw CommandFailure(kind: .usage, message: NodeClient.failure(answer).message)
+                let failure = NodeClient.failure(answer).namingOptions(among: CommandLine.arguments)
+                throw CommandFailure(kind: .usage, message: failure.message)
             }
             guard answer.status == 200 else { throw NodeClient.failure(answer) }
             let jobs = try WorkerJob.read(answer.body)

@@ -110,7 +110,7 @@ struct Health: Equatable, Sendable {
         let text = values.isEmpty ? alert.summary : "\(alert.summary): \(values.joined(separator: ", "))"
         var issue = Issue(
             text, rule: alert.key.rule, subject: values.first, topic: Self.topic(of: alert),
-            remedy: "the alert \(alert.key.rule) ends with its cause. `tribe alerts silence` mutes it meanwhile")
+            remedy: "the alert ends with its cause. `tribe alerts silence \(alert.key.rule)` mutes it for an hour")
         issue.severity = alert.severity
         // After a split, both sides have the same alert for a while.
         if !isListed, !alerts.issues.contains(issue) { alerts.issues.append(issue) }
@@ -205,13 +205,13 @@ extension Health {
         var check = Check(name: "circuitBreakers")
         for sample in figures.families.samples(of: MetricName.breakerOpen) where sample.value.number > 0 {
             let name = sample.firstLabel
-            let awaitsTrial =
-                MetricFamily.value(
-                    MetricName.breakerState, ("name", name), ("state", "half_open"), in: figures.families) != nil
-            let text = "the circuit breaker \(name) " + (awaitsTrial ? "awaits a trial call" : "is open")
-            let remedy =
-                "it closes when calls succeed again. "
-                + "If you know that the service is back, run `tribe breakers reset \(name)`"
+            func isIn(_ state: String) -> Bool {
+                MetricFamily.value(MetricName.breakerState, ("name", name), ("state", state), in: figures.families)
+                    != nil
+            }
+            let text = "the circuit breaker \(name) " + (isIn("half_open") ? "awaits a trial call" : "is open")
+            let cause = isIn("forced_open") ? "an operator has forced it open" : "it closes when calls succeed again"
+            let remedy = "\(cause). If you know that the service is back, run `tribe breakers reset \(shellWord(name))`"
             check.warn(10, max: 30, Issue(text, rule: "breaker-open", subject: name, remedy: remedy))
         }
         return check
@@ -267,6 +267,12 @@ extension Health {
             check.warn(15, max: 15, Issue(text, remedy: "correct that target in the settings"))
         }
         return check
+    }
+
+    /// Quotes a user's name, so that a command with it can be copied into a shell.
+    private static func shellWord(_ name: String) -> String {
+        let isPlain = name.allSatisfy { $0.isASCII && ($0.isLetter || $0.isNumber || "._-:/".contains($0)) }
+        return isPlain ? name : "'" + name.replacing("'", with: #"'\''"#) + "'"
     }
 
     private static func percent(_ rate: Double) -> String { "\(Int((rate * 100).rounded()))%" }

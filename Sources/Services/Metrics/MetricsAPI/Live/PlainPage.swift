@@ -29,7 +29,6 @@ enum PlainPage {
         let issues = concerns.map(item).joined(separator: "\n")
         let name = escaped(view.snapshot.roster.cluster)
         let verdict = concerns.areHarmless ? "Nothing needs attention." : "This needs attention:"
-        let caveat = health.status == .healthy && !concerns.areHarmless ? ", with warnings" : ""
         return """
             <!doctype html>
             <html lang="en">
@@ -39,7 +38,7 @@ enum PlainPage {
             <title>Tribe: \(name)</title>
             <style>body{font:16px/1.5 system-ui,sans-serif;margin:2rem auto;max-width:40rem;padding:0 1rem}
             th{text-align:left;padding-right:2rem;font-weight:500}</style>
-            <h1>\(name) is \(health.status.rawValue)\(caveat)</h1>
+            <h1>\(name) is \(concerns.qualifying(health.status.rawValue))</h1>
             <p>\(health.score) of 100. \(verdict)</p>
             <ul>
             \(issues)

@@ -62,7 +62,13 @@ extension ClusterStatus {
     private func absence(of member: Member) -> Concern? {
         let id = member.id
         let text = "\(id) \(member.state.phrase)"
-        let restart = "start it again. If it will not return, remove it (docs/operations.md#remove-a-node)"
+        // Removing nodes from a cluster that has lost its majority would keep the jobs waiting for them.
+        let isMajorityLost = view.snapshot.members.count(where: \.isPresent) * 2 <= view.snapshot.members.count
+        let restart =
+            "start it again, or check its log and the network if it is running. If it is gone for good, "
+            + (isMajorityLost
+                ? "read docs/job-store.md#when-most-copies-are-lost before you remove it"
+                : "remove it (docs/operations.md#remove-a-node)")
         var concern: Concern
         switch member.state {
         case .alive:

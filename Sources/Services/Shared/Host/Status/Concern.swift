@@ -89,6 +89,12 @@ extension [Concern] {
         json.array("concerns") { json in for concern in self { json.object(concern.write) } }
     }
 
+    /// A health status in words that this list does not contradict. The score leaves most warnings out.
+    package func qualifying(_ health: String) -> String {
+        guard health == "healthy", !areHarmless else { return health }
+        return contains(where: \.degrades) ? "degraded" : "healthy with warnings"
+    }
+
     /// Whether a view may say that all is well.
     package var areHarmless: Bool { allSatisfy { $0.severity == .note } }
 }

@@ -77,7 +77,9 @@ extension Trouble {
         remedy: "see [which entries are never evicted](memory.md#what-is-evicted). All durable databases count")
     package static let cacheFull = Trouble(
         .warns, "has used over …% of cache.memory with eviction off, and refuses all writes with OOM when that is full",
-        sets: .cacheFull, remedy: "remove keys, raise `cache.memory`, or set `cache.eviction` to `evict`")
+        sets: .cacheFull,
+        remedy: "remove keys, raise `cache.memory`, or set `cache.eviction` to `evict`. If `CONFIG SET` switched "
+            + "eviction off, undo that with `CONFIG SET maxmemory-policy allkeys-lfu`")
     package static let versionsAhead = Trouble(
         .warns,
         "has cache versions from a clock that was ahead: restart no node before …, or old values can come "
