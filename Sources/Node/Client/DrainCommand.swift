@@ -81,7 +81,7 @@ package struct DrainCommand: ParsableCommand {
     private func goesOn(after refusal: HTTPTransfer.Response, _ client: NodeClient) throws(CommandFailure) -> Bool {
         guard refusal.status == 404 || refusal.status == 409, let report = try? status(client) else { return false }
         guard refusal.status == 404 else { return endsWithAll(report) }
-        return report.departing.map { $0.contains(id) || (unlessAllLeave && isRemoved(client)) } ?? false
+        return report.departing.contains(id) || (unlessAllLeave && isRemoved(client))
     }
 
     /// Whether the roster lacks the node that is asked. A hook asks its own node, which may have handed over already.
@@ -102,7 +102,7 @@ package struct DrainCommand: ParsableCommand {
     private func obstacle(in report: StatusReport) throws(CommandFailure) -> String? {
         guard !endsWithAll(report) else { return nil }
         guard let node = report.nodes.first(where: { $0.id == id }) else {
-            return report.departing?.contains(id) == false ? nil : "\(id) was removed, and is still handing over"
+            return !report.departing.contains(id) ? nil : "\(id) was removed, and is still handing over"
         }
         guard node.state != "unreachable" else {
             throw CommandFailure(

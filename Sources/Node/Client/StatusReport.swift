@@ -25,8 +25,8 @@ package struct StatusReport: Equatable {
     package let rosterHash: String
     /// Partitions that are not yet where they belong.
     let moving: Int
-    /// Removed nodes that are still handing over. Nil from a node of 0.8.0.
-    let departing: [String]?
+    /// Removed nodes that are still handing over.
+    let departing: [String]
     let backupAgeSeconds: Int?
 
     /// Nil: it is no such document.
@@ -41,7 +41,7 @@ package struct StatusReport: Equatable {
         self.generation = generation
         self.rosterHash = rosterHash
         moving = root.member("moving")?.integer(as: Int.self) ?? 0
-        departing = root.member("departing") == nil ? nil : Self.texts(root.member("departing"))
+        departing = Self.texts(root.member("departing"))
         backupAgeSeconds = root.member("lastBackup")?.member("ageSeconds")?.integer(as: Int.self)
         issues = Self.texts(root.member("issues"))
         warnings = Self.texts(root.member("warnings"))

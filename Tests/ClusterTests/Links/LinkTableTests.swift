@@ -46,14 +46,14 @@ struct LinkTableTests {
         let roster = LinkNetwork.roster(["a", "b", "c"])
         let moment = Moment(monotonic: 1_000, wall: 1_000)
         var table = LinkTable(own: LinkNetwork.identity(a), roster: roster)
-        for (id, number, versions) in [(b, 2, 5...11), (c, 4, 1...4)] as [(NodeID, UInt64, ClosedRange<UInt16>)] {
+        for (id, number, versions) in [(b, 2, 5...12), (c, 4, 1...4)] as [(NodeID, UInt64, ClosedRange<UInt16>)] {
             let hello = Hello(
                 versions: versions, cluster: "test", identity: LinkNetwork.identity(id), kind: .control, round: 1,
                 roster: roster.version)
             _ = table.step(.accepted(ConnectionID(rawValue: number), claimed: nil), at: moment, using: &random)
             _ = table.step(.received(ConnectionID(rawValue: number), hello.frame), at: moment, using: &random)
         }
-        #expect(table.version(of: b) == 11 && table.version(of: c) == nil && table.versions == 5...13)
+        #expect(table.version(of: b) == 12 && table.version(of: c) == nil && table.versions == 5...13)
     }
 
     /// No gate lies above `Hello.versionOldest`, so this begins lower.
@@ -182,7 +182,7 @@ struct LinkTableTests {
     }
 
     private func makeHello(
-        _ identity: PeerIdentity, cluster: String = "test", versions: ClosedRange<UInt16> = 4...11,
+        _ identity: PeerIdentity, cluster: String = "test", versions: ClosedRange<UInt16> = 4...12,
         kind: LinkKind = .control, round: UInt32 = 1, generation: Int = 1
     ) -> Hello {
         Hello(
@@ -210,15 +210,15 @@ struct LinkTableTests {
 
     @Test(
         arguments: [
-            ("x", "test", 4...11, LinkKind.control, nil, GoodbyeReason.notInRoster),
-            ("a", "other", 4...11, .control, nil, .wrongCluster),
+            ("x", "test", 4...12, LinkKind.control, nil, GoodbyeReason.notInRoster),
+            ("a", "other", 4...12, .control, nil, .wrongCluster),
             ("a", "test", 1...3, .control, nil, .version),
             ("a", "test", 14...15, .control, nil, .version),
-            ("a", "test", 4...11, .bulk, nil, .noControl),
-            ("a", "test", 4...11, .control, "c", .wrongIdentity),
+            ("a", "test", 4...12, .bulk, nil, .noControl),
+            ("a", "test", 4...12, .control, "c", .wrongIdentity),
             ("a", "test", 4...9, .control, nil, .version),
             ("a", "test", 4...10, .control, nil, .version),
-            ("b", "test", 4...11, .control, nil, .wrongIdentity),
+            ("b", "test", 4...12, .control, nil, .wrongIdentity),
         ] as [(String, String, ClosedRange<UInt16>, LinkKind, String?, GoodbyeReason)])
     func aRejectedPeerIsToldTheReason(
         id: String, cluster: String, versions: ClosedRange<UInt16>, kind: LinkKind, claimed: String?,
@@ -230,7 +230,7 @@ struct LinkTableTests {
         network.give(.accepted(ConnectionID(rawValue: 2), claimed: claimed.flatMap { NodeID($0) }), to: b)
         network.give(.received(ConnectionID(rawValue: 2), hello.frame), to: b)
         #expect(network.nodes[b]!.rejections.map(\.reason) == [reason])
-        #expect(network.nodes[b]!.rejections[0].detail.contains("to 0.8.0") == (versions.upperBound < 11))
+        #expect(network.nodes[b]!.rejections[0].detail.contains("to 0.9.0") == (versions.upperBound < 12))
         #expect(network.nodes[b]!.written.map(\.frame) == [reason.frame])
         #expect(network.nodes[b]!.ups(kind).isEmpty)
         #expect(network.nodes[b]!.table.connections.isEmpty)

@@ -49,7 +49,8 @@ class ForwarderBench: ForwarderHost, ReplicaService {
     }
 
     let forwarder: Forwarder
-    var peersCheckOrder = true
+    /// A seeded bug: as a primary, it runs a request whose predecessor has not run.
+    var ignoresPredecessors = false
     var fitsLine = false
     var routes: [PartitionID: (read: ReplicaRoute, write: ReplicaRoute)] = [:]
     var now: MonotonicTime = 1_000
@@ -203,7 +204,7 @@ class ForwarderBench: ForwarderHost, ReplicaService {
     func answer(to id: WriteID, issuedAt: WallTime, _ partition: PartitionID) -> RecentWrites.Answer { remembered }
 
     func isUnknown(_ id: WriteID, issuedAt: WallTime, _ partition: PartitionID) -> Bool {
-        answer(to: id, issuedAt: issuedAt, partition) == .unknown
+        !ignoresPredecessors && answer(to: id, issuedAt: issuedAt, partition) == .unknown
     }
 
     func commit(_ partition: PartitionID, id: WriteID, outcome: [UInt8], demand: AckDemand, token: WriteToken) -> Int {

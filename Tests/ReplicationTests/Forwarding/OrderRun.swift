@@ -42,11 +42,11 @@ final class OrderRun {
     private(set) var bouncedAt: MonotonicTime = 0
     private let delayMax: UInt64
 
-    init(seed: UInt64, isGateOpen: Bool = true) {
+    init(seed: UInt64, ignoresPredecessors: Bool = false) {
         random = SeededRandom(seed: seed)
         delayMax = .random(in: 1...50, using: &random)
         nodes = Self.ids.indices.map { OrderNode($0, in: self) }
-        for node in nodes { node.peersCheckOrder = isGateOpen }
+        for node in nodes { node.ignoresPredecessors = ignoresPredecessors }
     }
 
     func draw(_ range: ClosedRange<UInt64>) -> UInt64 { .random(in: range, using: &random) }

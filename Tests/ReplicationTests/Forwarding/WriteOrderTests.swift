@@ -28,8 +28,8 @@ struct WriteOrderTests {
         expectRecovery(run)
     }
 
-    @Test func theSameFaultsReorderWritesWhileTheGateIsShut() {
-        let run = OrderRun(seed: 1, isGateOpen: false)
+    @Test func theSameFaultsReorderWritesIfPredecessorsAreIgnored() {
+        let run = OrderRun(seed: 1, ignoresPredecessors: true)
         run.pass(3_000, hasFaults: true)
         run.pass(2_000, isStreaming: false)
         #expect(run.violation != nil)
@@ -82,12 +82,5 @@ struct WriteOrderTests {
         #expect(bench.answer(1, .reroute, by: Bench.a) + bench.tick(after: 4_100) == [])
         #expect(bench.answer(2, Bench.done, by: Bench.a) == [.finish(2, .answered(Bench.done))])
         #expect(bench.changeRoute(to: .execute) == [.finish(1, .unanswered(mayStand: true))])
-    }
-
-    @Test func olderPeersAreSentNoPredecessor() {
-        let bench = twoChangesAtAPeer()
-        bench.peersCheckOrder = false
-        #expect(bench.begin(isChange: true, key: 1) == [.send(3, to: Bench.a)])
-        #expect(bench.heads[3]?.after == nil)
     }
 }

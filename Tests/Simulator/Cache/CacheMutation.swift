@@ -19,7 +19,7 @@ struct CacheMutation {
     var leavesNoTombstones: Bool { mutant == .dropMarksEarly }
     var evictsCopies: Bool { mutant == .letCopiesEvict }
     var answersAtOnce: Bool { mutant == .answerUnheld }
-    var omitsPredecessors: Bool { mutant == .omitAfter }
+    var ignoresPredecessors: Bool { mutant == .omitAfter }
     var letsChangesPass: Bool { mutant == .letChangesPass }
 
     var forgetsGrants: Bool { mutant == .strikeWithoutWait }

@@ -96,8 +96,6 @@ extension CacheNode: ForwarderHost {
 
     func awaitsReservation(of partition: PartitionID) -> Bool { false }
 
-    var peersCheckOrder: Bool { !mutation.omitsPredecessors }
-
     func isCongested(_ peer: NodeID) -> Bool { false }
 
     func flushAtEndOfTurn() {}
@@ -141,7 +139,7 @@ extension CacheNode: ReplicaService {
     }
 
     func isUnknown(_ id: WriteID, issuedAt: WallTime, _ partition: PartitionID) -> Bool {
-        answer(to: id, issuedAt: issuedAt, partition) == .unknown
+        !mutation.ignoresPredecessors && answer(to: id, issuedAt: issuedAt, partition) == .unknown
     }
 
     func commit(_ partition: PartitionID, id: WriteID, outcome: [UInt8], demand: AckDemand, token: WriteToken) -> Int {

@@ -82,7 +82,7 @@ package enum Mutant: String, CaseIterable, Sendable {
     case forgetMissed = "forget-missed"
     /// Changes do not wait for reads that were asked before them.
     case letChangesPass = "let-changes-pass"
-    /// Requests do not name the change before them.
+    /// A primary does not wait for the change that a request names as its predecessor.
     case omitAfter = "omit-after"
     /// A primary that strikes a copy does not wait for the read lease that it has granted.
     case strikeWithoutWait = "strike-without-wait"

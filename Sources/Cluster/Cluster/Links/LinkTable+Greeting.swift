@@ -67,7 +67,7 @@ extension LinkTable {
     var outdatedText: String {
         versionRequired >= Hello.versionWithFairTurns
             ? "it runs a release before 0.10.0, to which this cluster cannot go back: upgrade it"
-            : "it runs a release before 0.8.0: upgrade all nodes to 0.8.0 before any to this release"
+            : "it runs a release before 0.9.0: upgrade all nodes to 0.9.0 before any to this release"
     }
 
     /// The reason to refuse this HELLO, or nil if it is acceptable.

@@ -6,7 +6,7 @@ import Reactor
 extension Forwarder {
     /// The value of `RequestHead.after` for a client's request that is sent now.
     func predecessorToName(of request: Request) -> RequestHead.Predecessor? {
-        guard let change = line.predecessor(of: request), host.peersCheckOrder else { return nil }
+        guard let change = line.predecessor(of: request) else { return nil }
         return RequestHead.Predecessor(
             id: change.head.id, issuedAt: change.head.issuedAt, deadline: change.head.deadline - change.cut)
     }
@@ -43,7 +43,7 @@ extension Forwarder {
             return true
         }
         // Let the later ones come back first, or a steady stream on a slow link would keep bouncing.
-        guard line.hasLaterAtPeer(than: change), host.peersCheckOrder else { return false }
+        guard line.hasLaterAtPeer(than: change) else { return false }
         awaitPeers(change)
         return true
     }
@@ -56,7 +56,7 @@ extension Forwarder {
     }
 
     func leaveLine(_ request: Request, _ ending: Ending) {
-        if line.predecessor(of: request) != nil, case .answered(.done) = ending, host.peersCheckOrder {
+        if line.predecessor(of: request) != nil, case .answered(.done) = ending {
             line.noteOvertaker(request)
         }
         if request.isInLine { line.remove(request) }

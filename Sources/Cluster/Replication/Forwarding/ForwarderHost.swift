@@ -5,9 +5,6 @@ package import Reactor
 package protocol ForwarderHost: AnyObject {
     var moment: Moment { get }
 
-    /// Whether all nodes understand `RequestHead.after`.
-    var peersCheckOrder: Bool { get }
-
     /// Decodes a peer's request. Throws if any of its keys lies outside `head.partition`.
     func work(_ kind: ForwardedWork.Kind, _ bytes: Span<UInt8>, _ head: RequestHead) throws(WireFault) -> any Work
 

@@ -59,7 +59,7 @@ package actor JobService: NodeService {
             transmit: { [unowned cluster] in cluster.send($0) })
         let held = HeldPartitions(begin, folder, peers)
         let leases = WaitingLeases(held, breakers: node.services.all.lazy.compactMap { $0 as? any BreakerStates }.first)
-        let calls = JobForwarder(held, leases, send: peers.send) { peers.speaks(Hello.versionWithWatches, with: $0) }
+        let calls = JobForwarder(held, leases, send: peers.send)
 
         held.onReady = { [unowned leases] in leases.wake($0) }
         held.onReview = { [unowned self] in

@@ -108,8 +108,6 @@ package protocol CommandDecoder: AnyObject {
 extension Coordinator: ForwarderHost {
     package var moment: Moment { Moment(monotonic: loop.monotonicNow, wall: loop.now) }
 
-    package var peersCheckOrder: Bool { true }
-
     package func work(_ kind: ForwardedWork.Kind, _ bytes: Span<UInt8>, _ head: RequestHead) throws(WireFault)
         -> any Work
     {

@@ -54,8 +54,6 @@ final class JobForwarder {
     private let leases: WaitingLeases
     private let loop: EventLoop
     private let send: ([PeerMessage]) -> Void
-    /// Whether a node is known to understand `JobMessage.Kind.watch`. Any other gets the call as a lease.
-    private let knowsWatches: (NodeID) -> Bool
     /// Nodes without which jobs can't begin.
     var missing: [NodeID] = []
     /// The nodes that hold the cluster's jobs, if this node's jobs were started separately.
@@ -71,15 +69,13 @@ final class JobForwarder {
     private static let controlMax = 32 << 10
 
     init(
-        _ held: HeldPartitions, _ leases: WaitingLeases, send: @escaping ([PeerMessage]) -> Void,
-        knowsWatches: @escaping (NodeID) -> Bool
+        _ held: HeldPartitions, _ leases: WaitingLeases, send: @escaping ([PeerMessage]) -> Void
     ) {
         own = held.own.id
         loop = held.loop
         self.held = held
         self.leases = leases
         self.send = send
-        self.knowsWatches = knowsWatches
         gathered = held.all.map { _ in nil }
         var random = LoopRandom()
         sender = random.next() | 1
@@ -228,7 +224,7 @@ extension JobForwarder {
         case .lease(var lease):
             lease.waited = UInt32(clamping: loop.monotonicNow.since(call.began).milliseconds)
             // Once a call may have been granted, it stays a lease: only that repeats the grant.
-            lease.onlyWatches = lease.onlyWatches && knowsWatches(node)
+            lease.onlyWatches = lease.onlyWatches && held.peers.isDirect(node)
             calls[number]?.work = .lease(lease)
             bytes = JobMessage(lease.onlyWatches ? .watch : .lease, number: number, call.partition).bytes {
                 $0.append(raw: lease.bytes)
