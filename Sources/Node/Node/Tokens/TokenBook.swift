@@ -23,7 +23,7 @@ struct TokenBook {
     /// Revoked ones too.
     private let known: [TokenEntry]
     private let inFile: Set<String>
-    /// Names by digest. Revocations of 0.6.0 have no name, so the start of the digest stands in.
+    /// Names by digest. A stored revocation may have no name, and then the start of the digest stands in.
     let revoked: [String: String]
 
     private static let addedPrefix = "state/tokens/"

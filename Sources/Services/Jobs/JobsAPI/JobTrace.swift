@@ -5,7 +5,7 @@ import Web
 /// The trace context of the request that enqueued a job: a JSON object of texts, whose names are the tracer's own.
 ///
 /// It arrives in the header `Tribe-Trace`, because the idempotency fingerprint covers the body. It is stored as the
-/// job's first tag, so it needs no format of its own, and 0.8.0 carries it along. `parent:ID` has to stay the last tag.
+/// job's first tag, so it needs no format of its own. `parent:ID` has to stay the last tag.
 struct JobTrace: Sendable {
     static let bytesMax = 1_000
     private static let tagPrefix = "tribe:trace:"

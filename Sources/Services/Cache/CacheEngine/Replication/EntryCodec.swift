@@ -4,7 +4,7 @@ import Structures
 /// The canonical encoding in which nodes exchange an entry: equal entries have equal bytes.
 ///
 ///     u8   presence flags: 1 deadline, 2 stale deadline, 4 content type, 8 content encoding, 16 tags, 32 part,
-///          64 deadlines of hash fields (adds no data; it makes release 0.2.0 refuse an entry that it would misread)
+///          64 deadlines of hash fields (adds no data; a reader that would misread the entry refuses the flag)
 ///     u8   kind of the value (`ValueKind`)
 ///     u16  length of the key
 ///     u64  when it expires, milliseconds since 1970                1

@@ -59,7 +59,7 @@ extension JobMachine {
             return .done(job.state, expiresAt: nil)
         case .release:
             // A push ends with a `complete`, which must not count after its handler has stopped between two steps.
-            // Other jobs stay as they are, as on a copy of 0.3.0.
+            // Other jobs stay as they are, as in job tables 4, whose entries must apply as they did.
             if job.extras.contains(.steps) {
                 job.ending = .released
                 try tables.update(job)

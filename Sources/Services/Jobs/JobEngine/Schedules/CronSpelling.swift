@@ -1,7 +1,7 @@
 import Reactor
 
-/// An expression as people copy it from other schedulers, rewritten into the form that every release reads. A leader
-/// running 0.1.0 would never fire a schedule in any other form.
+/// An expression as people copy it from other schedulers, rewritten into the one form that job files store.
+/// The scheduler reads no other.
 package struct CronSpelling: Sendable {
     package struct Fault: Error, CustomStringConvertible { package let description: String }
 

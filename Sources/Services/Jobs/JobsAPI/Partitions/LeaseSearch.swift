@@ -6,7 +6,7 @@ import Reactor
 /// waits at all of them. Used on the first loop.
 ///
 /// A grant spends its queue's rate, even if the jobs are released. So while the search waits at several leaders, those
-/// only say that they have jobs, and it asks them for a lease one at a time. A leader of 0.8.0, or one behind a relay,
+/// only say that they have jobs, and it asks them for a lease one at a time. A leader behind a relay
 /// grants at once. The first grant wins, and the jobs of any other are released.
 final class LeaseSearch {
     private let calls: JobForwarder

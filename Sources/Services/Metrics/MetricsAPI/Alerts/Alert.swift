@@ -28,7 +28,7 @@ struct Alert: Equatable, Sendable {
     var endedAt: WallTime?
     /// When a message of it was made last; nil: never, as it is silenced.
     var announcedAt: WallTime?
-    /// `AlertTarget.urlHash` of those that it was announced to. Nil, as 0.5.0 leaves it, stands for everyone.
+    /// `AlertTarget.urlHash` of those that it was announced to. Nil, in a record without it, stands for everyone.
     var told: [String]?
     /// The notices to send, in order.
     var notices: [Notice] = []

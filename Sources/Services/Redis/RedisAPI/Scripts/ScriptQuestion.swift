@@ -6,8 +6,7 @@ import Reactor
 enum ScriptQuestion {
     /// A part of a script to load. The answer says whether to send the next part.
     case load(Part)
-    /// The receiver also passes the order to `unlinked`, the members that the sender has no link to. Version 0.1.0
-    /// neither sends nor reads that list.
+    /// The receiver also passes the order to `unlinked`, the members that the sender has no link to.
     case order(Order, unlinked: [NodeID])
 
     enum Order {

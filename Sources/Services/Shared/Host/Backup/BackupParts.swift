@@ -37,7 +37,7 @@ extension RegistryView {
     package static let backupsExpectedKey = "state/backups-expected"
 
     /// True from the first start of a copied cluster (`KeptRoster.copied`) until `tribe jobs resume` sets it to false.
-    /// The record's reason is an `AddressChange`, or empty if 0.7.0 wrote it.
+    /// The record's reason is an `AddressChange`, or empty in a record from before there were reasons.
     package static let copiedKey = "state/copied"
 
     package var isCopied: Bool { self[Self.copiedKey]?.value == Array("true".utf8) }

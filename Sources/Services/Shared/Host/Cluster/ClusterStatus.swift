@@ -31,7 +31,7 @@ package struct ClusterStatus: Sendable {
     }
 
     /// A nearly full node leaves durable databases to the others until it gets more memory, so waiting for it would not
-    /// end. Its warning is the only sign of that which 0.8.0 sends.
+    /// end. Its warning is the only sign of that in its figures.
     var moving: Int {
         guard let census = view.partitions.census else { return 0 }
         let declined = census.homesOffered.filter {

@@ -10,16 +10,16 @@ package import Cluster
 /// Running alone says nothing about later peers, and the package starts every new server alone. So a node without peers
 /// writes the keys only once a job partition is used.
 ///
-/// Every peer of this release speaks version 11, so no feature waits for these gates here. Nodes of 0.8.0 still do, and
-/// read each key by name. `UpgradeGate` is the one that features of this release wait for.
+/// Every peer of this release is past these gates, so no feature waits for them. They are still written, because the
+/// previous release reads them. `UpgradeGate` is the one that features of this release wait for.
 package enum ProtocolGate: UInt16, CaseIterable, Sendable {
-    /// Job files of version 6, since 0.5.0.
+    /// Job files of version 6.
     case stepEvents = 8
-    /// Job files of version 7, since 0.6.0.
+    /// Job files of version 7.
     case strictTurns = 9
-    /// Job files of version 8, since 0.7.0.
+    /// Job files of version 8.
     case orderedTypes = 10
-    /// Job files of version 9, since 0.8.0.
+    /// Job files of version 9.
     case families = 11
 
     package static let latest = families
