@@ -25,12 +25,17 @@ struct RetryRequest: Sendable {
 extension RetryRequest {
     /// Programs written for earlier releases may send any body, which was ignored. Nil if it has responded.
     private static func readCondition(_ body: Span<UInt8>, _ exchange: HTTPExchange) -> SeenState?? {
-        guard !String(copying: body).contains(#""if""#) else {
-            return exchange.readJSON(body) { .some($0.optional("if", seenState)) }
-        }
-        guard let pointer = misspelledCondition(in: Array(span: body)) else { return .some(nil) }
+        let bytes = Array(span: body)
+        guard !hasCondition(bytes) else { return exchange.readJSON(body) { .some($0.optional("if", seenState)) } }
+        guard let pointer = misspelledCondition(in: bytes) else { return .some(nil) }
         exchange.respond(Problem(member: pointer, "unknown member: a condition is called \"if\""))
         return nil
+    }
+
+    /// Broken JSON that mentions a condition counts too, so that it is refused and not retried without its guard.
+    static func hasCondition(_ body: [UInt8]) -> Bool {
+        guard let document = try? JSONDocument(body) else { return body.contains(Array(#""if""#.utf8)) }
+        return document.root.member("if") != nil
     }
 
     private static let seenState = JSONShape<SeenState>.object { fields in
