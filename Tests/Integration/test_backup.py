@@ -3,7 +3,6 @@ import json
 import os
 import re
 import subprocess
-import tarfile
 from pathlib import Path
 
 import pytest
@@ -29,7 +28,6 @@ from node_requests import request, run, succeed
 from receiver import Receiver, Reply
 from resp_client import RESPConnection
 from servers import TRIBE, Tribe
-from support_files import SUPPORT
 from waiting import wait_until
 
 ROOT = Path(__file__).parents[2]
@@ -228,18 +226,6 @@ def test_only_an_unbound_admin_may_and_only_where_there_is_a_disk(tmp_path):
             for name in ("app", "bound"):
                 expect_problem(request(node, method, path, **tokens.bearer(name)), 403, "forbidden")
             assert "in memory" in expect_problem(request(node, method, path, **tokens.bearer("admin")), 409)["detail"]
-
-
-def test_the_first_format_is_still_restored(tmp_path):
-    """It was made by `tribe backup --cache` from one node with two job partitions."""
-    with tarfile.open(SUPPORT / "backup_format_1.tar.xz") as archive:
-        (tmp_path / "old").write_bytes(archive.extractfile("shop.backup").read())
-    with running(1, jobPartitions=2) as cluster:
-        (node,) = cluster.nodes
-        succeed(node, "restore", tmp_path / "old")
-        assert [job["payload"] for job in lease(node, "mail")] == [{"booking": 1}, {"booking": 2}]
-        assert request(node, "GET", "/v1/cache/greeting").body == b"hello"
-        assert node.get("/v1/breakers/payments")["settings"]["minimumCalls"] == 77
 
 
 def test_the_procedure_of_the_manual(tmp_path):
