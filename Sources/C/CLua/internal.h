@@ -113,6 +113,10 @@ void push_struct(lua_State *lua);
 // Puts `find`, `match`, `gmatch` and `gsub` into the table at the top.
 void replace_pattern_functions(lua_State *lua);
 
+// The `lua_Alloc` of a state, whose context is its `tribe_lua`.
+void *allocate_within_limit(void *context, void *old, size_t old_size, size_t size);
+// From now on, instructions of Lua look whether the script has to end.
+void begin_looking(lua_State *lua);
 // Raises an error if the script has to end. For what takes long without an instruction of Lua.
 void look_between(lua_State *lua);
 // The same once in many calls, for steps that are usually short.
