@@ -14,7 +14,7 @@ private let partition = JobPartitionID(rawValue: 0)
 
 /// Three voters, of which `a` leads and should.
 private struct Reports {
-    var homes: [RaftMember]
+    var owners: [RaftMember]
     var copies: [RaftMember: JobReport.Copy] = [:]
     var leaving: Set<RaftMember> = []
     var others: [NodeID: JobPeer] = [:]
@@ -22,11 +22,11 @@ private struct Reports {
     var mark: UInt64?
     var unheard: [RaftMember: [NodeID]] = [:]
 
-    init(homes: [RaftMember] = [a, b, c]) {
-        self.homes = homes
-        for voter in homes {
+    init(owners: [RaftMember] = [a, b, c]) {
+        self.owners = owners
+        for voter in owners {
             var copy = JobReport.Copy(logID: 7, .open)
-            (copy.term, copy.members) = (Term(rawValue: 1), RaftMembers(voters: homes))
+            (copy.term, copy.members) = (Term(rawValue: 1), RaftMembers(voters: owners))
             (copy.isLeader, copy.isSettled) = (voter == a, voter == a)
             copies[voter] = copy
         }
@@ -48,7 +48,7 @@ private struct Reports {
         }
         let manifest = JobManifest(id: 1, revision: 1, partitions: [JobManifest.Partition(logID: 7, founder: a)])
         return JobPartitionView(
-            partition, manifest, homes: homes.map(\.id), favourite: favourite, mark: mark, peers: peers)
+            partition, manifest, owners: owners.map(\.id), favourite: favourite, mark: mark, peers: peers)
     }
 }
 
@@ -135,7 +135,7 @@ struct JobPartitionViewTests {
 
     @Test func aRemovedVoterIsNeededUntilItsRemovalIsCommitted() {
         var reports = Reports()
-        reports.homes = [a]
+        reports.owners = [a]
         reports.copies[a]?.members = RaftMembers(voters: [a, c])
         reports.copies[a]?.last = LogPosition(index: LogIndex(rawValue: 9), term: Term(rawValue: 1))
         reports.copies[a]?.isSettled = false
@@ -149,7 +149,7 @@ struct JobPartitionViewTests {
 
     @Test func aFileGoesOnlyOnceItsRemovalIsCommitted() {
         var reports = Reports()
-        reports.homes = [a, b]
+        reports.owners = [a, b]
         #expect(reports.view.needs(c) && !reports.view.hasDropped(c))
         reports.copies[a]?.members = RaftMembers(voters: [a, b])
         reports.copies[a]?.isSettled = false
@@ -187,12 +187,12 @@ struct JobDiskViewTests {
 
     /// The first node leads, at index 1,000. The others lack a few entries, as they do under load.
     private func reports(_ healths: [Health]) -> Reports {
-        var reports = Reports(homes: ["a", "b", "c", "d", "e"].prefix(healths.count).map { member($0) })
-        let voters = healths.count == 2 ? [a] : reports.homes
+        var reports = Reports(owners: ["a", "b", "c", "d", "e"].prefix(healths.count).map { member($0) })
+        let voters = healths.count == 2 ? [a] : reports.owners
         reports.mark = 900
-        for (member, health) in zip(reports.homes, healths) {
+        for (member, health) in zip(reports.owners, healths) {
             var copy = reports.copies[member]!
-            copy.members = RaftMembers(voters: voters, learners: reports.homes.filter { !voters.contains($0) })
+            copy.members = RaftMembers(voters: voters, learners: reports.owners.filter { !voters.contains($0) })
             copy.last = LogPosition(index: LogIndex(rawValue: 1_000), term: Term(rawValue: 1))
             if member == a { copy.behind = [0] + healths.dropFirst().map { $0 == .lagging ? 101 : 100 } }
             copy.state = health == .failed ? .failed : .open

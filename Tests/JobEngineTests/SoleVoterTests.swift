@@ -50,7 +50,7 @@ private struct Nodes {
     func view(at viewer: RaftMember) -> JobPartitionView {
         let manifest = JobManifest(id: 1, revision: 1, partitions: [JobManifest.Partition(logID: 7, founder: a)])
         return JobPartitionView(
-            partition, manifest, homes: [a, b, c].map(\.id), peers: peers, listed: listed, viewer: viewer)
+            partition, manifest, owners: [a, b, c].map(\.id), peers: peers, listed: listed, viewer: viewer)
     }
 }
 

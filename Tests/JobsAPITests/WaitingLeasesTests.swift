@@ -21,7 +21,7 @@ struct WaitingLeasesTests {
         init(_ loop: EventLoop) { self.loop = loop }
 
         func leads(_ partition: JobPartitionID) -> Bool { true }
-        func home(of queue: String) -> JobPartitionID { partition }
+        func jobPartition(of queue: String) -> JobPartitionID { partition }
         func rules(in partition: JobPartitionID) -> [String: QueueRules] { [:] }
 
         func run(_ command: JobCommand, in _: JobPartitionID, id: WriteID?, completion: @escaping JobStore.Completion) {

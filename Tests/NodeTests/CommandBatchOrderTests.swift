@@ -37,9 +37,9 @@ struct CommandBatchOrderTests {
             #expect(ticket.wait { $0 != nil })
             let granted = try #require(ticket.now)
             try client.socket.send("SET \(first) 1\r\nSET \(second) 1\r\n")
-            for loop in node.context.group.loops + node.context.group.loops { loop.wait {} }
+            for loop in node.context.loopSet.loops + node.context.loopSet.loops { loop.wait {} }
             try client.socket.send("SET \(second) 2\r\n")
-            for loop in node.context.group.loops + node.context.group.loops { loop.wait {} }
+            for loop in node.context.loopSet.loops + node.context.loopSet.loops { loop.wait {} }
             shard.loop.wait { shard.assumeIsolated { $0.release(granted) } }
             #expect(try client.lines(3) == ["+OK", "+OK", "+OK"])
             #expect(try client.ask("GET", second) == "$1")

@@ -16,7 +16,7 @@ import Testing
     @Test func theDocumentIsSentByReference() throws {
         let socket = try ClientSocket(port: Self.node.httpAddress.port, receiveBuffer: 4_096)
         try socket.send(String(repeating: request("GET", "/openapi.json"), count: 200))
-        let loop = Self.node.context.group.loops[0]
+        let loop = Self.node.context.loopSet.loops[0]
         let waiting = Monitor((all: 0, copied: 0))
         let isWaiting = Deadline.waitUntil {
             loop.wait {

@@ -11,7 +11,7 @@ import Testing
 @Suite struct PubSubRelayTests {
     private static let node = TestNode.ofOneLoop
     private var node: NodeContext { Self.node.context }
-    private var loop: EventLoop { node.group.loops[0] }
+    private var loop: EventLoop { node.loopSet.loops[0] }
 
     private func message(_ payload: String, to channel: String = "order") -> PublishedMessage {
         PublishedMessage(channel: channel.utf8.span, payload: payload.utf8.span, budget: node.redis.pubsub.backlog)!

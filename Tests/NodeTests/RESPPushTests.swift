@@ -15,7 +15,7 @@ import Testing
     private func connect() throws -> ClientSocket {
         let socket = try ClientSocket(port: Self.node.respAddress.port)
         try ask(socket, "PING", "+PONG\r\n")
-        for loop in Self.node.context.group.loops {
+        for loop in Self.node.context.loopSet.loops {
             loop.wait {
                 for client in LoopRedis.of(loop).resp.clients.values { client.session.version = .three }
             }

@@ -44,7 +44,7 @@ import Testing
     /// Sends `command` so many times at once, reads `size` bytes, and returns the most that one turn did.
     private func pipeline(_ command: String, count: Int, size: Int) throws -> UInt64 {
         let client = try ClientSocket(port: Self.node.respAddress.port)
-        let watch = Watch(loop: Self.node.context.group.loops[0])
+        let watch = Watch(loop: Self.node.context.loopSet.loops[0])
         try client.send(String(repeating: command + "\r\n", count: count))
         var received = 0
         while received < size {

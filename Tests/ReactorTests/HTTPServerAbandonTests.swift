@@ -23,7 +23,7 @@ import Testing
                 parked.withLock { $0.append((exchange, other)) }
             }
         }
-        others.withLock { $0 = server.group.loops }
+        others.withLock { $0 = server.loopSet.loops }
         return server
     }
 
@@ -49,8 +49,8 @@ import Testing
         #expect(try other.answer().text == "now")
     }
 
-    /// The home loop may note that the client is gone at any moment, also between the holder's last look and its
-    /// answer.
+    /// The connection's loop may note that the client is gone at any moment, also between the holder's last look and
+    /// its answer.
     @Test func aHolderMayAnswerAnExchangeWhoseClientIsGone() throws {
         let parked = Parked([])
         let server = try Self.server(parked)

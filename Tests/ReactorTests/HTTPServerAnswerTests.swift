@@ -25,7 +25,7 @@ import Testing
             default: exchange.answer("text")
             }
         }
-        others.withLock { $0 = server.group.loops }
+        others.withLock { $0 = server.loopSet.loops }
         return server
     }
 

@@ -230,7 +230,7 @@ import Testing
                 parked.withLock { $0.append(exchange) }
             }
         }
-        others.withLock { $0 = server.group.loops }
+        others.withLock { $0 = server.loopSet.loops }
         let client = try server.client()
         try client.socket.send(Self.head("Content-Length: 1000\r\n") + Self.random(1_000, 1))
         #expect(parked.wait { $0.count == 1 })
@@ -249,7 +249,7 @@ import Testing
             }
         }
         let server = try HTTPTestServer(loops: 2, memory: 1_000, script: script)
-        others.withLock { $0 = server.group.loops }
+        others.withLock { $0 = server.loopSet.loops }
         let client = try server.client()
         try client.send(put("/", "small"))
         #expect(try client.answer().text == "5")

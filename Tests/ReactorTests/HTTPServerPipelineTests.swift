@@ -49,7 +49,7 @@ private struct Parked: Sendable {
                 }
             }
         }
-        loops.withLock { $0 = server.group.loops }
+        loops.withLock { $0 = server.loopSet.loops }
         let client = try server.client()
         try client.send((0..<count).map { get("/\($0)") }.joined())
         #expect(parked.wait { $0.exchanges.count == ways.count { $0 % 2 == 1 } })
@@ -99,7 +99,7 @@ private struct Parked: Sendable {
                 parked.withLock { $0.exchanges.append((path, exchange, other)) }
             }
         }
-        loops.withLock { $0 = server.group.loops }
+        loops.withLock { $0 = server.loopSet.loops }
         let client = try server.client()
         try client.send(get("/1") + get("/2") + get("/3"))
         #expect(parked.wait { $0.exchanges.count == 3 })

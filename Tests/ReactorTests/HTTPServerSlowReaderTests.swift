@@ -9,7 +9,7 @@ import Testing
 
     private static func hasBacklog(_ server: HTTPTestServer) -> Bool {
         Deadline.waitUntil {
-            server.group.loops[0].wait { [loop = server.group.loops[0]] in
+            server.loopSet.loops[0].wait { [loop = server.loopSet.loops[0]] in
                 loop.connections.all.contains { $0.isCongested }
             }
         }
@@ -24,7 +24,7 @@ import Testing
         try client.send(get("/large") + get("/next"))
         #expect(Self.hasBacklog(server))
         // Not the connection's own deadline, which is for a client that reads nothing.
-        server.group.loops[0].wait { [loop = server.group.loops[0]] in
+        server.loopSet.loops[0].wait { [loop = server.loopSet.loops[0]] in
             for connection in loop.connections.all {
                 connection.handler?.checkDeadlines(now: loop.monotonicNow + 76_000)
             }

@@ -88,7 +88,7 @@ final class CountingBudget: MemoryBudget {
 
 /// A server in this process, on a port of its own.
 final class HTTPTestServer: Sendable {
-    let group: LoopGroup
+    let loopSet: LoopSet
     let server: HTTPServer
     let budget: CountingBudget
     let log = Monitor(ServiceLog())
@@ -100,11 +100,11 @@ final class HTTPTestServer: Sendable {
         HostProcess.ignoreBrokenPipes()
         var limits = HTTPServerLimits()
         configure(&limits)
-        group = try LoopGroup(count: loops)
+        loopSet = try LoopSet(count: loops)
         budget = CountingBudget(max: memory)
         let log = log
         let claim = try PortClaim(SocketAddress(host: "127.0.0.1", port: 0))
-        server = try HTTPServer(group: group, claim: claim, limits: limits, tls: tls, budget: budget) { _ in
+        server = try HTTPServer(loopSet: loopSet, claim: claim, limits: limits, tls: tls, budget: budget) { _ in
             ScriptedService(script, log: log)
         }
     }
@@ -117,7 +117,7 @@ final class HTTPTestServer: Sendable {
 
     deinit {
         server.drain { _ in }
-        group.stopAndJoin()
+        loopSet.stopAndJoin()
     }
 
     func client(receiveBuffer: Int32? = nil) throws -> HTTPTestClient {
@@ -127,7 +127,7 @@ final class HTTPTestServer: Sendable {
     /// Has every connection look at its deadlines as if `milliseconds` had gone by.
     func pass(milliseconds: UInt64) {
         let limits = server.limits.output
-        for loop in group.loops {
+        for loop in loopSet.loops {
             loop.wait {
                 let now = loop.monotonicNow + .milliseconds(milliseconds)
                 for connection in loop.connections.all {
@@ -139,11 +139,11 @@ final class HTTPTestServer: Sendable {
 
     /// Waits until every loop has run what it was handed before.
     func settle() {
-        for loop in group.loops { loop.wait {} }
+        for loop in loopSet.loops { loop.wait {} }
     }
 
     var connectionCount: Int {
-        group.loops.reduce(0) { count, loop in count + loop.wait { loop.connectionCount } }
+        loopSet.loops.reduce(0) { count, loop in count + loop.wait { loop.connectionCount } }
     }
 
     /// Waits until so many connections are open.

@@ -35,9 +35,9 @@ struct LoopActorTests {
     }
 
     @Test func aTaskReturnsToItsLoopAfterAwaitingAnActorOfAnother() async throws {
-        let group = try LoopGroup(count: 2)
-        defer { group.stopAndJoin() }
-        let (notebook, home) = (Notebook(group.loops[0]), group.loops[1])
+        let loopSet = try LoopSet(count: 2)
+        defer { loopSet.stopAndJoin() }
+        let (notebook, home) = (Notebook(loopSet.loops[0]), loopSet.loops[1])
         let isBack = await withCheckedContinuation { continuation in
             home.run {
                 await notebook.note(1)

@@ -269,7 +269,7 @@ import Testing
             default: parked.withLock { $0.append(exchange) }
             }
         }
-        others.withLock { $0 = server!.group.loops }
+        others.withLock { $0 = server!.loopSet.loops }
         let port = server!.server.address.port
         let clients = try (0..<30).map { _ in try ClientSocket(port: port) }
         for (number, client) in clients.enumerated() {

@@ -3,7 +3,7 @@ import Replication
 import TestSupport
 import Testing
 
-/// Primaries that may lack contents. n0 and n1 are the home owners, n0 the first.
+/// Primaries that may lack contents. n0 and n1 are the roster owners, n0 the first.
 struct ReplicaCertaintyTests {
     /// Cache rule 37.
     @Test(arguments: [1, 2]) func aNodeThatIsCutOffIsUnsureUnlessItHasACopy(index: Int) throws {
@@ -22,7 +22,7 @@ struct ReplicaCertaintyTests {
         let network = try ReplicaNetwork.settled()
         let kept = (0..<3).map { network.kept($0) }
         for index in 0..<3 { network.kill(index) }
-        (network.settings.isAfterCleanStop, network.settings.reunionTime) = (true, 10_000)
+        (network.settings.isAfterCleanStop, network.settings.fullRestartWait) = (true, 10_000)
         for index in [0, 1] { network.start(index, from: kept[index]) }
         func access() -> StructureAccess {
             network[0].replica.wantStructures(at: network.moment)

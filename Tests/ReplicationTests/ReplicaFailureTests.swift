@@ -5,7 +5,7 @@ import TestSupport
 import Testing
 
 /// Failures of other systems that must not happen here, each with its source, as far as one partition shows them.
-/// In each scenario n0 and n1 are the home owners, n0 the first.
+/// In each scenario n0 and n1 are the roster owners, n0 the first.
 struct ReplicaFailureTests {
     /// Hazelcast #4481: with the owner and its first backup lost, the second backup was not promoted.
     @Test func theLastCopyTakesOverWhenTheOthersAreLostAtOnce() throws {

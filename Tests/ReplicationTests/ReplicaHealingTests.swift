@@ -6,7 +6,7 @@ import TestSupport
 import Testing
 
 /// How copies become equal, and what has ended is forgotten: cache rules 17 to 21.
-/// In each scenario n0 and n1 are the home owners, n0 the first.
+/// In each scenario n0 and n1 are the roster owners, n0 the first.
 struct ReplicaHealingTests {
     /// Cache rules 2, 17, 18: both sides of a split serve, and on healing the newest wins and deletes stay deleted.
     @Test func theSidesOfASplitComeTogether() throws {

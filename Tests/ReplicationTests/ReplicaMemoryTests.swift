@@ -6,7 +6,7 @@ import TestSupport
 import Testing
 
 /// Tests expiry, eviction, and copies for which there is no room: cache rules 19 and 22. In each scenario n0 and n1 are
-/// the home owners, n0 the first.
+/// the roster owners, n0 the first.
 struct ReplicaMemoryTests {
     @Test func anEvictionOnThePrimaryReachesTheCopiesWithoutATombstone() throws {
         let network = try ReplicaNetwork.settled()

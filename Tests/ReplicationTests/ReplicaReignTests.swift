@@ -6,7 +6,7 @@ import TestSupport
 import Testing
 
 /// Whose record is in force, who serves and who is complete: cache rules 1 to 8.
-/// In each scenario n0 and n1 are the home owners, n0 the first.
+/// In each scenario n0 and n1 are the roster owners, n0 the first.
 struct ReplicaReignTests {
     @Test func theFirstOwnerReignsAndTheOwnersAreComplete() throws {
         let network = try ReplicaNetwork.settled()

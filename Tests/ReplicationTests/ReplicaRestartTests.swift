@@ -46,7 +46,7 @@ extension ReplicaNetwork.Node {
     }
 }
 
-/// Nodes that begin with what they held before, read from their disks. n0 and n1 are the home owners, n0 the first.
+/// Nodes that begin with what they held before, read from their disks. n0 and n1 are the roster owners, n0 the first.
 struct ReplicaRestartTests {
     @Test func aClusterThatWasStoppedHoldsWhatItHeld() throws {
         let network = try ReplicaNetwork.settled()

@@ -6,7 +6,7 @@ import TestSupport
 import Testing
 
 /// Where requests go, and what a node that stalled does with them: cache rules 9 to 12.
-/// In each scenario n0 and n1 are the home owners, n0 the first.
+/// In each scenario n0 and n1 are the roster owners, n0 the first.
 struct ReplicaRouteTests {
     /// Cache rule 9 ◆: with R = 2 and one cut link, clients of a struck copy failed.
     @Test func aNodeWithoutALinkToThePrimaryIsServedOverAnother() throws {

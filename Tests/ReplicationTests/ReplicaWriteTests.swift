@@ -6,7 +6,7 @@ import TestSupport
 import Testing
 
 /// Stamps, copies and retries: cache rules 13 to 16.
-/// In each scenario n0 and n1 are the home owners, n0 the first.
+/// In each scenario n0 and n1 are the roster owners, n0 the first.
 struct ReplicaWriteTests {
     /// Cache rule 14.
     @Test func theNextLivingNodeStandsInAtOnce() throws {

@@ -108,8 +108,8 @@ extension PartitionReplica {
         _ = store.expire(through: WallTime(hybrid: comparison.time), leavesTombstones: comparison.leavesTombstones)
         if store.digestRoot == comparison.root {
             savedState.noteConfirmation(at: comparison.time)
-            let lane: LinkKind = comparison.mode == .pull ? .bulk : .control
-            return send(.equal(session: comparison.session), to: copy.node, over: lane, in: reign)
+            let kind: LinkKind = comparison.mode == .pull ? .bulk : .control
+            return send(.equal(session: comparison.session), to: copy.node, over: kind, in: reign)
         }
         var parts: [ReplicationMessage.Versions.Part] = []
         switch comparison.mode {

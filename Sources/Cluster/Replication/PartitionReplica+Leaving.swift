@@ -1,7 +1,7 @@
 /// Whether a node is ready to take requests, and whether it may leave.
 extension PartitionReplica {
-    /// Whether this node is a home owner of the partition, but may not have all of its contents.
-    package var isLacking: Bool { view.homeOwners.contains(own.node) && !isWhole }
+    /// Whether this node is an owner by the roster of the partition, but may not have all of its contents.
+    package var isLacking: Bool { view.rosterOwners.contains(own.node) && !isWhole }
 
     /// Whether a write would be lost, or have fewer copies than it could, if this node left (Cache rule 18). That is
     /// the case if it is the primary, or holds entries that are not known to be on enough other nodes. Returns false if

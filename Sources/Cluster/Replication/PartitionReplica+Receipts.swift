@@ -63,12 +63,12 @@ extension PartitionReplica {
     /// can be such, and they expire after `memoryTime`.
     var mayKnowMore: Bool { now < known.ruledSince + settings.memoryTime }
 
-    mutating func sendReceipts(to id: NodeID, over lane: LinkKind) { send(recent.all, to: id, over: lane) }
+    mutating func sendReceipts(to id: NodeID, over kind: LinkKind) { send(recent.all, to: id, over: kind) }
 
-    private mutating func send(_ receipts: [WriteReceipt], to id: NodeID, over lane: LinkKind) {
+    private mutating func send(_ receipts: [WriteReceipt], to id: NodeID, over kind: LinkKind) {
         let parts = receipts.chunks(
             countMax: ReplicationLimits.receiptsPerMessage, bytesMax: ReplicationLimits.controlBytes
         ) { $0.byteCount }
-        for receipts in parts { send(.receipts(receipts), to: id, over: lane) }
+        for receipts in parts { send(.receipts(receipts), to: id, over: kind) }
     }
 }

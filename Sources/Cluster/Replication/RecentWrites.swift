@@ -166,26 +166,27 @@ package struct RecentWrites: Sendable {
 
     private func offset(_ number: UInt32) -> Int { Int((number - 1 &- goneCount) & Self.numberMask) }
 
-    private func home(_ id: WriteID) -> Int {
+    private func idealSlot(_ id: WriteID) -> Int {
         Int(truncatingIfNeeded: ((id.low ^ id.high) &* 0x9E37_79B9_7F4A_7C15) >> 32) & (slots.count - 1)
     }
 
     /// The slot that holds the id, or else the free slot where it would go. Nil if there are no slots.
     private func slot(of id: WriteID) -> Int? {
         guard !slots.isEmpty else { return nil }
-        var slot = home(id)
+        var slot = idealSlot(id)
         while slots[slot] != 0, heads[offset(slots[slot])].id != id { slot = (slot + 1) & (slots.count - 1) }
         return slot
     }
 
-    /// Backward-shift deletion: later slots of the run move into the gap, unless that would put them before their home.
+    /// Backward-shift deletion: later slots of the run move into the gap, unless that would put them before their ideal
+    /// slot.
     private mutating func free(_ slot: Int) {
         let mask = slots.count - 1
         var free = slot
         var next = (slot + 1) & mask
         while slots[next] != 0 {
-            let home = home(heads[offset(slots[next])].id)
-            if (next - home) & mask >= (next - free) & mask {
+            let ideal = idealSlot(heads[offset(slots[next])].id)
+            if (next - ideal) & mask >= (next - free) & mask {
                 slots[free] = slots[next]
                 free = next
             }
@@ -209,7 +210,7 @@ package struct RecentWrites: Sendable {
         while heads.count * 2 > size { size *= 2 }
         slots = Array(repeating: 0, count: size)
         for index in 0..<heads.count {
-            var slot = home(heads[index].id)
+            var slot = idealSlot(heads[index].id)
             while slots[slot] != 0 { slot = (slot + 1) & (size - 1) }
             slots[slot] = number(index)
         }

@@ -1,6 +1,6 @@
 /// Counts the partitions that a node has yet to receive, and those that still depend on it.
 package struct ReplicaHoldings: Equatable, Sendable {
-    /// Partitions that have their home on this node, but whose contents here may be incomplete.
+    /// Partitions of which this node is a roster owner, but whose contents here may be incomplete.
     package var lacking = 0
     /// Partitions that would lose data, or have fewer copies than they could, if this node left.
     package var needing = 0

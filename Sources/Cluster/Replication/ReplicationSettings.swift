@@ -48,7 +48,7 @@ package struct ReplicationSettings: Hashable, Sendable {
     /// A node that has heard a majority for this long knows every reign that the majority follows (Cache rule 41).
     package var informTime = Interval.seconds(1)
     /// After a stop of all nodes, a node waits this long for every other one (Cache rule 38).
-    package var reunionTime = Interval.minutes(1)
+    package var fullRestartWait = Interval.minutes(1)
     /// This node has loaded the snapshot that it wrote as it stopped.
     package var isAfterCleanStop = false
 

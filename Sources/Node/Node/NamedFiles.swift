@@ -80,7 +80,7 @@ struct NamedFiles: Sendable {
     /// Puts them in force on every loop. On the first loop.
     func adopt(_ node: NodeContext, _ certificates: NodeTLS) {
         certificates.adopt(tls)
-        LoopParts.of(node.group.loops[0]).nodeCluster.adopt(secrets)
+        LoopParts.of(node.loopSet.loops[0]).nodeCluster.adopt(secrets)
         ChannelService.of(node).adopt(secrets: secrets)
         JobService.of(node).assumeIsolated { $0.adopt(pushKeys) }
         AlertService.of(node).assumeIsolated { $0.adopt(slackURL: slackURL) }

@@ -40,7 +40,7 @@ final class NodeRuntime: Sendable {
             try DataDirectory(of: settings, ServiceList.settings, at: path)
         }
         let identity = dataDirectory?.identity ?? .random(id: settings.nodeID)
-        let kept = try dataDirectory?.keptMembers(file: Roster(of: settings, own: identity.peer.id))
+        let saved = try dataDirectory?.savedMembers(file: Roster(of: settings, own: identity.peer.id))
         // Before anything runs that would have to be taken apart again: a port may be taken.
         let claim = try addresses.claim(addresses.http)
         let respClaim = try addresses.claim(addresses.resp)
@@ -51,28 +51,28 @@ final class NodeRuntime: Sendable {
                 level: fault is PortClaim.Taken ? .warning : .info, "not listening on IPv6",
                 metadata: ["reason": "\(fault)"])
         }
-        let group = try LoopGroup(count: settings.loops)
+        let loopSet = try LoopSet(count: settings.loops)
         let services = try NodeServices(
             ServiceList.types,
             ServiceStart(
-                settings: settings, identity: identity, group: group, dataDirectory: dataDirectory,
+                settings: settings, identity: identity, loopSet: loopSet, dataDirectory: dataDirectory,
                 respClaim: respClaim, logger: logger))
         let api = try API(routes: ServiceList.routes)
         let context = NodeContext(
-            settings: settings, identity: identity, group: group, services: services, api: api,
+            settings: settings, identity: identity, loopSet: loopSet, services: services, api: api,
             descriptors: descriptors, httpAddress: addresses.announced(claim.address),
             respAddress: addresses.announced(respClaim.address), tokens: files?.tokens)
         self.context = context
         self.logger = logger
         self.respAddress = respClaim.address
         let nodeCluster = NodeCluster(context, dataDirectory, logger: logger)
-        if let change = kept?.copied { try nodeCluster.registry.noteCopied(change, logger) }
-        for loop in group.loops {
+        if let change = saved?.copied { try nodeCluster.registry.noteCopied(change, logger) }
+        for loop in loopSet.loops {
             loop.wait {
                 LoopParts(node: context, loop: loop, nodeCluster: loop.index == 0 ? nodeCluster : nil).adopt(files?.tls)
             }
         }
-        group.loops[0].wait {
+        loopSet.loops[0].wait {
             services.enterEach { $0.start(context, nodeCluster) }
             ChannelService.of(context).adopt(secrets: files?.secrets)
             JobService.of(context).assumeIsolated { $0.adopt(files?.pushKeys) }
@@ -82,18 +82,18 @@ final class NodeRuntime: Sendable {
         }
         let join = { [dataDirectory] in
             try dataDirectory?.noteJoining()
-            try Self.start(nodeCluster, peerClaim, kept: kept?.roster, kept?.company ?? [], files?.secrets)
+            try Self.start(nodeCluster, peerClaim, saved: saved?.roster, saved?.formerPeers ?? [], files?.secrets)
         }
         // Until it knows that it is alone, a node refuses commands over several partitions, as a cluster does.
-        let isAlone = settings.roster.count <= 1 && (kept?.roster?.nodes.count ?? 1) == 1
+        let isAlone = settings.roster.count <= 1 && (saved?.roster?.nodes.count ?? 1) == 1
         if isAlone {
             try join()
             Self.waitUntilAlone(context)
         } else {
-            group.loops[0].wait { TokenService.of(context).assumeIsolated { $0.awaitPeers() } }
+            loopSet.loops[0].wait { TokenService.of(context).assumeIsolated { $0.awaitPeers() } }
         }
         server = try Self.listen(context, on: claim, tls: files?.tls)
-        tls = NodeTLS(group: group, server: server, context: files?.tls, logger: logger)
+        tls = NodeTLS(loopSet: loopSet, server: server, context: files?.tls, logger: logger)
         if !isAlone { try join() }
     }
 
@@ -112,25 +112,28 @@ final class NodeRuntime: Sendable {
 
     /// Opens the ports of the services, and the HTTP port.
     private static func listen(_ node: NodeContext, on claim: PortClaim, tls: TLSContext?) throws -> HTTPServer {
-        for loop in node.group.loops {
+        for loop in node.loopSet.loops {
             try loop.wait { for part in LoopParts.of(loop).services { try part.listen() } }
         }
         return try HTTPServer(
-            group: node.group, claim: claim, limits: node.settings.limits, tls: tls, budget: node.cache.account
+            loopSet: node.loopSet, claim: claim, limits: node.settings.limits, tls: tls, budget: node.cache.account
         ) { LoopParts.of($0).api }
     }
 
     /// Finds the other nodes. Without a settings file there are none.
     private static func start(
-        _ cluster: NodeCluster, _ claim: PortClaim?, kept: Roster?, _ company: [RosterNode], _ secrets: PeerSecrets?
+        _ cluster: NodeCluster, _ claim: PortClaim?, saved: Roster?, _ formerPeers: [RosterNode],
+        _ secrets: PeerSecrets?
     ) throws {
         guard let claim else { return cluster.loop.wait { cluster.startAlone() } }
-        try cluster.loop.wait { try cluster.start(kept: kept, formerCompany: company, claim: claim, secrets: secrets) }
+        try cluster.loop.wait {
+            try cluster.start(saved: saved, formerPeers: formerPeers, claim: claim, secrets: secrets)
+        }
     }
 
     private static func waitUntilAlone(_ node: NodeContext) {
         _ = Polling(for: aloneTime, every: 1).until { _ in
-            node.group.loops.allSatisfy { loop in
+            node.loopSet.loops.allSatisfy { loop in
                 loop.wait { LoopParts.of(loop)[LoopCache.self].coordinator.replicas.isAlone }
             }
         }
@@ -159,7 +162,7 @@ final class NodeRuntime: Sendable {
     /// From now on SIGTERM and SIGINT drain the node, and a second one ends it at once. Says then that it listens:
     /// whoever waits for that may stop it.
     func announce() {
-        let loop = context.group.loops[0]
+        let loop = context.loopSet.loops[0]
         loop.wait { [self] in
             for name in [LoopSignal.Name.terminate, .interrupt] {
                 _ = LoopSignal(loop: loop, name: name) { self.stop() }
@@ -177,7 +180,7 @@ final class NodeRuntime: Sendable {
 
     /// From now on the settings can be read anew: by the route, by SIGHUP, and when a file of theirs changes.
     func watchSettings(_ reading: SettingsReading, _ reader: SettingsReader) {
-        let loop = context.group.loops[0]
+        let loop = context.loopSet.loops[0]
         loop.wait { [self] in
             let keeper = SettingsKeeper(
                 reading, reader, node: context, server: server, tls: tls, logger: logger)
@@ -203,10 +206,10 @@ final class NodeRuntime: Sendable {
         logger.info("draining", metadata: ["delay": "\(delay.text)"])
         server.announceDrain()
         let waits = Collected<Void>(from: 2) { [self] _ in drain() }
-        let timer = LoopTimer(loop: context.group.loops[0]) { waits.add([]) }
+        let timer = LoopTimer(loop: context.loopSet.loops[0]) { waits.add([]) }
         timer.start(after: delay)
         let limit = max(delay, context.live.drainTime)
-        LoopParts.of(context.group.loops[0]).nodeCluster.handOver(within: limit) { waits.add([]) }
+        LoopParts.of(context.loopSet.loops[0]).nodeCluster.handOver(within: limit) { waits.add([]) }
     }
 
     /// Closes the ports and ends the node when what was under way is finished.
@@ -220,12 +223,12 @@ final class NodeRuntime: Sendable {
             } else {
                 logger.warning("connections were cut: the drain took too long", metadata: ["cut": "\(cut)"])
             }
-            let parts = LoopParts.of(context.group.loops[0])
+            let parts = LoopParts.of(context.loopSet.loops[0])
             // Only now: requests under way were done by other nodes.
             parts.nodeCluster.leave { [self] in
                 // From here on nothing changes any more.
                 parts.loop.run { [self] in
-                    await context.services.stop(on: context.group.loops[0])
+                    await context.services.stop(on: context.loopSet.loops[0])
                     end.signal(code: 0)
                 }
             }
@@ -236,10 +239,10 @@ final class NodeRuntime: Sendable {
 
     /// Ends the connections of services on every loop; `completion` is called on the first.
     private func drainLoops(completion: @escaping @Sendable (_ cut: Int) -> Void) {
-        let first = context.group.loops[0]
+        let first = context.loopSet.loops[0]
         let time = context.live.drainTime
-        let cuts = Collected<Int>(from: context.group.loops.count) { completion($0.reduce(0, +)) }
-        for loop in context.group.loops {
+        let cuts = Collected<Int>(from: context.loopSet.loops.count) { completion($0.reduce(0, +)) }
+        for loop in context.loopSet.loops {
             loop.execute { LoopParts.of(loop).drain(time: time) { cut in first.execute { cuts.add([cut]) } } }
         }
     }

@@ -11,14 +11,14 @@ import Settings
 final class NodeTLS: @unchecked Sendable {
     // `context` and `timer` are used on the first loop only, all else is set before `init` returns.
 
-    private let group: LoopGroup
+    private let loopSet: LoopSet
     private let server: HTTPServer
     private let logger: Logger
     /// Nil: connections are plain.
     private var context: TLSContext?
     private var timer: LoopTimer?
 
-    private var loop: EventLoop { group.loops[0] }
+    private var loop: EventLoop { loopSet.loops[0] }
 
     /// Milliseconds until the certificate ends: below 0 if it has, and nil without TLS.
     var timeLeft: Int64? { end.map { $0 - Int64(HostProcess.wallMilliseconds) } }
@@ -37,8 +37,8 @@ final class NodeTLS: @unchecked Sendable {
     }
 
     /// `context`: what the ports have been opened with. From a thread that is no loop.
-    init(group: LoopGroup, server: HTTPServer, context: TLSContext?, logger: Logger) {
-        self.group = group
+    init(loopSet: LoopSet, server: HTTPServer, context: TLSContext?, logger: Logger) {
+        self.loopSet = loopSet
         self.server = server
         self.context = context
         self.logger = logger
@@ -68,7 +68,7 @@ final class NodeTLS: @unchecked Sendable {
         loop.assertInLoop()
         context = next
         server.setTLSContext(next)
-        for loop in group.loops {
+        for loop in loopSet.loops {
             loop.execute { LoopParts.of(loop).adopt(next) }
         }
     }

@@ -40,7 +40,7 @@ final class SettingsKeeper: @unchecked Sendable {
     private static let watchInterval = Interval.milliseconds(250)
     private static let quietTime = Interval.milliseconds(100)
 
-    private var loop: EventLoop { node.group.loops[0] }
+    private var loop: EventLoop { node.loopSet.loops[0] }
     private var cluster: NodeCluster { LoopParts.of(loop).nodeCluster }
 
     /// Watches from now on. On the first loop.
@@ -174,7 +174,7 @@ extension SettingsKeeper {
         server.adopt(limits)
         let adopted = settings
         node.services.enterEach { $0.adopt(adopted) }
-        for loop in node.group.loops {
+        for loop in node.loopSet.loops {
             loop.executeHereOrThere { LoopParts.of(loop).adopt(adopted) }
         }
     }

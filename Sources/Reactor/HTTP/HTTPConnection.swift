@@ -3,9 +3,9 @@ import DequeModule
 /// HTTP/1.1 on one connection: decodes requests, hands them to the service, and keeps the answers in order.
 ///
 /// A request that is answered at once goes straight from the read callback through the service to the output. One that
-/// is answered later is queued in `kept`. Safe requests behind it are still handled, and their answers wait. A request
-/// that is unsafe or has a body waits until all earlier ones are answered (RFC 9112 §9.3.2), so pipelining never
-/// reorders effects.
+/// is answered later is queued in `pending`. Safe requests behind it are still handled, and their answers wait. A
+/// request that is unsafe or has a body waits until all earlier ones are answered (RFC 9112 §9.3.2), so pipelining
+/// never reorders effects.
 final class HTTPConnection: ConnectionHandler {
     /// The progress of the current request.
     enum Phase {
@@ -26,9 +26,9 @@ final class HTTPConnection: ConnectionHandler {
     /// Input that has not been decoded yet.
     private var input: [UInt8] = []
     /// Requests that were not answered at once, and those behind them, in order.
-    private var kept = Deque<HTTPExchange>()
-    /// Caches `!kept.isEmpty`, which every request checks although few are kept.
-    private var hasKept = false
+    private var pending = Deque<HTTPExchange>()
+    /// Caches `!pending.isEmpty`, which every request checks although few are pending.
+    private var hasPending = false
     /// The bytes of complete or partial answers that wait for earlier ones.
     private(set) var heldBytes = 0
     private var isDecoding = false
@@ -59,7 +59,7 @@ extension HTTPConnection {
             if consumed < bytes.count { bufferInput(bytes.extracting(consumed...)) }
         } else {
             bufferInput(bytes)
-            decodeKeptInput()
+            decodeBufferedInput()
         }
     }
 
@@ -68,7 +68,7 @@ extension HTTPConnection {
         input.append(span: bytes)
     }
 
-    private func decodeKeptInput() {
+    private func decodeBufferedInput() {
         guard !isDecoding, !input.isEmpty else { return }
         var taken: [UInt8] = []
         swap(&taken, &input)
@@ -128,12 +128,12 @@ extension HTTPConnection {
 
     /// A pending request wants to know when its client leaves. Reading continues for that purpose, although no more
     /// requests are decoded yet.
-    private var watchesClient: Bool { hasKept && kept.contains { $0.watchesClient } }
+    private var watchesClient: Bool { hasPending && pending.contains { $0.watchesClient } }
 
     /// The most bytes of later requests that are buffered while watching the client.
     private static let unreadMax = 64 << 10
 
-    /// Starts watching for a disconnect on behalf of a kept request.
+    /// Starts watching for a disconnect on behalf of a pending request.
     func watchClient() { if !isDecoding, connection.isOpen { connection.startReading() } }
 
     /// Whether to decode the next event. Decoding pauses while a request blocks the pipeline, while the client is not
@@ -143,9 +143,11 @@ extension HTTPConnection {
         case .held, .ended: return false
         case .body: return connection.mayTakeMore
         case .idle, .head:
-            guard hasKept, connection.mayTakeMore else { return connection.mayTakeMore }
-            guard kept.count < server.limits.pipelineMax, heldBytes <= TCPConnection.congestedMin else { return false }
-            return kept.last.map { $0.head.method.isSafe } ?? true
+            guard hasPending, connection.mayTakeMore else { return connection.mayTakeMore }
+            guard pending.count < server.limits.pipelineMax, heldBytes <= TCPConnection.congestedMin else {
+                return false
+            }
+            return pending.last.map { $0.head.method.isSafe } ?? true
         }
     }
 
@@ -167,10 +169,10 @@ extension HTTPConnection {
             // A partial request can no longer be completed.
             abandonBody()
             phase = .ended
-            for exchange in kept { exchange.noteClientLeaving() }
-            if !hasKept { connection.finish() }
+            for exchange in pending { exchange.noteClientLeaving() }
+            if !hasPending { connection.finish() }
         case .ended:
-            for exchange in kept { exchange.noteClientLeaving() }
+            for exchange in pending { exchange.noteClientLeaving() }
         case .held:
             break
         }
@@ -179,10 +181,10 @@ extension HTTPConnection {
     /// Resumes decoding after an answer, or after the client has read its output.
     private func resumeDecoding() {
         guard !isDecoding else { return }
-        if case .held(let exchange) = phase, !hasKept {
+        if case .held(let exchange) = phase, !hasPending {
             dispatchExchange(exchange)
         }
-        decodeKeptInput()
+        decodeBufferedInput()
         if connection.isInputEnded {
             handleInputEnd()
         } else if mayDecode || awaitsEnd || (watchesClient && input.count <= Self.unreadMax) {
@@ -205,7 +207,7 @@ extension HTTPConnection {
         exchange.startedAt = connection.loop.arrivalNanoseconds
         let head = exchange.head
         exchange.id = connection.loop.makeRequestID(given: head[.xRequestID])
-        if !hasKept || (exchange.head.method.isSafe && exchange.head.body == .none) {
+        if !hasPending || (exchange.head.method.isSafe && exchange.head.body == .none) {
             dispatchExchange(exchange)
         } else {
             phase = .held(exchange)
@@ -227,19 +229,19 @@ extension HTTPConnection {
         exchange.closesConnection = !exchange.head.keepAlive
         exchange.expire(after: server.limits.requestTime)
         server.service.respond(to: exchange, body: body)
-        if !exchange.isLent, exchange.state == .answered, !hasKept {
+        if !exchange.isLent, exchange.state == .answered, !hasPending {
             retire(exchange)
         } else {
             keepExchange(exchange)
             // A stream may have dropped its client within this call.
-            if connection.isClosing { abandonKept() }
+            if connection.isClosing { abandonPending() }
         }
     }
 
     private func keepExchange(_ exchange: HTTPExchange) {
-        exchange.isKept = true
-        kept.append(exchange)
-        hasKept = true
+        exchange.isPending = true
+        pending.append(exchange)
+        hasPending = true
         countHeldBytes(exchange)
     }
 
@@ -304,7 +306,7 @@ extension HTTPConnection {
 extension HTTPConnection {
     /// The buffer for an answer: the connection's output if `exchange` is next in order, otherwise a separate one.
     func output(for exchange: HTTPExchange) -> OutputBuffer {
-        guard hasKept, kept.first !== exchange else { return connection.output }
+        guard hasPending, pending.first !== exchange else { return connection.output }
         let buffer = connection.loop.outputPool.acquireBuffer()
         exchange.detached = buffer
         return buffer
@@ -314,7 +316,7 @@ extension HTTPConnection {
         let now = EventLoop.nanoseconds
         server.service.recordAnswer(exchange, status: exchange.status, nanoseconds: now &- exchange.startedAt)
         let workTime = server.noteAnswer(at: now)
-        guard exchange.isKept else { return connection.charge(nanoseconds: workTime) }
+        guard exchange.isPending else { return connection.charge(nanoseconds: workTime) }
         // The wait for this answer was no idle time.
         if case .idle = phase { phase = .idle(since: connection.loop.monotonicNow, isFirst: false) }
         countHeldBytes(exchange)
@@ -325,14 +327,14 @@ extension HTTPConnection {
 
     /// Counts the bytes that `exchange` has written but cannot send yet. Skipped while another loop is writing them.
     func countHeldBytes(_ exchange: HTTPExchange) {
-        guard exchange.isKept, !exchange.isLent, let buffer = exchange.detached else { return }
+        guard exchange.isPending, !exchange.isLent, let buffer = exchange.detached else { return }
         heldBytes += buffer.remaining - exchange.heldBytes
         exchange.heldBytes = buffer.remaining
     }
 
     /// Sends the complete answers at the front of the queue, and the part of the next one written so far.
     private func releaseAnswers() {
-        while let first = kept.first, !first.isLent {
+        while let first = pending.first, !first.isLent {
             if let buffer = first.detached {
                 heldBytes -= first.heldBytes
                 first.heldBytes = 0
@@ -341,11 +343,11 @@ extension HTTPConnection {
                 connection.loop.outputPool.recycle(buffer)
             }
             guard first.state == .answered else { return }
-            kept.removeFirst()
-            hasKept = !kept.isEmpty
+            pending.removeFirst()
+            hasPending = !pending.isEmpty
             retire(first)
         }
-        if !hasKept, case .ended = phase { connection.finish() }
+        if !hasPending, case .ended = phase { connection.finish() }
     }
 
     /// Releases an exchange whose answer is in the output.
@@ -364,18 +366,18 @@ extension HTTPConnection {
 
     func flushLater() { connection.flushAtEndOfTurn() }
 
-    /// Stops reading requests, abandons the kept ones, and closes once the output is written.
+    /// Stops reading requests, abandons the pending ones, and closes once the output is written.
     private func end() {
         phase = .ended
         input = []
-        abandonKept()
+        abandonPending()
         connection.finish()
     }
 
-    private func abandonKept() {
-        for exchange in kept { exchange.abandon() }
-        kept.removeAll()
-        hasKept = false
+    private func abandonPending() {
+        for exchange in pending { exchange.abandon() }
+        pending.removeAll()
+        hasPending = false
         heldBytes = 0
     }
 }
@@ -399,7 +401,7 @@ extension HTTPConnection {
         phase = .ended
         input = []
         exchange.closesConnection = true
-        guard !hasKept else {
+        guard !hasPending else {
             keepExchange(exchange)
             server.service.refuse(exchange, refusal)
             return
@@ -420,34 +422,34 @@ extension HTTPConnection {
         switch phase {
         case .idle(_, let isFirst) where !isClientsTurn || !input.isEmpty:
             phase = .idle(since: now, isFirst: isFirst)
-            expireKept(now: now)
+            expirePending(now: now)
         case .head where !isClientsTurn:
             phase = .head(since: now)
-            expireKept(now: now)
+            expirePending(now: now)
         case .body(let receiver) where !isClientsTurn:
             receiver.beginWindow(now: now)
         case .idle(let since, let isFirst):
-            guard !hasKept else { return expireKept(now: now) }
+            guard !hasPending else { return expirePending(now: now) }
             if now > since + HTTPFieldMemo.idleTime { decoder.forgetFields() }
             let time = server.isDraining ? limits.drainIdleTime : isFirst ? limits.headerTime : limits.idleTime
             if now > since + time { end() }
         case .head(let since):
-            if now > since + limits.headerTime { refuse(.headerTooSlow) } else { expireKept(now: now) }
+            if now > since + limits.headerTime { refuse(.headerTooSlow) } else { expirePending(now: now) }
         case .body(let receiver):
             if receiver.isTooSlow(now: now, rateMin: limits.bodyRateMin) { refuse(.bodyTooSlow) }
         case .held, .ended:
-            expireKept(now: now)
+            expirePending(now: now)
         }
     }
 
     /// Whether the server is waiting for the client to send. False while output is pending or reading is paused.
     private var isClientsTurn: Bool { connection.isAwaited }
 
-    private func expireKept(now: MonotonicTime) {
-        let expired = kept.filter { now > $0.deadline }
+    private func expirePending(now: MonotonicTime) {
+        let expired = pending.filter { now > $0.deadline }
         for exchange in expired {
             // An earlier answer may have ended the connection and abandoned all waiting requests.
-            guard let index = kept.firstIndex(where: { $0 === exchange }) else { continue }
+            guard let index = pending.firstIndex(where: { $0 === exchange }) else { continue }
             if exchange.isLent {
                 server.service.expire(replaceLentExchange(at: index))
             } else if exchange.state == .open {
@@ -458,32 +460,32 @@ extension HTTPConnection {
 
     /// Replaces an exchange that another loop still holds, so that its client gets an answer in time.
     private func replaceLentExchange(at index: Int) -> HTTPExchange {
-        let lent = kept[index]
+        let lent = pending[index]
         let exchange = server.takeExchange()
         exchange.head.reset(keeping: lent.head.method)
         exchange.state = .open
         exchange.connection = self
-        exchange.isKept = true
+        exchange.isPending = true
         exchange.startedAt = lent.startedAt
         exchange.id = lent.id
         exchange.match = lent.match
         exchange.caller = lent.caller
         exchange.closesConnection = true
-        kept[index] = exchange
+        pending[index] = exchange
         lent.abandon()
         return exchange
     }
 
     /// Whether any pending request has a caller that matches `isMeant`.
     func hasRequest(of isMeant: (AnyObject) -> Bool) -> Bool {
-        kept.contains { exchange in exchange.caller.map { isMeant($0) } ?? false }
+        pending.contains { exchange in exchange.caller.map { isMeant($0) } ?? false }
     }
 
     func handleClosed() {
         abandonBody()
         if case .held(let exchange) = phase { exchange.abandon() }
         phase = .ended
-        abandonKept()
+        abandonPending()
         server.didClose(isCounted: isCounted)
     }
 }

@@ -6,8 +6,8 @@ import Synchronization
 /// keeps the exchange as its token. If the data lives on another loop, the exchange is lent to that loop, which writes
 /// the answer into a buffer of its own and returns both in a message. Answers are always sent in request order.
 package final class HTTPExchange: @unchecked Sendable {
-    // Each stored property belongs to the home loop, or to the loop that holds the exchange; lending and giving back
-    // pass through the loops' inboxes, whose mutex orders the accesses.
+    // Each stored property belongs to the connection's loop, or to the loop that holds the exchange; lending and giving
+    // back pass through the loops' inboxes, whose mutex orders the accesses.
 
     enum State {
         case free
@@ -45,19 +45,19 @@ package final class HTTPExchange: @unchecked Sendable {
     var answerReceiver: (any AnswerReceiver)?
     var capturedFieldsEnd = 0
 
-    // MARK: State owned by the home loop
+    // MARK: State owned by the connection's loop
 
     /// Set to nil when the exchange is finished, which breaks the reference cycle.
     var connection: HTTPConnection?
     /// Another loop holds the exchange.
     private(set) var isLent = false
     /// The handler returned without sending an answer, so the exchange is in the connection's queue.
-    var isKept = false
+    var isPending = false
     /// The client is gone, or was told that the deadline has passed. The answer is discarded.
     package var isAbandoned: Bool { abandoned.load(ordering: .relaxed) }
     /// Whether the client has half-closed or disconnected. It sends no more requests, but may still read.
     package var isClientLeaving: Bool { leaving.load(ordering: .relaxed) || isAbandoned }
-    // Set on the home loop, read by the holder too.
+    // Set on the connection's loop, read by the holder too.
     private let abandoned = Atomic<Bool>(false)
     private let leaving = Atomic<Bool>(false)
     /// When the request's head arrived, on the clock of `EventLoop.nanoseconds`.
@@ -66,7 +66,7 @@ package final class HTTPExchange: @unchecked Sendable {
     var heldBytes = 0
     /// Called once when the client half-closes or disconnects.
     private var onClientLeaving: (() -> Void)?
-    /// After this time, a kept request is answered with `deadline`.
+    /// After this time, a pending request is answered with `deadline`.
     package internal(set) var deadline = MonotonicTime.never
 
     init(loop: EventLoop, head: HTTPRequestHead, drainFlag: DrainFlag) {
@@ -83,7 +83,7 @@ package final class HTTPExchange: @unchecked Sendable {
         collectedBody = nil
         detached = nil
         heldBytes = 0
-        isKept = false
+        isPending = false
         abandoned.store(false, ordering: .relaxed)
         leaving.store(false, ordering: .relaxed)
         deadline = .never
@@ -114,13 +114,13 @@ extension HTTPExchange {
         set { knownCaller = newValue }
     }
 
-    /// State that the service keeps between the requests of a connection. Use it on the home loop.
+    /// State that the service keeps between the requests of a connection. Use it on the connection's loop.
     package var memory: AnyObject? {
         get { connection?.memory }
         set { connection?.memory = newValue }
     }
 
-    /// The client's address. Nil once the exchange is finished or abandoned. Use it on the home loop.
+    /// The client's address. Nil once the exchange is finished or abandoned. Use it on the connection's loop.
     package var peerAddress: SocketAddress? { connection?.connection.peerAddress }
 
     /// The bytes that an unanswered exchange holds, except for the body, which is charged separately.
@@ -154,12 +154,13 @@ extension HTTPExchange {
         return HTTPResponse(exchange: self, status: status)
     }
 
-    /// Moves the deadline of a kept request to `interval` from now. On the home loop.
+    /// Moves the deadline of a pending request to `interval` from now. On the connection's loop.
     package func expire(after interval: Interval) {
         deadline = loop.monotonicNow + interval
     }
 
-    /// Puts the deadline off, for a handler that has a deadline and a better answer of its own. On the home loop.
+    /// Puts the deadline off, for a handler that has a deadline and a better answer of its own. On the connection's
+    /// loop.
     package func expireLater(by interval: Interval) {
         deadline += interval
     }
@@ -173,7 +174,7 @@ extension HTTPExchange {
     }
 
     /// Prepares an answer that lasts until the client leaves, and calls `run` once when the client half-closes or
-    /// disconnects. Later requests on the connection are ignored. Call it before `respond`, on the home loop.
+    /// disconnects. Later requests on the connection are ignored. Call it before `respond`, on the connection's loop.
     package func endWithClient(_ run: @escaping () -> Void) {
         loop.assertInLoop()
         precondition(state == .open && !isLent, "only an open exchange can be made to last")
@@ -182,12 +183,12 @@ extension HTTPExchange {
         connection?.readNoFurtherRequest()
     }
 
-    /// Calls `run` once, on the home loop, if the client half-closes or disconnects before the answer. Call it on the
-    /// holder.
+    /// Calls `run` once, on the connection's loop, if the client half-closes or disconnects before the answer. Call it
+    /// on the holder.
     package func whenClientLeaves(_ run: @escaping @Sendable () -> Void) {
         holder.assertInLoop()
         guard holder !== loop else { return watchLeaving(run) }
-        // This reaches the home loop before the answer does, so the exchange cannot have been reused.
+        // This reaches the connection's loop before the answer does, so the exchange cannot have been reused.
         loop.execute { self.watchLeaving(run) }
     }
 
@@ -207,7 +208,7 @@ extension HTTPExchange {
             onClientLeaving = nil
             connection?.didAnswer(self)
         } else {
-            loop.execute { self.returnToHomeLoop() }
+            loop.execute { self.returnToConnectionLoop() }
         }
     }
 
@@ -235,7 +236,8 @@ extension HTTPExchange {
 extension HTTPExchange {
     /// Lends the exchange to `other`. `run` is called there, with the body in `self.body`, and must answer on that
     /// loop, at once or later. Answering returns the exchange. If there is no memory for the body, the request is
-    /// refused instead. Call it on the home loop, which must not touch the holder's state until the exchange is back.
+    /// refused instead. Call it on the connection's loop, which must not touch the holder's state until the exchange is
+    /// back.
     package func lendToLoop(
         to other: EventLoop, body span: Span<UInt8>, run: @escaping @Sendable (HTTPExchange) -> Void
     ) {
@@ -249,14 +251,14 @@ extension HTTPExchange {
     }
 
     /// Saves the body in `body` for a handler that answers later. If there is no memory for it, responds and returns
-    /// false. Call it on the home loop.
+    /// false. Call it on the connection's loop.
     package func keepBody(_ span: Span<UInt8>) -> Bool {
         loop.assertInLoop()
         guard collectedBody == nil, !span.isEmpty else { return true }
         return connection?.collect(span, of: self) ?? false
     }
 
-    private func returnToHomeLoop() {
+    private func returnToConnectionLoop() {
         loop.assertInLoop()
         isLent = false
         holder = loop

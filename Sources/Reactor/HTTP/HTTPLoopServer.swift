@@ -130,7 +130,7 @@ extension HTTPLoopServer {
     /// Only an exchange that no handler holds is used again: a late answer must not reach the next request.
     func recycle(_ exchange: HTTPExchange) {
         exchange.connection = nil
-        guard !exchange.isKept else {
+        guard !exchange.isPending else {
             // A body is charged to the cache's memory for as long as its exchange lasts.
             let isSmall = exchange.body == nil && exchange.footprint <= Self.keptFootprintMax
             if isSmall, keptExchanges.count < Self.freeExchangesMax { keptExchanges.append(exchange) }

@@ -145,7 +145,7 @@ package struct HTTPResponse: ~Copyable {
     }
 }
 
-/// A streamed response body, such as server-sent events. Used only on the exchange's home loop.
+/// A streamed response body, such as server-sent events. Used only on the connection's loop.
 package final class HTTPResponseStream {
     private let exchange: HTTPExchange
     private let isChunked: Bool

@@ -38,13 +38,13 @@ package final class HTTPServer: Sendable {
     package let address: SocketAddress
     /// The limits at startup.
     package let limits: HTTPServerLimits
-    private let group: LoopGroup
+    private let loopSet: LoopSet
     private let loopServers: [HTTPLoopServer]
     private let drainFlag: DrainFlag
 
     /// Listens on the address of `claim`, with a separate service on each loop. Do not call it on a loop.
     package init(
-        group: LoopGroup, claim: PortClaim, limits: HTTPServerLimits, tls: TLSContext? = nil, budget: any MemoryBudget,
+        loopSet: LoopSet, claim: PortClaim, limits: HTTPServerLimits, tls: TLSContext? = nil, budget: any MemoryBudget,
         service: @escaping @Sendable (EventLoop) -> any HTTPService
     ) throws {
         let connections = SharedCount()
@@ -52,10 +52,10 @@ package final class HTTPServer: Sendable {
         self.drainFlag = drainFlag
         address = claim.address
         self.limits = limits
-        self.group = group
+        self.loopSet = loopSet
         var servers: [HTTPLoopServer] = []
         do {
-            for loop in group.loops {
+            for loop in loopSet.loops {
                 let server = try loop.wait {
                     try HTTPLoopServer(
                         loop: loop, claim: claim, limits: limits, tls: tls, budget: budget, connections: connections,
@@ -88,7 +88,7 @@ package final class HTTPServer: Sendable {
     /// Stops accepting, lets requests in flight finish, and calls `completion` on the first loop when every connection
     /// is closed, or when `limits.drainTime` has passed and the rest were cut. Thread-safe.
     package func drain(completion: @escaping @Sendable (_ cut: Int) -> Void) {
-        let first = group.loops[0]
+        let first = loopSet.loops[0]
         let servers = loopServers
         announceDrain()
         let pending = Collected<Int>(from: servers.count) { completion($0.reduce(0, +)) }

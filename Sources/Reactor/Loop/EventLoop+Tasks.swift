@@ -33,7 +33,7 @@ extension EventLoop {
     }
 }
 
-extension LoopGroup {
+extension LoopSet {
     /// Runs `body` on all loops at once. The results are in the order of the loops.
     package func gather<Value: Sendable>(_ body: @escaping @Sendable (EventLoop) async -> Value) async -> [Value] {
         let tasks = loops.map { loop in Task(executorPreference: loop) { await body(loop) } }

@@ -19,7 +19,7 @@ package final class LoopBarrier: @unchecked Sendable {
     private let mutex: UnsafeMutablePointer<uv_mutex_t>
     private let hasEnded: UnsafeMutablePointer<uv_cond_t>
     /// Callers bound this: a client waits for its job before it sends another.
-    private var jobs: Deque<(home: EventLoop, body: @Sendable () -> Void)> = []
+    private var jobs: Deque<(callerLoop: EventLoop, body: @Sendable () -> Void)> = []
     private var isCalled = false
     private var presentCount = 0
     private var endedCount: UInt64 = 0
@@ -45,10 +45,10 @@ package final class LoopBarrier: @unchecked Sendable {
         unsafe mutex.deallocate()
     }
 
-    /// Runs `body` soon, while no loop does anything else. `EventLoop.current` is `home` meanwhile.
-    package func run(as home: EventLoop, _ body: @escaping @Sendable () -> Void) {
+    /// Runs `body` soon, while no loop does anything else. `EventLoop.current` is `callerLoop` meanwhile.
+    package func run(as callerLoop: EventLoop, _ body: @escaping @Sendable () -> Void) {
         let isFirst = locked {
-            jobs.append((home, body))
+            jobs.append((callerLoop, body))
             defer { isCalled = true }
             return !isCalled
         }
@@ -94,7 +94,7 @@ package final class LoopBarrier: @unchecked Sendable {
         }
         let end = EventLoop.nanoseconds + Self.timeMax
         while let job = locked({ jobs.popFirst() }) {
-            CurrentLoop.set(job.home)
+            CurrentLoop.set(job.callerLoop)
             job.body()
             if EventLoop.nanoseconds >= end { break }
         }

@@ -21,6 +21,8 @@ package enum HostFile {
         package let mode: UInt32
         package let isOwn: Bool
         package let byteCount: Int
+        /// How much of `byteCount` takes no room on the disk, because it was never written.
+        package let holeBytes: Int
         /// Tells the file from another that has taken its name.
         package let identity: Identity
         fileprivate let group: gid_t
@@ -80,6 +82,7 @@ package enum HostFile {
         return Status(
             isFile: status.st_mode & S_IFMT == S_IFREG, isFolder: status.st_mode & S_IFMT == S_IFDIR,
             mode: status.st_mode & 0o7777, isOwn: status.st_uid == geteuid(), byteCount: status.st_size,
+            holeBytes: max(0, status.st_size - status.st_blocks * 512),
             identity: Identity(status),
             group: status.st_gid)
     }

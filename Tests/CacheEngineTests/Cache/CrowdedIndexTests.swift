@@ -8,7 +8,7 @@ struct CrowdedIndexTests {
     private func displacement(_ table: borrowing SlotTable) -> Int {
         var sum = 0
         for index in 0..<table.end where table.words[index] != 0 {
-            sum += index - table.home(of: table.words[index].slotHash)
+            sum += index - table.idealSlot(of: table.words[index].slotHash)
         }
         return sum
     }

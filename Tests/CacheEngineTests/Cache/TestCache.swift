@@ -17,14 +17,14 @@ struct TestCache: Sendable {
     private static let ofFourLoops = start(count: 4)
     private static let directories = Monitor<[CacheDirectory]>([])
 
-    private static func start(count: Int) -> LoopGroup {
-        guard let group = try? LoopGroup(count: count) else { fatalError("no \(count) loops") }
-        return group
+    private static func start(count: Int) -> LoopSet {
+        guard let loopSet = try? LoopSet(count: count) else { fatalError("no \(count) loops") }
+        return loopSet
     }
 
     init(loops: Int, memory: Int = 256 << 20) throws {
         let directory = try CacheDirectory(
-            group: loops == 1 ? Self.ofOneLoop : Self.ofFourLoops, memory: memory, seed: PlacementSeed(rawValue: 7),
+            loopSet: loops == 1 ? Self.ofOneLoop : Self.ofFourLoops, memory: memory, seed: PlacementSeed(rawValue: 7),
             node: 0)
         Self.directories.withLock { $0.append(directory) }
         self.directory = directory

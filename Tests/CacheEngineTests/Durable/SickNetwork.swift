@@ -90,7 +90,7 @@ final class SickNetwork {
             id: Self.id(node), uid: NodeUID(high: UInt64(node), low: 1),
             boot: BootID(wall: moment.wall, after: nil, using: &random))
         let core = ClusterCore(
-            own: identity, file: roster, kept: roster, settings: MembershipSettings(), at: moment, using: &random)
+            own: identity, file: roster, saved: roster, settings: MembershipSettings(), at: moment, using: &random)
         let process = Process(node, core, at: moment)
         processes.append(process)
         give(.start, to: process)
@@ -134,7 +134,7 @@ final class SickNetwork {
             switch directive {
             case .link(let link): perform(link, process)
             case .wake(let time): process.wakeAt = time
-            case .persist(let roster): later(.rosterKept(roster.version), process)
+            case .persist(let roster): later(.rosterSaved(roster.version), process)
             case .message(let peer, _, let type, let payload): received(type, payload, from: peer, process)
             case .event, .roster, .placement, .joined, .links, .clocks, .condition:
                 perform(process.replication.adopt(process.cluster.snapshot), process)

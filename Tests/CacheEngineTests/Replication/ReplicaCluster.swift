@@ -32,7 +32,7 @@ final class ReplicaCluster: @unchecked Sendable {
     }
 
     static let loopCount = 2
-    let group: LoopGroup
+    let loopSet: LoopSet
     let roster: Roster
     private(set) var nodes: [NodeID: Node] = [:]
     private var lastBoot: UInt64 = 0
@@ -43,7 +43,7 @@ final class ReplicaCluster: @unchecked Sendable {
 
     /// Nodes n1, n2 and so on, all running.
     init(nodes count: Int, copies: Int = 2, mistrustTime: Interval = 100) throws {
-        group = try LoopGroup(count: Self.loopCount)
+        loopSet = try LoopSet(count: Self.loopCount)
         roster = Roster(
             cluster: "test", generation: 1,
             nodes: try (1...count).map {
@@ -57,7 +57,7 @@ final class ReplicaCluster: @unchecked Sendable {
         for node in roster.nodes { start(node.id) }
     }
 
-    var first: EventLoop { group.loops[0] }
+    var first: EventLoop { loopSet.loops[0] }
 
     static func id(_ name: String) -> NodeID { NodeID(name)! }
 
@@ -78,7 +78,7 @@ final class ReplicaCluster: @unchecked Sendable {
                 for message in messages { deliver(message, from: identity) }
             }
         }
-        let parts = group.loops.map { loop in
+        let parts = loopSet.loops.map { loop in
             loop.wait {
                 let shard = NaiveShard(node: UInt16(boot.rawValue))
                 let host = ReplicaHost(
@@ -126,7 +126,7 @@ final class ReplicaCluster: @unchecked Sendable {
     /// Ends everything.
     func stop() {
         for id in first.wait(for: { [self] in nodes.values.filter(\.isRunning).map(\.identity.id) }) { close(id) }
-        group.stopAndJoin()
+        loopSet.stopAndJoin()
     }
 
     // MARK: Links
@@ -208,7 +208,7 @@ final class ReplicaCluster: @unchecked Sendable {
             let node = node(id)
             return (
                 id,
-                group.loops.map { loop in
+                loopSet.loops.map { loop in
                     let host = node.hosts[loop.index]
                     return loop.wait {
                         PartitionID.all.filter { Int($0.rawValue) % Self.loopCount == loop.index }.allSatisfy {

@@ -37,15 +37,15 @@ struct ReplicaHostTests {
 
     /// On a busy machine a loop may stand still before all of them are there.
     @Test func stallBeforeTheStartIsNoted() throws {
-        let group = try LoopGroup(count: 1)
-        let loop = group.loops[0]
+        let loopSet = try LoopSet(count: 1)
+        let loop = loopSet.loops[0]
         loop.wait {
             let own = CopyID(node: Self.n1, boot: BootID(rawValue: 1))
             let hub = ReplicationHub(loop: loop, own: own, tags: NaiveTags()) { _ in }
             hub.stalled(loop: 0, count: 1)
             #expect(!hub.isTrusted)
         }
-        group.stopAndJoin()
+        loopSet.stopAndJoin()
     }
 
     // MARK: Writes
@@ -247,7 +247,7 @@ struct ReplicaHostTests {
         let before = cluster.ask(Self.n1, partition) { host, _ in host.isStale }
         #expect(!before)
         let hosts = cluster.node(Self.n1).hosts
-        let found = cluster.group.loops[index].wait { [host = hosts[index]] in
+        let found = cluster.loopSet.loops[index].wait { [host = hosts[index]] in
             let end = EventLoop.nanoseconds + 700_000_000
             while EventLoop.nanoseconds < end {}
             return (host.isStale, host.route(partition, isRead: true), host.route(partition, isRead: false))

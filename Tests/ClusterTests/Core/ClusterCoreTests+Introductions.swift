@@ -11,7 +11,7 @@ extension ClusterCoreTests {
         network.start("n1", Self.roster(2, 1))
         #expect(network.run(atMost: 2_000) { network.isWhole })
         network.run(for: 10_000)
-        #expect(network.isWhole && network.kept[CoreNetwork.id("n1")] == Self.roster(3))
+        #expect(network.isWhole && network.saved[CoreNetwork.id("n1")] == Self.roster(3))
         #expect(network.nodes.values.allSatisfy { $0.core.departing.isEmpty && $0.core.conditions.isEmpty })
     }
 

@@ -34,7 +34,7 @@ struct ClusterCoreTests {
         network.start("n3", Self.roster(1))
         network.run(for: 3_000)
         #expect(network.writes[CoreNetwork.id("n1")] == nil)
-        network.give("n1", .rosterKept(Self.roster(1).version))
+        network.give("n1", .rosterSaved(Self.roster(1).version))
         #expect(network.run(atMost: 6_000) { network.isWhole })
     }
 
@@ -44,14 +44,14 @@ struct ClusterCoreTests {
         network.start("n2", Self.roster(1, 2))
         for count in 1...3 {
             #expect(network.directed("n1").count { if case .persist = $0 { true } else { false } } == count)
-            network.give("n1", .rosterNotKept(Self.roster(1).version, reason: "no space"))
-            #expect(network.conditions("n1") == [.rosterNotKept])
+            network.give("n1", .rosterNotSaved(Self.roster(1).version, reason: "no space"))
+            #expect(network.conditions("n1") == [.rosterNotSaved])
             network.run(for: 1_100)
         }
         // With the file of another generation too.
         network.give("n1", .file(Self.roster(2, 2)))
-        network.give("n1", .rosterNotKept(Self.roster(1).version, reason: "no space"))
-        network.give("n1", .rosterKept(Self.roster(2, 2).version))
+        network.give("n1", .rosterNotSaved(Self.roster(1).version, reason: "no space"))
+        network.give("n1", .rosterSaved(Self.roster(2, 2).version))
         #expect(network.conditions("n1") == [])
         #expect(network.run(atMost: 6_000) { network.isWhole && network.core("n2").roster == Self.roster(2, 2) })
     }
@@ -172,7 +172,7 @@ struct ClusterCoreTests {
         #expect(network.core("n2").members.count == 3)
         network.give("n1", .file(Self.roster(2, 4)))
         #expect(network.run(atMost: 5_000) { network.isWhole && network.core("n3").members.count == 4 })
-        for name in ["n1", "n2", "n3", "n4"] { #expect(network.kept[CoreNetwork.id(name)] == Self.roster(2, 4)) }
+        for name in ["n1", "n2", "n3", "n4"] { #expect(network.saved[CoreNetwork.id(name)] == Self.roster(2, 4)) }
     }
 
     @Test func nodeThatARosterAddsOwnsNothingBeforeItIsHeard() {
@@ -190,7 +190,7 @@ struct ClusterCoreTests {
         let network = CoreNetwork()
         network.start("n1", Self.roster(1), diskTime: nil)
         network.give("n1", .file(Self.roster(2, 4)))
-        network.give("n1", .rosterKept(Self.roster(2, 4).version))
+        network.give("n1", .rosterSaved(Self.roster(2, 4).version))
         #expect(network.core("n1").members.count == 4)
         for name in ["n2", "n3", "n4"] { network.start(name, Self.roster(2, 4)) }
         #expect(network.run(atMost: 2_000) { network.isWhole })
@@ -213,7 +213,7 @@ struct ClusterCoreTests {
         network.give("n2", .file(Self.roster(2, 4)))
         network.run(for: 5_000)
         for name in ["n1", "n2", "n3"] { #expect(network.core(name).roster == Self.roster(1)) }
-        network.give("n2", .rosterKept(Self.roster(2, 4).version))
+        network.give("n2", .rosterSaved(Self.roster(2, 4).version))
         #expect(network.run(atMost: 1_000) { network.core("n3").roster == Self.roster(2, 4) })
     }
 
@@ -323,7 +323,7 @@ struct ClusterCoreTests {
             let departing = network.core(name).departingNodes(under: Self.roster(2, 1))
             network.kill(name)
             network.run(for: 6_000)
-            network.start(name, Self.roster(name == "n1" ? 2 : 1, name == "n1" ? 1 : 2), formerCompany: departing)
+            network.start(name, Self.roster(name == "n1" ? 2 : 1, name == "n1" ? 1 : 2), formerPeers: departing)
             #expect(network.run(atMost: 8_000) { network.core("n1").snapshot.links.count == 1 })
             #expect(network.core("n1").departing.map(\.id.text) == ["n2"])
         }

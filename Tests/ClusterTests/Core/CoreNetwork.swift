@@ -26,7 +26,7 @@ final class CoreNetwork {
 
     private(set) var now: MonotonicTime = 1_000
     private(set) var nodes: [NodeID: Node] = [:]
-    private(set) var kept: [NodeID: Roster] = [:]
+    private(set) var saved: [NodeID: Roster] = [:]
     /// Each core's directives, except those for links.
     private(set) var directed: [NodeID: [ClusterDirective]] = [:]
     private(set) var writes: [NodeID: Int] = [:]
@@ -47,7 +47,7 @@ final class CoreNetwork {
 
     func start(
         _ name: String, _ file: Roster, clockError: Int = 0, diskTime: MonotonicTime? = 5,
-        formerCompany: [RosterNode] = []
+        formerPeers: [RosterNode] = []
     ) {
         let id = Self.id(name)
         let uid = nodes[id]?.identity.uid ?? NodeUID(high: random.next(), low: random.next())
@@ -55,9 +55,9 @@ final class CoreNetwork {
             wall: WallTime(milliseconds: now.milliseconds), after: nodes[id]?.identity.boot, using: &random)
         let identity = PeerIdentity(id: id, uid: uid, boot: boot)
         var core = ClusterCore(
-            own: identity, file: file, kept: kept[id], settings: MembershipSettings(),
+            own: identity, file: file, saved: saved[id], settings: MembershipSettings(),
             at: Moment(monotonic: now, wall: WallTime(milliseconds: now.milliseconds)), using: &random)
-        (core.departureTime, core.formerCompany) = (departureTime, formerCompany)
+        (core.departureTime, core.formerPeers) = (departureTime, formerPeers)
         let node = Node(identity: identity, core: core)
         node.clockError = clockError
         node.diskTime = diskTime
@@ -132,8 +132,8 @@ final class CoreNetwork {
             case .persist(let roster):
                 directed[id, default: []].append(directive)
                 guard let time = node.diskTime else { continue }
-                at(MonotonicTime(milliseconds: now.milliseconds + time.milliseconds)) { [self] in kept[id] = roster }
-                later(id, after: time, .rosterKept(roster.version))
+                at(MonotonicTime(milliseconds: now.milliseconds + time.milliseconds)) { [self] in saved[id] = roster }
+                later(id, after: time, .rosterSaved(roster.version))
             default: directed[id, default: []].append(directive)
             }
         }

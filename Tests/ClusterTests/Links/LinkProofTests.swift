@@ -35,7 +35,7 @@ struct LinkProofTests {
         var random = SeededRandom(seed: 1)
         let (roster, moment) = (LinkNetwork.roster(["a", "b"]), Moment(monotonic: 1_000, wall: 1_000))
         var core = ClusterCore(
-            own: LinkNetwork.identity(a), file: roster, kept: roster, settings: MembershipSettings(), at: moment,
+            own: LinkNetwork.identity(a), file: roster, saved: roster, settings: MembershipSettings(), at: moment,
             using: &random)
         let (id, peer) = (ConnectionID(rawValue: 2), LinkNetwork.identity(b))
         let hello = Hello(

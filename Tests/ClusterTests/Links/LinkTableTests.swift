@@ -217,7 +217,7 @@ struct LinkTableTests {
             ("a", "test", 4...12, .bulk, nil, .noControl),
             ("a", "test", 4...12, .control, "c", .wrongIdentity),
             ("a", "test", 4...9, .control, nil, .version),
-            ("a", "test", 4...10, .control, nil, .version),
+            ("a", "test", 4...11, .control, nil, .version),
             ("b", "test", 4...12, .control, nil, .wrongIdentity),
         ] as [(String, String, ClosedRange<UInt16>, LinkKind, String?, GoodbyeReason)])
     func aRejectedPeerIsToldTheReason(

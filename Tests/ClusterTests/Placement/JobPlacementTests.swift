@@ -47,7 +47,7 @@ struct JobPlacementTests {
         let jobs = JobPlacement(nodes: nodes, replicas: 3, seed: Self.seed)
         let cache = PlacementOrder(nodes: nodes, replicas: 3, seed: Self.seed)
         let equal = JobPartitionID.first(16).filter {
-            jobs.replicas(of: $0) == cache.homeOwners(of: PartitionID(rawValue: $0.rawValue))
+            jobs.replicas(of: $0) == cache.rosterOwners(of: PartitionID(rawValue: $0.rawValue))
         }
         #expect(equal.count < 4)
     }

@@ -13,7 +13,7 @@ struct PlacementBalanceTests {
             let nodes = PlacementRosters.drawn(count, using: &random)
             let order = PlacementOrder(nodes: nodes, replicas: replicas, seed: PlacementRosters.seed(using: &random))
             let loads = PlacementLoads(order)
-            let copies = order.homeCount - 1
+            let copies = order.rosterOwnerCount - 1
             #expect(loads.primaries.reduce(0, +) == 1024)
             #expect(loads.copies.reduce(0, +) == 1024 * copies)
             #expect(loads.primaries.allSatisfy { $0 <= PlacementLoads.cap(owners: 1, nodes: count) }, "seed \(seed)")

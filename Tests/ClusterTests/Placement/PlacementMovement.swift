@@ -28,7 +28,7 @@ struct PlacementMovement: CustomStringConvertible {
             let after = PlacementOrder(nodes: nodes, replicas: replicas, seed: seed)
             let diff = PlacementDiff(from: Placement(order: before), to: Placement(order: after))
             let share = 1024 / Double(count + 1)
-            let fetched = Double(diff.gainedCount) / share / Double(after.homeCount)
+            let fetched = Double(diff.gainedCount) / share / Double(after.rosterOwnerCount)
             fetchedMean += fetched / Double(rosters)
             fetchedMost = max(fetchedMost, fetched)
             if fetched > 1.1 { over += 1 }
@@ -36,8 +36,9 @@ struct PlacementMovement: CustomStringConvertible {
             let loads = PlacementLoads(before)
             let mean = 1024 / Double(count)
             fullestPrimaries = max(fullestPrimaries, Double(loads.primaries.max() ?? 0) / mean)
-            guard before.homeCount > 1 else { continue }
-            fullestCopies = max(fullestCopies, Double(loads.copies.max() ?? 0) / mean / Double(before.homeCount - 1))
+            guard before.rosterOwnerCount > 1 else { continue }
+            fullestCopies = max(
+                fullestCopies, Double(loads.copies.max() ?? 0) / mean / Double(before.rosterOwnerCount - 1))
         }
     }
 

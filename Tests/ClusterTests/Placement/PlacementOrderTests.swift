@@ -9,10 +9,11 @@ struct PlacementOrderTests {
     @Test(arguments: [1, 2, 3, 7, 30])
     func everyPartitionOrdersAllNodes(count: Int) {
         let order = PlacementOrder(nodes: PlacementRosters.numbered(count), replicas: 2, seed: Self.seed)
-        #expect(order.homeCount == min(2, count))
+        #expect(order.rosterOwnerCount == min(2, count))
         for partition in PartitionID.all {
             #expect(order.nodeIndexes(of: partition).sorted() == Array(0..<UInt16(count)))
-            #expect(order.homeOwners(of: partition) == Array(order.nodes(of: partition).prefix(order.homeCount)))
+            #expect(
+                order.rosterOwners(of: partition) == Array(order.nodes(of: partition).prefix(order.rosterOwnerCount)))
         }
     }
 
@@ -74,14 +75,14 @@ struct PlacementOrderTests {
         var weakest = order.nodes.map { _ in 0.0 }
         var held = order.nodes.map { _ in 0 }
         for partition in PartitionID.all {
-            for owner in order.homeIndexes(of: partition).map(Int.init) {
+            for owner in order.rosterOwnerIndexes(of: partition).map(Int.init) {
                 held[owner] += 1
                 weakest[owner] = max(weakest[owner], scores[owner][Int(partition.rawValue)])
             }
         }
         for partition in PartitionID.all {
             let number = Int(partition.rawValue)
-            let owners = order.homeIndexes(of: partition)
+            let owners = order.rosterOwnerIndexes(of: partition)
             let worst = owners.map { scores[Int($0)][number] }.max() ?? 0
             for node in order.nodes.indices where !owners.contains(UInt16(node)) && scores[node][number] < worst {
                 let isFull = held[node] == caps.primaries[node] + caps.copies[node]
@@ -99,7 +100,7 @@ struct PlacementOrderTests {
             let seed = PlacementSeed(clusterName: "cluster \(number)")
             let order = PlacementOrder(nodes: nodes, replicas: replicas, seed: seed)
             for partition in PartitionID.all {
-                let used = Set(order.homeIndexes(of: partition).map { order.nodes[Int($0)].zone })
+                let used = Set(order.rosterOwnerIndexes(of: partition).map { order.nodes[Int($0)].zone })
                 #expect(used.count == replicas, "cluster \(number), partition \(partition.rawValue)")
             }
             let loads = PlacementLoads(order)
@@ -112,7 +113,7 @@ struct PlacementOrderTests {
         let nodes = (0..<6).map { PlacementNode(id: PlacementRosters.id("n\($0)"), zone: $0 < 3 ? "a" : "b") }
         let order = PlacementOrder(nodes: nodes, replicas: 3, seed: Self.seed)
         for partition in PartitionID.all {
-            #expect(Set(order.homeIndexes(of: partition).map { order.nodes[Int($0)].zone }).count == 2)
+            #expect(Set(order.rosterOwnerIndexes(of: partition).map { order.nodes[Int($0)].zone }).count == 2)
         }
     }
 

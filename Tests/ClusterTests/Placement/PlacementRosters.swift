@@ -36,7 +36,7 @@ struct PlacementLoads {
         primaries = order.nodes.map { _ in 0 }
         copies = primaries
         for partition in PartitionID.all {
-            let owners = order.homeIndexes(of: partition)
+            let owners = order.rosterOwnerIndexes(of: partition)
             for (rank, owner) in owners.enumerated() {
                 if rank == 0 { primaries[Int(owner)] += 1 } else { copies[Int(owner)] += 1 }
             }

@@ -109,7 +109,7 @@ struct PlacementTests {
 extension Placement {
     func primary(of partition: PartitionID) -> NodeID? { owners(of: partition).first }
 
-    func homeOwners(of partition: PartitionID) -> [NodeID] { order.homeOwners(of: partition) }
+    func rosterOwners(of partition: PartitionID) -> [NodeID] { order.rosterOwners(of: partition) }
 
     func isOwner(_ node: NodeID, of partition: PartitionID) -> Bool { owners(of: partition).contains(node) }
 }

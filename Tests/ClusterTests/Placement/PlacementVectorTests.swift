@@ -53,7 +53,7 @@ struct PlacementVectorTests {
         for roster in rosters {
             let order = PlacementOrder(
                 nodes: nodes(of: roster), replicas: roster.replicas, seed: PlacementSeed(clusterName: roster.cluster))
-            let caps = PlacementCaps(nodes: order.nodes, owners: order.homeCount, partitions: PartitionID.count)
+            let caps = PlacementCaps(nodes: order.nodes, owners: order.rosterOwnerCount, partitions: PartitionID.count)
             #expect(caps.primaries == roster.caps.map { $0[0] }, "\(roster.note)")
             #expect(caps.copies == roster.caps.map { $0[1] }, "\(roster.note)")
             let whole = Placement(order: order)

@@ -17,7 +17,7 @@ struct RosterKeeperTests {
         return one.hash < other.hash ? (one, other) : (other, one)
     }
 
-    private static func keeper(_ roster: Roster) -> RosterKeeper { RosterKeeper(file: roster, kept: roster) }
+    private static func keeper(_ roster: Roster) -> RosterKeeper { RosterKeeper(file: roster, saved: roster) }
 
     /// Carries what n1 asks n2 and what comes back until nothing more is asked.
     private static func fetch(
@@ -37,13 +37,13 @@ struct RosterKeeperTests {
     // MARK: Start
 
     @Test func nodeStartsFromTheHigherOfFileAndKept() {
-        #expect(RosterKeeper(file: Self.roster(3), kept: Self.roster(2)).current == Self.roster(3))
-        #expect(RosterKeeper(file: Self.roster(3), kept: Self.roster(4)).current == Self.roster(4))
-        #expect(RosterKeeper(file: Self.roster(3), kept: nil).current == Self.roster(3))
+        #expect(RosterKeeper(file: Self.roster(3), saved: Self.roster(2)).current == Self.roster(3))
+        #expect(RosterKeeper(file: Self.roster(3), saved: Self.roster(4)).current == Self.roster(4))
+        #expect(RosterKeeper(file: Self.roster(3), saved: nil).current == Self.roster(3))
     }
 
     @Test func rosterOfTheFileIsKeptBeforeItCounts() {
-        var keeper = RosterKeeper(file: Self.roster(3), kept: Self.roster(2))
+        var keeper = RosterKeeper(file: Self.roster(3), saved: Self.roster(2))
         #expect(keeper.start() == [.persist(Self.roster(3))])
         #expect(keeper.pending == Self.roster(3))
         // Nor is it given to anybody.
@@ -74,9 +74,9 @@ struct RosterKeeperTests {
 
     @Test func fileThatWasEditedWithinItsGenerationWhileTheNodeWasDownIsNotUsed() {
         let (lower, higher) = Self.rivals(3)
-        for (file, kept) in [(lower, higher), (higher, lower)] {
-            var keeper = RosterKeeper(file: file, kept: kept)
-            #expect(keeper.current == kept)
+        for (file, saved) in [(lower, higher), (higher, lower)] {
+            var keeper = RosterKeeper(file: file, saved: saved)
+            #expect(keeper.current == saved)
             #expect(keeper.start() == [.condition(.rosterStaleChange, text: Self.staleText)])
             #expect(keeper.read(file).directives == [.condition(.rosterStaleChange, text: Self.staleText)])
         }
@@ -106,7 +106,7 @@ struct RosterKeeperTests {
     }
 
     @Test func fileThatIsReadAgainUnchangedIsNoFaultThoughTheClusterIsAhead() {
-        var keeper = RosterKeeper(file: Self.roster(3), kept: Self.roster(9))
+        var keeper = RosterKeeper(file: Self.roster(3), saved: Self.roster(9))
         #expect(keeper.read(Self.roster(3)).ruling == .unchanged)
         #expect(keeper.read(Self.roster(9)).ruling == .unchanged)
         #expect(keeper.current == Self.roster(9))
@@ -127,7 +127,9 @@ struct RosterKeeperTests {
         _ = keeper.read(Self.roster(5))
         let text = "generation 5 is not in force: no space left"
         #expect(
-            keeper.notKept(Self.roster(5).version, reason: "no space left") == [.condition(.rosterNotKept, text: text)])
+            keeper.notSaved(Self.roster(5).version, reason: "no space left") == [
+                .condition(.rosterNotSaved, text: text)
+            ])
         #expect(keeper.handleSaved(Self.roster(5).version) == [])
         #expect(keeper.current == Self.roster(3))
         // The operator reads the same file again.
@@ -141,7 +143,7 @@ struct RosterKeeperTests {
         #expect(!keeper.read(Self.roster(6)).directives.contains(.persist(Self.roster(6))))
         let next =
             hasFailed
-            ? keeper.notKept(Self.roster(5).version, reason: "no space") : keeper.handleSaved(Self.roster(5).version)
+            ? keeper.notSaved(Self.roster(5).version, reason: "no space") : keeper.handleSaved(Self.roster(5).version)
         #expect(next == [.persist(Self.roster(6))])
         #expect(keeper.handleSaved(Self.roster(6).version).last == .adopted(Self.roster(6)))
     }

@@ -24,7 +24,7 @@ struct FuzzStructures: FuzzSubject {
     private let cache: CacheDirectory
     /// A cache has a timer on its loop, so it must live as long as the process.
     private static let shared = Result {
-        try CacheDirectory(group: try LoopGroup(count: 1), memory: 64 << 20, seed: PlacementSeed(rawValue: 7), node: 0)
+        try CacheDirectory(loopSet: try LoopSet(count: 1), memory: 64 << 20, seed: PlacementSeed(rawValue: 7), node: 0)
     }
 
     init() throws { cache = try Self.shared.get() }

@@ -11,7 +11,7 @@ import Testing
     /// Runs `commands` on the entries of one loop, in one turn, and says when `key` expires then, in milliseconds from
     /// now; nil: it is absent. What never expires is 0.
     private func expiry(of key: String, after commands: [String]) -> Int64? {
-        let loop = TestNode.forTranscripts.context.group.loops[0]
+        let loop = TestNode.forTranscripts.context.loopSet.loops[0]
         return loop.wait {
             let executor = LoopRedis.of(loop).executor
             let keys = executor.keyspace

@@ -1,5 +1,6 @@
 import CacheEngine
 import Reactor
+import TestSupport
 import Testing
 
 @testable import RedisAPI

@@ -147,7 +147,7 @@ import Testing
         #expect(waitUntil(3, waitFor: key, at: 0))
         gone.socket.close()
         // A loop polls its sockets between two calls, so the node knows of the close before the lease arrives.
-        for loop in cluster.nodes[1].context.group.loops { for _ in 0..<3 { loop.wait {} } }
+        for loop in cluster.nodes[1].context.loopSet.loops { for _ in 0..<3 { loop.wait {} } }
         // Each delete passes the lease on.
         for waiter in [next, last] {
             #expect(try ask(1, "DELETE", "/v1/cache/\(key)").status == 204)

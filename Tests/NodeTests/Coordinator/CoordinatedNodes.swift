@@ -24,13 +24,13 @@ final class CoordinatedNodes: Sendable {
     }
 
     private func connect(_ index: Int, _ node: NodeRuntime) {
-        let (group, board) = (node.context.group, board)
+        let (loopSet, board) = (node.context.loopSet, board)
         // The nodes outlive their test and may still send, so they keep this object alive.
-        let port = ForwardPort(group: group) { [self] frames in
+        let port = ForwardPort(loopSet: loopSet) { [self] frames in
             for frame in frames { deliver(frame.payload, from: index, to: frame.to) }
         }
         board.state.withLock { $0.ports.append(port) }
-        for loop in group.loops {
+        for loop in loopSet.loops {
             loop.wait {
                 let replicas = BoardReplicas(board, own: index, loop: loop)
                 let coordinator = Coordinator(loop: loop, node: node.context, replicas: replicas, port: port)
@@ -48,7 +48,7 @@ final class CoordinatedNodes: Sendable {
         let (isCut, port, own) = board.state.withLock { state in
             (state.isCut(index, target) || state.hasNoRoom(index, target), state.ports[target], state.ports[index])
         }
-        let firsts = (nodes[index].context.group.loops[0], nodes[target].context.group.loops[0])
+        let firsts = (nodes[index].context.loopSet.loops[0], nodes[target].context.loopSet.loops[0])
         guard !isCut else { return firsts.0.execute { own.handleUnsent(payload, to: peer) } }
         firsts.1.execute { try? port.handleFrame(payload, from: sender) }
     }
@@ -62,7 +62,7 @@ final class CoordinatedNodes: Sendable {
             return state.ports
         }
         for (own, other) in [(left, right), (right, left)] {
-            let first = nodes[own].context.group.loops[0]
+            let first = nodes[own].context.loopSet.loops[0]
             first.wait { ports[own].handleLinkLost(Board.id(other)!) }
         }
     }
@@ -71,7 +71,7 @@ final class CoordinatedNodes: Sendable {
     func setPrimary(_ primary: Int?, of partition: PartitionID) {
         board.state.withLock { $0.primaries[Int(partition.rawValue)] = primary }
         for node in nodes {
-            let loop = node.context.group.loops[node.context.cache.loopIndex(of: partition)]
+            let loop = node.context.loopSet.loops[node.context.cache.loopIndex(of: partition)]
             loop.wait { LoopRedis.of(loop).executor.coordinator.forwarder.routesChanged([partition]) }
         }
     }
@@ -79,7 +79,7 @@ final class CoordinatedNodes: Sendable {
     /// Runs `body` while nothing may be done with the partition of `key` at that node.
     func holding(_ key: String, in database: Int = 0, at node: Int, _ body: () throws -> Void) rethrows {
         let (partition, cache) = (partition(of: key, in: database), nodes[node].context.cache)
-        let loop = nodes[node].context.group.loops[cache.loopIndex(of: partition)]
+        let loop = nodes[node].context.loopSet.loops[cache.loopIndex(of: partition)]
         let ticket = Monitor<PartitionReservations.Ticket?>(nil)
         loop.wait {
             cache.shards[loop.index].assumeIsolated { shard in
@@ -101,7 +101,7 @@ final class CoordinatedNodes: Sendable {
 
     /// Whether a forwarder of that node has an unfinished request.
     func hasRequests(at node: Int) -> Bool {
-        nodes[node].context.group.loops.contains { loop in
+        nodes[node].context.loopSet.loops.contains { loop in
             loop.wait { !LoopRedis.of(loop).executor.coordinator.forwarder.isEmpty }
         }
     }

@@ -195,7 +195,7 @@ import Testing
         }
         let client = try RESPLineClient(cluster.nodes[0])
         #expect(try client.ask("GET", key) == "$-1")
-        for loop in cluster.nodes[0].context.group.loops {
+        for loop in cluster.nodes[0].context.loopSet.loops {
             let isEmpty = loop.wait { LoopRedis.of(loop).executor.coordinator.forwarder.isEmpty }
             #expect(isEmpty)
         }
@@ -209,7 +209,7 @@ import Testing
         for number in 0..<8 {
             let key = "changing-\(number)"
             let words = ArgumentList(["SET", key, "after"].map { Array($0.utf8) })
-            let loop = cluster.nodes[0].context.group.loops[cache.loopIndex(of: cluster.partition(of: key))]
+            let loop = cluster.nodes[0].context.loopSet.loops[cache.loopIndex(of: cluster.partition(of: key))]
             #expect(try client.ask("SET", key, "before") == "+OK")
             try cluster.holding(key, at: 0) {
                 try client.send(["GET", key])

@@ -78,7 +78,7 @@ struct ExchangeWorkTests {
 
     @Test func headThatIsNoneOfAKeyIsRefused() throws {
         let node = TestNode.ofOneLoop
-        let loop = node.context.group.loops[0]
+        let loop = node.context.loopSet.loops[0]
         let heads = [
             "", "GET", "GET /v1/cache/k HTTP/1.1\r\n", "GET /v1/cache/k HTTP/1.1\r\n\r\n",
             "GET /livez HTTP/1.1\r\nHost: a\r\n\r\n", "PATCH /v1/cache/k HTTP/1.1\r\nHost: a\r\n\r\n",

@@ -38,7 +38,7 @@ import Testing
 
     /// The first node's answer when the second asks for `work` on `partition`.
     private func ending(_ work: @escaping @Sendable (Coordinator) -> any CoordinatedWork) -> Forwarder.Ending? {
-        let loop = Self.cluster.nodes[1].context.group.loops[Int(partition.rawValue) % 2]
+        let loop = Self.cluster.nodes[1].context.loopSet.loops[Int(partition.rawValue) % 2]
         let ending = Monitor<Forwarder.Ending?>(nil)
         loop.wait { [partition] in
             let coordinator = LoopRedis.of(loop).executor.coordinator

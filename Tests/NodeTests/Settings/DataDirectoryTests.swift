@@ -53,10 +53,10 @@ struct DataDirectoryTests {
         let roster = Roster(cluster: "a", generation: 1, nodes: [node], replicas: 1)
         try DataDirectory(of: settings(), ServiceList.settings, at: fixture.path("data")).save(roster, departing: [])
         #expect(
-            try DataDirectory(of: settings(), ServiceList.settings, at: fixture.path("data")).keptRoster() == roster)
+            try DataDirectory(of: settings(), ServiceList.settings, at: fixture.path("data")).savedRoster() == roster)
         #expect(
-            try DataDirectory(of: settings(cluster: "b"), ServiceList.settings, at: fixture.path("data")).keptRoster()
+            try DataDirectory(of: settings(cluster: "b"), ServiceList.settings, at: fixture.path("data")).savedRoster()
                 == nil)
-        #expect(try DataDirectory(of: settings(), ServiceList.settings, at: fixture.path("data")).keptRoster() == nil)
+        #expect(try DataDirectory(of: settings(), ServiceList.settings, at: fixture.path("data")).savedRoster() == nil)
     }
 }

@@ -95,7 +95,7 @@ extension CacheInvariants {
     /// The owners are complete and equal, the first of them reigns, and nobody else holds anything.
     private func demandEquality(_ index: Int, _ order: PlacementOrder, _ world: CacheWorld) {
         let partition = partitions[index]
-        let owners = order.homeOwners(of: partition)
+        let owners = order.rosterOwners(of: partition)
         for id in order.nodes.map(\.id) {
             let machine = ClusterLayout.machine(of: id)
             guard let cache = world.machines[machine].process?.cache, cache.replicas.count > index,

@@ -16,7 +16,7 @@ enum CacheLayout {
         var primaries: Set<NodeID> = []
         for step in 0..<PartitionID.count {
             let partition = PartitionID(rawValue: UInt16((first + step) % PartitionID.count))
-            guard primaries.insert(order.homeOwners(of: partition)[0]).inserted else { continue }
+            guard primaries.insert(order.rosterOwners(of: partition)[0]).inserted else { continue }
             chosen.append(partition)
         }
         for step in 0..<PartitionID.count where chosen.count < partitionsMin {

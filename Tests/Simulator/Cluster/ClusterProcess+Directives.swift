@@ -55,8 +55,8 @@ extension ClusterProcess {
         lastWrite += 1
         calls.append(.persist(lastWrite, name: KeptFile.roster, roster.text))
         if mutation.confirmsAtOnce {
-            hasRosterKept = true
-            inbox.append(.cluster(.rosterKept(roster.version)))
+            hasSavedRoster = true
+            inbox.append(.cluster(.rosterSaved(roster.version)))
         } else {
             rosterVersions[lastWrite] = roster.version
         }

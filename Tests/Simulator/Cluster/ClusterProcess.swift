@@ -59,7 +59,7 @@ package struct ClusterProcess: SimulatedProcess {
     var fileRead: RosterVersion
     /// The roster version last reported as news.
     var shownRoster: RosterVersion?
-    var hasRosterKept: Bool
+    var hasSavedRoster: Bool
     var mutation: Mutation
     /// Nil: it is left out.
     var cache: CacheNode?
@@ -84,11 +84,11 @@ package struct ClusterProcess: SimulatedProcess {
         let boot = mutation.boot(
             BootID(wall: start.moment.wall, after: known?.boot, using: &random), last: known?.boot)
         own = PeerIdentity(id: id, uid: uid, boot: boot)
-        let kept = mutation.kept(start.files[KeptFile.roster]).flatMap { try? RosterText.read($0) }
-        hasRosterKept = kept != nil
+        let saved = mutation.saved(start.files[KeptFile.roster]).flatMap { try? RosterText.read($0) }
+        hasSavedRoster = saved != nil
         fileRead = start.configuration.roster.version
         core = ClusterCore(
-            own: own, file: start.configuration.roster, kept: kept, settings: start.configuration.membership,
+            own: own, file: start.configuration.roster, saved: saved, settings: start.configuration.membership,
             at: start.moment, using: &random)
         self.random = random
         self.mutation = mutation
@@ -173,8 +173,8 @@ package struct ClusterProcess: SimulatedProcess {
             inbox.append(.cluster(.start))
             if let file { inbox.append(.cluster(.file(file))) }
         } else if let version = rosterVersions.removeValue(forKey: token) {
-            hasRosterKept = true
-            inbox.append(.cluster(.rosterKept(version)))
+            hasSavedRoster = true
+            inbox.append(.cluster(.rosterSaved(version)))
         }
     }
 
@@ -217,7 +217,7 @@ package struct ClusterProcess: SimulatedProcess {
         for directive in core.step(input, at: moment, using: &random) {
             perform(directive, at: moment, calls: &calls)
         }
-        if hasRosterKept, core.roster.version != shownRoster {
+        if hasSavedRoster, core.roster.version != shownRoster {
             shownRoster = core.roster.version
             news.append(.roster(core.roster))
         }

@@ -31,7 +31,7 @@ struct Mutation {
 
     func boot(_ drawn: BootID, last: BootID?) -> BootID { mutant == .reuseBootID ? last ?? drawn : drawn }
 
-    func kept(_ bytes: [UInt8]?) -> [UInt8]? { mutant == .adoptLowerGeneration ? nil : bytes }
+    func saved(_ bytes: [UInt8]?) -> [UInt8]? { mutant == .adoptLowerGeneration ? nil : bytes }
 
     func epoch(of placement: Placement, roster: Roster) -> UInt64 {
         guard mutant == .seedPlacementPerNode else { return placement.epoch }
@@ -65,7 +65,7 @@ struct Mutation {
             echoes[connection] = nil
             echoOrder.removeAll { $0 == connection }
             return true
-        case .link, .start, .wake, .file, .settings, .rosterKept, .rosterNotKept, .lag, .ask, .answer, .send,
+        case .link, .start, .wake, .file, .settings, .rosterSaved, .rosterNotSaved, .lag, .ask, .answer, .send,
             .versionRaised, .depart, .leave:
             return true
         }

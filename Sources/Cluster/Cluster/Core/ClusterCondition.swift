@@ -11,7 +11,7 @@ package enum ClusterCondition: String, CaseIterable, Comparable, Sendable {
     /// The operator's file was changed without a higher generation.
     case rosterStaleChange = "roster_stale_change"
     /// A roster could not be saved to disk, so it is not in force.
-    case rosterNotKept = "roster_not_kept"
+    case rosterNotSaved = "roster_not_kept"
     /// This node is not in the current roster.
     case rosterWithoutNode = "roster_without_node"
     /// Two nodes use one id.

@@ -25,15 +25,15 @@ extension ClusterCore {
 
     /// The nodes that depart once `roster` is in force. They are saved to disk before the roster.
     package func departingNodes(under roster: Roster) -> [RosterNode] {
-        let company = formerCompany + departures.map(\.node) + links.roster.nodes.filter { isPresent($0.id) }
+        let known = formerPeers + departures.map(\.node) + links.roster.nodes.filter { isPresent($0.id) }
         var seen: Set<NodeID> = []
-        return company.filter { roster.index(of: $0.id) == nil && seen.insert($0.id).inserted }
+        return known.filter { roster.index(of: $0.id) == nil && seen.insert($0.id).inserted }
     }
 
     /// Called at startup. These nodes may still be running, so each gets the full departure time again.
     mutating func resumeDepartures(at moment: Moment) {
-        defer { formerCompany = [] }
-        guard departureTime > .zero, !formerCompany.isEmpty else { return }
+        defer { formerPeers = [] }
+        guard departureTime > .zero, !formerPeers.isEmpty else { return }
         departures = departingNodes(under: roster).map { Departure(node: $0, endsAt: moment.monotonic + departureTime) }
         if !departures.isEmpty { applyRoster(roster, at: moment) }
     }

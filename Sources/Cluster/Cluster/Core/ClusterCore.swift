@@ -9,7 +9,7 @@ package import Reactor
 /// To add a core (such as the cache's 1024 partitions or a Raft group), give it a stored property, a case in `route`
 /// for its frames, a `perform` for its directives, and a deadline in `scheduleWake`. Pass it the events that it needs
 /// (a lost member, a roster, a placement) where they are performed here. If its directives depend on a disk write, it
-/// must hold them back until its own `…Kept` input, as `RosterKeeper` does. That way this core releases nothing early
+/// must hold them back until its own `…Saved` input, as `RosterKeeper` does. That way this core releases nothing early
 /// and need not order the writes of different cores.
 ///
 /// A node sends nothing until its first roster is on disk.
@@ -34,8 +34,8 @@ package struct ClusterCore: Sendable {
     /// The longest that a removed node stays linked to hand off its data. With 0, it stays only until it has been sent
     /// the new roster.
     package var departureTime = Interval.zero
-    /// Set before the start: the nodes of the kept roster, and those that were departing when this node stopped.
-    package var formerCompany: [RosterNode] = []
+    /// Set before the start: the nodes of the saved roster, and those that were departing when this node stopped.
+    package var formerPeers: [RosterNode] = []
     var departures: [Departure] = []
 
     var gate: JoinGate
@@ -88,11 +88,11 @@ package struct ClusterCore: Sendable {
     static let conditionTime = Interval.seconds(30)
 
     package init(
-        own: PeerIdentity, file: Roster, kept: Roster?, settings: MembershipSettings, at moment: Moment,
+        own: PeerIdentity, file: Roster, saved: Roster?, settings: MembershipSettings, at moment: Moment,
         using random: inout some RandomNumberGenerator
     ) {
         self.own = own
-        keeper = RosterKeeper(file: file, kept: kept)
+        keeper = RosterKeeper(file: file, saved: saved)
         membership = Membership(
             own: own, roster: keeper.current, settings: settings, at: moment, using: &random)
         links = LinkTable(own: own, roster: keeper.current)
@@ -169,9 +169,9 @@ package struct ClusterCore: Sendable {
         case .link(let link): linkInput(link, at: moment, using: &random)
         case .file(let roster): handleRosterFile(roster, at: moment)
         case .settings(let settings): perform(membership.settingsChanged(settings, at: moment), at: moment)
-        case .rosterKept(let version): handleRosterSaved(version, at: moment)
-        case .rosterNotKept(let version, let reason):
-            perform(keeper.notKept(version, reason: reason), at: moment)
+        case .rosterSaved(let version): handleRosterSaved(version, at: moment)
+        case .rosterNotSaved(let version, let reason):
+            perform(keeper.notSaved(version, reason: reason), at: moment)
             if phase == .starting { startAgainAt = moment.monotonic + Self.startAgainTime }
         case .lag(let lateness): perform(membership.lagged(lateness, at: moment), at: moment)
         case .ask(let token, let peer, let payload, let deadline):
@@ -296,10 +296,10 @@ package struct ClusterCore: Sendable {
         order = Self.order(of: roster)
         setCondition(.rosterWithoutNode, roster.index(of: own.id) == nil ? "generation \(roster.generation)" : nil)
         setClocksAhead(clocksAhead.filter { roster.index(of: $0) != nil })
-        let company = rosterWithDeparting(of: roster)
+        let linked = rosterWithDeparting(of: roster)
         links.departing = Set(departures.map(\.node.id))
-        perform(links.rosterChanged(company, at: moment), at: moment)
-        perform(membership.rosterChanged(company, at: moment), at: moment)
+        perform(links.rosterChanged(linked, at: moment), at: moment)
+        perform(membership.rosterChanged(linked, at: moment), at: moment)
         updateSkewedClocks()
         makePlacement(at: moment.monotonic)
     }

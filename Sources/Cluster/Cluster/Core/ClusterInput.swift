@@ -12,8 +12,8 @@ package enum ClusterInput: Sendable {
     case file(Roster)
     case settings(MembershipSettings)
     /// `persist` is done: the roster is on the disk.
-    case rosterKept(RosterVersion)
-    case rosterNotKept(RosterVersion, reason: String)
+    case rosterSaved(RosterVersion)
+    case rosterNotSaved(RosterVersion, reason: String)
     /// The worst lag of the node's loops since the last `lag` input.
     case lag(Interval)
     /// Sends a request to another node, under a token that the caller chooses. Always followed by `answered`.
@@ -35,7 +35,7 @@ package enum ClusterInput: Sendable {
 package enum ClusterDirective: Sendable {
     /// `dial`, `write` and `close` go to the transport; `rejected` goes to the log.
     case link(LinkDirective)
-    /// Save the roster to disk, then report `rosterKept`. Directives that depend on it are held back until then.
+    /// Save the roster to disk, then report `rosterSaved`. Directives that depend on it are held back until then.
     case persist(Roster)
     /// The outcome of a `file` input.
     case ruling(RosterKeeper.Ruling)

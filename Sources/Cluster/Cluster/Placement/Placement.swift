@@ -8,7 +8,7 @@ package struct Placement: Sendable {
     /// Identifies the table: tables with the same epoch are equal (except for one chance in 2^53). Never 0, and below
     /// 2^53 so that JSON represents it exactly.
     package let epoch: UInt64
-    /// The number of owners per partition: the number of home owners, or of present nodes if that is lower.
+    /// The number of owners per partition: the number of roster owners, or of present nodes if that is lower.
     package let ownerCount: Int
     /// `ownerCount` indexes for each partition, the primary first.
     private let owners: [UInt16]
@@ -18,7 +18,7 @@ package struct Placement: Sendable {
         self.order = order
         let isAbsent = order.nodes.map { absent.contains($0.id) }
         let present = isAbsent.count { !$0 }
-        ownerCount = min(order.homeCount, present)
+        ownerCount = min(order.rosterOwnerCount, present)
         var owners: [UInt16] = []
         owners.reserveCapacity(PartitionID.count * ownerCount)
         for partition in PartitionID.all {
@@ -29,22 +29,22 @@ package struct Placement: Sendable {
     }
 
     /// The low 53 bits of XXH3 with seed 0, or 1 if they are all zero. The input is the sorted ids, each followed by a
-    /// zero byte; the counts of home owners and of owners, one byte each; and for each partition the indexes of its
-    /// home owners, then of its owners, two bytes each, little-endian.
+    /// zero byte; the counts of roster owners and of owners, one byte each; and for each partition the indexes of its
+    /// roster owners, then of its owners, two bytes each, little-endian.
     private static func epoch(order: PlacementOrder, ownerCount: Int, owners: [UInt16]) -> UInt64 {
         var bytes: [UInt8] = []
         for node in order.nodes {
             bytes += node.id.text.utf8
             bytes.append(0)
         }
-        bytes.append(UInt8(truncatingIfNeeded: order.homeCount))
+        bytes.append(UInt8(truncatingIfNeeded: order.rosterOwnerCount))
         bytes.append(UInt8(truncatingIfNeeded: ownerCount))
         func append(_ index: UInt16) {
             bytes.append(UInt8(truncatingIfNeeded: index))
             bytes.append(UInt8(truncatingIfNeeded: index >> 8))
         }
         for partition in PartitionID.all {
-            for index in order.homeIndexes(of: partition) { append(index) }
+            for index in order.rosterOwnerIndexes(of: partition) { append(index) }
             let start = Int(partition.rawValue) * ownerCount
             for index in owners[start..<start + ownerCount] { append(index) }
         }

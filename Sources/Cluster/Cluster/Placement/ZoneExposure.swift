@@ -18,15 +18,15 @@ package struct ZoneExposure: Hashable, Sendable {
         let zones = Dictionary(uniqueKeysWithValues: cache.nodes.map { ($0.id, $0.zone) })
         var stopped: [String: Int] = [:]
         for partition in JobPartitionID.first(jobPartitions) {
-            let homes = jobs.replicas(of: partition)
-            let counts = Dictionary(homes.compactMap { zones[$0] ?? nil }.map { ($0, 1) }, uniquingKeysWith: +)
-            for (zone, count) in counts where 2 * count >= homes.count { stopped[zone, default: 0] += 1 }
+            let owners = jobs.replicas(of: partition)
+            let counts = Dictionary(owners.compactMap { zones[$0] ?? nil }.map { ($0, 1) }, uniquingKeysWith: +)
+            for (zone, count) in counts where 2 * count >= owners.count { stopped[zone, default: 0] += 1 }
         }
 
         var emptied: [String: Int] = [:]
         for partition in PartitionID.all {
-            let homes = cache.homeIndexes(of: partition).map { cache.nodes[Int($0)].zone }
-            if let zone = homes[0], homes.allSatisfy({ $0 == zone }) { emptied[zone, default: 0] += 1 }
+            let owners = cache.rosterOwnerIndexes(of: partition).map { cache.nodes[Int($0)].zone }
+            if let zone = owners[0], owners.allSatisfy({ $0 == zone }) { emptied[zone, default: 0] += 1 }
         }
 
         return Set(stopped.keys).union(emptied.keys).sorted().map {

@@ -1,4 +1,4 @@
-/// The change of peer address that made a starting node take its cluster for a copy (`KeptRoster.copied`).
+/// The change of peer address that made a starting node take its cluster for a copy (`SavedRoster.copied`).
 ///
 /// That verdict rests on one node's settings file, which may only be outdated. The roster in force settles it.
 package struct AddressChange: Hashable, Sendable {

@@ -20,7 +20,7 @@ package struct RosterKeeper: Sendable {
     /// A `persist` is in progress. Only one runs at a time, so a newer roster waits for it.
     private var isKeeping = false
     /// Whether `current` is on the disk. Until it is the node does not start.
-    private var isKept: Bool
+    private var isSaved: Bool
     /// The operator's file as it was last accepted or found at the start.
     private var file: RosterVersion
     /// The highest generation that was in force here, or that a peer has announced within `generationLeap`.
@@ -77,16 +77,16 @@ package struct RosterKeeper: Sendable {
     }
 
     /// `handleSaved` is the roster in the data directory. It must belong to the same cluster as `file`.
-    package init(file: Roster, kept: Roster?) {
-        precondition(kept.map { $0.cluster == file.cluster } ?? true, "a roster of another cluster was kept")
+    package init(file: Roster, saved: Roster?) {
+        precondition(saved.map { $0.cluster == file.cluster } ?? true, "a roster of another cluster was saved")
         // Here, equal generations mean that the file was edited while the node was down, not that operators conflict.
         // The roster that the cluster agreed on wins.
-        current = kept.flatMap { $0.generation >= file.generation ? $0 : nil } ?? file
+        current = saved.flatMap { $0.generation >= file.generation ? $0 : nil } ?? file
         self.file = file.version
         generationSeen = current.generation
         text = current.text
-        isKept = current.version == kept?.version
-        pending = isKept ? nil : current
+        isSaved = current.version == saved?.version
+        pending = isSaved ? nil : current
     }
 
     // MARK: Entry points
@@ -129,36 +129,36 @@ package struct RosterKeeper: Sendable {
     /// `persist` is done.
     package mutating func handleSaved(_ version: RosterVersion) -> [Directive] {
         isKeeping = false
-        if version == current.version { isKept = true }
+        if version == current.version { isSaved = true }
         guard let pending, pending.version == version else {
             keepPending()
             return drainDirectives()
         }
-        isKept = true
+        isSaved = true
         if pending.generation > current.generation { outbox.append(.condition(.rosterConflict, text: nil)) }
         current = pending
         generationSeen = max(generationSeen, current.generation)
         text = current.text
         doubted = doubted.filter { current.index(of: $0.key) != nil }
         self.pending = nil
-        outbox.append(.condition(.rosterNotKept, text: nil))
+        outbox.append(.condition(.rosterNotSaved, text: nil))
         outbox.append(.adopted(current))
         return drainDirectives()
     }
 
     /// `persist` has failed. The pending roster is dropped, because peers announce it again with each heartbeat. The
     /// first roster is the exception: it stays pending for `retry`.
-    package mutating func notKept(_ version: RosterVersion, reason: String) -> [Directive] {
+    package mutating func notSaved(_ version: RosterVersion, reason: String) -> [Directive] {
         isKeeping = false
         guard let pending, pending.version == version else {
             keepPending()
             return drainDirectives()
         }
-        self.pending = isKept ? nil : current
+        self.pending = isSaved ? nil : current
         // Let the operator reload the same file.
         if file == version { file = current.version }
         outbox.append(
-            .condition(.rosterNotKept, text: "generation \(version.generation) is not in force: \(reason)"))
+            .condition(.rosterNotSaved, text: "generation \(version.generation) is not in force: \(reason)"))
         return drainDirectives()
     }
 

@@ -24,7 +24,7 @@ actor BackupService: NodeService {
     private static let flags = [("true", true), ("false", false)]
 
     init(_ start: ServiceStart) {
-        loop = start.group.loops[0]
+        loop = start.loopSet.loops[0]
         interval = start.settings.alerts.backupInterval
     }
 

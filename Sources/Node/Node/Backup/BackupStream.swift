@@ -12,7 +12,7 @@ struct BackupStream {
     /// stopped reading.
     private static let pause = Interval.milliseconds(2)
 
-    private var first: EventLoop { node.group.loops[0] }
+    private var first: EventLoop { node.loopSet.loops[0] }
 
     /// `makeSources` is called on the first loop.
     func start(with header: BackupHeader, _ makeSources: @escaping @Sendable () throws(Problem) -> [any BackupSource]) {

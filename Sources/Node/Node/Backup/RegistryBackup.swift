@@ -41,7 +41,7 @@ final class RegistryRestore: RestoreSink {
         registry.change(RegistryView.restoreKey, to: Array("true".utf8), by: "restore") { outcome in
             switch outcome {
             case .done, .overtaken: completion(nil)
-            case .refused, .notKept:
+            case .refused, .notSaved:
                 let detail = "The jobs are restored, but the registry cannot note it. Switch jobs.awaitRestore off."
                 completion(Problem(.storageFull, detail))
             }
@@ -59,7 +59,7 @@ final class RegistryRestore: RestoreSink {
             case .refused(.ended): break
             case .refused:
                 return completion(Problem(.conflict, "The setting \(next.key) is beyond the registry's limits."))
-            case .notKept(let reason): return completion(Problem(.storageFull, "Settings cannot be saved: \(reason)."))
+            case .notSaved(let reason): return completion(Problem(.storageFull, "Settings cannot be saved: \(reason)."))
             }
             setNext(completion)
         }
@@ -68,5 +68,5 @@ final class RegistryRestore: RestoreSink {
 
 extension NodeContext {
     /// On the first loop.
-    fileprivate var registry: NodeRegistry { LoopParts.of(group.loops[0]).nodeCluster.registry }
+    fileprivate var registry: NodeRegistry { LoopParts.of(loopSet.loops[0]).nodeCluster.registry }
 }

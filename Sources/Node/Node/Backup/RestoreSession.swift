@@ -24,7 +24,7 @@ final class RestoreSession {
     init(first: any RestoreSink, others: [any RestoreSink], _ node: NodeContext) {
         self.first = first
         self.others = others
-        loop = node.group.loops[0]
+        loop = node.loopSet.loops[0]
         timer = LoopTimer(loop: loop) { [unowned self] in close() }
     }
 

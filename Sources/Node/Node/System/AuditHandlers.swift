@@ -16,12 +16,12 @@ enum AuditHandlers {
         guard text == nil || place != nil else {
             return exchange.respond(.badCursor, "The cursor does not come from this list.")
         }
-        let home = service.loop
-        let first = service.node.group.loops[0]
+        let callerLoop = service.loop
+        let first = service.node.loopSet.loops[0]
         first.executeHereOrThere {
             guard let peers = LoopParts.of(first).nodeCluster.registry.peers else { return }
             peers.gatherChanges(before: place, limit: limit) { page, missing in
-                home.executeHereOrThere {
+                callerLoop.executeHereOrThere {
                     guard exchange.isAnswerable else { return }
                     var json = JSONWriter()
                     write(page, missing, secret, to: &json)

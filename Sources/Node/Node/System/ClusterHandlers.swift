@@ -14,14 +14,14 @@ enum ClusterHandlers {
 
     /// The records are on the first loop.
     static let partitions: APIRoute.Handler = { service, exchange, _ in
-        let home = service.loop
-        let first = service.node.group.loops[0]
+        let callerLoop = service.loop
+        let first = service.node.loopSet.loops[0]
         first.executeHereOrThere {
             let cluster = LoopParts.of(first).nodeCluster
             let view = cluster.view
             let states = cluster.replication?.partitions
             let jobs = cluster.node.services.section("jobPartitions", on: first)
-            home.executeHereOrThere {
+            callerLoop.executeHereOrThere {
                 guard exchange.isAnswerable else { return }
                 var json = JSONWriter()
                 ClusterDocument(view).writePartitions(states, jobs: jobs, to: &json)
@@ -50,12 +50,12 @@ enum ClusterHandlers {
     static let undrain: APIRoute.Handler = { service, exchange, _ in drain(service, exchange, false) }
 
     private static func drain(_ service: APIService, _ exchange: HTTPExchange, _ isLeaving: Bool) {
-        let home = service.loop
-        let first = service.node.group.loops[0]
+        let callerLoop = service.loop
+        let first = service.node.loopSet.loops[0]
         guard let match = exchange.match else { preconditionFailure("a node's route without a match") }
         let head = exchange.head
         let name = String(copying: head.path.extracting(match.parameters[0]))
-        guard let id = NodeID(name), LoopParts.of(home).cluster.view.snapshot.roster[id] != nil else {
+        guard let id = NodeID(name), LoopParts.of(callerLoop).cluster.view.snapshot.roster[id] != nil else {
             return exchange.respond(.notFound, "The roster has no such node.")
         }
         let node = service.node
@@ -63,7 +63,7 @@ enum ClusterHandlers {
         first.executeHereOrThere {
             LoopParts.of(first).nodeCluster.drain(id, isLeaving) { answer in
                 if answer == .done { node.audit("nodes/\(id)", by: author) { $0.member("draining", isLeaving) } }
-                home.executeHereOrThere {
+                callerLoop.executeHereOrThere {
                     guard exchange.isAnswerable else { return }
                     answerDrain(exchange, id, isLeaving, answer)
                 }

@@ -48,16 +48,16 @@ enum SystemHandlers {
 
     /// Reads the settings anew on the first loop.
     static let reload: APIRoute.Handler = { service, exchange, _ in
-        let home = service.loop
+        let callerLoop = service.loop
         SystemService.of(service.node).tell { system in
             guard let keeper = system.settingsKeeper else {
-                return home.executeHereOrThere {
+                return callerLoop.executeHereOrThere {
                     guard exchange.isAnswerable else { return }
                     exchange.respond(.noSettingsFile, "This node was started without a settings file.")
                 }
             }
             keeper.reloadOnRequest { report in
-                home.executeHereOrThere { answer(exchange, report) }
+                callerLoop.executeHereOrThere { answer(exchange, report) }
             }
         }
     }

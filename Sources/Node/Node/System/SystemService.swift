@@ -25,5 +25,5 @@ actor SystemService: NodeService {
         APIRoute(Route(.get, "/v1/errors/{code}", .explainError, .anywhere(SystemHandlers.errorPage))),
     ]
 
-    init(_ start: ServiceStart) { loop = start.group.loops[0] }
+    init(_ start: ServiceStart) { loop = start.loopSet.loops[0] }
 }

@@ -22,7 +22,7 @@ actor TokenService: NodeService {
     ]
 
     init(_ start: ServiceStart) {
-        loop = start.group.loops[0]
+        loop = start.loopSet.loops[0]
         logger = start.logger
     }
 
@@ -39,7 +39,7 @@ actor TokenService: NodeService {
         guard let cluster, records.isEmpty else { return }
         // Each loop gets the new tokens before it gets the end of the wait.
         func setMayLackTokens(_ mayLackTokens: Bool) {
-            for loop in cluster.node.group.loops {
+            for loop in cluster.node.loopSet.loops {
                 loop.executeHereOrThere { LoopParts.of(loop).access.mayLackTokens = mayLackTokens }
             }
         }
@@ -95,7 +95,7 @@ actor TokenService: NodeService {
 
     /// Unknown tokens are ignored, because scanners send those.
     private func watchForUses(of revoked: [String: String]) {
-        for loop in cluster?.node.group.loops ?? [] {
+        for loop in cluster?.node.loopSet.loops ?? [] {
             loop.executeHereOrThere { [weak self] in
                 LoopParts.of(loop).access.onInvalidToken = { [weak self] digest in
                     guard let name = revoked[digest.hex] else { return }

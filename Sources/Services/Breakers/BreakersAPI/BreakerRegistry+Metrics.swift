@@ -7,7 +7,7 @@ extension BreakerRegistry {
     private static let sampledMax = 200
 
     package func gatherMetrics() async -> [MetricFamily] {
-        let figures = await group.gather { LoopBreakers.of($0).figures }
+        let figures = await loopSet.gather { LoopBreakers.of($0).figures }
         return Self.families(LoopBreakers.of(loop).all.map(\.status), figures, openings)
     }
 

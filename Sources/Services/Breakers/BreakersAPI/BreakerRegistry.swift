@@ -25,8 +25,8 @@ package actor BreakerRegistry: NodeService {
 
     package static let questions: [PeerQuestion] = [.breakers]
 
-    nonisolated var group: LoopGroup { begin.group }
-    package nonisolated var loop: EventLoop { group.loops[0] }
+    nonisolated var loopSet: LoopSet { begin.loopSet }
+    package nonisolated var loop: EventLoop { loopSet.loops[0] }
 
     package init(_ start: ServiceStart) { begin = start }
 
@@ -142,7 +142,7 @@ package actor BreakerRegistry: NodeService {
     }
 
     private func forEachLoop(_ body: @escaping @Sendable (LoopBreakers) -> Void) {
-        for loop in group.loops { loop.executeHereOrThere { body(.of(loop)) } }
+        for loop in loopSet.loops { loop.executeHereOrThere { body(.of(loop)) } }
     }
 
     private func sendToStreams(_ status: BreakerStatus) {

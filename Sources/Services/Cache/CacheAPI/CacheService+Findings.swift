@@ -48,6 +48,6 @@ extension CacheService {
     }
 
     private var recentLoss: Finding? {
-        Int(LoopParts.of(loop).node.uptimeSeconds) < Self.lossNoticeTime ? kept.loss : nil
+        Int(LoopParts.of(loop).node.uptimeSeconds) < Self.lossNoticeTime ? loaded.loss : nil
     }
 }

@@ -6,7 +6,7 @@ package import Web
 
 extension CacheService {
     package func gatherMetrics() async -> [MetricFamily] {
-        let shards = await begin.group.gather { [directory] in await directory.shards[$0.index].statistics }
+        let shards = await begin.loopSet.gather { [directory] in await directory.shards[$0.index].statistics }
         let own = Self.snapshots(snapshotStatistics) + durableFigures + [await databases()]
         return Self.memory(of: shards, directory.account) + Self.work(of: shards) + own
     }
@@ -14,7 +14,7 @@ extension CacheService {
     /// Counts the entries of each database. Skips empty databases, and also durable databases, which have their own
     /// metrics.
     private func databases() async -> MetricFamily {
-        let shards = await begin.group.gather { [directory] in await directory.shards[$0.index].entriesByDatabase }
+        let shards = await begin.loopSet.gather { [directory] in await directory.shards[$0.index].entriesByDatabase }
         var family = MetricFamily(
             MetricName.databaseEntries, .gauge, "Entries of a Redis database that is not durable.")
         volatileDatabases = []

@@ -10,7 +10,7 @@ import Synchronization
 package actor CacheService: NodeService {
     package nonisolated let directory: CacheDirectory
     package nonisolated let durableReports = DurableReports()
-    let kept: SnapshotKeeper.Kept
+    let loaded: SnapshotKeeper.Loaded
     let begin: ServiceStart
     /// Nil if the node has no data directory.
     private var snapshots: SnapshotKeeper?
@@ -27,7 +27,7 @@ package actor CacheService: NodeService {
         guard let replication = attachedReplication.load() else { preconditionFailure("no loop is attached yet") }
         return replication
     }
-    package nonisolated var loop: EventLoop { begin.group.loops[0] }
+    package nonisolated var loop: EventLoop { begin.loopSet.loops[0] }
     /// The settings from startup or the latest reload. Changes made with CONFIG SET are not included.
     private(set) var settings: NodeSettings
     private var cluster: NodeCluster { LoopParts.of(loop).nodeCluster }
@@ -42,16 +42,16 @@ package actor CacheService: NodeService {
     package init(_ start: ServiceStart) throws {
         let settings = start.settings
         directory = try CacheDirectory(
-            group: start.group, memory: settings.memory, seed: settings.placementSeed, node: settings.clockNode,
+            loopSet: start.loopSet, memory: settings.memory, seed: settings.placementSeed, node: settings.clockNode,
             policy: CacheTable.Policy(settings.eviction), valueMax: settings.valueMax)
-        kept = SnapshotKeeper.load(settings, start.dataDirectory, into: directory, start.logger)
+        loaded = SnapshotKeeper.load(settings, start.dataDirectory, into: directory, start.logger)
         begin = start
         self.settings = settings
     }
 
     package nonisolated func attach(to parts: LoopParts) -> (any LoopPart)? {
         if parts.loop.index == 0 {
-            _ = attachedReplication.storeIfNil(NodeReplication(parts.node, parts.nodeCluster, kept))
+            _ = attachedReplication.storeIfNil(NodeReplication(parts.node, parts.nodeCluster, loaded))
         }
         return LoopCache(parts, replication: replication)
     }
@@ -64,7 +64,7 @@ package actor CacheService: NodeService {
             durableSwitch = DurableSwitchKeeper(begin, cluster, whenComplete: replication.serveDurableDatabases)
         }
         snapshots = begin.dataDirectory.map {
-            SnapshotKeeper(node, $0, isDue: kept.isDamaged, logger: begin.logger)
+            SnapshotKeeper(node, $0, isDue: loaded.isDamaged, logger: begin.logger)
         }
     }
 

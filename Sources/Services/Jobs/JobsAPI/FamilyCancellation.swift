@@ -12,7 +12,7 @@ import Web
 struct FamilyCancellation {
     private let call: JobExchange
     /// A family lives in one queue, and so in one partition.
-    private let home: JobPartitionID
+    private let partition: JobPartitionID
     private var cancelledCount = 0
     /// The parents whose children are being listed, each with its place in that list. The last one is next.
     private var pending: [(parent: JobID, position: JobPosition?)]
@@ -21,7 +21,7 @@ struct FamilyCancellation {
     private static let batchMax = 32
 
     static func perform(_ id: JobID, _ call: JobExchange) async throws {
-        var walk = FamilyCancellation(call: call, home: call.home(of: id), pending: [(id, nil)])
+        var walk = FamilyCancellation(call: call, partition: call.jobPartition(of: id), pending: [(id, nil)])
         let root = try await walk.cancel([id]).first
         walk.cancelledCount = 0
         while let (parent, position) = walk.pending.popLast() {
@@ -46,7 +46,7 @@ struct FamilyCancellation {
         var filter = JobFilter()
         filter.queue = queue
         filter.tag = parent.parentTag
-        let answer = try await call.ask(.list(filter, after: position, limit: Self.batchMax), in: home)
+        let answer = try await call.ask(.list(filter, after: position, limit: Self.batchMax), in: partition)
         guard case .jobs(let listed, let next) = answer else { throw Problem.unexpectedAnswer }
         if let next { pending.append((parent, next)) }
 
@@ -60,7 +60,7 @@ struct FamilyCancellation {
     private mutating func cancel(_ ids: [JobID]) async throws -> [JobDetails] {
         var ended: [JobDetails] = []
         var finished: [JobID] = []
-        for (id, reply) in zip(ids, await call.jobs.run(ids.map { (.cancel($0), home) }, time: call.time)) {
+        for (id, reply) in zip(ids, await call.jobs.run(ids.map { (.cancel($0), partition) }, time: call.time)) {
             if case .answer(.refused(let refusal)) = reply, refusal == .conflict || refusal == .notFound {
                 finished.append(id)
             } else if case .job(let job) = try reply.answer {
@@ -75,7 +75,7 @@ struct FamilyCancellation {
 extension JobExchange {
     /// Leaves out the jobs that no longer exist. It uses one query for each, which leaders of every release understand.
     func details(of ids: [JobID]) async throws -> [JobDetails] {
-        try await jobs.ask(ids.map { (.job($0), home(of: $0)) }, time: time).compactMap { reply in
+        try await jobs.ask(ids.map { (.job($0), jobPartition(of: $0)) }, time: time).compactMap { reply in
             if case .answer(.refused(.notFound)) = reply { return nil }
             guard case .job(let details) = try reply.answer else { throw Problem.unexpectedAnswer }
             return details

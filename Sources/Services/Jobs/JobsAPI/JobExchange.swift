@@ -56,7 +56,7 @@ struct JobExchange: Sendable {
     /// Calls `body` if the caller may use the job's queue. The job is looked up only if the token is bound to queues.
     func admit(_ id: JobID, _ body: @escaping @Sendable () -> Void) {
         guard isBound else { return body() }
-        ask(.job(id), in: home(of: id)) { answer in
+        ask(.job(id), in: jobPartition(of: id)) { answer in
             guard case .job(let details) = answer else { return unexpected(answer) }
             if admits([details.summary.queue]) { body() }
         }
@@ -65,7 +65,7 @@ struct JobExchange: Sendable {
     // MARK: The job plane
 
     /// A made-up id may name a partition that does not exist. Any partition can answer that it has no such job.
-    func home(of id: JobID) -> JobPartitionID {
+    func jobPartition(of id: JobID) -> JobPartitionID {
         JobPartitionID(rawValue: UInt16(id.partition) % UInt16(node.settings.jobPartitions))
     }
 

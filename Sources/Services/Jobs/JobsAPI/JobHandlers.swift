@@ -22,7 +22,9 @@ enum JobHandlers {
         let hasChildren = query.word("children", of: [("true", true), ("false", false)]) ?? false
         guard query.finish(exchange) else { return }
         guard hasChildren else {
-            return change(service, exchange) { call, id in try await call.run(.cancel(id), in: call.home(of: id)) }
+            return change(service, exchange) { call, id in
+                try await call.run(.cancel(id), in: call.jobPartition(of: id))
+            }
         }
 
         let call = JobExchange(service, exchange)
@@ -34,10 +36,11 @@ enum JobHandlers {
         let call = JobExchange(service, exchange)
         guard let id = call.jobInPath() else { return }
         call.perform {
-            let answer = try await call.ask(.job(id), in: call.home(of: id))
+            let answer = try await call.ask(.job(id), in: call.jobPartition(of: id))
             guard case .job(let job) = answer else { throw Problem.unexpectedAnswer }
             guard exchange.isAnswerable, call.admits([job.summary.queue]) else { return }
-            guard case .changed(count: 1, _) = try await call.run(.removeDead([id]), in: call.home(of: id)) else {
+            guard case .changed(count: 1, _) = try await call.run(.removeDead([id]), in: call.jobPartition(of: id))
+            else {
                 throw Problem(.conflict, "Only a dead job can be deleted. To end another one, cancel it.")
             }
             if exchange.isAnswerable { exchange.respond(.noContent).finish() }
@@ -69,7 +72,9 @@ extension JobExchange {
         let end = exchange.loop.monotonicNow + wait
         var pause = Self.watchPauses.lowerBound
         while exchange.isAnswerable {
-            guard case .job(let job) = try await ask(.job(id), in: home(of: id)) else { throw Problem.unexpectedAnswer }
+            guard case .job(let job) = try await ask(.job(id), in: jobPartition(of: id)) else {
+                throw Problem.unexpectedAnswer
+            }
             guard exchange.isAnswerable, admits([job.summary.queue]) else { return }
             let now = exchange.loop.monotonicNow
             guard !job.summary.state.isSettled, now < end else { return answer { job.write(to: &$0) } }

@@ -88,7 +88,7 @@ struct JobListing: Sendable {
     }
 
     private func answer() async throws {
-        let partition = search.filter.queue.map(call.jobs.partition) ?? family.map { call.home(of: $0.parent) }
+        let partition = search.filter.queue.map(call.jobs.partition) ?? family.map { call.jobPartition(of: $0.parent) }
         let partitions = partition.map { [$0] } ?? call.jobs.partitions
         let query: JobQuery =
             extras.contains(.lastError)

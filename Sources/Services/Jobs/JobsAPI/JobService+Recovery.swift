@@ -66,7 +66,7 @@ extension JobService.Parts {
             return completion(.failure(Problem(.conflict, detail)))
         }
 
-        let founders = blocked.map { ($0.id, $0.bestCopy ?? $0.homes.first(where: isLinked) ?? partitions.own.id) }
+        let founders = blocked.map { ($0.id, $0.bestCopy ?? $0.owners.first(where: isLinked) ?? partitions.own.id) }
         var recovery = JobRecovery(partitions: blocked.count, empty: blocked.count { $0.bestCopy == nil })
         recovery.lostDatabases = databases(in: blocked.filter { $0.bestCopy == nil })
         recovery.rewoundDatabases = databases(in: blocked.filter { $0.bestCopy != nil })

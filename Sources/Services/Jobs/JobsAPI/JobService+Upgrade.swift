@@ -85,11 +85,11 @@ enum UpgradeHandlers {
         else { return }
         let call = JobExchange(service, exchange)
         let author = exchange.authorName
-        let home = exchange.loop
+        let callerLoop = exchange.loop
         call.jobs.tellLater { jobs in
             guard let parts = jobs.parts else { preconditionFailure("a request before the start") }
             parts.finishUpgrade(isConfirmed: isConfirmed, by: author) { result in
-                home.executeHereOrThere { answer(call, result) }
+                callerLoop.executeHereOrThere { answer(call, result) }
             }
         }
     }

@@ -46,10 +46,10 @@ package actor JobService: NodeService {
         isRenamed = start.dataDirectory?.isRenamed ?? false
         developmentKeys = start.settings.isDevelopment ? .random() : nil
         folder = try JobFolder(
-            start.dataDirectory?.path, own: RaftMember(start.identity.peer), loop: start.group.loops[0])
+            start.dataDirectory?.path, own: RaftMember(start.identity.peer), loop: start.loopSet.loops[0])
     }
 
-    package nonisolated var loop: EventLoop { begin.group.loops[0] }
+    package nonisolated var loop: EventLoop { begin.loopSet.loops[0] }
 
     // MARK: Lifecycle
 
@@ -135,7 +135,7 @@ package actor JobService: NodeService {
     package var holders: Set<NodeID> { Set(parts?.partitions.views.flatMap(\.members.voters).map(\.id) ?? []) }
 
     package var holdsOnlyCopies: Bool {
-        parts.map { parts in parts.partitions.views.contains { $0.homes == [parts.partitions.own.id] } } ?? false
+        parts.map { parts in parts.partitions.views.contains { $0.owners == [parts.partitions.own.id] } } ?? false
     }
 
     /// Answers all waiting lease requests. Later requests do not wait for jobs.

@@ -72,10 +72,10 @@ enum RecoveryHandlers {
                 .forbidden, "This affects all queues, but the token is limited to some.")
         }
         call.allow(wait: time)
-        let home = call.exchange.loop
+        let callerLoop = call.exchange.loop
         call.jobs.tellLater { jobs in
             guard let parts = jobs.parts else { preconditionFailure("a request before the start") }
-            action(parts) { result in home.executeHereOrThere { answer(call, result) } }
+            action(parts) { result in callerLoop.executeHereOrThere { answer(call, result) } }
         }
     }
 

@@ -82,7 +82,7 @@ extension RetryRequest {
 
     /// Throws unless the job meets the caller's condition.
     private func read(_ id: JobID, _ call: JobExchange) async throws -> JobDetails {
-        guard case .job(let job) = try await call.ask(.job(id), in: call.home(of: id)) else {
+        guard case .job(let job) = try await call.ask(.job(id), in: call.jobPartition(of: id)) else {
             throw Problem.unexpectedAnswer
         }
         guard seen?.matches(job.summary) != false else {
@@ -96,13 +96,13 @@ extension RetryRequest {
         guard [.scheduled, .retrying].contains(job.summary.state), job.attempts.last?.ending != .failed else {
             return false
         }
-        let reply = await call.askEach(.steps(job.summary.id), of: [call.home(of: job.summary.id)])[0]
+        let reply = await call.askEach(.steps(job.summary.id), of: [call.jobPartition(of: job.summary.id)])[0]
         if case .answer(.refused(.damagedSteps)) = reply { return true }
         guard case .steps(let steps) = try reply.answer else { throw Problem.unexpectedAnswer }
         return steps.contains { $0.state == .waiting }
     }
 
     private func retry(_ id: JobID, if condition: SeenState?, _ call: JobExchange) async throws -> JobAnswer {
-        try await call.run(.retry(id, if: condition), in: call.home(of: id))
+        try await call.run(.retry(id, if: condition), in: call.jobPartition(of: id))
     }
 }

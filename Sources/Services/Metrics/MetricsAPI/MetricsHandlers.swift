@@ -23,12 +23,12 @@ enum MetricsHandlers {
 
     static let summary: APIRoute.Handler = { service, exchange, _ in
         let node = service.node
-        let home = service.loop
-        home.run {
+        let callerLoop = service.loop
+        callerLoop.run {
             let figures = await Metrics.of(node).figures(.users)
             guard exchange.isAnswerable else { return }
             var json = JSONWriter()
-            MetricsSummary(figures, breakers: node.services.section("circuitBreakers", on: home)).write(to: &json)
+            MetricsSummary(figures, breakers: node.services.section("circuitBreakers", on: callerLoop)).write(to: &json)
             exchange.answer(json: json.span)
         }
     }
@@ -44,13 +44,13 @@ enum MetricsHandlers {
             return exchange.respond(invalid: [Problem.Fault(parameter: "?", "Known: scope=cluster.")])
         }
         let node = service.node
-        let home = service.loop
+        let callerLoop = service.loop
         exchange.perform {
             let readings = await LoopReading.gather(node)
             let families =
                 isOfCluster
                 ? await Metrics.of(node).figures(.application).families
-                : MetricFamily.merged([await node.services.gather(on: home)]).filter(\.isShown)
+                : MetricFamily.merged([await node.services.gather(on: callerLoop)]).filter(\.isShown)
             answerPage(exchange, node, readings, families)
         }
     }

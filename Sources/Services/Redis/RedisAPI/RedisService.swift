@@ -52,11 +52,11 @@ package actor RedisService: NodeService {
     }
 
     package init(_ start: ServiceStart) {
-        loop = start.group.loops[0]
+        loop = start.loopSet.loops[0]
         claim = start.respClaim
         keyEvents = KeyEventSwitch(start)
         pubsub = PubSubState(
-            settings: start.settings, loops: start.group.loops.count,
+            settings: start.settings, loops: start.loopSet.loops.count,
             account: start.earlier[CacheService.self].directory.account)
     }
 
@@ -82,7 +82,7 @@ package actor RedisService: NodeService {
     package func clusterChanged(_ view: ClusterView) {
         if case let has = view.hasMajority, has != hasMajority {
             hasMajority = has
-            for loop in cluster.node.group.loops {
+            for loop in cluster.node.loopSet.loops {
                 loop.execute { LoopRedis.of(loop).resp.adopt(hasMajority: has) }
             }
         }

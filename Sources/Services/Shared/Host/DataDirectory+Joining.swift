@@ -10,7 +10,7 @@ extension DataDirectory {
         // A new lock file would belong to root, and shut the service out.
         guard !HostFile.isMissing(lockFile), let lock = try? FileLock(path: lockFile) else { return }
         withExtendedLifetime(lock) {
-            guard let kept = readRoster(in: folder), kept.cluster != cluster else { return }
+            guard let saved = readRoster(in: folder), saved.cluster != cluster else { return }
             HostFile.rename("\(folder)/roster", to: "\(folder)/roster.foreign")
             HostFile.remove(renameMarker(in: folder))
         }
@@ -20,10 +20,10 @@ extension DataDirectory {
     /// that joins `cluster` must not start from it.
     package static func isFromElsewhere(_ folder: String, than cluster: String) -> Bool {
         // After `found`, the folder has no roster until its node starts.
-        guard let kept = readRoster(in: folder) else {
+        guard let saved = readRoster(in: folder) else {
             return HostFile.isMissing("\(folder)/roster") && HostFile.status(of: "\(folder)/roster.foreign") != nil
         }
-        return kept.cluster != cluster || kept.nodes.count == 1
+        return saved.cluster != cluster || saved.nodes.count == 1
     }
 
     /// Renames the folder, and returns its new name. Throws while a node uses it.

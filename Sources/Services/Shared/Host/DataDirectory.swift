@@ -21,7 +21,7 @@ package final class DataDirectory: Sendable {
         /// `node.json` cannot be read. It is left untouched, because the data that belongs to it may still be useful.
         case unreadable(path: String, reason: String)
         case ofAnotherNode(id: String)
-        /// See `KeptRoster.ambiguous`. `generation` is that of the stored roster.
+        /// See `SavedRoster.ambiguous`. `generation` is that of the stored roster.
         case moved(from: String, generation: Int)
         /// Fixed settings that were changed, each with its value from the first start.
         case changed([(setting: Setting, recorded: Int)])
@@ -108,24 +108,24 @@ package final class DataDirectory: Sendable {
     private var departuresFile: String { "\(folder)/departures" }
 
     /// Returns the stored roster, if it is still valid given the one in the settings, and the nodes that this one was
-    /// linked to when it stopped. `copied`: see `KeptRoster.copied`. Blocks, so call it only at startup.
-    package func keptMembers(file: Roster) throws(Fault)
-        -> (roster: Roster?, company: [RosterNode], copied: AddressChange?)
+    /// linked to when it stopped. `copied`: see `SavedRoster.copied`. Blocks, so call it only at startup.
+    package func savedMembers(file: Roster) throws(Fault)
+        -> (roster: Roster?, formerPeers: [RosterNode], copied: AddressChange?)
     {
-        guard let kept = try keptRoster() else { return (nil, [], nil) }
-        switch KeptRoster(kept, file: file, own: identity.peer.id) {
+        guard let saved = try savedRoster() else { return (nil, [], nil) }
+        switch SavedRoster(saved, file: file, own: identity.peer.id) {
         case .void: return (nil, [], nil)
         case .copied(let change): return (nil, [], change)
-        case .ambiguous(let address): throw .moved(from: address, generation: kept.generation)
+        case .ambiguous(let address): throw .moved(from: address, generation: saved.generation)
         case .valid:
             let text = try? HostFile.contents(of: departuresFile, bytesMax: RosterText.bytesMax)
-            return (kept, kept.nodes + (text.flatMap { try? RosterText.read($0) }?.nodes ?? []), nil)
+            return (saved, saved.nodes + (text.flatMap { try? RosterText.read($0) }?.nodes ?? []), nil)
         }
     }
 
     /// Returns the newest roster that this node has adopted, if any. A roster that is unreadable or has another cluster
     /// name is set aside. Blocks, so call it only at startup.
-    func keptRoster() throws(Fault) -> Roster? {
+    func savedRoster() throws(Fault) -> Roster? {
         guard HostFile.status(of: rosterFile) != nil else { return nil }
         if let text = try? HostFile.contents(of: rosterFile, bytesMax: RosterText.bytesMax),
             let roster = try? RosterText.read(text)

@@ -32,7 +32,7 @@ package struct LoopReading: Sendable {
 
     /// Reads every loop.
     package static func gather(_ node: NodeContext) async -> [LoopReading] {
-        await node.group.gather { LoopReading(of: $0) }
+        await node.loopSet.gather { LoopReading(of: $0) }
     }
 }
 

@@ -9,7 +9,7 @@ package final class NodeContext: Sendable {
     /// The settings at startup. `live` has those that may have changed since.
     package let settings: NodeSettings
     package let identity: NodeIdentity
-    package let group: LoopGroup
+    package let loopSet: LoopSet
     package let services: NodeServices
     package let api: API
     /// All loops share one table, so rate limits apply to the whole node. `LoopAccess` has the current table.
@@ -34,11 +34,11 @@ package final class NodeContext: Sendable {
     private let draining = Atomic<Bool>(false)
 
     package init(
-        settings: NodeSettings, identity: NodeIdentity, group: LoopGroup, services: NodeServices, api: API,
+        settings: NodeSettings, identity: NodeIdentity, loopSet: LoopSet, services: NodeServices, api: API,
         descriptors: DescriptorShares, httpAddress: String, respAddress: String, tokens: [TokenEntry]? = nil
     ) {
         self.settings = settings
-        self.group = group
+        self.loopSet = loopSet
         self.services = services
         self.api = api
         live = LiveSettings(settings)

@@ -138,7 +138,7 @@ package enum BreakerPosition: String, Sendable {
 package struct ServiceStart: Sendable {
     package let settings: NodeSettings
     package let identity: NodeIdentity
-    package let group: LoopGroup
+    package let loopSet: LoopSet
     /// The node's data folder, or nil if nothing is stored on disk (`tribe dev`).
     package let dataDirectory: DataDirectory?
     /// The port of the Redis protocol.
@@ -148,12 +148,12 @@ package struct ServiceStart: Sendable {
     package var earlier = NodeServices()
 
     package init(
-        settings: NodeSettings, identity: NodeIdentity, group: LoopGroup, dataDirectory: DataDirectory?,
+        settings: NodeSettings, identity: NodeIdentity, loopSet: LoopSet, dataDirectory: DataDirectory?,
         respClaim: PortClaim, logger: Logger
     ) {
         self.settings = settings
         self.identity = identity
-        self.group = group
+        self.loopSet = loopSet
         self.dataDirectory = dataDirectory
         self.respClaim = respClaim
         self.logger = logger

@@ -8,7 +8,7 @@ extension NodeContext {
     /// A removed token is revoked at once, so even a loop that still has the old table refuses it. A changed token is
     /// revoked only when every loop has its new entry, so that its holder is never locked out.
     package func publish(_ entries: [TokenEntry]?, completion: @escaping @Sendable (_ gone: [String]) -> Void) {
-        let first = group.loops[0]
+        let first = loopSet.loops[0]
         first.executeHereOrThere { [self] in
             let access = LoopParts.of(first).access
             let former = access.tokens
@@ -29,8 +29,8 @@ extension NodeContext {
 
             let names = gone.map(\.name)
             let superseded = changed
-            first.run { [group] in
-                _ = await group.gather { LoopParts.of($0).adopt(table) }
+            first.run { [loopSet] in
+                _ = await loopSet.gather { LoopParts.of($0).adopt(table) }
                 for token in superseded { token.revoke() }
                 completion(names)
             }

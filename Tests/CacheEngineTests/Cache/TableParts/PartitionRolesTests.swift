@@ -1,5 +1,6 @@
 import Cluster
 import Reactor
+import TestSupport
 import Testing
 
 @testable import CacheEngine

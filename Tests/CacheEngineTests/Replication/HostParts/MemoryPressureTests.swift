@@ -1,6 +1,7 @@
 import Cluster
 import Reactor
 import Replication
+import TestSupport
 import Testing
 
 @testable import CacheEngine

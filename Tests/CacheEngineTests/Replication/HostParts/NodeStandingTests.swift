@@ -1,5 +1,6 @@
 import Cluster
 import Replication
+import TestSupport
 import Testing
 
 @testable import CacheEngine

@@ -15,29 +15,29 @@ final class NodeReplication: ReplicatedPartitions, @unchecked Sendable {
     private let own: CopyID
     private let hub: ReplicationHub
     private let port: ForwardPort
-    private let kept: SnapshotKeeper.Kept
+    private let loaded: SnapshotKeeper.Loaded
     /// One host per loop, in loop order. All are added before `start`.
     private var hosts: [ReplicaHost] = []
 
     /// Call on the first loop. Messages to peers go through `cluster`.
-    init(_ node: NodeContext, _ cluster: NodeCluster, _ kept: SnapshotKeeper.Kept) {
-        self.kept = kept
+    init(_ node: NodeContext, _ cluster: NodeCluster, _ loaded: SnapshotKeeper.Loaded) {
+        self.loaded = loaded
         self.node = node
         own = CopyID(node: node.identity.peer.id, boot: node.identity.boot)
-        hub = ReplicationHub(loop: node.group.loops[0], own: own, tags: node.cache) { [unowned cluster] in
+        hub = ReplicationHub(loop: node.loopSet.loops[0], own: own, tags: node.cache) { [unowned cluster] in
             cluster.send($0)
         }
-        port = ForwardPort(group: node.group) { [unowned cluster] in cluster.send($0) }
+        port = ForwardPort(loopSet: node.loopSet) { [unowned cluster] in cluster.send($0) }
     }
 
     /// Creates a loop's replica host and request coordinator. Call on each loop in turn, before any of them serves.
     func connect(_ loop: EventLoop) -> (ReplicaHost, Coordinator) {
         let shard = node.cache.shards[loop.index].lendKeyspace()
         var settings = ReplicationSettings()
-        settings.isAfterCleanStop = kept.isOfCleanStop
+        settings.isAfterCleanStop = loaded.isOfCleanStop
         let host = ReplicaHost(
-            loop: loop, loopCount: node.group.loops.count, shard: shard, own: own, transport: hub,
-            settings: settings, savedStates: kept.savedStates)
+            loop: loop, loopCount: node.loopSet.loops.count, shard: shard, own: own, transport: hub,
+            settings: settings, savedStates: loaded.savedStates)
         hosts.append(host)
         shard.guardClock { [unowned host] in host.trustsClock }
         return (host, Coordinator(loop: loop, node: node, replicas: host, port: port))

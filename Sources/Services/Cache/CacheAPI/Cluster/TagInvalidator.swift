@@ -39,7 +39,7 @@ final class TagInvalidator: @unchecked Sendable {
     /// How often a waiting round checks whether the node trusts its clock again.
     private static let trustInterval = Interval.milliseconds(20)
 
-    private var loop: EventLoop { node.group.loops[0] }
+    private var loop: EventLoop { node.loopSet.loops[0] }
 
     /// `others` returns the other members that may hold entries.
     init(_ node: NodeContext, others: @escaping () -> [NodeID], ask: @escaping Asker) {
@@ -137,13 +137,14 @@ extension NodeContext {
     /// - Parameter expiry: when the asking node gives up, in milliseconds since 1970. After that, a loop only reads its
     ///   clock. Otherwise a node that resumes from a pause would void values that were stored after the invalidation.
     func readClocks(voiding tags: [UInt64], until expiry: UInt64) async -> UInt64 {
-        await group.gather { [cache] in await cache.shards[$0.index].readClock(voiding: tags, until: expiry) }.max()
+        await loopSet.gather { [cache] in await cache.shards[$0.index].readClock(voiding: tags, until: expiry) }.max()
             ?? 0
     }
 
     /// Applies the invalidation, and returns once it is in force on every loop.
     func invalidate(_ question: TagQuestion) async {
-        _ = await group.gather { [cache, excerpt = question.excerpt] in await cache.shards[$0.index].mergeTags(excerpt)
+        _ = await loopSet.gather { [cache, excerpt = question.excerpt] in
+            await cache.shards[$0.index].mergeTags(excerpt)
         }
     }
 }

@@ -35,7 +35,7 @@ package final class Coordinator: @unchecked Sendable {
         keyspace = shard.lendKeyspace()
         var random = SystemRandom()
         forwarder = Forwarder(
-            loop: loop.index, of: node.group.loops.count,
+            loop: loop.index, of: node.loopSet.loops.count,
             firstID: WriteID(high: random.next(), low: random.next() >> 17))
         forwarder.connect(host: self, replicas: replicas)
     }

@@ -7,7 +7,7 @@ import Replication
 final class ForwardPort: @unchecked Sendable {
     // Used on the first loop only, except for `send` and `isCongested`.
 
-    private let group: LoopGroup
+    private let loopSet: LoopSet
     private let write: ([PeerMessage]) -> Void
     private var late = LateAnswers()
     /// The peers with a large backlog of unsent answers. This is a copy of `late.crowded` that any loop can read.
@@ -15,12 +15,12 @@ final class ForwardPort: @unchecked Sendable {
     private var timer: LoopTimer?
 
     /// `write` sends frames to peers. It must call `handleUnsent` for each frame that it cannot send.
-    init(group: LoopGroup, write: @escaping ([PeerMessage]) -> Void) {
-        self.group = group
+    init(loopSet: LoopSet, write: @escaping ([PeerMessage]) -> Void) {
+        self.loopSet = loopSet
         self.write = write
     }
 
-    private var first: EventLoop { group.loops[0] }
+    private var first: EventLoop { loopSet.loops[0] }
 
     /// Whether the peer sends requests faster than it reads the answers. Safe to call on any loop.
     func isCongested(_ peer: NodeID) -> Bool { crowded.withLock { $0.contains(peer) } }
@@ -37,8 +37,8 @@ final class ForwardPort: @unchecked Sendable {
         first.assertInLoop()
         late.recordContact(peer)
         let messages = try ForwardCodec.decode(payload.span)
-        let count = group.loops.count
-        for loop in group.loops {
+        let count = loopSet.loops.count
+        for loop in loopSet.loops {
             let own = count == 1 ? messages : messages.filter { $0.loop(of: count) == loop.index }
             guard !own.isEmpty else { continue }
             loop.executeHereOrThere { Self.forwarder(of: loop).handleMessages(own, in: payload.span, from: peer) }
@@ -52,7 +52,7 @@ final class ForwardPort: @unchecked Sendable {
     func handleUnsent(_ payload: [UInt8], to peer: NodeID) {
         first.assertInLoop()
         guard let messages = try? ForwardCodec.decode(payload.span) else { return }
-        var byLoop = [[ForwardNumber]](repeating: [], count: group.loops.count)
+        var byLoop = [[ForwardNumber]](repeating: [], count: loopSet.loops.count)
         for message in messages {
             if case .request = message.body {
                 byLoop[message.number.loop].append(message.number)
@@ -64,7 +64,7 @@ final class ForwardPort: @unchecked Sendable {
             publishCrowdedPeers()
             sendAgainSoon()
         }
-        for (loop, numbers) in zip(group.loops, byLoop) where !numbers.isEmpty {
+        for (loop, numbers) in zip(loopSet.loops, byLoop) where !numbers.isEmpty {
             loop.executeHereOrThere { Self.forwarder(of: loop).handleUnsent(numbers, to: peer) }
         }
     }
@@ -90,13 +90,13 @@ final class ForwardPort: @unchecked Sendable {
     func handleLinkLost(_ peer: NodeID) {
         late.handleLinkLost(peer)
         publishCrowdedPeers()
-        for loop in group.loops {
+        for loop in loopSet.loops {
             loop.executeHereOrThere { Self.forwarder(of: loop).handleLinkLost(peer) }
         }
     }
 
     func handleReconnect(_ peer: NodeID) {
-        for loop in group.loops {
+        for loop in loopSet.loops {
             loop.executeHereOrThere { Self.forwarder(of: loop).handleReconnect(peer) }
         }
     }

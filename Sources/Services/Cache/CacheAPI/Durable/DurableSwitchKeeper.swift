@@ -94,7 +94,7 @@ final class DurableSwitchKeeper {
             if live.hasServedVolatileDatabases {
                 core.quietAt = now + max(live.requestTime, Self.interval) + Self.interval
             }
-            for loop in cluster.node.group.loops {
+            for loop in cluster.node.loopSet.loops {
                 loop.execute { for part in LoopParts.of(loop).services { part.databasesSwitched() } }
             }
         }

@@ -81,8 +81,8 @@ extension CacheBatch {
         _ allowance: BatchAllowance, time: Interval, completion: @escaping @Sendable ([Rendered]) -> Void
     ) {
         let node = service.node
-        let home = service.loop
-        let owner = node.group.loops[node.cache.loopIndex(of: partition)]
+        let callerLoop = service.loop
+        let owner = node.loopSet.loops[node.cache.loopIndex(of: partition)]
         owner.executeHereOrThere {
             let coordinator = LoopCache.of(owner).coordinator
             let work = BatchWork(share.map(\.operation), requestID: requestID)
@@ -90,7 +90,7 @@ extension CacheBatch {
             coordinator.submit(partition, isRead: isRead, usesLease: isRead, time: time, work) { ending in
                 let results = results(of: share.count, ending, requestID, allowance)
                 let rendered = zip(share, results).map { Rendered(number: $0.number, json: $1) }
-                home.executeHereOrThere { completion(rendered) }
+                callerLoop.executeHereOrThere { completion(rendered) }
             }
         }
     }

@@ -28,7 +28,7 @@ extension CacheHandlers {
 
     private static func sweep(_ sweep: PartitionSweep, _ service: APIService, _ exchange: HTTPExchange) {
         exchange.perform { [node = service.node] in
-            try await sweep.run(node, home: exchange.loop)
+            try await sweep.run(node, callerLoop: exchange.loop)
             exchange.respond(pending: [])
         }
     }
@@ -44,15 +44,15 @@ extension CacheHandlers {
 extension APIService {
     /// Voids all entries with this tag on every node.
     fileprivate func invalidate(_ tag: [UInt8], _ exchange: HTTPExchange) {
-        let home = loop
+        let callerLoop = loop
         let id = TagStamps.id(of: tag.span, seed: node.cache.seed)
         let time = max(requestTime(of: exchange.head) ?? node.live.requestTime, Forwarder.Limits.timeMin)
         CacheService.of(node).tell { service in
             let isTaken = service.tags.invalidate(id, time: time) { outcome in
-                home.executeHereOrThere { exchange.respond(outcome) }
+                callerLoop.executeHereOrThere { exchange.respond(outcome) }
             }
             guard !isTaken else { return }
-            home.executeHereOrThere {
+            callerLoop.executeHereOrThere {
                 guard exchange.isAnswerable else { return }
                 exchange.respond(.overloaded, "Too many tags are being invalidated.")
             }

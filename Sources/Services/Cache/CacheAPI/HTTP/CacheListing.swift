@@ -31,7 +31,7 @@ enum CacheListing {
         filter.permitted = service.boundToken(of: exchange)?.keys
         filter.wantsFacts = true
         exchange.perform { [filter, position, node = service.node, limit = query.limit] in
-            var walk = ClusterWalk(node, home: exchange.loop, from: position)
+            var walk = ClusterWalk(node, callerLoop: exchange.loop, from: position)
             var items = [WalkRow]()
             while walk.position != nil, items.count < limit, walk.stepCount < stepsMax, exchange.isAnswerable {
                 items += try await walk.step(filter, WalkLimits(rows: limit - items.count)).rows

@@ -38,7 +38,7 @@ enum HotKeyReport {
     }
 
     private static func own(_ node: NodeContext, prefix: [UInt8]) async -> [HotKeys.Item] {
-        await node.group.gather { await node.cache.shards[$0.index].hotKeys }.joined().filter {
+        await node.loopSet.gather { await node.cache.shards[$0.index].hotKeys }.joined().filter {
             $0.key.starts(with: prefix)
         }
     }

@@ -63,7 +63,7 @@ extension LoopCache {
         let head = exchange.head
         let time = (api.requestTime(of: head) ?? node.live.requestTime) + (query?.wait ?? .zero)
         let acks = action == .put ? acks(of: head) : nil
-        let owner = node.group.loops[cache.loopIndex(of: partition)]
+        let owner = node.loopSet.loops[cache.loopIndex(of: partition)]
         let isPlainGet = action == .get && query == nil
         let request = PrimaryRequest(
             partition: partition, action: action, isRead: isRead, isLocal: query?.isLocal ?? false, acks: acks,

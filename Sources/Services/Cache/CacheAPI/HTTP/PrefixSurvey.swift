@@ -25,7 +25,7 @@ enum PrefixSurvey {
         filter.permitted = service.boundToken(of: exchange)?.keys
         filter.wantsFacts = true
         exchange.perform { [filter, node = service.node] in
-            var walk = ClusterWalk(node, home: exchange.loop, in: database)
+            var walk = ClusterWalk(node, callerLoop: exchange.loop, in: database)
             var groups = PrefixGroups(behind: prefix)
             var bytes = 0
             while walk.position != nil, groups.count < keysMax, walk.stepCount < stepsMax, exchange.isAnswerable {

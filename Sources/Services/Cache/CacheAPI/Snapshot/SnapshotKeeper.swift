@@ -22,7 +22,7 @@ final class SnapshotKeeper: @unchecked Sendable {
     private var isFilled = false
     private(set) var statistics = SnapshotStatistics()
 
-    private var loop: EventLoop { node.group.loops[0] }
+    private var loop: EventLoop { node.loopSet.loops[0] }
 
     /// Call on the first loop. With `isDue`, the first snapshot is written at once.
     init(_ node: NodeContext, _ dataDirectory: DataDirectory, isDue: Bool, logger: Logger) {
@@ -97,9 +97,10 @@ final class SnapshotKeeper: @unchecked Sendable {
             seed: node.settings.placementSeed, boot: node.identity.boot, time: loop.now.milliseconds, isLast: isLast,
             hasStructures: node.cache.account.hasHeldStructures)
         statistics.runningSince = header.time
-        let group = node.group
+        let loopSet = node.loopSet
         run = SnapshotRun(path, header, of: node.cache, on: loop) { partition in
-            LoopCache.of(group.loops[Int(partition.rawValue) % group.loops.count]).replicas.savedState(of: partition)
+            LoopCache.of(loopSet.loops[Int(partition.rawValue) % loopSet.loops.count]).replicas.savedState(
+                of: partition)
         } completion: { [self] outcome in
             run = nil
             statistics.runningSince = nil
@@ -148,7 +149,7 @@ package struct SnapshotStatistics: Sendable {
 
 extension SnapshotKeeper {
     /// The state restored at startup.
-    struct Kept {
+    struct Loaded {
         var savedStates: [PartitionID: SavedReplicaState] = [:]
         var isDamaged = false
         var isOfCleanStop = false
@@ -160,19 +161,19 @@ extension SnapshotKeeper {
     /// This call blocks, so never make it on a loop.
     static func load(
         _ settings: NodeSettings, _ dataDirectory: DataDirectory?, into cache: CacheDirectory, _ logger: Logger
-    ) -> Kept {
+    ) -> Loaded {
         guard let dataDirectory else {
             if settings.snapshotInterval != nil {
                 logger.warning("cache.snapshot.every is set, but without a dataDir nothing is saved")
             }
-            return Kept()
+            return Loaded()
         }
         let path = dataDirectory.snapshotFile
         DraftFile.removeLeftover(of: path)
-        guard HostFile.status(of: path) != nil else { return Kept() }
+        guard HostFile.status(of: path) != nil else { return Loaded() }
         guard settings.snapshotInterval != nil else {
             setAside(path, "unused", logger)
-            return Kept()
+            return Loaded()
         }
         do {
             let began = EventLoop.nanoseconds
@@ -180,20 +181,20 @@ extension SnapshotKeeper {
                 SnapshotScanner(of: path), into: cache, formerBoot: dataDirectory.formerBoot)
             log(loading, milliseconds: (EventLoop.nanoseconds - began) / 1_000_000, logger)
             if !loading.isWhole { setAside(path, "damaged", logger) }
-            return Kept(
+            return Loaded(
                 savedStates: loading.savedStates, isDamaged: !loading.isWhole, isOfCleanStop: loading.isOfCleanStop,
                 loss: loss(in: loading))
         } catch SnapshotLoading.Fault.ofAnotherCluster {
             setAside(path, "foreign", logger)
             // Don't report a loss: this is normal when a newly installed node is given its cluster's name.
-            return Kept()
+            return Loaded()
         } catch SnapshotLoading.Fault.ofLaterVersion {
             setAside(path, "later", logger)
         } catch {
             logger.warning("the snapshot of the cache cannot be read", metadata: ["reason": "\(error)"])
             setAside(path, "damaged", logger)
         }
-        return Kept(loss: Finding(.snapshotUnusable))
+        return Loaded(loss: Finding(.snapshotUnusable))
     }
 
     private static func loss(in loading: SnapshotLoading) -> Finding? {

@@ -148,7 +148,7 @@ extension NodeContext {
     fileprivate func ask(
         _ works: [WalkWork], attempts: Int = 3, completion: @escaping (Result<[WalkAnswer], Problem>) -> Void
     ) {
-        let first = group.loops[0]
+        let first = loopSet.loops[0]
         let box = LoopBound(completion, on: first)
         first.run { [self] in
             do throws(WalkFault) {

@@ -24,14 +24,16 @@ package struct ClusterWalk: EntryWalk {
     ///   - isReserved: the walk is part of a transaction that has locked all partitions; see
     ///     `NodeContext.askPrimaries`.
     package init(
-        _ node: NodeContext, home: EventLoop, in database: DatabaseID = .zero, from position: KeyspacePosition = .start,
+        _ node: NodeContext, callerLoop: EventLoop, in database: DatabaseID = .zero,
+        from position: KeyspacePosition = .start,
         isOrdered: Bool = true, isReserved: Bool = false
     ) {
         self.node = node
         self.isReserved = isReserved
         self.database = database
         plan = WalkPlan(
-            from: position.cursor, in: database, isOrdered: isOrdered, entries: node.entriesAbout(asSeenFrom: home))
+            from: position.cursor, in: database, isOrdered: isOrdered,
+            entries: node.entriesAbout(asSeenFrom: callerLoop))
     }
 
     package var position: KeyspacePosition? { plan.position.map { KeyspacePosition(loop: 0, cursor: $0) } }

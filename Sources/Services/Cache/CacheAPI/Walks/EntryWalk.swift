@@ -4,7 +4,7 @@ package import Replication
 package import Web
 
 /// A scan of all entries, in steps. `KeyspaceWalk` covers this node's loops, and `ClusterWalk` the whole cluster. Use a
-/// walk on the home loop, which is the loop of the client's connection.
+/// walk on the caller's loop, which is the loop of the client's connection.
 package protocol EntryWalk: Sendable {
     /// Where the next step begins, or nil once the walk is done.
     var position: KeyspacePosition? { get }

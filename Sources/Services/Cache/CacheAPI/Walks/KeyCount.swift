@@ -10,7 +10,7 @@ struct KeyCount: Sendable {
 
     /// Asks each loop of this node.
     static func of(_ database: DatabaseID, _ node: NodeContext) async -> [KeyCount] {
-        await node.group.gather { of(database, node.cache, on: $0) }
+        await node.loopSet.gather { of(database, node.cache, on: $0) }
     }
 
     private static func of(_ database: DatabaseID, _ cache: CacheDirectory, on loop: EventLoop) -> KeyCount {
@@ -56,14 +56,14 @@ struct KeyCount: Sendable {
 extension NodeContext {
     /// The sum of `countEntries`. A calm cluster asks each loop once. Only while a primary changes does each partition
     /// get a request of its own.
-    package func totalEntries(of database: DatabaseID, home: EventLoop) async throws(WalkFault) -> Int {
-        let parts = LoopParts.of(home)
-        if !database.hasOnePartition, LoopCache.of(home).coordinator.needsForwarder(database),
+    package func totalEntries(of database: DatabaseID, callerLoop: EventLoop) async throws(WalkFault) -> Int {
+        let parts = LoopParts.of(callerLoop)
+        if !database.hasOnePartition, LoopCache.of(callerLoop).coordinator.needsForwarder(database),
             !parts.cluster.view.snapshot.members.contains(where: { $0.state == .suspect })
         {
             let others = await askMembers(.keyCount, [database.number], read: KeyCount.read).answers.map(\.answer)
             if let total = KeyCount.total(of: others + (await KeyCount.of(database, self))) { return total }
         }
-        return try await countEntries(of: database, home: home).reduce(0, +)
+        return try await countEntries(of: database, callerLoop: callerLoop).reduce(0, +)
     }
 }

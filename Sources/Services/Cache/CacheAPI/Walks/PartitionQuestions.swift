@@ -12,7 +12,7 @@ extension NodeContext {
         let cache = cache
         let time = live.requestTime
         let byLoop = Dictionary(grouping: works.indices) { cache.loopIndex(of: works[$0].partition) }
-        let results = await group.gather { loop in
+        let results = await loopSet.gather { loop in
             // Avoid a task per partition: there may be a thousand, and requests made in one turn share frames.
             await awaitCallback { done in
                 let share = byLoop[loop.index] ?? []

@@ -14,10 +14,11 @@ package enum PartitionSweep: Sendable {
     /// Roughly how many entries one step examines or removes, summed over all the partitions that it asks.
     private static let stepEntries = 4_096
 
-    /// Runs the sweep. Call from a task on the loop `home`. If it throws, the entries not yet removed stay in place.
-    package func run(_ node: NodeContext, home: EventLoop) async throws(WalkFault) {
+    /// Runs the sweep. Call from a task on the loop `callerLoop`. If it throws, the entries not yet removed stay in
+    /// place.
+    package func run(_ node: NodeContext, callerLoop: EventLoop) async throws(WalkFault) {
         let database = if case .database(let database) = self { database } else { DatabaseID.zero }
-        var plan = WalkPlan(in: database, isOrdered: false, entries: node.entriesAbout(asSeenFrom: home))
+        var plan = WalkPlan(in: database, isOrdered: false, entries: node.entriesAbout(asSeenFrom: callerLoop))
         while plan.position != nil {
             let works = plan.step(wanted: Self.stepEntries).map { cursor in
                 WalkWork(

@@ -12,18 +12,18 @@ package struct CacheDirectory: Sendable {
 
     /// Creates one shard per loop, all sharing a budget of `memory` bytes. Throws if address space cannot be reserved.
     package init(
-        group: LoopGroup, memory: Int, seed: PlacementSeed, node: UInt16, policy: CacheTable.Policy = .evict,
+        loopSet: LoopSet, memory: Int, seed: PlacementSeed, node: UInt16, policy: CacheTable.Policy = .evict,
         valueMax: Int = 64 << 20
     ) throws(CacheFault) {
         var random = SystemRandom()
         let secret = HashSecret(using: &random)
-        account = MemoryAccount(budget: memory, shards: group.loops.count, valueMax: valueMax)
+        account = MemoryAccount(budget: memory, shards: loopSet.loops.count, valueMax: valueMax)
         self.seed = seed
         memoryMax = max(memory, MemoryLimits.budgetMax(within: Self.reservation(memory: memory)))
         var shards: [CacheShard] = []
-        for loop in group.loops {
+        for loop in loopSet.loops {
             let settings = CacheTable.Settings(
-                loop: loop.index, loopCount: group.loops.count, seed: seed.rawValue, secret: secret,
+                loop: loop.index, loopCount: loopSet.loops.count, seed: seed.rawValue, secret: secret,
                 reservation: Self.reservation(memory: memory), policy: policy)
             let table = try CacheTable(settings, account: account)
             shards.append(

@@ -68,16 +68,16 @@ extension CacheTable {
     /// requeued instead, and the search gives up after `units` of those.
     private mutating func evict(units: Int, now: UInt64) -> Int {
         guard queues.evictableCount > roles.foreignCount else { return 0 }
-        var kept = 0
+        var requeued = 0
         var foreign = 0
         while foreign < units {
-            switch evictNext(now: now, mustGo: kept + 1 >= Self.visitsMax) {
-            case .gone: return kept + foreign + 1
-            case .kept: kept += 1
+            switch evictNext(now: now, mustGo: requeued + 1 >= Self.visitsMax) {
+            case .gone: return requeued + foreign + 1
+            case .requeued: requeued += 1
             case .foreign: foreign += 1
             }
         }
-        return kept + foreign
+        return requeued + foreign
     }
 
     /// Evicts a hundredth of the entries in the partitions `followed`, on behalf of a follower that is short of memory
@@ -103,7 +103,7 @@ extension CacheTable {
 
     private enum Verdict {
         case gone
-        case kept
+        case requeued
         /// The entry was skipped, because its partition has another primary or was not selected for this eviction.
         case foreign
     }
@@ -133,7 +133,7 @@ extension CacheTable {
         if !mustGo, frequency >= (isSmall ? EvictionQueues.promotionFrequency : 1) {
             record.flags.frequency = isSmall ? 0 : frequency - 1
             requeue(ref, isMain: true)
-            return .kept
+            return .requeued
         }
         if isSmall {
             leaveGhost(of: key)

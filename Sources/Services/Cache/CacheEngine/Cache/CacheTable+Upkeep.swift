@@ -9,7 +9,7 @@ extension CacheTable {
     /// Upkeep compacts pages when more than an eighth of their space is free.
     private static let slackFraction = 8
     /// Compaction lets a size class keep some free space: this many 64ths of the space in its non-full pages.
-    private static let slackKept = 4
+    private static let slackAllowed = 4
 
     /// Removes entries past all their deadlines, resuming where the last call stopped and visiting at most `visits`
     /// slots and partitions. Returns the number removed; a high number suggests that more will follow soon.
@@ -133,7 +133,7 @@ extension CacheTable {
             return true
         }
         guard arena.freeBytes * Self.slackFraction > arena.pageCount * CacheArena.pageBytes,
-            let sizeClass = arena.roomiestClass(slack: Self.slackKept)
+            let sizeClass = arena.roomiestClass(slack: Self.slackAllowed)
         else { return false }
         _ = beginEvacuation(of: sizeClass, units: Self.upkeepEvacuations)
         return true

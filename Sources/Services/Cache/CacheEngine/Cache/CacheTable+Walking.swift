@@ -9,7 +9,7 @@ extension CacheTable {
     ///
     /// Entries are ordered by a hash that is the same on all nodes, so any node with a copy can continue the walk.
     ///
-    /// - Parameter allowStale: also show values that are kept as stale. A walk that deletes or saves needs those.
+    /// - Parameter allowStale: also show values that are stale. A walk that deletes or saves needs those.
     package mutating func walk<Tags: TagLookup & ~Copyable>(
         _ partition: PartitionID, from hash: UInt32, limits: ScanLimits, allowStale: Bool = false, now: UInt64,
         tags: borrowing Tags, _ show: (borrowing CacheEntry, UInt32) -> Bool

@@ -88,8 +88,8 @@ struct PartitionIndex: ~Copyable {
     private mutating func shrink() {
         guard count > Self.harmlessRun else { return resize() }
         guard count.isMultiple(of: SlotTable.window) else { return }
-        let homes = table.countAtPeakLoad() * 8 / 7
-        if homes * 5 < table.capacity * 3 { resize(homesMin: homes) }
+        let capacity = table.countAtPeakLoad() * 8 / 7
+        if capacity * 5 < table.capacity * 3 { resize(slotsMin: capacity) }
     }
 
     /// Records that the entry at `ref` has moved to `newRef`.
@@ -111,14 +111,14 @@ struct PartitionIndex: ~Copyable {
     mutating func reserve(_ total: Int) {
         move(visits: .max)
         guard count > 0, total * 8 > table.capacity * 7 else { return }
-        resize(homesMin: (total * 10 / 7 + 7) / 8 * 8)
+        resize(slotsMin: (total * 10 / 7 + 7) / 8 * 8)
     }
 
     /// Begins to move everything to a table whose load will be 0.7 at most.
-    private mutating func resize(homesMin: Int = capacityMin) {
-        let homes = max(homesMin, (count * 10 / 7 + 7) / 8 * 8)
+    private mutating func resize(slotsMin: Int = capacityMin) {
+        let capacity = max(slotsMin, (count * 10 / 7 + 7) / 8 * 8)
         swap(&old, &table)
-        table = SlotTable(capacity: homes)
+        table = SlotTable(capacity: capacity)
         front = 0
         oldStart = 0
     }
@@ -185,7 +185,7 @@ struct PartitionIndex: ~Copyable {
     /// `visits` slots, but never between two refs with the same hash. Returns the first hash that it did not reach.
     func collect(from start: UInt64, into refs: inout [UInt32], entriesMax: Int, visits: inout Int) -> UInt64 {
         if start < front, table.capacity > 0 {
-            let last = isMoving ? table.home(of: UInt32(front - 1)) : table.capacity - 1
+            let last = isMoving ? table.idealSlot(of: UInt32(front - 1)) : table.capacity - 1
             let next = table.collect(from: start, to: last, into: &refs, entriesMax: entriesMax, visits: &visits)
             guard next == Self.hashEnd else { return next }
         }

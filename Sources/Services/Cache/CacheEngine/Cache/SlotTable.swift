@@ -1,18 +1,18 @@
 /// One open-addressed table of (hash, ref) slots, kept in the order of their hashes.
 ///
-/// A slot is one word: the hash in the upper 32 bits and the ref in the lower 32. Zero means empty. A hash's home slot
-/// is proportional to it (`hash x capacity / 2^32`), so homes ascend with hashes at any capacity. Linear probing keeps
-/// each run sorted too, which makes the whole table one ascending sequence with gaps. As a result:
+/// A slot is one word: the hash in the upper 32 bits and the ref in the lower 32. Zero means empty. A hash's ideal slot
+/// is proportional to it (`hash x capacity / 2^32`), so ideal slots ascend with hashes at any capacity. Linear probing
+/// keeps each run sorted too, which makes the whole table one ascending sequence with gaps. As a result:
 ///
 /// - a search ends at the first larger hash, so a miss costs no more than a hit, even at a load of 0.875;
 /// - a scan is a walk, its cursor is a hash, and equal hashes are neighbours;
 /// - growing is a sequential copy: the moved part is everything below one hash.
 ///
-/// There is no wrap-around. Extra slots after the last home slot, the *tail*, take the overflow. The word after the
-/// tail is always empty, which ends every walk. At a load of 0.875, the chance that an entry is d slots from its home
-/// falls off like e^(-0.27 d) (the queue of an M/D/1 server). So the 128-slot tail of a large table overflows about
-/// once in 10^15 tables, and the 10-slot tail of a small table now and then. `insert` reports the overflow, and the
-/// caller rebuilds the table.
+/// There is no wrap-around. Extra slots after the last ideal slot, the *tail*, take the overflow. The word after the
+/// tail is always empty, which ends every walk. At a load of 0.875, the chance that an entry is d slots from its ideal
+/// slot falls off like e^(-0.27 d) (the queue of an M/D/1 server). So the 128-slot tail of a large table overflows
+/// about once in 10^15 tables, and the 10-slot tail of a small table now and then. `insert` reports the overflow, and
+/// the caller rebuilds the table.
 struct SlotTable: ~Copyable {
     private static let tailMax = 128
     private static let tailMin = 8
@@ -23,9 +23,9 @@ struct SlotTable: ~Copyable {
     static let window = 256
     private static let samples = 16
 
-    /// The number of home slots. Zero if no table is allocated.
+    /// The number of ideal slots. Zero if no table is allocated.
     let capacity: Int
-    /// The storage: `capacity` home slots, then the overflow tail, then one word that is always empty.
+    /// The storage: `capacity` ideal slots, then the overflow tail, then one word that is always empty.
     private(set) var words: ZeroedWords
 
     init(capacity: Int, tail: Int? = nil) {
@@ -35,7 +35,7 @@ struct SlotTable: ~Copyable {
         words = ZeroedWords(count: capacity == 0 ? 0 : capacity + tail + 1)
     }
 
-    /// The number of overflow slots after the last home slot.
+    /// The number of overflow slots after the last ideal slot.
     var tail: Int { end - capacity }
 
     var bytes: Int { words.bytes }
@@ -44,21 +44,21 @@ struct SlotTable: ~Copyable {
     var end: Int { max(words.count - 1, 0) }
 
     @inline(__always)
-    func home(of hash: UInt32) -> Int {
+    func idealSlot(of hash: UInt32) -> Int {
         Int(truncatingIfNeeded: (UInt64(hash) &* UInt64(truncatingIfNeeded: capacity)) >> 32)
     }
 
-    /// The smallest hash whose home is at or after `index`, or 2^32 if there is none.
+    /// The smallest hash whose ideal slot is at or after `index`, or 2^32 if there is none.
     func firstHash(at index: Int) -> UInt64 {
         guard index < capacity else { return 1 << 32 }
         return ((UInt64(index) << 32) + UInt64(capacity) - 1) / UInt64(capacity)
     }
 
     /// Returns the index at which `hash` is stored, or at which it would be inserted. The search begins at the hash's
-    /// home slot or at `start`, whichever is later, and skips the slots with smaller hashes.
+    /// ideal slot or at `start`, whichever is later, and skips the slots with smaller hashes.
     @inline(__always)
     func lowerBound(_ hash: UInt32, from start: Int = 0) -> Int {
-        var index = max(home(of: hash), start)
+        var index = max(idealSlot(of: hash), start)
         while words[index] != 0, words[index].slotHash < hash {
             index += 1
             if index & (Self.window - 1) == 0 { return bisect(for: hash, from: index) }
@@ -147,7 +147,7 @@ struct SlotTable: ~Copyable {
     /// Empties a slot and shifts the displaced slots after it back (Knuth, volume 3, 6.4, algorithm R).
     mutating func remove(at index: Int) {
         var gap = index
-        while words[gap + 1] != 0, home(of: words[gap + 1].slotHash) <= gap {
+        while words[gap + 1] != 0, idealSlot(of: words[gap + 1].slotHash) <= gap {
             words[gap] = words[gap + 1]
             gap += 1
         }

@@ -153,14 +153,14 @@ extension TagSegment {
 // MARK: - The index
 
 extension TagSegment {
-    private func home(_ tag: UInt64) -> Int {
+    private func idealSlot(_ tag: UInt64) -> Int {
         Int(truncatingIfNeeded: scatter(tag)) & (slots.count - 1)
     }
 
     private func slot(of tag: UInt64) -> Int? {
         guard !slots.isEmpty else { return nil }
         let wanted = TagSlot(0, scatter(tag))
-        var slot = home(tag)
+        var slot = idealSlot(tag)
         while !slots[slot].isFree {
             if slots[slot].hasFingerprint(of: wanted), heap[slots[slot].heapIndex].tag == tag { return slot }
             slot = (slot + 1) & (slots.count - 1)
@@ -172,7 +172,7 @@ extension TagSegment {
     /// Two slots may then briefly point to the same position, but never to the position of an entry that has yet to
     /// move.
     private func slot(ofHeapIndex heapIndex: Int, tag: UInt64) -> Int {
-        var slot = home(tag)
+        var slot = idealSlot(tag)
         while slots[slot].heapIndex != heapIndex {
             precondition(!slots[slot].isFree, "index \(heapIndex) of a heap has no slot")
             slot = (slot + 1) & (slots.count - 1)
@@ -181,22 +181,22 @@ extension TagSegment {
     }
 
     private func freeSlot(for tag: UInt64) -> Int {
-        var slot = home(tag)
+        var slot = idealSlot(tag)
         while !slots[slot].isFree {
             slot = (slot + 1) & (slots.count - 1)
         }
         return slot
     }
 
-    /// Frees a slot and shifts the following slots back, but never before their home slots (Knuth, volume 3, algorithm
+    /// Frees a slot and shifts the following slots back, but never before their ideal slots (Knuth, volume 3, algorithm
     /// 6.4 R).
     private mutating func free(_ slot: Int) {
         let mask = slots.count - 1
         var hole = slot
         var next = (hole + 1) & mask
         while !slots[next].isFree {
-            let home = home(heap[slots[next].heapIndex].tag)
-            if (next - home) & mask >= (next - hole) & mask {
+            let ideal = idealSlot(heap[slots[next].heapIndex].tag)
+            if (next - ideal) & mask >= (next - hole) & mask {
                 slots[hole] = slots[next]
                 hole = next
             }

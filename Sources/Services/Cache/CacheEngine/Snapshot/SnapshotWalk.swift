@@ -168,7 +168,7 @@ extension SavedReplicaState {
     /// Decodes a `savedState` block.
     ///
     /// - Parameter mayBeStale: whether the node's data may have changed after the snapshot began. If so, the state is
-    ///   marked as overtaken even if the block does not say so.
+    ///   marked as `mayBeStale` even if the block does not say so.
     init(_ block: SnapshotBlock, mayBeStale: Bool) throws(WireFault) {
         var reader = WireReader(block.contents.span)
         let confirmedAt = try reader.number(UInt64.self)

@@ -170,7 +170,8 @@ final class DurableTables {
 
         guard isInOrder else { throw Self.damaged(databaseNumber) }
         for check in checks where !check.fits(try row(of: check.database)) {
-            // An old salvage of job tables 6 may have left a row of no database. Only the counts tell whether a log lacks it.
+            // An old salvage of job tables 6 may have left a row of no database. Only the counts tell whether a log
+            // lacks it.
             if strayIDs.contains(check.id) { continue }
             guard rows[check.database] == nil, try damagedDatabases().isEmpty else {
                 throw Self.damaged(databaseNumber)

@@ -53,7 +53,7 @@ package struct JobBootstrap: Sendable {
     private let seed: PlacementSeed
     package private(set) var record: Record
     /// Whether the current `record` is on disk.
-    package private(set) var isKept = true
+    package private(set) var isSaved = true
     private var roster: Roster
     /// The linked members that support jobs, by id.
     private var linked: [NodeID: NodeUID] = [:]
@@ -133,7 +133,7 @@ extension JobBootstrap {
 
     /// To be called every second until jobs have begun, and when `keep` is done.
     package mutating func advance(using random: inout some RandomNumberGenerator) -> [JobBootstrapDirective] {
-        guard isKept, isProposing else { return requestManifest(using: &random) }
+        guard isSaved, isProposing else { return requestManifest(using: &random) }
         guard others.allSatisfy({ linked[$0] != nil }) else { return [] }
         guard let draft = record.draft else {
             record.draft = makeDraft(above: manifest?.revision ?? 0, using: &random)
@@ -168,12 +168,12 @@ extension JobBootstrap {
     }
 
     private mutating func requestSave() -> [JobBootstrapDirective] {
-        isKept = false
+        isSaved = false
         return [.keep]
     }
 
     /// The record is on the disk.
-    package mutating func handleSaved(_ record: Record) { isKept = record == self.record }
+    package mutating func handleSaved(_ record: Record) { isSaved = record == self.record }
 
     private func makeDraft(
         above revision: UInt32, using random: inout some RandomNumberGenerator
@@ -234,7 +234,7 @@ extension JobBootstrap {
             if let manifest, other.id != manifest.id || other.revision <= manifest.revision {
                 return (.begun(manifest), [])
             }
-            guard other != record.draft else { return (.agreed, isKept ? [] : [.keep]) }
+            guard other != record.draft else { return (.agreed, isSaved ? [] : [.keep]) }
             if let draft = record.draft, draft.revision >= other.revision { return (.promised(draft.revision), []) }
             record.draft = other
             return (.agreed, requestSave())

@@ -46,7 +46,7 @@ package enum JobPeer: Hashable, Sendable {
 package struct JobPartitionView: Sendable {
     package let id: JobPartitionID
     /// The nodes that should have copies, the preferred leader first.
-    package let homes: [NodeID]
+    package let owners: [NodeID]
     package let copies: [RaftMember: JobReport.Copy]
     /// The leader of the highest term that has one.
     package let leader: RaftMember?
@@ -65,7 +65,7 @@ package struct JobPartitionView: Sendable {
     ///   - listed: the nodes of the roster.
     ///   - viewer: this node. If it reports itself as the leader, `SoleVoterHold` has allowed that.
     package init(
-        _ id: JobPartitionID, _ manifest: JobManifest, homes: [NodeID], favourite: NodeID? = nil, mark: UInt64? = nil,
+        _ id: JobPartitionID, _ manifest: JobManifest, owners: [NodeID], favourite: NodeID? = nil, mark: UInt64? = nil,
         peers: [NodeID: JobPeer], listed: Set<NodeID> = [], viewer: RaftMember? = nil
     ) {
         let origin = manifest[id]
@@ -88,7 +88,7 @@ package struct JobPartitionView: Sendable {
         members = latest?.value.members ?? RaftMembers(voters: [origin.founder])
 
         self.id = id
-        self.homes = homes
+        self.owners = owners
         self.copies = copies
         self.leader = leader?.key
         revision = manifest.revision
@@ -143,15 +143,15 @@ extension JobPartitionView {
 
 extension JobPartitionView {
     package var target: RaftTarget {
-        let uids = homes.compactMap(member).map { ($0.id, $0.uid) }
-        return RaftTarget(nodes: homes, leader: preferredLeader, uids: Dictionary(uniqueKeysWithValues: uids))
+        let uids = owners.compactMap(member).map { ($0.id, $0.uid) }
+        return RaftTarget(nodes: owners, leader: preferredLeader, uids: Dictionary(uniqueKeysWithValues: uids))
     }
 
     /// With one or two nodes only the leader votes, so the preferred leader may then be a learner.
     private var preferredLeader: NodeID? {
-        (homes.filter { $0 == favourite } + homes).lazy.compactMap(member).first { member in
+        (owners.filter { $0 == favourite } + owners).lazy.compactMap(member).first { member in
             report(of: member.id)?.mayLead == true && isOpen(member) && copies[member]?.trouble == nil
-                && (homes.count <= 2 || members.voters.contains(member))
+                && (owners.count <= 2 || members.voters.contains(member))
         }?.id
     }
 
@@ -162,15 +162,15 @@ extension JobPartitionView {
         if leader == nil, copies[own]?.state == .opening { return true }
         guard members.voters.contains(own) else { return mayVoteAgain(own) }
         if leader == own, let heir = preferredLeader, heir != own.id { return true }
-        let canSettle = homes.allSatisfy { node in member(on: node).map { copies[$0]?.trouble == nil } ?? false }
-        guard homes.contains(own.id) else { return canSettle || dependsOn(own) }
-        guard homes.contains(where: { $0 != own.id && report(of: $0)?.mayLead == true }) else { return false }
+        let canSettle = owners.allSatisfy { node in member(on: node).map { copies[$0]?.trouble == nil } ?? false }
+        guard owners.contains(own.id) else { return canSettle || dependsOn(own) }
+        guard owners.contains(where: { $0 != own.id && report(of: $0)?.mayLead == true }) else { return false }
         return leader == nil ? route == .awaited : members.voters.count < 3 && canSettle
     }
 
     /// The entry that removed this voter may be uncommitted, and another leader would then undo it.
     private func mayVoteAgain(_ own: RaftMember) -> Bool {
-        !homes.contains(own.id) && copies[own]?.members.voters.contains(own) == true
+        !owners.contains(own.id) && copies[own]?.members.voters.contains(own) == true
             && leader.flatMap { copies[$0] }?.isSettled != true
     }
 
@@ -182,7 +182,7 @@ extension JobPartitionView {
     /// Whether the group has moved on without this copy, so that its file may go.
     package func hasDropped(_ own: RaftMember) -> Bool {
         guard let leader, let lead = copies[leader], let copy = copies[own] else { return false }
-        return lead.isSettled && lead.last >= copy.last && !members.all.contains(own) && !homes.contains(own.id)
+        return lead.isSettled && lead.last >= copy.last && !members.all.contains(own) && !owners.contains(own.id)
     }
 
     /// The copy with the most recent jobs, from which a group without a majority can begin again.
@@ -228,8 +228,8 @@ extension JobPartitionView {
 
     package var state: State {
         guard leader != nil else { return route == .awaited ? .atRisk : .noQuorum }
-        let counted = homes.count == 2 ? members.all : members.voters
-        return counted.count(where: isSound) >= homes.count ? .ok : .atRisk
+        let counted = owners.count == 2 ? members.all : members.voters
+        return counted.count(where: isSound) >= owners.count ? .ok : .atRisk
     }
 
     private func isSound(_ member: RaftMember) -> Bool { isOpen(member) && trouble(of: member) == nil }
@@ -244,7 +244,8 @@ extension JobPartitionView {
 
     /// Whether the partition's members or leader still differ from their target.
     package var isMoving: Bool {
-        members.all.map(\.id).sorted() != homes.sorted() || members.voters.count != (homes.count == 2 ? 1 : homes.count)
+        members.all.map(\.id).sorted() != owners.sorted()
+            || members.voters.count != (owners.count == 2 ? 1 : owners.count)
             || leader.flatMap { copies[$0] }?.isSettled != true || preferredLeader.map { $0 != leader?.id } ?? false
     }
 

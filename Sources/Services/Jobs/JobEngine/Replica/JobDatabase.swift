@@ -186,10 +186,10 @@ extension JobDatabase {
         if let old = redoCheckpoint { redoCheckpoint = RedoCheckpoint(generation: old.generation, write: write.number) }
         if let hardState = write.hardState { log.state.hardState = hardState }
         if let first = write.entries.first, first.index <= write.committed { results.awaitsCommit = true }
-        let isKept = !write.isForMachineAlone || write.entries.last?.index != write.committed
-        try log.append(write.entries, isKept: isKept)
+        let isStored = !write.isForMachineAlone || write.entries.last?.index != write.committed
+        try log.append(write.entries, isStored: isStored)
         try apply(through: write.committed, admission, &results)
-        if !isKept { try log.clear() }
+        if !isStored { try log.clear() }
     }
 
     /// Compares all entries that the follower lacks with the rest of the file.

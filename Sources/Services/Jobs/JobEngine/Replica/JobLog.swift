@@ -71,9 +71,9 @@ final class JobLog {
 
     // MARK: Entries
 
-    /// Appends entries, replacing any from the first one's index on. Pass false for `isKept` if they are applied at
+    /// Appends entries, replacing any from the first one's index on. Pass false for `isStored` if they are applied at
     /// once and no other member will ask for them (Job rule 40).
-    func append(_ entries: [RaftEntry], isKept: Bool) throws(DatabaseFault) {
+    func append(_ entries: [RaftEntry], isStored: Bool) throws(DatabaseFault) {
         guard let first = entries.first?.index else { return }
         if let last = unapplied.last, last.index >= first {
             unapplied.removeAll { $0.index >= first }
@@ -83,7 +83,7 @@ final class JobLog {
         let previous = unapplied.last?.index ?? state.applied.index
         precondition(first == previous.next, "a gap: entry \(first) after \(previous)")
         unapplied += entries
-        if isKept { unsaved += entries }
+        if isStored { unsaved += entries }
     }
 
     /// Call it before a commit, and before reading the table.

@@ -7,7 +7,7 @@ package import Reactor
 package import Web
 
 /// Stages a backup's job files on this node's disk, then has the cluster agree to restart all partitions from them.
-/// Nothing changes before that agreement. Afterwards the logs are copied to their home nodes like any others.
+/// Nothing changes before that agreement. Afterwards the logs are copied to their owners like any others.
 package final class JobRestore: RestoreSink {
     private let parts: JobService.Parts
     private let pausesQueues: Bool

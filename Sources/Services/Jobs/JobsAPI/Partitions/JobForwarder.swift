@@ -271,7 +271,7 @@ extension JobForwarder {
     /// Releases jobs whose worker has gone, so that other workers can lease them at once (Job rule 31).
     func releaseJobs(_ answer: JobAnswer) {
         guard case .leased(let jobs) = answer, let first = jobs.first else { return }
-        begin(.command(.settle(jobs.map(\.givenBack)), id: nil), in: first.id.home, time: .seconds(10)) { _ in }
+        begin(.command(.settle(jobs.map(\.givenBack)), id: nil), in: first.id.jobPartition, time: .seconds(10)) { _ in }
     }
 
     /// Called when a request could not be sent.

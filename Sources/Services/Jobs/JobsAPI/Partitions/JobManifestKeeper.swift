@@ -118,7 +118,7 @@ final class JobManifestKeeper {
     private func endChange() {
         guard let change else { return }
         let isInForce = (manifest?.revision ?? 0) > change.before
-        guard (isInForce && telling == 0 && core.isKept) || loop.monotonicNow >= change.end else { return }
+        guard (isInForce && telling == 0 && core.isSaved) || loop.monotonicNow >= change.end else { return }
         self.change = nil
         if !isInForce { core.stopGivingUp() }
         change.completion(isInForce)

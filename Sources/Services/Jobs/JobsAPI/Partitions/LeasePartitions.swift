@@ -9,7 +9,7 @@ protocol LeasePartitions: AnyObject {
     var led: Set<JobPartitionID> { get }
 
     func leads(_ partition: JobPartitionID) -> Bool
-    func home(of queue: String) -> JobPartitionID
+    func jobPartition(of queue: String) -> JobPartitionID
     /// By queue.
     func rules(in partition: JobPartitionID) -> [String: QueueRules]
     /// The answer is nil if this node does not lead the partition.
@@ -24,7 +24,7 @@ extension HeldPartitions: LeasePartitions {
 
     func leads(_ partition: JobPartitionID) -> Bool { self[partition]?.assumeIsolated { $0.isLeader } == true }
 
-    func home(of queue: String) -> JobPartitionID { JobPartitionID(of: queue, count: all.count) }
+    func jobPartition(of queue: String) -> JobPartitionID { JobPartitionID(of: queue, count: all.count) }
 
     func rules(in partition: JobPartitionID) -> [String: QueueRules] {
         self[partition]?.status.copy?.automation.rules ?? [:]

@@ -169,7 +169,7 @@ extension WaitingLeases {
         let isLast = index + 1 == call?.parts.count
         switch answer {
         case .leased(let jobs) where !jobs.isEmpty:
-            granted.note(request, in: jobs[0].id.home, at: loop.monotonicNow)
+            granted.note(request, in: jobs[0].id.jobPartition, at: loop.monotonicNow)
             if isAbandoned { return releaseJobs(jobs) }
             remove(id, with: jobs)?.completion(answer)
         case _ where answer == nil || call.map(leadsAll) == false || waits[id]?.isEnding == true:
@@ -190,7 +190,7 @@ extension WaitingLeases {
     /// Releases jobs whose worker has gone. Others can lease them at once, and no attempt is counted (Job rule 31).
     private func releaseJobs(_ jobs: [LeasedJob]) {
         guard let first = jobs.first else { return }
-        partitions.run(.settle(jobs.map(\.givenBack)), in: first.id.home, id: nil) { _ in }
+        partitions.run(.settle(jobs.map(\.givenBack)), in: first.id.jobPartition, id: nil) { _ in }
     }
 }
 
@@ -198,7 +198,7 @@ extension WaitingLeases {
 
 extension WaitingLeases {
     func passage(of queue: String) -> BreakerGate.Passage {
-        passage(partitions.rules(in: partitions.home(of: queue))[queue])
+        passage(partitions.rules(in: partitions.jobPartition(of: queue))[queue])
     }
 
     private func passage(_ rules: QueueRules?) -> BreakerGate.Passage {

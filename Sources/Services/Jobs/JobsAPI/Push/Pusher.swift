@@ -137,7 +137,7 @@ extension Pusher {
 
         var call = PushCall(job: job, order: order)
         guard let parent = call.reportedJob else { return send(number, call) }
-        calls.begin(.query(.job(parent)), in: job.id.home, time: Self.extendAfter) { [self] reply in
+        calls.begin(.query(.job(parent)), in: job.id.jobPartition, time: Self.extendAfter) { [self] reply in
             switch reply {
             case .answer(.job(let details)): call.parent = details
             case .answer(.refused(.notFound)): break
@@ -151,11 +151,11 @@ extension Pusher {
         guard flights[number] != nil else { return }
         if pushLoop == nil { pushLoop = try? PushLoop(index: held.settings.loops, callsMax: callsMax) }
         guard let pushLoop, let keys else { return end(number, .release(after: Self.extendAfter)) }
-        let home = loop
+        let callerLoop = loop
         let now = held.clusterTime
         pushLoop.send(number, call, keys, addresses, at: now) { [self, queue = call.job.queue] outcome, isWebPage in
-            home.execute { [self] in
-                if isWebPage, case .complete = outcome { failures.noteWebPage(of: queue, now: home.monotonicNow) }
+            callerLoop.execute { [self] in
+                if isWebPage, case .complete = outcome { failures.noteWebPage(of: queue, now: callerLoop.monotonicNow) }
                 end(number, outcome)
             }
         }
@@ -227,7 +227,7 @@ extension Pusher {
     /// Queues a settlement, so that those of one turn can share a log entry.
     private func queueSettlement(_ settlement: Settlement, for number: UInt64) {
         if outbox.isEmpty { loop.atEndOfTurn { [self] in flush() } }
-        outbox[settlement.id.home, default: []].append((number, settlement))
+        outbox[settlement.id.jobPartition, default: []].append((number, settlement))
     }
 
     private func flush() {
@@ -271,5 +271,5 @@ extension Settlement {
 
 extension JobID {
     /// The job's partition. Use it only for ids that the job service generated, as it does not check the range.
-    var home: JobPartitionID { JobPartitionID(rawValue: UInt16(partition)) }
+    var jobPartition: JobPartitionID { JobPartitionID(rawValue: UInt16(partition)) }
 }

@@ -34,7 +34,7 @@ extension QStashRequest {
 
     private func remove(_ messages: [QStashMessage]) async throws -> Int {
         var removed = 0
-        for (partition, ids) in Dictionary(grouping: messages.map(\.summary.id), by: \.home) {
+        for (partition, ids) in Dictionary(grouping: messages.map(\.summary.id), by: \.jobPartition) {
             if case .changed(let count, _) = try await call.run(.removeDead(ids), in: partition) { removed += count }
         }
         return removed

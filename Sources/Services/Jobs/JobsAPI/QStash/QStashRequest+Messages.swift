@@ -149,7 +149,7 @@ extension QStashRequest {
 
     /// Runs the command on each message, and returns the messages whose state allowed it.
     func change(_ messages: [QStashMessage], _ command: (JobID) -> JobCommand) async throws -> [QStashMessage] {
-        let commands = messages.map { (command($0.summary.id), $0.summary.id.home) }
+        let commands = messages.map { (command($0.summary.id), $0.summary.id.jobPartition) }
         return try zip(messages, await call.jobs.run(commands, time: call.time)).filter { _, reply in
             switch reply {
             case .answer(.refused(.notFound)), .answer(.refused(.conflict)): return false

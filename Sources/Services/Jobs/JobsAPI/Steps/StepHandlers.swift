@@ -11,7 +11,7 @@ enum StepHandlers {
         guard let id = call.jobInPath() else { return }
         call.admit(id) {
             call.perform {
-                let steps = try steps(in: try await call.ask(.steps(id), in: call.home(of: id)))
+                let steps = try steps(in: try await call.ask(.steps(id), in: call.jobPartition(of: id)))
                 call.answer { json in json.array("steps") { json in for step in steps { json.object(step.write) } } }
             }
         }
@@ -104,7 +104,7 @@ enum StepHandlers {
     private static func run(_ request: StepRequest, _ call: JobExchange) {
         call.admit(request.id) {
             call.perform {
-                let steps = try steps(in: try await call.run(.step(request), in: call.home(of: request.id)))
+                let steps = try steps(in: try await call.run(.step(request), in: call.jobPartition(of: request.id)))
                 guard let step = steps.first else { throw Problem.unexpectedAnswer }
                 call.answer(.ok, step.write)
             }

@@ -42,12 +42,12 @@ enum AlertHandlers {
         var json = JSONWriter()
         json.object { changed.writeMembers(to: &$0) }
         let node = service.node
-        let home = service.loop
+        let callerLoop = service.loop
         service.changeRegistry(AlertDocument.rulePrefix + id, to: json.bytes, reason: reason, for: exchange) {
             pending in
-            home.run {
+            callerLoop.run {
                 let families = await Metrics.of(node).figures().families
-                let members = LoopParts.of(home).cluster.view.snapshot.members
+                let members = LoopParts.of(callerLoop).cluster.view.snapshot.members
                 let warning = AlertFigures.warning(about: changed, families, members)
                 if exchange.isAnswerable { answer(exchange, pending, warning: warning) }
             }
@@ -137,11 +137,11 @@ enum AlertHandlers {
     // MARK: Testing
 
     static let test: Handler = { service, exchange, _ in
-        let home = service.loop
+        let callerLoop = service.loop
         let author = exchange.authorName
         AlertService.of(service.node).tell { alerts in
             alerts.sendTestAlert(by: author) { results in
-                home.executeHereOrThere {
+                callerLoop.executeHereOrThere {
                     guard exchange.isAnswerable else { return }
                     var json = JSONWriter()
                     json.object { json in

@@ -51,7 +51,7 @@ package actor AlertService: NodeService {
     private static let storeTimeMax = Interval.seconds(2)
 
     package init(_ start: ServiceStart) {
-        loop = start.group.loops[0]
+        loop = start.loopSet.loops[0]
         logger = start.logger
         settings = start.settings.alerts
         clusterName = start.settings.cluster

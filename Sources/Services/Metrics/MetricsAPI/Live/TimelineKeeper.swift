@@ -19,7 +19,7 @@ final class TimelineKeeper {
     private var isRestored = false
 
     init(_ start: ServiceStart) {
-        loop = start.group.loops[0]
+        loop = start.loopSet.loops[0]
         let logger = start.logger
         file = start.dataDirectory.flatMap { directory in
             try? TimelineFile("\(directory.path)/timeline.sqlite") { fault in

@@ -12,7 +12,7 @@ import RedisCommands
 /// In a cluster the keys may be in several partitions. A pop then surveys them all and tries the first key that exists,
 /// and a read of streams tries each stream. Commands that do not block come here for that alone.
 final class BlockedCommand: @unchecked Sendable {
-    // Only the home loop touches it; other loops carry the reference back.
+    // Only the connection's loop touches it; other loops carry the reference back.
 
     private enum State {
         case trying

@@ -33,7 +33,7 @@ final class LoopWaits {
     func send(
         _ request: WaitRequest, to partition: PartitionID, completion: @escaping @Sendable (WaitRequest.Answer) -> Void
     ) {
-        let owner = executor.node.group.loops[executor.cache.loopIndex(of: partition)]
+        let owner = executor.node.loopSet.loops[executor.cache.loopIndex(of: partition)]
         let home = executor.loop
         owner.executeHereOrThere {
             LoopRedis.of(owner).waits.submit(request, partition) { answer in

@@ -46,7 +46,7 @@ extension ClientCommands {
     /// `CLIENT UNBLOCK id [TIMEOUT|ERROR]`
     static let unblock: StepsHandler = { context, list in
         let (id, reply) = try readUnblock(list.arguments)
-        let found = await context.node.group.gather { loop in
+        let found = await context.node.loopSet.gather { loop in
             guard let client = LoopRedis.of(loop).resp.clients[UInt64(bitPattern: id)], client.isBlocked else {
                 return false
             }

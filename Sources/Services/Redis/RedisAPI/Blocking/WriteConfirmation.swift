@@ -42,7 +42,7 @@ struct WriteConfirmation {
             return .integer(0)
         }
 
-        let times = await context.node.group.gather {
+        let times = await context.node.loopSet.gather {
             LoopRedis.of($0).executor.coordinator.forwarder.lastUnconfirmedAt
         }
         return .integer(client.confirmation.copies(lastUnconfirmedAt: times.max() ?? .zero))

@@ -17,7 +17,7 @@ package final class ChannelRestore: RestoreSink {
 
     package func finish(completion: @escaping (Problem?) -> Void) {
         guard node.live.hasDurableDatabases else { return completion(nil) }
-        let loop = node.group.loops[0]
+        let loop = node.loopSet.loops[0]
         loop.run { [completion = LoopBound(completion, on: loop)] in
             let problem = await ChannelRestore.deleteLog(on: loop)
             completion.value(problem)

@@ -66,7 +66,7 @@ package actor ChannelService: NodeService {
     ]
 
     package init(_ start: ServiceStart) {
-        loop = start.group.loops[0]
+        loop = start.loopSet.loops[0]
         logger = start.logger
     }
 
@@ -163,7 +163,7 @@ extension ChannelService {
     }
 
     private func sendToLoops(_ change: ChannelLog.Change, read: UInt64) {
-        for loop in node.group.loops {
+        for loop in node.loopSet.loops {
             loop.executeHereOrThere { LoopChannels.of(loop).applyChange(change, read: read) }
         }
     }
@@ -187,7 +187,7 @@ extension ChannelService {
 
     package func gatherMetrics() async -> [MetricFamily] {
         let isUsed = readCount > 0 || fullAt != nil
-        let loops = isUsed ? await node.group.gather { LoopChannels.of($0).statistics } : []
+        let loops = isUsed ? await node.loopSet.gather { LoopChannels.of($0).statistics } : []
         var ends = MetricFamily("tribe_channel_ends_total", .counter, "Streams of events that a node ended, by reason.")
         for reason in ChannelListener.End.allCases {
             ends.add(loops.reduce(0) { $0 + $1.ends[reason, default: 0] }, ("reason", reason.rawValue))

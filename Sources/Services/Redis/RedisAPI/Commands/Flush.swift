@@ -22,7 +22,7 @@ enum Flush {
         let isDone = isAtOnce || context.isInTransaction ? await removeAtOnce(database, context) : false
         // A sweep would wait for the partitions that its own transaction has reserved.
         if !isDone, !context.isInTransaction {
-            try await (database.map(PartitionSweep.database) ?? .cache).run(node, home: context.loop)
+            try await (database.map(PartitionSweep.database) ?? .cache).run(node, callerLoop: context.loop)
         }
 
         if database == nil, node.live.hasDurableDatabases, !context.isInTransaction {

@@ -27,13 +27,13 @@ struct RandomKey {
             return key
         }
 
-        let counts = try await context.node.countEntries(of: database, home: loop)
+        let counts = try await context.node.countEntries(of: database, callerLoop: loop)
         if isForwarded {
             LoopRedis.of(loop).partitionSizes[database] = PartitionSizes(counts: counts, askedAt: askedAt)
         }
         guard counts.contains(where: { $0 > 0 }) else { return nil }
         if let key = try await drawKey(counts) { return key }
-        var walk = context.node.walk(home: loop, in: database)
+        var walk = context.node.walk(callerLoop: loop, in: database)
         while walk.position != nil {
             if let row = try await walk.step(KeyFilter(), WalkLimits(rows: 1)).rows.first { return row.key }
         }

@@ -84,15 +84,15 @@ extension BorrowingRun {
         let command = try CommandTable.shared.resolve(list.arguments)
         guard command.spread == .borrow, command.flags.contains(.readonly) == isRead else { throw .peerUnreadable }
         let entries = distinctKeys(of: command, list.arguments).map { (key: $0, entry: copies[$0] ?? nil) }
-        guard let home = entries.first?.key, home == arguments.bytes(1) else { throw .peerUnreadable }
+        guard let firstKey = entries.first?.key, firstKey == arguments.bytes(1) else { throw .peerUnreadable }
 
         guard let loop = EventLoop.current else { preconditionFailure("commands run on loops") }
         let gathered = GatheredKeyspace(now: keys.now, in: LoopRedis.of(loop).executor.cache, entries: entries)
         let reply = try command.keyedHandler(gathered, list.arguments)
-        switch isRead ? .none : gathered.change(of: home) {
+        switch isRead ? .none : gathered.change(of: firstKey) {
         case .none: break
-        case .remove: keys.remove(home.span)
-        case .store(let entry): try keys.storeWhole(home.span, entry)
+        case .remove: keys.remove(firstKey.span)
+        case .store(let entry): try keys.storeWhole(firstKey.span, entry)
         }
         return reply
     }

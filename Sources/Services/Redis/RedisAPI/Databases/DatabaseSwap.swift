@@ -39,7 +39,7 @@ struct DatabaseSwap {
     }
 
     private func names(in database: DatabaseID) async throws -> [[UInt8]] {
-        let walk = context.node.walk(home: context.loop, in: database)
+        let walk = context.node.walk(callerLoop: context.loop, in: database)
         let search = try await KeySearch(walk, KeyFilter(), KeySearch.Limits(bytes: KeyspaceCommands.keysBytesMax))
         guard search.position == nil else { throw Self.tooLarge }
         return search.keys.compactMap { if case .bytes(let name) = $0 { name } else { nil } }

@@ -78,7 +78,7 @@ struct TransferRun {
     private func send(_ call: QueuedCommand) async throws(CommandError) -> Reply {
         guard context.isInTransaction else { return try await LoopRedis.of(context.loop).executor.reply(to: call) }
         let list = call.list
-        let owner = context.node.group.loops[context.node.cache.loopIndex(of: list.arguments[1])]
+        let owner = context.node.loopSet.loops[context.node.cache.loopIndex(of: list.arguments[1])]
         return try await owner.call {
             let executor = LoopRedis.of(owner).executor
             executor.coordinator.commitDropsAtEndOfTurn()

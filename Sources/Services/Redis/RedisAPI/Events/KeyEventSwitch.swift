@@ -22,14 +22,14 @@ final class KeyEventSwitch: @unchecked Sendable {
     private static let nodesOn = Atomic<Int>(0)
 
     private var oneLoop = OneLoop()
-    private let group: LoopGroup
+    private let loopSet: LoopSet
     private let active = Atomic<UInt16>(0)
     private var ofSettings: KeyEventTypes
     private var ofRegistry: KeyEventTypes?
     private var isStopped = false
 
     init(_ start: ServiceStart) {
-        group = start.group
+        loopSet = start.loopSet
         ofSettings = KeyEventTypes(start.settings.keyspaceEvents) ?? []
     }
 
@@ -63,7 +63,7 @@ final class KeyEventSwitch: @unchecked Sendable {
         guard old != new else { return }
         active.store(new.rawValue, ordering: .relaxed)
         if old.isOn != new.isOn { Self.nodesOn.add(new.isOn ? 1 : -1, ordering: .relaxed) }
-        for loop in group.loops { loop.executeHereOrThere { LoopRedis.of(loop).events.adopt(new) } }
+        for loop in loopSet.loops { loop.executeHereOrThere { LoopRedis.of(loop).events.adopt(new) } }
     }
 
     /// From any loop. `completion` is called on the first one, when every linked node has the value.
@@ -73,7 +73,7 @@ final class KeyEventSwitch: @unchecked Sendable {
         _ wanted: KeyEventTypes, onlyAdds: Bool, by author: String,
         completion: @escaping @Sendable (_ isSet: Bool) -> Void
     ) {
-        let first = group.loops[0]
+        let first = loopSet.loops[0]
         first.executeHereOrThere { [self] in
             let types = onlyAdds ? wanted.union(ofRegistry ?? ofSettings) : wanted
             let value = types == ofSettings ? nil : Array("\"\(types.text)\"".utf8)

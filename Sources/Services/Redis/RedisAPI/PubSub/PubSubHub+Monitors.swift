@@ -50,7 +50,7 @@ extension PubSubHub {
         guard !lines.isEmpty else { return }
         let pubsub = redis.pubsub
         for index in pubsub.monitoredLoops(besides: loop.index) {
-            let other = node.group.loops[index]
+            let other = node.loopSet.loops[index]
             guard pubsub.sendLines(bytes, to: index) else {
                 // That loop is too far behind. Disconnect its monitors, which would otherwise miss lines.
                 other.execute { PubSubHub.of(other).dropMonitors() }

@@ -167,11 +167,11 @@ extension PubSubHub {
             completion(Self.sum([receipt] + receipts))
         }
         for other in others {
-            let other = node.group.loops[other]
-            let home = loop
+            let other = node.loopSet.loops[other]
+            let callerLoop = loop
             other.execute {
                 let receipt = PubSubHub.of(other).deliver(message)
-                home.execute { collected.add([receipt]) }
+                callerLoop.execute { collected.add([receipt]) }
             }
         }
     }
@@ -192,7 +192,7 @@ extension PubSubHub {
     func deliverUncounted(_ message: PublishedMessage) {
         _ = deliver(message)
         for other in redis.pubsub.subscribedLoops(besides: loop.index) {
-            let other = node.group.loops[other]
+            let other = node.loopSet.loops[other]
             redis.pubsub.dispatch(message, to: other) { _ = PubSubHub.of(other).deliver(message) }
         }
     }
@@ -271,7 +271,7 @@ extension PubSubHub {
         if fullest == loop.index {
             dropSlowest()
         } else if backlog.ask(fullest) {
-            let other = node.group.loops[fullest]
+            let other = node.loopSet.loops[fullest]
             other.execute {
                 backlog.answered(other.index)
                 PubSubHub.of(other).dropSlowestIfOver()

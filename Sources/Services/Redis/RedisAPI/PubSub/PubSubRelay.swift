@@ -19,7 +19,7 @@ final class PubSubRelay {
     /// was replaced. It is dropped, so that subscribers never see messages out of order.
     private var heard: [NodeID: (boot: BootID, number: UInt64)] = [:]
 
-    private var loop: EventLoop { node.group.loops[0] }
+    private var loop: EventLoop { node.loopSet.loops[0] }
 
     /// `others`: members that are linked.
     init(_ node: NodeContext, others: @escaping () -> [NodeID], send: @escaping ([PeerMessage]) -> Void) {

@@ -66,7 +66,7 @@ extension RedisService {
     }
 
     private func ownCounts(_ question: SubscriberQuestion) async -> [Int] {
-        let counts = await cluster.node.group.gather { loop in
+        let counts = await cluster.node.loopSet.gather { loop in
             question.channels.map { PubSubHub.of(loop).subscriberCount(of: $0, isSharded: question.isSharded) }
         }
         return question.channels.indices.map { index in counts.reduce(0) { $0 + $1[index] } }

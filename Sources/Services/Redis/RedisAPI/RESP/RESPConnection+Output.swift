@@ -16,8 +16,8 @@ extension RESPConnection {
     func charged(_ reply: Reply, of command: Command) -> Reply {
         let bytes = reply.copiedBytes
         guard bytes > Self.unchargedReplyMax, connection.isOpen else { return reply }
-        let isKept = replyCharge.raise(to: replyCharge.bytes + bytes, mayWrite: command.mayWrite)
-        return isKept ? reply : .error(.outOfMemory)
+        let isCharged = replyCharge.raise(to: replyCharge.bytes + bytes, mayWrite: command.mayWrite)
+        return isCharged ? reply : .error(.outOfMemory)
     }
 
     /// Whether a reply may be buffered until the client reads it. Many may be in flight, so their total is charged once

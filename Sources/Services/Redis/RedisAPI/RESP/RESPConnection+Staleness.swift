@@ -7,28 +7,13 @@ import Replication
 // in a socket that is not being read, for long after the node has recovered. So a connection keeps the arrival time of
 // its input until it reads again, and keeps a stale one until it has run dry.
 extension RESPConnection {
-    struct Staleness {
-        /// The next read may bring bytes as old as `session.arrivedAt`.
-        var keepsArrival = false
-        /// The input that is being decoded is stale, so every command takes the path through `admits`.
-        var isStale = false
-        /// When the first write was refused since the connection last ran dry.
-        var refusingSince: MonotonicTime?
-    }
-
-    /// A busy client may never run dry. After being refused for this long, it has to connect again.
-    private static let refusalTimeMax = Interval.seconds(5)
-
     /// Whether the client has sent anything that has not run yet. Do not ask while decoding.
     var hasInputWaiting: Bool { input.count > 0 || decoder.hasBlobs || connection.hasUnreadInput }
 
     /// Called once for each run of input.
     func judgeInput() {
         let isStale = coordinator.replicas.isStale(since: session.arrivedAt)
-        if isStale { staleness.keepsArrival = true }
-        guard isStale != staleness.isStale else { return }
-        staleness.isStale = isStale
-        updateSufficientRoles()
+        if staleness.noteJudged(isStale: isStale) { updateSufficientRoles() }
     }
 
     /// Call this when no whole command is left. Returns whether later bytes may count from their own arrival.
@@ -37,7 +22,7 @@ extension RESPConnection {
         guard coordinator.replicas.isStale(since: session.arrivedAt) else { return true }
         guard !hasInputWaiting else { return false }
         session.arrivedAt = connection.loop.monotonicNow
-        staleness.refusingSince = nil
+        staleness.noteRanDry()
         return true
     }
 
@@ -48,11 +33,7 @@ extension RESPConnection {
         }
         if !hangsUp(after: refusal) { reject(refusal, row) }
         leaveIfOutage(refusal)
-
-        let now = connection.loop.monotonicNow
-        let since = staleness.refusingSince ?? now
-        staleness.refusingSince = since
-        if now >= since + Self.refusalTimeMax { end() }
+        if staleness.noteRefusal(at: connection.loop.monotonicNow) { end() }
         return true
     }
 }

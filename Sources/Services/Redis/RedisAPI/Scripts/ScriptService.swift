@@ -21,7 +21,7 @@ package actor ScriptService: NodeService {
 
     private static let arrivingMax = 16
 
-    package init(_ start: ServiceStart) { loop = start.group.loops[0] }
+    package init(_ start: ServiceStart) { loop = start.loopSet.loops[0] }
 
     private var cluster: NodeCluster { LoopParts.of(loop).nodeCluster }
 
@@ -144,8 +144,8 @@ package actor ScriptService: NodeService {
         // This loop first, because a peer that is linked meanwhile is sent the scripts that it knows.
         work(ScriptRunner.current)
         let completion = LoopBound(completion, on: loop)
-        loop.run { [group = cluster.node.group] in
-            _ = await group.gather { if $0.index > 0 { work(ScriptRunner.of($0)) } }
+        loop.run { [loopSet = cluster.node.loopSet] in
+            _ = await loopSet.gather { if $0.index > 0 { work(ScriptRunner.of($0)) } }
             completion.value()
         }
     }

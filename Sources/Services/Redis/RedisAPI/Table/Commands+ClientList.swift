@@ -9,7 +9,7 @@ extension ClientCommands {
     static let list: StepsHandler = { context, list in
         var filter = try ClientFilter(listing: list.arguments)
         if !context.caller.roles.contains(.admin) { filter.tokenName = context.caller.userName }
-        let found = await context.node.group.gather { [filter] loop in
+        let found = await context.node.loopSet.gather { [filter] loop in
             LoopRedis.of(loop).resp.clients.values.filter(filter.matches).map { ($0.session.id, $0.listLine) }
         }
         return .verbatim(found.joined().sorted { $0.0 < $1.0 }.map { $0.1 + "\n" }.joined())
@@ -23,7 +23,8 @@ extension ClientCommands {
             ? ClientFilter(address: list.arguments.text(2))
             : ClientFilter(killing: list.arguments) { LoopRedis.of(context.loop).access.isUser($0) }
         if filter.skipsCaller { filter.excluded = caller }
-        let counts = await context.node.group.gather { [filter] in LoopRedis.of($0).resp.kill(filter, caller: caller) }
+        let counts = await context.node.loopSet.gather { [filter] in LoopRedis.of($0).resp.kill(filter, caller: caller)
+        }
         let count = counts.reduce(0, +)
         guard isOldForm else { return .integer(count) }
         return count > 0 ? .ok : .error(CommandError("ERR No such client"))
@@ -31,7 +32,7 @@ extension ClientCommands {
 
     static let pause: StepsHandler = { context, list in
         let (holdsAll, time) = try readPause(list.arguments)
-        _ = await context.node.group.gather { LoopRedis.of($0).resp.pause(holdsAll: holdsAll, time: time) }
+        _ = await context.node.loopSet.gather { LoopRedis.of($0).resp.pause(holdsAll: holdsAll, time: time) }
         return .ok
     }
 
@@ -51,7 +52,7 @@ extension ClientCommands {
     }
 
     static let endPause: StepsHandler = { context, _ in
-        _ = await context.node.group.gather { LoopRedis.of($0).resp.endPause() }
+        _ = await context.node.loopSet.gather { LoopRedis.of($0).resp.endPause() }
         return .ok
     }
 }

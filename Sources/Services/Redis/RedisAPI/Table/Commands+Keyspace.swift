@@ -49,7 +49,8 @@ enum KeyspaceCommands {
         var filter = KeyFilter()
         filter.permitted = context.caller.patterns
         filter.setPattern(list.arguments[1])
-        let walk = context.node.walk(home: context.loop, in: context.database, isReserved: context.isInTransaction)
+        let walk = context.node.walk(
+            callerLoop: context.loop, in: context.database, isReserved: context.isInTransaction)
         // The extra byte distinguishes a reply that just fits from one that is too large.
         let search = try await KeySearch(walk, filter, KeySearch.Limits(bytes: keysBytesMax + 1))
         guard search.byteCount <= keysBytesMax else { throw tooManyKeys }
@@ -64,7 +65,7 @@ enum KeyspaceCommands {
         request.filter.permitted = context.caller.patterns
         let limits = KeySearch.Limits(entries: request.count, steps: request.stepsMax(loops: 1), bytes: scanBytesMax)
         let walk = ClusterWalk(
-            context.node, home: context.loop, in: context.database, from: request.position,
+            context.node, callerLoop: context.loop, in: context.database, from: request.position,
             isReserved: context.isInTransaction)
         let search = try await KeySearch(walk, request.filter, limits)
         return .array([.text(String(search.position?.scanCursor ?? 0)), .array(search.keys)])
@@ -81,7 +82,7 @@ enum KeyspaceCommands {
             return completion(.integer(executor.keyspace.entries(of: context.database)))
         }
         context.loop.reply(to: completion) {
-            .integer(try await context.node.totalEntries(of: context.database, home: context.loop))
+            .integer(try await context.node.totalEntries(of: context.database, callerLoop: context.loop))
         }
     }
 

@@ -118,7 +118,7 @@ enum PubSubCommands {
         let pattern = arguments.count == 3 ? GlobPattern(arguments[2], textMax: lengthMax) : nil
         let permitted = context.caller.patterns
         let isSharded = arguments.has("shardchannels", at: 1)
-        let names = await context.node.group.gather { loop in
+        let names = await context.node.loopSet.gather { loop in
             PubSubHub.of(loop).channelNames(isSharded: isSharded).filter { name in
                 (permitted?.contain(name.span) ?? true) && (pattern?.matches(name.span) ?? true)
             }
@@ -136,7 +136,7 @@ enum PubSubCommands {
     }
 
     static let patternCount: StepsHandler = { context, _ in
-        .integer(distinct(await context.node.group.gather { PubSubHub.of($0).patternNames }).count)
+        .integer(distinct(await context.node.loopSet.gather { PubSubHub.of($0).patternNames }).count)
     }
 
     /// Each name once, in the order of the loops.

@@ -92,7 +92,7 @@ enum ConfigCommands {
         }
 
         for change in changes { change(context.node) }
-        _ = await context.node.group.gather { LoopRedis.of($0).resp.adoptSettings() }
+        _ = await context.node.loopSet.gather { LoopRedis.of($0).resp.adoptSettings() }
         return .ok
     }
 
@@ -117,7 +117,7 @@ enum ConfigCommands {
     }
 
     static let resetStatistics: StepsHandler = { context, _ in
-        _ = await context.node.group.gather { LoopRedis.of($0).resp.resetStatistics() }
+        _ = await context.node.loopSet.gather { LoopRedis.of($0).resp.resetStatistics() }
         return .ok
     }
 }

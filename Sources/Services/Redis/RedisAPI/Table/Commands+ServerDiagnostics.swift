@@ -88,12 +88,12 @@ enum SlowLogCommands {
     static func gather(_ node: NodeContext) async -> [SlowLogEntry] {
         // Avoids `Array(entries)`: without entries it writes to the shared empty array, which ThreadSanitizer reports
         // as a data race.
-        let found = await node.group.gather { LoopRedis.of($0).executor.slowLog.entries.map(\.self) }
+        let found = await node.loopSet.gather { LoopRedis.of($0).executor.slowLog.entries.map(\.self) }
         return Array(found.joined().sorted { $0.id > $1.id }.prefix(node.live.slowLogLength))
     }
 
     static let reset: StepsHandler = { context, _ in
-        _ = await context.node.group.gather { LoopRedis.of($0).executor.slowLog.reset() }
+        _ = await context.node.loopSet.gather { LoopRedis.of($0).executor.slowLog.reset() }
         return .ok
     }
 }
@@ -108,7 +108,7 @@ enum LatencyCommands {
     }
 
     private static func gather(_ context: CommandContext) async -> Reading {
-        let readings = await context.node.group.gather { loop in
+        let readings = await context.node.loopSet.gather { loop in
             let log = LoopRedis.of(loop).executor.latencyLog
             return Reading(samples: log.samples.map(\.self), worst: log.worst)
         }
@@ -134,7 +134,7 @@ enum LatencyCommands {
     static let reset: StepsHandler = { context, list in
         let names = (2..<list.count).map { list.arguments.text($0) }
         guard names.isEmpty || names.contains(LatencyLog.event) else { return .integer(0) }
-        let had = await context.node.group.gather { loop in
+        let had = await context.node.loopSet.gather { loop in
             let log = LoopRedis.of(loop).executor.latencyLog
             defer { log.reset() }
             return !log.samples.isEmpty

@@ -9,7 +9,7 @@ enum ServerCommands {
     /// `INFO [section …]`.
     static let information: StepsHandler = { context, list in
         let sections = InfoSection.chosen((1..<list.count).map { list.arguments.text($0).lowercased() })
-        let readings = await context.node.group.gather { ServerReading(of: $0) }
+        let readings = await context.node.loopSet.gather { ServerReading(of: $0) }
         let hasPeers = LoopParts.of(context.loop).cluster.view.snapshot.members.count > 1
         // Cluster clients never send SELECT, though their token may put them into such a database.
         let isOneServer = context.database.hasOnePartition && context.client?.hasSelected == true

@@ -77,7 +77,7 @@ extension Operation {
         .header("Upstash-Encoding", .words(["base64"]), "Strings are returned in base64."),
         .header(
             "Upstash-Response-Format", .words(["json", "resp2"]), "resp2: the raw Redis protocol reply."),
-        .header("Upstash-Sync-Token", .string, "The last token received. Reads include the writes before it."),
+        .header("Upstash-Sync-Token", .string, "Upstash's SDKs send back the last token. Tribe ignores it."),
     ]
 
     private static let errors: [Answer] = [

@@ -94,7 +94,7 @@ extension UpstashFront {
         } else {
             answerLarge(exchange, text, mayWrite: mayWrite)
         }
-        if text.count > UpstashLimits.bufferKeptMax { writer = JSONWriter() }
+        if text.count > UpstashLimits.reusedBufferMax { writer = JSONWriter() }
     }
 
     /// Charges the answer for as long as the client takes to read it.

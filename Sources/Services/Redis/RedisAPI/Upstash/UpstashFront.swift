@@ -72,7 +72,7 @@ enum UpstashLimits {
     /// An answer from this size on is charged to the memory budget until it is sent.
     static let uncharged = 64 << 10
     /// A rendering buffer larger than this is not kept for the next answer.
-    static let bufferKeptMax = 256 << 10
+    static let reusedBufferMax = 256 << 10
     /// The time between the keepalive comments of an event stream.
     static let heartbeatInterval = Interval.seconds(15)
     /// The highest allowed `upstashBodyMax`, which is the size of the largest possible value.

@@ -74,7 +74,7 @@ extension UpstashReader {
     }
 
     private mutating func trim() {
-        if scratch.capacity > UpstashLimits.bufferKeptMax { scratch = [] }
+        if scratch.capacity > UpstashLimits.reusedBufferMax { scratch = [] }
     }
 
     private static func appendCommands(

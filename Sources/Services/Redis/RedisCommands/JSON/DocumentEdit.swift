@@ -48,14 +48,14 @@ struct DocumentEdit {
 
     private var effective: [Splice] {
         guard splices.count > 1 else { return splices }
-        var kept: [Splice] = []
+        var outermost: [Splice] = []
         for splice in splices.sorted(by: { $0.range.lowerBound < $1.range.lowerBound }) {
-            if let last = kept.last?.range, splice.range == last || splice.range.lowerBound < last.upperBound {
+            if let last = outermost.last?.range, splice.range == last || splice.range.lowerBound < last.upperBound {
                 continue
             }
-            kept.append(splice)
+            outermost.append(splice)
         }
-        return kept
+        return outermost
     }
 
     /// The changed text. A document that is over `bytesMax` already may still shrink.

@@ -36,7 +36,7 @@ extension RegistryView {
     /// Written when a node first sees `alerts.backupEvery`.
     package static let backupsExpectedKey = "state/backups-expected"
 
-    /// True from the first start of a copied cluster (`KeptRoster.copied`) until `tribe jobs resume` sets it to false.
+    /// True from the first start of a copied cluster (`SavedRoster.copied`) until `tribe jobs resume` sets it to false.
     /// The record's reason is an `AddressChange`, or empty in a record from before there were reasons.
     package static let copiedKey = "state/copied"
 

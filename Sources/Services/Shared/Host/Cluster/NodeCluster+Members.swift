@@ -20,7 +20,7 @@ extension NodeContext {
     package func askMembers<Answer: Sendable>(
         _ ask: @escaping @Sendable (NodeCluster, NodeID) async -> Answer?
     ) async -> MemberAnswers<Answer> {
-        let first = group.loops[0]
+        let first = loopSet.loops[0]
         return await first.call {
             let cluster = LoopParts.of(first).nodeCluster
             let snapshot = cluster.view.snapshot

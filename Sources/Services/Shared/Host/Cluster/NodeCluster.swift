@@ -35,7 +35,7 @@ package final class NodeCluster: @unchecked Sendable {
     /// The default time that a member has to answer a question.
     static let answerTime = Interval.seconds(1)
 
-    package var loop: EventLoop { node.group.loops[0] }
+    package var loop: EventLoop { node.loopSet.loops[0] }
 
     package init(_ node: NodeContext, _ dataDirectory: DataDirectory?, logger: Logger) {
         self.node = node
@@ -49,9 +49,9 @@ package final class NodeCluster: @unchecked Sendable {
 
     /// Opens the peer port and finds the other nodes. `kept` is the roster on disk. Without `secrets`, peers are not
     /// authenticated. Call it on the first loop.
-    package func start(kept: Roster?, formerCompany: [RosterNode], claim: PortClaim, secrets: PeerSecrets?) throws {
+    package func start(saved: Roster?, formerPeers: [RosterNode], claim: PortClaim, secrets: PeerSecrets?) throws {
         let shell = ClusterShell(
-            loop: loop, own: node.identity.peer, file: view.snapshot.roster, kept: kept, formerCompany: formerCompany,
+            loop: loop, own: node.identity.peer, file: view.snapshot.roster, saved: saved, formerPeers: formerPeers,
             settings: node.settings.membership, observer: self)
         let links = try PeerLinks(
             loop: loop, claim: claim, secrets: secrets?.texts, own: node.identity.peer.id
@@ -146,7 +146,7 @@ package final class NodeCluster: @unchecked Sendable {
         guard rosterChanged else { return }
         node.live.adopt(snapshot.roster)
         let hosts = snapshot.roster.hostNames
-        for loop in node.group.loops {
+        for loop in node.loopSet.loops {
             loop.executeHereOrThere { LoopParts.of(loop).adopt(hosts: hosts) }
         }
     }
@@ -173,7 +173,7 @@ package final class NodeCluster: @unchecked Sendable {
     private func spread(_ events: [ClusterEventLog.Entry]) {
         loop.assertInLoop()
         let view = view
-        for loop in node.group.loops {
+        for loop in node.loopSet.loops {
             loop.executeHereOrThere { LoopParts.of(loop).cluster.adopt(view, events) }
         }
         registry.peers?.clusterChanged()

@@ -6,7 +6,7 @@ package import Replication
 package struct PartitionSummary: Equatable, Sendable {
     /// Nil if nothing is known yet, or if this node is alone.
     package var census: PartitionCensus?
-    /// True once this node has received all its home partitions, or has given up waiting. See `FillingGate`.
+    /// True once this node has received all the partitions that it owns, or has given up waiting. See `FillingGate`.
     package var isFilled = true
     /// Whether the node is being drained.
     package var isLeaving = false
@@ -25,8 +25,8 @@ package struct PartitionSummary: Equatable, Sendable {
     mutating func note(needing count: Int) { needing = hasDeparted ? 0 : count }
 }
 
-/// Decides when a starting node is ready for requests: once it holds all its home partitions. The gate then stays open.
-/// A pure core.
+/// Decides when a starting node is ready for requests: once it holds all the partitions that it owns. The gate then
+/// stays open. A pure core.
 ///
 /// The gate also opens if the transfer stalls, for example when a copy does not fit in memory or a link cannot be made.
 /// Waiting longer would not help, and the node forwards requests for data that it lacks.

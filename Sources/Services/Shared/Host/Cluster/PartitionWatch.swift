@@ -16,7 +16,7 @@ final class PartitionWatch: @unchecked Sendable {
     }
 
     private var oneLoop = OneLoop()
-    private let group: LoopGroup
+    private let loopSet: LoopSet
     private let services: NodeServices
     private let replication: any ReplicatedPartitions
     private let tell: (News) -> Void
@@ -42,13 +42,13 @@ final class PartitionWatch: @unchecked Sendable {
 
     /// `tell` is called on the first loop, and never from within this initializer.
     init(_ node: NodeContext, _ replication: any ReplicatedPartitions, tell: @escaping (News) -> Void) {
-        group = node.group
+        loopSet = node.loopSet
         services = node.services
         self.replication = replication
         self.tell = tell
         summary = node.clusterAtStart.partitions
-        gate = FillingGate(now: group.loops[0].monotonicNow)
-        let timer = LoopTimer(loop: group.loops[0]) { [unowned self] in pollPartitions() }
+        gate = FillingGate(now: loopSet.loops[0].monotonicNow)
+        let timer = LoopTimer(loop: loopSet.loops[0]) { [unowned self] in pollPartitions() }
         timer.start(onGrid: Self.interval)
         self.timer = timer
     }
@@ -98,7 +98,7 @@ final class PartitionWatch: @unchecked Sendable {
         }
 
         let news = summary.census.flatMap {
-            progress.recordProgress(moving: $0.moving, now: group.loops[0].monotonicNow)
+            progress.recordProgress(moving: $0.moving, now: loopSet.loops[0].monotonicNow)
         }
         if summary != before || news != nil { tell(News(summary: summary, progress: news, unfilled: nil)) }
         if start >= nextCountAt, !summary.isFilled || summary.isLeaving { count() }
@@ -110,17 +110,17 @@ final class PartitionWatch: @unchecked Sendable {
     private func count() {
         guard !isCounting else { return }
         isCounting = true
-        let first = group.loops[0]
+        let first = loopSet.loops[0]
         let round = round
         let start = Self.now
-        let counted = Collected<ReplicaHoldings?>(from: group.loops.count) { [self] holdings in
+        let counted = Collected<ReplicaHoldings?>(from: loopSet.loops.count) { [self] holdings in
             isCounting = false
             nextCountAt = start + Self.now.since(start) * Self.restMin / 4
             guard timer != nil, !holdings.contains(nil) else { return }
             handleHoldings(holdings.compactMap { $0 }.reduce(ReplicaHoldings(), +), of: round)
         }
 
-        for loop in group.loops {
+        for loop in loopSet.loops {
             loop.execute { [replication] in
                 let holdings = replication.holdings(of: loop)
                 first.execute { counted.add([holdings]) }
@@ -133,7 +133,7 @@ final class PartitionWatch: @unchecked Sendable {
         let before = summary
         var unfilled: Int?
         if !summary.isFilled {
-            let look = gate.recordProgress(lacking: holdings.lacking, now: group.loops[0].monotonicNow)
+            let look = gate.recordProgress(lacking: holdings.lacking, now: loopSet.loops[0].monotonicNow)
             if case .givesUp(let lacking) = look { unfilled = lacking }
             summary.isFilled = gate.isOpen
         }

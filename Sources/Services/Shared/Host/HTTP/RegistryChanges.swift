@@ -22,7 +22,7 @@ extension NodeContext {
             json.object(members)
             return json.bytes
         }
-        let first = group.loops[0]
+        let first = loopSet.loops[0]
         first.executeHereOrThere { LoopParts.of(first).nodeCluster.registry.logChange(key, value, by: author) }
     }
 }
@@ -34,13 +34,13 @@ extension APIService {
         _ key: String, to value: [UInt8]?, reason: String = "", until: WallTime? = nil, for exchange: HTTPExchange,
         completion: @escaping @Sendable (_ pending: [NodeID]) -> Void
     ) {
-        let home = loop
-        let first = node.group.loops[0]
+        let callerLoop = loop
+        let first = node.loopSet.loops[0]
         let author = exchange.authorName
         first.executeHereOrThere {
             let registry = LoopParts.of(first).nodeCluster.registry
             registry.change(key, to: value, by: author, reason: reason, until: until) { outcome in
-                home.executeHereOrThere {
+                callerLoop.executeHereOrThere {
                     guard exchange.isAnswerable else { return }
                     do throws(Problem) { completion(try outcome.pending()) } catch { exchange.respond(error) }
                 }
@@ -64,7 +64,7 @@ extension RegistryOutcome {
             throw Problem(.storageFull, "The maximum number of settings has been reached: delete some first.")
         case .overtaken(let author):
             throw Problem(.conflict, "\(author) changed this at the same time, and their change won.")
-        case .notKept(let reason):
+        case .notSaved(let reason):
             throw Problem(.storageFull, "The change is in force, but a restart may lose it: \(reason).")
         }
     }

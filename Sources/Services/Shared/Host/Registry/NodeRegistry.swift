@@ -21,7 +21,7 @@ package final class NodeRegistry: @unchecked Sendable {
     /// How often to look for tombstones that may be forgotten.
     private static let tidyInterval = Interval.hours(1)
 
-    private var loop: EventLoop { node.group.loops[0] }
+    private var loop: EventLoop { node.loopSet.loops[0] }
 
     /// Reads the file in `dataDirectory`. Without one, nothing is stored. Blocks, so call it only at startup.
     init(_ node: NodeContext, _ dataDirectory: DataDirectory?, logger: Logger) {
@@ -113,7 +113,7 @@ package final class NodeRegistry: @unchecked Sendable {
                 guard let newer = registry[record.key], newer.version > record.version else { continue }
                 if newer.author != record.author { return completion(.overtaken(by: newer.author)) }
             }
-            completion(failure.map { .notKept($0) } ?? .done(pending: pending.sorted()))
+            completion(failure.map { .notSaved($0) } ?? .done(pending: pending.sorted()))
         }
 
         commitRecords(records) {
@@ -169,7 +169,7 @@ package final class NodeRegistry: @unchecked Sendable {
     private func publish() {
         let view = registry.view
         self.view = view
-        for loop in node.group.loops {
+        for loop in node.loopSet.loops {
             loop.executeHereOrThere { LoopParts.of(loop).registry.adopt(view) }
         }
         LoopParts.of(loop).nodeCluster.enforceRegistry()
@@ -213,7 +213,7 @@ package enum RegistryOutcome: Equatable, Sendable {
     /// Another author changed the same key at the same time, and that change won.
     case overtaken(by: String)
     /// In force, but a restart may lose it: the disk refused it for this reason.
-    case notKept(String)
+    case notSaved(String)
 }
 
 /// One loop's copy of the registry.

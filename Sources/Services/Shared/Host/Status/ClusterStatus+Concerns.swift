@@ -105,7 +105,7 @@ extension Concern {
             case .isolated: "see docs/troubleshooting.md#a-node-finds-no-other"
             case .rosterConflict: "give the right list of nodes a higher generation, and run `tribe reload`"
             case .rosterStaleChange: "raise the generation in cluster.json, and run `tribe reload`"
-            case .rosterNotKept: "free disk space, or repair the disk"
+            case .rosterNotSaved: "free disk space, or repair the disk"
             case .rosterWithoutNode: "stop this node once it has handed over, or put it back into cluster.json"
             case .uidConflict: "stop the copy. The original rejoins by itself"
             case .unlinked: "follow the cause that it names, usually a firewall"

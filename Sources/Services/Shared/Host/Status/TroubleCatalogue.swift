@@ -84,7 +84,7 @@ extension Trouble {
         .warns,
         "has cache versions from a clock that was ahead: restart no node before …, or old values can come "
             + "back", sets: .versionsAhead,
-        remedy: "[wait until that time](troubleshooting.md#versions-in-the-future)")
+        remedy: "[wait until the time that it names](troubleshooting.md#versions-in-the-future)")
 
     // MARK: Durable databases
 
@@ -93,7 +93,7 @@ extension Trouble {
         remedy: "wait while the nodes [switch them on](operations.md#switch-on-durable-databases)")
     package static let standbyLoading = Trouble(
         .degradesNode, "is still loading its standby of database …",
-        remedy: "wait")
+        remedy: "wait. A standby is the node's copy in memory, with which it can take over at once")
     package static let databasesAwaitSwitch = Trouble(
         .warns, "does not serve databases 8 to 15…",
         remedy: "start the nodes that it names, for which the "

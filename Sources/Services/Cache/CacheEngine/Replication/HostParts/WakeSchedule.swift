@@ -4,7 +4,7 @@ import Replication
 
 /// When each replica of a loop must be ticked, and for when the loop's one timer is set.
 ///
-/// Invariant: between ticks the timer only moves earlier. On a busy loop, a timer that kept being postponed would never
+/// Invariant: between ticks the timer only moves earlier. On a busy loop, a timer postponed again and again would never
 /// fire. During a tick it is not set at all, since the tick's end sets it once.
 struct WakeSchedule {
     /// `.never` while the timer is not set.

@@ -1,9 +1,9 @@
 /// Decides whether a starting node may use the roster in its data directory.
 ///
-/// A data directory may be a copy, started at other addresses for a drill. With the kept roster it would dial the
+/// A data directory may be a copy, started at other addresses for a drill. With the saved roster it would dial the
 /// cluster that it came from, and take its twin's place there.
-package enum KeptRoster: Hashable, Sendable {
-    /// The node has not moved, so the kept roster applies unless the file has a higher generation.
+package enum SavedRoster: Hashable, Sendable {
+    /// The node has not moved, so the saved roster applies unless the file has a higher generation.
     case valid
     /// The node has moved, so only the file applies.
     case void
@@ -21,7 +21,7 @@ package enum KeptRoster: Hashable, Sendable {
         } else if !file.nodes.contains(where: { addresses.contains($0.peerAddress) }) {
             let hasPeers = kept.nodes.count > 1 && file.nodes.count > 1 && kept[own]?.peer != 0
             if hasPeers, file.generation <= kept.generation {
-                // A removed node has no address of its own in the kept roster.
+                // A removed node has no address of its own in the saved roster.
                 let new = (file[own] ?? file.nodes[0]).peerAddress
                 self = .copied(AddressChange(from: former ?? kept.nodes[0].peerAddress, to: new))
             } else {

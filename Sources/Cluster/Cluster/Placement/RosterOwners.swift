@@ -1,6 +1,6 @@
 import HeapModule
 
-/// Chooses the home owners of each partition, within the caps and spread over zones. `HomeOwners+Roles.swift` then
+/// Chooses the roster owners of each partition, within the caps and spread over zones. `RosterOwners+Roles.swift` then
 /// picks the primary among them.
 ///
 /// **Owners first, roles later.** A node has room for as many partitions as its two caps add up to. Capping primaries
@@ -14,7 +14,7 @@ import HeapModule
 ///
 /// **When constraints conflict**, zones give way first and caps last. A node over its cap evicts entries every day,
 /// while two copies in one zone matter only on the day that the zone is lost.
-struct HomeOwners {
+struct RosterOwners {
     let nodes: [PlacementNode]
     /// The number of owners per partition.
     let owners: Int

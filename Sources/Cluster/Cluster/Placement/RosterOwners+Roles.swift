@@ -1,4 +1,4 @@
-extension HomeOwners {
+extension RosterOwners {
     /// Puts the primary of each partition first. That is the owner with the strongest claim, unless this puts it over
     /// its cap on primaries or another owner over its cap on copies. In that case, roles are passed between owners of
     /// the same partition, along the shortest chain to a node that can take or spare one. This moves no data.

@@ -1,5 +1,5 @@
 /// The event loops of a node.
-package final class LoopGroup: Sendable {
+package final class LoopSet: Sendable {
     package let loops: [EventLoop]
     package let meeting: LoopBarrier
 
