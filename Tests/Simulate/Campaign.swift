@@ -13,6 +13,7 @@ struct Campaign: Sendable {
     /// One in this many runs is repeated at once and must give the same result. It is a prime, so that all kinds of
     /// runs get repeated.
     private static let repeatedEvery: UInt64 = 17
+    private static let repeatsMax = 20
     /// How many lines to keep of the story and of the last events.
     let linesKept: Int
     /// Failures are told in one line each, and end nothing.
@@ -63,6 +64,7 @@ struct Campaign: Sendable {
             if !isSame {
                 totals.failures += 1
                 print("seed \(outcome.seed) is not one run: two had different traces")
+                print(firstDifference(of: outcome.seed, mutant))
             }
             if let violation = outcome.violation {
                 if isBrief { print("seed \(outcome.seed) FAILED at \(violation)") } else { explain(outcome, mutant) }
@@ -80,6 +82,18 @@ struct Campaign: Sendable {
             \(outcome.events) events, \(outcome.operations.done) of \(outcome.operations.asked) requests done, \
             \(outcome.entriesMoved) entries moved, converged in \(convergence), trace \(String(outcome.hash, radix: 16))
             """
+    }
+
+    /// Repeats a seed until two runs differ in their events.
+    private func firstDifference(of seed: UInt64, _ mutant: Mutant?) -> String {
+        var simulation = simulation(seed, mutant)
+        simulation.keeping = .max
+        let first = simulation.run().lines
+        for _ in 0..<Self.repeatsMax {
+            guard let (one, other) = zip(first, simulation.run().lines).first(where: !=) else { continue }
+            return "    one run:   \(one)\n    the other: \(other)"
+        }
+        return "    \(Self.repeatsMax) more runs showed no difference in their events"
     }
 
     private func explain(_ outcome: ClusterSimulation.Outcome, _ mutant: Mutant?) {

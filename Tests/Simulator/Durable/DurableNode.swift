@@ -25,6 +25,7 @@ final class DurableNode {
         var limits = DurableLimits()
         limits.chunkBytes = .random(in: 500...4_000, using: &random)
         (limits.tailBytesMin, limits.backlogBytesMax, limits.dropKeysMax) = (2_000, 3_000, 4)
+        limits.fixedKeyBytes = 2_000
         core = DurableCore(DurableKeys.database, limits)
         keys = DurableKeys(machine: machine, using: &random)
         self.mutant = mutant
@@ -42,11 +43,6 @@ final class DurableNode {
         defer { releaseReplies() }
         if core.phase == .idle { firstPage = nil }
         guard let call = core.nextCall(&keys.table, now: moment.monotonic) else { return nil }
-        if case .append(var append) = call.request {
-            // The real figure depends on the sizes of malloc's blocks, so a seed would not always be the same run.
-            append.size.bytes = append.size.keys * 2_000
-            return (call.ticket, .append(append))
-        }
         guard mutant == .checkLocally, case .check = call.request else { return call }
         core.handleLogAnswer(call.ticket, core.known, &keys.table, at: moment)
         return nil

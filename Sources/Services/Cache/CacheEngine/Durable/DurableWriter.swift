@@ -48,6 +48,7 @@ struct DurableWriter {
     {
         var append = DurableAppend(epoch: state.epoch, number: state.last + 1)
         append.size = table.size(of: database)
+        if let bytes = limits.fixedKeyBytes { append.size.bytes = append.size.keys * bytes }
         if compaction == nil, cutAt == nil, isWasteful(append.size) { cutAt = tail.end }
         if cutAt == tail.taken {
             cutAt = nil
@@ -109,6 +110,9 @@ package struct DurableLimits {
     var ownCopyTimeMax = Interval.minutes(5)
     /// The most keys that are dropped in one turn of the loop when the database is unloaded.
     package var dropKeysMax = 16_384
+    /// Each key counts as this many bytes, in place of its memory. The simulator needs that, because the real figure
+    /// depends on the sizes of malloc's blocks, and a seed must always give the same run.
+    package var fixedKeyBytes: Int?
 
     package init() {}
 }
