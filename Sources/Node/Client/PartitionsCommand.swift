@@ -14,7 +14,7 @@ package struct PartitionsCommand: ParsableCommand {
             EXAMPLES
               tribe partitions
               tribe partitions --all
-              tribe partitions --moving      only those on their way to another node
+              tribe partitions --moving      # only those on their way to another node
               tribe partitions --json
             """)
 

@@ -15,8 +15,8 @@ package struct StatusCommand: ParsableCommand {
             EXAMPLES
               tribe status
               tribe status --url http://10.0.0.5:8080 --json
-              tribe status --wait ready --timeout 30s        wait until this node serves
-              tribe status --wait all --timeout 30s          wait until all is well
+              tribe status --wait ready --timeout 30s        # wait until this node serves
+              tribe status --wait all --timeout 30s          # wait until all is well
             """)
 
     enum Condition: String, ExpressibleByArgument, CaseIterable {

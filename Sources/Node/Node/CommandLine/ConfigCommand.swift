@@ -26,7 +26,7 @@ struct ConfigCommand: ParsableCommand {
 
                 EXAMPLES
                   tribe config check cluster.json
-                  tribe config check cluster.json --node n1     with n1's files and variables
+                  tribe config check cluster.json --node n1     # with n1's files and variables
                   tribe config check cluster.json --json
                 """)
 
@@ -82,7 +82,7 @@ struct ConfigCommand: ParsableCommand {
                 not shown.
 
                 EXAMPLES
-                  tribe config show        the settings of this server, or of `tribe dev`
+                  tribe config show        # the settings of this server, or of `tribe dev`
                   tribe config show --config cluster.json --node n1 --origin
                 """)
 
