@@ -5,6 +5,8 @@ import Reactor
 extension PartitionReplica {
     /// Call this between two steps.
     package func checkInvariants() throws(BrokenInvariant) {
+        try invariant((record?.reign ?? .none) <= known.highest, "no known reign is above the highest")
+        try invariant(!isMistrusted || trust.informedAt == .never, "a node that mistrusts its state is not informed")
         try invariant(!trees.isReplaying, "a backlog is applied within one step")
         try writes.checkInvariants()
 

@@ -1,7 +1,7 @@
 /// The commands of a Redis connection that are gathered to travel together: for other loops, and for a durable
 /// database. `RESPConnection+Batch` explains runs.
 ///
-/// Invariant: `calls` has one element for each command of `durable`, and a run is open only while there is a batch.
+/// Invariant: `calls` has one element for each command of `durable`, and a batch is finished before the next begins.
 /// `hasUnsent` is set whenever a command has been gathered since the last sending.
 struct PipelineBatches {
     /// A command of the batch, and the number of its reply.
@@ -46,7 +46,10 @@ struct PipelineBatches {
 
     // MARK: The durable database
 
-    mutating func begin(_ batch: DurableBatch?) { durable = batch }
+    mutating func begin(_ batch: DurableBatch) {
+        assert(durable == nil, "a batch is finished before the next begins")
+        durable = batch
+    }
 
     mutating func beginRun(isRead: Bool) { openRunReads = isRead }
 
