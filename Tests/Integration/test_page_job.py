@@ -201,23 +201,11 @@ def test_a_job_shows_the_id_of_its_trace_and_its_context_as_text(browser, node, 
     assert page.errors == []
 
 
-@pytest.mark.parametrize("is_old_node", [False, True])
-def test_a_copy_gets_no_trace(browser, node, client, is_old_node):
+def test_a_copy_gets_no_trace(browser, node, client):
     queue, trace = new_queue(), {"traceparent": f"00-{TRACE_ID}-00f067aa0ba902b7-01"}
     job = enqueue_traced(client, queue, trace)
     assert look(client, job)["trace"] == trace
     page = open_page(browser, node.port)
-    if is_old_node:
-        # 0.8.0 answers with the stored tag in the place of the member.
-        page.evaluate("""{
-            const send = fetch
-            window.fetch = async (path, options) => {
-                if (!/^.v1.jobs.[0-9a-f]{16}$/.test(path)) return send(path, options)
-                const { trace, ...job } = await (await send(path, options)).json()
-                if (trace) job.tags.unshift(`tribe:trace:${JSON.stringify(trace)}`)
-                return Response.json(job)
-            }
-        }; 0""")
     show(page, f"jobs/{job}")
     confirm(page, "Enqueue a copy…")
     wait_for_text(page, "The copy is enqueued", ".news")

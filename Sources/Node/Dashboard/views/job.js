@@ -275,12 +275,7 @@ function cancelQuestion({ type, state: now, children: { unfinished } }) {
   return { title: 'Cancel this job?', text, fields, action: 'Cancel the job', tone: 'danger' }
 }
 
-async function cancelFamily({ id }) {
-  const job = await post(`/v1/jobs/${id}/cancel?children=true`)
-  // Behind a load balancer, a node of 0.8.0 may get the request. It ignores the parameter.
-  if (job.cancelledChildren === undefined) throw new Error('The children were not cancelled. Upgrade all nodes first.')
-  return job
-}
+const cancelFamily = ({ id }) => post(`/v1/jobs/${id}/cancel?children=true`)
 
 const familyNews = ({ type, state: now, cancelledChildren }) =>
   `Cancelled ${now === 'cancelled' ? `${type} and ` : ''}${countOf(cancelledChildren, 'descendant', 'descendants')}.`
@@ -290,8 +285,8 @@ const familyNews = ({ type, state: now, cancelledChildren }) =>
 /** A QStash message has a secret target, which a copy would lack. */
 const canCopy = ({ type, payload }) => type !== 'qstash' && payload !== 'REDACTED'
 
-/** Tribe's own tags say where the original came from. A node of 0.8.0 lists the trace among them. */
-const originPattern = /^(parent|schedule|tick|tribe:trace):/
+/** Tribe's own tags say where the original came from. */
+const originPattern = /^(parent|schedule|tick):/
 
 function enqueueCopy(job, changed) {
   const { priority, maxAttempts, limit, onComplete, onDead } = job

@@ -76,7 +76,7 @@ enum SlowCommands {
 
     private static let page = Schema.object([
         .required("items", .array(.object(item)), "The commands."),
-        .required("missing", .array(.string), "Nodes that did not answer, or run a release before 0.8.0."),
+        .required("missing", .array(.string), "Nodes that did not answer."),
     ])
 
     private static let item: [Schema.Member] = [
