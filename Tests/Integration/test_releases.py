@@ -79,7 +79,9 @@ def test_data_directories_open(file, expected, started):
         if "events" in expected:
             expect_events_to_resume(cluster, *expected["events"])
         expect_newest_tables(cluster)
-        expect_upgrade_to_finish(cluster)
+        # A cluster that could store such a job has no upgrade to finish.
+        if "replaced" not in expected:
+            expect_upgrade_to_finish(cluster)
 
 
 @each_release_with("backup.xz")
@@ -155,6 +157,13 @@ def expect_contents(cluster: Cluster, expected: dict):
 
     if "parent" in expected:
         expect_last_child_to_wake(first, expected["parent"])
+    if "replaced" in expected:
+        again = {"type": "mail", "queue": "replaced", "delay": "1h", "replace": "booking:7"}
+        assert ask(first, "POST", "/v1/jobs", again)["id"] == expected["replaced"]
+    for next_id in expected.get("turns", []):
+        (job,) = ask(third, "POST", "/v1/queues/turns/lease", {"max": 1})["jobs"]
+        assert job["id"] == next_id
+        ask(third, "POST", f"/v1/jobs/{next_id}/complete", {"token": job["token"]})
 
 
 def expect_answers(cluster: Cluster, answers: dict):

@@ -58,6 +58,8 @@ class Recorder:
         dead = f"/v1/jobs/{self.store_dead_job()}"
         self.store_queues()
         self.store_steps()
+        replaced = self.store_replaced_job()
+        turns = self.store_turns()
         parent = self.store_family()
         self.store_rules()
         self.store_entries()
@@ -71,7 +73,7 @@ class Recorder:
             "answers": {path: self.read(path, members) for path, members in self.paths.items()},
             "dead": {dead: self.read(dead)},
             "redis": [[words, redis_output(self.node, words)] for words in self.commands],
-            "order": order, "events": events, "parent": parent}
+            "order": order, "events": events, "parent": parent, "replaced": replaced, "turns": turns}
 
     def store_jobs(self) -> list[str]:
         """Returns the jobs of the queue `ready`, in the order in which they are leased."""
@@ -140,6 +142,16 @@ class Recorder:
         self.ask("POST", f"{path}/wait", lease | {"name": "past", "runAt": "2020-01-01T00:00:00Z"})
         self.ask("POST", f"{path}/wait", lease | {"name": "review", "delay": FAR, "on": ["accepted", "declined"]})
         self.paths[f"{path}/steps"] = ()
+
+    def store_replaced_job(self) -> str:
+        self.enqueue("replaced", payload="first", delay=FAR, replace="booking:7")
+        return self.enqueue("replaced", payload="second", delay=FAR, replace="booking:7", expiresIn="10m")
+
+    def store_turns(self) -> list[str]:
+        """Returns the jobs of the queue `turns`, in the order in which their keys take turns."""
+        busy = [self.enqueue("turns", limit={"key": "busy", "concurrency": 1}) for _ in range(3)]
+        quiet = self.enqueue("turns", limit={"key": "quiet", "concurrency": 1})
+        return [busy[0], quiet, *busy[1:]]
 
     def store_family(self) -> str:
         """Returns a parent that waits for one last child."""
