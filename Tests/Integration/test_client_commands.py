@@ -33,7 +33,7 @@ def test_a_value_goes_in_and_comes_out_byte_for_byte(tribe):
 
 def test_what_the_node_finds_wrong_is_shown(tribe):
     refused = tribe("cache", "set", "cli:ttl", "x", "--ttl", "60x")
-    assert refused.returncode == NEGATIVE and b"ttl: expected a number and a unit" in refused.stderr
+    assert refused.returncode == USAGE and b"--ttl: expected a number and a unit" in refused.stderr
 
 
 def test_options_of_set_reach_the_node(tribe, tmp_path):

@@ -10,6 +10,7 @@ from browser import Browser
 from cluster import tribe
 from dashboard import open_page, show
 from http_client import Connection
+from receiver import send
 from resp_client import RESPConnection
 from servers import TRIBE
 from waiting import wait_until
@@ -120,8 +121,8 @@ def test_only_the_option_behind_a_refused_value_is_named(start_cluster):
 
 def test_the_question_of_a_purge_counts_the_held_jobs_that_may_go(start_cluster):
     (node,) = start_cluster(1).nodes
-    for command in ["queues limit mail --concurrency 1", *["jobs enqueue t --queue mail"] * 3]:
-        assert tribe(*command.split(), "--url", node.url).returncode == 0
+    job = {"type": "t", "queue": "mail", "limit": {"key": "shop-7", "concurrency": 1}}
+    assert send(node, "POST", "/v1/jobs/batch", {"jobs": [job] * 3}).status < 300
 
     keyboard, terminal = pty.openpty()
     os.write(keyboard, b"n\n")

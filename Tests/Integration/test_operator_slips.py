@@ -31,7 +31,7 @@ def test_durations_may_be_sums_and_ranges_may_have_any_unit(node):
     job = node.get(f"/v1/jobs/{done.stdout.strip()}")
     delay = datetime.fromisoformat(job["runAt"]) - datetime.fromisoformat(job["enqueuedAt"])
     assert delay.total_seconds() == pytest.approx(5_400, abs=1)
-    assert tribe("jobs", "enqueue", "later", "--delay", "1h30", TRIBE_URL=node.url).returncode == 1
+    assert tribe("jobs", "enqueue", "later", "--delay", "1h30", TRIBE_URL=node.url).returncode == 2
     assert tribe("alerts", "history", "--range", "24h", TRIBE_URL=node.url).returncode == 0
 
 

@@ -139,7 +139,7 @@ def test_status_and_reload_name_what_a_cluster_would_refuse(start_cluster):
                      ["WATCH", "a"], ["MULTI"], ["INCR", "b"], ["EXEC"]])
     names = ["MSETNX (1)", "EVAL (2)", "WATCH (1)", "end the URL with /8"]
     status = tribe("status")
-    assert "all is well" in status and all(name in status for name in names), status
+    assert "note: a cluster would refuse" in status and all(name in status for name in names), status
     cluster.add(ClusterMember("n2"))
     cluster.give_settings(first)
     reload = tribe("reload")

@@ -96,7 +96,7 @@ def status_says(node, words: str) -> str:
 
 def wait_until_all_is_well(node):
     status = tribe("status", "--wait", "all", "--timeout", "50s", "--url", node.url)
-    assert status.returncode == 0, status.stdout + status.stderr
+    assert status.returncode == 0, status.stderr + tribe("partitions", "--moving", "--url", node.url).stdout
 
 
 def copy_data(node, to: Path):

@@ -18,7 +18,7 @@ struct DoctorCommand: ParsableCommand {
             same unit or container, as the node. The node may be running. It also lists damaged job files.
 
             EXAMPLES
-              tribe doctor                                  # for this server, or `tribe dev`
+              tribe doctor                                  # this server, or `tribe dev`
               tribe doctor --config cluster.json --node n1  # for `tribe start`
               tribe doctor --json
             """)

@@ -53,7 +53,7 @@ struct DemoCommand: ParsableCommand {
 
     func validate() throws {
         guard count.map((1...DemoPlan.countMax).contains) ?? true else {
-            throw ValidationError("-n: 1 to \(DemoPlan.countMax) nodes")
+            throw ValidationError("--nodes: expected 1 to \(DemoPlan.countMax), such as 3")
         }
     }
 
