@@ -127,7 +127,7 @@ def test_the_question_of_a_purge_counts_the_held_jobs_that_may_go(start_cluster)
     keyboard, terminal = pty.openpty()
     os.write(keyboard, b"n\n")
     result = subprocess.run([TRIBE, "queues", "purge", "mail", "--state", "ready", "--url", node.url], stdin=terminal,
-                            capture_output=True, text=True, timeout=SECONDS)
+                            capture_output=True, text=True, timeout=SECONDS, check=False)
     os.close(keyboard)
     os.close(terminal)
     assert "Delete 1 job of the queue 'mail' (1 ready), and up to 2 held ones" in result.stdout + result.stderr
