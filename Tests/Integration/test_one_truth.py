@@ -133,7 +133,7 @@ def test_the_question_of_a_purge_counts_the_held_jobs_that_may_go(start_cluster)
     assert "Delete 1 job of the queue 'mail' (1 ready), and up to 2 held ones" in result.stdout + result.stderr
 
 
-# What each command needs before it looks at its options. The others need nothing.
+# The arguments that each command needs before it looks at its options. The others need none.
 ARGUMENTS = {
     "cache set": "k v", "breakers open": "b", "breakers disable": "b", "breakers observe": "b",
     "alerts silence": "disk", "jobs enqueue": "t", "jobs show": "019b4c2f8a100003", "queues redrive": "q",

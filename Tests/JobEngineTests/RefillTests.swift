@@ -6,7 +6,7 @@ import Testing
 @testable import JobEngine
 @testable import Raft
 
-/// What a leader sends to a member that lacks much: a small snapshot, or entries if those are smaller.
+/// A leader sends a member that lacks much a small snapshot, or entries if those are smaller.
 final class RefillTests {
     private let folder: String
     private let file: JobFile

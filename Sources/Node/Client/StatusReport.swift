@@ -10,9 +10,9 @@ package struct StatusReport: Equatable {
         let http: String
         let resp: String
         let zone: String?
-        /// Nil: it did not answer.
+        /// Nil if the node did not answer.
         package let figures: NodeFigures?
-        /// Nil: the node that was asked has no others.
+        /// Nil if the node that was asked is alone.
         let partitions: PartitionCensus.Share?
     }
 
@@ -29,7 +29,7 @@ package struct StatusReport: Equatable {
     let departing: [String]
     let backupAgeSeconds: Int?
 
-    /// Nil: it is no such document.
+    /// Fails if the bytes are not a status document.
     package init?(_ bytes: [UInt8]) {
         guard let document = try? JSONDocument(bytes) else { return nil }
         let root = document.root
@@ -121,7 +121,7 @@ package struct StatusReport: Equatable {
 }
 
 extension PartitionCensus.Share {
-    /// Nil: there is none, or a number is missing.
+    /// Fails if the value or one of its numbers is missing.
     fileprivate init?(_ value: JSONValue?) {
         guard let primaries = value?.member("primary")?.integer(as: Int.self),
             let copies = value?.member("copy")?.integer(as: Int.self),

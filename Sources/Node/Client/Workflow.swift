@@ -10,7 +10,7 @@ struct Workflow {
         var isWait = false
         var state = ""
         var at = ""
-        /// What it waits for, or what came of it.
+        /// The row's outcome, or the event that it awaits.
         var note = ""
         /// Oldest first.
         var failures: [Failure] = []

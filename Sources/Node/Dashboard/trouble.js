@@ -93,8 +93,8 @@ function withCode(text) {
   return parts.length % 2 ? parts.map((part, index) => (index % 2 ? h.code(part) : part)) : text
 }
 
-/** What is wrong. @param {Concern} concern */
+/** A concern's text. @param {Concern} concern */
 export const textOf = ({ text }) => h.span(withCode(text))
 
-/** What to do about a concern. @param {Concern} concern */
+/** A concern's remedy, if it has one. @param {Concern} concern */
 export const remedyOf = ({ remedy }) => remedy && h.small({ class: 'remedy' }, 'To do: ', withCode(remedy))

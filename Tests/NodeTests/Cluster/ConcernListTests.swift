@@ -36,7 +36,7 @@ struct ConcernListTests {
         figures.alerts.append(Alert(key: key, summary: "An alert", severity: .critical, since: .zero, value: 1))
     }
 
-    /// What `tribe status`, `tribe top` and the plain page print, and the entries that the dashboard gets.
+    /// The output of `tribe status`, `tribe top` and the plain page, and the entries that the dashboard gets.
     private func views(of list: [Concern]) throws -> (texts: [String], dashboard: [Concern]?) {
         var statusJSON = JSONWriter()
         status.write(list, to: &statusJSON)

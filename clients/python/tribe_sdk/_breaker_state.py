@@ -1,4 +1,4 @@
-"""What one process knows of a circuit breaker, and what it tells the nodes."""
+"""One process's view of a circuit breaker, and its reports to the nodes."""
 import dataclasses
 import math
 import threading

@@ -41,7 +41,7 @@ Result_co = TypeVar("Result_co", covariant=True)
 
 
 class CachedFunction(Protocol[P, Result_co]):
-    """What `@cached` returns. It is an ordinary function, so that frameworks and other decorators take it for one."""
+    """The result of `@cached`. It is an ordinary function, so that frameworks and other decorators take it for one."""
 
     __name__: str
     __qualname__: str

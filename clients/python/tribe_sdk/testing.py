@@ -50,7 +50,7 @@ class Rehearsed(list[str]):
     """The names of a job's steps and waits. It equals a plain list of them."""
 
     result: Any = None
-    """What the handler has returned, with or without `keep_result`."""
+    """The handler's return value, with or without `keep_result`."""
 
 
 async def _run(

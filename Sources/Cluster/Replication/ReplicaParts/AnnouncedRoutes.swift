@@ -1,6 +1,6 @@
 import Reactor
 
-/// What the shell was last told about where requests go. It parks requests that cannot go anywhere, and tries them
+/// The routes that the shell was last told of. The shell parks requests that cannot go anywhere, and tries them
 /// again only after `routeChanged`.
 ///
 /// Invariant: every change that could release a parked request is announced once.

@@ -24,7 +24,7 @@ struct TreeTransfers: Sendable {
         var askedAt: MonotonicTime
     }
 
-    /// What the replica has to do next about a backlog.
+    /// The replica's next step for a backlog.
     enum Next: Equatable {
         case wait
         /// Call `beginPull`.

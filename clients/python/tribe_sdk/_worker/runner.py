@@ -120,7 +120,7 @@ class Runner:
             self._call_hook(hook)
 
     def _call_hook(self, hook: WorkerHook) -> bool:
-        """False: it has failed, and that is logged."""
+        """Returns False if the hook has failed, which is logged."""
         try:
             self._run_hook(hook)
         except BaseException as error:  # noqa: BLE001 (also sys.exit)

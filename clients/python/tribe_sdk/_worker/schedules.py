@@ -64,7 +64,7 @@ class ScheduleKeeper:
                 await asyncio.sleep(REPEAT_PAUSE)
 
     async def _store(self, schedule: Declared) -> bool:
-        """False: another try may succeed."""
+        """Returns False after a failure that another try may mend."""
         id = schedule["id"]
         try:
             with explain_older_node():
@@ -86,7 +86,7 @@ class ScheduleKeeper:
         return True
 
     async def _warn_of_undeclared(self) -> bool:
-        """False: another try may succeed."""
+        """Returns False after a failure that another try may mend."""
         pages = Pages("/v1/schedules", {})
         try:
             stored = await pages.fetch_all(ASYNC)

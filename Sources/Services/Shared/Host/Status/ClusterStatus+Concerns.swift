@@ -1,6 +1,6 @@
 import Cluster
 
-// What the nodes say is wrong. The status' `issues` and `warnings` are texts of the same concerns.
+// The concerns that the nodes report. The status' `issues` and `warnings` are texts of the same concerns.
 extension ClusterStatus {
     package var concerns: [Concern] {
         issueConcerns + warningConcerns + concerns(.informs) + unknowns

@@ -36,9 +36,9 @@ package struct Trouble: Sendable {
     let conditions: [Condition]
     /// Replaces `text` in the manual, where that is little but gaps.
     let example: String?
-    /// What to do. Markdown, whose links lead to pages of the manual.
+    /// The operator's next step, as Markdown whose links lead to pages of the manual.
     let remedy: String
-    /// What it has in common with a health check, beside its conditions.
+    /// The subject that this trouble shares with a health check, beside its conditions.
     let topic: Concern.Topic?
 
     init(

@@ -1,7 +1,7 @@
 import Cluster
 import Reactor
 
-/// What a table has changed since its shell last asked: for replication, for durable logs and for keyspace events.
+/// A table's changes since its shell last asked: for replication, for durable logs and for keyspace events.
 ///
 /// Invariant: a string's edit exists only while its change is in `log`, and it starts from a version that has already
 /// been taken. So whoever applies the edit has its base.

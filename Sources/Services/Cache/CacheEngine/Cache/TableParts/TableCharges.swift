@@ -1,4 +1,4 @@
-/// What one table has told the node's `MemoryAccount`, which all loops share.
+/// The figures that one table has reported to the node's `MemoryAccount`, which all loops share.
 ///
 /// Invariant: the account has been charged exactly `use`, and `refund` gives all of it back. Blobs are the exception:
 /// each is charged for as long as it exists, so the table only counts them as held.

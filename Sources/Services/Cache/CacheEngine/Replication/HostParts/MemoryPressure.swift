@@ -1,6 +1,6 @@
 import Reactor
 
-/// What a loop last found out about its node's memory, and when it looks again (Cache rule 22).
+/// A loop's last reading of its node's memory, and the time of the next (Cache rule 22).
 ///
 /// Invariant: copies are given up only after two checks in a row have found an excess, because a list that is being
 /// renamed is briefly charged twice.

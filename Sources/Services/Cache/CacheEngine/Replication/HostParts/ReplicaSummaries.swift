@@ -1,6 +1,6 @@
 import Replication
 
-/// What each replica of a loop found at its last review. Requests read these, because asking a replica costs more.
+/// The result of each replica's last review, for one loop. Requests read these, because asking a replica costs more.
 ///
 /// Invariant: `soloCount` is the number of summaries with `isSolo`.
 struct ReplicaSummaries {

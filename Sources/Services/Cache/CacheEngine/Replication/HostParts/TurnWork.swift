@@ -1,8 +1,8 @@
 import Cluster
 import Replication
 
-/// What a `ReplicaHost` leaves for the end of the loop's turn, so that the turn's writes share one batch for each
-/// partition, and its records one call to the first loop.
+/// The work that a `ReplicaHost` leaves for the end of the loop's turn, so that the turn's writes share one batch for
+/// each partition, and its records one call to the first loop.
 ///
 /// Invariant: a replica is listed at most once, and at most one flush is scheduled.
 struct TurnWork {

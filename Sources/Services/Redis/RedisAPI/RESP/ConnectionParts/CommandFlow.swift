@@ -1,4 +1,4 @@
-/// What keeps a Redis connection from starting its next command.
+/// The reasons why a Redis connection may not start its next command.
 ///
 /// Invariant: the end is final. A command that is running still gets its reply after it.
 struct CommandFlow {

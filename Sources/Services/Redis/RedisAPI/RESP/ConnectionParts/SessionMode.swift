@@ -1,7 +1,7 @@
 import Cluster
 import Reactor
 
-/// What every command reads of its `ClientSession`, stored in the connection so that it need not follow the reference.
+/// The fields of `ClientSession` that every command reads. The connection stores them, to save following a reference.
 ///
 /// Invariant: it is never changed, only replaced. Whatever changes these parts of a session calls `updateMode`.
 struct SessionMode {
