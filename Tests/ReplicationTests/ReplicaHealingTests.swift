@@ -45,6 +45,40 @@ struct ReplicaHealingTests {
         for index in 0..<3 { #expect([1, 2].map { network[index].store.value($0) } == [100, 200]) }
     }
 
+    /// Cache rule 41. When nodes start together, a copy can get the record of a primary that it does not see yet. It
+    /// takes over, while the primary still has it as an equal follower. No write follows that would reveal the gap.
+    @Test(arguments: [false, true]) func anOverruledFollowerBecomesCompleteAgainWithoutWrites(hasWritten: Bool) throws {
+        let network = try ReplicaNetwork.settled()
+        network.run(for: 2_000)
+        let rival = network[1]
+        let view = try #require(rival.view)
+        var blind = view
+        blind.peers[0].isPresent = false
+        network.perform(rival.replica.viewChanged(blind, &rival.store, at: network.moment), rival)
+        #expect(rival.replica.record?.primary == rival.copy)
+        if hasWritten {
+            let version = rival.clock.stamp(now: network.moment.wall)
+            _ = rival.store.apply(NaiveReplicaStore.put(1, 100, version, expires: network.moment.wall + 60_000))
+        }
+        network.perform(rival.replica.viewChanged(view, &rival.store, at: network.moment), rival)
+
+        network.run(for: 500) { #expect(network[0].replica.isServing) }
+        #expect(network.isSettled && rival.replica.isWhole)
+        #expect(network[0].store.value(1) == (hasWritten ? 100 : nil))
+    }
+
+    /// Cache rule 7. A stand-in is struck once all owners are complete, but follows on while one of them is suspect.
+    @Test func aStruckStandInBecomesCompleteAgainWithoutWrites() throws {
+        let network = try ReplicaNetwork.settled { $0.fillAfter = 100 }
+        network.pause(1, for: 2_000)
+        network.run(for: 1_500)
+        #expect(network.published.contains { $0.record.complete.contains(network[2].copy) })
+        #expect(network[0].replica.record?.complete.contains(network[2].copy) == false)
+        #expect(network[0].replica.isFollowed(by: network[2].id))
+        network.kill(1)
+        #expect(network.run(atMost: 12_000) { network.isSettled })
+    }
+
     /// Cache rule 41: the majority has newer writes, which the old primary would not show.
     @Test(arguments: [true, false]) func aPrimaryThatWasAwayOverrulesNobody(isPaused: Bool) throws {
         let network = try ReplicaNetwork.settled(copies: 3)
