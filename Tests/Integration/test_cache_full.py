@@ -87,6 +87,16 @@ def fill_to_the_budget(cluster, eviction):
             return
 
 
+def wait_until_the_primary_stays(cluster):
+    """A full primary hands its durable database to any node that does not know yet how large it is. A write that is
+    under way then loses a reply of over 1 MiB, such as that of LOOK."""
+    def all_know():
+        warnings = cluster["n1"].get("/v1/cluster/status")["warnings"]
+        return sum("of its memory for never-evicted entries" in warning for warning in warnings) == len(cluster.nodes)
+
+    wait_until(all_know, "all nodes know that they are nearly full", 30, 0.1)
+
+
 @pytest.mark.parametrize("database", [0, 8])
 @pytest.mark.parametrize("eviction", ["evict", "refuse"])
 @pytest.mark.parametrize("count", [1, 3])
@@ -99,6 +109,8 @@ def test_random_work_is_refused_whole_or_done_whole(count, eviction, database):
             assert first(*command) == model.apply(*command)
         first.fill_kept()
         fill_to_the_budget(cluster, eviction)
+        if database == 8:
+            wait_until_the_primary_stays(cluster)
 
         refused = 0
         for step in range(300):
