@@ -51,16 +51,12 @@ struct ReplicaHealingTests {
         let network = try ReplicaNetwork.settled()
         network.run(for: 2_000)
         let rival = network[1]
-        let view = try #require(rival.view)
-        var blind = view
-        blind.peers[0].isPresent = false
-        network.perform(rival.replica.viewChanged(blind, &rival.store, at: network.moment), rival)
+        network.blink(1, missing: 0)
         #expect(rival.replica.record?.primary == rival.copy)
         if hasWritten {
             let version = rival.clock.stamp(now: network.moment.wall)
             _ = rival.store.apply(NaiveReplicaStore.put(1, 100, version, expires: network.moment.wall + 60_000))
         }
-        network.perform(rival.replica.viewChanged(view, &rival.store, at: network.moment), rival)
 
         network.run(for: 500) { #expect(network[0].replica.isServing) }
         #expect(network.isSettled && rival.replica.isWhole)

@@ -59,6 +59,16 @@ extension ReplicaNetwork {
     /// The roster has it no longer; it stays linked.
     func remove(_ index: Int) { (nodes[index].isLeaving, nodes[index].isRemoved) = (true, true) }
 
+    /// For one step, a node does not see a peer to which it has a link, as when both have just started.
+    func blink(_ index: Int, missing other: Int) {
+        let node = nodes[index]
+        guard isAwake(node), let view = node.view, let peer = view.peers.firstIndex(where: { $0.id == order[other] })
+        else { return }
+        var blind = view
+        blind.peers[peer].isPresent = false
+        for view in [blind, view] { perform(node.replica.viewChanged(view, &node.store, at: moment), node) }
+    }
+
     func learn(_ record: PartitionRecord, at index: Int) {
         perform(nodes[index].replica.handleGossip(record, &nodes[index].store, at: moment), nodes[index])
     }

@@ -11,6 +11,11 @@ struct ReplicaScheduleTests {
     @Test(.optimisedOnly, arguments: Self.seeds) func nothingAcknowledgedIsLost(_ seed: UInt64) {
         ReplicaSchedule(seed: seed, withSplits: seed % 3 == 0).run()
     }
+
+    /// Any write reveals a broken stream. Most partitions of a small cluster get none.
+    @Test(.optimisedOnly, arguments: Self.seeds) func anIdlePartitionSettles(_ seed: UInt64) throws {
+        try ReplicaSchedule(seed: seed, withSplits: seed % 3 == 0).runIdle()
+    }
 }
 
 struct ReplicaSchedule {
@@ -56,6 +61,30 @@ struct ReplicaSchedule {
             network.checkVersions(name)
         }
         return network
+    }
+
+    func runIdle() throws {
+        var random = SeededRandom(seed: seed ^ 0x1d1e)
+        let count = Int.random(in: 3...5, using: &random)
+        let network = try ReplicaNetwork.settled(nodes: count, copies: .random(in: 2...3, using: &random), seed: seed) {
+            $0.fillAfter = 500
+            $0.compareInterval = 1_000
+        }
+        if seed % 2 == 0 { _ = try network.write(.put(1)) }
+        for _ in 0..<Int.random(in: 1...12, using: &random) {
+            network.run(for: .random(in: 1...(Bool.random(using: &random) ? 20 : 2_500), using: &random))
+            if Bool.random(using: &random) {
+                fault(network, &random)
+            } else {
+                network.blink(.random(in: 0..<count, using: &random), missing: .random(in: 0..<2, using: &random))
+            }
+        }
+        network.heal()
+        for index in 0..<count { network.start(index) }
+        let isHealed = network.run(atMost: 30_000) {
+            network.isSettled && network.nodes.prefix(network.copies).allSatisfy(\.replica.isWhole)
+        }
+        #expect(isHealed, "seed \(seed): not settled after healing: \(network.state)")
     }
 
     /// Keys from 6 on are counters, the others are written and deleted.
