@@ -188,6 +188,20 @@ def pause_during(cluster: Cluster, keys: int, outage: Callable[[ClusterMember], 
     return pause.result()
 
 
+def highest_disk_use(node: ClusterMember, changes: int) -> int:
+    """Disk use rises and falls as the log is compacted, so a single reading could be anywhere in between."""
+    command = ["redis-benchmark", "-p", str(node.resp_port), "--dbnum", str(GROUP), "-n", str(changes), "-c", "20",
+               "RPOPLPUSH", "queue", "queue"]
+    highest = 0
+    with ThreadPoolExecutor() as pool:
+        load = pool.submit(subprocess.run, command, capture_output=True, check=True, timeout=900)
+        while not load.done():
+            time.sleep(0.02)
+            highest = max(highest, sum(file.stat().st_size for file in (node.folder / "data").glob("jobs-*")))
+        load.result()
+    return highest
+
+
 def space(_: argparse.Namespace) -> Part:
     """The log holds some seconds of changes, so its level depends on their rate."""
     step, readings = 500_000, []
@@ -195,11 +209,9 @@ def space(_: argparse.Namespace) -> Part:
         node = cluster.nodes[0]
         call(node, "RPUSH", "queue", *[VALUE] * 100, database=GROUP)
         for _step in range(6):
-            subprocess.run(["redis-benchmark", "-p", str(node.resp_port), "--dbnum", str(GROUP), "-n", str(step), "-c",
-                            "20", "RPOPLPUSH", "queue", "queue"], capture_output=True, check=True, timeout=900)
-            disk = sum(file.stat().st_size for file in (node.folder / "data").glob("jobs-*"))
+            disk = highest_disk_use(node, step)
             readings.append((disk / MIB, settled_memory(node) / MIB))
-    series = dict(zip(("disk", "memory"), zip(*readings, strict=True), strict=True))
+    series = dict(zip(("disk, at its highest", "memory"), zip(*readings, strict=True), strict=True))
     header = ["MiB after changes to a queue of 100", *(f"{step * number / 1e6:g} M" for number in range(1, 7))]
     table = report.table(header, [[name, *(f"{size:.0f}" for size in sizes)] for name, sizes in series.items()])
     return table, [Target(f"{name}, second half / first half", max(sizes[3:]) / max(sizes[:3]), 1.25, True)
