@@ -56,6 +56,8 @@ import Web
             let events = try node.client()
             try events.send(
                 request("POST", "/subscribe/c", TestTokens.field(token) + "Accept: text/event-stream\r\n", body: ""))
+            // Reading it as the answer to a HEAD takes only the head, which comes with the subscription.
+            #expect(try events.answer(to: "HEAD").status == 200)
             return (subscriber, monitor, events)
         }
         _ = publish(node, [TestTokens.entry("stays", Self.roles)])
@@ -80,11 +82,7 @@ import Web
             try client.send(request("GET", "/v1/cache/poll?refresh=60s&wait=50s", TestTokens.field(token)))
             return client
         }
-        // Both are there when a request behind them on their loops is answered.
-        for _ in 0..<20 {
-            try holder.send(request("GET", "/v1/cache/poll", TestTokens.field("stays")))
-            _ = try holder.answer()
-        }
+        try #require(Deadline.waitUntil { node.waiterCount == 2 })
         _ = publish(node, old + [TestTokens.entry("stays", RoleName.allCases, rate: .init(perSecond: 99, burst: 99))])
         #expect(try waiting[0].rest().isEmpty)
         try holder.send(request("PUT", "/v1/cache/poll", TestTokens.field("stays"), body: "v"))
