@@ -63,6 +63,21 @@ struct ReplicaHealingTests {
         #expect(network[0].store.value(1) == (hasWritten ? 100 : nil))
     }
 
+    /// Cache rule 8. A lagging follower believes a third node's takeover for a moment, and drops the last write.
+    @Test func aFollowerThatDroppedTheLastWriteBecomesCompleteAgain() throws {
+        let network = try ReplicaNetwork.settled(copies: 3)
+        network.run(for: 2_000)
+        network.pause(2, for: 300)
+        network.put(100, key: 1, expiresIn: 600_000)
+        network.run(for: 290)
+        #expect(network[0].replica.record?.complete.contains(network[2].copy) == false)
+        network.blink(1, missing: 0)
+        network.learn(try #require(network[1].replica.record), at: 2)
+
+        #expect(network.run(atMost: 5_000) { network[2].store.value(1) == 100 && network.isSettled })
+        #expect(network[2].replica.isWhole)
+    }
+
     /// Cache rule 7. A stand-in is struck once all owners are complete, but follows on while one of them is suspect.
     @Test func aStruckStandInBecomesCompleteAgainWithoutWrites() throws {
         let network = try ReplicaNetwork.settled { $0.fillAfter = 100 }

@@ -73,6 +73,8 @@ struct ReplicaSchedule {
         if seed % 2 == 0 { _ = try network.write(.put(1)) }
         for _ in 0..<Int.random(in: 1...12, using: &random) {
             network.run(for: .random(in: 1...(Bool.random(using: &random) ? 20 : 2_500), using: &random))
+            // The last write before the quiet may meet a fault.
+            if seed % 4 == 0, network.isAwake(network[0]) { network.clients.issue(.increment, key: 2, at: 0, network) }
             if Bool.random(using: &random) {
                 fault(network, &random)
             } else {

@@ -88,6 +88,15 @@ extension PartitionReplica {
         for index in writes.followers.indices { stream([], first: writes.sequence + 1, upkeep, to: index) }
     }
 
+    /// Sends lagging followers an empty batch. A follower that has dropped the end of its stream answers with `gap`.
+    /// In an idle partition, no write would reveal that.
+    mutating func probeLaggingFollowers() {
+        for (index, follower) in writes.followers.enumerated() where follower.isLagging && now >= follower.probeAt {
+            writes.followers[index].probeAt = now + settings.sessionTime
+            stream([], first: follower.sent + 1, to: index)
+        }
+    }
+
     mutating func stream(
         _ records: [ReplicaRecord], first: UInt64, _ upkeep: ReplicationMessage.Upkeep? = nil, to index: Int
     ) {
@@ -168,6 +177,7 @@ extension PartitionReplica {
             // The review admits a stand-in for this follower.
             if !follower.isLagging { review.request() }
             writes.followers[index].catchesUpAt = writes.sequence
+            writes.followers[index].probeAt = now + settings.sessionTime
             struck.insert(follower.copy)
         }
         markIncomplete(struck)

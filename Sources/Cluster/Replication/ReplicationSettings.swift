@@ -17,7 +17,7 @@ package struct ReplicationSettings: Hashable, Sendable {
     package var fillAfter = Interval.seconds(30)
     /// The interval between two comparisons of a copy (Cache rule 20).
     package var compareInterval = Interval.seconds(10)
-    /// A session that hears nothing for this long is abandoned.
+    /// A session that hears nothing for this long is abandoned. A lagging follower is probed this often.
     package var sessionTime = Interval.seconds(2)
     /// After a session times out, the next one waits twice as long, up to this. Entries may be large and the link slow.
     package var sessionTimeMax = Interval.minutes(1)

@@ -182,6 +182,8 @@ struct Follower: Hashable, Sendable {
     /// After the follower was late, writes do not wait for it while `acknowledged < catchesUpAt`. The target is a fixed
     /// number rather than `sent`, because under load another record is always in flight.
     var catchesUpAt: UInt64 = 0
+    /// When the follower gets an empty batch, if it still lags then (Cache rule 8).
+    var probeAt = MonotonicTime.zero
 
     /// When the follower last asked for a part of a tree.
     var pulledAt = MonotonicTime.zero
