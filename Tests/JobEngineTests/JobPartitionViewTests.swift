@@ -19,7 +19,7 @@ private struct Reports {
     var leaving: Set<RaftMember> = []
     var others: [NodeID: JobPeer] = [:]
     var favourite: NodeID?
-    var mark: UInt64?
+    var mark: LagMark?
     var unheard: [RaftMember: [NodeID]] = [:]
 
     init(owners: [RaftMember] = [a, b, c]) {
@@ -30,6 +30,25 @@ private struct Reports {
             (copy.isLeader, copy.isSettled) = (voter == a, voter == a)
             copies[voter] = copy
         }
+    }
+
+    mutating func setLast(_ index: UInt64, of member: RaftMember = a) {
+        copies[member]?.last = LogPosition(index: LogIndex(rawValue: index), term: Term(rawValue: 1))
+    }
+
+    /// Notes the view, as each review does.
+    mutating func review() {
+        var next = mark ?? LagMark()
+        next.note(view)
+        mark = next
+    }
+
+    /// Sets the mark as if the leader's log had ended at `index` a moment ago.
+    mutating func setMark(_ index: UInt64) {
+        var earlier = Reports()
+        earlier.setLast(index)
+        earlier.review()
+        mark = earlier.mark
     }
 
     var view: JobPartitionView {
@@ -71,14 +90,52 @@ struct JobPartitionViewTests {
 
         reports.copies[a]?.last = LogPosition(index: LogIndex(rawValue: 90), term: Term(rawValue: 1))
         reports.copies[a]?.behind = [0, 0, 5]
-        reports.mark = 85
+        reports.setMark(85)
         #expect(reports.view.drainObstacles(of: b).isEmpty, "under steady writes each copy lacks the newest entries")
-        reports.mark = 86
+        reports.setMark(86)
         #expect(reports.view.drainObstacles(of: b) == [.lagging(c.id)] && !reports.view.dependsOn(b))
         reports.leaving = [b, c]
         #expect(reports.view.drainObstacles(of: b) == [.leaving(c.id)])
         reports.copies[c] = nil
         #expect(reports.view.drainObstacles(of: b) == [.unavailable(c.id)])
+    }
+
+    /// The burst is younger than the mark, and the drained node knows more of it than the leader has reported.
+    @Test func aCopyThatWasAwayLagsUntilItHasWhatItMissed() {
+        var reports = Reports()
+        reports.leaving = [b]
+        reports.setMark(10)
+        let returning = reports.copies.removeValue(forKey: c)
+        reports.setLast(12)
+        reports.setLast(210, of: b)
+        reports.review()
+
+        reports.copies[c] = returning
+        reports.setLast(250)
+        for (match, obstacles) in [(10, [.lagging(c.id)]), (209, [.lagging(c.id)]), (210, [])]
+            as [(UInt64, [DrainObstacle])]
+        {
+            reports.copies[a]?.behind = [0, 100, 250 - match]
+            reports.review()
+            #expect(reports.view.drainObstacles(of: b) == obstacles && !reports.view.lags(b), "at \(match)")
+        }
+    }
+
+    /// A restore or a recovery begins a shorter log, which may never reach the end of the old one.
+    @Test func anAbsenceIsForgottenOnceTheMarkCoversIt() {
+        var reports = Reports()
+        reports.copies[c] = nil
+        reports.setLast(5_000)
+        reports.review()
+
+        var restored = Reports()
+        restored.mark = reports.mark
+        restored.setLast(30)
+        for _ in 0..<5 {
+            restored.review()
+            restored.mark?.tick()
+        }
+        #expect(restored.mark?.index(for: c.id) == 30)
     }
 
     @Test func aDrainWaitsWhileItsNodeIsTheOnlyRelay() {
@@ -189,7 +246,7 @@ struct JobDiskViewTests {
     private func reports(_ healths: [Health]) -> Reports {
         var reports = Reports(owners: ["a", "b", "c", "d", "e"].prefix(healths.count).map { member($0) })
         let voters = healths.count == 2 ? [a] : reports.owners
-        reports.mark = 900
+        reports.setMark(900)
         for (member, health) in zip(reports.owners, healths) {
             var copy = reports.copies[member]!
             copy.members = RaftMembers(voters: voters, learners: reports.owners.filter { !voters.contains($0) })
@@ -240,19 +297,16 @@ struct JobDiskViewTests {
 
     /// A report is up to a tick old when it is judged, and followers are half a tick behind.
     @Test func steadyLoadNeverChangesTheState() {
-        var mark = LagMark()
         var reports = reports([.roomy, .roomy, .roomy])
-        mark.note(last: 900)
+        reports.setMark(900)
         for tick in 0..<20 as Range<UInt64> {
-            let last = 1_000 + 200 * tick
-            reports.copies[a]?.last = LogPosition(index: LogIndex(rawValue: last), term: Term(rawValue: 1))
-            mark.note(last: last)
+            reports.setLast(1_000 + 200 * tick)
+            reports.review()
             for isAfterTick in [false, true] {
-                if isAfterTick { mark.tick() }
-                reports.mark = mark.index
+                if isAfterTick { reports.mark?.tick() }
                 #expect(reports.view.state == .ok)
             }
         }
-        #expect(mark.index == 1_000 + 200 * 17)
+        #expect(reports.mark?.index(for: b.id) == 1_000 + 200 * 17)
     }
 }

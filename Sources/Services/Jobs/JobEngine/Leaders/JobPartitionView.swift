@@ -55,8 +55,8 @@ package struct JobPartitionView: Sendable {
     package let doubt: SoleVoterDoubt?
     /// The primary of a durable database that keeps its log here. If that node leads, its calls save a round trip.
     private let favourite: NodeID?
-    /// See `LagMark`. Nil counts as the leader's last index.
-    private let mark: UInt64?
+    /// Nil counts as the leader's last index.
+    private let mark: LagMark?
     private let revision: UInt32
     let peers: [NodeID: JobPeer]
 
@@ -65,8 +65,8 @@ package struct JobPartitionView: Sendable {
     ///   - listed: the nodes of the roster.
     ///   - viewer: this node. If it reports itself as the leader, `SoleVoterHold` has allowed that.
     package init(
-        _ id: JobPartitionID, _ manifest: JobManifest, owners: [NodeID], favourite: NodeID? = nil, mark: UInt64? = nil,
-        peers: [NodeID: JobPeer], listed: Set<NodeID> = [], viewer: RaftMember? = nil
+        _ id: JobPartitionID, _ manifest: JobManifest, owners: [NodeID], favourite: NodeID? = nil,
+        mark: LagMark? = nil, peers: [NodeID: JobPeer], listed: Set<NodeID> = [], viewer: RaftMember? = nil
     ) {
         let origin = manifest[id]
         let census = LogCensus(id, logID: origin.logID, peers: peers, listed: listed)
@@ -239,7 +239,7 @@ extension JobPartitionView {
     /// Whether a member lacks entries that the leader had a moment ago. This must not affect routes or members.
     package func lags(_ member: RaftMember) -> Bool {
         guard let lastIndex, let count = behind(member) else { return false }
-        return lastIndex - min(count, lastIndex) < min(mark ?? lastIndex, lastIndex)
+        return lastIndex - min(count, lastIndex) < min(mark?.index(for: member.id) ?? lastIndex, lastIndex)
     }
 
     /// Whether the partition's members or leader still differ from their target.
