@@ -174,10 +174,12 @@ extension PartitionReplica {
         for (index, follower) in writes.followers.enumerated() where follower.acknowledged < late {
             // A stand-in that was admitted while a write was overdue gets its own full time to acknowledge.
             if follower.base != nil, now < follower.since + settings.acknowledgeTime, writes.hasSecond { continue }
-            // The review admits a stand-in for this follower.
-            if !follower.isLagging { review.request() }
+            if !follower.isLagging {
+                // The review admits a stand-in for this follower.
+                review.request()
+                writes.followers[index].probeAt = now + settings.sessionTime
+            }
             writes.followers[index].catchesUpAt = writes.sequence
-            writes.followers[index].probeAt = now + settings.sessionTime
             struck.insert(follower.copy)
         }
         markIncomplete(struck)
