@@ -64,11 +64,13 @@ struct ReplicaHealingTests {
     }
 
     /// Cache rule 8. A lagging follower believes a third node's takeover for a moment, and drops the last write.
-    @Test func aFollowerThatDroppedTheLastWriteBecomesCompleteAgain() throws {
+    /// A write that waits for all copies strikes the follower at every step, which must not put off the probe.
+    @Test(arguments: [false, true]) func aFollowerThatDroppedTheLastWriteBecomesCompleteAgain(isAwaited: Bool) throws {
         let network = try ReplicaNetwork.settled(copies: 3)
         network.run(for: 2_000)
         network.pause(2, for: 300)
-        network.put(100, key: 1, expiresIn: 600_000)
+        let demand: AckDemand = isAwaited ? .copies(2, deadline: network.now + 10_000) : .usual
+        network.put(100, key: 1, expiresIn: 600_000, demand: demand)
         network.run(for: 290)
         #expect(network[0].replica.record?.complete.contains(network[2].copy) == false)
         network.blink(1, missing: 0)

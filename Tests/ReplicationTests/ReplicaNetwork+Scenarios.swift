@@ -25,13 +25,13 @@ extension ReplicaNetwork {
     }
 
     /// At the primary n0, which nobody is to answer.
-    func put(_ value: UInt64, key: UInt64, expiresIn time: Interval) {
+    func put(_ value: UInt64, key: UInt64, expiresIn time: Interval, demand: AckDemand = .usual) {
         let version = nodes[0].clock.stamp(now: moment.wall)
         let entry = NaiveReplicaStore.put(key, value, version, expires: moment.wall + time)
         _ = nodes[0].store.apply(entry)
         lastToken += 1
         nodes[0].replica.replicateWrite(
-            ReplicaRecord(entries: [entry]), token: WriteToken(rawValue: lastToken), at: moment)
+            ReplicaRecord(entries: [entry]), token: WriteToken(rawValue: lastToken), demand: demand, at: moment)
         perform(nodes[0].replica.flush(&nodes[0].store, at: moment), nodes[0])
     }
 
