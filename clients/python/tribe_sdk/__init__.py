@@ -38,7 +38,7 @@ from ._runs import Run, around_job, current_job
 from ._settings import configure
 from ._worker_hooks import on_worker_start, on_worker_stop
 
-__version__ = "0.10.0"
+__version__ = "0.11.0"
 
 __all__ = [
     "Breaker", "BreakerOpen", "CachedFunction", "Discard", "Job", "Options", "Prepared", "Retry", "Run", "StepFailed",
