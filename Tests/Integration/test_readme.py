@@ -138,7 +138,7 @@ def test_the_python_application_caches_mails_and_guards_a_call(moved, tmp_path):
     (tmp_path / "shop.py").write_text(PYTHON_STAND_INS + PYTHON_CODE)
     (tmp_path / "visit.py").write_text(PYTHON_VISIT)
     worker = re.search(r"# (python -m .*)", PYTHON_CODE)[1]
-    commands = moved(f"{INSTALL.splitlines()[-1]}\n{PYTHON_INSTALL}python visit.py\nexec {worker}")
+    commands = moved(f"{PYTHON_INSTALL}python visit.py\nexec {worker}")
     # The package goes into a folder of its own. The tests' Python has its dependencies.
     site = str(tmp_path / "site")
     variables = {"PIP_TARGET": site, "PYTHONPATH": site, "PIP_NO_DEPS": "1", "PIP_NO_INDEX": "1", "no_proxy": "*"}
