@@ -120,6 +120,9 @@ extension HTTPExchange {
         set { connection?.memory = newValue }
     }
 
+    /// The service that got the request. Nil while the exchange is lent, and once it is finished or abandoned.
+    package var service: (any HTTPService)? { holder === loop ? connection?.server.service : nil }
+
     /// The client's address. Nil once the exchange is finished or abandoned. Use it on the connection's loop.
     package var peerAddress: SocketAddress? { connection?.connection.peerAddress }
 

@@ -12,6 +12,14 @@ package enum PercentCoding {
         try decode(query, plus: UInt8(ascii: " "), &bytes)
     }
 
+    /// Whether the query name or value `raw` decodes to `text`, which has no space. Allocates only if it has an escape.
+    package static func query(_ raw: Span<UInt8>, spells text: Span<UInt8>) -> Bool {
+        guard raw.count > text.count, raw.contains(UInt8(ascii: "%")) else { return raw.isEqual(to: text) }
+        var bytes: [UInt8] = []
+        try? decode(query: raw, appendingTo: &bytes)
+        return bytes.span.isEqual(to: text)
+    }
+
     private static func decode(_ raw: Span<UInt8>, plus: UInt8, _ bytes: inout [UInt8]) throws(PercentFault) {
         let before = bytes.count
         bytes.reserveCapacity(before + raw.count)

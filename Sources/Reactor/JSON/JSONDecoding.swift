@@ -74,8 +74,8 @@ package struct JSONFields: ~Escapable {
     private var known: [String] = []
 
     private static let knownMax = 64
-    /// A longer unknown name gets no hint.
-    private static let hintedMax = 64
+    /// A longer unknown name gets no suggestion.
+    private static let suggestedMax = 64
 
     @_lifetime(copy value)
     package init(of value: JSONValue, _ faults: JSONFaults) {
@@ -135,11 +135,13 @@ package struct JSONFields: ~Escapable {
     }
 
     private func reportUnknown(_ name: JSONValue) {
-        faults.add(.unknownMember, at: name, "unknown member \(name.excerpt)\(hint(for: name))")
+        faults.add(
+            .unknownMember, at: name, hint: known.isEmpty ? nil : "Known: \(known.joined(separator: ", "))",
+            "unknown member \(name.excerpt)\(suggestion(for: name))")
     }
 
-    private func hint(for name: JSONValue) -> String {
-        guard name.content.count <= Self.hintedMax, let text = name.string else { return "" }
+    private func suggestion(for name: JSONValue) -> String {
+        guard name.content.count <= Self.suggestedMax, let text = name.string else { return "" }
         return EditDistance.nearest(to: text, among: known).map { ", did you mean \"\($0)\"?" } ?? ""
     }
 }

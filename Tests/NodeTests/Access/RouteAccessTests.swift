@@ -77,7 +77,7 @@ import Testing
         #expect(try status(.get, "/readyz?" + query, token: nil).status == 401)
         #expect(try status(.get, "/readyz?" + query, token: "write").status == 403)
         let answer = try status(.get, "/readyz?" + query, token: "read")
-        #expect(answer.status == (query.hasPrefix("verbose") ? 200 : 422))
+        #expect(answer.status == (query.hasPrefix("verb") ? 200 : 422))
     }
 
     @Test(.optimisedOnly) func aRouteIsForThoseWhoHaveItsRole() throws {

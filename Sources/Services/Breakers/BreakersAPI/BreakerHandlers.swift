@@ -15,9 +15,8 @@ enum BreakerHandlers {
     private static let refusedMax: UInt64 = 1_000_000
 
     /// `POST /v1/breakers/{name}/acquire`
-    static let acquire: Handler = { service, exchange, body in
+    static let acquire: Handler = { service, exchange, _ in
         guard let name = BreakerName.read(exchange) else { return }
-        guard body.isEmpty || exchange.readJSON(body, { _ in true }) != nil else { return }
         exchange.answer(json: LoopBreakers.of(service.loop).acquire(name).span)
     }
 

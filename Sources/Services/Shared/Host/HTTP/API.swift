@@ -11,19 +11,23 @@ package final class APIRoute: Sendable {
     let bodyMax: @Sendable (NodeContext) -> Int
     /// Reads from the query how much time a long poll adds to the deadline. Nil if the route never waits.
     let wait: (@Sendable (_ query: Span<UInt8>) -> Interval)?
+    /// Answers a request that `RequestCheck` refuses.
+    let refuse: @Sendable (HTTPExchange, Problem) -> Void
 
-    /// A route that takes no body reads and discards up to this many bytes.
+    /// A route that takes no body reads up to this many bytes of one, so that it can say what is wrong.
     package static let unusedBodyMax = 64 << 10
     package static let batchBodyMax = 16 << 20
 
     package init(
         _ route: Route<RouteHandler>,
         bodyMax: @escaping @Sendable (NodeContext) -> Int = { _ in APIRoute.unusedBodyMax },
-        wait: (@Sendable (_ query: Span<UInt8>) -> Interval)? = nil
+        wait: (@Sendable (_ query: Span<UInt8>) -> Interval)? = nil,
+        refuse: @escaping @Sendable (HTTPExchange, Problem) -> Void = { $0.respond($1) }
     ) {
         self.route = route
         self.wait = wait
         self.bodyMax = bodyMax
+        self.refuse = refuse
     }
 }
 

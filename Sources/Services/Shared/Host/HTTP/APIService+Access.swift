@@ -21,10 +21,10 @@ struct RouteAccess: Sendable {
         var found: [Roles] = []
         var pairs = QueryPairs(query)
         while let pair = pairs.nextPair() {
-            var name: [UInt8] = []
-            // A malformed name needs no role, because the handler will reject it.
-            try? PercentCoding.decode(query: query.extracting(pair.name), appendingTo: &name)
-            if let parameter = parameters.first(where: { $0.name == name }) { found.append(parameter.roles) }
+            for parameter in parameters
+            where PercentCoding.query(query.extracting(pair.name), spells: parameter.name.span) {
+                found.append(parameter.roles)
+            }
         }
         return found.isEmpty ? [roles] : found
     }

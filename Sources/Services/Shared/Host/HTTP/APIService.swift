@@ -2,7 +2,7 @@ package import Reactor
 package import Web
 
 /// The HTTP interface on one loop: finds the route of each request, checks access, calls its handler, and counts.
-package final class APIService: HTTPService {
+package final class APIService: DescribedService {
     package let node: NodeContext
     package let loop: EventLoop
     package let access: LoopAccess
@@ -24,6 +24,8 @@ package final class APIService: HTTPService {
 
     /// The required permissions, by route index.
     private let accesses: [RouteAccess]
+    /// What each route takes, by route index.
+    private let checks: [RequestCheck]
     /// Whether each route is a health probe. Load balancers and orchestrators may request these under any host name.
     private let isProbe: [Bool]
     /// By route index. The last one records requests that match no route.
@@ -33,6 +35,7 @@ package final class APIService: HTTPService {
         self.node = node
         self.access = access
         accesses = node.api.routes.map { RouteAccess($0.route.operation) }
+        checks = node.api.routes.map { RequestCheck($0.route) }
         self.loop = loop
         router = node.api.router
         isProbe = node.api.routes.map { ["/livez", "/readyz"].contains($0.route.pattern) }
@@ -66,6 +69,10 @@ package final class APIService: HTTPService {
     }
 
     private func respond(to exchange: HTTPExchange, body: Span<UInt8>, route index: Int) {
+        let head = exchange.head
+        if !head.query.isEmpty || !body.isEmpty, let problem = checks[index].problem(query: head.query, body: body) {
+            return node.api.routes[index].refuse(exchange, problem)
+        }
         guard setDeadline(of: exchange, route: index) else { return }
         guard case .anywhere(let handle) = handlers[index] else {
             preconditionFailure("route \(index) is the fallback's")
@@ -88,6 +95,8 @@ package final class APIService: HTTPService {
         let route = exchange.match?.route ?? recorders.count - 1
         recorders[route].record(status: status.code, nanoseconds: nanoseconds)
     }
+
+    package func operation(of match: RouteMatch) -> Operation { node.api.routes[match.route].route.operation }
 
     var metrics: RequestMetrics { RequestMetrics(recorders) }
 

@@ -114,14 +114,14 @@ extension OpenAPIOperation {
     private func isCommon(_ code: ProblemCode) -> Bool {
         switch code {
         case .badRequest, .hostNotAllowed, .requestTimeout, .uriTooLong, .headerTooLarge, .tooManyRequests, .overloaded,
-            .tooManyConnections, .draining, .deadline, .internalError, .notImplemented, .httpVersionNotSupported:
+            .tooManyConnections, .draining, .deadline, .internalError, .notImplemented, .httpVersionNotSupported,
+            .invalidParameter:
             true
         case .unauthorized, .forbidden: !operation.role.contains(.open)
         case .crossOrigin: method != .get && method != .head && method != .options
         case .payloadTooLarge, .expectationFailed: operation.body != nil
-        case .malformedBody, .invalidBody, .unsupportedMediaType:
-            operation.body?.content.contains { $0.type == "application/json" } ?? false
-        case .invalidParameter: operation.parameters.contains { $0.place != .path }
+        case .malformedBody, .unsupportedMediaType: takesJSON
+        case .invalidBody: takesJSON || (operation.body == nil && method != .get && method != .head)
         case .tlsRequired, .invalidKey, .badCursor, .notFound, .noSuchRoute, .methodNotAllowed, .conflict,
             .refreshStale,
             .notAnInteger, .integerOverflow, .wrongType, .answerTooLarge, .leaseLost, .jobCancelled,
@@ -135,6 +135,8 @@ extension OpenAPIOperation {
             false
         }
     }
+
+    private var takesJSON: Bool { operation.body?.content.contains { $0.type == "application/json" } ?? false }
 
     private func write(_ response: Response, to writer: inout JSONWriter) {
         let problems = response.problems.map { "`\($0.rawValue)`: \($0.entry.title)." }

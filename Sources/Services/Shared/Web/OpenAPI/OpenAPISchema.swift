@@ -54,6 +54,13 @@ package indirect enum Schema: Sendable {
         .oneOf([schema, .null])
     }
 
+    /// The names of an object's members. Empty for any other value.
+    var memberNames: [String] {
+        if case .component(let component) = self { return component.schema().memberNames }
+        guard case .object(let members) = self else { return [] }
+        return members.map(\.name)
+    }
+
     /// Adds the named schemas that this one refers to, directly or through others.
     func collectComponents(into found: inout [String: Schema]) {
         switch self {

@@ -1,4 +1,4 @@
-/// A route's OpenAPI description, apart from its method and path.
+/// A route's OpenAPI description, apart from its method and path. The node enforces its role, parameters and body.
 package struct Operation: Sendable {
     /// Unique and in camelCase, because generated clients use it as a function name.
     let id: String
@@ -63,16 +63,27 @@ extension Operation {
         let detail: String
         let isRequired: Bool
         /// The role needed to use this parameter, if it differs from the operation's.
-        package let role: Roles?
+        package private(set) var role: Roles?
+        /// Checks a query parameter's decoded value. Nil if the handler does that.
+        private(set) var check: Check?
+
+        typealias Check = @Sendable ([UInt8]) throws(QueryFault) -> Void
 
         package enum Place: String, Sendable {
             case path, query, header
         }
 
         package static func path(_ name: String, _ schema: Schema, _ detail: String) -> Parameter {
-            Parameter(place: .path, name: name, schema: schema, detail: detail, isRequired: true, role: nil)
+            Parameter(place: .path, name: name, schema: schema, detail: detail, isRequired: true)
         }
 
+        package static func query(_ parameter: QueryParameter<some Any>) -> Parameter {
+            var query = query(parameter.name, parameter.shape.schema, parameter.detail, role: parameter.role)
+            query.check = { bytes throws(QueryFault) in _ = try parameter.shape.read(bytes) }
+            return query
+        }
+
+        /// A parameter whose handler reads and checks the value itself.
         package static func query(_ name: String, _ schema: Schema, _ detail: String, role: Roles? = nil) -> Parameter {
             Parameter(place: .query, name: name, schema: schema, detail: detail, isRequired: false, role: role)
         }
@@ -80,7 +91,7 @@ extension Operation {
         package static func header(
             _ name: String, _ schema: Schema, _ detail: String, isRequired: Bool = false
         ) -> Parameter {
-            Parameter(place: .header, name: name, schema: schema, detail: detail, isRequired: isRequired, role: nil)
+            Parameter(place: .header, name: name, schema: schema, detail: detail, isRequired: isRequired)
         }
     }
 

@@ -19,16 +19,15 @@ extension HTTPExchange {
     }
 
     /// Reports invalid parameters or header fields.
-    package func respond(invalid faults: [Problem.Fault]) {
-        respond(Problem(.invalidParameter, "The request has invalid parameters or headers.", faults: faults))
-    }
+    package func respond(invalid faults: [Problem.Fault]) { respond(Problem(invalid: faults)) }
 
     func respond(invalidBody faults: [JSONFault], omitted: Int) {
         let more = omitted == 0 ? "" : " \(omitted) more are not listed."
+        let operation = match.flatMap { (service as? any DescribedService)?.operation(of: $0) }
         respond(
             Problem(
                 .invalidBody, "The body is valid JSON, but not what this route expects.\(more)",
-                faults: faults.map { Problem.Fault(pointer: $0.pointer, detail: $0.message) }))
+                faults: faults.map { Problem.Fault($0, of: operation) }))
     }
 
     func respond(malformedBody fault: JSONFault) {
@@ -46,6 +45,10 @@ extension HTTPExchange {
 }
 
 extension Problem {
+    package init(invalid faults: [Fault]) {
+        self.init(.invalidParameter, "The request has invalid parameters or headers.", faults: faults)
+    }
+
     package init(_ refusal: HTTPRefusal) {
         switch refusal {
         case .fault(let fault):
