@@ -12,8 +12,7 @@ import Testing
     }
 
     @Test func everyParameterIsRead() {
-        let query = read(
-            "ttl=60s&stale=5m&tags=a,b%2Cc&acks=1&refresh=5s&wait=2s&prefix=p%20q&limit=7&cursor=x&tag=t&all=true")
+        let query = read("ttl=60s&st%61le=5%6D&tags=a,b%2Cc&acks=1&refresh=5s&wait=2s&consistency=local")
         #expect(query.faults.isEmpty)
         #expect(query.ttl == 60_000)
         #expect(query.stale == 300_000)
@@ -21,28 +20,23 @@ import Testing
         #expect(query.acks == 1)
         #expect(query.refresh == 5_000)
         #expect(query.wait == 2_000)
-        #expect(query.prefix == Array("p q".utf8))
-        #expect(query.limit == 7)
-        #expect(query.cursor == Array("x".utf8))
-        #expect(query.tag == Array("t".utf8))
-        #expect(query.all)
+        #expect(query.isLocal)
     }
 
     @Test func omittedParametersGetTheirDefaults() {
         let query = read("")
         #expect(query.faults.isEmpty)
         #expect(query.ttl == nil && query.stale == nil && query.acks == nil && query.refresh == nil)
-        #expect(query.wait == 0 && query.limit == CacheQuery.limitDefault && !query.all && query.tags.isEmpty)
+        #expect(query.wait == 0 && !query.isLocal && query.tags.isEmpty)
     }
 
     @Test(arguments: [
         ("ttl=", "ttl"), ("ttl=0s", "ttl"), ("ttl=5,5", "ttl"), ("ttl=-1s", "ttl"), ("ttl=36501d", "ttl"),
         ("stale=5s", "stale"), ("refresh=1s&wait=61s", "wait"), ("wait=1s", "wait"), ("wait=0s", "wait"),
         ("refresh=0s", "refresh"), ("refresh=11m", "refresh"),
-        ("acks=5", "acks"), ("acks=x", "acks"), ("acks=", "acks"), ("limit=0", "limit"), ("limit=1001", "limit"),
-        ("limit=99999999999999999999", "limit"), ("tags=", "tags"), ("tags=a,,b", "tags"), ("all=false", "all"),
-        ("consistency=strong", "consistency"), ("tag=", "tag"), ("ttl=1s&ttl=1s", "ttl"), ("tll=1s", "tll"),
-        ("a%zz=1", "?"), ("ttl=%", "?"),
+        ("acks=5", "acks"), ("acks=x", "acks"), ("acks=", "acks"), ("tags=", "tags"), ("tags=a,,b", "tags"),
+        ("consistency=strong", "consistency"), ("ttl=1s&ttl=1s", "ttl"), ("tll=1s", "tll"),
+        ("a%zz=1", "a%zz"), ("ttl=%", "ttl"), ("tags=a,%", "tags"),
     ])
     func anInvalidValueIsReportedUnderItsParameter(text: String, parameter: String) {
         let faults = read(text).faults
@@ -50,11 +44,11 @@ import Testing
     }
 
     @Test func allFaultsAreToldAtOnce() {
-        #expect(read("ttl=x&acks=9&limit=0&nothing=1").faults.count == 4)
+        #expect(read("ttl=x&acks=9&refresh=0&nothing=1").faults.count == 4)
     }
 
     @Test func aRouteTakesItsOwnParametersOnly() {
-        #expect(read("ttl=1s", [.limit]).faults.map(\.place) == [.parameter("ttl")])
+        #expect(read("ttl=1s", [.wait]).faults.map(\.place) == [.parameter("ttl")])
     }
 
     @Test func thirtyTwoTagsAreTheMost() {

@@ -6,23 +6,21 @@ import Replication
 import Web
 
 extension CacheHandlers {
+    static let tag = QueryParameter("tag", .bytes(count: 1...CacheQuery.tagLengthMax), "All entries with this tag.")
+    static let prefix = QueryParameter("prefix", .bytes, "All keys that begin with this.")
+    static let all = QueryParameter("all", .word(of: [("true", true)]), "Everything.", role: .admin)
+
     /// `DELETE /v1/cache?tag=` / `?prefix=` / `?all=true`: responds once the deletion has finished.
-    static let deleteMany: @Sendable (APIService, HTTPExchange, Span<UInt8>) -> Void = {
-        service, exchange, _ in
-        let head = exchange.head
-        let query = CacheQuery(head.query, allowed: [.tag, .prefix, .all])
-        guard query.faults.isEmpty else { return exchange.respond(invalid: query.faults) }
-        if let token = service.boundToken(of: exchange), !mayDelete(query, token) {
+    static let deleteMany: APIRoute.Handler = { service, exchange, _ in
+        if let token = service.boundToken(of: exchange), !mayDelete(exchange, token) {
             return exchange.respond(
                 .forbidden, "\(APIService.isBound(token)) It may delete by a prefix that lies within them.")
         }
-        switch (query.tag, query.prefix, query.all) {
-        case (let tag?, nil, false): service.invalidate(tag, exchange)
-        case (nil, let prefix?, false) where !prefix.isEmpty: sweep(.prefix(prefix), service, exchange)
+        switch (exchange[tag], exchange[prefix], exchange[all]) {
+        case (let tag?, nil, nil): service.invalidate(tag, exchange)
+        case (nil, let prefix?, nil) where !prefix.isEmpty: sweep(.prefix(prefix), service, exchange)
         case (nil, nil, true): sweep(.database(.zero), service, exchange)
-        default:
-            exchange.respond(
-                invalid: [Problem.Fault(parameter: "tag", "Exactly one of tag, prefix (not empty) and all=true.")])
+        default: exchange.respond(invalid: [tag.fault("Exactly one of tag, prefix (not empty) and all=true.")])
         }
     }
 
@@ -35,8 +33,10 @@ extension CacheHandlers {
 
     /// Whether the token covers every key that the query would delete. A deletion by tag never qualifies, since any key
     /// may carry the tag.
-    private static func mayDelete(_ query: CacheQuery, _ token: Token) -> Bool {
-        guard query.tag == nil, !query.all, let prefix = query.prefix, let keys = token.keys else { return false }
+    private static func mayDelete(_ exchange: HTTPExchange, _ token: Token) -> Bool {
+        guard exchange[tag] == nil, exchange[all] == nil, let prefix = exchange[prefix], let keys = token.keys else {
+            return false
+        }
         return keys.containAll(beginningWith: prefix.span)
     }
 }

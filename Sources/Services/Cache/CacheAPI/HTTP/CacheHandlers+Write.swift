@@ -133,14 +133,15 @@ extension CacheHandlers {
         _ shard: isolated CacheShard, _ node: NodeContext, _ exchange: HTTPExchange, _ key: Span<UInt8>,
         _ body: Span<UInt8>
     ) {
-        let query = CacheQuery(ttlIn: exchange.head)
-        let isInURL = query.ttl != nil || !query.faults.isEmpty
+        let head = exchange.head
+        let query = CacheQuery(head.query, allowed: [.ttl])
+        guard query.faults.isEmpty else { return exchange.respond(invalid: query.faults) }
+        let isInURL = query.ttl != nil
         let read = exchange.readJSON(body, isOptional: isInURL) { fields in
             let ttl = isInURL ? fields.optional("ttl", .ttl) : fields.required("ttl", .ttl)
             return (ttl: ttl, stale: fields.optional("stale", .ttl))
         }
         guard let (ttl, stale) = read else { return }
-        guard ttl != nil || query.faults.isEmpty else { return exchange.respond(invalid: query.faults) }
         guard checkCondition(shard, exchange, key) else { return }
         do throws(CacheFault) {
             let deadlines = Deadlines(now: shard.now, ttl: ttl ?? query.ttl, stale: stale)
@@ -162,8 +163,9 @@ extension CacheHandlers {
             (by: fields.optional("by", .integer(in: Int64.min...Int64.max)) ?? 1, ttl: fields.optional("ttl", .ttl))
         }
         guard let (by, ttl) = read else { return }
-        let query = CacheQuery(ttlIn: exchange.head)
-        guard ttl != nil || query.faults.isEmpty else { return exchange.respond(invalid: query.faults) }
+        let head = exchange.head
+        let query = CacheQuery(head.query, allowed: [.ttl])
+        guard query.faults.isEmpty else { return exchange.respond(invalid: query.faults) }
         guard checkCondition(shard, exchange, key) else { return }
         do throws(CacheFault) {
             let deadlines = Deadlines(now: shard.now, ttl: ttl ?? query.ttl, stale: nil)

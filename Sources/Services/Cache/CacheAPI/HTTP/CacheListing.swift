@@ -9,14 +9,16 @@ import Web
 /// A page may be short or empty even though more keys follow. Each request examines a bounded number of entries, so
 /// that a search for a rare prefix cannot stall other requests.
 enum CacheListing {
+    static let prefix = QueryParameter("prefix", .bytes, "Only keys that begin with this.")
+    static let limit = QueryParameter("limit", .integer(in: 1...1_000), "Page size; \(limitDefault) by default.")
+    static let cursor = QueryParameter("cursor", .bytes, "The value of next from the previous page.")
+
+    private static let limitDefault = 100
     private static let stepsMax = 64
 
-    static let handle: @Sendable (APIService, HTTPExchange, Span<UInt8>) -> Void = { service, exchange, _ in
-        let head = exchange.head
-        let query = CacheQuery(head.query, allowed: [.prefix, .limit, .cursor])
-        guard query.faults.isEmpty else { return exchange.respond(invalid: query.faults) }
+    static let handle: APIRoute.Handler = { service, exchange, _ in
         var position = KeyspacePosition.start
-        if let cursor = query.cursor {
+        if let cursor = exchange[cursor] {
             guard let found = KeyspacePosition(cursor: cursor, secret: service.node.sharedCursorSecret),
                 found.loop < service.node.cache.shards.count
             else {
@@ -26,11 +28,11 @@ enum CacheListing {
             position = found
         }
         var filter = KeyFilter()
-        filter.prefix = query.prefix ?? []
+        filter.prefix = exchange[prefix] ?? []
         // Skip the keys that the caller may not access.
         filter.permitted = service.boundToken(of: exchange)?.keys
         filter.wantsFacts = true
-        exchange.perform { [filter, position, node = service.node, limit = query.limit] in
+        exchange.perform { [filter, position, node = service.node, limit = exchange[limit] ?? limitDefault] in
             var walk = ClusterWalk(node, callerLoop: exchange.loop, from: position)
             var items = [WalkRow]()
             while walk.position != nil, items.count < limit, walk.stepCount < stepsMax, exchange.isAnswerable {

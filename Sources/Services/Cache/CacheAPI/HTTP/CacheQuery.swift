@@ -2,10 +2,13 @@ import CacheEngine
 import Reactor
 import Web
 
-/// Parses the query parameters of the cache routes, and collects all their faults.
+/// Reads the query parameters of the routes for one key, and collects all their faults.
+///
+/// These are the busiest routes, so their query is read in one pass, and most values need no allocation. A request that
+/// another node forwards has passed no `RequestCheck` here, so this reader also refuses unknown names.
 struct CacheQuery {
     enum Name: String, CaseIterable {
-        case ttl, stale, tags, acks, refresh, wait, consistency, prefix, limit, cursor, tag, all
+        case ttl, stale, tags, acks, refresh, wait, consistency
     }
 
     /// This and the next three durations are in milliseconds.
@@ -15,42 +18,46 @@ struct CacheQuery {
     private(set) var wait = Interval.zero
     private(set) var tags: [[UInt8]] = []
     private(set) var acks: Int?
-    private(set) var prefix: [UInt8]?
-    private(set) var limit = Self.limitDefault
-    private(set) var cursor: [UInt8]?
-    private(set) var tag: [UInt8]?
-    private(set) var all = false
     /// True for `consistency=local`: the nearest copy may answer a read, even if it is not the primary.
     private(set) var isLocal = false
     private(set) var faults: [Problem.Fault] = []
 
-    static let limitDefault = 100
-    static let limitMax = 1_000
     static let waitMax = Interval.minutes(1)
     static let refreshMax = Interval.minutes(10)
     static let tagLengthMax = 256
+    /// The longest ttl: a hundred years. A ttl is a duration, not a date.
+    static let ttlMax = Interval.days(36_500)
 
     /// Reads `query`, the raw text after the `?`. A parameter that is not in `allowed` is a fault. Otherwise a PUT with
     /// a misspelt `ttl` would store its value forever.
     init(_ query: Span<UInt8>, allowed: [Name]) {
-        guard !query.isEmpty else { return }
-        var fields = QueryFields(query)
-        for name in allowed {
-            guard let value = fields.bytes(name.rawValue), let range = fields.range(of: name.rawValue) else { continue }
-            read(name, value, raw: query.extracting(range))
-        }
-        faults += fields.allFaults
-        if stale != nil, ttl == nil { fault(.stale, "Without a ttl an entry never becomes stale: add ttl=.") }
-        if allowed.contains(.wait), fields.range(of: "wait") != nil, fields.range(of: "refresh") == nil {
-            fault(.wait, "Without refresh= there is nothing to wait for: add refresh=.")
-        }
-    }
+        var seen: UInt8 = 0
+        var hasWait = false
+        var hasRefresh = false
+        var pairs = QueryPairs(query)
+        while let pair = pairs.nextPair(), faults.count < allowed.count {
+            let raw = query.extracting(pair.name)
+            guard let index = allowed.firstIndex(where: { PercentCoding.query(raw, spells: $0.rawValue.utf8.span) })
+            else {
+                let known = allowed.map(\.rawValue).joined(separator: ", ")
+                faults.append(Problem.Fault(parameter: String(copying: raw), "Known: \(known)."))
+                continue
+            }
 
-    /// Reads only `ttl`, and ignores all other parameters. For routes that must stay compatible with clients that send
-    /// unknown parameters.
-    init(ttlIn head: HTTPRequestHead) {
-        self.init(head.query, allowed: [.ttl])
-        faults.removeAll { $0.place != .parameter(Name.ttl.rawValue) }
+            let name = allowed[index]
+            hasWait = hasWait || name == .wait
+            hasRefresh = hasRefresh || name == .refresh
+            do throws(QueryFault) {
+                guard seen & 1 &<< index == 0 else { throw .repeated }
+                seen |= 1 &<< index
+                try read(name, raw: query.extracting(pair.value ?? 0..<0))
+            } catch {
+                fault(name, error.detail)
+            }
+        }
+
+        if stale != nil, ttl == nil { fault(.stale, "Without a ttl an entry never becomes stale: add ttl=.") }
+        if hasWait, !hasRefresh { fault(.wait, "Without refresh= there is nothing to wait for: add refresh=.") }
     }
 
     /// Returns false if `query` certainly lacks the parameter `name`. Much cheaper than parsing the query.
@@ -72,72 +79,57 @@ struct CacheQuery {
         return time >= 1 && time <= refreshMax.milliseconds
     }
 
-    private mutating func read(_ name: Name, _ value: [UInt8], raw: Span<UInt8>) {
+    private mutating func read(_ name: Name, raw: Span<UInt8>) throws(QueryFault) {
+        guard name != .tags, raw.contains(UInt8(ascii: "%")) else { return try read(name, raw) }
+        let value = try QueryFault.decode(raw)
+        try read(name, value.span)
+    }
+
+    private mutating func read(_ name: Name, _ value: Span<UInt8>) throws(QueryFault) {
         switch name {
-        case .ttl: ttl = duration(name, value, max: Self.ttlMax)?.milliseconds
-        case .stale: stale = duration(name, value, max: Self.ttlMax)?.milliseconds
-        case .refresh: refresh = duration(name, value, max: Self.refreshMax)
-        case .wait: wait = duration(name, value, min: .zero, max: Self.waitMax) ?? .zero
-        case .tags: readTags(raw)
-        case .acks: acks = integer(name, value, in: 0...4)
-        case .limit: limit = integer(name, value, in: 1...Self.limitMax) ?? Self.limitDefault
-        case .prefix: prefix = value
-        case .cursor: cursor = value
-        case .tag:
-            if let tag = checkedTag(name, value[...]) { self.tag = tag }
-        case .all:
-            if value == Array("true".utf8) { all = true } else { fault(name, "The only value is true.") }
+        case .ttl: ttl = try Self.duration(value, max: Self.ttlMax).milliseconds
+        case .stale: stale = try Self.duration(value, max: Self.ttlMax).milliseconds
+        case .refresh: refresh = try Self.duration(value, max: Self.refreshMax)
+        case .wait: wait = try Self.duration(value, min: .zero, max: Self.waitMax)
+        case .tags: try readTags(value)
+        case .acks:
+            guard let count = UInt8(String(copying: value)), count <= 4 else {
+                throw QueryFault("A number from 0 to 4.")
+            }
+            acks = Int(count)
         case .consistency:
-            isLocal = value == Array("local".utf8)
-            if !isLocal { fault(name, "The only value is local: the nearest copy may answer.") }
+            isLocal = value.isEqual(to: "local")
+            guard isLocal else { throw QueryFault("The only value is local: the nearest copy may answer.") }
         }
     }
 
-    /// The longest ttl: a hundred years. A ttl is a duration, not a date.
-    static let ttlMax = Interval.days(36_500)
-
-    private mutating func duration(_ name: Name, _ value: [UInt8], min: Interval = .milliseconds(1), max: Interval)
-        -> Interval?
-    {
+    private static func duration(
+        _ value: Span<UInt8>, min: Interval = .milliseconds(1), max: Interval
+    ) throws(QueryFault) -> Interval {
+        let time: Interval
         do throws(DurationText.Fault) {
-            let time = Interval(try DurationText.parse(value.span))
-            if time >= min, time <= max { return time }
-            let longest = max.text
-            fault(name, min == .zero ? "At most \(longest)." : "More than 0 and at most \(longest).")
+            time = Interval(try DurationText.parse(value))
         } catch {
-            fault(name, error.detail)
+            throw QueryFault(error.detail)
         }
-        return nil
+        guard time >= min, time <= max else {
+            throw QueryFault(min == .zero ? "At most \(max.text)." : "More than 0 and at most \(max.text).")
+        }
+        return time
     }
 
-    private mutating func integer(_ name: Name, _ value: [UInt8], in range: ClosedRange<Int>) -> Int? {
-        let isDigits = !value.isEmpty && value.count <= 6 && value.allSatisfy { $0 >= 48 && $0 <= 57 }
-        if isDigits, let number = Int(String(decoding: value, as: UTF8.self)), range.contains(number) { return number }
-        fault(name, "A number from \(range.lowerBound) to \(range.upperBound).")
-        return nil
-    }
-
-    /// Splits at commas before decoding, so that a tag can contain `%2C`. The escapes in `raw` are already validated.
-    private mutating func readTags(_ raw: Span<UInt8>) {
+    /// Splits at commas before decoding, so that a tag can contain `%2C`.
+    private mutating func readTags(_ raw: Span<UInt8>) throws(QueryFault) {
         var start = 0
         for end in 0...raw.count where end == raw.count || raw[end] == UInt8(ascii: ",") {
-            guard tags.count < CacheMetadata.tagsMax else {
-                return fault(.tags, "At most \(CacheMetadata.tagsMax) tags.")
+            guard tags.count < CacheMetadata.tagsMax else { throw QueryFault("At most \(CacheMetadata.tagsMax) tags.") }
+            let tag = try QueryFault.decode(raw.extracting(start..<end))
+            guard (1...Self.tagLengthMax).contains(tag.count) else {
+                throw QueryFault("A tag must be 1 to \(Self.tagLengthMax) bytes long.")
             }
-            var piece: [UInt8] = []
-            try? PercentCoding.decode(query: raw.extracting(start..<end), appendingTo: &piece)
-            guard let tag = checkedTag(.tags, piece[...]) else { return }
             tags.append(tag)
             start = end + 1
         }
-    }
-
-    private mutating func checkedTag(_ name: Name, _ tag: ArraySlice<UInt8>) -> [UInt8]? {
-        guard !tag.isEmpty, tag.count <= Self.tagLengthMax else {
-            fault(name, "A tag must be 1 to \(Self.tagLengthMax) bytes long.")
-            return nil
-        }
-        return Array(tag)
     }
 
     private mutating func fault(_ name: Name, _ detail: String) {

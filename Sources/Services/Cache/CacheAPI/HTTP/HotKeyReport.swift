@@ -7,13 +7,11 @@ import Web
 /// `GET /v1/hot-keys?prefix=`: the most frequently read keys of all loops and nodes.
 enum HotKeyReport {
     static let itemsMax = 20
+    static let prefix = QueryParameter(
+        "prefix", .bytes(count: 0...HTTPExchange.keyMax), "Only keys that begin with this.")
 
     static let handle: APIRoute.Handler = { service, exchange, _ in
-        let head = exchange.head
-        var query = QueryFields(head.query)
-        let prefix = query.bytes("prefix") ?? []
-        if prefix.count > HTTPExchange.keyMax { query.fault("prefix", "At most \(HTTPExchange.keyMax) bytes.") }
-        guard query.finish(exchange) else { return }
+        let prefix = exchange[prefix] ?? []
         let node = service.node
         let permitted = service.boundToken(of: exchange)?.keys
         exchange.perform {
@@ -63,7 +61,7 @@ extension Operation {
         "listHotKeys", "List the most frequently read keys",
         detail: "Counts hits on all nodes in this minute and the one before. In a busy cache the counts are estimates.",
         tag: .cache, role: .read,
-        parameters: [.query("prefix", .string, "Only keys that begin with this.")],
+        parameters: [.query(HotKeyReport.prefix)],
         answers: [
             Answer(
                 200, "Up to \(HotKeyReport.itemsMax) keys.",

@@ -142,11 +142,7 @@ extension Operation {
             a 503, some entries may already be deleted.
             """,
         tag: .cache, role: .write,
-        parameters: [
-            .query("tag", .string, "All entries with this tag."),
-            .query("prefix", .string, "All keys that begin with this."),
-            .query("all", .words(["true"]), "Everything.", role: .admin),
-        ],
+        parameters: [.query(CacheHandlers.tag), .query(CacheHandlers.prefix), .query(CacheHandlers.all)],
         answers: [Answer(200, "Deleted on every node that could be reached.", [.json(.component(.invalidation))])])
 
     static let listCacheKeys = Operation(
@@ -156,11 +152,7 @@ extension Operation {
             node returns the next page.
             """,
         tag: .cache, role: .read,
-        parameters: [
-            .query("prefix", .string, "Only keys that begin with this."),
-            .query("limit", .integerWithin(1...1000), "Page size; 100 by default."),
-            .query("cursor", .string, "The value of next from the previous page."),
-        ],
+        parameters: [.query(CacheListing.prefix), .query(CacheListing.limit), .query(CacheListing.cursor)],
         answers: [Answer(200, "A page, in no particular order.", [.json(.component(.keyPage))])],
         problems: [.badCursor])
 
@@ -171,10 +163,7 @@ extension Operation {
             estimates from a random sample of \(PrefixSurvey.keysMax) keys.
             """,
         tag: .cache, role: .read,
-        parameters: [
-            .query("prefix", .string, "Only keys that begin with this."),
-            .query("database", .integerWithin(0...15), "The Redis database; 0 by default."),
-        ],
+        parameters: [.query(CacheListing.prefix), .query(PrefixSurvey.database)],
         answers: [
             Answer(
                 200, "The largest groups and the largest values in the sample.",

@@ -13,13 +13,12 @@ enum PrefixSurvey {
     private static let stepsMax = 64
     private static let groupsMax = 20
 
+    static let database = QueryParameter(
+        "database", .integer(in: 0...DatabaseID.count - 1), "The Redis database; 0 by default.")
+
     static let handle: APIRoute.Handler = { service, exchange, _ in
-        let head = exchange.head
-        var query = QueryFields(head.query)
-        let prefix = query.bytes("prefix") ?? []
-        let number = query.integer("database", in: 0...DatabaseID.count - 1) ?? 0
-        guard query.finish(exchange) else { return }
-        let database = service.node.live.database(DatabaseID.all[number])
+        let prefix = exchange[CacheListing.prefix] ?? []
+        let database = service.node.live.database(DatabaseID.all[exchange[database] ?? 0])
         var filter = KeyFilter()
         filter.prefix = prefix
         filter.permitted = service.boundToken(of: exchange)?.keys
