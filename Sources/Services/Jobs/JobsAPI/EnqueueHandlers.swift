@@ -10,6 +10,9 @@ enum EnqueueHandlers {
     /// The bytes allowed in a request body in addition to the payload.
     private static let envelopeMax = (64 << 10) + JobLimits.planBytesMax
 
+    static let keyFor = QueryParameter(
+        "keyFor", .duration(in: JobRanges.keyKept), "How long the key is remembered: 24h by default, at most 7d.")
+
     static func bodyMax(_ node: NodeContext) -> Int { node.live.jobPayloadMax + envelopeMax }
 
     static func batchBodyMax(_ node: NodeContext) -> Int {
@@ -151,13 +154,14 @@ extension JobExchange {
     /// Reads `Idempotency-Key` and `?keyFor=`. If either is invalid, responds with an error and returns nil.
     fileprivate func readIdempotency(of body: Span<UInt8>) -> Repetition? {
         let head = exchange.head
-        var query = QueryFields(head.query)
-        let keptFor = query.duration("keyFor", in: JobRanges.keyKept)
-        let key: String? = if let text = head[.idempotencyKey] { String(copying: text) } else { nil }
-        if key == nil, keptFor != nil { query.fault("keyFor", "This needs an Idempotency-Key header.") }
-        guard query.finish(exchange) else { return nil }
+        let keptFor = exchange[EnqueueHandlers.keyFor]
+        guard let text = head[.idempotencyKey] else {
+            guard keptFor != nil else { return Repetition() }
+            exchange.respond(invalid: [EnqueueHandlers.keyFor.fault("This needs an Idempotency-Key header.")])
+            return nil
+        }
 
-        guard let key else { return Repetition() }
+        let key = String(copying: text)
         guard JobName.isValid(key) else {
             let fault = Problem.Fault(header: "Idempotency-Key", "Text of 1 to \(JobLimits.nameBytesMax) bytes.")
             exchange.respond(invalid: [fault])

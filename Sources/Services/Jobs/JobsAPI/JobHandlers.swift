@@ -5,23 +5,23 @@ import Web
 
 /// Routes about one job.
 enum JobHandlers {
+    static let wait = QueryParameter(
+        "wait", .duration(in: JobRanges.wait), "How long to wait for the job to end; at most 60s.")
+    static let children = QueryParameter(
+        "children", .boolean,
+        "true: also cancel its unfinished descendants, even if it has finished. Follow-ups stay. The time limit then "
+            + "applies to each batch, and repeating the request finishes an interrupted one.")
+
     static let get: APIRoute.Handler = { service, exchange, _ in
         let call = JobExchange(service, exchange)
         guard let id = call.jobInPath() else { return }
-        let head = exchange.head
-        var query = QueryFields(head.query)
-        let wait = query.duration("wait", in: JobRanges.wait) ?? .zero
-        guard query.finish(exchange) else { return }
+        let wait = exchange[wait] ?? .zero
         call.allow(wait: wait)
         call.perform { try await call.watch(id, for: wait) }
     }
 
     static let cancel: APIRoute.Handler = { service, exchange, _ in
-        let head = exchange.head
-        var query = QueryFields(head.query, only: "children")
-        let hasChildren = query.word("children", of: [("true", true), ("false", false)]) ?? false
-        guard query.finish(exchange) else { return }
-        guard hasChildren else {
+        guard exchange[children] == true else {
             return change(service, exchange) { call, id in
                 try await call.run(.cancel(id), in: call.jobPartition(of: id))
             }

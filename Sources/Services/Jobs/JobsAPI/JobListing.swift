@@ -25,7 +25,6 @@ struct JobListing: Sendable {
         case lastError, preview, payload, result
     }
 
-    static let unfinishedWord = "unfinished"
     private static let limitDefault = 100
     /// The length of `payloadStart`, in Unicode scalars.
     private static let previewLength = 200
@@ -35,22 +34,19 @@ struct JobListing: Sendable {
 
     static let handle: APIRoute.Handler = { service, exchange, _ in
         let call = JobExchange(service, exchange)
-        let head = exchange.head
-        var query = QueryFields(head.query)
-        var filter = JobFilter(reading: &query)
-        let states: [(String, JobState?)] = JobState.allCases.map { ($0.word, $0) } + [(unfinishedWord, nil)]
-        let state = query.word("state", of: states)
-        filter.state = state ?? nil
-        let isUnfinishedOnly = state == .some(nil)
-        let family = parent(in: &query).map { (parent: $0, tag: filter.tag) }
+        var filter = JobListParameters.filter(of: exchange)
+        let isUnfinishedOnly = exchange[JobListParameters.state] == .some(nil)
+        let family = exchange[JobListParameters.parent].map { (parent: $0, tag: filter.tag) }
         if let family { filter.tag = family.parent.parentTag }
         // Otherwise it would scan every finished job that is kept.
-        if isUnfinishedOnly, filter.tag == nil { query.fault("state", "unfinished needs parent or tag.") }
-        let text = query.text("search", max: JobLimits.nameBytesMax)
-        let extras = extras(in: &query).union(text == nil ? [] : [.lastError])
-        let limit = query.integer("limit", in: 1...JobLimits.rowsPerPageMax) ?? limitDefault
-        let cursor = query.bytes("cursor")
-        guard query.finish(exchange) else { return }
+        guard !isUnfinishedOnly || filter.tag != nil else {
+            return exchange.respond(invalid: [JobListParameters.state.fault("unfinished needs parent or tag.")])
+        }
+        let text = exchange[JobListParameters.search]
+        var extras = exchange[JobListParameters.extras] ?? []
+        if text != nil || extras.contains(.preview) { extras.insert(.lastError) }
+        let limit = exchange[JobPaging.limit] ?? limitDefault
+        let cursor = exchange[JobPaging.cursor]
 
         if let queue = filter.queue, !call.admits([queue]) { return }
         // Page boundaries would leak information about the payloads in other queues.
@@ -69,22 +65,6 @@ struct JobListing: Sendable {
             call: call, search: search, extras: extras, family: family, limit: limit, isUnfinishedOnly: isUnfinishedOnly
         )
         call.perform { try await listing.answer() }
-    }
-
-    private static func parent(in query: inout QueryFields) -> JobID? {
-        guard let text = query.text("parent", max: JobLimits.nameBytesMax) else { return nil }
-        if JobID(text) == nil { query.fault("parent", "The id of a job.") }
-        return JobID(text)
-    }
-
-    private static func extras(in query: inout QueryFields) -> Set<Extra> {
-        let words = query.text("with", max: JobLimits.nameBytesMax)?.split(separator: ",") ?? []
-        let extras = words.compactMap { Extra(rawValue: String($0)) }
-        if extras.count < words.count {
-            query.fault(
-                "with", "Any of \(Extra.allCases.map(\.rawValue).joined(separator: ", ")), with commas between.")
-        }
-        return Set(extras + (extras.contains(.preview) ? [.lastError] : []))
     }
 
     private func answer() async throws {
@@ -220,18 +200,6 @@ struct MissingPartitions {
                 }
             }
         }
-    }
-}
-
-extension JobFilter {
-    /// Reads all but the state.
-    fileprivate init(reading query: inout QueryFields) {
-        self.init()
-        queue = query.text("queue", max: JobLimits.nameBytesMax)
-        type = query.text("type", max: JobLimits.nameBytesMax)
-        tag = query.text("tag", max: JobLimits.nameBytesMax)
-        from = query.time("from")
-        to = query.time("to")
     }
 }
 

@@ -83,10 +83,7 @@ extension Operation {
     static let getJob = Operation(
         "getJob", "Get a job",
         tag: .jobs, role: [.read, .jobs],
-        parameters: [
-            job,
-            .query("wait", .component(.duration), "How long to wait for the job to end; at most 60s."),
-        ],
+        parameters: [job, .query(JobHandlers.wait)],
         answers: [Answer(200, "The job with its last ten attempts.", [.json(.component(.job))])],
         problems: [.notFound] + jobProblems)
 
@@ -94,13 +91,7 @@ extension Operation {
         "cancelJob", "Cancel a job",
         detail: "The job ends at once. A worker that has it is told when it next settles or extends the lease.",
         tag: .jobs, role: .jobs,
-        parameters: [
-            job,
-            .query(
-                "children", .boolean,
-                "true: also cancel its unfinished descendants, even if it has finished. Follow-ups stay. The time "
-                    + "limit then applies to each batch, and repeating the request finishes an interrupted one."),
-        ],
+        parameters: [job, .query(JobHandlers.children)],
         answers: [Answer(200, "The job as it is now.", [.json(.component(.jobSummary))])],
         problems: [.notFound, .conflict] + jobProblems)
 
@@ -119,9 +110,7 @@ extension Operation {
         detail: "A finished job starts over with all its attempts; a scheduled one becomes ready, and its wait ends. "
             + "Steps stay. To retry a job because it has failed, use safe=true.",
         tag: .jobs, role: .jobs,
-        parameters: [
-            job, .query("safe", .boolean, "true: answer 409 job_spared if the job has completed or is in a wait."),
-        ],
+        parameters: [job, .query(RetryRequest.safe)],
         body: .json(
             .object([.optional("if", .object(seenState), "Answer 409 unless the job is still as the caller saw it.")]),
             "A condition that makes the request safe to repeat.", isRequired: false),
@@ -139,7 +128,7 @@ extension Operation {
         .header(
             "Idempotency-Key", .string,
             "Repeating a key with the same body returns the first answer and enqueues nothing. Keys are per queue."),
-        .query("keyFor", .component(.duration), "How long the key is remembered: 24h by default, at most 7d."),
+        .query(EnqueueHandlers.keyFor),
     ]
 
     private static let leaseMembers: [Schema.Member] = [

@@ -11,24 +11,7 @@ extension Operation {
             latest first. Otherwise the newest jobs come first.
             """,
         tag: .jobs, role: [.read, .jobs],
-        parameters: [
-            .query("queue", .string, "Only jobs of this queue."),
-            .query(
-                "state", .words(JobState.allCases.map(\.word) + [JobListing.unfinishedWord]),
-                "Only jobs in this state. With parent or tag also unfinished: in any state but the last three."),
-            .query("type", .string, "Only jobs of this type."),
-            .query("tag", .string, "Only jobs with this tag."),
-            .query("parent", .string, "Only the children of this job, without its follow-ups."),
-            .query("from", .formatted("date-time"), "Only jobs enqueued at or after this time."),
-            .query("to", .formatted("date-time"), "Only jobs enqueued at or before this time."),
-            .query(
-                "search", .string,
-                "Only jobs with this text in their payload or in an error, ignoring the case of A to Z."),
-            .query(
-                "with", .string,
-                "A list with commas between. lastError, payload and result add those to each job; the last two may end "
-                    + "a page early, after 4 MiB. preview adds payloadStart and lastError."),
-        ] + page,
+        parameters: JobListParameters.all,
         answers: [
             Answer(200, "A page; with filters it may be short or empty before the end.", [.json(.component(.jobPage))])
         ],
@@ -36,7 +19,7 @@ extension Operation {
 
     static let listQueues = Operation(
         "listQueues", "List queues",
-        tag: .jobs, role: [.read, .jobs], parameters: page,
+        tag: .jobs, role: [.read, .jobs], parameters: [.query(JobPaging.limit), .query(JobPaging.cursor)],
         answers: [Answer(200, "Queues by name, with their figures.", [.json(.component(.queuePage))])],
         problems: [.badCursor] + jobProblems)
 
@@ -104,10 +87,7 @@ extension Operation {
         "redriveQueue", "Retry the dead jobs of a queue",
         detail: "Each starts over with all its attempts. If more is true, repeat the request with the answer's diedBy.",
         tag: .jobs, role: [.jobs, .admin],
-        parameters: [
-            queue,
-            .query("diedBy", .formatted("date-time"), "Only jobs that had died by then, so that none runs twice."),
-        ],
+        parameters: [queue, .query(QueueHandlers.diedBy)],
         body: .json(
             .object([
                 .optional("filter", .object([.optional("type", .string, "Only jobs of this type.")]), "Which jobs."),
@@ -126,10 +106,5 @@ extension Operation {
     private static let target: [Schema.Member] = [
         .required("url", .string, "Gets a signed POST for each job."),
         .optional("headers", .dictionary(of: .string), "Sent with each call."),
-    ]
-
-    private static let page: [Parameter] = [
-        .query("limit", .integerWithin(1...1_000), "Maximum number of items per page."),
-        .query("cursor", .string, "The value of next from the previous page."),
     ]
 }

@@ -167,13 +167,12 @@ enum QueueHandlers {
         }
     }
 
+    static let diedBy = QueryParameter("diedBy", .time, "Only jobs that had died by then, so that none runs twice.")
+
     static let redrive: APIRoute.Handler = { service, exchange, body in
         let call = JobExchange(service, exchange)
         guard let queue = call.queueInPath() else { return }
-        let head = exchange.head
-        var query = QueryFields(head.query, only: "diedBy")
-        let diedBy = query.time("diedBy")
-        guard query.finish(exchange) else { return }
+        let diedBy = exchange[diedBy]
         guard let asked = exchange.readJSON(body, isOptional: true, RedriveBody.read) else { return }
         guard !asked.isDryRun else { return call.countDead(in: queue, asked, diedBy: diedBy) }
         call.redrive(queue, asked, diedBy: diedBy)

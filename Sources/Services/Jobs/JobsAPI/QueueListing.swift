@@ -8,11 +8,8 @@ import Web
 enum QueueListing {
     static let handle: APIRoute.Handler = { service, exchange, _ in
         let call = JobExchange(service, exchange)
-        let head = exchange.head
-        var query = QueryFields(head.query)
-        let limit = query.integer("limit", in: 1...JobLimits.rowsPerPageMax) ?? JobLimits.rowsPerPageMax
-        let cursor = query.bytes("cursor")
-        guard query.finish(exchange) else { return }
+        let limit = exchange[JobPaging.limit] ?? JobLimits.rowsPerPageMax
+        let cursor = exchange[JobPaging.cursor]
         let secret = service.node.sharedCursorSecret
         let last = cursor.flatMap { name(in: $0, secret) }
         guard cursor == nil || last != nil else {

@@ -11,31 +11,14 @@ struct RetryRequest: Sendable {
     /// Spare a job that has completed, or that is parked on a wait.
     var isSafe = false
 
+    static let safe = QueryParameter(
+        "safe", .boolean, "true: answer 409 job_spared if the job has completed or is in a wait.")
+
     static let handler: APIRoute.Handler = { service, exchange, body in
-        let head = exchange.head
-        var query = QueryFields(head.query, only: "safe")
-        let isSafe = query.word("safe", of: [("true", true), ("false", false)]) ?? false
-        guard query.finish(exchange), let seen = readCondition(body, exchange) else { return }
-        JobHandlers.change(service, exchange, RetryRequest(seen: seen, isSafe: isSafe).perform)
-    }
-}
-
-// MARK: - The body
-
-extension RetryRequest {
-    /// Programs written for earlier releases may send any body, which was ignored. Nil if it has responded.
-    private static func readCondition(_ body: Span<UInt8>, _ exchange: HTTPExchange) -> SeenState?? {
-        let bytes = Array(span: body)
-        guard !hasCondition(bytes) else { return exchange.readJSON(body) { .some($0.optional("if", seenState)) } }
-        guard let pointer = misspelledCondition(in: bytes) else { return .some(nil) }
-        exchange.respond(Problem(member: pointer, "unknown member: a condition is called \"if\""))
-        return nil
-    }
-
-    /// Broken JSON that mentions a condition counts too, so that it is refused and not retried without its guard.
-    static func hasCondition(_ body: [UInt8]) -> Bool {
-        guard let document = try? JSONDocument(body) else { return body.contains(Array(#""if""#.utf8)) }
-        return document.root.member("if") != nil
+        let request = exchange.readJSON(body, isOptional: true) { fields in
+            RetryRequest(seen: fields.optional("if", seenState), isSafe: exchange[safe] ?? false)
+        }
+        if let request { JobHandlers.change(service, exchange, request.perform) }
     }
 
     private static let seenState = JSONShape<SeenState>.object { fields in
@@ -46,25 +29,6 @@ extension RetryRequest {
     }
 
     private static func state(named word: String) -> JobState? { JobState.allCases.first { $0.word == word } }
-
-    /// The pointer of a member that consists of a valid `state`, and perhaps `at`.
-    static func misspelledCondition(in body: [UInt8]) -> String? {
-        guard let document = try? JSONDocument(body), var members = document.root.members else { return nil }
-        while let member = members.next() {
-            if isCondition(member.value) { return member.value.pointer }
-        }
-        return nil
-    }
-
-    private static func isCondition(_ value: JSONValue) -> Bool {
-        guard var members = value.members, value.member("state")?.string.flatMap(state(named:)) != nil else {
-            return false
-        }
-        while let member = members.next() {
-            guard member.name.equals("state") || member.name.equals("at") else { return false }
-        }
-        return true
-    }
 }
 
 // MARK: - Retrying

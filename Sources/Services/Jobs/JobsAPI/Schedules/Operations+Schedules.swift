@@ -37,19 +37,13 @@ extension Operation {
 
     static let listSchedules = Operation(
         "listSchedules", "List schedules", tag: .jobs, role: [.read, .jobs],
-        parameters: [
-            .query("queue", .string, "Only schedules of this queue."),
-            .query("limit", .integerWithin(1...JobLimits.schedulesPerPageMax), "Maximum number of items per page."),
-            .query("cursor", .string, "The value of next from the previous page."),
-        ],
+        parameters: [.query(ScheduleHandlers.queue), .query(ScheduleHandlers.limit), .query(JobPaging.cursor)],
         answers: [Answer(200, "Schedules by id.", [.json(.component(.schedulePage))])],
         problems: [.badCursor] + jobProblems)
 
     static let nextTicks = Operation(
         "nextTicks", "Compute the next times of a cron expression", tag: .jobs, role: [.read, .jobs],
-        parameters: [
-            .query("cron", .string, "The expression."), .query("timeZone", .string, "Its zone; UTC by default."),
-        ],
+        parameters: [.query(ScheduleHandlers.cron), .query(ScheduleHandlers.timeZone)],
         answers: [
             Answer(
                 200, "The ticks.",

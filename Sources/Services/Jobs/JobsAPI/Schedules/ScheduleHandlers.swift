@@ -54,14 +54,16 @@ enum ScheduleHandlers {
         call.answer { write(details, to: &$0, zones, now: call.exchange.loop.now) }
     }
 
+    static let queue = QueryParameter("queue", .text(), "Only schedules of this queue.")
+    static let limit = QueryParameter(
+        "limit", .integer(in: 1...JobLimits.schedulesPerPageMax), "Maximum number of items per page.")
+
     static let list: APIRoute.Handler = { service, exchange, _ in
         let call = JobExchange(service, exchange)
-        let head = exchange.head
-        var query = QueryFields(head.query)
-        var asked = ScheduleFilter(queue: query.text("queue"))
-        asked.limit = query.integer("limit", in: 1...asked.limit) ?? asked.limit
-        let cursor = query.bytes("cursor")
-        guard query.finish(exchange), call.admits([asked.queue].compactMap(\.self)) else { return }
+        var asked = ScheduleFilter(queue: exchange[queue])
+        asked.limit = exchange[limit] ?? asked.limit
+        let cursor = exchange[JobPaging.cursor]
+        guard call.admits([asked.queue].compactMap(\.self)) else { return }
         asked.after = cursor.flatMap(ScheduleName.init(cursor:))
         guard cursor == nil || asked.after != nil else {
             return exchange.respond(.badCursor, "This cursor is not from a list of schedules.")
@@ -83,20 +85,21 @@ enum ScheduleHandlers {
         }
     }
 
+    static let cron = QueryParameter("cron", .text(), "The expression.")
+    static let timeZone = QueryParameter("timeZone", .text(), "Its zone; UTC by default.")
+
     static let next: APIRoute.Handler = { service, exchange, _ in
         let call = JobExchange(service, exchange)
-        let head = exchange.head
-        var query = QueryFields(head.query)
-        let text = query.text("cron") ?? ""
-        let name = query.text("timeZone")
-        let parsed = Result { () throws(CronSpelling.Fault) in try CronSpelling(text, zone: name) }
-        if case .failure(let fault) = parsed { query.fault("cron", "\(fault)") }
-        guard query.finish(exchange), case .success(let spelling) = parsed else { return }
+        let spelling: CronSpelling
+        do throws(CronSpelling.Fault) {
+            spelling = try CronSpelling(exchange[cron] ?? "", zone: exchange[timeZone])
+        } catch {
+            return exchange.respond(invalid: [cron.fault("\(error)")])
+        }
 
         call.perform {
             guard let zone = await call.jobs.zones([spelling.zone])[spelling.zone] else {
-                let fault = Problem.Fault(parameter: "timeZone", ZoneRules.unknown)
-                throw Problem(.invalidParameter, "The request has invalid parameters or headers.", faults: [fault])
+                throw Problem(invalid: [timeZone.fault(ZoneRules.unknown)])
             }
             call.answer { json in
                 json.member("timeZone", spelling.zone)
