@@ -11,9 +11,6 @@ struct ActivityReport: Sendable {
     let missing: [NodeID]
 
     static let handle: APIRoute.Handler = { service, exchange, _ in
-        let head = exchange.head
-        var query = QueryFields(head.query)
-        guard query.finish(exchange) else { return }
         service.loop.run { [node = service.node] in
             let (documents, missing) = await Metrics.of(node).documents(.init(kind: .activity))
             guard exchange.isAnswerable else { return }

@@ -2,23 +2,23 @@ import MetricsEngine
 import Reactor
 import Web
 
-/// The parameters of `GET /v1/metrics/history`, each read and each fault kept.
+/// The parameters of `GET /v1/metrics/history`.
 struct HistoryQuery {
-    enum Name: String, CaseIterable {
-        case series, step, from, to
+    enum Series {
+        /// A line of the timeline, named as `dashboard:…`.
+        case line(String)
+        /// `text` is as the caller wrote it, for the other nodes.
+        case reported(HistorySelection, text: [UInt8])
     }
 
-    private(set) var selection = HistorySelection.requests
-    /// The line of the timeline that `series=dashboard:…` names instead.
-    private(set) var line: String?
-    private(set) var from: WallTime?
-    /// As the caller wrote it, for the other nodes.
-    private(set) var series = [UInt8]()
+    let series: Series
+    let from: WallTime?
     /// Milliseconds.
-    private(set) var step = HistoryPoint.step
+    let step: UInt64
     /// A point counts if it begins within this range.
-    private(set) var times: ClosedRange<WallTime> = .zero...WallTime.never
-    private(set) var faults: [Problem.Fault] = []
+    let times: ClosedRange<WallTime>
+
+    static let parameters: [Operation.Parameter] = [.query(series), .query(step), .query(from), .query(to)]
 
     private static let linePrefix = "dashboard:".utf8
     private static let stepMax: UInt64 = 3_600_000
@@ -27,53 +27,47 @@ struct HistoryQuery {
         gauge:depth, timing:pdf, dashboard:score.
         """
 
-    init(_ query: Span<UInt8>) {
-        var fields = QueryFields(query)
-        if let series = fields.bytes("series") {
-            readSeries(series)
-        } else {
-            fault(.series, "Missing: \(Self.expectedSeries)")
-        }
-        let stepText = fields.bytes("step")
-        if let stepText { readStep(stepText) }
-        from = fields.bytes("from").flatMap { time(.from, $0) }
-        let to = fields.bytes("to").flatMap { time(.to, $0) } ?? .never
-        faults += fields.allFaults
-        if line != nil, stepText != nil, !step.isMultiple(of: 60_000) {
-            fault(.step, "A multiple of 1m: dashboard series have one value a minute.")
-        }
+    private static let series = QueryParameter(
+        "series", QueryShape(.string, expected: "One of \(expectedSeries)", parse: readSeries),
+        "Required: \(expectedSeries)")
+    private static let step = QueryParameter(
+        "step", QueryShape(.component(.duration), expected: "A multiple of 10s, at most 1h.", parse: readStep),
+        "Interval between points: a multiple of 10s (the default).")
+    private static let from = QueryParameter("from", .time, "The first point; an hour ago by default.")
+    private static let to = QueryParameter("to", .time, "The last point; now by default.")
+
+    init(of exchange: HTTPExchange) throws(Problem) {
+        let series = exchange[Self.series]
+        let step = exchange[Self.step]
+        from = exchange[Self.from]
         let first = from ?? .zero
-        if first <= to { times = first...to } else { fault(.to, "Must not be before from.") }
-    }
+        let last = exchange[Self.to] ?? .never
 
-    private mutating func readSeries(_ value: [UInt8]) {
-        if value.starts(with: Self.linePrefix), value.count > Self.linePrefix.count {
-            line = String(decoding: value.dropFirst(Self.linePrefix.count), as: UTF8.self)
-            return
+        var faults: [Problem.Fault] = []
+        if series == nil { faults.append(Self.series.fault("Missing: \(Self.expectedSeries)")) }
+        if case .line = series, let step, !step.isMultiple(of: 60_000) {
+            faults.append(Self.step.fault("A multiple of 1m: dashboard series have one value a minute."))
         }
-        guard let selection = HistorySelection(value) else { return fault(.series, "One of \(Self.expectedSeries)") }
-        self.selection = selection
-        series = value
+        if last < first { faults.append(Self.to.fault("Must not be before from.")) }
+        guard let series, faults.isEmpty else { throw Problem(invalid: faults) }
+
+        self.series = series
+        self.step = step ?? HistoryPoint.step
+        times = first...last
     }
 
-    private mutating func readStep(_ value: [UInt8]) {
-        guard let time = try? DurationText.parse(value.span).milliseconds, time > 0, time <= Self.stepMax,
+    private static func readSeries(_ value: [UInt8]) -> Series? {
+        if value.starts(with: linePrefix), value.count > linePrefix.count {
+            return .line(String(decoding: value.dropFirst(linePrefix.count), as: UTF8.self))
+        }
+        return HistorySelection(value).map { .reported($0, text: value) }
+    }
+
+    private static func readStep(_ value: [UInt8]) -> UInt64? {
+        guard let time = try? DurationText.parse(value.span).milliseconds, time > 0, time <= stepMax,
             UInt64(time).isMultiple(of: HistoryPoint.step)
-        else { return fault(.step, "A multiple of 10s, at most 1h.") }
-        step = UInt64(time)
-    }
-
-    private mutating func time(_ name: Name, _ value: [UInt8]) -> WallTime? {
-        do throws(Timestamp.Fault) {
-            return WallTime(milliseconds: UInt64(max(0, try Timestamp(rfc3339: value.span).milliseconds)))
-        } catch {
-            fault(name, error.detail)
-            return nil
-        }
-    }
-
-    private mutating func fault(_ name: Name, _ detail: String) {
-        faults.append(Problem.Fault(parameter: name.rawValue, detail))
+        else { return nil }
+        return UInt64(time)
     }
 }
 

@@ -12,11 +12,8 @@ struct HistoryReport: Sendable {
     let missing: [NodeID]
 
     static let handle: APIRoute.Handler = { service, exchange, _ in
-        let head = exchange.head
-        let query = HistoryQuery(head.query)
-        guard query.faults.isEmpty else { return exchange.respond(invalid: query.faults) }
-        service.loop.run { [node = service.node] in
-            let report = await gather(Metrics.of(node), query)
+        exchange.perform { [node = service.node] in
+            let report = await gather(Metrics.of(node), try HistoryQuery(of: exchange))
             guard exchange.isAnswerable else { return }
             var json = JSONWriter()
             report.write(to: &json)
@@ -28,13 +25,15 @@ struct HistoryReport: Sendable {
         func merged(_ points: [HistoryPoint]) -> [HistoryPoint] {
             HistoryPoint.merged(points.filter { query.times.contains($0.time) }, step: query.step)
         }
-        if let line = query.line {
+        switch query.series {
+        case .line(let line):
             let points = await metrics.history(of: line, from: query.from)
             return HistoryReport(points: merged(points), isTimed: false, missing: [])
+        case .reported(let selection, let text):
+            let (documents, missing) = await metrics.documents(.init(kind: .history, argument: text))
+            let points = documents.flatMap { (try? Self.points(reading: $0)) ?? [] }
+            return HistoryReport(points: merged(points), isTimed: selection.isTimed, missing: missing)
         }
-        let (documents, missing) = await metrics.documents(.init(kind: .history, argument: query.series))
-        let points = documents.flatMap { (try? Self.points(reading: $0)) ?? [] }
-        return HistoryReport(points: merged(points), isTimed: query.selection.isTimed, missing: missing)
     }
 
     private static func points(reading bytes: [UInt8]) throws(WireFault) -> [HistoryPoint] {

@@ -35,14 +35,12 @@ enum MetricsHandlers {
 
     // MARK: Prometheus
 
+    static let scope = QueryParameter("scope", .word(of: [("cluster", true)]), "cluster: include all nodes.")
+
     /// With `scope=cluster` the figures of services are those of all nodes. The process, loops, routes and links are
     /// this node's own.
     static let page: APIRoute.Handler = { service, exchange, _ in
-        let head = exchange.head
-        let isOfCluster = head.query.isEqual(to: "scope=cluster")
-        guard head.query.isEmpty || isOfCluster else {
-            return exchange.respond(invalid: [Problem.Fault(parameter: "?", "Known: scope=cluster.")])
-        }
+        let isOfCluster = exchange[scope] ?? false
         let node = service.node
         let callerLoop = service.loop
         exchange.perform {

@@ -13,7 +13,7 @@ extension Operation {
             process, its event loops, routes and links always describe this node.
             """,
         tag: .system, role: .read,
-        parameters: [.query("scope", .words(["cluster"]), "cluster: include all nodes.")],
+        parameters: [.query(MetricsHandlers.scope)],
         answers: [
             Answer(
                 200, "The text exposition format.", [Content(type: "text/plain; version=0.0.4", schema: .string)])
@@ -23,7 +23,7 @@ extension Operation {
         "getPage", "The dashboard",
         detail: "Open to everybody: it contains no data, and asks for a token if it needs one.",
         tag: .system, role: .open,
-        parameters: [.query("plain", .string, "A summary without JavaScript; the name alone is enough.", role: .read)],
+        parameters: [.query(PlainPage.plain)],
         answers: [Answer(200, "An HTML page.", [Content(type: "text/html", schema: .string)])])
 
     static let reportMetricEvents = Operation(
@@ -91,16 +91,7 @@ extension Operation {
             Times are in milliseconds. Periods without values have no data point.
             """,
         tag: .metrics, role: .read,
-        parameters: [
-            .query(
-                "series", .string,
-                "Required: requests, queries, errors, or kind and name as in request:/users/{id}, operation:stripe, "
-                    + "counter:orders, gauge:depth, timing:pdf, dashboard:score."),
-            .query(
-                "step", .component(.duration), "Interval between points: a multiple of 10s (the default)."),
-            .query("from", .formatted("date-time"), "The first point; an hour ago by default."),
-            .query("to", .formatted("date-time"), "The last point; now by default."),
-        ],
+        parameters: HistoryQuery.parameters,
         answers: [
             Answer(
                 200, "All in one page.",
@@ -129,9 +120,7 @@ extension Operation {
         "getTimeline", "Main metrics over time",
         detail: "At most \(Timeline.linesMax) lines, as recorded by this node. Values are null where it recorded none.",
         tag: .metrics, role: .read,
-        parameters: [
-            .query("range", .words(TimelineRange.allCases.map(\.rawValue)), "How far back; one hour by default.")
-        ],
+        parameters: [.query(TimelineHandlers.range)],
         answers: [
             Answer(
                 200, "Values at regular intervals, oldest first.",

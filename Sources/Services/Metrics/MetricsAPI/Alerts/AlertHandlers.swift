@@ -121,12 +121,13 @@ enum AlertHandlers {
         }
     }
 
+    static let silenceID = QueryParameter("id", .text(), "The silence's id; required.")
+
     static let deleteSilence: Handler = { service, exchange, _ in
-        let head = exchange.head
-        var query = QueryFields(head.query)
-        let id = query.text("id")
-        if id == nil { query.fault("id", "Missing: the id of a silence. GET /api/admin/alerts/silences lists them.") }
-        guard query.finish(exchange), let id else { return }
+        guard let id = exchange[silenceID] else {
+            let detail = "Missing: the id of a silence. GET /api/admin/alerts/silences lists them."
+            return exchange.respond(invalid: [silenceID.fault(detail)])
+        }
         let key = AlertSilence.prefix + id
         guard LoopParts.of(service.loop).registry.view[key] != nil else {
             return exchange.respond(.notFound, "No silence has this id, or it has ended.")

@@ -48,11 +48,10 @@ extension Metrics {
 }
 
 extension AlertHandlers {
+    static let range = QueryParameter<TimelineRange>("range", .word, "When they ended; 14d by default.")
+
     static let history: Handler = { service, exchange, _ in
-        let head = exchange.head
-        var query = QueryFields(head.query)
-        let range = query.word("range", of: TimelineRange.allCases.map { ($0.rawValue, $0) }) ?? .fortnight
-        guard query.finish(exchange) else { return }
+        let range = exchange[range] ?? .fortnight
         exchange.perform { [node = service.node] in
             let (alerts, missing) = await Metrics.of(node).endedAlerts(in: range)
             exchange.answer { json in

@@ -27,9 +27,7 @@ extension Operation {
         detail:
             "Each node keeps them for 14 days, and at most \(TimelineFile.alertsMax). The answer combines all nodes.",
         tag: .metrics, role: .admin,
-        parameters: [
-            .query("range", .words(TimelineRange.allCases.map(\.rawValue)), "When they ended; 14d by default.")
-        ],
+        parameters: [.query(AlertHandlers.range)],
         answers: [
             Answer(
                 200, "The complete list.",
@@ -102,7 +100,7 @@ extension Operation {
     static let endAlertSilence = Operation(
         "endAlertSilence", "End a silence",
         tag: .metrics, role: .admin,
-        parameters: [.query("id", .string, "The silence's id; required.")],
+        parameters: [.query(AlertHandlers.silenceID)],
         answers: [told], problems: [.notFound, .conflict, .storageFull])
 
     static let testAlerts = Operation(

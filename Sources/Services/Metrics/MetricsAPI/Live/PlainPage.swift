@@ -6,12 +6,11 @@ import Web
 
 /// `GET /`: the dashboard. With `?plain`, a summary for browsers without JavaScript.
 enum PlainPage {
+    static let plain = QueryParameter(
+        "plain", .flag, "A summary without JavaScript; the name alone is enough.", role: .read)
+
     static let handle: APIRoute.Handler = { service, exchange, _ in
-        let head = exchange.head
-        var query = QueryFields(head.query)
-        let isPlain = query.bytes("plain") != nil
-        guard query.finish(exchange) else { return }
-        guard isPlain else { return PageFiles.index.answer(exchange) }
+        guard exchange[plain] == true else { return PageFiles.index.answer(exchange) }
         service.loop.run { [node = service.node] in
             let (_, figures, concerns) = await Metrics.of(node).surveyWithFigures()
             guard exchange.isAnswerable else { return }

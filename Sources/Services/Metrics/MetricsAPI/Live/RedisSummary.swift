@@ -10,9 +10,6 @@ enum RedisSummary {
     private static let commandsMax = 10
 
     private static let handle: APIRoute.Handler = { service, exchange, _ in
-        let head = exchange.head
-        var query = QueryFields(head.query)
-        guard query.finish(exchange) else { return }
         exchange.perform { [node = service.node] in
             let figures = await Metrics.of(node).figures(.node)
             exchange.answer(.ok) { write(figures, to: &$0) }

@@ -4,11 +4,10 @@ import Web
 
 /// `GET /v1/metrics/timeline`: the data of all plots in one answer.
 enum TimelineHandlers {
+    static let range = QueryParameter<TimelineRange>("range", .word, "How far back; one hour by default.")
+
     static let handle: APIRoute.Handler = { service, exchange, _ in
-        let head = exchange.head
-        var query = QueryFields(head.query)
-        let range = query.word("range", of: TimelineRange.allCases.map { ($0.rawValue, $0) }) ?? .hour
-        guard query.finish(exchange) else { return }
+        let range = exchange[range] ?? .hour
         service.loop.run { [node = service.node] in
             let json = await Metrics.of(node).plot(of: range)
             guard exchange.isAnswerable else { return }
