@@ -5,18 +5,15 @@ import Web
 
 /// `GET /v1/breakers`: all breakers by name, in pages. A cursor names the last breaker of its page.
 enum BreakerList {
-    static let limitMax = 1_000
+    static let limit = QueryParameter("limit", .integer(in: 1...1_000), "Page size; \(limitDefault) by default.")
+    static let cursor = QueryParameter("cursor", .text(max: 1_024), "The value of next from the previous page.")
     private static let limitDefault = 100
 
     static let handle: APIRoute.Handler = { service, exchange, _ in
-        let head = exchange.head
-        var query = QueryFields(head.query)
-        let limit = query.integer("limit", in: 1...limitMax) ?? limitDefault
-        let cursor = query.text("cursor", max: 1_024)
-        guard query.finish(exchange) else { return }
+        let limit = exchange[limit] ?? limitDefault
         let secret = service.node.sharedCursorSecret
         var last = ""
-        if let cursor {
+        if let cursor = exchange[cursor] {
             guard let name = name(ofCursor: cursor, secret) else {
                 return exchange.respond(.badCursor, "The cursor does not come from this list.")
             }

@@ -57,10 +57,7 @@ extension Operation {
     static let listBreakers = Operation(
         "listBreakers", "List breakers",
         tag: .breakers, role: .read,
-        parameters: [
-            .query("limit", .integerWithin(1...BreakerList.limitMax), "Page size; 100 by default."),
-            .query("cursor", .string, "The value of next from the previous page."),
-        ],
+        parameters: [.query(BreakerList.limit), .query(BreakerList.cursor)],
         answers: [
             Answer(
                 200, "A page.",
