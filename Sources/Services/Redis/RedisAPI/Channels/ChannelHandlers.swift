@@ -10,8 +10,13 @@ enum ChannelHandlers {
         },
         APIRoute(Route(.post, "/v1/channels/{name}/revoke", .revokeGrants, .anywhere(revoke))),
         APIRoute(Route(.post, "/v1/grants", .createGrant, .anywhere(grant))),
-        APIRoute(Route(.get, "/v1/listen", .listen, .anywhere(listen))),
+        APIRoute(Route(.get, "/v1/listen", .listen, .anywhere(listen)), refuse: { ChannelListener.refuse($0, $1) }),
     ]
+
+    static let grantText = QueryParameter(
+        "grant", .bytes, "From `POST /v1/grants`. Without a valid one the answer is 401.")
+    static let after = QueryParameter(
+        "after", .bytes, "The position to resume after. By default, that at which the grant was made.")
 
     /// How long a grant lasts.
     private static let grantTimeDefault = Interval.minutes(30)
@@ -34,9 +39,8 @@ enum ChannelHandlers {
         }
     }
 
-    private static let revoke: APIRoute.Handler = { service, exchange, body in
+    private static let revoke: APIRoute.Handler = { service, exchange, _ in
         guard let channel = channelInPath(service, exchange) else { return }
-        guard body.isEmpty || exchange.readJSON(body, { _ in true }) != nil else { return }
         exchange.perform {
             let id = try await ChannelStore(on: exchange.loop).append(.revoke, channel)
             exchange.answer { $0.member("id", id) }
@@ -62,14 +66,9 @@ enum ChannelHandlers {
 
     private static let listen: APIRoute.Handler = { service, exchange, _ in
         let head = exchange.head
-        var query = QueryFields(head.query)
-        let text = query.bytes("grant") ?? []
-        var start = query.bytes("after").map { String(decoding: $0, as: UTF8.self) }
+        let text = exchange[grantText] ?? []
+        var start = exchange[after].map { String(decoding: $0, as: UTF8.self) }
         if let id = head[.lastEventID], !id.isEmpty { start = String(copying: id) }
-        guard query.allFaults.isEmpty else {
-            let problem = Problem(.invalidParameter, "The request has invalid parameters.", faults: query.allFaults)
-            return ChannelListener.refuse(exchange, problem)
-        }
 
         let verified = ChannelGrant.verify(text, tokens: service.access.tokens, secrets: secrets(of: service.node))
         guard let (grant, maker) = verified, grant.deadline > exchange.loop.now else {
@@ -107,14 +106,12 @@ enum ChannelHandlers {
         return admits([channel], service, exchange) ? channel : nil
     }
 
-    /// Responds with an error and returns false if the request has a query, or if its token may not use all channels.
+    /// Responds with an error and returns false if the request's token may not use all channels.
     private static func admits(_ channels: [ChannelName], _ service: APIService, _ exchange: HTTPExchange) -> Bool {
         if let token = service.boundToken(of: exchange), !channels.allSatisfy({ token.permits(key: $0.bytes.span) }) {
             exchange.respond(.forbidden, APIService.isBound(token))
             return false
         }
-        let head = exchange.head
-        var query = QueryFields(head.query)
-        return query.finish(exchange)
+        return true
     }
 }

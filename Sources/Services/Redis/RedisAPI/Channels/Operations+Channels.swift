@@ -18,8 +18,7 @@ extension Operation {
     static let revokeGrants = Operation(
         "revokeGrants", "Revoke the grants of a channel",
         detail: "It ends all earlier grants that name the channel, and their streams.",
-        tag: .channels, role: .write, parameters: [channel], answers: [appended],
-        problems: [.malformedBody, .invalidBody, .unsupportedMediaType] + logProblems)
+        tag: .channels, role: .write, parameters: [channel], answers: [appended], problems: logProblems)
 
     static let createGrant = Operation(
         "createGrant", "Let a browser listen to some channels",
@@ -48,8 +47,7 @@ extension Operation {
             + "why it ends: expired, revoked, full or unavailable.",
         tag: .channels, role: .open,
         parameters: [
-            .query("grant", .string, "From `POST /v1/grants`. Without a valid one the answer is 401."),
-            .query("after", .string, "The position to resume after. By default, that at which the grant was made."),
+            .query(ChannelHandlers.grantText), .query(ChannelHandlers.after),
             .header("Last-Event-ID", .string, "Takes the place of `after`."),
         ],
         answers: [Answer(200, "Server-sent events.", [Content(type: "text/event-stream", schema: .string)])],
@@ -58,5 +56,5 @@ extension Operation {
     private static let channel = Parameter.path("name", .string, "The channel: \(ChannelName.phrase).")
     private static let appended = Answer(
         200, "It is in the log.", [.json(.object([.required("id", .string, "Its position.")]))])
-    private static let logProblems: [ProblemCode] = [.invalidParameter, .conflict, .outOfMemory, .noQuorum]
+    private static let logProblems: [ProblemCode] = [.conflict, .outOfMemory, .noQuorum]
 }

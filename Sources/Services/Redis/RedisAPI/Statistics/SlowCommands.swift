@@ -14,9 +14,6 @@ enum SlowCommands {
     private static let answerBytesMax = 56 << 10
 
     private static let list: APIRoute.Handler = { service, exchange, _ in
-        let head = exchange.head
-        var query = QueryFields(head.query)
-        guard query.finish(exchange) else { return }
         guard (exchange.caller as? Token)?.hasAllKeys != false else {
             return exchange.respond(.forbidden, "This lists commands on all keys; the token is limited to some.")
         }
