@@ -21,7 +21,10 @@ actor BackupService: NodeService {
 
     /// The timeout for one piece of a restore: the last one of a partition has its whole file checked.
     private static let pieceTime = Interval.hours(1)
-    private static let flags = [("true", true), ("false", false)]
+    static let cache = QueryParameter("cache", .boolean, "true: add the entries of the cache.")
+    static let offset = QueryParameter(
+        "offset", .integer(in: 0...1 << 50), "Where this piece lies in the file. Default: 0.")
+    static let paused = QueryParameter("paused", .boolean, "true, at offset 0: all queues are restored paused.")
 
     init(_ start: ServiceStart) {
         loop = start.loopSet.loops[0]
@@ -31,10 +34,8 @@ actor BackupService: NodeService {
     func drain() { restore?.cancel() }
 
     private static let backup: APIRoute.Handler = { service, exchange, _ in
-        let head = exchange.head
-        var query = QueryFields(head.query)
-        let hasCache = query.word("cache", of: flags) ?? false
-        guard query.finish(exchange), exchange.admitsToWholeCluster() else { return }
+        guard exchange.admitsToWholeCluster() else { return }
+        let hasCache = exchange[cache] ?? false
         let node = service.node
         let settings = service.node.settings
         let header = BackupHeader(
@@ -46,11 +47,9 @@ actor BackupService: NodeService {
     }
 
     private static let takePiece: APIRoute.Handler = { service, exchange, body in
-        let head = exchange.head
-        var query = QueryFields(head.query)
-        let offset = query.integer("offset", in: 0...1 << 50) ?? 0
-        let isPaused = query.word("paused", of: flags) ?? false
-        guard query.finish(exchange), exchange.admitsToWholeCluster() else { return }
+        guard exchange.admitsToWholeCluster() else { return }
+        let offset = exchange[offset] ?? 0
+        let isPaused = exchange[paused] ?? false
         exchange.expire(after: pieceTime)
         let caller = exchange.caller as? Token
         // The backup may revoke this very token, which would close the request without an answer.

@@ -11,7 +11,7 @@ extension Operation {
             """,
         tag: .system, role: .admin,
         parameters: [
-            .query("cache", .boolean, "true: add the entries of the cache."),
+            .query(BackupService.cache),
             .header("X-Tribe-Confirm", .string, "Any value: the backup counts only after POST /v1/backup/finished."),
         ],
         answers: [Answer(200, "The backup file.", [Content(type: "application/octet-stream", schema: .bytes)])],
@@ -36,8 +36,8 @@ extension Operation {
             """,
         tag: .system, role: .admin,
         parameters: [
-            .query("offset", .integer, "Where this piece lies in the file. Default: 0."),
-            .query("paused", .boolean, "true, at offset 0: all queues are restored paused."),
+            .query(BackupService.offset),
+            .query(BackupService.paused),
         ],
         body: Body(
             detail: "A piece of the backup file.",

@@ -5,12 +5,13 @@ import Web
 
 /// `GET /v1/audit`: who changed what, the newest first, as all members together know it.
 enum AuditHandlers {
+    static let limit = QueryParameter("limit", .integer(in: 1...1_000), "Page size; 100 by default.")
+    static let cursor = QueryParameter("cursor", .text(max: 2_048), "`next` from the previous page.")
+
     static let list: APIRoute.Handler = { service, exchange, _ in
-        let head = exchange.head
-        var query = QueryFields(head.query)
-        let limit = query.integer("limit", in: 1...1_000) ?? 100
-        let text = query.text("cursor", max: 2_048)
-        guard query.finish(exchange), exchange.admitsToWholeCluster() else { return }
+        guard exchange.admitsToWholeCluster() else { return }
+        let limit = exchange[limit] ?? 100
+        let text = exchange[cursor]
         let secret = service.node.sharedCursorSecret
         let place = text.flatMap { ChangeLog.Place(cursor: $0, secret) }
         guard text == nil || place != nil else {

@@ -9,10 +9,7 @@ extension Operation {
             keeps the last \(ChangeLog.countMax).
             """,
         tag: .system, role: .admin,
-        parameters: [
-            .query("limit", .integerWithin(1...1_000), "Page size; 100 by default."),
-            .query("cursor", .string, "`next` from the previous page."),
-        ],
+        parameters: [.query(AuditHandlers.limit), .query(AuditHandlers.cursor)],
         answers: [Answer(200, "A page of changes.", [.json(auditPage)])], problems: [.badCursor])
 
     private static let auditPage = Schema.object([

@@ -14,10 +14,7 @@ extension Operation {
             For load balancers. A missing quorum for jobs does not make a node unready, because its cache still works.
             """,
         tag: .system, role: .open,
-        parameters: [
-            .query("verbose", .string, "One line for each check; needs no value.", role: .read),
-            .query("majority", .string, "Also fail while the node hears no majority of the members; needs no value."),
-        ],
+        parameters: [.query(SystemHandlers.verbose), .query(SystemHandlers.majority)],
         answers: [
             Answer(200, "The node accepts requests.", [plainText]),
             Answer(503, "The node is starting or stopping, or lacks the majority that was asked for.", [plainText]),

@@ -11,21 +11,15 @@ enum SystemHandlers {
         answer(exchange, .ok, text: "ok\n")
     }
 
+    static let verbose = QueryParameter("verbose", .flag, "One line for each check; needs no value.", role: .read)
+    static let majority = QueryParameter(
+        "majority", .flag, "Also fail while the node hears no majority of the members; needs no value.")
+
     static let readyz: APIRoute.Handler = { service, exchange, _ in
-        let head = exchange.head
         let view = LoopParts.of(service.loop).cluster.view
         var readiness = NodeReadiness(service.node, view)
-        var isVerbose = false
-        for parameter in Set(String(decoding: [UInt8](span: head.query), as: UTF8.self).split(separator: "&")) {
-            if parameter == "verbose" || parameter.hasPrefix("verbose=") {
-                isVerbose = true
-            } else if ["majority", "majority=", "majority=true", "majority=1"].contains(parameter) {
-                readiness.demandMajority(of: view.snapshot.members)
-            } else {
-                return exchange.respond(invalid: [Problem.Fault(parameter: "?", "Known: verbose, majority.")])
-            }
-        }
-        let text = isVerbose ? readiness.lines : readiness.word + "\n"
+        if exchange[majority] == true { readiness.demandMajority(of: view.snapshot.members) }
+        let text = exchange[verbose] == true ? readiness.lines : readiness.word + "\n"
         answer(exchange, readiness.isReady ? .ok : HTTPStatus(503), text: text)
     }
 
