@@ -142,17 +142,14 @@ def test_a_late_yes_does_not_end_another_wait(node, client):
     assert code == 1 and "409 conflict" in shown and state(client, booking.id) == "scheduled"
 
 
-def test_a_misspelled_safeguard_is_refused_and_other_input_ignored(client):
+def test_a_misspelled_safeguard_is_refused(client):
     job = look(client, enqueue(client, new_queue(), delay="1h"))
     path = f"/v1/jobs/{job['id']}/retry"
     for body in {"If": {"state": "scheduled", "at": job["runAt"]}}, {"note": 1, "when": {"state": "dead"}}:
         expect_problem(post_json(client, path, body), 422)
-    for query in "safe=yes", "safe", "safe=true&safe=false":
+    for query in "safe=yes", "safe", "safe=true&safe=false", "save=true":
         expect_problem(client.request("POST", f"{path}?{query}"), 422)
     assert state(client, job["id"]) == "scheduled"
-
-    for body in job, {"job": job}, {"address": {"state": "Texas"}}, [{"state": "dead"}]:
-        assert post_json(client, f"{path}?by=ada&by=%", body).status == 200
 
 
 def bury(client, queue, count):

@@ -916,9 +916,8 @@ const t=this.now()-inMilliseconds(e.given.limit.rate?.per??0,"per");return this.
 queue:e,given:t}){const n=keyIn(e,t.limit.key);if(!this.keys.has(n))this.keys.set(n,{running:new Set,starts:[],freed:[]}
 );return this.keys.get(n)}}const imitatedJobsMax=1e5;const attemptsShownMax=10;const jobWaitMax=6e4;let lastSerial=0;
 const nextSerial=()=>(++lastSerial).toString(16).padStart(16,"0");const jobStates=["scheduled","ready","held","leased",
-"retrying","completed","dead","cancelled"];const isCondition=e=>jobStates.includes(e?.state)&&Object.keys(e).every(
-e=>e==="state"||e==="at");function retryConditionOf(e){const t=JSON.parse(e);if("if"in t||!Object.values(t).some(
-isCondition))return t.if;throw new Refusal(422,"invalid_body",'unknown member: a condition is called "if"')}
+"retrying","completed","dead","cancelled"];function retryConditionOf(e){const{if:t,...n}=JSON.parse(e);const[s
+]=Object.keys(n);if(s!==undefined)throw new Refusal(422,"invalid_body",`/${s} is an unknown member`);return t}
 function imitatedJobs({now:l,waitFor:c}){const u=new Map;const a=new ImitatedTurns;const i=new ImitatedKeys(l);
 const o=new ImitatedLimits(l);const d=new Map;const f=new Map;function setState(e,t){const{parent:n}=e;if(n){
 n.childStates[e.state]--;n.childStates[t]++}e.state=t;if(t==="waiting")a.put(turnOf(e));else a.remove(e.id);

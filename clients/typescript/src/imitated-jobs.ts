@@ -39,14 +39,12 @@ export interface ImitatedJobs {
 
 const jobStates = ['scheduled', 'ready', 'held', 'leased', 'retrying', 'completed', 'dead', 'cancelled']
 
-const isCondition = (member: any): boolean =>
-  jobStates.includes(member?.state) && Object.keys(member).every(name => name === 'state' || name === 'at')
-
-/** The `if` of a retry. Under another name it is refused, because ignoring it would make the retry unconditional. */
+/** The `if` of a retry, which is its only member. */
 function retryConditionOf(body: string): { state: string; at?: string } | undefined {
-  const members = JSON.parse(body)
-  if ('if' in members || !Object.values(members).some(isCondition)) return members.if
-  throw new Refusal(422, 'invalid_body', 'unknown member: a condition is called "if"')
+  const { if: seen, ...others } = JSON.parse(body)
+  const [unknown] = Object.keys(others)
+  if (unknown !== undefined) throw new Refusal(422, 'invalid_body', `/${unknown} is an unknown member`)
+  return seen
 }
 
 export function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
