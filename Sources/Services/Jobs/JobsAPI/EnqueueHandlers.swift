@@ -91,12 +91,27 @@ enum EnqueueHandlers {
         let reply: JobReply
     }
 
-    /// Responds with one result per job, in batch order. If every queue failed, responds with the first problem.
+    /// Responds with one result per job, in batch order. Unless all are stored, the status is the first problem's.
     private static func answer(_ call: JobExchange, _ outcomes: [Outcome]) {
         guard call.exchange.isAnswerable else { return }
-        let problems = outcomes.compactMap { Problem($0.reply) }
-        if problems.count == outcomes.count, let problem = problems.first { return call.exchange.respond(problem) }
+        let failed = outcomes.filter { Problem($0.reply) != nil }
+        let first = failed.min { $0.positions[0] < $1.positions[0] }.flatMap { Problem($0.reply) }
+        if let first, failed.count == outcomes.count { return call.exchange.respond(first) }
 
+        let results = results(of: outcomes, call)
+        func writeResults(to json: inout JSONWriter) {
+            json.array("results") { json in for result in results { json.raw(result.span) } }
+        }
+        guard let first else { return call.answer(HTTPStatus(202), writeResults) }
+        let stored = results.count - failed.reduce(0) { $0 + $1.positions.count }
+        let advice =
+            "\(stored) of the \(results.count) jobs are stored, and `results` tells which. Repeat the whole request "
+            + "only if it has an Idempotency-Key."
+        call.exchange.respond(first.adding(advice), members: writeResults)
+    }
+
+    /// Each job's result as JSON.
+    private static func results(of outcomes: [Outcome], _ call: JobExchange) -> [[UInt8]] {
         var results = [[UInt8]](repeating: [], count: outcomes.reduce(0) { $0 + $1.positions.count })
         let requestID = call.exchange.requestID.text
         for outcome in outcomes {
@@ -112,10 +127,7 @@ enum EnqueueHandlers {
                 results[position] = json.bytes
             }
         }
-
-        call.answer(HTTPStatus(202)) { json in
-            json.array("results") { json in for result in results { json.raw(result.span) } }
-        }
+        return results
     }
 }
 

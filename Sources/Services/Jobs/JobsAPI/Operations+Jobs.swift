@@ -19,13 +19,14 @@ extension Operation {
         "enqueueJobs", "Enqueue several jobs",
         detail: """
             The jobs of one queue are enqueued together or not at all. If one of several queues is unavailable, \
-            only its jobs fail.
+            only its jobs fail. The answer is then the first problem, whose member results tells which jobs are \
+            stored.
             """,
         tag: .jobs, role: .jobs, parameters: repetition + [.trace],
         body: .json(
             .object([.required("jobs", .array(.component(.newJob)), "1 to \(JobLimits.jobsPerEntryMax) of them.")]),
             "The jobs."),
-        answers: [Answer(202, "A result for each job, in order.", [.json(.component(.enqueuedJobs))])],
+        answers: [Answer(202, "All are stored. A result for each, in order.", [.json(.component(.enqueuedJobs))])],
         problems: [.idempotencyKeyReused, .storageFull] + jobProblems)
 
     static let leaseJobs = Operation(

@@ -38,6 +38,7 @@ extension OpenAPIComponent {
                     .optional("header", .string, "The header at fault."),
                     .required("detail", .string, "What is wrong there."),
                 ])), "Everything that is wrong with the request."),
+        .optional("results", .array(.any), "For a batch of which only some jobs are stored: as in its answer 202."),
     ])
 
     private static let problemEntrySchema = Schema.object([

@@ -8,8 +8,15 @@ extension HTTPExchange {
 
     /// `extra` writes further header fields.
     package func respond(_ problem: Problem, extra: (borrowing HTTPResponse) -> Void = { _ in }) {
+        respond(problem, members: { _ in }, extra: extra)
+    }
+
+    /// `members` writes further members of the body.
+    package func respond(
+        _ problem: Problem, members: (inout JSONWriter) -> Void, extra: (borrowing HTTPResponse) -> Void = { _ in }
+    ) {
         var writer = JSONWriter()
-        problem.write(to: &writer, requestID: requestID.text)
+        problem.write(to: &writer, requestID: requestID.text, members: members)
         let response = respond(HTTPStatus(problem.entry.status))
         for header in problem.headers { response.header(header.name, header.value) }
         response.headers(
@@ -47,6 +54,14 @@ extension HTTPExchange {
 extension Problem {
     package init(invalid faults: [Fault]) {
         self.init(.invalidParameter, "The request has invalid parameters or headers.", faults: faults)
+    }
+
+    /// Refuses an order for a name that does not exist. Obeying it would create that name, and leave the one that the
+    /// caller meant as it is.
+    package init(unknown noun: String, _ name: String, among known: [String]) {
+        let meant = EditDistance.nearest(to: name, among: known).map { " Did you mean '\($0)'?" } ?? ""
+        let cure = "If the name is right, add ?create to the URL, or --create to the command."
+        self.init(.notFound, "There is no \(noun) '\(name)'.\(meant) \(cure)")
     }
 
     package init(_ refusal: HTTPRefusal) {

@@ -66,6 +66,11 @@ package struct Problem: Error, Hashable, Sendable {
         self.retryAfter = entry.retryAfter.map { retryAfter ?? $0 }
     }
 
+    /// The same problem, with a further sentence in its detail.
+    package func adding(_ sentence: String) -> Problem {
+        Problem(entry, "\(detail) \(sentence)", faults: faults, allow: allow, retryAfter: retryAfter)
+    }
+
     /// The path of the page that explains the code, or of the status's general page if the code has none.
     private var type: String {
         let page = ProblemEntry.named(entry.code) ?? ProblemCode.general(entry.status).entry
@@ -93,8 +98,8 @@ package struct Problem: Error, Hashable, Sendable {
         return "#" + PercentCoding.encode(requestID.utf8.span)
     }
 
-    /// Writes the body. `requestID` is that of the answer's `X-Request-Id`.
-    package func write(to writer: inout JSONWriter, requestID: String) {
+    /// Writes the body. `requestID` is that of the answer's `X-Request-Id`, and `members` writes further members.
+    package func write(to writer: inout JSONWriter, requestID: String, members: (inout JSONWriter) -> Void = { _ in }) {
         writer.object { writer in
             writer.member("type", type)
             writer.member("title", entry.title)
@@ -102,6 +107,7 @@ package struct Problem: Error, Hashable, Sendable {
             writer.member("detail", detail)
             writer.member("instance", Self.instance(requestID))
             writer.member("code", entry.code)
+            members(&writer)
             guard !faults.isEmpty else { return }
             writer.array("errors") { writer in
                 for fault in faults {
