@@ -110,9 +110,6 @@ def test_names_that_match_nothing_get_a_warning_with_those_that_exist(node):
         rule = {"series": "tribe_app_gauge", "labels": labels, "threshold": 9}
         warning = send(node, "PUT", f"{ALERTS}/rules/stock", rule).json().get("warning", "")
         assert ('{metric="stock"}' in warning, bool(warning)) == (is_warned, is_warned)
-    mistyped, right = (tribe("alerts", "silence", rule, "--for", "1s", "--url", node.url)
-                       for rule in ("job-late", "jobs-late"))
-    assert "no rule job-late" in mistyped.stderr and "jobs-late" in mistyped.stderr and not right.stderr
 
 
 def test_ended_alerts_survive_the_loss_of_a_node_and_a_restart_of_the_others():

@@ -169,8 +169,8 @@ def test_waiting_in_vain_names_each_address_and_the_obstacle(node):
 
 
 @pytest.mark.parametrize("words", [("queues", "pause"), ("breakers", "reset")])
-def test_a_misspelled_name_is_pointed_out(node, queue, words):
-    first, second = tribe(node, *words, queue), tribe(node, *words, queue)
+def test_a_name_that_was_created_is_pointed_out(node, queue, words):
+    first, second = tribe(node, *words, queue, "--create"), tribe(node, *words, queue, "--create")
     assert first.returncode == 0 and f"'{queue}' was unknown" in first.stderr
     assert second.stderr == ""
 

@@ -42,7 +42,7 @@ def test_a_queue_shows_its_limits_and_an_unknown_breaker_gets_a_warning(run):
     assert limited.returncode == 0 and "'emial' is unknown" in limited.stderr
     shown = dict(line.split() for line in run("queues", "show", "mail").stdout.splitlines())
     assert (shown["rate.count"], shown["breaker"], shown["counts.ready"]) == ("2", "emial", "0")
-    run("breakers", "open", "email")
+    run("breakers", "open", "email", "--create")
     assert run("queues", "limit", "mail", "--breaker", "email").stderr == ""
     assert run("queues", "show", "missing").returncode == 1
 

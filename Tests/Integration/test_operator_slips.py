@@ -21,11 +21,6 @@ def test_a_url_from_the_dashboard_works(node):
     assert tribe("redis", "PING", TRIBE_URL=f"{node.url}/#/jobs").stdout == "PONG\n"
 
 
-def test_a_silence_of_no_rule_says_one_thing(node):
-    done = tribe("alerts", "silence", "job-late", "--for", "1h30m", TRIBE_URL=node.url)
-    assert (done.returncode, done.stdout) == (0, "") and "nothing is silenced" in done.stderr
-
-
 def test_durations_may_be_sums_and_ranges_may_have_any_unit(node):
     done = tribe("jobs", "enqueue", "later", "--delay", "1h30m", TRIBE_URL=node.url)
     job = node.get(f"/v1/jobs/{done.stdout.strip()}")

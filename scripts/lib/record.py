@@ -131,7 +131,7 @@ class Recorder:
         self.ask("POST", f"{path}/pause")
         self.paths[path] = (*schedule, "paused")
 
-        self.ask("POST", "/v1/queues/mistyped/pause")
+        self.ask("POST", "/v1/queues/mistyped/pause?create")
         self.ask("DELETE", "/v1/queues/mistyped")
 
     def store_steps(self) -> None:
@@ -165,7 +165,7 @@ class Recorder:
 
     def store_rules(self) -> None:
         self.ask("PUT", "/v1/breakers/stripe", {"minimumCalls": 55, "fallback": {"queued": True}})
-        self.ask("POST", "/v1/breakers/legacy/open", {"reason": "retired"})
+        self.ask("POST", "/v1/breakers/legacy/open?create", {"reason": "retired"})
         self.ask("PUT", "/api/admin/alerts/rules/checkout-slow", {
             "summary": "Slow", "severity": "critical", "for": "2m", "series": "tribe_app_response_seconds",
             "threshold": 3})

@@ -127,6 +127,7 @@ private struct SilenceAlerts: ParsableCommand {
     @Option(help: "Reason, shown to other operators.")
     var reason: String?
 
+    @OptionGroup var unknown: CreateOption
     @OptionGroup var options: ClientOptions
 
     func run() throws {
@@ -137,14 +138,13 @@ private struct SilenceAlerts: ParsableCommand {
                 json.member("for", ClientOptions.summed(time))
                 if let reason { json.member("reason", reason) }
             }
-            let answer = try options.client().send("POST", AlertsCommand.path + "/silences", json.bytes)
+            let answer = try options.client().send("POST", AlertsCommand.path + "/silences" + unknown.query, json.bytes)
             guard let document = try? JSONDocument(answer.body), let until = document.root.member("until")?.string
             else {
                 throw CommandFailure(kind: .negative, message: "the answer cannot be read")
             }
             if let warning = document.root.member("warning")?.string {
                 HostProcess.writeToStandardError("tribe: \(Terminal.plain(warning))\n")
-                guard options.json else { return }
             }
             HostProcess.writeToStandardOutput(
                 options.json ? answer.line : Array("\(rule) is silenced until \(until)\n".utf8))

@@ -9,6 +9,7 @@ struct BreakerChange: ParsableArguments {
     @Option(help: ArgumentHelp("Reason, shown to other operators and in the audit log.", valueName: "text"))
     var reason: String?
 
+    @OptionGroup var unknown: CreateOption
     @OptionGroup var options: ClientOptions
 
     func send(_ action: String, for time: String? = nil) throws {
@@ -17,7 +18,7 @@ struct BreakerChange: ParsableArguments {
             if let reason { json.member("reason", reason) }
             if let time { json.member("for", time) }
         }
-        try BreakersCommand.postAction(name, action, json.bytes, options)
+        try BreakersCommand.postAction(name, action + unknown.query, json.bytes, options)
     }
 }
 

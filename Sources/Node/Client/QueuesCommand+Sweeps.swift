@@ -1,5 +1,6 @@
 import ArgumentParser
 import Reactor
+import Web
 
 extension QueuesCommand {
     struct Purge: ParsableCommand {
@@ -27,7 +28,10 @@ extension QueuesCommand {
 
         @OptionGroup var options: ClientOptions
 
-        private static let knownStates = ["scheduled", "ready", "held", "retrying", "completed", "dead", "cancelled"]
+        private static let unfinishedStates = ["scheduled", "ready", "held", "retrying"]
+        private static let knownStates = unfinishedStates + ["completed", "dead", "cancelled"]
+
+        private var asked: [String] { states.isEmpty ? Self.unfinishedStates : states.map(JobText.state(named:)) }
 
         func validate() throws {
             guard let state = states.first(where: { !Self.knownStates.contains(JobText.state(named: $0)) }) else {
@@ -42,10 +46,7 @@ extension QueuesCommand {
                     throw CommandFailure(kind: .negative, message: "nothing was deleted")
                 }
                 var json = JSONWriter()
-                json.object { json in
-                    guard !states.isEmpty else { return }
-                    json.array("states") { json in for state in states { json.string(JobText.state(named: state)) } }
-                }
+                json.object { $0.member("states", texts: asked) }
                 try QueuesCommand.sweep(name, "purge", json.bytes, options, what: "deleted")
             }
         }
@@ -55,7 +56,6 @@ extension QueuesCommand {
             let answer = try options.client().request("GET", "/v1/queues/" + NodeClient.percentEncoded(name))
             let document = try JSONDocument(answer.body)
             func count(_ state: String) -> Int64 { document.root.member("counts")?.member(state)?.int64 ?? 0 }
-            let asked = states.isEmpty ? Array(Self.knownStates.prefix(4)) : states.map(JobText.state(named:))
             let present = Self.knownStates.filter { asked.contains($0) && count($0) > 0 }
             let total = present.map(count).reduce(0, +)
 

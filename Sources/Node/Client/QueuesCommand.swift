@@ -127,9 +127,12 @@ extension QueuesCommand {
         @Argument(help: "Name of the queue.")
         var name: String
 
+        @OptionGroup var unknown: CreateOption
         @OptionGroup var options: ClientOptions
 
-        func run() throws { try reportingFailures { try QueuesCommand.postAction(name, "pause", options) } }
+        func run() throws {
+            try reportingFailures { try QueuesCommand.postAction(name, "pause" + unknown.query, options) }
+        }
     }
 
     struct Resume: ParsableCommand {
@@ -143,9 +146,12 @@ extension QueuesCommand {
         @Argument(help: "Name of the queue.")
         var name: String
 
+        @OptionGroup var unknown: CreateOption
         @OptionGroup var options: ClientOptions
 
-        func run() throws { try reportingFailures { try QueuesCommand.postAction(name, "resume", options) } }
+        func run() throws {
+            try reportingFailures { try QueuesCommand.postAction(name, "resume" + unknown.query, options) }
+        }
     }
 
     private static func postAction(_ name: String, _ word: String, _ options: ClientOptions) throws {

@@ -82,7 +82,7 @@ def latencies(nodes: list[ClusterMember], target: Receiver | None, count: int) -
                     calls.append((arrival(target, seen) - began) * 1e3)
                 # Lets the settlement finish, which is not part of the next job.
                 time.sleep(0.003)
-    send(nodes[0], "POST", "/v1/queues/timed/purge")
+    send(nodes[0], "POST", "/v1/queues/timed/purge", {"states": ["scheduled", "ready", "retrying"]})
     return answers, calls
 
 

@@ -127,10 +127,11 @@ extension Operation {
         let reason = Schema.Member.optional("reason", .string, "Shown in the audit log and to other operators.")
         let end = Schema.Member.optional("for", .component(.duration), "When the override expires; never by default.")
         return Operation(
-            id, summary, detail: detail, tag: .breakers, role: .admin, parameters: [name],
+            id, summary, detail: detail, tag: .breakers, role: .admin,
+            parameters: [name, .query(OperatorHandlers.create)],
             body: .json(.object(hasEnd ? [reason, end] : [reason]), "Why, and for how long.", isRequired: false),
             answers: [Answer(200, "Applied on all reachable nodes.", [.json(breaker)])],
-            problems: [.conflict, .storageFull])
+            problems: [.notFound, .conflict, .storageFull])
     }
 
     static let getBreakerStates = Operation(
@@ -140,14 +141,14 @@ extension Operation {
     static let actOnBreakers = Operation(
         "actOnBreakers", "Reset one breaker or all",
         detail: "Without a name, closes all breakers that opened by themselves. Overrides by operators stay.",
-        tag: .breakers, role: .admin,
+        tag: .breakers, role: .admin, parameters: [.query(OperatorHandlers.create)],
         body: .json(
             .object([
                 .required("action", .words(["reset"]), "What to do."),
                 .optional("name", .string, "The breaker's name."),
                 .optional("reason", .string, "Shown in the audit log."),
             ]), "The action."),
-        answers: [states], problems: [.conflict, .storageFull])
+        answers: [states], problems: [.notFound, .conflict, .storageFull])
 
     private static let states = Answer(
         200, "All breakers.",

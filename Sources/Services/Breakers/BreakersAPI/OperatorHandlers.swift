@@ -45,6 +45,8 @@ enum OperatorHandlers {
     static let disable = overrideHandler(to: .disabled)
     static let observe = overrideHandler(to: .observe)
 
+    static let create = QueryParameter("create", .flag, "Create the breaker if it is unknown, instead of 404.")
+
     private static let timeMax = Interval.days(365)
 
     /// `POST /v1/breakers/{name}/open` and its like.
@@ -56,7 +58,7 @@ enum OperatorHandlers {
                 let time = state == .closed ? nil : fields.optional("for", .duration(in: .seconds(1)...timeMax))
                 return (reason: reason, time: time)
             }
-            guard let (reason, time) = read else { return }
+            guard let (reason, time) = read, admits(name, service, exchange) else { return }
             let loop = service.loop
             let isNew = LoopBreakers.of(loop)[name] == nil
             setOverride(name, to: state, for: time, reason, service, exchange) {
@@ -69,6 +71,14 @@ enum OperatorHandlers {
                 exchange.answer(json: json.span)
             }
         }
+    }
+
+    /// If the breaker is unknown and may not be created, responds and returns false.
+    private static func admits(_ name: String, _ service: APIService, _ exchange: HTTPExchange) -> Bool {
+        let breakers = LoopBreakers.of(service.loop)
+        guard breakers[name] == nil, exchange[create] != true else { return true }
+        exchange.respond(Problem(unknown: "breaker", name, among: breakers.all.map(\.status.name)))
+        return false
     }
 
     private static func setOverride(
@@ -95,6 +105,7 @@ enum OperatorHandlers {
             return action == nil ? nil : (name: name, reason: reason)
         }
         guard let (name, reason) = read else { return }
+        if let name, !admits(name, service, exchange) { return }
         let node = service.node
         let loop = service.loop
         setOverride(name ?? BreakerRecords.all, to: .closed, reason, service, exchange) {

@@ -60,15 +60,15 @@ extension Operation {
     static let pauseQueue = Operation(
         "pauseQueue", "Pause a queue",
         detail: "Workers finish the jobs they have, and new jobs can still be enqueued.",
-        tag: .jobs, role: .admin, parameters: [queue],
+        tag: .jobs, role: .admin, parameters: [queue, .query(QueueHandlers.create)],
         answers: [Answer(200, "The queue as it is now.", [.json(.component(.queue))])],
-        problems: [.invalidKey] + jobProblems)
+        problems: [.invalidKey, .notFound] + jobProblems)
 
     static let resumeQueue = Operation(
         "resumeQueue", "Resume a paused queue",
-        tag: .jobs, role: .admin, parameters: [queue],
+        tag: .jobs, role: .admin, parameters: [queue, .query(QueueHandlers.create)],
         answers: [Answer(200, "The queue as it is now.", [.json(.component(.queue))])],
-        problems: [.invalidKey] + jobProblems)
+        problems: [.invalidKey, .notFound] + jobProblems)
 
     static let purgeQueue = Operation(
         "purgeQueue", "Delete jobs of a queue",
@@ -76,10 +76,10 @@ extension Operation {
         tag: .jobs, role: .admin, parameters: [queue],
         body: .json(
             .object([
-                .optional(
+                .required(
                     "states", .array(.words(JobState.allCases.filter { $0 != .leased }.map(\.word))),
-                    "States to delete. Default: scheduled, ready, held and retrying.")
-            ]), "Which jobs.", isRequired: false),
+                    "States to delete. The unfinished ones are scheduled, ready, held and retrying.")
+            ]), "Which jobs."),
         answers: [Answer(200, "How many were deleted.", [.json(.component(.queueSweep))])],
         problems: [.invalidKey, .notFound] + jobProblems)
 

@@ -37,12 +37,16 @@ enum QueueHandlers {
 
     // MARK: Settings
 
+    static let create = QueryParameter("create", .flag, "Create the queue if it does not exist, instead of 404.")
+
     static let pause: APIRoute.Handler = { service, exchange, _ in setPaused(JobExchange(service, exchange), true) }
     static let resume: APIRoute.Handler = { service, exchange, _ in setPaused(JobExchange(service, exchange), false) }
 
     private static func setPaused(_ call: JobExchange, _ isPaused: Bool) {
         guard let queue = call.queueInPath() else { return }
-        configure(queue, RulesChange(), call) { change, _, _ in change.isPaused = isPaused }
+        configure(queue, RulesChange(), call, mayCreate: call.exchange[create] == true) { change, _, _ in
+            change.isPaused = isPaused
+        }
     }
 
     /// Fields that the body omits keep their values. For a new queue, they default to `jobs.retention`.
@@ -56,16 +60,16 @@ enum QueueHandlers {
             return value.isNull ? (nil, true, rules) : (RetentionBody.shape.read(value, faults), false, rules)
         }
         guard let (asked, isReset, rules) = found else { return }
-        configure(queue, rules, call) { change, present, standard in
+        configure(queue, rules, call, mayCreate: true) { change, present, standard in
             guard asked != nil || isReset || rules.members.isEmpty else { return }
             change.retention = isReset ? standard : (asked ?? RetentionBody()).retention(over: present ?? standard)
         }
     }
 
-    /// Creates the queue if it is unknown, and flags that in the response in case the name was misspelled. `edit`
-    /// receives the queue's current retention, and that of the settings in force.
+    /// The response flags a queue that this has created, in case the name was misspelled. `edit` receives the queue's
+    /// current retention, and that of the settings in force.
     private static func configure(
-        _ queue: String, _ rules: RulesChange, _ call: JobExchange,
+        _ queue: String, _ rules: RulesChange, _ call: JobExchange, mayCreate: Bool,
         _ edit: @escaping @Sendable (inout QueueChange, JobRetention?, JobRetention) -> Void
     ) {
         let partition = call.jobs.partition(of: queue)
@@ -78,6 +82,7 @@ enum QueueHandlers {
             let reply = await call.askEach(.queue(queue), of: [partition])[0]
             guard case .answer(let present) = reply else { throw Problem(reply) ?? .unexpectedAnswer }
             let former: QueueFigures? = if case .queues(let queues) = present { queues.first } else { nil }
+            if former == nil, !mayCreate { throw Problem(unknown: "queue", queue, among: await queueNames(call)) }
             var change = QueueChange()
             edit(&change, former?.retention, await call.jobs.defaultRetention)
 
@@ -92,6 +97,15 @@ enum QueueHandlers {
                 if !changed.isEmpty { audit(changed, of: new, queue, by: author, call.node) }
             }
             if call.exchange.isAnswerable { answer(call, last, isNew: former == nil) }
+        }
+    }
+
+    /// Those that the caller may see. They only serve a suggestion, so a partition that is down gets little time.
+    private static func queueNames(_ call: JobExchange) async -> [String] {
+        let replies = await call.jobs.ask(call.jobs.partitions.map { (.queues, $0) }, time: call.time / 4)
+        return replies.flatMap { reply -> [String] in
+            guard case .answer(.queues(let queues)) = reply else { return [] }
+            return queues.map(\.name).filter(call.permits)
         }
     }
 
@@ -143,8 +157,10 @@ enum QueueHandlers {
         let call = JobExchange(service, exchange)
         guard let queue = call.queueInPath() else { return }
         let states = exchange.readJSON(body, isOptional: true) { fields in
-            fields.optional("states", .array(of: .word, countMax: PurgedState.allCases.count))
-                ?? [PurgedState.scheduled, .ready, .held, .retrying]
+            let states: [PurgedState]? = fields.required(
+                "states", .array(of: .word, countMax: PurgedState.allCases.count))
+            if states == [] { fields.addFault("states", "expected at least one state") }
+            return states
         }
         guard let states else { return }
         call.purge(queue, states: states.map(\.state))

@@ -90,6 +90,8 @@ enum AlertHandlers {
         exchange.answer(json: json.span)
     }
 
+    static let create = QueryParameter("create", .flag, "Silence a rule that does not exist yet, instead of 404.")
+
     static let addSilence: Handler = { service, exchange, body in
         let asked = exchange.readJSON(body) { fields -> (AlertSilence, Interval, String)? in
             let rule = fields.optional("rule", .text("the id of a rule") { AlertRule.isID($0) ? $0 : nil })
@@ -104,12 +106,13 @@ enum AlertHandlers {
         let key = AlertSilence.prefix + silence.id
         let until = service.loop.now + time
         let ids = AlertDocument.rules(in: LoopParts.of(service.loop).registry.view).map(\.rule.id)
-        let warning = silence.rule.flatMap { rule in
-            ids.contains(rule)
-                ? nil
-                : "There is no rule \(rule), so nothing is silenced. The rules are \(ids.joined(separator: ", "))."
+        var warning: String?
+        if let rule = silence.rule, !ids.contains(rule) {
+            guard exchange[create] == true else { return exchange.respond(Problem(unknown: "rule", rule, among: ids)) }
+            warning = "There is no rule \(rule) yet. The silence will apply to it once there is."
         }
-        service.changeRegistry(key, to: silence.json, reason: reason, until: until, for: exchange) { pending in
+        service.changeRegistry(key, to: silence.json, reason: reason, until: until, for: exchange) {
+            [warning] pending in
             var json = JSONWriter()
             json.object { json in
                 json.member("id", silence.id)

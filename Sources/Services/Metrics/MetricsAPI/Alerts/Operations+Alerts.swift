@@ -78,7 +78,7 @@ extension Operation {
     static let silenceAlerts = Operation(
         "silenceAlerts", "Silence alerts for a while",
         detail: "Alerts with this rule and these labels are listed, but not sent. With neither, all are silent.",
-        tag: .metrics, role: .admin,
+        tag: .metrics, role: .admin, parameters: [.query(AlertHandlers.create)],
         body: .json(
             .object([
                 .optional("rule", .string, "The id of a rule."), labels.asOptional,
@@ -92,10 +92,10 @@ extension Operation {
                         .object([
                             .required("id", .string, "The silence's id."),
                             .required("until", .formatted("date-time"), "When it expires."), pending,
-                            .optional("warning", .string, "No rule has this id."),
+                            .optional("warning", .string, "With create: no rule has this id yet."),
                         ]))
                 ])
-        ], problems: [.conflict, .storageFull])
+        ], problems: [.notFound, .conflict, .storageFull])
 
     static let endAlertSilence = Operation(
         "endAlertSilence", "End a silence",
