@@ -95,62 +95,7 @@ extension SchedulesCommand {
             let query =
                 "cron=\(NodeClient.percentEncoded(cron))"
                 + (zone.map { "&timeZone=" + NodeClient.percentEncoded($0) } ?? "")
-            try send("GET", "/v1/schedules/next?" + query, options)
-        }
-    }
-
-    struct Set: ParsableCommand {
-        static let configuration = CommandConfiguration(
-            abstract: "Create or replace a schedule, and print its next five times.",
-            discussion: """
-                EXAMPLES
-                  tribe schedules set nightly @daily report '{"days":1}' --zone Europe/Paris
-                """)
-
-        @OptionGroup var name: Name
-
-        @Argument(help: "A cron expression, in quotes.")
-        var cron: String
-
-        @Argument(help: "Type of its jobs.")
-        var type: String
-
-        @Argument(help: "Payload of its jobs, as JSON.")
-        var payload = "null"
-
-        @Option(help: zoneHelp)
-        var zone: String?
-
-        @Flag(help: "Enqueue no job for ticks that were missed by over a minute.")
-        var skipMissed = false
-
-        @Option(
-            help: ArgumentHelp("Start no attempt later than this after a tick.", valueName: "duration"),
-            transform: ClientOptions.summed)
-        var expiresIn: String?
-
-        @OptionGroup var options: ClientOptions
-
-        func validate() throws {
-            guard (try? JSONDocument(Array(payload.utf8))) != nil else {
-                throw ValidationError(#"The payload must be JSON, such as '{"days":1}' or '"text"'."#)
-            }
-        }
-
-        func run() throws {
-            var json = JSONWriter()
-            json.object { json in
-                json.member("cron", cron)
-                if let zone { json.member("timeZone", zone) }
-                json.member("misfire", skipMissed ? "skip" : "fire_once")
-                json.object("job") { json in
-                    json.member("type", type)
-                    if let expiresIn { json.member("expiresIn", expiresIn) }
-                    json.key("payload")
-                    json.raw(payload.utf8.span)
-                }
-            }
-            try send("PUT", name.path, body: json.bytes, options)
+            try reportingFailures { try send("GET", "/v1/schedules/next?" + query, options) }
         }
     }
 
@@ -159,7 +104,7 @@ extension SchedulesCommand {
         @OptionGroup var name: Name
         @OptionGroup var options: ClientOptions
 
-        func run() throws { try send("POST", name.path + "/run", options) }
+        func run() throws { try reportingFailures { try send("POST", name.path + "/run", options) } }
     }
 
     struct Pause: ParsableCommand {
@@ -167,7 +112,7 @@ extension SchedulesCommand {
         @OptionGroup var name: Name
         @OptionGroup var options: ClientOptions
 
-        func run() throws { try send("POST", name.path + "/pause", options) }
+        func run() throws { try reportingFailures { try send("POST", name.path + "/pause", options) } }
     }
 
     struct Resume: ParsableCommand {
@@ -175,7 +120,7 @@ extension SchedulesCommand {
         @OptionGroup var name: Name
         @OptionGroup var options: ClientOptions
 
-        func run() throws { try send("POST", name.path + "/resume", options) }
+        func run() throws { try reportingFailures { try send("POST", name.path + "/resume", options) } }
     }
 
     struct Delete: ParsableCommand {
@@ -183,7 +128,7 @@ extension SchedulesCommand {
         @OptionGroup var name: Name
         @OptionGroup var options: ClientOptions
 
-        func run() throws { try send("DELETE", name.path, options) }
+        func run() throws { try reportingFailures { try send("DELETE", name.path, options) } }
     }
 
     private static func described(_ word: String, _ abstract: String) -> CommandConfiguration {
@@ -191,21 +136,19 @@ extension SchedulesCommand {
     }
 }
 
-extension ParsableCommand {
+extension SchedulesCommand {
     /// Sends a request about one schedule, and prints its next times or the id of its job.
-    fileprivate func send(_ method: String, _ path: String, body: [UInt8]? = nil, _ options: ClientOptions) throws {
-        try reportingFailures {
-            let headers = body == nil ? [] : [(name: "Content-Type", value: "application/json")]
-            let answer = try options.client().request(method, path, headers: headers, body: body)
-            guard let document = try? JSONDocument(answer.body) else { return }
-            guard !options.json else { return Terminal.print(json: answer.body) }
-            guard var times = document.root.member("next")?.elements else {
-                return HostProcess.writeToStandardOutput((document.root.member("id")?.string ?? "") + "\n")
-            }
-            let zone = document.root.member("timeZone")?.string
-            while let time = times.next() {
-                HostProcess.writeToStandardOutput(SchedulesCommand.short(time.string, zone: zone) + "\n")
-            }
+    static func send(_ method: String, _ path: String, body: [UInt8]? = nil, _ options: ClientOptions) throws {
+        let headers = body == nil ? [] : [(name: "Content-Type", value: "application/json")]
+        let answer = try options.client().request(method, path, headers: headers, body: body)
+        guard let document = try? JSONDocument(answer.body) else { return }
+        guard !options.json else { return Terminal.print(json: answer.body) }
+        guard var times = document.root.member("next")?.elements else {
+            return HostProcess.writeToStandardOutput((document.root.member("id")?.string ?? "") + "\n")
+        }
+        let zone = document.root.member("timeZone")?.string
+        while let time = times.next() {
+            HostProcess.writeToStandardOutput(short(time.string, zone: zone) + "\n")
         }
     }
 }

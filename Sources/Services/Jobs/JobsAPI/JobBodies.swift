@@ -94,7 +94,9 @@ struct JobBody: Sendable {
         backoff.base = base ?? min(backoff.base, max ?? backoff.base)
         backoff.max = max ?? Swift.max(backoff.max, backoff.base)
         if backoff.max < backoff.base { fields.addFault("max", "expected at least base") }
-        if let jitter = fields.optional("jitter", .number(in: 0...1)) { backoff.jitter = UInt16(jitter * 1_000) }
+        if let jitter = fields.optional("jitter", .number(in: 0...1)) {
+            backoff.jitter = UInt16((jitter * 1_000).rounded())
+        }
         return backoff
     }
 

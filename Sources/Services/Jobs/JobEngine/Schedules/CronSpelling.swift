@@ -14,7 +14,7 @@ package struct CronSpelling: Sendable {
         let original = typed.split(whereSeparator: \.isWhitespace).map(String.init)
         var words = Self.unquoted(original)
         var zones = zone.map { [$0] } ?? []
-        if let first = words.first, first.hasPrefix("CRON_TZ=") || first.hasPrefix("TZ=") {
+        if Self.namesZone(typed) {
             zones.append(String(words.removeFirst().drop { $0 != "=" }.dropFirst()))
         }
         zones = zones.map { $0.uppercased() == ZoneRules.utcName ? ZoneRules.utcName : $0 }
@@ -31,6 +31,12 @@ package struct CronSpelling: Sendable {
         } catch {
             throw Fault(description: text == typed ? "\(error)" : "in '\(text)' \(error)")
         }
+    }
+
+    /// Whether the expression begins with its time zone.
+    package static func namesZone(_ typed: String) -> Bool {
+        let first = unquoted(typed.split(whereSeparator: \.isWhitespace).map(String.init)).first ?? ""
+        return first.hasPrefix("CRON_TZ=") || first.hasPrefix("TZ=")
     }
 
     private static func unquoted(_ words: [String]) -> [String] {
