@@ -81,9 +81,9 @@ def test_redis_commands_are_answered_as_redis_cli_prints_them(tribe):
     assert failed.returncode == NEGATIVE and b"wrong number of arguments" in failed.stderr
 
 
-def test_words_that_look_like_options_belong_to_the_redis_command(tribe):
-    assert tribe("redis", "SET", "cli:dash", "--json").stdout == b"OK\n"
-    assert tribe("redis", "GET", "cli:dash").stdout == b"--json\n"
+def test_other_words_that_look_like_options_belong_to_the_redis_command(tribe):
+    assert tribe("redis", "RPUSH", "cli:dash", "--verbose", "-name", "-9").stdout == b"3\n"
+    assert tribe("redis", "LRANGE", "cli:dash", "0", "-1").stdout == b"--verbose\n-name\n-9\n"
 
 
 def test_status_and_stats_tell_of_the_node(tribe, node):
@@ -188,7 +188,7 @@ def test_a_url_behind_a_redis_command_is_refused_unless_it_is_meant_as_a_word(tr
     assert tribe("redis", "--", "SET", "cli/word", "--url").stdout == b"OK\n"
     for words in (["--url", "http://127.0.0.1:1"], ["--url=http://127.0.0.1:1"]):
         assert tribe("redis", "DEL", "cli/word", *words).returncode == USAGE
-    assert tribe("redis", "GETSET", "cli/word", "--json").stdout == b"--url\n"
+    assert tribe("redis", "GET", "cli/word").stdout == b"--url\n"
 
 
 def test_a_worker_ends_when_the_node_refuses_its_request(tribe):

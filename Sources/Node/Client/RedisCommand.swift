@@ -20,7 +20,7 @@ package struct RedisCommand: ParsableCommand {
             """)
 
     @Option(
-        name: [.customShort("n"), .customLong("database")],
+        name: [.customShort("n", allowingJoined: true), .customLong("database")],
         help: ArgumentHelp("The database, 0 to 15. (default: the token's, or 0)", valueName: "number"))
     var database: Int?
 
@@ -41,14 +41,15 @@ package struct RedisCommand: ParsableCommand {
         }
     }
 
-    /// Taken as a key, such an option would send the command to the wrong cluster or database.
+    private static let optionNames = ["-n", "--database", "--url", "--timeout", "--json", "-h", "--help", "--version"]
+
+    /// Taken as a key or a value, an option would leave the command to run in another way than was meant.
     private var misplacedOption: String? {
         guard words.first != "--" else { return nil }
-        let long = ["--url", "--database"].first { name in words.contains { $0 == name || $0.hasPrefix(name + "=") } }
-        // `-n` alone is likely enough as a value.
-        let endsWithShort =
-            words.dropLast().last == "-n" && words.last.flatMap { Int($0) }.map((0...15).contains) == true
-        return long ?? (endsWithShort ? "-n" : nil)
+        let names = words.map { word in
+            word.hasPrefix("-n") && Int(word.dropFirst(2)) != nil ? "-n" : String(word.prefix { $0 != "=" })
+        }
+        return names.first(where: Self.optionNames.contains)
     }
 
     private var command: ArraySlice<String> { words.dropFirst(words.first == "--" ? 1 : 0) }
