@@ -25,7 +25,9 @@ def test_a_second_import_names_ended_keys_and_deletes_them_only_if_told(source, 
     run(source, ["LPOP", "queue"], ["DEL", "session"])
 
     kept = run_import(url(source), node, "--database", "8")
-    assert kept.returncode == 0 and "--delete-extra" in kept.stderr
+    assert kept.returncode == 1 and "--delete-extra" in kept.stderr and "--keep-extra" in kept.stderr
+    assert run_import(url(source), node, "--database", "8", "--keep-extra").returncode == 0
+    assert run_import(url(source), node, "--database", "8", "--keep-extra", "--delete-extra").returncode == 2
     assert '"queue": only in the target' in kept.stdout and '"session": only in the target' in kept.stdout
     assert len(contents(node, 8)) == 3
 
@@ -45,18 +47,24 @@ def test_delete_extra_asks_only_at_a_terminal(source, start_node, answer, remain
         os.write(keyboard, answer or b"")
         result = subprocess.run(
             [TRIBE, "import", url(source), "--to", url(node, "/0"), "--delete-extra"],
-            stdin=terminal if answer else subprocess.DEVNULL, capture_output=True, text=True, timeout=60, check=True)
+            stdin=terminal if answer else subprocess.DEVNULL, capture_output=True, text=True, timeout=60, check=False)
     finally:
         os.close(keyboard)
         os.close(terminal)
     assert ('"ended". Delete them?' in result.stderr) == bool(answer)
-    assert run(node, ["EXISTS", "ended"]) == [remains]
+    assert run(node, ["EXISTS", "ended"]) == [remains] == [result.returncode]
 
 
-def test_an_export_names_the_keys_that_only_its_target_has(source, start_node):
-    result = tribe("export", url(source), "--url", f"http://127.0.0.1:{start_node().port}")
-    assert result.returncode == 0 and '"lasting": only in the target' in result.stdout
-    assert contents(source) == {b"lasting": b"1"}
+def test_an_export_names_the_keys_that_only_its_target_has_and_deletes_them_only_if_told(source, start_node):
+    node = start_node()
+    run(node, ["SET", "new", 2])
+    words = ("export", url(source), "--url", f"http://127.0.0.1:{node.port}")
+    result = tribe(*words)
+    assert result.returncode == 1 and '"lasting": only in the target' in result.stdout
+    assert tribe(*words, "--keep-extra").returncode == 0
+    assert contents(source) == {b"lasting": b"1", b"new": b"2"}
+    assert tribe(*words, "--delete-extra", "--yes").returncode == 0
+    assert contents(source) == {b"new": b"2"}
 
 
 def test_an_import_warns_of_the_cache_unless_a_database_is_chosen(source, start_node):

@@ -10,7 +10,7 @@ extension ClientOptions {
     private static let copyTimeout = 30_000
 
     /// Copies a database, compares both sides, and prints the report.
-    func copy(from source: CopyEnd, to target: CopyEnd, extras: ImportRun.Extras = .keep) throws -> ImportReport {
+    func copy(from source: CopyEnd, to target: CopyEnd, extras: ImportRun.Extras) throws -> ImportReport {
         HostProcess.ignoreBrokenPipes()
         let loop = try EventLoop(index: 0)
         defer { loop.stopAndJoin() }

@@ -7,9 +7,10 @@ package struct ExportCommand: ParsableCommand {
         abstract: "Copy a database of the cluster into a running Redis or Valkey.",
         usage: "tribe export <target> [<options>]",
         discussion: """
-            Copies and compares as tribe import does, the other way round. Keys of the same name are replaced and \
-            others stay. The target's password may be in REDISCLI_AUTH instead of the URL; it never gets \
-            TRIBE_TOKEN. The target cannot be a Redis Cluster.
+            Copies and compares as tribe import does, the other way round. Keys of the same name are replaced. Keys \
+            that only the target has give exit code 1 unless you pass --delete-extra or --keep-extra. The target's \
+            password may be in REDISCLI_AUTH instead of the URL; it never gets TRIBE_TOKEN. The target cannot be a \
+            Redis Cluster.
 
             EXAMPLES
               tribe export redis://new:6379
@@ -32,6 +33,7 @@ package struct ExportCommand: ParsableCommand {
     @Option(help: ArgumentHelp("Certificates to trust for the target. (default: the system's)", valueName: "file"))
     var targetCa: String?
 
+    @OptionGroup var extras: ExtraKeysOptions
     @OptionGroup var options: ClientOptions
 
     package init() {}
@@ -46,8 +48,9 @@ package struct ExportCommand: ParsableCommand {
             let node = try options.client()
             let into = try RedisURL(foreign: target[0], name: "the target", trusted: targetCa)
             let own = try node.redisURL(from, option: "--from", database: database, other: into)
-            let report = try options.copy(from: (own, node.certificatesFile), to: (into, targetCa))
-            guard report.differentCount == 0 else { throw ExitCode(CommandFailure.Kind.negative.rawValue) }
+            let report = try options.copy(
+                from: (own, node.certificatesFile), to: (into, targetCa), extras: extras.treatment)
+            try extras.requireMatch(in: report)
         }
     }
 }

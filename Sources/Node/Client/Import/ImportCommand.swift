@@ -11,8 +11,8 @@ package struct ImportCommand: ParsableCommand {
         discussion: """
             Copies all types with their times to live, then compares both sides. Exits with 1 and names the keys if \
             any are missing or differ, as those do that change meanwhile. Keys of the same name are replaced, so \
-            it can be run again. Keys that only the target has are named, and stay unless you pass --delete-extra. \
-            The source's password may be in REDISCLI_AUTH instead of the URL.
+            it can be run again. Keys that only the target has are named too, and give exit code 1 unless you pass \
+            --delete-extra or --keep-extra. The source's password may be in REDISCLI_AUTH instead of the URL.
 
             EXAMPLES
               tribe import redis://old:6379 --database 8
@@ -37,12 +37,7 @@ package struct ImportCommand: ParsableCommand {
     @Option(help: ArgumentHelp("Certificates to trust for the source. (default: the system's)", valueName: "file"))
     var sourceCa: String?
 
-    @Flag(help: "Delete the keys that only the target has, such as those that ended after an earlier import.")
-    var deleteExtra = false
-
-    @Flag(help: "Do not ask before deleting.")
-    var yes = false
-
+    @OptionGroup var extras: ExtraKeysOptions
     @OptionGroup var options: ClientOptions
 
     package init() {}
@@ -58,13 +53,12 @@ package struct ImportCommand: ParsableCommand {
             let node = try options.client()
             let from = try RedisURL(foreign: source[0], name: "the source", trusted: sourceCa)
             let into = try node.redisURL(to, option: "--to", database: database, other: from)
-            let asks = !yes && HostProcess.isTerminal(descriptor: 0)
-            let extras: ImportRun.Extras = !deleteExtra ? .keep : asks ? .ask : .delete
-            let report = try options.copy(from: (from, sourceCa), to: (into, node.certificatesFile), extras: extras)
-            try printAdvice(on: report, database: into.database ?? 0)
+            let report = try options.copy(
+                from: (from, sourceCa), to: (into, node.certificatesFile), extras: extras.treatment)
+            try warnOfDatabase(into.database ?? 0)
             // The target of --to may be another cluster than the one that the options name.
             if to == nil || options.url != nil { Self.printWarnings(of: node) }
-            guard report.differentCount == 0 else { throw ExitCode(CommandFailure.Kind.negative.rawValue) }
+            try extras.requireMatch(in: report)
         }
     }
 
@@ -74,12 +68,7 @@ package struct ImportCommand: ParsableCommand {
         throw CommandFailure(kind: .usage, message: "the source is not a URL: \(dump.advice)")
     }
 
-    private func printAdvice(on report: ImportReport, database number: Int) throws {
-        if report.extraCount ?? 0 > 0 {
-            HostProcess.writeToStandardError(
-                "warning: keys that only the target has may be finished jobs or ended sessions of an earlier import; "
-                    + "--delete-extra deletes them, up to a million in a run\n")
-        }
+    private func warnOfDatabase(_ number: Int) throws {
         let isChosen = try database != nil || to.map { try RedisURL($0, name: "--to") }?.database != nil
         guard !isChosen, number != 8 else { return }
         let eviction = number < 8 ? "Databases 0 to 7 are a cache and evict keys, and the" : "The"
