@@ -160,3 +160,12 @@ def test_commands_over_rest_keep_their_order_at_a_new_node(new_node, route):
 def test_a_script_creates_the_first_document(new_node):
     with RESPConnection(new_node.resp_port) as redis:
         assert redis.call("EVAL", "return redis.call('JSON.SET', KEYS[1], '$', '1')", 1, "first") == OK
+
+
+@pytest.mark.parametrize("sign, codes", [
+    (">=", ["spent"]), ("<=", ["spent", "open"]), ("==", ["spent", "lists"]), ("!=", ["open", "unlimited"])])
+def test_a_filter_finds_no_order_in_missing_members_or_lists(redis, key, sign, codes):
+    coupons = [{"code": "spent", "used": 5, "limit": 5}, {"code": "open", "used": 1, "limit": 5},
+               {"code": "unlimited"}, {"code": "lists", "used": [], "limit": []}]
+    redis.call("JSON.SET", key, "$", json.dumps(coupons))
+    assert json.loads(redis.call("JSON.GET", key, f"$[?(@.used {sign} @.limit)].code")) == codes

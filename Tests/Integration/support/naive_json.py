@@ -50,13 +50,21 @@ def is_less(left, right) -> bool:
     return (types == {str} or types <= set(NUMBERS)) and left < right
 
 
+def is_at_most(left, right) -> bool:
+    return type(left) not in (list, dict) and (is_less(left, right) or is_same(left, right))
+
+
+def is_same(left, right) -> bool:
+    return left is not ABSENT and is_equal(left, right)
+
+
 COMPARISONS = {
-    "==": is_equal,
-    "!=": lambda left, right: not is_equal(left, right),
+    "==": is_same,
+    "!=": lambda left, right: not is_same(left, right),
     "<": is_less,
     ">": lambda left, right: is_less(right, left),
-    "<=": lambda left, right: is_less(left, right) or is_equal(left, right),
-    ">=": lambda left, right: is_less(right, left) or is_equal(left, right),
+    "<=": is_at_most,
+    ">=": lambda left, right: is_at_most(right, left),
 }
 
 

@@ -102,14 +102,16 @@ extension JSONDocument {
         }
     }
 
-    /// Two missing values are equal.
+    /// As in Redis, a missing value equals nothing, and arrays and objects have no order. By RFC 9535, a deletion by
+    /// `@.used >= @.limit` would also take the objects that have neither member.
     private func compare(
         _ left: DocumentPath.Operand, _ right: DocumentPath.Operand, at node: Node, less: Bool, equal: Bool,
         _ budget: inout DocumentBudget
     ) throws(CommandError) -> Bool {
         let left = try resolve(left, at: node, &budget)
         let right = try resolve(right, at: node, &budget)
-        guard let left, let right else { return equal && left == nil && right == nil }
+        guard let left, let right else { return false }
+        if less, [.array, .object].contains(left.document.kind(left.node)) { return false }
         if less, try left.document.isLess(left.node, than: right.node, of: right.document, &budget) { return true }
         return equal ? try left.document.isEqual(left.node, to: right.node, of: right.document, &budget) : false
     }
