@@ -56,7 +56,7 @@ package struct StatusReport: Equatable {
             nodes.append(
                 Node(
                     id: text("id"), state: text("state"), http: text("http"), resp: text("resp"),
-                    zone: node.member("zone")?.string.map { Terminal.printable($0) }, figures: figures,
+                    zone: node.member("zone")?.string.map { Terminal.printable($0, keeping: "") }, figures: figures,
                     partitions: PartitionCensus.Share(node.member("partitions"))))
         }
         self.nodes = nodes

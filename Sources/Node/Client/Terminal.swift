@@ -86,18 +86,18 @@ package enum Terminal {
         return (lines + [line]).joined(separator: "\n")
     }
 
-    /// Rows with their columns in line, two spaces between them.
+    /// Rows with their columns in line, two spaces between them. Further lines of a row's last cell are indented to
+    /// its column, so that users' text cannot pass for a row.
     package static func table(_ rows: [[String]]) -> String {
         let columns = rows.map(\.count).max() ?? 0
         let widths = (0..<columns).map { column in
             rows.compactMap { $0.count > column ? width(of: $0[column]) : 0 }.max() ?? 0
         }
         return rows.map { row in
-            let cells = row.enumerated().map { column, cell in
-                column == row.count - 1
-                    ? cell : cell + String(repeating: " ", count: widths[column] - width(of: cell))
-            }
-            return cells.joined(separator: "  ") + "\n"
+            let lead = zip(row.dropLast(), widths).map { $0 + String(repeating: " ", count: $1 - width(of: $0) + 2) }
+            let indent = String(repeating: " ", count: lead.map(width).reduce(0, +))
+            let lines = (row.last ?? "").utf8.split(separator: UInt8(ascii: "\n"), omittingEmptySubsequences: false)
+            return lead.joined() + lines.map { String(Substring($0)) }.joined(separator: "\n" + indent) + "\n"
         }.joined()
     }
 
