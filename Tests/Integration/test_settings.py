@@ -178,7 +178,7 @@ def test_a_file_of_nothing_but_faults_takes_no_time(tmp_path):
 
 def test_a_hint_after_a_question_is_a_sentence(tmp_path):
     result = run("config", "check", write(tmp_path, GOOD | {"nodes": [NODE | {"zon": "a"}]}))
-    assert 'did you mean "zone"? A node has id' in result.stderr
+    assert 'did you mean "zone"? Known: id' in result.stderr
 
 
 @pytest.mark.parametrize("arguments", [["config", "show"], ["version"], ["token", "new", "a", "--roles", "read"]])

@@ -142,7 +142,7 @@ def test_all_faults_of_a_query_come_in_one_answer(client):
     faults = details(client.request("GET", "/v1/jobs?limit=0&zzz&state=gone&tag=a&tag=b&%zz=1"), "invalid_parameter")
     assert list(faults) == ["limit", "zzz", "state", "tag", "?"]
     many = "&".join(f"p{number}" for number in range(1_000))
-    assert len(details(client.request("GET", f"/v1/jobs?{many}"), "invalid_parameter")) == 64
+    assert len(details(client.request("GET", f"/v1/jobs?{many}"), "invalid_parameter")) == 64 + 1
 
 
 def test_a_name_may_be_percent_encoded(client):

@@ -25,7 +25,16 @@ extension CacheService {
         wait: (@Sendable (_ query: Span<UInt8>) -> Interval)? = nil
     ) -> (action: KeyedAction, route: APIRoute) {
         let route = Route<RouteHandler>(method, pattern, operation, .anywhere(action.handler))
-        return (action, APIRoute(route, bodyMax: bodyMax, wait: wait))
+        let names = operation.parameters.compactMap { CacheQuery.Name(rawValue: $0.name) }
+        return (action, APIRoute(route, bodyMax: bodyMax, wait: wait, refuse: { refuse($0, $1, allowed: names) }))
+    }
+
+    /// Adds the faults of the values, which only `CacheQuery` reads, so that one answer names them all.
+    private static func refuse(_ exchange: HTTPExchange, _ problem: Problem, allowed: [CacheQuery.Name]) {
+        let head = exchange.head
+        let named = problem.faults.map(\.place)
+        let more = CacheQuery(head.query, allowed: allowed).faults.filter { !named.contains($0.place) }
+        exchange.respond(more.isEmpty ? problem : Problem(invalid: problem.faults + more))
     }
 
     private static func longPoll(_ query: Span<UInt8>) -> Interval {

@@ -42,7 +42,10 @@ package final class RequestCheck {
         var faults: [Problem.Fault] = []
         var seen: UInt64 = 0
         var pairs = QueryPairs(query)
-        while let pair = pairs.nextPair(), faults.count < Self.faultsMax {
+        while let pair = pairs.nextPair() {
+            guard faults.count < Self.faultsMax else {
+                return faults + [Problem.Fault(parameter: "?", "At most \(Self.faultsMax) parameters.")]
+            }
             let name = query.extracting(pair.name)
             guard let index = index(of: name) else {
                 faults.append(operation.fault(ofUnknownParameter: name))
@@ -114,6 +117,7 @@ extension Problem.Fault {
     init(_ fault: JSONFault, of operation: Operation?) {
         let misplaced = operation?.queryNames.first { fault.code == .unknownMember && fault.pointer == "/" + $0 }
         let hint = misplaced.map { "Send it in the URL, as the query parameter ?\($0)=" } ?? fault.hint
-        self.init(pointer: fault.pointer, detail: hint.map { "\(fault.message). \($0)" } ?? fault.message)
+        let stop = fault.message.hasSuffix("?") ? "" : "."
+        self.init(pointer: fault.pointer, detail: hint.map { "\(fault.message)\(stop) \($0)" } ?? fault.message)
     }
 }
