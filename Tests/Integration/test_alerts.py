@@ -93,7 +93,7 @@ def test_alerts_about_applications_jobs_and_breakers_survive_the_node_that_sends
     about_applications, about_jobs = {"breaker-open", "errors", "slow-responses"}, {
         "dead-jobs", "jobs-late", "jobs-without-workers"}
     node = cluster["n2"]
-    ask(node, "POST", "/v1/breakers/payments/open", {"reason": "they are down"})
+    ask(node, "POST", "/v1/breakers/payments/open?create", {"reason": "they are down"})
     ask(node, "POST", "/v1/metrics/events", {"events": [
         {"kind": "request", "route": "/", "status": 500, "duration": "3s"}] * 20}, status=202)
     late, dead = new_queue(), new_queue()

@@ -66,7 +66,7 @@ def start():
 def change(node, word: str, *breakers: str):
     """Saving a rule has all rules checked at once."""
     for name in breakers:
-        ask(node, "POST", f"/v1/breakers/{name}/{word}")
+        ask(node, "POST", f"/v1/breakers/{name}/{word}?create")
     put_rule(node, "breaker-open", reason=word)
 
 

@@ -93,7 +93,7 @@ def test_callers_of_all_nodes_get_exactly_as_many_probes_as_there_are(cluster):
 
 def test_operators_decide_above_the_breaker_and_every_node_obeys_at_once(cluster):
     first, *others = cluster.nodes
-    assert post(first, "ruled/open", {"reason": "maintenance", "for": "1h"})["override"]["reason"] == "maintenance"
+    assert post(first, "ruled/open?create", {"reason": "repairs", "for": "1h"})["override"]["reason"] == "repairs"
     assert states(cluster.nodes, "ruled") == ["forced_open"] * 3
     post(others[0], "ruled/disable")
     assert states(cluster.nodes, "ruled") == ["disabled"] * 3

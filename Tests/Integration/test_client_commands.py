@@ -83,7 +83,7 @@ def test_redis_commands_are_answered_as_redis_cli_prints_them(tribe):
 
 def test_other_words_that_look_like_options_belong_to_the_redis_command(tribe):
     assert tribe("redis", "RPUSH", "cli:dash", "--verbose", "-name", "-9").stdout == b"3\n"
-    assert tribe("redis", "LRANGE", "cli:dash", "0", "-1").stdout == b"--verbose\n-name\n-9\n"
+    assert tribe("redis", "LPOP", "cli:dash", "3").stdout == b"--verbose\n-name\n-9\n"
 
 
 def test_status_and_stats_tell_of_the_node(tribe, node):

@@ -145,7 +145,7 @@ def test_jobs_wait_while_their_breaker_is_open_and_spend_no_attempt(node):
     def answer(_):
         if len(target.calls) > 1:
             return Reply()
-        assert tribe("breakers", "open", "gate", "--url", node.url).returncode == 0
+        assert tribe("breakers", "open", "gate", "--create", "--url", node.url).returncode == 0
         return Reply(500, after=0.3)
 
     with Receiver(answer) as target:

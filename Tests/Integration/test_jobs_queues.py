@@ -88,7 +88,8 @@ def test_retention_keeps_what_the_body_leaves_out(client, queue):
 def test_purge_deletes_what_waits_and_nothing_else(client, queue):
     ids = [enqueue(client, queue) for _ in range(3)]
     [job] = lease(client, queue)
-    assert post_json(client, f"/v1/queues/{queue}/purge", {}).json() == {"jobs": 2, "more": False}
+    unfinished = {"states": ["scheduled", "ready", "held", "retrying"]}
+    assert post_json(client, f"/v1/queues/{queue}/purge", unfinished).json() == {"jobs": 2, "more": False}
     assert settle(client, job).status == 200
     assert state(client, ids[0]) == "completed"
     assert client.request("GET", f"/v1/jobs/{ids[1]}").status == 404

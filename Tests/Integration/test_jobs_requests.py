@@ -55,7 +55,7 @@ def test_keeping_a_key_needs_a_key(client):
 
 @pytest.mark.parametrize("method, path", [
     ("GET", "/v1/jobs/x"), ("GET", f"/v1/jobs/{ID}"), ("POST", "/v1/jobs/x/cancel"), ("GET", "/v1/queues/never-used"),
-    ("POST", "/v1/queues/never-used/purge"),
+    ("POST", "/v1/queues/never-used/redrive"), ("POST", "/v1/queues/never-used/pause"),
 ])
 def test_what_is_not_there_is_404(client, method, path):
     expect_problem(client.request(method, path), 404, "not_found")

@@ -30,7 +30,7 @@ def test_a_purged_queue_makes_room_for_the_others():
         while post(node, "/v1/jobs", {"type": "t", "queue": "burst", "payload": "x" * 1_000_000}).status == 202:
             pass
         assert "free disk space, or purge queues" in status_says(node, "n1: the disk has less than 32MiB free")
-        assert post(node, "/v1/queues/burst/purge", {}).status == 200
+        assert post(node, "/v1/queues/burst/purge", {"states": ["ready"]}).status == 200
         wait_until(lambda: takes_jobs(node), "all queues take jobs", 20, 0.2)
         wait_until(lambda: size(disk) < 10 * MIB, "the files have shrunk", 20)
 
@@ -41,7 +41,7 @@ def test_an_idle_file_gives_back_a_few_megabytes_too():
         for _ in range(3):
             enqueue(node, "burst", "x" * 1_000_000)
         assert size(data(node)) > 2 * MIB
-        assert post(node, "/v1/queues/burst/purge", {}).status == 200
+        assert post(node, "/v1/queues/burst/purge", {"states": ["ready"]}).status == 200
         wait_until(lambda: size(data(node)) < 2 * MIB, "the file has shrunk", 30, 0.2)
 
 
@@ -93,7 +93,7 @@ def test_a_file_that_cannot_shrink_is_rewritten_and_idle_logs_are_emptied():
             database.executescript("PRAGMA auto_vacuum = NONE; VACUUM;")
             assert database.execute("PRAGMA auto_vacuum").fetchone() == (0,), "as e5bb77d wrote its files"
         node.start()
-        assert post(node, "/v1/queues/burst/purge", {}).status == 200
+        assert post(node, "/v1/queues/burst/purge", {"states": ["ready"]}).status == 200
         wait_until(lambda: size(data(node)) < 2 * MIB, "the file is rewritten", 20)
         ids |= {enqueue(node, "burst", "x" * 1_000_000) for _ in range(3)}
         wait_until(lambda: size(data(node), "jobs-*-wal") == 0, "the log is emptied", 20)
@@ -120,5 +120,5 @@ def test_unequal_disks_refuse_jobs_once_no_majority_has_room(sizes):
         # The smallest disk has 8 MiB above its reserve, and the second 16.
         assert 9 * MIB < count(first, "ready") * 50_000 < 24 * MIB
         assert complete(first, lease(first, "burst", count=1)[0]) == 200
-        assert post(first, "/v1/queues/burst/purge", {}).status == 200
+        assert post(first, "/v1/queues/burst/purge", {"states": ["ready"]}).status == 200
         wait_until(lambda: takes_jobs(first), "all queues take jobs", 60, 0.2)

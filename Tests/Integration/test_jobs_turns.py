@@ -38,7 +38,7 @@ def test_a_repeated_retry_does_not_skip_the_next_wait(client):
     for wrong in {"state": "scheduled"}, seen | {"state": "asleep"}, "scheduled":
         expect_problem(post_json(client, path, {"if": wrong}), 422)
     assert state(client, job) == "scheduled"
-    assert client.request("POST", path, body=b"ignored, as ever").json()["state"] == "ready"
+    assert client.request("POST", path).json()["state"] == "ready"
 
 
 def test_a_late_worker_does_not_get_past_the_concurrency(client):

@@ -185,7 +185,7 @@ def test_a_rate_does_not_end_a_drain(node, queue, is_keyed):
     assert send(node, "GET", f"/v1/queues/{queue}").json()["counts"]["completed"] == 3
 
 
-@pytest.mark.parametrize("path", ["/v1/queues/{}/pause", "/v1/breakers/{}/open"])
+@pytest.mark.parametrize("path", ["/v1/queues/{}/pause", "/v1/breakers/{}/open?create"])
 def test_a_pause_or_an_open_breaker_ends_a_drain(node, queue, path):
     configure(node, queue, concurrency=1, breaker=queue)
     send(node, "POST", "/v1/jobs", {"type": "t", "queue": queue})

@@ -64,7 +64,7 @@ def test_a_warning_of_another_node_and_an_open_breaker_reach_every_view(start_cl
     first, second = cluster.nodes
     with RESPConnection(second.resp_port) as redis:
         redis.pipeline([("PFSELFTEST2",), ("FT.SEARCH", "a", "b")])
-    assert tribe("breakers", "open", "stripe", "--url", second.url).returncode == 0
+    assert tribe("breakers", "open", "stripe", "--create", "--url", second.url).returncode == 0
 
     def has_both(text):
         return "n2 was sent commands" in text and "stripe is open" in text and "tribe breakers reset stripe" in text

@@ -29,7 +29,7 @@ def test_a_queue_that_stands_still_names_the_cause(node, client):
     idle, barred, limited = new_queue(), new_queue(), new_queue()
     for queue in (idle, barred, limited, limited):
         enqueue(client, queue)
-    assert tribe("breakers", "open", "email", "--url", node.url).returncode == 0
+    assert tribe("breakers", "open", "email", "--create", "--url", node.url).returncode == 0
     assert tribe("queues", "limit", barred, "--breaker", "email", "--url", node.url).returncode == 0
     assert tribe("queues", "limit", limited, "--concurrency", "1", "--url", node.url).returncode == 0
     assert len(lease(client, limited, max=2)) == 1

@@ -55,7 +55,7 @@ def test_breaker_settings_name_the_omitted_values_that_were_reset(run, name):
 
 
 def test_a_breaker_that_was_forced_open_announces_no_probe(run):
-    shown = run("breakers", "open", "moving", "--for", "30m").stdout
+    shown = run("breakers", "open", "moving", "--create", "--for", "30m").stdout
     assert "until" in shown and "next probe" not in shown
     assert "nextProbe" not in json.loads(run("breakers", "open", "moving", "--json").stdout)
 

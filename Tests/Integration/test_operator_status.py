@@ -83,7 +83,7 @@ def test_a_certificate_warns_before_it_ends_and_is_an_issue_afterwards(cluster, 
 
 def test_the_audit_list_has_queues_schedules_drains_and_rosters_but_no_secrets_or_repeats(cluster):
     node, long = cluster["n1"], "é" * 256
-    for words in [("queues", "push", "mail", "http://127.0.0.1:9/hunter2"), ("queues", "pause", long),
+    for words in [("queues", "push", "mail", "http://127.0.0.1:9/hunter2"), ("queues", "pause", long, "--create"),
                   *[("schedules", "set", "s", "@yearly", "report", '"hunter2"')] * 2, ("schedules", "delete", "s"),
                   ("drain", "n3"), ("undrain", "n3")]:
         assert tribe(*words, "--url", node.url).returncode == 0, words

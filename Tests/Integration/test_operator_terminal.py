@@ -21,7 +21,7 @@ def scene():
         (job,) = send(node, "POST", "/v1/queues/default/lease", {}).json()["jobs"]
         error = {"class": TEXT, "message": TEXT, "detail": TEXT}
         send(node, "POST", f"/v1/jobs/{job['id']}/fail", {"token": job["token"], "error": error, "retry": False})
-        send(node, "POST", "/v1/breakers/bank/open", {"reason": TEXT})
+        send(node, "POST", "/v1/breakers/bank/open?create", {"reason": TEXT})
         send(node, "PUT", f"/v1/cache/{quote(TEXT)}", 1)
         tribe("cache", "set", "key", TEXT, "--url", node.url)
         yield node, job["id"]

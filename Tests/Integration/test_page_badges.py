@@ -74,7 +74,7 @@ def test_a_tab_has_a_badge_while_it_has_trouble(browser, node, client):
     click(page, "Run now")
     [payout] = lease(client, "payouts", wait="30s")
     settle(client, payout, "fail", retry=False)
-    assert post_json(client, "/v1/breakers/recommendations/open", {"reason": "down"}).status == 200
+    assert post_json(client, "/v1/breakers/recommendations/open?create", {"reason": "down"}).status == 200
     # Spares the half minute after which workers count as missing.
     page.evaluate("""{
         const parse = JSON.parse

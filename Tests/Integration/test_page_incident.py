@@ -176,7 +176,7 @@ def test_the_overview_does_without_ended_alerts_for_the_role_read(browser, start
     assert [error for error in page.errors if "Failed to load resource" not in error] == []
 
 
-def test_a_rule_or_silence_without_effect_gets_its_warning(browser, node, client, axe):
+def test_a_rule_without_effect_gets_a_warning_and_a_silence_of_no_rule_is_refused(browser, node, client, axe):
     gauge = {"kind": "gauge", "name": "lost", "value": 5, "labels": {"shop": MARKUP}}
     busy_shop.post(client, "/v1/metrics/events", {"events": [gauge]})
     put_rule(node, "carts", summary="Carts are lost", series="tribe_app_gauge", threshold=1)
@@ -189,16 +189,20 @@ def test_a_rule_or_silence_without_effect_gets_its_warning(browser, node, client
     assert page.evaluate("document.querySelectorAll('img').length") == 0
     click(page, "Switch typo off")
     wait_for_text(page, "typo is off", ".news .good")
-    click(page, "Silence: Carts are lost")
-    assert send(node, "DELETE", "/api/admin/alerts/rules/carts").status == 200
-    click(page, "Silence")
-    wait_for_text(page, "breaker-open", ".news .warn")
-    wait_for_text(page, "carts", "[aria-label=Silences]")
+    click(page, "Change typo")
+    save(page, threshold="3")
+    wait_for_text(page, MARKUP, ".news .warn")
     judge(page, "alerts/warning")
     assert_tables_fit(page)
     click(page, "Dismiss")
-    page.wait("!document.querySelector('.news p')", "the warning is gone")
+    page.wait("!document.querySelector('.news .warn')", "the warning is gone")
     assert page.errors == []
+
+    click(page, "Silence: Carts are lost")
+    assert send(node, "DELETE", "/api/admin/alerts/rules/carts").status == 200
+    click(page, "Silence")
+    wait_for_text(page, "There is no rule 'carts'", ".news")
+    assert not any(silence.get("rule") == "carts" for silence in node.get("/api/admin/alerts/silences")["items"])
 
 
 def test_a_rule_shows_and_keeps_the_time_of_its_increase(browser, node, client, axe):

@@ -30,7 +30,7 @@ def rules(node: ClusterNode) -> dict[str, object]:
 def test_a_queue_has_a_short_row_and_a_page_with_everything(browser, node, axe):
     name, origin = f"mail/{MARKUP}", "https://shop-git-main-storefront-team.preview.invalid"
     # Paused, so that the target is never called.
-    assert send(node, "POST", "/v1/queues/mail/pause", {}).status == 200
+    assert send(node, "POST", "/v1/queues/mail/pause?create", {}).status == 200
     configure(node, "mail", push={"url": f"{origin}/jobs", "headers": {"X-Key": "k"}},
               rate={"count": 2, "per": "1s"}, breaker="email")
     for _ in range(3):

@@ -72,7 +72,7 @@ def test_times_to_live_are_kept_and_a_second_run_replaces_what_has_changed(sourc
     run(node, ["SET", "only here", 1], ["SET", "list", "another type"])
     run(source, ["SET", "string", 1, "EX", 1_000], ["RPUSH", "list", 1, 2], ["EXPIRE", "list", 2_000],
         ["HSET", "hash", "a", 1, "b", 2], ["EXPIRE", "hash", 3_000])
-    assert run_import(url(source), node).returncode == 0
+    assert run_import(url(source), node, "--keep-extra").returncode == 0
     lives = run(node, ["TTL", "string"], ["TTL", "list"], ["TTL", "hash"])
     assert lives == pytest.approx([1_000, 2_000, 3_000], abs=20)
     run(source, ["PERSIST", "hash"], ["HDEL", "hash", "a"], ["RPUSH", "list", 3])

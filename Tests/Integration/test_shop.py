@@ -137,7 +137,7 @@ def test_a_payment_service_that_answers_after_the_timeout_charges_nobody_twice(i
         node = cluster.nodes[0]
         if not is_pushed:
             assert ask(f"{node.url}/v1/queues/bookings", {}, "PUT")[0] == 200
-        assert ask(f"{node.url}/v1/breakers/stripe/disable", {"reason": "every charge is tried"})[0] == 200
+        assert ask(f"{node.url}/v1/breakers/stripe/disable?create", {"reason": "every charge is tried"})[0] == 200
 
         def jobs(state: str) -> list[dict]:
             return node.get(f"/v1/jobs?queue=bookings&state={state}")["items"]

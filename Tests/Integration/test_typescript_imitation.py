@@ -177,7 +177,7 @@ def test_a_schedule_is_deleted_once(run: Run) -> None:
 def test_a_job_waits_for_an_open_breaker_without_spending_an_attempt(run: Run) -> None:
     assert run("""
         if (kept.test) kept.test.breaker(key).open()
-        else await fetch(`${process.env.TRIBE_URL}/v1/breakers/${key}/open`, { method: 'POST' })
+        else await fetch(`${process.env.TRIBE_URL}/v1/breakers/${key}/open?create`, { method: 'POST' })
         const { id } = await add('a', 1)
         await work('a', () => tribe.breaker(key).call(fail), { waitsForBreakers: true, max: 1 })
         const { attempt, attempts } = await tribe.getJob(id)

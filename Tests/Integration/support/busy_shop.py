@@ -84,7 +84,8 @@ def use_breakers(client: Connection) -> None:
     report("mail", "success", 40)
     report("search", "success", 80)
     report("search", "failure", 2)
-    post(client, "/v1/breakers/recommendations/open", {"reason": f"moving to the new API {MARKUP}", "for": "30m"})
+    override = {"reason": f"moving to the new API {MARKUP}", "for": "30m"}
+    post(client, "/v1/breakers/recommendations/open?create", override)
 
 
 def fill_cache(client: Connection) -> None:
