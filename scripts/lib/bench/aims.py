@@ -28,7 +28,7 @@ RECORDED: dict[str, dict[str, float]] = {
         "ZRANGE, depth 32 vs redis": 0.73,
     },
     "commands": {
-        "database 0: `JSON.GET document $.seats`": 3.4,
+        "database 1: `JSON.GET document $.seats`": 3.4,
         "database 8: `JSON.GET document $.seats`": 3.3,
     },
     "jobs": {

@@ -7,6 +7,7 @@ import bench_channels
 import bench_cluster
 import bench_commands
 import bench_connections
+import bench_costs
 import bench_count
 import bench_forwarding
 import bench_groups
@@ -34,10 +35,10 @@ BENCHES = {"http": bench_http, "resp": bench_resp, "upstash": bench_upstash, "me
            "snapshot": bench_snapshot, "page": bench_page, "services": bench_services, "pauses": bench_pauses,
            "forwarding": bench_forwarding, "count": bench_count, "push": bench_push, "types": bench_types,
            "groups": bench_groups, "writes": bench_writes, "channels": bench_channels, "hits": bench_hits,
-           "commands": bench_commands, "tails": bench_tails, "python": bench_python}
+           "commands": bench_commands, "tails": bench_tails, "python": bench_python, "costs": bench_costs}
 # These help a user choose. The others are for contributors.
 COMPARISONS = {"resp", "cluster", "types", "groups", "jobs", "http", "memory", "pauses", "hits", "commands", "python",
-               "tails"}
+               "tails", "costs"}
 
 
 def page(name: str) -> str:

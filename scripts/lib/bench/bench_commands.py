@@ -1,4 +1,4 @@
-"""Server CPU for pipelines of everyday commands beside Redis, in database 0 and in durable database 8.
+"""Server CPU for pipelines of everyday commands beside Redis, in database 1 and in durable database 8.
 
 One node with one loop. For database 8, both servers sync each write. The result has the median and the worst rows;
 all rows go to standard error. The compared Redis has no JSON, so those rows are held against Tribe's GET and SET.
@@ -18,7 +18,7 @@ from report import Target, median
 from resp_client import Error, RESPConnection
 from servers import Redis, Tribe
 
-DATABASES = (0, GROUP)
+DATABASES = (1, GROUP)
 RATIO_MAX = 10
 BASELINE_RATIO_MAX = 3
 WORST_SHOWN = 5
