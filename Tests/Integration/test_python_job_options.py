@@ -89,28 +89,25 @@ def test_a_retry_is_false_if_the_job_changes_and_its_deadline_still_counts(scrip
     assert node.requests[1].json() == {"if": {"state": "ready", "at": "first"}}
 
 
-@pytest.mark.parametrize("is_older", [False, True])
-@pytest.mark.parametrize("pointer, call", [
-    ("/replace", lambda: tribe.enqueue("a", replace="k")),
-    ("/jobs/0/expiresIn", lambda: tribe.enqueue_many([tribe.Prepared("a", 1, {"expires_in": 60})] * 2)),
-    ("/job/expiresIn", lambda: tribe.schedule("id", "0 3 * * *", tribe.Prepared("a", 1, {"expires_in": 60})))])
-def test_until_an_upgrade_is_finished_they_fail_at_once_and_name_the_command(scripted, is_older, pointer, call) -> None:
-    unknown = reply(422, {"errors": [{"pointer": pointer, "detail": "unknown member"}]})
-    pending = reply(503, {"code": "upgrade_pending", "detail": "Run `tribe upgrade finish` first."})
-    node = scripted(unknown if is_older else pending)
-    with pytest.raises(tribe.Unavailable, match="tribe upgrade finish") as caught:
+@pytest.mark.parametrize("call", [
+    lambda: tribe.enqueue("a", replace="k"),
+    lambda: tribe.enqueue_many([tribe.Prepared("a", 1, {"expires_in": 60})] * 2),
+    lambda: tribe.schedule("id", "0 3 * * *", tribe.Prepared("a", 1, {"expires_in": 60})),
+    lambda: tribe.cancel_job("1", children=True)])
+def test_a_call_that_needs_an_upgrade_fails_at_once_with_the_nodes_message(scripted, call) -> None:
+    node = scripted(problem(503, "upgrade_pending"))
+    with pytest.raises(tribe.Unavailable, match="as the test wants") as caught:
         call()
     assert (caught.value.code, len(node.requests)) == ("upgrade_pending", 1)
 
 
-@pytest.mark.parametrize("pointer", ["/jobs/0/expiresIn", "/jobs/0/onDead/expiresIn"])
-def test_a_job_whose_children_expire_waits_at_an_older_node(scripted, caplog, key, pointer: str) -> None:
+def test_a_step_that_needs_an_upgrade_gives_its_job_back_and_logs_the_nodes_message(scripted, caplog, key) -> None:
     tribe.job(name=key)(lambda: step.spawn("all", [tribe.Prepared("a", 1, {"expires_in": 60})]))
     jobs = [{"id": "1", "token": "t", "type": key, "queue": "default", "attempt": 1, "maxAttempts": 1}]
 
     def answer(request: Received) -> bytes:
         if request.path.endswith("/children"):
-            return reply(422, {"errors": [{"pointer": pointer, "detail": "unknown member"}]})
+            return problem(503, "upgrade_pending")
         leased = [jobs.pop()] if jobs and request.path == "/v1/lease" else []
         return reply(200, {"items": [{"name": "default"}], "jobs": leased, "steps": []})
 
@@ -118,7 +115,7 @@ def test_a_job_whose_children_expire_waits_at_an_older_node(scripted, caplog, ke
     testing.drain()
     sent = [each.path for each in node.requests if each.method == "POST" and each.path.startswith("/v1/jobs/")]
     assert sent == ["/v1/jobs/1/children", "/v1/jobs/1/release"]
-    assert "tribe upgrade finish" in caplog.text
+    assert "as the test wants" in caplog.text
 
 
 def test_an_empty_queue_name_cancels_nothing(dev, key) -> None:

@@ -4,7 +4,7 @@ import json
 import random
 import re
 import time
-from collections.abc import Callable, Mapping
+from collections.abc import Mapping
 from typing import Any
 
 from ._background import run_later
@@ -231,11 +231,10 @@ def _is_refusal(answer: Answer) -> bool:
 async def insist(
     io: IO, method: str, path: str, content: object = None, *, headers: Mapping[str, str] | None = None,
     seconds: float = RESTART_SECONDS, patience: float = JOB_PATIENCE, wait: float = 0,
-    is_lasting: Callable[[TribeError], bool] | None = None,
 ) -> dict[str, Any]:
     """Repeats a request for `seconds` until a node has done it, and returns the answer's JSON.
 
-    Raises what stood in the way. `is_lasting` names the errors that are not worth another try, whatever their status.
+    Raises what stood in the way.
     """
     body = "" if content is None and method != "POST" else to_json(content)
     request = Request(method, path, body, headers, patience, wait, insists=True)
@@ -245,7 +244,7 @@ async def insist(
         try:
             return _content_of(await ask(io, request))
         except Unavailable as error:
-            is_hopeless = error.code == "no_url" or awaits_finish(error) or (is_lasting and is_lasting(error))
+            is_hopeless = error.code == "no_url" or awaits_upgrade(error)
             if is_hopeless or time.monotonic() + pause > deadline:
                 raise
         await io.sleep(pause * _jitter.uniform(0.5, 1))
@@ -262,16 +261,16 @@ async def insist_unless_down(
         answer = await insist(io, "POST", path, content, headers=headers, seconds=seconds)
     except Unavailable as error:
         # A refused option says nothing about other requests.
-        if error.code != "upgrade_pending":
+        if not awaits_upgrade(error):
             outages.add(subject)
         raise
     outages.discard(subject)
     return answer
 
 
-def awaits_finish(error: TribeError) -> bool:
-    """Whether a request needs the operator's `tribe upgrade finish`, so that another try soon is no use."""
-    return error.code == "upgrade_pending" and "tribe upgrade finish" in str(error)
+def awaits_upgrade(error: TribeError) -> bool:
+    """Whether a request has to wait for an upgrade of the cluster, so that another try soon is no use."""
+    return error.code == "upgrade_pending"
 
 
 def _content_of(answer: Answer) -> dict[str, Any]:

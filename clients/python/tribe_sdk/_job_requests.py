@@ -6,7 +6,7 @@ from typing import Any, Literal, TypedDict, Unpack
 from ._connection import insist
 from ._errors import TribeError, Unavailable
 from ._io import ASYNC, BLOCKING, IO, both, finish
-from ._jobs import Prepared, explain_older_node, payload_of
+from ._jobs import Prepared, payload_of
 from ._key_templates import warn_of_addresses
 from ._text import is_name, segment
 from ._time import Span, seconds_of, span_text
@@ -128,13 +128,7 @@ async def _cancel_job(io: IO, id: str, *, children: bool = False) -> bool:
     except TribeError as error:
         if error.status == 404:
             return False
-        # Only an older node refuses a job that has ended.
-        if error.status != 409:
-            raise
-        job = {}
-    if "cancelledChildren" not in job:
-        message = "The job has ended, but its children were not cancelled: that needs Tribe 0.9.0 on all nodes"
-        raise Unavailable(message, 503, "upgrade_pending")
+        raise
     return bool(job["state"] == "cancelled" or job["cancelledChildren"])
 
 
@@ -249,8 +243,7 @@ async def _schedule(
     content = schedule_content(cron, job, time_zone)
     if misfire is not None:
         content["misfire"] = misfire
-    with explain_older_node():
-        answer = await insist(io, "PUT", schedule_path(id, job.queue), content)
+    answer = await insist(io, "PUT", schedule_path(id, job.queue), content)
     return [datetime.fromisoformat(tick) for tick in answer["next"]]
 
 

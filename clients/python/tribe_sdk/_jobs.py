@@ -1,11 +1,9 @@
 """Declares and enqueues jobs."""
-import contextlib
 import copy
 import dataclasses
 import functools
 import inspect
 import os
-import re
 import sys
 import time
 from collections.abc import Callable, Iterable, Iterator, Mapping
@@ -13,7 +11,7 @@ from types import CodeType
 from typing import Any, Generic, Unpack, overload
 
 from ._connection import error_of, insist_unless_down
-from ._errors import TribeError, Unavailable
+from ._errors import TribeError
 from ._hints import hint_of, signature_of
 from ._io import ASYNC, BLOCKING, IO, P, T, both, finish
 from ._job_options import EnqueueOptions, Options, check_options, members_of
@@ -31,9 +29,6 @@ SCHEDULE_PREFIX = "job-"
 SCHEDULE_ID_BYTES_MAX = 256
 PAGE_JOBS_MAX = 1000
 PAGE_BYTES_MAX = 3 << 20
-FINISHED_UPGRADE = "0.10.0 on all nodes, and then `tribe upgrade finish`"
-"""What `replace` and `expires_in` need."""
-_UNKNOWN_OPTION = re.compile(r"(?: (?:/jobs/\d+)?/(replace)|/expiresIn) unknown member")
 
 registry: dict[str, "Job[..., Any]"] = {}
 """The declared jobs, by type."""
@@ -319,20 +314,7 @@ async def _ask_queue(io: IO, path: str, content: object, job: Prepared) -> dict[
     if job.is_traced:
         headers |= trace_header(current_trace() or job.trace)
 
-    with explain_older_node():
-        return await insist_unless_down(io, f"queue {job.queue}", path, content, headers)
-
-
-@contextlib.contextmanager
-def explain_older_node() -> Iterator[None]:
-    """Says what is missing if an older node refuses an option of a job as unknown."""
-    try:
-        yield
-    except TribeError as error:
-        if error.status != 422 or not (found := _UNKNOWN_OPTION.search(str(error))):
-            raise
-        message = f"{found[1] or 'expires_in'} needs Tribe {FINISHED_UPGRADE}"
-        raise Unavailable(message, 503, "upgrade_pending") from error
+    return await insist_unless_down(io, f"queue {job.queue}", path, content, headers)
 
 
 def new_idempotency_key() -> str:

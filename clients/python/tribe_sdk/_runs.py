@@ -242,8 +242,7 @@ class Run:
         method = "GET" if content is None else "POST"
         body = content and {"token": self.leased["token"], **content}
         path = f"/v1/jobs/{segment(self.id)}/{route}"
-        return await insist(
-            io, method, path, body, headers=headers, seconds=self._lease_seconds, is_lasting=awaits_upgrade)
+        return await insist(io, method, path, body, headers=headers, seconds=self._lease_seconds)
 
     async def _call_handler(self, io: IO) -> Any:
         """Raises the run's failure, even one that the handler has caught, so that the hooks see it."""
@@ -301,15 +300,3 @@ class Run:
         """The dashboard reads this ending."""
         label = self.step_state.open_label
         return f"{message} (in the {label})" if label and label not in message else message
-
-
-def awaits_upgrade(error: TribeError) -> bool:
-    """Whether an older node, or a cluster with such nodes, has refused a kind of step."""
-    is_unknown_member = error.status == 422 and any(
-        f" /{member} unknown member" in str(error) for member in ("on", "children"))
-    return is_unknown_member or lacks_expiry(error) or error.code in ("upgrade_pending", "no_such_route")
-
-
-def lacks_expiry(error: TribeError) -> bool:
-    """Whether an older node has refused the `expires_in` of a child, or of a child's follow-up."""
-    return error.status == 422 and "/expiresIn unknown member" in str(error)

@@ -6,15 +6,14 @@ import contextlib
 from collections.abc import Awaitable, Callable, Iterator, Mapping
 from typing import Any
 
-from ._connection import awaits_finish
+from ._connection import awaits_upgrade
 from ._errors import StepFailed, Stopped, TribeError
 from ._failures import blame_of, describe, is_breaker_open, is_discard, returned_error
 from ._hidden_work import begin_step
 from ._hints import hint_of
 from ._io import IO
-from ._jobs import FINISHED_UPGRADE
 from ._log import warn_once
-from ._runs import RESULT_BYTES_MAX, Run, awaits_upgrade, lacks_expiry, step_checks
+from ._runs import RESULT_BYTES_MAX, Run, step_checks
 from ._sentry import report_failure
 from ._text import is_name, segment, to_json
 from ._tracing import step_span
@@ -105,19 +104,13 @@ async def _ask_node(
         return await run.ask_node(io, route, content, headers)
     except TribeError as error:
         if awaits_upgrade(error):
-            warn_once(f"a step of '{run.type}' {_missing_upgrade(error)}; its job tries again each minute")
+            warn_once(f"a step of '{run.type}' is refused ({error}); its job tries again each minute")
             run.stop({"outcome": "release", "retryIn": UPGRADE_WAIT})
         if content and (error.code == "conflict" or error.status in (400, 413, 422)):
             run.discard(f"The {label} cannot be kept", error)
         # The handler must not take this for a failure of the step's own work, which may have had its effect.
         run.fail(error)
         raise Stopped from error
-
-
-def _missing_upgrade(error: TribeError) -> str:
-    if lacks_expiry(error):
-        return f"has a child with expires_in, which needs Tribe {FINISHED_UPGRADE}"
-    return f"is refused ({error})" if awaits_finish(error) else "needs a newer Tribe on all nodes"
 
 
 class WorkStep:

@@ -141,8 +141,8 @@ text:s}=e;if(isTurnedAway(e))throw new Error("it does not serve now");const r=n.
 const isRefused=({status:e})=>e>=400&&![404,409].includes(e);function lateAnswer(e,t){const n=after(lateTime,t);
 return e.then(readAnswer).catch(()=>undefined).finally(()=>clearTimeout(n))}const urlsIn=(e="")=>e.split(",").map(
 e=>e.trim().replace(/\/+$/,"")).filter(e=>e).map(e=>e.includes("://")?e:`http://${e}`);
-const withoutPassword=e=>e.replace(/\/\/.*@/,"//");function connect(t){const h=platformOf(t);const{warn:u,inBackground:p
-}=h;const d=makePlaces();let e;let y;h.checkOptions("createTribe",t,"url browserUrl token waitUntil");h.onReset(()=>{
+const withoutPassword=e=>e.replace(/\/\/.*@/,"//");function connect(t){const f=platformOf(t);const{warn:u,inBackground:h
+}=f;const d=makePlaces();let e;let y;f.checkOptions("createTribe",t,"url browserUrl token waitUntil");f.onReset(()=>{
 e=undefined});function allNodes(){if(e)return e;y=(t.token??variable("TRIBE_TOKEN",t.url===undefined))?.trim();if(
 y&&/[^ -~]/.test(y)){u("TRIBE_TOKEN has a character that no token has, and is not sent");y=undefined}return e=urlsIn(
 t.url??variable("TRIBE_URL",true)).map(e=>({url:e,idle:[],distance:0,failingSince:0,askAgainAt:0,doubtedUntil:0}))}
@@ -167,22 +167,20 @@ const o=e instanceof ConnectionCut;if(o)r.onGivenUp?.(Promise.resolve(undefined)
 n.failingSince||=c;n.askAgainAt=c+Math.min(Math.max(c-n.failingSince,500),1e4);if(!n.distance||/cert/i.test(a))u(
 `cannot reach ${i}`,n.url);d.dismiss(n,i);throw new TribeError(i)}}}async function askNode(e,t,n,s){
 const r=s.wait?undefined:d.take(e);const a=typeof r==="object"?await r:r;try{return await askNow(e,t,n,s)}finally{a?.()}
-}async function ask(e,t,n={}){const s=h.standIn();if(s)return s.answer(e,t,n);if(isBuilding())await fetch("data:,",{
+}async function ask(e,t,n={}){const s=f.standIn();if(s)return s.answer(e,t,n);if(isBuilding())await fetch("data:,",{
 cache:"no-store"});const r=allNodes();if(!r.length)throw new TribeError("TRIBE_URL is not set",0,"no_url");
-const a=r.filter(e=>e.failingSince);for(const l of a.filter(e=>e.askAgainAt<clock())){l.askAgainAt=clock()+1e4;p(
-askNode(l,"GET","/readyz",{}).catch(()=>undefined))}let i="none did lately";let o;const c=[];const u=clock();
-const d=r.filter(e=>!e.failingSince).sort((e,t)=>Number(e.doubtedUntil>u)-Number(t.doubtedUntil>u));for(const l of[...d,
-...n.insist?a:[]]){try{const f=await askNode(l,e,t,n);if(n.skipsOlderNodes&&f.status===404&&problemOf(f
-).code==="no_such_route"){c.push(f);continue}if(f.status!==503||problemOf(f).code!=="no_quorum")return f;o=f;
-l.doubtedUntil=clock()+cutOffTime}catch(e){if(!(e instanceof TribeError))throw e;i=e.message;if(n.signal?.aborted)break}
-}if(o)return o;if(c.length===r.length)return c[0];throw new TribeError(`No Tribe node answers (${i})`)}
-async function askForVerdict(e,t,n){const s=await ask(e,t,n).catch(e=>{if(isSignal(e)||isNotImitated(e))throw e;
-return undefined});if(!s||s.status>=500)return undefined;if(isRefused(s)){const{status:r,code:a,message:i}=problemOf(s);
-u(`a node refuses ${e} ${t.replace(/\?.*/,"")}: ${i}`,a+r)}return s}async function tryToAsk(e,t,n){
-const s=await askForVerdict(e,t,n);return s&&isRefused(s)?undefined:s}const n=()=>h.standIn()!==undefined||allNodes(
-).length>0;return{...h,ask:ask,askForVerdict:askForVerdict,tryToAsk:tryToAsk,browserUrls:browserUrls,hasNodes:n}}
-function problemOf({status:e,text:t}){let n={};try{n=Object(JSON.parse(t))}catch{}const{title:s="Refused",
-detail:r="no reason given",code:a="unknown",errors:i=[]}=n;const o=i.map(
+const a=r.filter(e=>e.failingSince);for(const d of a.filter(e=>e.askAgainAt<clock())){d.askAgainAt=clock()+1e4;h(
+askNode(d,"GET","/readyz",{}).catch(()=>undefined))}let i="none did lately";let o;const c=clock();const u=r.filter(
+e=>!e.failingSince).sort((e,t)=>Number(e.doubtedUntil>c)-Number(t.doubtedUntil>c));for(const d of[...u,...n.insist?a:[]]
+){try{const l=await askNode(d,e,t,n);if(l.status!==503||problemOf(l).code!=="no_quorum")return l;o=l;
+d.doubtedUntil=clock()+cutOffTime}catch(e){if(!(e instanceof TribeError))throw e;i=e.message;if(n.signal?.aborted)break}
+}if(o)return o;throw new TribeError(`No Tribe node answers (${i})`)}async function askForVerdict(e,t,n){
+const s=await ask(e,t,n).catch(e=>{if(isSignal(e)||isNotImitated(e))throw e;return undefined});if(!s||s.status>=500
+)return undefined;if(isRefused(s)){const{status:r,code:a,message:i}=problemOf(s);u(`a node refuses ${e} ${t.replace(
+/\?.*/,"")}: ${i}`,a+r)}return s}async function tryToAsk(e,t,n){const s=await askForVerdict(e,t,n);return s&&isRefused(s
+)?undefined:s}const n=()=>f.standIn()!==undefined||allNodes().length>0;return{...f,ask:ask,askForVerdict:askForVerdict,
+tryToAsk:tryToAsk,browserUrls:browserUrls,hasNodes:n}}function problemOf({status:e,text:t}){let n={};try{n=Object(
+JSON.parse(t))}catch{}const{title:s="Refused",detail:r="no reason given",code:a="unknown",errors:i=[]}=n;const o=i.map(
 e=>`${e.pointer??e.parameter??e.header??""} ${e.detail}`.trim());return new TribeError(`${e} ${s}: ${o.join("; ")||r}`,e
 ,a)}const notImitated=e=>new TribeError(`useTestTribe does not imitate ${e}. Test that against \`tribe dev\`.`,0,
 "not_imitated");const answerWith=(e,t={},n={})=>({status:e,headers:new Headers({"Content-Type":"application/json",...n}
@@ -352,56 +350,46 @@ const listFilters=["queue","type","state","tag","parent"];
 const isJobName=e=>typeof e==="string"&&/^[^\x00-\x1f\x7f-\x9f\ud800-\udfff]+$/u.test(e)&&(new TextEncoder).encode(e
 ).length<=nameBytesMax;const areEventsOf=(e,t)=>Array.isArray(t)&&t.every(isJobName
 )&&t.length>=1&&t.length<=waitEventsMax&&new Set([e,...t]).size===t.length+1;function stepResultOf(e,t){const{text:n
-}=encode(e,true,t);return n===undefined?undefined:JSON.parse(n)}const isUnknownMember=(e,t
-)=>e?.status===422&&e.message.includes(` /${t} unknown member`);const needsNewerNodes=(e,t="")=>new TribeError(
-`${e} needs Tribe 0.9.0 on all nodes${t}`,503,"upgrade_pending");
-const awaitsFinish=e=>e?.code==="upgrade_pending"&&e.message.includes("tribe upgrade finish");
-const finishedUpgrade="0.10.0 on all nodes, and then `tribe upgrade finish`";function explainOlderNode(e){
-const t=/(?: (?:\/jobs\/\d+)?\/(debounce|replace)|\/(expiresIn)) unknown member/;const n=e?.status===422&&t.exec(
-e.message)?.slice(1).join("");if(!n)throw e;const s=n==="debounce"?"0.8.0 on all nodes":finishedUpgrade;
-throw new TribeError(`${n} needs Tribe ${s}`,503,"upgrade_pending")}function uniqueOf(e){if(typeof e!=="object"||!e
-)return{key:e,until:"finished"};const{until:t="finished",...n}=e;if(t==="finished"||t==="started")return{...n,until:t};
-return{...n,until:"window",window:spanText(inMilliseconds(t,"unique.until"))}}function debounceOf(e){return{...e,
-for:spanText(inMilliseconds(e.for,"debounce.for")),...e.max!=null&&{max:spanText(inMilliseconds(e.max,"debounce.max"))}}
-}function jobOf(e,t,n,s){const{delay:r,unique:a,debounce:i,expiresIn:o,...c}=n;if(c.runAt instanceof Date&&Number.isNaN(
-+c.runAt))throw optionError("runAt is an invalid Date");const{text:u,hasTypes:d}=encode(t,false,s);
-const l=d||i!=null||c.replace!=null;warnOfLosses([c.onComplete,c.onDead],s);const f=[Object(a).key??a,i?.key,c.replace,
-c.limit?.key,c.tags];warnOfKeys(`the job '${e}'`,f,s);return{type:e,payload:t,...c,...l&&{payload:JSON.parse(u??"null"),
-tags:[...c.tags??[],typedTag]},...r!==undefined&&{delay:spanText(Math.max(inMilliseconds(r,"delay"),0))},
-...a!==undefined&&{unique:uniqueOf(a)},...i!=null&&{debounce:debounceOf(i)},...o!=null&&{expiresIn:spanText(
-inMilliseconds(o,"expiresIn"))}}}const idempotencyHeader=e=>({"Idempotency-Key":e?String(e).replace(/[^ -~]+/g,segment
-):newKey()});const enqueuedOf=({id:e,duplicate:t})=>({id:e,duplicate:t===true});const isDue=({state:e}
+}=encode(e,true,t);return n===undefined?undefined:JSON.parse(n)}
+const awaitsUpgrade=e=>e instanceof TribeError&&e.code==="upgrade_pending";function uniqueOf(e){if(
+typeof e!=="object"||!e)return{key:e,until:"finished"};const{until:t="finished",...n}=e;if(t==="finished"||t==="started"
+)return{...n,until:t};return{...n,until:"window",window:spanText(inMilliseconds(t,"unique.until"))}}function debounceOf(
+e){return{...e,for:spanText(inMilliseconds(e.for,"debounce.for")),...e.max!=null&&{max:spanText(inMilliseconds(e.max,
+"debounce.max"))}}}function jobOf(e,t,n,s){const{delay:r,unique:a,debounce:i,expiresIn:o,...c}=n;if(
+c.runAt instanceof Date&&Number.isNaN(+c.runAt))throw optionError("runAt is an invalid Date");const{text:u,hasTypes:d
+}=encode(t,false,s);const l=d||i!=null||c.replace!=null;warnOfLosses([c.onComplete,c.onDead],s);const f=[Object(a
+).key??a,i?.key,c.replace,c.limit?.key,c.tags];warnOfKeys(`the job '${e}'`,f,s);return{type:e,payload:t,...c,...l&&{
+payload:JSON.parse(u??"null"),tags:[...c.tags??[],typedTag]},...r!==undefined&&{delay:spanText(Math.max(inMilliseconds(r
+,"delay"),0))},...a!==undefined&&{unique:uniqueOf(a)},...i!=null&&{debounce:debounceOf(i)},...o!=null&&{
+expiresIn:spanText(inMilliseconds(o,"expiresIn"))}}}const idempotencyHeader=e=>({"Idempotency-Key":e?String(e).replace(
+/[^ -~]+/g,segment):newKey()});const enqueuedOf=({id:e,duplicate:t})=>({id:e,duplicate:t===true});const isDue=({state:e}
 )=>e==="ready"||e==="held";function jobRequestsOver({ask:i,onReset:e}){const o=new Set;e(()=>o.clear());
 async function insist(e,t,n,s={}){const r=t&&{body:JSON.stringify(t)};for(let t=100;;t=Math.min(t*2,2e3)){try{
 const a=await i(s.method??(r?"POST":"GET"),e,{patience:5e3,...s,...r,insist:true});if(a.status>=300)throw problemOf(a);
-return JSON.parse(a.text||"{}")}catch(e){if(!isPassing(e)||awaitsFinish(e)||s.isLasting?.(e))throw e;if(clock(
+return JSON.parse(a.text||"{}")}catch(e){if(!isPassing(e)||awaitsUpgrade(e)||s.isLasting?.(e))throw e;if(clock(
 )+t>n||s.signal?.aborted)throw e}await sleep(t*(.5+Math.random()/2))}}const c=e=>o.has(e);async function askQueue(t,e,n,
-s,r=false){try{const a=await insist(e,n,clock()+(c(t)&&!r?0:restartTime),s);o.delete(t);return a}catch(e){
-const i=e instanceof TribeError&&e.code==="upgrade_pending";if(isPassing(e)&&!i)o.add(t);throw e}}return{insist:insist,
-askQueue:askQueue,hasOutage:c}}function jobsOver({warn:l,checkOptions:a,standIn:f},{insist:h,askQueue:u,hasOutage:o}){
-const r=(e,t,n)=>h(e,t,clock()+restartTime,n).catch(e=>{if(e instanceof TribeError&&[404,409].includes(e.status)
-)return null;throw e});const i=(e,t,n,s=0)=>r(`/v1/jobs/${segment(e)}${t}`,n,{wait:s});const p=(e,t="default"
-)=>`/v1/queues/${segment(t)}/schedules/${segment(e)}`;const c=new DebounceOrder;function post(e,t,n,s,r){const{
-idempotencyKey:a,trace:i}=s;const o=`${e}${a?"":"?keyFor=10m"}`;const c={...idempotencyHeader(a),...i};return u(t,o,n,{
-headers:c},r).catch(explainOlderNode)}async function add(e,t,n,s){return enqueuedOf(await post("/v1/jobs",e,t,n,s))}
-function prepare({type:e,payload:t,idempotencyKey:n,trace:s,...r},a){const i=JSON.stringify(jobOf(e,t,r,l));warnOfKeys(
-`the job '${e}'`,[n],l);return{index:a,type:e,queue:r.queue??"default",text:i,idempotencyKey:n,isTraced:s!==false}}
-function addBatch(e){const{type:t,queue:n,idempotencyKey:s,isTraced:r}=e[0];const a=e.map(e=>JSON.parse(e.text));
-return runInSpan(sendSpanOf(t,n),async()=>{const e={idempotencyKey:s,trace:r?traceHeader():{}};if(a.length===1)return[
-await add(n,a[0],e)];return(await post("/v1/jobs/batch",n,{jobs:a},e)).results.map(enqueuedOf)})}function addDebounced(e
-,t,n){const s=JSON.parse(JSON.stringify(t));const r=JSON.stringify([e,s.type,s.debounce?.key??s.replace]);
+s,r=false){try{const a=await insist(e,n,clock()+(c(t)&&!r?0:restartTime),s);o.delete(t);return a}catch(e){if(isPassing(e
+)&&!awaitsUpgrade(e))o.add(t);throw e}}return{insist:insist,askQueue:askQueue,hasOutage:c}}function jobsOver({warn:l,
+checkOptions:a,standIn:f},{insist:h,askQueue:u,hasOutage:o}){const r=(e,t,n)=>h(e,t,clock()+restartTime,n).catch(e=>{if(
+e instanceof TribeError&&[404,409].includes(e.status))return null;throw e});const i=(e,t,n,s=0)=>r(`/v1/jobs/${segment(e
+)}${t}`,n,{wait:s});const p=(e,t="default")=>`/v1/queues/${segment(t)}/schedules/${segment(e)}`;
+const c=new DebounceOrder;function post(e,t,n,s,r){const{idempotencyKey:a,trace:i}=s;const o=`${e}${a?"":"?keyFor=10m"}`
+const c={...idempotencyHeader(a),...i};return u(t,o,n,{headers:c},r)}async function add(e,t,n,s){return enqueuedOf(
+await post("/v1/jobs",e,t,n,s))}function prepare({type:e,payload:t,idempotencyKey:n,trace:s,...r},a){
+const i=JSON.stringify(jobOf(e,t,r,l));warnOfKeys(`the job '${e}'`,[n],l);return{index:a,type:e,
+queue:r.queue??"default",text:i,idempotencyKey:n,isTraced:s!==false}}function addBatch(e){const{type:t,queue:n,
+idempotencyKey:s,isTraced:r}=e[0];const a=e.map(e=>JSON.parse(e.text));return runInSpan(sendSpanOf(t,n),async()=>{
+const e={idempotencyKey:s,trace:r?traceHeader():{}};if(a.length===1)return[await add(n,a[0],e)];return(await post(
+"/v1/jobs/batch",n,{jobs:a},e)).results.map(enqueuedOf)})}function addDebounced(e,t,n){const s=JSON.parse(
+JSON.stringify(t));const r=JSON.stringify([e,s.type,s.debounce?.key??s.replace]);
 const a=n.idempotencyKey?undefined:JSON.stringify({...s,payload:undefined});const i=!o(e);return c.send(r,a,()=>add(e,s,
-n,i))}async function listPage(e){const t=await h(`/v1/jobs?${e}`,undefined,clock()+restartTime).catch(e=>{
-const t=e?.code==="invalid_parameter"&&/[:;] with /.test(e.message);throw t?needsNewerNodes("listJobs"):e});if(
-!t.missing?.length)return t;throw new TribeError(
-"listJobs would miss some jobs, because their partition does not answer",503,"no_quorum")}async function cancelFamily(e
-){let t;const n=()=>clock()>(t??=clock())+familyRepeatTime;const s=`/v1/jobs/${segment(e)}/cancel?children=true`;
-const r=await h(s,{},Infinity,{wait:familyCancelTime,isLasting:n}).catch(e=>{if(e?.status===404)return null;if(
-e?.status===409)return{};throw e});if(r&&r.cancelledChildren===undefined){throw needsNewerNodes(
-"cancelJob with children",". The job has ended, but its children were not cancelled")}return r!==null&&(
-r.state==="cancelled"||r.cancelledChildren>0)}async function hasEscapedExpiry(e){const t=await i(e,"");
-return t!==null&&!t.expired&&!(isDue(t)&&t.startBy)}async function notify(e,t){return(await i(e,"/notify",t)
-)?.state==="notified"}async function visitTagged({tag:t,queue:n},s,r){let a=false;for(let e="";e!=null;){
+n,i))}async function listPage(e){const t=await h(`/v1/jobs?${e}`,undefined,clock()+restartTime);if(!t.missing?.length
+)return t;throw new TribeError("listJobs would miss some jobs, because their partition does not answer",503,"no_quorum")
+}async function cancelFamily(e){let t;const n=()=>clock()>(t??=clock())+familyRepeatTime;const s=`/v1/jobs/${segment(e
+)}/cancel?children=true`;const r=await h(s,{},Infinity,{wait:familyCancelTime,isLasting:n}).catch(e=>{if(e?.status===404
+)return null;throw e});return r!==null&&(r.state==="cancelled"||r.cancelledChildren>0)}async function hasEscapedExpiry(e
+){const t=await i(e,"");return t!==null&&!t.expired&&!(isDue(t)&&t.startBy)}async function notify(e,t){return(await i(e,
+"/notify",t))?.state==="notified"}async function visitTagged({tag:t,queue:n},s,r){let a=false;for(let e="";e!=null;){
 const i=`tag=${segment(t)}${n?`&queue=${segment(n)}`:""}${e&&`&cursor=${segment(e)}`}`;const o=await h(
 `/v1/jobs?${i}${s}`,undefined,clock()+restartTime);await Promise.all(o.items.map(r));a||=o.missing?.length>0;e=o.next}
 if(a)throw new TribeError(`Some queues could not be searched for the tag '${t}'`,503,"no_quorum")}
@@ -414,11 +402,11 @@ trace:s===false?{}:traceHeader()});e.set("messaging.message.id",t.id);return t})
 ].map(prepare);const n=[];try{for(const s of splitIntoBatches(t)){const r=await addBatch(s);s.forEach(({index:e},t)=>{n[
 e]=r[t]})}}catch(e){if(e instanceof TribeError)e.ids=t.map(({index:e})=>n[e]?.id??null);throw e}return n},
 async schedule(e,t,n,s,r={}){const{queue:a,timeZone:i,misfire:o,...c}=r;const u={cron:t,timeZone:i,misfire:o,job:jobOf(n
-,s,c,l)};const{next:d}=await h(p(e,a),u,clock()+restartTime,{method:"PUT"}).catch(explainOlderNode);return f()?{
-get next(){throw notImitated("the ticks of a schedule")}}:{next:d}},unschedule:async(e,t={})=>await r(p(e,t.queue),
-undefined,{method:"DELETE"})!==null,async getJob(e,t={}){const n=Math.max(inMilliseconds(t.wait??0,"wait"),0);
-const s=e?await i(e,n?`?wait=${spanText(n)}`:"",undefined,n):null;return s&&{...s,payload:payloadOf(s)}},async*listJobs(
-e={}){if(typeof e!=="object"||!e||Object.keys(e).some(e=>!listFilters.includes(e))){throw optionError(
+,s,c,l)};const{next:d}=await h(p(e,a),u,clock()+restartTime,{method:"PUT"});return f()?{get next(){throw notImitated(
+"the ticks of a schedule")}}:{next:d}},unschedule:async(e,t={})=>await r(p(e,t.queue),undefined,{method:"DELETE"}
+)!==null,async getJob(e,t={}){const n=Math.max(inMilliseconds(t.wait??0,"wait"),0);const s=e?await i(e,
+n?`?wait=${spanText(n)}`:"",undefined,n):null;return s&&{...s,payload:payloadOf(s)}},async*listJobs(e={}){if(
+typeof e!=="object"||!e||Object.keys(e).some(e=>!listFilters.includes(e))){throw optionError(
 `listJobs takes an object with any of ${listFilters.join(", ")}`)}const t=Object.entries(e).filter(([,e])=>e!==undefined
 );const n=[...t,["with","lastError,payload,result"],["limit",listPageSize]].map(([e,t])=>`${e}=${segment(t)}`).join("&")
 const s=e.state?new Set:undefined;for(let e="";e!=null;){const{items:r,next:a}=await listPage(n+(e&&`&cursor=${segment(e
@@ -468,22 +456,17 @@ this.noteIdle=e});await within(this.runTime,e,()=>{this.enclosing=new Set(this.w
 const tryAttemptsDefault=3;const failureMark="$tribe.failure";const graceTime=2e4;const stopped=Symbol("stopped");
 const stepLabel=(e,t)=>`${e?"wait":"step"} '${t}'`;const resultOf=({result:e})=>e===undefined?undefined:decode(
 JSON.stringify(e));function deadlineOf(e){const t=e instanceof Date?+e:timeOf(e);if(!Number.isNaN(t))return{
-runAt:new Date(t).toISOString()};return{delay:spanText(Math.max(inMilliseconds(e,"until"),0))}}function missingUpgrade(e
-,t,{on:n,children:s}={}){const r=e?.code==="upgrade_pending";const a=(e,t)=>`${e} needs Tribe ${t} on all nodes`;if(
-awaitsFinish(e))return`step.spawn is refused (${e.message})`;if(t==="children"&&e?.status===422&&e.message.includes(
-"/expiresIn unknown member")){return`step.spawn with expiresIn needs Tribe ${finishedUpgrade}`}if(t==="children"&&(
-r||e?.code==="no_such_route"))return a("step.spawn","0.8.0");if(s&&(r||isUnknownMember(e,"children")))return a(
-"step.join","0.8.0");if(n&&(r||isUnknownMember(e,"on")))return a("step.waitForAny","0.5.0");return undefined}class Run{
-step={run:(t,n)=>this.begin(false,t,e=>this.runStep(t,e,n)),try:(t,n,s)=>this.begin(false,t,e=>this.tryStep(t,e,n,
-s?.attempts)),sleep:(t,n)=>this.begin(true,t,async e=>{await this.wait(t,e,n)}),waitFor:(t,n)=>this.begin(true,t,
-e=>this.waitFor(t,e,n)),waitForAny:(t,n,s)=>this.begin(true,t,e=>this.waitForAny(t,e,s,n)),spawn:(t,n)=>this.begin(false
-,t,e=>this.spawn(t,e,n)),join:(t,n)=>this.begin(true,t,e=>this.join(t,e,n))};settings;order=new StepOrder;end;stored;
-newCount=0;usedLabels=new Set;open=new Map;sources=new Map;maySaveFailures=true;hasLostTrack=false;wasSignalRead=false;
-stop;noteStall=()=>undefined;stalled=new Promise(e=>{this.noteStall=e});constructor(e){this.settings=e;
-this.end=new RunEnd(e)}get attempt(){return this.end.hasSaved?1:this.settings.attempt}async follow(e){const t=(async(
-)=>e())().catch(e=>{this.fail(e,true)});const n=await Promise.race([t,this.stalled]);while(this.open.size){
-const s=Promise.allSettled(this.open.keys());if(!await Promise.race([s,this.stalled.then(()=>within(graceTime,s,(
-)=>undefined))]))break}return this.stop??={word:"complete",result:n}}readSignal(){this.wasSignalRead=true;
+runAt:new Date(t).toISOString()};return{delay:spanText(Math.max(inMilliseconds(e,"until"),0))}}class Run{step={run:(t,n
+)=>this.begin(false,t,e=>this.runStep(t,e,n)),try:(t,n,s)=>this.begin(false,t,e=>this.tryStep(t,e,n,s?.attempts)),
+sleep:(t,n)=>this.begin(true,t,async e=>{await this.wait(t,e,n)}),waitFor:(t,n)=>this.begin(true,t,e=>this.waitFor(t,e,n
+)),waitForAny:(t,n,s)=>this.begin(true,t,e=>this.waitForAny(t,e,s,n)),spawn:(t,n)=>this.begin(false,t,e=>this.spawn(t,e,
+n)),join:(t,n)=>this.begin(true,t,e=>this.join(t,e,n))};settings;order=new StepOrder;end;stored;newCount=0;
+usedLabels=new Set;open=new Map;sources=new Map;maySaveFailures=true;hasLostTrack=false;wasSignalRead=false;stop;
+noteStall=()=>undefined;stalled=new Promise(e=>{this.noteStall=e});constructor(e){this.settings=e;this.end=new RunEnd(e)
+}get attempt(){return this.end.hasSaved?1:this.settings.attempt}async follow(e){const t=(async()=>e())().catch(e=>{
+this.fail(e,true)});const n=await Promise.race([t,this.stalled]);while(this.open.size){const s=Promise.allSettled(
+this.open.keys());if(!await Promise.race([s,this.stalled.then(()=>within(graceTime,s,()=>undefined))]))break}
+return this.stop??={word:"complete",result:n}}readSignal(){this.wasSignalRead=true;
 return this.settings.controller.signal}checkNotCutShort(){const{signal:e}=this.settings.controller;if(
 this.wasSignalRead&&e.aborted)throw e.reason}timeOut(e){const[t,...n]=this.end.workingLabels;if(t)this.sources.set(e,
 n.length?`${t} and ${n.length} more`:t);this.maySaveFailures=false;return this.fail(e)}describe(e){const t=describe(e);
@@ -532,17 +515,17 @@ e,t,n){const s=await this.wait(e,t,n,{children:true});if(s.state!=="notified")re
 const r=this.orDiscard(`The ${t} needs a valid Date or time span`,()=>deadlineOf(n));const a=await this.find(t);
 this.checkGoesOn();if(a&&a.state!=="waiting")return a;await this.settings.beforeWait();this.checkGoesOn();
 const i=await this.ask("wait",t,{name:e,...s,...r});if(i.state!=="waiting")return i;this.stop={word:"wait"};
-throw stopped}async find(e){if(!this.settings.token){const n="Upgrade all nodes; in a unit test, use drain.";this.fail(
-new TribeError(`This job came without a token, so it cannot save steps. ${n}`,0,"upgrade_pending"));throw stopped}
-this.stored??=this.ask("steps",e).then(({steps:e})=>new Map(e.map((e,t)=>[stepLabel(e.state!=="done",e.name),{...e,
-place:t}])));const t=await this.stored;if(t.has(e))return t.get(e);this.newCount++;if(t.size+this.newCount>stepsMax
-)this.discard(`The ${e} cannot be kept; a job has up to ${stepsMax} steps`);return undefined}async ask(t,n,s){const{
-id:e,token:r,lease:a,controller:i,insist:o,warn:c}=this.settings;const u=this.hasLostTrack?0:clock()+a;
-const d=e=>missingUpgrade(e,t,s)!==undefined;const l={isLasting:d,headers:t==="children"?traceHeader():{}};try{
-return await o(`/v1/jobs/${segment(e)}/${t}`,s&&{token:r,...s},u,l)}catch(e){if(d(e)){c(`${missingUpgrade(e,t,s
-)}; until then its job tries again each minute`);this.stop??={word:"release",report:{retryIn:"1m"}};throw stopped}const{
-status:f,code:h}=Object(e);if(s&&(h==="conflict"||[400,413,422].includes(f))){this.discard(`The ${n} cannot be kept`,{
-cause:e})}this.hasLostTrack=true;if(s)this.sources.set(e,n);this.fail(e);if([404,409].includes(f))i.abort(e);
+throw stopped}async find(e){if(!this.settings.token){
+const n="This job came without a token, so it cannot save steps. In a unit test, use drain.";this.fail(new TribeError(n,
+0,"no_lease"));throw stopped}this.stored??=this.ask("steps",e).then(({steps:e})=>new Map(e.map((e,t)=>[stepLabel(
+e.state!=="done",e.name),{...e,place:t}])));const t=await this.stored;if(t.has(e))return t.get(e);this.newCount++;if(
+t.size+this.newCount>stepsMax)this.discard(`The ${e} cannot be kept; a job has up to ${stepsMax} steps`);
+return undefined}async ask(e,t,n){const{id:s,token:r,lease:a,controller:i,insist:o,warn:c}=this.settings;
+const u=this.hasLostTrack?0:clock()+a;const d={headers:e==="children"?traceHeader():{}};try{return await o(
+`/v1/jobs/${segment(s)}/${e}`,n&&{token:r,...n},u,d)}catch(e){if(awaitsUpgrade(e)){c(`a step is refused (${describe(e
+).message}); its job tries again each minute`);this.stop??={word:"release",report:{retryIn:"1m"}};throw stopped}const{
+status:l,code:f}=Object(e);if(n&&(f==="conflict"||[400,413,422].includes(l))){this.discard(`The ${t} cannot be kept`,{
+cause:e})}this.hasLostTrack=true;if(n)this.sources.set(e,t);this.fail(e);if([404,409].includes(l))i.abort(e);
 throw stopped}}checkGoesOn(){const{signal:e}=this.settings.controller;if(e.aborted)this.fail(e.reason);if(this.stop
 )throw stopped}orDiscard(t,e){try{return e()}catch(e){return this.discard(t,{cause:e})}}discard(e,t){
 const n=new Discard(e,t);this.maySaveFailures=false;this.fail(n);throw n}}const progressInterval=1e3;
@@ -635,13 +618,13 @@ const channelBytesMax=128;function checkChannel(e){if(isJobName(e)&&utf8Of(e
 )}' cannot name a channel: a name has 1 to ${channelBytesMax} bytes, `+`has no * or control character, and is not '.' or '..'`
 )}function channelPath(e){checkChannel(e);return`/v1/channels/${segment(e)}`}const shuffled=e=>e.map(e=>({url:e,
 rank:Math.random()})).sort((e,t)=>e.rank-t.rank).map(({url:e})=>e);function channelsOver(e){const{warn:r,checkOptions:a,
-browserUrls:i}=e;const{askQueue:n}=jobRequestsOver(e);const o=(e,t={})=>n("channels",e,undefined,{...t,method:"POST",
-skipsOlderNodes:true});return{async publish(e,t,n={}){a("publish",n,"idempotencyKey");warnOfLosses(t,r);const{id:s
-}=await o(`${channelPath(e)}/events`,{body:plainJSON(t)??"null",headers:idempotencyHeader(n.idempotencyKey)});return{
-id:s}},async grant(e,t={}){a("grant",t,"ttl");if(!Array.isArray(e))throw optionError("grant takes a list of channels");
-e.forEach(checkChannel);const n=t.ttl===undefined?undefined:spanText(inMilliseconds(t.ttl,"ttl"));const{grant:s,
-expiresAt:r}=await o("/v1/grants",{body:JSON.stringify({channels:e,ttl:n})});return{grant:s,expiresAt:r,urls:shuffled(i(
-))}},async revokeGrants(e){const{id:t}=await o(`${channelPath(e)}/revoke`);return{id:t}}}}const verdictTime=5e3;
+browserUrls:i}=e;const{askQueue:n}=jobRequestsOver(e);const o=(e,t={})=>n("channels",e,undefined,{...t,method:"POST"});
+return{async publish(e,t,n={}){a("publish",n,"idempotencyKey");warnOfLosses(t,r);const{id:s}=await o(`${channelPath(e
+)}/events`,{body:plainJSON(t)??"null",headers:idempotencyHeader(n.idempotencyKey)});return{id:s}},async grant(e,t={}){a(
+"grant",t,"ttl");if(!Array.isArray(e))throw optionError("grant takes a list of channels");e.forEach(checkChannel);
+const n=t.ttl===undefined?undefined:spanText(inMilliseconds(t.ttl,"ttl"));const{grant:s,expiresAt:r}=await o(
+"/v1/grants",{body:JSON.stringify({channels:e,ttl:n})});return{grant:s,expiresAt:r,urls:shuffled(i())}},
+async revokeGrants(e){const{id:t}=await o(`${channelPath(e)}/revoke`);return{id:t}}}}const verdictTime=5e3;
 const doubtTime=200;const ownRule={calls:20,window:3e4,inARow:5,openFor:5e3};const refusalsInterval=1e3;
 function ownBreaker(r=clock){let a=[];let i={since:0,count:0};let o=0;return{acquire(){if(r()<o)return{allow:false};if(o
 )o=r()+ownRule.openFor;return{allow:true,isProbe:o>0}},note(e){const t=r();if(!e&&o){o=0;a=[]}i={

@@ -1364,8 +1364,6 @@ interface Question {
   wait?: number
   /** Ask failing nodes too, after the others. */
   insist?: boolean
-  /** Ask the next node if one does not have this route, as during an upgrade. */
-  skipsOlderNodes?: boolean
   signal?: AbortSignal | undefined
   /** Called for each request that met silence or a 5xx, and may take effect. `late`: its answer, if one still comes. */
   onGivenUp?: (late: Promise<Answer | undefined>) => void
@@ -1567,17 +1565,12 @@ function connect(settings: Settings) {
     }
     let reason = 'none did lately'
     let noQuorum: Answer | undefined
-    const unknownRoutes: Answer[] = []
     const now = clock()
     const answering = all.filter(node => !node.failingSince)
       .sort((a, b) => Number(a.doubtedUntil > now) - Number(b.doubtedUntil > now))
     for (const node of [...answering, ...question.insist ? failing : []]) {
       try {
         const answer = await askNode(node, method, path, question)
-        if (question.skipsOlderNodes && answer.status === 404 && problemOf(answer).code === 'no_such_route') {
-          unknownRoutes.push(answer)
-          continue
-        }
         if (answer.status !== 503 || problemOf(answer).code !== 'no_quorum') return answer
         noQuorum = answer
         node.doubtedUntil = clock() + cutOffTime
@@ -1588,8 +1581,6 @@ function connect(settings: Settings) {
       }
     }
     if (noQuorum) return noQuorum
-    // A node that did not answer may have the route, and may even have acted.
-    if (unknownRoutes.length === all.length) return unknownRoutes[0]!
     throw new TribeError(`No Tribe node answers (${reason})`)
   }
 
@@ -2756,28 +2747,9 @@ function stepResultOf(value: unknown, warn: (text: string) => void): unknown {
   return text === undefined ? undefined : JSON.parse(text)
 }
 
-/** How an older node refuses a member of a request that it does not know. */
-const isUnknownMember = (error: any, name: string): boolean =>
-  error?.status === 422 && error.message.includes(` /${name} unknown member`)
-
-const needsNewerNodes = (call: string, consequence = ''): TribeError =>
-  new TribeError(`${call} needs Tribe 0.9.0 on all nodes${consequence}`, 503, 'upgrade_pending')
-
-/** The request needs the operator's `tribe upgrade finish`, so another try soon is no use. */
-const awaitsFinish = (error: any): boolean =>
-  error?.code === 'upgrade_pending' && error.message.includes('tribe upgrade finish')
-
-/** What `replace` and `expiresIn` need. */
-const finishedUpgrade = '0.10.0 on all nodes, and then `tribe upgrade finish`'
-
-/** Says what is missing if an older node has refused an option of a job as unknown. */
-function explainOlderNode(error: any): never {
-  const unknownOption = /(?: (?:\/jobs\/\d+)?\/(debounce|replace)|\/(expiresIn)) unknown member/
-  const option = error?.status === 422 && unknownOption.exec(error.message)?.slice(1).join('')
-  if (!option) throw error
-  const needs = option === 'debounce' ? '0.8.0 on all nodes' : finishedUpgrade
-  throw new TribeError(`${option} needs Tribe ${needs}`, 503, 'upgrade_pending')
-}
+/** The request has to wait for an upgrade of the cluster, so another try soon is no use. */
+const awaitsUpgrade = (error: unknown): boolean =>
+  error instanceof TribeError && error.code === 'upgrade_pending'
 
 /** The option `unique` as a node takes it. Members that the client does not know are left for the node to refuse. */
 function uniqueOf(unique: NonNullable<EnqueueOptions['unique']>): object {
@@ -2858,7 +2830,7 @@ function jobRequestsOver({ ask, onReset }: Connection) {
         if (answer.status >= 300) throw problemOf(answer)
         return JSON.parse(answer.text || '{}')
       } catch (error) {
-        if (!isPassing(error) || awaitsFinish(error) || question.isLasting?.(error)) throw error
+        if (!isPassing(error) || awaitsUpgrade(error) || question.isLasting?.(error)) throw error
         if (clock() + pause > deadline || question.signal?.aborted) throw error
       }
       await sleep(pause * (0.5 + Math.random() / 2))
@@ -2878,8 +2850,7 @@ function jobRequestsOver({ ask, onReset }: Connection) {
       return answer
     } catch (error) {
       // A refused option says nothing about the queue's other requests.
-      const awaitsUpgrade = error instanceof TribeError && error.code === 'upgrade_pending'
-      if (isPassing(error) && !awaitsUpgrade) outages.add(queue)
+      if (isPassing(error) && !awaitsUpgrade(error)) outages.add(queue)
       throw error
     }
   }
@@ -2904,7 +2875,7 @@ function jobsOver({ warn, checkOptions, standIn }: Connection, { insist, askQueu
     const { idempotencyKey, trace } = given
     const path = `${route}${idempotencyKey ? '' : '?keyFor=10m'}`
     const headers = { ...idempotencyHeader(idempotencyKey), ...trace }
-    return askQueue(queue, path, content, { headers }, isEarly).catch(explainOlderNode)
+    return askQueue(queue, path, content, { headers }, isEarly)
   }
 
   async function add(queue: string, job: object, given: EnqueueHeaders, isEarly?: boolean): Promise<Enqueued> {
@@ -2938,10 +2909,7 @@ function jobsOver({ warn, checkOptions, standIn }: Connection, { insist, askQueu
   }
 
   async function listPage(query: string): Promise<JobPage> {
-    const page = await insist(`/v1/jobs?${query}`, undefined, clock() + restartTime).catch(error => {
-      const isOlder = error?.code === 'invalid_parameter' && /[:;] with /.test(error.message)
-      throw isOlder ? needsNewerNodes('listJobs') : error
-    })
+    const page = await insist(`/v1/jobs?${query}`, undefined, clock() + restartTime)
     if (!page.missing?.length) return page
     throw new TribeError('listJobs would miss some jobs, because their partition does not answer', 503, 'no_quorum')
   }
@@ -2952,14 +2920,8 @@ function jobsOver({ warn, checkOptions, standIn }: Connection, { insist, askQueu
     const path = `/v1/jobs/${segment(id)}/cancel?children=true`
     const job = await insist(path, {}, Infinity, { wait: familyCancelTime, isLasting }).catch(error => {
       if (error?.status === 404) return null
-      // Only an older node refuses a job that has ended.
-      if (error?.status === 409) return {}
       throw error
     })
-    // An older node ignores the parameter.
-    if (job && job.cancelledChildren === undefined) {
-      throw needsNewerNodes('cancelJob with children', '. The job has ended, but its children were not cancelled')
-    }
     return job !== null && (job.state === 'cancelled' || job.cancelledChildren > 0)
   }
 
@@ -3032,7 +2994,6 @@ function jobsOver({ warn, checkOptions, standIn }: Connection, { insist, askQueu
       const { queue, timeZone, misfire, ...rest } = options
       const content = { cron, timeZone, misfire, job: jobOf(type, payload, rest, warn) }
       const { next } = await insist(schedulePath(id, queue), content, clock() + restartTime, { method: 'PUT' })
-        .catch(explainOlderNode)
       return standIn() ? { get next(): string[] { throw notImitated('the ticks of a schedule') } } : { next }
     },
 
@@ -3115,7 +3076,7 @@ function jobsOver({ warn, checkOptions, standIn }: Connection, { insist, askQueu
       if (typeof job === 'string') return job !== '' && notify(job, content)
       if (!isJobName(job?.tag)) throw optionError("notifyJob needs a job's id, or { tag }")
       checkOptions('notifyJob', job, 'tag queue')
-      // An empty or null `queue` means all queues, which programs for 0.9.0 may rely on.
+      // Unlike in `cancelJobs`, an empty or null `queue` means all queues.
       return notifyTagged(job, content)
     },
   }
@@ -3386,20 +3347,6 @@ function deadlineOf(until: Deadline): object {
   const time = until instanceof Date ? +until : timeOf(until)
   if (!Number.isNaN(time)) return { runAt: new Date(time).toISOString() }
   return { delay: spanText(Math.max(inMilliseconds(until as TimeSpan, 'until'), 0)) }
-}
-
-/** Names the upgrade that a request waits for, if an older node or a cluster with such nodes has refused it. */
-function missingUpgrade(error: any, route: StepRoute, { on, children }: WaitCause = {}): string | undefined {
-  const isPending = error?.code === 'upgrade_pending'
-  const needs = (call: string, version: string): string => `${call} needs Tribe ${version} on all nodes`
-  if (awaitsFinish(error)) return `step.spawn is refused (${error.message})`
-  if (route === 'children' && error?.status === 422 && error.message.includes('/expiresIn unknown member')) {
-    return `step.spawn with expiresIn needs Tribe ${finishedUpgrade}`
-  }
-  if (route === 'children' && (isPending || error?.code === 'no_such_route')) return needs('step.spawn', '0.8.0')
-  if (children && (isPending || isUnknownMember(error, 'children'))) return needs('step.join', '0.8.0')
-  if (on && (isPending || isUnknownMember(error, 'on'))) return needs('step.waitForAny', '0.5.0')
-  return undefined
 }
 
 class Run {
@@ -3688,8 +3635,8 @@ class Run {
   /** Returns a stored step, or reserves room for a new one. */
   private async find(label: string): Promise<ListedStep | undefined> {
     if (!this.settings.token) {
-      const advice = 'Upgrade all nodes; in a unit test, use drain.'
-      this.fail(new TribeError(`This job came without a token, so it cannot save steps. ${advice}`, 0, 'upgrade_pending'))
+      const message = 'This job came without a token, so it cannot save steps. In a unit test, use drain.'
+      this.fail(new TribeError(message, 0, 'no_lease'))
       throw stopped
     }
     this.stored ??= this.ask('steps', label).then(({ steps }: { steps: StoredStep[] }) =>
@@ -3706,13 +3653,12 @@ class Run {
   private async ask(route: StepRoute, label: string, content?: object): Promise<any> {
     const { id, token, lease, controller, insist, warn } = this.settings
     const deadline = this.hasLostTrack ? 0 : clock() + lease
-    const isLasting = (error: unknown): boolean => missingUpgrade(error, route, content) !== undefined
-    const question = { isLasting, headers: route === 'children' ? traceHeader() : {} }
+    const question = { headers: route === 'children' ? traceHeader() : {} }
     try {
       return await insist(`/v1/jobs/${segment(id)}/${route}`, content && { token, ...content }, deadline, question)
     } catch (error) {
-      if (isLasting(error)) {
-        warn(`${missingUpgrade(error, route, content)}; until then its job tries again each minute`)
+      if (awaitsUpgrade(error)) {
+        warn(`a step is refused (${describe(error).message}); its job tries again each minute`)
         this.stop ??= { word: 'release', report: { retryIn: '1m' } }
         throw stopped
       }
@@ -4223,7 +4169,7 @@ function channelsOver(connection: Connection): Pick<Tribe, 'publish' | 'grant' |
   // All channels share one log, so they share their outages as the jobs of one queue do.
   const { askQueue } = jobRequestsOver(connection)
   const post = (path: string, question: Question = {}) =>
-    askQueue('channels', path, undefined, { ...question, method: 'POST', skipsOlderNodes: true })
+    askQueue('channels', path, undefined, { ...question, method: 'POST' })
 
   return {
     async publish(channel, data, options = {}) {
@@ -4335,7 +4281,6 @@ function refusalCounter(path: string, { tryToAsk, batched, onReset }: Connection
 
   const queueReport = batched(refusalsInterval, async () => {
     if (!count) return
-    // Nodes of 0.5.0 ignore the header, but would refuse a new member of the body.
     const headers = { 'X-Tribe-Refused': `${count}` }
     count = 0
     // The answer is discarded. As a verdict it would change when this process next asks for permission.

@@ -206,7 +206,7 @@ class Listener<Data> {
 
   private hear(event: MessageEvent<string>): void {
     const body = JSON.parse(event.data)
-    // Only a stream's first event names the channels, and nodes of 0.5.0 never do.
+    // Only a stream's first event names the channels.
     const channels = body.channels ? JSON.stringify(body.channels) : this.channels
     const isReset = event.type === 'gap' || this.position === undefined || channels !== this.channels
 

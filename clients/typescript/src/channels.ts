@@ -29,7 +29,7 @@ export function channelsOver(connection: Connection): Pick<Tribe, 'publish' | 'g
   // All channels share one log, so they share their outages as the jobs of one queue do.
   const { askQueue } = jobRequestsOver(connection)
   const post = (path: string, question: Question = {}) =>
-    askQueue('channels', path, undefined, { ...question, method: 'POST', skipsOlderNodes: true })
+    askQueue('channels', path, undefined, { ...question, method: 'POST' })
 
   return {
     async publish(channel, data, options = {}) {

@@ -68,28 +68,9 @@ export function stepResultOf(value: unknown, warn: (text: string) => void): unkn
   return text === undefined ? undefined : JSON.parse(text)
 }
 
-/** How an older node refuses a member of a request that it does not know. */
-export const isUnknownMember = (error: any, name: string): boolean =>
-  error?.status === 422 && error.message.includes(` /${name} unknown member`)
-
-const needsNewerNodes = (call: string, consequence = ''): TribeError =>
-  new TribeError(`${call} needs Tribe 0.9.0 on all nodes${consequence}`, 503, 'upgrade_pending')
-
-/** The request needs the operator's `tribe upgrade finish`, so another try soon is no use. */
-export const awaitsFinish = (error: any): boolean =>
-  error?.code === 'upgrade_pending' && error.message.includes('tribe upgrade finish')
-
-/** What `replace` and `expiresIn` need. */
-export const finishedUpgrade = '0.10.0 on all nodes, and then `tribe upgrade finish`'
-
-/** Says what is missing if an older node has refused an option of a job as unknown. */
-function explainOlderNode(error: any): never {
-  const unknownOption = /(?: (?:\/jobs\/\d+)?\/(debounce|replace)|\/(expiresIn)) unknown member/
-  const option = error?.status === 422 && unknownOption.exec(error.message)?.slice(1).join('')
-  if (!option) throw error
-  const needs = option === 'debounce' ? '0.8.0 on all nodes' : finishedUpgrade
-  throw new TribeError(`${option} needs Tribe ${needs}`, 503, 'upgrade_pending')
-}
+/** The request has to wait for an upgrade of the cluster, so another try soon is no use. */
+export const awaitsUpgrade = (error: unknown): boolean =>
+  error instanceof TribeError && error.code === 'upgrade_pending'
 
 /** The option `unique` as a node takes it. Members that the client does not know are left for the node to refuse. */
 function uniqueOf(unique: NonNullable<EnqueueOptions['unique']>): object {
@@ -170,7 +151,7 @@ export function jobRequestsOver({ ask, onReset }: Connection) {
         if (answer.status >= 300) throw problemOf(answer)
         return JSON.parse(answer.text || '{}')
       } catch (error) {
-        if (!isPassing(error) || awaitsFinish(error) || question.isLasting?.(error)) throw error
+        if (!isPassing(error) || awaitsUpgrade(error) || question.isLasting?.(error)) throw error
         if (clock() + pause > deadline || question.signal?.aborted) throw error
       }
       await sleep(pause * (0.5 + Math.random() / 2))
@@ -190,8 +171,7 @@ export function jobRequestsOver({ ask, onReset }: Connection) {
       return answer
     } catch (error) {
       // A refused option says nothing about the queue's other requests.
-      const awaitsUpgrade = error instanceof TribeError && error.code === 'upgrade_pending'
-      if (isPassing(error) && !awaitsUpgrade) outages.add(queue)
+      if (isPassing(error) && !awaitsUpgrade(error)) outages.add(queue)
       throw error
     }
   }
@@ -216,7 +196,7 @@ export function jobsOver({ warn, checkOptions, standIn }: Connection, { insist, 
     const { idempotencyKey, trace } = given
     const path = `${route}${idempotencyKey ? '' : '?keyFor=10m'}`
     const headers = { ...idempotencyHeader(idempotencyKey), ...trace }
-    return askQueue(queue, path, content, { headers }, isEarly).catch(explainOlderNode)
+    return askQueue(queue, path, content, { headers }, isEarly)
   }
 
   async function add(queue: string, job: object, given: EnqueueHeaders, isEarly?: boolean): Promise<Enqueued> {
@@ -250,10 +230,7 @@ export function jobsOver({ warn, checkOptions, standIn }: Connection, { insist, 
   }
 
   async function listPage(query: string): Promise<JobPage> {
-    const page = await insist(`/v1/jobs?${query}`, undefined, clock() + restartTime).catch(error => {
-      const isOlder = error?.code === 'invalid_parameter' && /[:;] with /.test(error.message)
-      throw isOlder ? needsNewerNodes('listJobs') : error
-    })
+    const page = await insist(`/v1/jobs?${query}`, undefined, clock() + restartTime)
     if (!page.missing?.length) return page
     throw new TribeError('listJobs would miss some jobs, because their partition does not answer', 503, 'no_quorum')
   }
@@ -264,14 +241,8 @@ export function jobsOver({ warn, checkOptions, standIn }: Connection, { insist, 
     const path = `/v1/jobs/${segment(id)}/cancel?children=true`
     const job = await insist(path, {}, Infinity, { wait: familyCancelTime, isLasting }).catch(error => {
       if (error?.status === 404) return null
-      // Only an older node refuses a job that has ended.
-      if (error?.status === 409) return {}
       throw error
     })
-    // An older node ignores the parameter.
-    if (job && job.cancelledChildren === undefined) {
-      throw needsNewerNodes('cancelJob with children', '. The job has ended, but its children were not cancelled')
-    }
     return job !== null && (job.state === 'cancelled' || job.cancelledChildren > 0)
   }
 
@@ -344,7 +315,6 @@ export function jobsOver({ warn, checkOptions, standIn }: Connection, { insist, 
       const { queue, timeZone, misfire, ...rest } = options
       const content = { cron, timeZone, misfire, job: jobOf(type, payload, rest, warn) }
       const { next } = await insist(schedulePath(id, queue), content, clock() + restartTime, { method: 'PUT' })
-        .catch(explainOlderNode)
       return standIn() ? { get next(): string[] { throw notImitated('the ticks of a schedule') } } : { next }
     },
 
@@ -427,7 +397,7 @@ export function jobsOver({ warn, checkOptions, standIn }: Connection, { insist, 
       if (typeof job === 'string') return job !== '' && notify(job, content)
       if (!isJobName(job?.tag)) throw optionError("notifyJob needs a job's id, or { tag }")
       checkOptions('notifyJob', job, 'tag queue')
-      // An empty or null `queue` means all queues, which programs for 0.9.0 may rely on.
+      // Unlike in `cancelJobs`, an empty or null `queue` means all queues.
       return notifyTagged(job, content)
     },
   }

@@ -4,25 +4,16 @@ import { createTribe, grant, publish, revokeGrants, useTestTribe } from '../dist
 import { connect, stubNode } from './scripted-node.js'
 
 const done = { body: { id: '5-0', grant: 'signed', expiresAt: '2031-01-01T00:00:00.000Z' } }
-const olderNode = () => stubNode(() => ({ status: 404, body: { code: 'no_such_route' } }))
 
 test('an event is plain JSON, and keeps its key when it is tried again', async () => {
   const answers = [{ status: 503, body: { code: 'no_quorum' } }]
   const node = stubNode(() => answers.shift() ?? done)
-  const older = olderNode()
-  assert.deepEqual(await connect(node, older).publish('a/b', { count: 5n, at: new Date(0) }), { id: '5-0' })
+  assert.deepEqual(await connect(node).publish('a/b', { count: 5n, at: new Date(0) }), { id: '5-0' })
   const [first, second] = node.requests
   assert.equal(second.path, '/v1/channels/a%2Fb/events')
   assert.deepEqual(second.body, { count: '5', at: '1970-01-01T00:00:00.000Z' })
   assert.ok(first.headers['idempotency-key'])
   assert.equal(first.headers['idempotency-key'], second.headers['idempotency-key'])
-})
-
-test('all three calls pass over older nodes, and say so if there is no other', async () => {
-  for (const call of [tribe => tribe.publish('a', 1), tribe => tribe.grant(['a']), tribe => tribe.revokeGrants('a')]) {
-    await call(connect(olderNode(), stubNode(() => done)))
-    await assert.rejects(call(connect(olderNode(), olderNode())), { status: 404, code: 'no_such_route' })
-  }
 })
 
 test('a bad name reaches no node', async () => {

@@ -1,4 +1,4 @@
-// Lists, cancellations and the order of debounced calls, against nodes that are slow, partial or old.
+// Lists, cancellations and the order of debounced calls, against nodes that are slow or partial.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { setImmediate as settled } from 'node:timers/promises'
@@ -24,20 +24,6 @@ test('listJobs goes on after an empty page, and throws at a missing partition', 
   await assert.rejects(collect(connect(node).listJobs({ tag: 'a&b', type: undefined }), ids), { code: 'no_quorum' })
   assert.deepEqual(ids, ['a', 'b'])
   assert.deepEqual(node.requests[1].query, { tag: 'a&b', with: 'lastError,payload,result', limit: '200', cursor: '1' })
-})
-
-test('a node of 0.8.0 does not pass for one that lists or cancels children', async () => {
-  const errors = [{ parameter: 'with', detail: 'One of lastError, preview.' }]
-  const answers = {
-    '/v1/jobs': { status: 422, body: { code: 'invalid_parameter', errors } },
-    '/v1/jobs/waiting/cancel': { body: { state: 'cancelled' } },
-    '/v1/jobs/completed/cancel': { status: 409, body: { code: 'conflict' } },
-  }
-  const { listJobs, cancelJob } = connect(stubNode(({ path }) => answers[path]))
-  await assert.rejects(collect(listJobs()), { code: 'upgrade_pending', message: /listJobs needs Tribe 0.9.0/ })
-  for (const id of ['waiting', 'completed']) {
-    await assert.rejects(cancelJob(id, { children: true }), { code: 'upgrade_pending', message: /were not cancelled/ })
-  }
 })
 
 test('the cancellation of a family may take minutes, and is repeated for a limited time', async ({ mock }) => {

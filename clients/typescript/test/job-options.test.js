@@ -3,42 +3,32 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { connect, gate, stubNode, warnings } from './scripted-node.js'
 
-const pending = { status: 503, body: { code: 'upgrade_pending', detail: 'Run `tribe upgrade finish` first.' } }
-const unknownMember = pointer => ({ status: 422, body: { errors: [{ pointer, detail: 'unknown member' }] } })
+const pending = { status: 503, body: { code: 'upgrade_pending', detail: 'Any words.' } }
 const jobsOf = (count, options) => Array.from({ length: count }, (_, payload) => ({ type: 'a', payload, ...options }))
 const accept = ({ body }) => ({ body: body.jobs ? { results: body.jobs.map(idOf) } : idOf(body) })
 const idOf = ({ queue = 'default', payload }) => ({ id: `${queue} ${String(payload).slice(0, 4)}` })
 
-const callsWithNewOptions = [
-  ['/replace', tribe => tribe.enqueue('a', 1, { replace: 'key' })],
-  ['/onDead/expiresIn', tribe => tribe.enqueue('a', 1, { onDead: { type: 'b', expiresIn: '1m' } })],
-  ['/jobs/0/expiresIn', tribe => tribe.enqueueMany(jobsOf(2, { expiresIn: 60 }))],
-  ['/job/expiresIn', tribe => tribe.schedule('id', '* * * * *', 'a', 1, { expiresIn: 60 })],
-]
-
-test('until an upgrade is finished, the new options fail at once and name the command', async () => {
-  for (const [pointer, call] of callsWithNewOptions) {
-    for (const answer of [pending, unknownMember(pointer)]) {
-      const node = stubNode(() => answer)
-      await assert.rejects(call(connect(node)), { code: 'upgrade_pending', message: /tribe upgrade finish/ })
-      assert.equal(node.requests.length, 1)
-    }
+test("a call that needs an upgrade fails at once, with the node's message", async () => {
+  for (const call of [
+    tribe => tribe.enqueue('a', 1, { replace: 'key' }),
+    tribe => tribe.enqueueMany(jobsOf(2, { expiresIn: 60 })),
+    tribe => tribe.schedule('id', '* * * * *', 'a', 1, { expiresIn: 60 }),
+    tribe => tribe.cancelJob('1', { children: true }),
+  ]) {
+    const node = stubNode(() => pending)
+    await assert.rejects(call(connect(node)), { code: 'upgrade_pending', message: /Any words/ })
+    assert.equal(node.requests.length, 1)
   }
 })
 
-for (const [where, refusal] of [
-  ['an unfinished upgrade', pending], ['an older node', unknownMember('/jobs/0/expiresIn')],
-  ['an older node, for a follow-up', unknownMember('/jobs/0/onDead/expiresIn')],
-]) {
-  test(`a job whose children need that command waits, and the log names it: ${where}`, async test => {
-    const said = warnings(test)
-    const bodies = { lease: { jobs: [{ id: '1', type: 'a', token: 't', attempt: 1 }] }, steps: { steps: [] } }
-    const node = stubNode(({ path }) => path.endsWith('/children') ? refusal : { body: bodies[path.split('/').at(-1)] })
-    await connect(node).processQueue('a', (_, { step }) => step.spawn('all', [{ type: 'b', expiresIn: 60 }]), { max: 1 })
-    assert.deepEqual(node.requests.slice(2).map(({ path }) => path), ['/v1/jobs/1/children', '/v1/jobs/1/release'])
-    assert.match(said(), /tribe upgrade finish/)
-  })
-}
+test("a worker gives back a job whose step needs an upgrade, and logs the node's message", async test => {
+  const said = warnings(test)
+  const bodies = { lease: { jobs: [{ id: '1', type: 'a', token: 't', attempt: 1 }] }, steps: { steps: [] } }
+  const node = stubNode(({ path }) => path.endsWith('/children') ? pending : { body: bodies[path.split('/').at(-1)] })
+  await connect(node).processQueue('a', (_, { step }) => step.spawn('all', [{ type: 'b', expiresIn: 60 }]), { max: 1 })
+  assert.deepEqual(node.requests.slice(2).map(({ path }) => path), ['/v1/jobs/1/children', '/v1/jobs/1/release'])
+  assert.match(said(), /Any words/)
+})
 
 test('cancelJobs refuses a queue that is no name, while notifyJob takes an empty one for all queues', async () => {
   const node = stubNode(() => ({ body: { items: [], next: null } }))

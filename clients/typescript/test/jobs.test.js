@@ -207,13 +207,6 @@ for (const [rules, state, done] of [
   })
 }
 
-test('debounce is not dropped for an older node', async () => {
-  const errors = [{ pointer: '/debounce', detail: 'unknown member "debounce"' }]
-  const node = stubNode(() => ({ status: 422, body: { code: 'invalid_body', errors } }))
-  await assert.rejects(connect(node).enqueue('a', 1, { debounce: { key: 'k', for: 30 } }), { code: 'upgrade_pending' })
-  assert.deepEqual(node.requests.map(({ body }) => body.debounce), [{ key: 'k', for: '30000ms' }])
-})
-
 test('a debounce that waits for an upgrade is no outage of its queue', async () => {
   const codes = ['no_quorum', 'no_quorum']
   const node = stubNode(({ body }) => {

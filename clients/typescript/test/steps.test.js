@@ -6,10 +6,6 @@ import { connect, gate, passTime, stubNode, warnings } from './scripted-node.js'
 
 const secret = Buffer.alloc(32, 7)
 const refusal = (status, code) => ({ status, body: { code } })
-const unknownMember = (name, place = '') => ({
-  status: 422,
-  body: { code: 'invalid_body', errors: [{ pointer: `${place}/${name}`, detail: `unknown member "${name}"` }] },
-})
 const usualAnswers = {
   steps: () => ({ body: { steps: [] } }),
   step: ({ body }) => ({ body: { ...body, state: 'done' } }),
@@ -100,7 +96,7 @@ test('no step starts that could not be saved', async test => {
   const called = test.mock.fn()
   const handler = step => step.run('a', called).finally(called)
   assert.equal(await push(handler, { job: { token: undefined } }), '500')
-  assert.equal(await push(handler, { answers: { steps: lasting(test, refusal(503, 'upgrade_pending')) } }), '500 steps')
+  assert.equal(await push(handler, { answers: { steps: lasting(test, refusal(503, 'no_quorum')) } }), '500 steps')
   assert.equal(called.mock.callCount(), 0)
 })
 
@@ -177,18 +173,15 @@ test('a result that JSON leaves empty gets a warning', async test => {
 const spawn = step => step.spawn('a', [{ type: 'b' }])
 const join = step => step.join('a', '1h')
 
-test('a job is put off until all nodes know its kind of step', async test => {
+test('any step that needs an upgrade gives its job back for a minute', async test => {
   warnings(test)
-  for (const [handler, route, olderAnswer] of [
-    [step => step.waitForAny('a', ['b'], '1h'), 'wait', unknownMember('on')],
-    [spawn, 'children', refusal(404, 'no_such_route')],
-    [join, 'wait', unknownMember('children')],
+  const run = step => step.run('a', () => 1)
+  for (const [handler, routes] of [
+    [run, ['steps']], [run, ['steps', 'step']], [spawn, ['steps', 'children']], [join, ['steps', 'wait']],
   ]) {
-    for (const answer of [refusal(503, 'upgrade_pending'), olderAnswer]) {
-      const answers = { [route]: () => answer, release: test.mock.fn(() => ({})) }
-      assert.equal(await push(handler, { answers }), `202 steps ${route} release`)
-      assert.equal(answers.release.mock.calls[0].arguments[0].body.retryIn, '1m')
-    }
+    const answers = { [routes.at(-1)]: () => refusal(503, 'upgrade_pending'), release: test.mock.fn(() => ({})) }
+    assert.equal(await push(handler, { answers }), `202 ${routes.join(' ')} release`)
+    assert.equal(answers.release.mock.calls[0].arguments[0].body.retryIn, '1m')
   }
 })
 
@@ -196,8 +189,8 @@ test('a pushed job spawns children and waits for them', async () => {
   assert.equal(await push(step => spawn(step).then(() => join(step))), '202 steps children wait')
 })
 
-test('other refusals of children are not taken for those of an older node', async () => {
-  for (const answer of [refusal(409, 'conflict'), refusal(413, 'too_large'), unknownMember('children', '/jobs/0')]) {
+test('other refusals of children end the attempt', async () => {
+  for (const answer of [refusal(409, 'conflict'), refusal(413, 'too_large'), refusal(422, 'invalid_body')]) {
     assert.equal(await push(spawn, { answers: { children: () => answer } }), '410 steps children')
   }
   assert.equal(await push(join, { answers: { wait: () => refusal(409, 'conflict') } }), '410 steps wait')

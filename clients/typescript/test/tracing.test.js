@@ -79,7 +79,7 @@ test('at a time-out, the span of a hanging step fails and ends before that of it
 test('the span of a step ends when a nested step stays pending', async context => {
   const { tracer } = useTracer(context)
   const job = { id: '1', queue: 'default', type: 'order', token: 't', attempt: 1, maxAttempts: 3 }
-  const node = stubNode(({ path }) => path.endsWith('/children') ? { status: 404, body: { code: 'no_such_route' } }
+  const node = stubNode(({ path }) => path.endsWith('/children') ? { status: 503, body: { code: 'upgrade_pending' } }
     : { body: { jobs: [job], steps: [] } })
   context.mock.method(console, 'warn', () => {})
   // The run gives the outer step 20 seconds to finish.

@@ -12,7 +12,7 @@ from .._connection import insist
 from .._errors import TribeError, Unavailable
 from .._io import ASYNC
 from .._job_requests import Pages, schedule_content, schedule_path
-from .._jobs import SCHEDULE_PREFIX, explain_older_node, registry
+from .._jobs import SCHEDULE_PREFIX, registry
 from .._log import log
 
 REPEAT_PAUSE = 1
@@ -67,8 +67,7 @@ class ScheduleKeeper:
         """Returns False after a failure that another try may mend."""
         id = schedule["id"]
         try:
-            with explain_older_node():
-                answer = await insist(ASYNC, "PUT", schedule_path(id, schedule["queue"]), schedule["content"])
+            answer = await insist(ASYNC, "PUT", schedule_path(id, schedule["queue"]), schedule["content"])
         except TribeError as error:
             # One wrong expression is no reason to stop all other jobs.
             if error.status in (400, 413, 422):
