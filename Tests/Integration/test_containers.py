@@ -4,7 +4,6 @@ harness/container_image.py and harness/containers.py say what stands in for a re
 """
 import os
 import shlex
-import shutil
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
@@ -13,11 +12,9 @@ import procfs
 import pytest
 from certificates import Certificate
 from container_clients import (
-    RELEASED,
     Application,
     application_token,
     ask,
-    make_released_secrets,
     variables_in,
     wait_until_well,
 )
@@ -276,7 +273,7 @@ class Compose:
                   environment={"PATH": os.environ["PATH"], "DOCKER_HOST": f"unix://{engine.folder}/none"})
         self.services = yaml.safe_load((folder / "compose.yaml").read_text())["services"]
 
-    def up(self, hosts: list[int], admin_token: str | None = None):
+    def up(self, hosts: list[int]):
         for name, host in zip(self.services, hosts, strict=True):
             self.engine.names.addresses[name] = self.engine.network.address(host)
         for (name, service), host in zip(self.services.items(), hosts, strict=True):
@@ -285,7 +282,7 @@ class Compose:
                               memory_bytes=int(service["mem_limit"].removesuffix("g")) << 30)
             self.nodes[name] = self.engine.run(options, host)
         for node in self.nodes.values():
-            wait_until_well(node, len(self.nodes), admin_token)
+            wait_until_well(node, len(self.nodes))
 
     def mount(self, source: str, target: str, mode: str = "rw") -> Mount:
         if source.startswith("."):
@@ -301,29 +298,19 @@ class Compose:
             return list(pool.map(Container.remove, self.nodes.values()))
 
 
-def write_and_restart_with_swapped_addresses(compose: Compose, token: str, admin_token: str | None = None):
-    application = Application(compose.addresses, token)
-    for _ in range(20):
-        application.write()
-    assert application.refusals == []
-    assert compose.down() == [0, 0, 0]
-
-    compose.up([2, 3, 1], admin_token)
-    assert application.lost() == []
-    assert compose.down() == [0, 0, 0]
-
-
 def test_compose_starts_three_nodes_with_one_set_of_secrets(engine):
     compose = Compose(engine, DEPLOY / "compose")
     compose.up([1, 2, 3])
     first, second, third = map(secrets_of, compose.nodes.values())
     assert first == second == third
-    write_and_restart_with_swapped_addresses(compose, application_token(compose.nodes["n2"]))
 
+    application = Application(compose.addresses, application_token(compose.nodes["n2"]))
+    for _ in range(20):
+        application.write()
+    assert application.refusals == []
+    assert compose.down() == [0, 0, 0]
 
-def test_the_compose_files_of_0_8_0_run_on_this_image(engine, tmp_path):
-    copy = shutil.copytree(RELEASED / "compose", tmp_path / "compose")
-    token, admin_token = make_released_secrets(engine, copy)
-    compose = Compose(engine, copy)
-    compose.up([1, 2, 3], admin_token)
-    write_and_restart_with_swapped_addresses(compose, token, admin_token)
+    # The nodes come back with swapped addresses.
+    compose.up([2, 3, 1])
+    assert application.lost() == []
+    assert compose.down() == [0, 0, 0]

@@ -4,16 +4,11 @@ import random
 import threading
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
-from pathlib import Path
 
-from container_image import output_of
-from containers import DATA, Container, Engine, Options
+from containers import Container
 from http_client import BrokenAnswer, Connection, Response
-from servers import REPOSITORY
 from waiting import wait_until
 
-# The files for Compose and Kubernetes that users have copied from 0.8.0.
-RELEASED = REPOSITORY / "Tests/Releases/0.8.0/containers"
 HTTP_PORT = 8080
 NO_ANSWER = 0
 # Enough to reach every job partition.
@@ -44,35 +39,19 @@ def application_token(node: Container) -> str:
     return variables_in(node.execute("cat", "/etc/tribe/app.env").stdout)["TRIBE_TOKEN"]
 
 
-def wait_until_well(node: Container, count: int, token: str | None = None) -> None:
+def wait_until_well(node: Container, count: int) -> None:
     """Until `tribe status` in the container finds `count` nodes, and all their copies."""
     def is_well() -> bool:
         if node.process.poll() is not None:
             raise RuntimeError(f"the container ended with {node.process.returncode}:\n{node.log}")
-        status = node.execute("env", f"TRIBE_TOKEN={token or ''}", "tribe", "status", "--json", "--wait", "all",
-                              "--timeout", "5s")
+        status = node.execute("tribe", "status", "--json", "--wait", "all", "--timeout", "5s")
         return status.returncode == 0 and len(json.loads(status.stdout)["nodes"]) == count
 
     try:
         wait_until(is_well, f"{count} nodes are well", 90, 0.1)
     except TimeoutError as error:
-        status = node.execute("env", f"TRIBE_TOKEN={token or ''}", "tribe", "status")
+        status = node.execute("tribe", "status")
         raise TimeoutError(f"{error}\n{status.stdout}{status.stderr}") from None
-
-
-def make_released_secrets(engine: Engine, copy: Path) -> tuple[str, str]:
-    """Fills `secrets` in a copy of RELEASED's files, as the manual of 0.8.0 says. The application's and admin token."""
-    # That manual's container has a writable root. Here, a disk at the image's TMPDIR stands in for it.
-    temporary = engine.disk("init", DATA)
-    code, output = engine.run_to_end(
-        Options(["init", "shop", "localhost", "--dir", f"{DATA}/made"], mounts=[temporary], user="0:0"))
-    if code != 0:
-        raise RuntimeError(output)
-    made = temporary.source / "made"
-    output_of("install", "-D", "-m", "440", "-g", "10001", "-t", copy / "secrets",
-              *(made / name for name in ("secret", "tokens.json", "push.keys")))
-    application, admin = (variables_in((made / name).read_text())["TRIBE_TOKEN"] for name in ("app.env", "admin.env"))
-    return application, admin
 
 
 class Application:

@@ -131,14 +131,12 @@ class Pod:
 
     def options(self) -> Options:
         environment = self.environment()
-        security = self.spec["securityContext"]
         memory = self.container_spec["resources"].get("limits", {}).get("memory", "1Gi")
         return Options(
             arguments=[expanded(word, environment) for word in self.container_spec.get("args", [])],
             entry_point=self.container_spec.get("command", []),
             environment=environment,
             mounts=[self.mount(each) for each in self.container_spec["volumeMounts"]],
-            user=f"{security['runAsUser']}:{security['runAsGroup']}" if "runAsUser" in security else None,
             group=self.group,
             memory_bytes=int(memory.removesuffix("Gi")) << 30,
             search_domains=[self.kubelet.domain, "svc.cluster.local"])
@@ -170,19 +168,13 @@ class Pod:
     def write_settings(self) -> None:
         """As a kubelet does it: no file changes, but a link is swapped to a new folder. Nodes must notice that."""
         assert self.settings_volume is not None
-        volume = self.settings_volume.get("projected") or self.settings_volume["configMap"]
-        files: dict[str, str] = {}
-        for source in volume.get("sources", [self.settings_volume]):
-            if "configMap" in source:
-                files |= self.config_maps[source["configMap"]["name"]]
-            else:
-                secret = self.kubelet.secret(source["secret"]["name"])
-                files |= {item["path"]: secret[item["key"]] for item in source["secret"]["items"]}
+        volume = self.settings_volume["configMap"]
+        files = self.config_maps[volume["name"]]
 
         folder = self.settings_folder
         fresh = folder / f"..{time.time_ns()}"
+        fresh.mkdir(parents=True)
         for name, text in files.items():
-            (fresh / name).parent.mkdir(parents=True, exist_ok=True)
             (fresh / name).write_text(text)
             (fresh / name).chmod(volume["defaultMode"])
             chown(fresh / name, group=self.group)

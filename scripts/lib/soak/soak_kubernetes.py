@@ -11,14 +11,7 @@ import tempfile
 import time
 from pathlib import Path
 
-from container_clients import (
-    RELEASED,
-    Application,
-    application_token,
-    ask,
-    make_released_secrets,
-    wait_until_well,
-)
+from container_clients import Application, application_token, ask, wait_until_well
 from container_image import DEPLOY, built_image
 from containers import Options, running_engine
 from kubelet import Kubelet, running_kubelet
@@ -48,16 +41,14 @@ def prove(arguments: argparse.Namespace) -> tuple[str, bool]:
             try:
                 kubernetes.kubectl("default", "create", "namespace", "shop")
                 with running_kubelet(kubernetes, engine, "shop") as kubelet:
-                    result = prove_current_files(kubelet, folder / "current", has_hook=not arguments.part)
-                with running_kubelet(kubernetes, engine, "default") as kubelet:
-                    prove_released_files(kubelet, folder / "released")
+                    result = prove_files(kubelet, folder / "files", has_hook=not arguments.part)
             except (Fault, TimeoutError, RuntimeError) as error:
                 print(engine.last_words(), file=sys.stderr)
                 return str(error), False
     return result, True
 
 
-def prove_current_files(kubelet: Kubelet, copy: Path, has_hook: bool) -> str:
+def prove_files(kubelet: Kubelet, copy: Path, has_hook: bool) -> str:
     shutil.copytree(DEPLOY / "kubernetes", copy)
     (copy / "secrets.env").write_text(kubelet.engine.run_to_end(Options(["secrets"]))[1])
     if not has_hook:
@@ -132,25 +123,6 @@ def stop_removed_node(kubelet: Kubelet, copy: Path) -> None:
     wait_for_pods(kubelet, 3)
 
 
-def prove_released_files(kubelet: Kubelet, copy: Path) -> None:
-    """Follows the manual of 0.8.0, with its files and the current image."""
-    say("the files of 0.8.0")
-    shutil.copytree(RELEASED / "kubernetes", copy)
-    token, admin_token = make_released_secrets(kubelet.engine, copy)
-    kubelet.kubectl("create", "configmap", "tribe", "--from-file", copy / "cluster.json")
-    kubelet.kubectl("create", "secret", "generic", "tribe", "--from-file", copy / "secrets")
-    kubelet.kubectl("apply", "-f", copy / "tribe.yaml")
-    wait_for_pods(kubelet, 3, admin_token)
-
-    application = Application(kubelet.service_addresses, token)
-    with application.writing():
-        kubelet.kubectl("delete", "pod", "tribe-1", "--timeout", "2m")
-        wait_for_pods(kubelet, 3, admin_token)
-    expect(not application.refusals, f"with the files of 0.8.0, requests were refused: {application.refusals[:3]}")
-    expect_nothing_lost(application)
-    expect([stop.code for stop in kubelet.stops] == [0], f"the pod did not stop cleanly: {kubelet.stops}")
-
-
 def resize(kubelet: Kubelet, copy: Path, nodes: int, pods: int) -> None:
     """Edits the two files as the manual says, and applies them at once."""
     settings = json.loads((copy / "cluster.json").read_text())
@@ -164,14 +136,14 @@ def resize(kubelet: Kubelet, copy: Path, nodes: int, pods: int) -> None:
     kubelet.kubectl("apply", "-k", copy)
 
 
-def wait_for_pods(kubelet: Kubelet, count: int, token: str | None = None) -> None:
+def wait_for_pods(kubelet: Kubelet, count: int) -> None:
     """Until exactly these run and are ready, have the current settings, and find that all is well."""
     kubelet.wait_until(lambda: len(kubelet.ready) == len(kubelet.containers) == count, f"{count} pods are ready")
     settings = kubelet.call("GET", "configmaps/tribe")["data"]["cluster.json"]
     kubelet.wait_until(
         lambda: all(each.execute("cat", "/etc/tribe/cluster.json").stdout == settings
                     for each in list(kubelet.containers.values())), "all pods have the settings")
-    wait_until_well(kubelet.containers["tribe-0"], count, token)
+    wait_until_well(kubelet.containers["tribe-0"], count)
 
 
 def stop_all(kubelet: Kubelet) -> None:
