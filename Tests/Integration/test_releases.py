@@ -54,10 +54,9 @@ def clock_library(tmp_path_factory) -> Path:
 @pytest.fixture
 def started(expected, clock_library, tmp_path):
     """Starts a cluster on the day after the recording, with the data directories of an archive or with empty ones."""
-    offset = expected["recorded"] + DAY_SECONDS - int(time.time())
-
     @contextmanager
-    def start(count: int, settings: dict, archive: Path | None = None):
+    def start(count: int, settings: dict, archive: Path | None = None, at: int = expected["recorded"] + DAY_SECONDS):
+        offset = at - int(time.time())
         # The stored roster names other ports, and a higher generation replaces it.
         cluster = Cluster(count, settings | {"generation": 10})
         try:
@@ -104,6 +103,16 @@ def test_a_redo_file_is_replayed(file, started):
         (node,) = cluster.nodes
         assert ask(node, "POST", "/db/8", ["LRANGE", "list", 0, -1])["result"] == list(map(str, range(CRASHED_WRITES)))
         assert node.get("/v1/queues/default")["counts"]["ready"] == CRASHED_WRITES
+
+
+@each_release_with("busy.tar.xz")
+def test_leases_are_replayed_by_the_rules_of_their_time(file, started):
+    busy = json.loads(file.with_name("busy.json").read_text())
+    # The leases have ended by the next day.
+    with started(1, CRASHED_SETTINGS, file, at=busy["recorded"] + 60) as cluster:
+        expect_answers(cluster, busy["answers"])
+        for job, token in busy["tokens"].items():
+            ask(cluster["n1"], "POST", f"/v1/jobs/{job}/complete", {"token": token})
 
 
 @each_release_with("cache.tar.xz")

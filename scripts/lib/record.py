@@ -3,13 +3,14 @@ import argparse
 import json
 import lzma
 import shutil
+import sqlite3
 import sys
 import tarfile
 import tempfile
 import time
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import contextmanager
+from contextlib import closing, contextmanager
 from pathlib import Path
 from typing import Any
 
@@ -34,6 +35,8 @@ COMPACTION_SECONDS = 12
 COMMIT_SECONDS = 3
 # So many of the crashed node's jobs and elements come after that pause.
 LATE_WRITES = 50
+BUSY_WRITES = 170
+BUSY_LATE_WRITES = 20
 TRACE = {"traceparent": "00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01", "baggage": "shop=7"}
 
 STRUCTURE_READS = [
@@ -153,6 +156,30 @@ class Recorder:
         quiet = self.enqueue("turns", limit={"key": "quiet", "concurrency": 1})
         return [busy[0], quiet, *busy[1:]]
 
+    def store_running_jobs(self) -> dict[str, str]:
+        """Makes entries whose effect depends on the version of the rules. Returns the tokens of the open leases."""
+        self.store_turns()
+        self.settle("turns", "complete")
+        running = [self.lease("turns", lease="1h")]
+
+        debounce = {"key": "tour:1", "for": "1ms"}
+        self.enqueue("debounced", debounce=debounce)
+        first = self.lease("debounced", wait="1s")
+        self.enqueue("debounced", debounce=debounce | {"for": "1h"})
+        self.ask("POST", f"/v1/jobs/{first['id']}/fail",
+                 {"token": first["token"], "error": {"message": "no answer"}, "retryIn": "1ms"})
+        # Version 9 leases the first job again, and version 10 cancels it.
+        running += self.ask("POST", "/v1/queues/debounced/lease", {"lease": "1h", "wait": "100ms"})["jobs"]
+
+        self.ask("PUT", "/v1/queues/ordered", {"ordered": True})
+        path = f"/v1/jobs/{self.enqueue('ordered')}"
+        self.enqueue("ordered")
+        lease = {"token": self.lease("ordered")["token"]}
+        self.ask("POST", f"{path}/step", lease | {"name": "charge"})
+        self.ask("POST", f"{path}/release", lease)
+        running.append(self.lease("ordered", lease="1h"))
+        return {job["id"]: job["token"] for job in running}
+
     def store_family(self) -> str:
         """Returns a parent that waits for one last child."""
         parent = self.enqueue("family")
@@ -221,8 +248,8 @@ class Recorder:
         self.paths[f"/v1/jobs/{job_id}"] = ()
         return job_id
 
-    def lease(self, queue: str) -> Any:
-        return self.ask("POST", f"/v1/queues/{queue}/lease", {"max": 1})["jobs"][0]
+    def lease(self, queue: str, **members: object) -> Any:
+        return self.ask("POST", f"/v1/queues/{queue}/lease", {"max": 1} | members)["jobs"][0]
 
     def settle(self, queue: str, outcome: str, **members: object) -> None:
         job = self.lease(queue)
@@ -294,16 +321,49 @@ def record_crash(folder: Path) -> None:
         pack_data(cluster, folder / "crashed.tar.xz")
 
 
+def record_busy(folder: Path) -> None:
+    """A lone node is killed with leases that are only in its redo file, so that they must be replayed."""
+    with started(1, CRASHED_SETTINGS) as cluster:
+        (node,) = cluster.nodes
+        recorder = Recorder(node)
+        for number in range(BUSY_WRITES):
+            if number == BUSY_WRITES - BUSY_LATE_WRITES:
+                time.sleep(COMMIT_SECONDS)
+            recorder.enqueue("default", payload=number)
+
+        recorder.paths.clear()
+        tokens = recorder.store_running_jobs()
+        answers = {path: recorder.read(path, ("state", "attempt")) for path in recorder.paths}
+        node.kill()
+
+        assert stored_queues(node) == {"default"}, "the leases have reached SQLite already; try again"
+        pack_data(cluster, folder / "busy.tar.xz")
+        (folder / "busy.json").write_text(
+            json.dumps({"recorded": int(time.time()), "answers": answers, "tokens": tokens}))
+
+
+def stored_queues(node: ClusterMember) -> set[str]:
+    """Reads a copy, because SQLite changes a file whose write-ahead log it recovers."""
+    with tempfile.TemporaryDirectory() as scratch:
+        (file,) = Path(shutil.copytree(node.folder / "data", f"{scratch}/data")).glob("jobs*.sqlite")
+        with closing(sqlite3.connect(file)) as database:
+            return {name for (name,) in database.execute("SELECT name FROM queues")}
+
+
 def main() -> None:
-    argparse.ArgumentParser(prog="scripts/record", description=__doc__).parse_args()
+    parser = argparse.ArgumentParser(prog="scripts/record", description=__doc__)
+    parser.add_argument("--busy", action="store_true", help="only add busy.tar.xz and busy.json to the existing folder")
+    only_busy = parser.parse_args().busy
     folder = RELEASES / report.version()
-    if folder.exists():
-        sys.exit(f"scripts/record: {folder} exists, and a recording never changes")
+    if (folder / "busy.json" if only_busy else folder).exists():
+        sys.exit(f"scripts/record: {folder} has this recording, and a recording never changes")
 
     with tempfile.TemporaryDirectory() as scratch:
-        record_cluster(Path(scratch))
-        record_crash(Path(scratch))
-        shutil.copytree(scratch, folder)
+        if not only_busy:
+            record_cluster(Path(scratch))
+            record_crash(Path(scratch))
+        record_busy(Path(scratch))
+        shutil.copytree(scratch, folder, dirs_exist_ok=only_busy)
     folder.chmod(0o755)
     print(f"recorded {folder}")
 
