@@ -15,10 +15,22 @@ final class RaisedMachine {
     /// The wake-ups of each transaction, in order.
     var wakeUps: [[ReadyJobs]] = []
 
-    init(_ path: String? = nil) throws {
+    init(_ path: String? = nil, version: Int = 3) throws {
         machine = try JobMachine(try Database(path), JobPartitionID(rawValue: 0))
         time = max(time, machine.time)
-        try transact { try machine.migrateToVersion3() }
+        try raise(to: version)
+    }
+
+    func raise(to version: Int) throws {
+        let raises: [Int: () throws -> Void] = [
+            2: {}, 3: machine.migrateToVersion3, 6: machine.migrateToVersion6, 7: machine.migrateToVersion7,
+            8: machine.migrateToVersion8, 9: machine.migrateToVersion9, 10: machine.migrateToVersion10,
+            5: { [machine] in
+                try machine.migrateToVersion3()
+                _ = try machine.stepsForWriting()
+            },
+        ]
+        try transact(raises[version]!)
     }
 
     /// A machine with the tables of version 9.

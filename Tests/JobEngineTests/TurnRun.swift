@@ -34,15 +34,10 @@ final class TurnRun {
     private static let types = ["a", "b", "c"]
 
     init(seed: UInt64, version: Int, isChecked: Bool = true) throws {
-        jobs = try RaisedMachine()
+        jobs = try RaisedMachine(version: version)
         select = try jobs.machine.database.prepare("SELECT \(JobTables.columns) FROM jobs ORDER BY id")
         random = SeededRandom(seed: seed)
         self.isChecked = isChecked
-        let raises = [
-            6: jobs.machine.migrateToVersion6, 7: jobs.machine.migrateToVersion7, 8: jobs.machine.migrateToVersion8,
-            9: jobs.machine.migrateToVersion9, 10: jobs.machine.migrateToVersion10,
-        ]
-        try jobs.transact(raises[version]!)
         rules.isOrdered = seed % 2 == 0
         rules.limit = JobLimit(concurrency: pick([nil, 1, 2, 3]), rate: rate())
         for key in ["x", "y"] { keyRates[key] = rate() }
@@ -61,6 +56,10 @@ final class TurnRun {
             }
             try settleDown()
         }
+    }
+
+    var hasHeldJobAtFront: Bool {
+        get throws { try rows().contains { $0.state == .held && $0.rank == JobRank.front.milliseconds } }
     }
 
     /// All workers return, and complete what they get.

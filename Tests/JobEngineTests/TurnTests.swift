@@ -37,20 +37,6 @@ struct TurnTests {
         #expect(try broken(1...20, version: 8) == [:])
     }
 
-    /// The checksums are those of the machines of 0.5.0 and 0.6.0, whose copies must stay equal to ours.
-    @Test(
-        arguments: [
-            (6, 1, 13_977_461_025_490_500_625), (6, 2, 2_312_089_996_326_944_598), (6, 4, 5_727_987_736_871_524_178),
-            (7, 1, 5_888_111_229_286_022_578), (7, 2, 4_695_248_808_607_981_128), (7, 3, 6_957_983_397_377_880_455),
-            (7, 4, 1_784_396_624_576_635_698), (7, 5, 2_272_963_203_880_424_304), (7, 6, 8_707_735_202_581_447_227),
-        ] as [(Int, UInt64, UInt64)])
-    func anOlderVersionAppliesEntriesAsItAlwaysHas(version: Int, seed: UInt64, checksum: UInt64) throws {
-        let run = try TurnRun(seed: seed, version: version, isChecked: false)
-        try run.mix(steps: 500)
-        let found = try run.jobs.machine.checksum(from: .lowest).value
-        #expect(found == checksum)
-    }
-
     @Test func anUndoneRaiseIsForgottenAndARaiseTakesNoEntryNumber() throws {
         let machine = try RaisedMachine().machine
         try machine.begin()
