@@ -16,7 +16,7 @@ package final class WaitingRoom {
     private var table = WaitTable()
     private var answers: [WaitTable.ID: Answer] = [:]
     private var timer: LoopTimer?
-    private var willWake = false
+    private(set) var willWake = false
     private var reignsLost: Set<PartitionID> = []
 
     /// The longest that a wait lasts.

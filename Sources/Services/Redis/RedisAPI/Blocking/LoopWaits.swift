@@ -126,8 +126,10 @@ private final class WaitWork: Work {
         isInRoom = true
         waits.run(request) { [self] target in
             isInRoom = false
-            waits.executor.coordinator.forwarder.handleOutcome(
-                number, ReplyCodec.encode(target.map { .integer($0) } ?? .null))
+            let forwarder = waits.executor.coordinator.forwarder
+            guard let target else { return forwarder.handleOutcome(number, ReplyCodec.encode(.null)) }
+            // The client's next try can then share a sync with the push that woke it.
+            forwarder.handleHint(number, ReplyCodec.encode(.integer(target)))
         }
     }
 
