@@ -94,6 +94,28 @@ def test_pairs_of_a_read_and_a_write_share_their_syncs_at_any_node(cluster, fron
         assert replies == [-1, 1] * 500 and figure(owner, "tribe_group_appends_total") - before < 20
 
 
+@pytest.mark.timed
+def test_a_woken_pop_shares_its_sync_with_the_push(cluster):
+    owner = primary(cluster)
+    with group(owner) as worker, group(owner) as producer:
+        worker.send(encode("BRPOP", "woken", 0))
+        wait_until(lambda: b"blocked_clients:1" in producer.call("INFO", "clients"), "the worker waits")
+        before = figure(owner, "tribe_group_appends_total")
+        assert producer.pipeline([("SADD", "queues", "woken"), ("LPUSH", "woken", "job")]) == [1, 1]
+        assert worker.read() == [b"woken", b"job"]
+        assert figure(owner, "tribe_group_appends_total") == before + 1
+
+
+def test_a_single_node_needs_no_sync_for_a_write_that_changes_nothing():
+    with running(1, **durable()) as alone, group(node := alone["n1"]) as redis:
+        assert ask(node, ("SET", "lock", "mine")) == [OK]
+        before = figure(node, "tribe_group_appends_total")
+        for _ in range(20):
+            assert redis.call("SET", "lock", "yours", "NX") is None
+            assert redis.call("RPOP", "empty") is None
+        assert figure(node, "tribe_group_appends_total") == before
+
+
 def test_a_batch_of_large_changes_is_logged_in_several_records(cluster, remote):
     ask(remote, ("SET", "original", "x" * 10**6))
     owner = primary(cluster)

@@ -42,6 +42,46 @@ struct DurableCoreTests {
         #expect(log.seals > 5)
     }
 
+    @Test(arguments: [false, true]) func aWriteThatChangesNothingNeedsASyncOnlyIfItMayHaveADuplicate(
+        mayHaveDuplicate: Bool
+    ) throws {
+        let log = NaiveLog()
+        let primary = try Primary()
+        try primary.load(log)
+        let now = WallTime(milliseconds: primary.harness.now)
+        let receipt = WriteReceipt(id: WriteID(high: 1, low: 1), executedAt: now, outcome: [7])
+        let last = log.state.last
+
+        var isAnswered = false
+        primary.core.record([], receipt: receipt, mayHaveDuplicate: mayHaveDuplicate, now: primary.time)
+        primary.core.holdReply { isAnswered = true }
+        #expect(!isAnswered)
+        primary.step(log)
+        #expect(isAnswered && log.state.last == last + (mayHaveDuplicate ? 1 : 0))
+
+        // A retry must not run behind a later change, so whoever loads that change knows the receipt too.
+        try primary.harness.putPlain(durableKey(0), [1])
+        primary.store(log)
+        let successor = try Primary()
+        try successor.load(log)
+        #expect(successor.core.recent.answer(to: receipt.id, issuedAt: now) == .done(outcome: [7]))
+    }
+
+    @Test func receiptsThatNoReplyAwaitsDoNotPileUp() throws {
+        let log = NaiveLog()
+        let primary = try Primary(chunkBytes: DurableChunk.bytesMax)
+        try primary.load(log)
+        let (now, last) = (WallTime(milliseconds: primary.harness.now), log.state.last)
+
+        for number in 1...100 as ClosedRange<UInt64> {
+            let outcome = [UInt8](repeating: 0, count: 1_000)
+            let receipt = WriteReceipt(id: WriteID(high: 1, low: number), executedAt: now, outcome: outcome)
+            primary.core.record([], receipt: receipt, mayHaveDuplicate: false, now: primary.time)
+            primary.store(log)
+        }
+        #expect(log.state.last == last + 1)
+    }
+
     @Test func aFillOfNewKeysSealsNoBaseAndOverwritingThemTwiceDoes() throws {
         let log = NaiveLog()
         let primary = try Primary()

@@ -6,7 +6,10 @@ import Replication
 /// has a *base*, a copy of all keys, and a *tail*, the changes made since. Compaction writes a new base once the tail
 /// outgrows the old base and a third of the log is garbage, or most of the base's keys are deleted (Durable rule 6).
 struct DurableWriter {
-    var tail = DurableRecordWriter()
+    private(set) var tail = DurableRecordWriter()
+    /// The offset in `tail` after the last record that replies wait for: `awaited <= tail.end`. The records behind it
+    /// are stored with the next one that is awaited.
+    private(set) var awaited = 0
     private let database: DatabaseID
     private let limits: DurableLimits
     /// The bytes of the log's base and tail, which a load would have to read.
@@ -35,6 +38,11 @@ struct DurableWriter {
 
     var isCompacting: Bool { compaction != nil }
 
+    mutating func add(_ entries: [ReplicaEntry], receipt: WriteReceipt?, isAwaited: Bool) {
+        tail.add(entries, receipt: receipt)
+        if isAwaited || tail.end - awaited > limits.unawaitedBytesMax { awaited = tail.end }
+    }
+
     /// Replaces the log with a copy of the keys of `source`, which takes effect as soon as it is written. Never call
     /// this while the database is being served.
     mutating func startOver(from source: DatabaseID, after state: DurableLogState) {
@@ -56,7 +64,9 @@ struct DurableWriter {
                 base: DurableCompaction(of: database), start: append.number, tailAtStart: tail.taken,
                 sealAt: now + limits.outcomeTime)
         }
-        append.tail = tail.takeChunk(max: min(limits.chunkBytes, (cutAt ?? .max) - tail.taken))
+        if tail.taken < awaited || cutAt != nil || compaction != nil {
+            append.tail = tail.takeChunk(max: min(limits.chunkBytes, (cutAt ?? .max) - tail.taken))
+        }
         stored.tail += append.tail.count
         let isCopying = compaction?.base.isDone == false
         if isCopying {
@@ -88,6 +98,8 @@ package struct DurableLimits {
     package var tailBytesMin = 4 << 20
     /// With this many bytes of unsent records and held replies, further requests wait.
     package var backlogBytesMax = 16 << 20
+    /// The most bytes of records that may wait for a later sync, because no reply needs them.
+    var unawaitedBytesMax = 64 << 10
     /// How long a write's outcome is remembered. It exceeds the retry period, with a margin for clock differences.
     var outcomeTime = ForwardDeadline.changeTimeMax + .seconds(2)
     /// The backoff after a failed call.
