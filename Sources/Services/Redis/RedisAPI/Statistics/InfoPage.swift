@@ -16,12 +16,22 @@ struct InfoPage {
 
     /// Read once, as in Redis, because it takes several files of the control groups.
     private static let systemMemory = HostProcess.memoryLimit
+    private static let bytesUsual = 4 << 10
 
     func text(of sections: [InfoSection]) -> String {
-        sections.map { section in
-            let lines = lines(of: section).map { "\($0.0):\($0.1)\r\n" }
-            return "# \(section.title)\r\n" + lines.joined()
-        }.joined(separator: "\r\n")
+        var text: [UInt8] = []
+        text.reserveCapacity(Self.bytesUsual)
+        for section in sections {
+            text += "\(text.isEmpty ? "" : "\r\n")# \(section.title)\r\n".utf8
+            for (name, value) in lines(of: section) {
+                text.append(span: name.utf8.span)
+                text.append(UInt8(ascii: ":"))
+                text.append(span: value.utf8.span)
+                text.append(UInt8(ascii: "\r"))
+                text.append(UInt8(ascii: "\n"))
+            }
+        }
+        return String(decoding: text, as: UTF8.self)
     }
 
     typealias Line = (String, String)
@@ -74,8 +84,8 @@ extension InfoPage {
 
     /// The node's UID, padded with zeros to Redis' 40 hexadecimal digits.
     private var runID: String {
-        let digits = node.identity.uid.text.filter(\.isHexDigit).prefix(40)
-        return digits + String(repeating: "0", count: 40 - digits.count)
+        let digits = node.identity.uid.text.utf8.filter { $0 != UInt8(ascii: "-") }.prefix(40)
+        return String(decoding: digits, as: UTF8.self) + String(repeating: "0", count: 40 - digits.count)
     }
 
     private var clients: [Line] {
