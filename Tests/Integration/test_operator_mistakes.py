@@ -46,6 +46,16 @@ def test_a_batch_of_which_some_jobs_fail_is_an_error_and_can_be_repeated_with_it
         assert stored.items() <= dict(enumerate(ids)).items() and set(all_jobs(node)) == set(ids)
 
 
+def test_a_partly_stored_batch_without_a_key_invites_no_retry():
+    body = json.dumps({"jobs": [{"type": "invoice", "queue": queue} for queue in QUEUES]}).encode()
+    with running(2, jobPartitions=8) as cluster:
+        cluster["n2"].kill()
+        answer = request(cluster["n1"], "POST", "/v1/jobs/batch", body, **{"X-Request-Timeout": "2s"})
+        problem = expect_problem(answer, 409, "conflict")
+        assert "retry-after" not in map(str.lower, answer.headers)
+        assert {result["status"] for result in problem["results"]} == {202, 503}
+
+
 @pytest.mark.parametrize("action", ["pause", "resume"])
 def test_an_unknown_queue_is_created_only_on_request(node, action):
     enqueue(node, queue := new_queue(), 1)

@@ -51,7 +51,7 @@ enum EnqueueHandlers {
 
     private static func enqueue(_ jobs: [JobBody], _ key: IdempotencyKey?, _ call: JobExchange) {
         let shares = Share.groupByQueue(jobs)
-        let outcomes = Collected<Outcome>(from: shares.count) { answer(call, $0) }
+        let outcomes = Collected<Outcome>(from: shares.count) { answer(call, $0, isRepeatable: key != nil) }
         for share in shares {
             let request = EnqueueRequest(queue: share.queue, jobs: share.jobs, idempotency: key)
             call.jobs.run(
@@ -91,8 +91,8 @@ enum EnqueueHandlers {
         let reply: JobReply
     }
 
-    /// Responds with one result per job, in batch order. Unless all are stored, the status is the first problem's.
-    private static func answer(_ call: JobExchange, _ outcomes: [Outcome]) {
+    /// Responds with one result per job, in batch order. Unless all are stored, the answer is a problem.
+    private static func answer(_ call: JobExchange, _ outcomes: [Outcome], isRepeatable: Bool) {
         guard call.exchange.isAnswerable else { return }
         let failed = outcomes.filter { Problem($0.reply) != nil }
         let first = failed.min { $0.positions[0] < $1.positions[0] }.flatMap { Problem($0.reply) }
@@ -107,7 +107,9 @@ enum EnqueueHandlers {
         let advice =
             "\(stored) of the \(results.count) jobs are stored, and `results` tells which. Repeat the whole request "
             + "only if it has an Idempotency-Key."
-        call.exchange.respond(first.adding(advice), members: writeResults)
+        // Proxies and HTTP libraries repeat a request by its status alone, and would add the stored jobs again.
+        let problem = isRepeatable ? first : Problem(.conflict, first.detail)
+        call.exchange.respond(problem.adding(advice), members: writeResults)
     }
 
     /// Each job's result as JSON.

@@ -19,8 +19,8 @@ extension Operation {
         "enqueueJobs", "Enqueue several jobs",
         detail: """
             The jobs of one queue are enqueued together or not at all. If one of several queues is unavailable, \
-            only its jobs fail. The answer is then the first problem, whose member results tells which jobs are \
-            stored.
+            only its jobs fail. The answer is then a problem whose member results tells which jobs are stored: the \
+            first job's problem if the request has an Idempotency-Key, and otherwise 409.
             """,
         tag: .jobs, role: .jobs, parameters: repetition + [.trace],
         body: .json(
