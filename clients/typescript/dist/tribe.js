@@ -730,15 +730,16 @@ r=n}return s.map(e=>idLike.test(e)?":id":e).join("/")||"/"}function unescaped(e)
 return e}}const adminRoutes={"/api/health":["GET","HEAD"],"/api/admin/metrics":["GET","HEAD"],
 "/api/admin/circuit-breakers":["GET","HEAD","POST"]};const respond=(e,t)=>new Response(
 typeof t==="string"?t:JSON.stringify(t),{status:e,headers:{"Content-Type":"application/json","Cache-Control":"no-store"}
-});const adminOver=({ask:d,warn:l})=>u=>async e=>{const{pathname:t}=new URL(e.url);const n=Object.keys(adminRoutes
-).find(e=>t.replace(/\/$/,"").endsWith(e));if(!n)return respond(404,{error:"Not found"});if(!adminRoutes[n].includes(
-e.method))return respond(405,{error:"Method not allowed"});const s=await u(e)===true;if(!s&&n!=="/api/health"
-)return respond(403,{error:"For administrators only"});const r=e.method==="POST";if(r&&!e.headers.get("Content-Type"
+});const adminOver=({ask:h,warn:p})=>f=>async e=>{const{pathname:t,searchParams:n}=new URL(e.url);const s=Object.keys(
+adminRoutes).find(e=>t.replace(/\/$/,"").endsWith(e));if(!s)return respond(404,{error:"Not found"});if(!adminRoutes[s
+].includes(e.method))return respond(405,{error:"Method not allowed"});const r=await f(e)===true;if(!r&&s!=="/api/health"
+)return respond(403,{error:"For administrators only"});const a=e.method==="POST";if(a&&!e.headers.get("Content-Type"
 )?.startsWith("application/json")){return respond(415,{error:"Send Content-Type: application/json"})}try{
-const a=await d(r?"POST":"GET",n,{patience:3e3,insist:true,...r&&{body:await e.text()}});if([401,403].includes(a.status)
-)throw problemOf(a);if(s)return respond(a.status,a.text);const{status:i,score:o}=JSON.parse(a.text);return respond(
-a.status,{status:o===undefined?"unknown":i,score:o})}catch(e){if(isSignal(e)||isNotImitated(e))throw e;const{message:c
-}=describe(e);l(`${n} cannot be served: ${c}`,n);return respond(503,{status:"unknown",...s&&{error:c}})}};
+const i=a?n.get("create"):null;const o=i===null?"":`?create=${encodeURIComponent(i||"true")}`;const c=await h(
+a?"POST":"GET",s+o,{patience:3e3,insist:true,...a&&{body:await e.text()}});if([401,403].includes(c.status)
+)throw problemOf(c);if(r)return respond(c.status,c.text);const{status:u,score:d}=JSON.parse(c.text);return respond(
+c.status,{status:d===undefined?"unknown":u,score:d})}catch(e){if(isSignal(e)||isNotImitated(e))throw e;const{message:l
+}=describe(e);p(`${s} cannot be served: ${l}`,s);return respond(503,{status:"unknown",...r&&{error:l}})}};
 const valueTagsMax=32;const tagBytesMax=256;const ttlMax=inMilliseconds("36500d","ttl");const imitatedValuesMax=1e5;
 function spanIn({query:e},t,n){return e.has(t)?inMilliseconds(e.get(t),t):n}function checkKey(e){if(!e||utf8Of(e
 ).length>keyBytesMax){throw new Refusal(400,"invalid_key",`A key must be 1 to ${keyBytesMax} bytes long.`)}}

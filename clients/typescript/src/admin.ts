@@ -15,7 +15,7 @@ const respond = (status: number, content: string | object) => new Response(
   { status, headers: { 'Content-Type': 'application/json', 'Cache-Control': 'no-store' } })
 
 export const adminOver = ({ ask, warn }: Connection): Tribe['adminHandler'] => isAdmin => async request => {
-  const { pathname } = new URL(request.url)
+  const { pathname, searchParams } = new URL(request.url)
   const path = Object.keys(adminRoutes).find(route => pathname.replace(/\/$/, '').endsWith(route))
   if (!path) return respond(404, { error: 'Not found' })
   if (!adminRoutes[path]!.includes(request.method)) return respond(405, { error: 'Method not allowed' })
@@ -28,7 +28,10 @@ export const adminOver = ({ ask, warn }: Connection): Tribe['adminHandler'] => i
     return respond(415, { error: 'Send Content-Type: application/json' })
   }
   try {
-    const answer = await ask(isChange ? 'POST' : 'GET', path, {
+    // The framework may add parameters of its own, so only this one is passed on.
+    const create = isChange ? searchParams.get('create') : null
+    const query = create === null ? '' : `?create=${encodeURIComponent(create || 'true')}`
+    const answer = await ask(isChange ? 'POST' : 'GET', path + query, {
       patience: 3000, insist: true, ...isChange && { body: await request.text() },
     })
     if ([401, 403].includes(answer.status)) throw problemOf(answer)

@@ -124,6 +124,8 @@ test('the admin routes let in only those for whom the check says true', async te
     [503, false, '/api/health', {}, connect({ url: 'http://127.0.0.1:1' })],
   ]) assert.equal((await ask(...request)).status, status)
   assert.deepEqual(node.requests.at(-1).body, { action: 'reset' })
+  await ask(true, '/api/admin/circuit-breakers?create&slug=x', reset('application/json'))
+  assert.deepEqual(node.requests.at(-1).query, { create: 'true' })
 })
 
 test('the calls of a page use neither the date nor a random number, which would fail a prerender', async test => {
