@@ -94,8 +94,7 @@ final class SnapshotKeeper: @unchecked Sendable {
         loop.assertInLoop()
         let began = EventLoop.nanoseconds
         let header = SnapshotHeader(
-            seed: node.settings.placementSeed, boot: node.identity.boot, time: loop.now.milliseconds, isLast: isLast,
-            hasStructures: node.cache.account.hasHeldStructures)
+            seed: node.settings.placementSeed, boot: node.identity.boot, time: loop.now.milliseconds, isLast: isLast)
         statistics.runningSince = header.time
         let loopSet = node.loopSet
         run = SnapshotRun(path, header, of: node.cache, on: loop) { partition in

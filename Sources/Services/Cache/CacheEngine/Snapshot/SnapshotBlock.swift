@@ -109,8 +109,7 @@ package struct SnapshotBlock: Hashable, Sendable {
 
 /// The origin and format of a snapshot.
 package struct SnapshotHeader: Hashable, Sendable {
-    /// The latest format version. It is used only for files that may hold structures, so that earlier releases can read
-    /// all other files.
+    /// The version that is written. Version 1 differs only in that it has no structures.
     package static let format: UInt32 = 2
 
     /// The cluster's seed. Under another seed, the keys belong to other partitions.
@@ -122,10 +121,7 @@ package struct SnapshotHeader: Hashable, Sendable {
     /// Whether this is the final snapshot of a stopping node, so that nothing changed on the node after it began.
     package let isLast: Bool
 
-    private let hasStructures: Bool
-
-    package init(seed: PlacementSeed, boot: BootID, time: UInt64, isLast: Bool, hasStructures: Bool = false) {
-        self.hasStructures = hasStructures
+    package init(seed: PlacementSeed, boot: BootID, time: UInt64, isLast: Bool) {
         self.seed = seed
         self.boot = boot
         self.time = time
@@ -134,7 +130,7 @@ package struct SnapshotHeader: Hashable, Sendable {
 
     package var block: SnapshotBlock {
         var writer = WireWriter()
-        writer.append(hasStructures ? Self.format : 1)
+        writer.append(Self.format)
         writer.append(seed.rawValue)
         writer.append(boot.rawValue)
         writer.append(time)
@@ -151,7 +147,6 @@ package struct SnapshotHeader: Hashable, Sendable {
         var reader = WireReader(block.contents.span)
         guard let format = try? reader.number(UInt32.self) else { throw .unreadable }
         guard (1...Self.format).contains(format) else { throw .ofLaterVersion }
-        hasStructures = format > 1
         do throws(WireFault) {
             seed = PlacementSeed(rawValue: try reader.number())
             boot = BootID(rawValue: try reader.number())

@@ -276,8 +276,6 @@ extension JobExchange {
         for (partition, reply) in zip(partitions, await askEach(.schedules(filter), of: partitions)) {
             switch reply {
             case .answer(.schedules(let more)): found += more
-            // A leader that runs the previous release has no schedules.
-            case .answer(.refused(.upgradePending)): break
             default: missing.add(partition, reply)
             }
         }

@@ -59,12 +59,7 @@ final class PubSubRelay {
         guard let (number, messages) = try? PublishedFrame.decode(payload.span, budget: budget) else { return }
         if let last = heard[peer.id], last.boot == peer.boot, last.number >= number { return }
         heard[peer.id] = (peer.boot, number)
-        for message in messages {
-            // Older nodes let their clients publish on some of these channels.
-            let channel = message.channel
-            guard !SentinelEvents.isReserved(channel.span) else { continue }
-            PubSubHub.of(loop).deliverUncounted(message)
-        }
+        for message in messages { PubSubHub.of(loop).deliverUncounted(message) }
     }
 }
 
