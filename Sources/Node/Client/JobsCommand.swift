@@ -184,7 +184,8 @@ extension JobsCommand {
                 guard answer.status == 200 else { throw NodeClient.failure(answer) }
                 let steps = try client.ask("GET", path + "/steps")
                 try print(answer.body, steps: steps.status == 200 ? steps.body : nil)
-                if steps.status != 200, !StepText.meansNone(steps) { throw NodeClient.failure(steps) }
+                // The job may have just been removed.
+                if steps.status != 200, steps.status != 404 { throw NodeClient.failure(steps) }
             }
         }
 
@@ -241,8 +242,7 @@ extension JobsCommand {
             guard let document = try? JSONDocument(answer.body),
                 let count = document.root.member("cancelledChildren")?.int64
             else {
-                throw CommandFailure(
-                    kind: .negative, message: "only the job was cancelled: --children needs a node of 0.9.0 or later")
+                throw CommandFailure(kind: .negative, message: "the answer cannot be read")
             }
             guard !options.json else { return Terminal.print(json: answer.body) }
             HostProcess.writeToStandardOutput(Array("\(count) descendants were cancelled\n".utf8))

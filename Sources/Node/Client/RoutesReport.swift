@@ -15,7 +15,7 @@ struct RoutesReport {
         let table = Terminal.table([header] + rows.sorted { $0.p95 > $1.p95 }.map(\.cells))
         var missing: [String] = []
         while let node = nodes.next() { missing.append(Terminal.plain(node.string ?? "")) }
-        let warning = "Not included (no answer, or an older version): \(missing.joined(separator: ", "))"
+        let warning = "Not included (no answer): \(missing.joined(separator: ", "))"
         text =
             (rows.isEmpty ? "No requests were reported in the last hour.\n" : table)
             + (missing.isEmpty ? "" : "\n" + Terminal.coloured(warning, .yellow) + "\n")

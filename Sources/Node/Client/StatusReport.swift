@@ -45,9 +45,7 @@ package struct StatusReport: Equatable {
         backupAgeSeconds = root.member("lastBackup")?.member("ageSeconds")?.integer(as: Int.self)
         issues = Self.texts(root.member("issues"))
         warnings = Self.texts(root.member("warnings"))
-        concerns =
-            [Concern](in: root)
-            ?? issues.map { Concern(.warning, $0, degrades: true) } + warnings.map { Concern(.warning, $0) }
+        concerns = [Concern](in: root)
         var nodes: [Node] = []
         while let node = elements.next() {
             var figures: NodeFigures?

@@ -3,11 +3,6 @@ import Web
 
 /// The steps of a job, for people.
 enum StepText {
-    /// The job has just been removed, or the node is of an older release and has no steps yet.
-    static func meansNone(_ answer: HTTPTransfer.Response) -> Bool {
-        answer.status == 404 || answer.hasProblem(.upgradePending)
-    }
-
     /// A job for `tribe jobs show`. One with steps shows its workflow in place of its attempts.
     static func details(_ list: JSONValue, of job: JSONValue) -> String {
         let workflow = Workflow(list, of: job)

@@ -10,9 +10,8 @@ struct TopScreen {
     private let queues: [[String]]
     private let breakers: [[String]]
 
-    /// - Parameter ofStatus: the concerns of the status, for a node of 0.9.0, whose document has only its health.
-    init(_ root: JSONValue, ofStatus: [Concern] = []) {
-        concerns = [Concern](in: root) ?? Self.healthIssues(root, beside: ofStatus) + ofStatus
+    init(_ root: JSONValue) {
+        concerns = [Concern](in: root)
         header = Self.header(root, concerns)
         application = Self.application(root)
         nodes = Self.nodes(root)
@@ -97,20 +96,6 @@ struct TopScreen {
         let time = text("time", of: root).split(separator: "T").last?.prefix(8) ?? ""
         let verdict = Terminal.coloured("\(status), \(count("score", of: health)) of 100", colour)
         return "\(text("cluster", of: root)) is \(verdict), says \(text("node", of: root)) at \(time) UTC"
-    }
-
-    private static func healthIssues(_ root: JSONValue, beside ofStatus: [Concern]) -> [Concern] {
-        var issues = root.member("health")?.member("issues")?.elements
-        var concerns: [Concern] = []
-        while let issue = issues?.next() {
-            // The status names a lost node too.
-            let isRepeated =
-                issue.member("rule")?.string == "member-unreachable" && ofStatus.contains(where: \.degrades)
-            guard var concern = Concern(issue), !isRepeated else { continue }
-            if issue.member("state")?.string == "failing" { concern.severity = .critical }
-            concerns.append(concern)
-        }
-        return concerns
     }
 
     private static func application(_ root: JSONValue) -> [[String]] {

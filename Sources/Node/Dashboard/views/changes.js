@@ -51,7 +51,7 @@ const settingWords = {
 function ofQueue(value) {
   if (value.deleted) return 'deleted'
   if (value.purged) return `purged: ${plural(value.purged, 'job')} (${value.states.join(', ')})`
-  // A node of 0.9.0 records only the new settings.
+  // Older records in the audit list have only the new settings.
   if (!value.changed) return `changed${'paused' in value ? `, and is ${value.paused ? 'paused' : 'running'}` : ''}`
   if (value.changed.includes('paused')) return value.paused ? 'paused' : 'resumed'
   return `changed: ${value.changed.map((name) => settingWords[name]?.(value[name]) ?? name).join(', ')}`

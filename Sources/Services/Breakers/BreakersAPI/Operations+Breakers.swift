@@ -89,7 +89,7 @@ extension Operation {
                         .object([
                             .required("name", .string, "The prefix."),
                             .required("settings", settings, "The effective settings."),
-                            .optional("formerSettings", settings, "Those before this change. Since 0.7.0."),
+                            .optional("formerSettings", settings, "Those before this change."),
                         ])
                     )
                 ])

@@ -115,7 +115,7 @@ extension Operation {
                             .required("custom", .array(customSeries), "One item for each combination of labels."),
                             .required(
                                 "missing", .array(.string),
-                                "Nodes that are not included: they did not answer, or run an older version."),
+                                "Nodes that are not included: they did not answer."),
                         ]))
                 ])
         ])

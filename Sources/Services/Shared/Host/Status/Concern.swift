@@ -77,11 +77,11 @@ extension Concern {
 }
 
 extension [Concern] {
-    /// Reads the member `concerns`. Returns nil for a document of 0.9.0, which has none.
-    package init?(in document: JSONValue) {
-        guard var elements = document.member("concerns")?.elements else { return nil }
+    /// Reads the member `concerns`.
+    package init(in document: JSONValue) {
+        var elements = document.member("concerns")?.elements
         self = []
-        while let element = elements.next() { if let concern = Concern(element) { append(concern) } }
+        while let element = elements?.next() { if let concern = Concern(element) { append(concern) } }
     }
 
     /// Writes the member `concerns`.
