@@ -1,23 +1,19 @@
 """Copies of jobs follow the roster, and leadership leaves a node before the node does."""
-import json
 import shutil
 import sqlite3
-import tarfile
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing, contextmanager
 from pathlib import Path
 from threading import Event
 
-from cluster import Cluster, ClusterMember, tribe
+from cluster import ClusterMember, tribe
 from job_clusters import set_roster
 from job_groups import groups, wait_until_settled
-from node_jobs import QUEUES, complete, enqueue, lease, post
-from support_files import SUPPORT
+from node_jobs import QUEUES, enqueue, lease, post
 from waiting import wait_until
 
 # Data directories of n1 to n3 from before jobs were replicated, with the jobs that they hold. Their clock was set to
 # 2090, so that nothing in them grows old.
-UNREPLICATED = SUPPORT / "unreplicated_jobs.tar.xz"
 
 
 def leaders(node) -> set:
@@ -99,30 +95,6 @@ def test_a_wiped_node_gets_new_copies_and_then_counts_again(start_cluster):
         wiped.start()
         wait_until_settled(cluster.nodes)
         second.kill()
-
-
-def test_jobs_from_before_replication_open_and_are_copied():
-    cluster = Cluster(3)
-    try:
-        with tarfile.open(UNREPLICATED) as archive:
-            jobs = json.load(archive.extractfile("jobs.json"))
-            for member in (member for member in archive if "/" in member.name):
-                node, name = member.name.split("/")
-                (cluster[node].folder / "data").mkdir(mode=0o700, exist_ok=True)
-                (cluster[node].folder / "data" / name).write_bytes(archive.extractfile(member).read())
-        first, second, third = cluster.start().nodes
-        wait_until_settled(cluster.nodes)
-        first.kill()
-        assert {job["state"] for job in jobs} == {"ready", "leased", "dead"}
-        for job in jobs:
-            found = second.get(f"/v1/jobs/{job['id']}")
-            assert (found["state"], found["payload"]) == (job["state"], job["payload"])
-            assert job["state"] != "leased" or complete(third, job) == 200
-        third.kill()
-        for node in (first, third):
-            assert sum(map(count_jobs, files(node))) == len(jobs)
-    finally:
-        cluster.end()
 
 
 def count_jobs(file: Path) -> int:

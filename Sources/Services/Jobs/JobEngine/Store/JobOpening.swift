@@ -11,8 +11,6 @@ package struct JobOpening: Sendable {
         /// The log begins here: with a restored file, with the jobs of this node's copy of an earlier log, or else with
         /// none.
         case found
-        /// The log begins with a file from before jobs were replicated (Job rule 40).
-        case upgrade
     }
 
     let purpose: Purpose
@@ -72,9 +70,9 @@ package struct JobOpening: Sendable {
             guard copy.log.state.logID != logID else { return copy }
 
             wasUsed = copy.isUsed
-            // Jobs without a log were given up before the upgrade.
+            // Jobs without a log have been given up.
             let isOrphan = copy.log.state.logID == nil && copy.machine.last.number > 0
-            guard purpose == .upgrade || (purpose == .found && !isOrphan) else { return nil }
+            guard purpose == .found, !isOrphan else { return nil }
             try copy.found(logID, as: own)
             try copy.database.checkpointWAL()
             return copy
@@ -96,7 +94,7 @@ extension JobDatabase {
     var isUsed: Bool {
         machine.last.number > 0
             || log.unapplied.contains {
-                $0.content.kind == .command && !JobEntry.raises.contains($0.content.bytes)
+                $0.content.kind == .command && JobEntry.rules(raisedBy: $0.content.bytes) == nil
             }
     }
 }

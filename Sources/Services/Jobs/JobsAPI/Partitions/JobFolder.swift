@@ -8,8 +8,6 @@ import Reactor
 final class JobFolder {
     private struct Contents: Hashable, Sendable {
         var record = JobBootstrap.Record()
-        /// The log of each partition that had a file here before jobs were replicated.
-        var unreplicated: [UInt16: UInt64] = [:]
         /// For each partition, the last log that this node founded.
         var founded: [UInt16: UInt64] = [:]
     }
@@ -59,8 +57,7 @@ final class JobFolder {
 
     /// Decides how the founder of a log may open its file.
     func purpose(of id: JobPartitionID, logID: UInt64) -> JobOpening.Purpose {
-        contents.founded[id.rawValue] == logID
-            ? .resume : contents.unreplicated[id.rawValue] == logID ? .upgrade : .found
+        contents.founded[id.rawValue] == logID ? .resume : .found
     }
 
     /// Records that this node has founded the log. Calls `completion` once that is on disk, or with the failure.
@@ -114,7 +111,7 @@ final class JobFolder {
         }
     }
 
-    // MARK: On the disk: format 1 | checksum 8 | manifest | draft | unreplicated logs | founded logs
+    // MARK: On the disk: format 1 | checksum 8 | manifest | draft | unused 2 | founded logs
 
     private static func bytes(of contents: Contents) -> [UInt8] {
         var body = WireWriter(capacity: 1_024)
@@ -122,12 +119,11 @@ final class JobFolder {
             body.append(manifest != nil)
             if let manifest { body.append(manifest) }
         }
-        for logs in [contents.unreplicated, contents.founded] {
-            body.append(UInt16(logs.count))
-            for (partition, logID) in logs.sorted(by: { $0.key < $1.key }) {
-                body.append(partition)
-                body.append(logID)
-            }
+        body.append(UInt16(0))
+        body.append(UInt16(contents.founded.count))
+        for (partition, logID) in contents.founded.sorted(by: { $0.key < $1.key }) {
+            body.append(partition)
+            body.append(logID)
         }
 
         var writer = WireWriter(capacity: body.bytes.count + 9)
@@ -139,28 +135,19 @@ final class JobFolder {
 
     private static func read(_ bytes: Span<UInt8>) throws(WireFault) -> Contents {
         var reader = WireReader(bytes)
-        let format: UInt8 = try reader.number()
-        guard 1...Self.format ~= format else { throw .invalid }
+        guard try reader.number(UInt8.self) == format else { throw .invalid }
         let checksum: UInt64 = try reader.number()
         guard bytes.count > 9, XXH3.hash(bytes.extracting(9...), seed: 0) == checksum else { throw .invalid }
 
         var contents = Contents()
         if try reader.flag() { contents.record.manifest = try reader.jobManifest() }
         if try reader.flag() { contents.record.draft = try reader.jobManifest() }
-        contents.unreplicated = try logs(&reader)
-        // Format 1 goes on with a list of nodes, which is no longer needed.
-        guard format > 1 else { return contents }
-        contents.founded = try logs(&reader)
-        try reader.finish()
-        return contents
-    }
-
-    private static func logs(_ reader: inout WireReader) throws(WireFault) -> [UInt16: UInt64] {
-        var logs: [UInt16: UInt64] = [:]
+        guard try reader.number(UInt16.self) == 0 else { throw .invalid }
         for _ in 0..<(try reader.number(UInt16.self)) {
             let partition: UInt16 = try reader.number()
-            logs[partition] = try reader.number()
+            contents.founded[partition] = try reader.number()
         }
-        return logs
+        try reader.finish()
+        return contents
     }
 }
