@@ -12,7 +12,7 @@ struct DurableFastPathTests {
         let claim = JobCommand.durable(DurableLogCall(database: 8, .claim))
         try jobs.apply(claim)
         for round in 0..<500 {
-            let status = JobDatabaseStatus(isUsed: true, databases: jobs.machine.durableTables!.rows)
+            let status = JobDatabaseStatus(isUsed: true, databases: jobs.machine.durableTables.rows)
             let state = status.databases[8]!.state
             var append = DurableAppend(epoch: state.epoch, number: state.last + 1)
             (append.tail, append.size) = ([1], DurableSize(keys: round, bytes: 2 * round))

@@ -43,17 +43,16 @@ struct DurableTablesTests {
         #expect(try call(append(epoch, 2, tail: [2])) == nil)
         for _ in 1...2 { #expect(try call(append(epoch, 1, tail: [1]))?.state.last == 1) }
         let reopened = try JobMachine(jobs.machine.database, JobPartitionID(rawValue: 0))
-        let page = try reopened.durableTables?.perform(
+        let page = try reopened.durableTables.perform(
             DurableLogCall(database: 8, .page(epoch: epoch, lane: .tail, from: 0)), at: 0)
         #expect(page?.chunks == [DurableChunk(number: 1, epoch: epoch, bytes: [1])])
     }
 
-    @Test func onlyAClaimChangesTheVersionAndOnlyRecordsUseThePartition() throws {
+    @Test func onlyRecordsUseThePartition() throws {
         #expect(try call(.figures) == DurableLogAnswer(DurableLogState()))
-        #expect(try jobs.machine.database.number(of: "user_version") == 3)
         let epoch = try claim()
         try call(append(epoch, 1, seals: 1))
-        #expect(try jobs.machine.database.number(of: "user_version") == 4 && jobs.machine.last.number == 0)
+        #expect(jobs.machine.last.number == 0)
         try call(append(epoch, 2, tail: [1]))
         #expect(jobs.machine.last.number == 1)
     }
@@ -86,7 +85,7 @@ struct DurableTablesTests {
         let epoch = try claim()
         for number: UInt64 in 1...3 { try call(append(epoch, number, tail: [1], seals: number == 1 ? 1 : nil)) }
         try jobs.machine.database.execute(harm)
-        let tables = try #require(try DurableTables(jobs.machine.database))
+        let tables = try DurableTables(jobs.machine.database)
         #expect(try tables.damagedDatabases() == [8])
         let page = DurableLogCall(database: 8, .page(epoch: epoch, lane: .tail, from: 1))
         #expect(throws: DatabaseFault.self) { try tables.perform(page, at: 0) }

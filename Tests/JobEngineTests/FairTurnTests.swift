@@ -54,7 +54,7 @@ struct FairTurnTests {
             #expect(job.type == "busy")
             try jobs.settle(job)
         }
-        try jobs.transact { try jobs.machine.migrateToVersion10() }
+        try jobs.transact { try jobs.machine.raise(to: .fairTurns) }
         #expect(try KeyTable.isSound(in: jobs.machine.database))
         #expect(try countRuns(before: "second", in: jobs) <= 4)
     }
@@ -113,10 +113,10 @@ struct FairTurnTests {
     @Test func anUndoneRaiseLeavesVersion9() throws {
         let jobs = try RaisedMachine.withFamilies()
         try jobs.machine.begin()
-        try jobs.machine.migrateToVersion10()
+        try jobs.machine.raise(to: .fairTurns)
         try jobs.machine.undo()
         try jobs.enqueue([.keyed("a", Self.one)])
-        #expect(try !jobs.machine.hasFairTurns && jobs.lease().count == 1)
+        #expect(try jobs.machine.rules < .fairTurns && jobs.lease().count == 1)
     }
 
     // MARK: Urgent jobs
@@ -183,7 +183,7 @@ struct FairTurnTests {
         try jobs.enqueue([.debounced("1")])
         try jobs.pass(1_000)
         try jobs.settle(try jobs.lease()[0], .failure(retryIn: 500))
-        try jobs.transact { try jobs.machine.migrateToVersion10() }
+        try jobs.transact { try jobs.machine.raise(to: .fairTurns) }
         try jobs.enqueue([.debounced("2")])
         try jobs.pass(1_000)
         #expect(try jobs.lease().count == 2)

@@ -57,16 +57,16 @@ struct FollowUpTests {
     }
 
     @Test func aFileIsRaisedByTheEntryAloneAndStaysUnused() throws {
-        let machine = try JobMachine(try Database(nil), JobPartitionID(rawValue: 0))
+        let machine = try RaisedMachine(version: 2).machine
         let command = JobCommand.enqueue(EnqueueRequest(queue: "q", jobs: [parent]))
         try machine.begin()
         #expect(try machine.apply(command, id: nil, at: 1) == .refused(.upgradePending))
-        try machine.migrateToVersion3()
+        try machine.raise(to: .automation)
         try machine.undo()
-        #expect(try machine.database.number(of: "user_version") == 2 && machine.automation == nil)
+        #expect(try machine.database.number(of: "user_version") == 52 && machine.rules == .basic)
         try machine.begin()
-        for _ in 0..<2 { try machine.migrateToVersion3() }
-        #expect(try machine.database.number(of: "user_version") == 3 && machine.last.number == 0)
+        for _ in 0..<2 { try machine.raise(to: .automation) }
+        #expect(try machine.database.number(of: "user_version") == 53 && machine.last.number == 0)
         #expect(try machine.apply(command, id: nil, at: 1) != .refused(.upgradePending))
     }
 }

@@ -28,7 +28,7 @@ struct JobChildrenTests {
             return try jobs.apply(.step(StepRequest(id: parent.id, name: "paid", wait, events: JobStep.joinEvents)))
         }
 
-        func joinStep() throws -> JobStep? { try jobs.machine.steps?.waits(of: parent.id).first?.step }
+        func joinStep() throws -> JobStep? { try jobs.machine.steps.waits(of: parent.id).first?.step }
 
         func result() throws -> String? { try joinStep()?.result.map { String(decoding: $0, as: UTF8.self) } }
 

@@ -16,7 +16,7 @@ final class JobDamageTests {
         folder = try HostFile.makeTemporaryFolder(prefix: "tribe-damage-")
         file = JobFile(path: folder + "/jobs")
         let jobs = try RaisedMachine(file.path)
-        try jobs.transact { try jobs.machine.migrateToVersion10() }
+        try jobs.transact { try jobs.machine.raise(to: .fairTurns) }
         try jobs.setRules { $0.limit = JobLimit(concurrency: 9, rate: JobRate(count: 100, per: 1_000)) }
         let keyed = NewJob.keyed("k", JobLimit(concurrency: 1, rate: JobRate(count: 5, per: 1_000)))
         try jobs.enqueue(Array(repeating: .make(), count: 8) + [keyed, keyed])
@@ -136,7 +136,7 @@ final class JobDamageTests {
         #expect(try salvage().lost == 1)
         let jobs = try RaisedMachine(file.path)
         try jobs.pass(500)
-        #expect(try jobs.machine.hasFairTurns && jobs.lease().contains { $0.id == ids[0] })
+        #expect(try jobs.machine.rules >= .fairTurns && jobs.lease().contains { $0.id == ids[0] })
     }
 
     @Test func aPageThatHidesItsRulesPausesTheQueue() throws {

@@ -104,7 +104,6 @@ struct JobMachineTwinTests {
     @Test(.optimisedOnly, arguments: 1...4 as ClosedRange<UInt64>)
     func machineAnswersLikeItsNaiveTwin(_ seed: UInt64) throws {
         let machine = try JobMachine(try Database(nil), Self.partition)
-        try machine.migrateToVersion8()
         var twin = NaiveJobs(Self.partition)
         var commands = JobCommands(seed: seed)
         var time: WallTime = 1_766_000_000_000

@@ -24,18 +24,16 @@ struct JobStepTests {
         let claim = JobCommand.durable(DurableLogCall(database: 8, .claim))
         if claimsFirst { try jobs.apply(claim) }
         #expect(try step("a", .save(JobToken(rawValue: 99), result: nil)) == .settled([.leaseLost]))
-        #expect(try jobs.machine.database.number(of: "user_version") == (claimsFirst ? 4 : 3))
         try step("a", .save(job.token, result: nil))
-        #expect(try jobs.machine.database.number(of: "user_version") == 5)
-        #expect(try jobs.machine.durableTables?.restore(at: 1) == (claimsFirst ? 0 : nil))
+        #expect(try jobs.machine.durableTables.restore(at: 1) == (claimsFirst ? 0 : nil))
         #expect(try jobs.apply(claim) != .refused(.conflict) && jobs.rows(in: "groups") == 1)
     }
 
-    @Test func anUndoneFirstStepLeavesNoTable() throws {
+    @Test func anUndoneFirstStepLeavesNoRow() throws {
         try jobs.machine.begin()
         _ = try jobs.machine.perform(StepRequest(id: job.id, name: "a", .notify(result: nil)))
         try jobs.machine.undo()
-        #expect(try jobs.machine.answer(.steps(job.id)) == .steps([]) && jobs.machine.steps == nil)
+        #expect(try jobs.machine.answer(.steps(job.id)) == .steps([]) && jobs.rows(in: "steps") == 0)
     }
 
     @Test func aLateReleaseBetweenStepsRulesOutALateCompletion() throws {
@@ -65,7 +63,7 @@ struct JobStepTests {
         let rewind = JobRewind(time: jobs.time - 60_000, relativeSince: jobs.time + (isWrong ? 0 : 1))
         try jobs.transact { try jobs.machine.rewind(rewind) }
         let deadline = (isWrong ? rewind.time : jobs.time) + 5_000
-        #expect(try jobs.machine.steps?.all(of: job.id).map(\.step.until) == [deadline])
+        #expect(try jobs.machine.steps.all(of: job.id).map(\.step.until) == [deadline])
         #expect(try jobs.machine.findJob(job.id)?.rank == deadline.milliseconds)
     }
 
@@ -80,7 +78,7 @@ struct JobStepTests {
         let ids = try copies.map { try $0.enqueue([new, new]) }[0]
         var models = [NaiveSteps(), NaiveSteps()]
         for round in 0..<600 {
-            for copy in copies where round == 300 { try copy.transact { try copy.machine.migrateToVersion6() } }
+            for copy in copies where round == 300 { try copy.transact { try copy.machine.raise(to: .summedSteps) } }
             let index = Int.random(in: 0...1, using: &random)
             let before = try copies[0].machine.namedJob(ids[index])
             let command = Self.draw(for: before, round: round, using: &random)

@@ -16,34 +16,26 @@ final class RaisedMachine {
     var wakeUps: [[ReadyJobs]] = []
 
     init(_ path: String? = nil, version: Int = 3) throws {
-        machine = try JobMachine(try Database(path), JobPartitionID(rawValue: 0))
+        let database = try Database(path)
+        try JobFileUpgrade.open(database, JobPartitionID(rawValue: 0), newRules: .basic)
+        machine = try JobMachine(database, JobPartitionID(rawValue: 0))
         time = max(time, machine.time)
         try raise(to: version)
     }
 
-    func raise(to version: Int) throws {
-        let raises: [Int: () throws -> Void] = [
-            2: {}, 3: machine.migrateToVersion3, 6: machine.migrateToVersion6, 7: machine.migrateToVersion7,
-            8: machine.migrateToVersion8, 9: machine.migrateToVersion9, 10: machine.migrateToVersion10,
-            5: { [machine] in
-                try machine.migrateToVersion3()
-                _ = try machine.stepsForWriting()
-            },
-        ]
-        try transact(raises[version]!)
-    }
+    func raise(to version: Int) throws { try transact { try machine.raise(to: EntryRules(rawValue: version)!) } }
 
     /// A machine with the tables of version 9.
     static func withFamilies(_ path: String? = nil) throws -> RaisedMachine {
         let jobs = try RaisedMachine(path)
-        try jobs.transact { try jobs.machine.migrateToVersion9() }
+        try jobs.transact { try jobs.machine.raise(to: .families) }
         return jobs
     }
 
     /// A machine with the tables of version 10.
     static func withFairTurns(_ path: String? = nil) throws -> RaisedMachine {
         let jobs = try RaisedMachine(path)
-        try jobs.transact { try jobs.machine.migrateToVersion10() }
+        try jobs.transact { try jobs.machine.raise(to: .fairTurns) }
         return jobs
     }
 
@@ -74,7 +66,7 @@ final class RaisedMachine {
         let end = time + span
         while true {
             let dues = try [JobState.scheduled, .retrying, .leased].map(machine.tables.nextDue)
-            guard let next = (dues + [try machine.automation?.nextWake]).compactMap(\.self).min(), next <= end else {
+            guard let next = (dues + [try machine.automation.nextWake]).compactMap(\.self).min(), next <= end else {
                 break
             }
             time = max(time, next)

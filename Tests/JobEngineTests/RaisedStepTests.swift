@@ -13,7 +13,7 @@ final class RaisedStepTests {
 
     init() throws { jobs = try RaisedMachine() }
 
-    private func raise() throws { try jobs.transact { try jobs.machine.migrateToVersion6() } }
+    private func raise() throws { try jobs.transact { try jobs.machine.raise(to: .summedSteps) } }
 
     private func start(_ new: NewJob = .make(), hasChecksums: Bool = true) throws {
         if hasChecksums { try raise() }
@@ -125,13 +125,14 @@ final class RaisedStepTests {
         try jobs.machine.database.execute("UPDATE steps SET events = 'pain' WHERE is_wait")
         #expect(try notify("paid") == .refused(.damagedSteps))
         try jobs.apply(.retry(job.id))
-        #expect(try jobs.machine.steps?.all(of: job.id).map(\.isSound) == [false, false])
+        #expect(try jobs.machine.steps.all(of: job.id).map(\.isSound) == [false, false])
     }
 
     @Test func olderRowsAreSummedAndSurviveARewindAndAnEarlyRun() throws {
         try start(hasChecksums: false)
         try save("charge")
         try wait("nap")
+        try jobs.machine.database.execute("UPDATE steps SET checksum = NULL")
         let before = try jobs.machine.checksum(from: .lowest)
         try raise()
         #expect(try jobs.machine.checksum(from: .lowest) == before)
@@ -146,7 +147,7 @@ final class RaisedStepTests {
 
     @Test func eventsNeedVersion6() throws {
         try start(hasChecksums: false)
-        #expect(try wait("w", on: ["a"]) == .refused(.upgradePending) && jobs.machine.steps == nil)
+        #expect(try wait("w", on: ["a"]) == .refused(.upgradePending) && jobs.rows(in: "steps") == 0)
     }
 
     @Test(arguments: [0, 5] as [Interval]) func theEarliestNotificationWinsAndIsNotUsedUp(pause: Interval) throws {

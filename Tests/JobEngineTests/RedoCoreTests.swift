@@ -58,7 +58,9 @@ struct RedoCoreTests {
 
     @Test mutating func electionsAndIdleWorkersArmNoRing() {
         for _ in 0..<5 {
-            for bytes in [JobEntry.raise, JobEntry(.lease(LeaseRequest(queues: ["q"]))).bytes] { write(bytes) }
+            for bytes in [JobEntry.raise(to: .automation), JobEntry(.lease(LeaseRequest(queues: ["q"]))).bytes] {
+                write(bytes)
+            }
         }
         #expect(Set(orders()) == ["commit"])
         #expect(draftTask() == nil)

@@ -59,7 +59,7 @@ final class RedoFileTests {
     @Test(arguments: [(2, 6), (6, 5), (7, 6)])
     func aTornLastBatchAndAnythingUpToTheMarkAreNoDamage(block: Int, jobs: Int) throws {
         try flipByte(inBlock: block)
-        #expect(try jobsAfterCrash() == jobs && version == 2)
+        #expect(try jobsAfterCrash() == jobs && version == 9)
     }
 
     @Test(arguments: [("missing", 3), ("short", 4), ("header", 6), ("generation", 6), ("gap", 4)])
@@ -76,7 +76,7 @@ final class RedoFileTests {
         let damaged = URL(filePath: file.setAside(as: .damaged))
         let (before, salvage) = (try Data(contentsOf: damaged), try JobSalvage(file, TestJobStore.partition, of: 16))
         #expect(salvage.jobs == jobs && salvage.lacksLatest)
-        #expect(try jobsAfterCrash(.found) == jobs && version == 2 && Data(contentsOf: damaged) == before)
+        #expect(try jobsAfterCrash(.found) == jobs && version == 9 && Data(contentsOf: damaged) == before)
     }
 
     @Test func aSalvageFindsTheLogAndTheRingOfADatabaseThatWasRenamedAlone() throws {
@@ -87,7 +87,6 @@ final class RedoFileTests {
     }
 
     @Test func aJobWhoseStepASalvageCannotReplayLosesItsPayload() throws {
-        try write(JobEntry.raise)
         try copy?.commit()
         let ids = try copy!.database.prepare("SELECT id FROM jobs ORDER BY id").all { JobID(rawValue: $0.uint(0)) }
         try write(JobEntry(.cancel(ids[0])).bytes)
@@ -141,19 +140,17 @@ final class RedoFileTests {
 
     @Test func aCheckpointWithNothingBehindItGoesWithTheFirstCommit() throws {
         try copy?.commit()
-        #expect(try jobsAfterCrash() == 6 && version == 102)
+        #expect(try jobsAfterCrash() == 6 && version == 109)
         try write(JobEntry(Self.enqueue, time: 1).bytes)
         try copy?.commit()
-        #expect(version == 2 && copy?.storedCheckpoint == nil)
+        #expect(version == 9 && copy?.storedCheckpoint == nil)
     }
 
-    @Test(arguments: 3...5, [true, false]) func newTablesKeepTheCheckpoint(tables: Int, areCommitted: Bool) throws {
-        let step = StepRequest(id: copy!.machine.last.job, name: "a", .notify(result: nil))
-        let commands: [JobCommand] = [.durable(DurableLogCall(database: 8, .claim)), .step(step)]
-        for bytes in ([JobEntry.raise] + commands.map { JobEntry($0).bytes }).prefix(tables - 2) { try write(bytes) }
+    @Test(arguments: [true, false]) func newTablesKeepTheCheckpoint(areCommitted: Bool) throws {
+        try write(JobEntry.raise(to: .fairTurns))
         if areCommitted { try copy?.commit() }
-        #expect(version == 100 + tables)
+        #expect(version == 110)
         try write(JobEntry(Self.enqueue, time: 1).bytes)
-        #expect(try jobsAfterCrash() == 7 && version == tables)
+        #expect(try jobsAfterCrash() == 7 && version == 10)
     }
 }

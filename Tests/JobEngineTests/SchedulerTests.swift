@@ -26,7 +26,7 @@ struct SchedulerTests {
     }
 
     private func load(_ leader: inout Scheduler) throws {
-        while let current = jobs.machine.automation?.schedules.revision, leader.revision < current,
+        while case let current = jobs.machine.automation.schedules.revision, leader.revision < current,
             case .timings(let timings) = try jobs.machine.answer(.timings(after: leader.revision))
         {
             leader.adopt(timings, current: current, zones: ZoneRules.read(leader.unknownZones(in: timings)))

@@ -131,7 +131,7 @@ final class TurnRun {
             let before = try rows()
             let answer = try jobs.apply(.lease(seats[seat]!), id: WriteID(high: 1, low: seat))
             guard case .leased(let granted) = answer, !granted.isEmpty else { continue }
-            if rules.isOrdered, jobs.machine.hasStrictTurns { try checkOrder(of: granted, before: before) }
+            if rules.isOrdered, jobs.machine.rules >= .strictTurns { try checkOrder(of: granted, before: before) }
             leases += granted
             for job in granted {
                 try checkConcurrency(of: job)
@@ -177,7 +177,8 @@ final class TurnRun {
             seen.append(row)
             let old = pick(seen.suffix(3))
             guard let now = try jobs.machine.findJob(old.id) else { return }
-            let condition = jobs.machine.hasStrictTurns ? SeenState(old.state, at: old.summary(queue: "").shownAt) : nil
+            let condition =
+                jobs.machine.rules >= .strictTurns ? SeenState(old.state, at: old.summary(queue: "").shownAt) : nil
             let before = jobs.machine.last.number
             try jobs.apply(.retry(old.id, if: condition))
             guard jobs.machine.last.number > before else { return }
@@ -232,7 +233,7 @@ final class TurnRun {
             let state = try jobs.machine.findJob(best.id)?.state
             // Since version 10, a suspect may be put off, and a job with a key may let another one pass.
             let mayYield = best.isSuspect || (best.extras.contains(.limit) && !rules.isOrdered)
-            let wasEligible = state != .held && !(jobs.machine.hasFairTurns && mayYield)
+            let wasEligible = state != .held && !(jobs.machine.rules >= .fairTurns && mayYield)
             try require(leases[before].id == best.id || !wasEligible, "the best job gets the first slot")
         }
 

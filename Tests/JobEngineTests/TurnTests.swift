@@ -1,4 +1,5 @@
 import Foundation
+import Reactor
 import TestSupport
 import Testing
 
@@ -40,16 +41,16 @@ struct TurnTests {
     @Test func anUndoneRaiseIsForgottenAndARaiseTakesNoEntryNumber() throws {
         let machine = try RaisedMachine().machine
         try machine.begin()
-        try machine.migrateToVersion8()
-        #expect(try JobSchema.version(of: machine.database).tables == 8 && machine.last.number == 0)
+        try machine.raise(to: .strictOrder)
+        #expect(try machine.database.number(of: "user_version") == 58 && machine.last.number == 0)
         try machine.undo()
-        #expect(!machine.hasStrictOrder)
+        #expect(machine.rules < .strictOrder)
         #expect(try machine.retry(.lowest, if: SeenState(.dead, at: 1)) == .refused(.upgradePending))
     }
 
     @Test func aJobThatIsHeldAtTheFrontDuringTheRaiseGoesOn() throws {
         let jobs = try RaisedMachine()
-        try jobs.transact { try jobs.machine.migrateToVersion6() }
+        try jobs.transact { try jobs.machine.raise(to: .summedSteps) }
         try jobs.setRules { $0.isOrdered = true }
         try jobs.enqueue(Array(repeating: .keyed("k", JobLimit(concurrency: 2)), count: 2))
         let first = try jobs.lease()[0]
@@ -57,14 +58,14 @@ struct TurnTests {
         try jobs.apply(.step(StepRequest(id: first.id, name: "a", .save(first.token, result: nil))))
         try jobs.settle(first, .release(after: nil))
         #expect(try jobs.machine.findJob(first.id)?.state == .held)
-        try jobs.transact { try jobs.machine.migrateToVersion7() }
+        try jobs.transact { try jobs.machine.raise(to: .strictTurns) }
         try jobs.pass(1)
         #expect(try jobs.lease().map(\.id) == [first.id])
     }
 
     @Test(arguments: [false, true]) func aLateWorkerDoesNotGetBetweenTwoSteps(isKeyed: Bool) throws {
         let jobs = try RaisedMachine()
-        try jobs.transact { try jobs.machine.migrateToVersion8() }
+        try jobs.transact { try jobs.machine.raise(to: .strictOrder) }
         let one = JobLimit(concurrency: 1)
         if !isKeyed { try jobs.setRules { $0.limit = one } }
         var job: NewJob = isKeyed ? .keyed("k", one) : .make()
@@ -82,7 +83,7 @@ struct TurnTests {
 
     @Test(arguments: [false, true]) func aLateCompletionCountsUnlessTheDeathHasAFollowUp(hasFollowUp: Bool) throws {
         let jobs = try RaisedMachine()
-        try jobs.transact { try jobs.machine.migrateToVersion7() }
+        try jobs.transact { try jobs.machine.raise(to: .strictTurns) }
         var plan = JobPlan()
         plan.followUps = [FollowUp(on: hasFollowUp ? .dead : .completed, .make())]
         try jobs.enqueue([.make { ($0.timeout, $0.plan) = (100, plan) }])
@@ -98,7 +99,7 @@ struct TurnTests {
 
     @Test(arguments: 1...2) func aLateWorkerGoesOnWhileOthersOfItsKeyAreMerelyReady(count: Int) throws {
         let jobs = try RaisedMachine()
-        try jobs.transact { try jobs.machine.migrateToVersion8() }
+        try jobs.transact { try jobs.machine.raise(to: .strictOrder) }
         var job = NewJob.keyed("k", JobLimit(concurrency: 1))
         job.timeout = 100
         try jobs.enqueue(Array(repeating: job, count: count))
@@ -113,7 +114,7 @@ struct TurnTests {
 
     @Test(arguments: [false, true]) func aJobWithoutAWorkerBlocksItsOrderedQueueUntilItGoes(isPurged: Bool) throws {
         let jobs = try RaisedMachine()
-        try jobs.transact { try jobs.machine.migrateToVersion8() }
+        try jobs.transact { try jobs.machine.raise(to: .strictOrder) }
         try jobs.setRules { $0.isOrdered = true }
         let ids = try jobs.enqueue([.make("charge"), .make("refund")])
         var refunds = LeaseRequest(queues: ["q"])

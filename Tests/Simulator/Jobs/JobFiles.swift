@@ -56,11 +56,7 @@ final class JobFiles: @unchecked Sendable {
     func snapshot(of copy: JobDatabase, without omitted: String?) throws -> UInt64 {
         try copy.commit()
         let snapshot = try JobDatabase(try Database(nil), Self.partition)
-        let listing = "SELECT sql FROM sqlite_schema WHERE sql NOT NULL"
-        let present = try snapshot.database.prepare(listing).all { $0.text(0) }
-        for definition in try copy.database.prepare(listing).all({ $0.text(0) }) where !present.contains(definition) {
-            try snapshot.database.execute(definition)
-        }
+        try snapshot.machine.raise(to: copy.machine.rules)
         try snapshot.database.execute("PRAGMA user_version = \(try copy.database.number(of: "user_version"))")
         let tables = try copy.database.prepare("SELECT name FROM sqlite_schema WHERE type = 'table'").all { $0.text(0) }
         for table in tables where table != omitted {

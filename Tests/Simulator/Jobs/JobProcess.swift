@@ -232,7 +232,7 @@ struct JobProcess: SimulatedProcess {
         replica?.clock = trusted
         // The upgrade is finished in mid-run, and each node learns of that at another moment.
         if replica?.status.applied.rawValue ?? 0 > own.uid.low % 200 {
-            replica?.settings.readableVersion = JobStoreSettings.versionLatest
+            replica?.settings.readableVersion = .latest
         }
         if mutant == .repeatTerms { replica?.raft.termMin = .zero }
     }

@@ -14,9 +14,7 @@ final class FamilyTable {
     private let selectCounts: Statement
     private let deleteCounts: Statement
 
-    /// Returns nil if the file has an earlier version.
-    init?(_ database: Database) throws(DatabaseFault) {
-        guard try JobSchema.hasFamilies(database) else { return nil }
+    init(_ database: Database) throws(DatabaseFault) {
         self.database = database
         insertChild = try database.prepare("INSERT INTO children VALUES (?, ?)")
         selectParent = try database.prepare("SELECT parent FROM children WHERE job = ?")

@@ -5,7 +5,7 @@ extension JobMachine {
     func spawn(
         _ children: [NewJob], in queue: String?, _ request: StepRequest, _ token: JobToken
     ) throws(DatabaseFault) -> JobAnswer {
-        guard let families else { return .refused(.upgradePending) }
+        guard rules >= .families else { return .refused(.upgradePending) }
         if let answer = try beginStep(request.name, of: request.id, token) { return answer }
         var parent = try namedJob(request.id)
         guard queue == nil || queue == queues.name(of: parent.queue) else { return .refused(.otherQueue) }
@@ -28,12 +28,12 @@ extension JobMachine {
     }
 
     /// A parent that waits in such a queue would block its own children.
-    func isOrdered(_ queue: QueueID) -> Bool { automation?.rules[queue]?.isOrdered == true }
+    func isOrdered(_ queue: QueueID) -> Bool { automation.rules[queue]?.isOrdered == true }
 
     /// Wakes the parents whose children have all finished. It runs at the end of an entry, because the callers of
     /// `move` hold positions and rows that they have yet to write.
     func endJoins() throws(DatabaseFault) {
-        guard let families, !families.finished.isEmpty else { return }
+        guard !families.finished.isEmpty else { return }
         let parents = families.finished
         families.finished = []
         for id in parents {

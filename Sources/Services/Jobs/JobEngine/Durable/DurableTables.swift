@@ -58,9 +58,7 @@ final class DurableTables {
     private static let trimMax = (chunks: 256, bytes: 2 << 20)
     private static let numberMax: UInt64 = 1 << 52 - 1
 
-    /// Returns nil if the file has an earlier version.
-    init?(_ database: Database) throws(DatabaseFault) {
-        guard try JobSchema.hasDurableTables(database) else { return nil }
+    init(_ database: Database) throws(DatabaseFault) {
         self.database = database
         selectRow = try database.prepare(
             "SELECT epoch, last, start, sealed, keys, bytes, garbage, chunks FROM groups WHERE id = ?")

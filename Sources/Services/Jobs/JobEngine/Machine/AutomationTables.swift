@@ -1,7 +1,7 @@
 import Cluster
 import Reactor
 
-/// The tables of version 3, which a file gets by the entry `raise` (Job rule 46).
+/// The rules of queues, the plans and limit keys of jobs, and the schedules.
 final class AutomationTables {
     let rules: RuleTable
     let keys: KeyTable
@@ -13,9 +13,7 @@ final class AutomationTables {
     private let selectPlan: Statement
     private let deletePlan: Statement
 
-    /// Returns nil if the file still has version 2.
-    init?(_ database: Database) throws(DatabaseFault) {
-        guard try JobSchema.hasAutomation(database) else { return nil }
+    init(_ database: Database) throws(DatabaseFault) {
         self.database = database
         rules = try RuleTable(database)
         keys = try KeyTable(database)

@@ -18,19 +18,17 @@ extension JobMachine {
             for count in row.counts + [row.settledBytes, row.enqueued, row.completed, row.failed] {
                 writer.append(UInt64(truncatingIfNeeded: count))
             }
-            automation?.rules[row.id]?.write(to: &writer)
+            automation.rules[row.id]?.write(to: &writer)
         }
 
-        if automation != nil {
+        if rules >= .automation {
             let sums = try database.prepare(
                 "SELECT count(*), sum(revision % 1000003), sum(last % 1000003) FROM schedules")
             _ = try sums.first { row in for column: Int32 in 0...2 { writer.append(row.uint(column)) } }
         }
-        if let durableTables {
-            try durableTables.saveRows()
-            let rows = try database.prepare("SELECT * FROM groups ORDER BY id")
-            _ = try rows.all { row in for column: Int32 in 0...8 { writer.append(row.uint(column)) } }
-        }
+        try durableTables.saveRows()
+        let groups = try database.prepare("SELECT * FROM groups ORDER BY id")
+        _ = try groups.all { row in for column: Int32 in 0...8 { writer.append(row.uint(column)) } }
 
         let select = try database.prepare(
             """
@@ -43,8 +41,8 @@ extension JobMachine {
             return row.uint(0)
         }
         if let last = ids.last {
-            try families?.writeRows(from: first.rawValue, through: last, to: &writer)
-            try automation?.keys.turns?.writeRows(from: first.rawValue, through: last, to: &writer)
+            try families.writeRows(from: first.rawValue, through: last, to: &writer)
+            try automation.keys.turns?.writeRows(from: first.rawValue, through: last, to: &writer)
         }
         let next = ids.count == Self.checksumRows ? JobID(rawValue: ids[ids.count - 1] &+ 1) : .lowest
         return (XXH3.hash(writer.bytes.span, seed: 0), next)

@@ -27,20 +27,20 @@ extension QueueLeftovers {
 
 extension JobMachine {
     /// Leaves no row with the queue's id, because the next new queue may get that id.
-    func deleteQueue(_ name: String, _ tables: AutomationTables) throws(DatabaseFault) -> JobAnswer {
+    func deleteQueue(_ name: String) throws(DatabaseFault) -> JobAnswer {
         guard let queueIndex = queues.index(of: name) else { return .refused(.notFound) }
         let queue = queues.rows[queueIndex]
         let leftovers = try leftovers(of: queue)
         guard leftovers.isEmpty else { return .leftovers(leftovers) }
 
         beginChange()
-        try tables.rules.set(QueueRules(), of: queue, at: time)
-        tables.rules.freed.remove(queue.id)
+        try automation.rules.set(QueueRules(), of: queue, at: time)
+        automation.rules.freed.remove(queue.id)
         try queues.save()
         for rows in ["keys WHERE queue", "limits WHERE queue", "queues WHERE id"] {
             try database.prepare("DELETE FROM \(rows) = ?").bind(queue.id.rawValue).run()
         }
-        tables.keys.forgetWake()
+        automation.keys.forgetWake()
         // The indexes of all later queues change.
         queues = try QueueTable(database)
         waitCounts[name] = nil

@@ -38,7 +38,7 @@ extension JobMachine {
     func rebuildFailures() throws(DatabaseFault) {
         let suspects = queues.rows.filter { $0.failed > 1 }.sorted { $0[.retrying] > $1[.retrying] }
         guard !suspects.isEmpty else { return }
-        let progress = try steps?.latestProgress(max: Self.sampledStepsMax) ?? []
+        let progress = try steps.latestProgress(max: Self.sampledStepsMax)
         for queue in suspects.prefix(Self.sampledQueuesMax) {
             let failed = try sampleFailedJobs(in: queue.id)
             guard !failed.isEmpty else { continue }
@@ -82,7 +82,7 @@ extension JobMachine {
     }
 
     private func kind(of job: JobRow) throws(DatabaseFault) -> QueueFailures.Kind {
-        let count = job.extras.contains(.steps) ? try steps?.finishedCount(of: job.id) : nil
+        let count = job.extras.contains(.steps) ? try steps.finishedCount(of: job.id) : nil
         return QueueFailures.Kind(type: job.type, finishedSteps: count ?? 0)
     }
 }

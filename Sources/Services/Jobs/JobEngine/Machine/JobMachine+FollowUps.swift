@@ -4,7 +4,7 @@ extension JobMachine {
     /// Enqueues the follow-ups of a job that has just completed, failed or died. They are part of the transaction that
     /// settles it, so each is enqueued exactly once.
     func followUp(_ job: JobRow, result: [UInt8]? = nil, error: JobError? = nil) throws(DatabaseFault) {
-        guard let plan = try automation?.plan(of: job) else { return }
+        guard let plan = try automation.plan(of: job) else { return }
         for followUp in plan.followUps {
             let isDue =
                 switch followUp.trigger {

@@ -23,7 +23,7 @@ extension JobMachine {
                     throw JobTables.damaged(found[0].id)
                 }
             }
-            try automation?.rules.noteLeases(grant.jobs.count - before, in: queue, at: time)
+            try automation.rules.noteLeases(grant.jobs.count - before, in: queue, at: time)
             // Waiting workers would take the short answer to mean that the queue is empty.
             if grant.isSpent { try noteReadyJobs(of: queueIndex) }
         }
@@ -97,7 +97,7 @@ extension JobMachine {
         let id = job.id
         let token = grant.token ?? JobToken(rawValue: beginChange())
         grant.token = token
-        if hasFairTurns, try setAside(&job, &grant) {
+        if rules >= .fairTurns, try setAside(&job, &grant) {
             grant.setAsideCount += 1
             return
         }
@@ -115,7 +115,7 @@ extension JobMachine {
         job.startedAt = time
         job.worker = grant.request.worker
         if job.extras.contains(.key), let key = job.head.unique {
-            if key.until == .started || (key.isDebounce && !hasFairTurns) { try releaseKey(of: &job) }
+            if key.until == .started || (key.isDebounce && rules < .fairTurns) { try releaseKey(of: &job) }
         }
         if job.isSuspect { grant.suspectSince = time }
         try move(&job, to: .leased, at: time + job.leaseTime)
@@ -165,8 +165,8 @@ extension JobMachine {
             attemptsMax: job.head.attemptsMax, token: job.token, expiresAt: WallTime(milliseconds: job.rank),
             enqueuedAt: job.enqueuedAt,
             priority: job.head.priority, tags: job.head.tags)
-        guard let rules = automation?.rules[job.queue], rules.isPushed else { return leased }
-        let plan = try automation?.plan(of: job)
+        guard let rules = automation.rules[job.queue], rules.isPushed else { return leased }
+        let plan = try automation.plan(of: job)
         let destination: PushOrder.Destination =
             plan?.message.map { .message($0) } ?? rules.target.map { .queue($0) } ?? .none
         leased.push = PushOrder(

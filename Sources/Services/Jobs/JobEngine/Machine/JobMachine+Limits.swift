@@ -7,36 +7,37 @@ import Reactor
 // does not stand in the way of others, and there is a single place where a wake-up could be missed.
 
 extension JobMachine {
-    func setRules(_ name: String, _ change: RulesChange, _ tables: AutomationTables) throws(DatabaseFault) -> JobAnswer
-    {
+    func setRules(_ name: String, _ change: RulesChange) throws(DatabaseFault) -> JobAnswer {
         guard let queueIndex = try findOrAddQueue(name) else { return .refused(.tooManyQueues) }
         beginChange()
         let queue = queues.rows[queueIndex]
-        try tables.rules.set(change.applied(to: tables.rules[queue.id] ?? QueueRules()), of: queue, at: time)
+        try automation.rules.set(change.applied(to: automation.rules[queue.id] ?? QueueRules()), of: queue, at: time)
         return .queues([try figures(queueIndex)])
     }
 
     /// Gives a queue the rules that come with its first message or schedule.
     func adopt(_ rules: QueueRules?, for queueIndex: Int) throws(DatabaseFault) {
         let queue = queues.rows[queueIndex]
-        guard let rules, let table = automation?.rules, table[queue.id]?.takesMessages != true else { return }
+        let table = automation.rules
+        guard let rules, table[queue.id]?.takesMessages != true else { return }
         beginChange()
         try table.set(table[queue.id].map(RulesChange(rules, [.messages]).applied) ?? rules, of: queue, at: time)
     }
 
     func turns(of queue: QueueID) -> Turns {
-        guard let rules = automation?.rules, !rules.rows.isEmpty, let row = rules.rows[queue] else {
-            return Turns(isStrict: hasStrictTurns)
+        let isStrict = rules >= .strictTurns
+        guard !automation.rules.rows.isEmpty, let row = automation.rules.rows[queue] else {
+            return Turns(isStrict: isStrict)
         }
         let counts = queues.rows[queues.index(of: queue)]
-        return Turns(row.setup.rules, row.window, counts: counts, isStrict: hasStrictTurns, at: time)
+        return Turns(row.setup.rules, row.window, counts: counts, isStrict: isStrict, at: time)
     }
 
     /// Reads which of a queue's ready jobs may start. The answer holds until one of its jobs changes.
     func line(of queue: QueueID) throws(DatabaseFault) -> Turns.Line {
         let turns = turns(of: queue)
         let frontCount = try tables.countAtFront(of: queue, max: turns.frontCountMax)
-        guard hasStrictOrder, let length = turns.lineLength else { return turns.line(frontCount: frontCount) }
+        guard rules >= .strictOrder, let length = turns.lineLength else { return turns.line(frontCount: frontCount) }
         return turns.line(frontCount: frontCount, first: try tables.first(length, .ready, in: queue))
     }
 
@@ -46,13 +47,14 @@ extension JobMachine {
         let turns = turns(of: job.queue)
         let frontCount = try tables.countAtFront(of: job.queue, max: turns.freeSlots ?? 0)
         guard turns.hasSlot(rank: job.rank, frontCount: frontCount) else { return false }
-        guard job.extras.contains(.limit), let keys = automation?.keys else { return true }
+        guard job.extras.contains(.limit) else { return true }
+        let keys = automation.keys
         let key = try keys.key(of: job)
         guard var slots = try keys.row(of: key)?.limit.concurrency else { return true }
         if job.rank != JobRank.front.milliseconds {
             // Version 7 takes all ready jobs of the key for jobs at the front, even the late one itself.
             let ready =
-                hasStrictOrder
+                rules >= .strictOrder
                 ? try keys.countReadyAtFront(of: key, max: slots) : try keys.count(.ready, of: key, max: slots)
             slots -= try ready + keys.countHeldAtFront(of: key, max: slots)
         }
@@ -61,7 +63,8 @@ extension JobMachine {
 
     /// Counts a lease against the job's key. Returns false if the key has lost its room since the job became ready.
     func takeSlot(for job: JobRow) throws(DatabaseFault) -> Bool {
-        guard job.extras.contains(.limit), let keys = automation?.keys else { return true }
+        guard job.extras.contains(.limit) else { return true }
+        let keys = automation.keys
         let key = try keys.key(of: job)
         guard var row = try keys.row(of: key), try keys.room(of: key, row, at: time) > 0 else { return false }
         guard let rate = row.limit.rate else { return true }
@@ -72,7 +75,6 @@ extension JobMachine {
 
     /// Reopens the queues and keys whose rate limits have room again. Returns whether there may be more.
     func reopenRates() throws(DatabaseFault) -> Bool {
-        guard let automation else { return false }
         let open = automation.rules.throttled.filter { $0.value <= time }.keys
         let keys = try automation.keys.due(JobLimits.jobsPerEntryMax, at: time)
         if !open.isEmpty || !keys.isEmpty { beginChange() }
@@ -83,30 +85,27 @@ extension JobMachine {
 
     /// Clears all rate windows after a rewind. Otherwise recent leases would count until the time had caught up.
     func resetRates() throws(DatabaseFault) {
-        guard let automation else { return }
         for queue in automation.rules.rows.keys { try automation.rules.changeWindow(of: queue) { $0 = RateWindow() } }
         try automation.keys.reset(in: database)
     }
 
     /// Makes held jobs ready for each key whose jobs have changed.
     func admitHeld() throws(DatabaseFault) {
-        guard let automation else { return }
         let touched = automation.keys.takeTouched()
         var budget = JobLimits.jobsPerEntryMax
-        for key in touched { try admitHeld(of: key, &budget, automation) }
+        for key in touched { try admitHeld(of: key, &budget) }
         // Making jobs ready has touched the same keys again.
         _ = automation.keys.takeTouched()
         // A child that has expired may have been the last, and its parent may have a key.
-        guard families?.finished.isEmpty == false else { return }
+        guard !families.finished.isEmpty else { return }
         try endJoins()
         try admitHeld()
     }
 
-    private func admitHeld(of key: KeyTable.Key, _ budget: inout Int, _ tables: AutomationTables) throws(DatabaseFault)
-    {
-        let keys = tables.keys
+    private func admitHeld(of key: KeyTable.Key, _ budget: inout Int) throws(DatabaseFault) {
+        let keys = automation.keys
         var found = try keys.row(of: key)
-        if found == nil { found = try formerRow(of: key, tables) }
+        if found == nil { found = try formerRow(of: key) }
         guard var row = found else { return }
 
         row.window.prune(at: time)
@@ -161,7 +160,7 @@ extension JobMachine {
     /// Has held jobs change places with ready ones of a lower priority (Job rule 85). Returns false if the budget did
     /// not suffice.
     private func putUrgentFirst(of key: KeyTable.Key, _ budget: inout Int) throws(DatabaseFault) -> Bool {
-        while let pair = try automation?.keys.turns?.misplacedPair(of: key) {
+        while let pair = try automation.keys.turns?.misplacedPair(of: key) {
             guard budget > 0 else { return false }
             budget -= 1
             guard try admit(pair.held) else { continue }
@@ -175,8 +174,9 @@ extension JobMachine {
     /// Returns the job of another key that goes before this one: that with the earliest turn (Job rule 84). This job
     /// then has the first turn itself, so it is passed only once.
     func letPass(_ job: JobRow, types: [String]) throws(DatabaseFault) -> JobRow? {
-        guard job.extras.contains(.limit), job.rank != JobRank.front.milliseconds, let keys = automation?.keys,
-            let turns = keys.turns, automation?.rules[job.queue]?.isOrdered != true,
+        let keys = automation.keys
+        guard job.extras.contains(.limit), job.rank != JobRank.front.milliseconds,
+            let turns = keys.turns, automation.rules[job.queue]?.isOrdered != true,
             let id = try turns.next(in: job.queue, types: types), id != job.id
         else { return nil }
         let other = try namedJob(id)
@@ -187,14 +187,14 @@ extension JobMachine {
     }
 
     /// Rebuilds the row of a key that was deleted as idle before one of its settled jobs was restarted.
-    private func formerRow(of key: KeyTable.Key, _ tables: AutomationTables) throws(DatabaseFault) -> KeyTable.Row? {
-        guard let id = try tables.keys.firstHeld(1, of: key).first else { return nil }
-        return KeyTable.Row(limit: try tables.plan(of: try namedJob(id))?.limit?.limit ?? JobLimit())
+    private func formerRow(of key: KeyTable.Key) throws(DatabaseFault) -> KeyTable.Row? {
+        guard let id = try automation.keys.firstHeld(1, of: key).first else { return nil }
+        return KeyTable.Row(limit: try automation.plan(of: try namedJob(id))?.limit?.limit ?? JobLimit())
     }
 
     /// Announces the ready jobs of queues that have gained room.
     func noteFreedQueues() throws(DatabaseFault) {
-        guard let rules = automation?.rules else { return }
+        let rules = automation.rules
         if ready.all.count > 1, !rules.rows.isEmpty { try arrangeReadyTypes() }
         guard !rules.freed.isEmpty else { return }
         let queueIndexes = rules.freed.map(queues.index).sorted()
@@ -207,7 +207,7 @@ extension JobMachine {
     /// Orders the announced types of each queue in which they compete for room.
     private func arrangeReadyTypes() throws(DatabaseFault) {
         for (name, announced) in Dictionary(grouping: ready.all, by: \.queue) where announced.count > 1 {
-            guard automation?.rules.byName[name] != nil, let queueIndex = queues.index(of: name) else { continue }
+            guard automation.rules.byName[name] != nil, let queueIndex = queues.index(of: name) else { continue }
             var firsts: [(type: String, job: JobPosition)] = []
             for type in announced.map(\.type) {
                 let first = try tables.first(1, .ready, in: queues.rows[queueIndex].id, type: type)
@@ -218,7 +218,8 @@ extension JobMachine {
     }
 
     func figures(of name: String, in queue: String) throws(DatabaseFault) -> JobAnswer {
-        guard let keys = automation?.keys, let queueIndex = queues.index(of: queue) else { return .refused(.notFound) }
+        let keys = automation.keys
+        guard let queueIndex = queues.index(of: queue) else { return .refused(.notFound) }
         let key = KeyTable.Key(queue: queues.rows[queueIndex].id, name: name)
         guard let row = try keys.row(of: key) else { return .refused(.notFound) }
         return .key(

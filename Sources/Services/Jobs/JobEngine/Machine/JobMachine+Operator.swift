@@ -22,7 +22,7 @@ extension JobMachine {
     }
 
     func retry(_ id: JobID, if seen: SeenState?) throws(DatabaseFault) -> JobAnswer {
-        guard seen == nil || hasStrictTurns else { return .refused(.upgradePending) }
+        guard seen == nil || rules >= .strictTurns else { return .refused(.upgradePending) }
         guard var job = try findJob(id) else { return .refused(.notFound) }
         guard seen?.matches(job.summary(queue: "")) != false else { return .refused(.conflict) }
         switch job.state {
@@ -34,7 +34,7 @@ extension JobMachine {
         case .scheduled, .retrying, .held:
             beginChange()
             try spare(&job)
-            if job.isParked { try steps?.elapseWaits(of: id, at: time) }
+            if job.isParked { try steps.elapseWaits(of: id, at: time) }
             try makeReady(&job, at: time)
             try tables.update(job)
         case .completed, .dead, .cancelled:
@@ -151,10 +151,10 @@ extension JobMachine {
         return .changed(count: count, hasMore: false)
     }
 
-    func resume(_ tables: AutomationTables) throws(DatabaseFault) -> JobAnswer {
-        guard tables.isSuspended else { return .changed(count: 0, hasMore: false) }
+    func resume() throws(DatabaseFault) -> JobAnswer {
+        guard automation.isSuspended else { return .changed(count: 0, hasMore: false) }
         beginChange()
-        try tables.resume()
+        try automation.resume()
         return .changed(count: 1, hasMore: false)
     }
 

@@ -16,8 +16,8 @@ extension JobMachine {
             return .queues([try figures(queueIndex)])
         // `JobStore` reads the file, once this answer shows that the copy has all that was acknowledged.
         case .filePart: return .filePart(JobFilePart())
-        case .schedules(let filter): return .schedules(try automation?.schedules.page(filter) ?? [])
-        case .timings(let revision): return .timings(try automation?.schedules.timings(after: revision) ?? [])
+        case .schedules(let filter): return .schedules(try automation.schedules.page(filter))
+        case .timings(let revision): return .timings(try automation.schedules.timings(after: revision))
         case .key(let key, let queue): return try figures(of: key, in: queue)
         case .search(let asked): return try search(asked)
         case .runTimes(let queue): return try runTimes(in: queue)
@@ -40,8 +40,8 @@ extension JobMachine {
         figures.enqueued = UInt64(row.enqueued)
         figures.completed = UInt64(row.completed)
         figures.failed = UInt64(row.failed)
-        figures.setup = automation?.rules.rows[row.id]?.setup
-        figures.setup?.rules.target = automation?.rules[row.id]?.target?.withoutSecrets
+        figures.setup = automation.rules.rows[row.id]?.setup
+        figures.setup?.rules.target = automation.rules[row.id]?.target?.withoutSecrets
         return figures
     }
 
@@ -55,8 +55,8 @@ extension JobMachine {
             payload: try tables.payload(of: id) ?? Array("null".utf8),
             progress: progress, result: result, attempts: attempts.suffix(JobLimits.attemptsKeptMax))
         details.startBy = job.startBy
-        details.plan = try automation?.plan(of: job)
-        if job.extras.contains(.parent) { details.children = try families?.counts(of: job) }
+        details.plan = try automation.plan(of: job)
+        if job.extras.contains(.parent) { details.children = try families.counts(of: job) }
         return .job(details)
     }
 

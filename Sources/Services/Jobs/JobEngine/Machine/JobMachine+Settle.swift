@@ -42,16 +42,16 @@ extension JobMachine {
         beginChange()
         switch outcome {
         case .complete(let result):
-            if hasStrictTurns, job.state == .dead, try hasFollowUpForDeath(job) { return .leaseLost }
+            if rules >= .strictTurns, job.state == .dead, try hasFollowUpForDeath(job) { return .leaseLost }
             try undoLeaseExpiry(&job)
             return try complete(&job, result)
         case .extend(let lease, let progress):
             // The unique key may have gone to another job when this one died.
             guard job.state != .dead else { return .leaseLost }
-            if hasStrictTurns, try !hasSlot(for: job) { return .leaseLost }
+            if rules >= .strictTurns, try !hasSlot(for: job) { return .leaseLost }
             try undoLeaseExpiry(&job)
             return try extend(&job, lease, progress)
-        case .fail(let error, _, isFinal: true) where hasStrictTurns && job.state != .dead:
+        case .fail(let error, _, isFinal: true) where rules >= .strictTurns && job.state != .dead:
             try undoLeaseExpiry(&job)
             return try fail(&job, error, nil, true)
         case .fail(let error, _, _):
@@ -69,7 +69,7 @@ extension JobMachine {
     }
 
     private func hasFollowUpForDeath(_ job: JobRow) throws(DatabaseFault) -> Bool {
-        try automation?.plan(of: job)?.followUps.contains { $0.trigger == .dead } ?? false
+        try automation.plan(of: job)?.followUps.contains { $0.trigger == .dead } ?? false
     }
 
     /// Undoes a lease's expiry when its worker reports after all, so the lease counts as an attempt again.

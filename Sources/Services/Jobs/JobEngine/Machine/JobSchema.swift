@@ -1,4 +1,3 @@
-import Cluster
 import Reactor
 
 /// The tables of a partition (Job rule 10). They are the machine's state; memory holds no job.
@@ -6,10 +5,7 @@ import Reactor
 /// A job's life touches few pages: rows and payloads are added at the ends of their tables, and lookups by state read
 /// the ends of index ranges, whose pages stay in memory however many jobs wait.
 enum JobSchema {
-    /// `Trib`: marks the file as one of ours.
-    private static let applicationID = 0x5472_6962
-
-    /// Step n makes version n + 1 of the tables out of version n, in one transaction. A step never changes.
+    /// Step n makes version n + 1 of the tables out of version n. A step never changes.
     static let migrations = [
         """
         CREATE TABLE meta (
@@ -107,139 +103,71 @@ enum JobSchema {
         """,
     ]
 
-    /// Opening a file takes it only this far. A snapshot is the file itself, and the previous release refuses a later
-    /// version, so the next step waits for the entry `raise` (Job rule 46).
-    static let openingVersion = 2
+    /// Every open file has at least the tables of this version (`JobFileUpgrade`).
+    static let openingVersion = EntryRules.families.rawValue
 
-    /// `hasCheckpoint`: the file has a `RedoCheckpoint`.
-    typealias Version = (tables: Int, hasCheckpoint: Bool)
+    /// Whether the step to this version changes rows, which only an entry may do.
+    static func waitsForEntry(_ version: Int) -> Bool {
+        version == EntryRules.strictTurns.rawValue || version > openingVersion
+    }
+}
 
-    /// A redo checkpoint adds this to `user_version`. Only the next two functions touch that number.
+// MARK: - Versions
+
+extension JobSchema {
+    /// The contents of `user_version`. Only `version(of:)` and `changeVersion` touch that number.
+    struct Version: Equatable {
+        var tables: Int
+        /// The number of the `EntryRules`: `rules <= tables`.
+        var rules: Int
+        /// The file has a `RedoCheckpoint`.
+        var hasCheckpoint: Bool
+    }
+
     private static let checkpointOffset = 100
+    /// Added to the number of rules that are older than the file's tables.
+    private static let oldRulesOffset = 50
 
     static func version(of database: Database) throws(DatabaseFault) -> Version {
-        let number = try database.number(of: "user_version")
-        return number > checkpointOffset ? (number - checkpointOffset, true) : (number, false)
+        let stored = try database.number(of: "user_version")
+        let hasCheckpoint = stored > checkpointOffset
+        let number = hasCheckpoint ? stored - checkpointOffset : stored
+        guard (EntryRules.basic.rawValue..<openingVersion).contains(number - oldRulesOffset) else {
+            return Version(tables: number, rules: number, hasCheckpoint: hasCheckpoint)
+        }
+        return Version(tables: openingVersion, rules: number - oldRulesOffset, hasCheckpoint: hasCheckpoint)
     }
 
     static func changeVersion(of database: Database, _ change: (inout Version) -> Void) throws(DatabaseFault) {
         let old = try version(of: database)
         var new = old
         change(&new)
-        if new != old {
-            try database.execute("PRAGMA user_version = \(new.tables + (new.hasCheckpoint ? checkpointOffset : 0));")
+        guard new != old else { return }
+        let offsets = (new.rules < new.tables ? oldRulesOffset : 0) + (new.hasCheckpoint ? checkpointOffset : 0)
+        try database.execute("PRAGMA user_version = \(new.rules + offsets);")
+    }
+
+    static func rules(of database: Database) throws(DatabaseFault) -> EntryRules {
+        nearestRules(to: try version(of: database).rules)
+    }
+
+    private static func nearestRules(to version: Int) -> EntryRules {
+        EntryRules.allCases.last { $0.rawValue <= version } ?? .basic
+    }
+
+    static func store(_ rules: EntryRules, in database: Database) throws(DatabaseFault) {
+        try changeVersion(of: database) {
+            $0.tables = max(rules.rawValue, openingVersion)
+            $0.rules = rules.rawValue
         }
     }
 
-    private static func upgrade(_ database: Database, to tables: Int) throws(DatabaseFault) {
-        try database.execute(migrations[tables - 1])
-        try changeVersion(of: database) { $0.tables = tables }
-    }
-
-    static func hasAutomation(_ database: Database) throws(DatabaseFault) -> Bool {
-        try version(of: database).tables > openingVersion
-    }
-
-    /// Upgrades to version 3, within the caller's transaction.
-    static func raise(_ database: Database) throws(DatabaseFault) {
-        try upgrade(database, to: openingVersion + 1)
-    }
-
-    static let durableVersion = 4
-
-    static func hasDurableTables(_ database: Database) throws(DatabaseFault) -> Bool {
-        try version(of: database).tables >= durableVersion
-    }
-
-    /// Upgrades from version 3 to 4, within the caller's transaction.
-    static func addDurableTables(_ database: Database) throws(DatabaseFault) {
-        try upgrade(database, to: durableVersion)
-    }
-
-    static let stepsVersion = 5
-
-    static func hasSteps(_ database: Database) throws(DatabaseFault) -> Bool {
-        try version(of: database).tables >= stepsVersion
-    }
-
-    /// Upgrades from version 3 or 4 to 5, within the caller's transaction.
-    static func addSteps(_ database: Database) throws(DatabaseFault) {
-        if try !hasDurableTables(database) { try addDurableTables(database) }
-        try upgrade(database, to: stepsVersion)
-    }
-
-    static func hasStepChecksums(_ database: Database) throws(DatabaseFault) -> Bool {
-        try version(of: database).tables > stepsVersion
-    }
-
-    /// Upgrades from version 5 to 6, within the caller's transaction.
-    static func raiseSteps(_ database: Database) throws(DatabaseFault) {
-        try upgrade(database, to: stepsVersion + 1)
-    }
-
-    static let turnsVersion = 7
-
-    static func hasStrictTurns(_ database: Database) throws(DatabaseFault) -> Bool {
-        try version(of: database).tables >= turnsVersion
-    }
-
-    /// Upgrades from version 6 to 7, within the caller's transaction.
-    static func raiseTurns(_ database: Database) throws(DatabaseFault) { try upgrade(database, to: turnsVersion) }
-
-    static let orderVersion = 8
-
-    static func hasStrictOrder(_ database: Database) throws(DatabaseFault) -> Bool {
-        try version(of: database).tables >= orderVersion
-    }
-
-    /// Upgrades from version 7 to 8, within the caller's transaction.
-    static func raiseOrder(_ database: Database) throws(DatabaseFault) { try upgrade(database, to: orderVersion) }
-
-    static let familiesVersion = 9
-
-    static func hasFamilies(_ database: Database) throws(DatabaseFault) -> Bool {
-        try version(of: database).tables >= familiesVersion
-    }
-
-    /// Upgrades from version 8 to 9, within the caller's transaction.
-    static func raiseFamilies(_ database: Database) throws(DatabaseFault) { try upgrade(database, to: familiesVersion) }
-
-    static let fairVersion = 10
-
-    static func hasFairTurns(_ database: Database) throws(DatabaseFault) -> Bool {
-        try version(of: database).tables >= fairVersion
-    }
-
-    /// Upgrades from version 9 to 10, within the caller's transaction.
-    static func raiseFairTurns(_ database: Database) throws(DatabaseFault) { try upgrade(database, to: fairVersion) }
-
-    /// Brings the tables of a new or older file to `openingVersion`, and refuses a file that isn't ours to write.
-    static func migrate(_ database: Database, _ partition: JobPartitionID) throws(JobStoreFault) {
-        try JobStoreFault.catching {
-            let version = try version(of: database).tables
-            let foundID = try database.number(of: "application_id")
-            guard version <= migrations.count else { throw JobStoreFault.laterVersion(version) }
-            guard foundID == (version == 0 ? 0 : applicationID) else { throw JobStoreFault.foreign }
-            try checkDefinitions(in: database, version: version)
-            for step in min(version, openingVersion)..<openingVersion { try migrate(database, partition, step) }
-            // After a WAL checkpoint the file can be identified even if its write-ahead log is lost.
-            if version < openingVersion { try database.checkpointWAL() }
-            let owner = try database.prepare("SELECT partition FROM meta").first { $0.int(0) }
-            guard let owner else { throw DatabaseFault(.corrupt, "the table meta is empty") }
-            guard owner == Int(partition.rawValue) else { throw JobStoreFault.foreign }
+    /// Takes the steps that have waited for this entry, within the caller's transaction.
+    static func raise(_ database: Database, from old: EntryRules, to new: EntryRules) throws(DatabaseFault) {
+        for version in old.rawValue + 1...new.rawValue where waitsForEntry(version) {
+            try database.execute(migrations[version - 1])
         }
-    }
-
-    private static func migrate(
-        _ database: Database, _ partition: JobPartitionID, _ step: Int
-    ) throws(DatabaseFault) {
-        try database.execute("BEGIN IMMEDIATE;")
-        try upgrade(database, to: step + 1)
-        if step == 0 {
-            try database.execute("PRAGMA application_id = \(applicationID);")
-            try database.execute("INSERT INTO meta VALUES (1, \(partition.rawValue), 0, 0, 0);")
-        }
-        try database.execute("COMMIT;")
+        try store(new, in: database)
     }
 }
 
@@ -257,7 +185,7 @@ extension JobSchema {
     }()
 
     /// A statement that fails on a damaged name would look like a bug, and the file would never be replaced.
-    private static func checkDefinitions(in database: Database, version: Int) throws(DatabaseFault) {
+    static func checkDefinitions(in database: Database, version: Int) throws(DatabaseFault) {
         guard version >= 0 else { throw StoredNumber.impossible(in: "the header") }
         guard expectedDefinitions.indices.contains(version - 1) else { return }
         guard try evidentVersion(of: database) == version else { throw StoredNumber.impossible(in: "the header") }
@@ -273,6 +201,13 @@ extension JobSchema {
             expectedDefinitions.firstIndex { $0[name] == definition }.map { $0 + 1 }
         }
         return max(try version(of: database).tables, introductions.max() ?? 0)
+    }
+
+    /// The header's rules, unless the tables show that the header is damaged.
+    static func evidentRules(of database: Database) throws(DatabaseFault) -> EntryRules {
+        let header = try version(of: database)
+        let tables = try evidentVersion(of: database)
+        return nearestRules(to: tables > header.tables ? tables : header.rules)
     }
 
     /// A sum of each definition's bytes, which any flipped bit changes. It ignores order and white space, since SQLite

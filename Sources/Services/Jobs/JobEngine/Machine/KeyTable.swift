@@ -121,7 +121,6 @@ extension KeyTable {
 
     /// Whether every limit can be decoded, and `keyed` has the queue and state of each job with a limit.
     static func isSound(in database: Database) throws(DatabaseFault) -> Bool {
-        guard try JobSchema.hasAutomation(database) else { return true }
         let unreadable = try database.ids(of: "SELECT queue, bounds FROM limits") { row in
             let bounds = row.blob(1)
             var reader = WireReader(bounds.span)

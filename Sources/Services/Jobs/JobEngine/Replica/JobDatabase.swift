@@ -50,7 +50,7 @@ package final class JobDatabase {
 
     /// Reads the logs of all durable databases, and throws if one is not whole. A page would not notice a lost chunk.
     package func checkDurableLogs() throws(DatabaseFault) {
-        if let number = try machine.durableTables?.damagedDatabases().first { throw DurableTables.damaged(number) }
+        if let number = try machine.durableTables.damagedDatabases().first { throw DurableTables.damaged(number) }
     }
 
     private func adoptState() {
@@ -68,6 +68,8 @@ package final class JobDatabase {
         machine.tables.hasOtherCopies = false
         var results = JobResults()
         if let last = log.unapplied.last { try apply(through: last.index, .all, &results) }
+        // A new log has no other copy yet, and a node of the previous release could not open a file with older rules.
+        try machine.raise(to: .families)
         log.state.logID = id
         log.state.members = RaftMembersRecord(RaftMembers(voters: [own]), since: log.state.applied.index)
         try restart(RaftHardState(term: log.state.hardState.term))
@@ -170,13 +172,13 @@ extension JobDatabase {
 
     package func status() throws(DatabaseFault) -> JobDatabaseStatus {
         let due = try machine.tables.deadlines()
-        let wake = try machine.automation?.nextWake
+        let wake = try machine.automation.nextWake
         return JobDatabaseStatus(
             applied: log.state.applied.index, base: log.state.base.index, time: machine.time,
             nextReady: due.ready.map { min($0, wake ?? .never) } ?? wake, nextLeaseEnd: due.leaseEnd,
-            isUsed: machine.last.number > 0, automation: machine.automation?.status ?? AutomationStatus(),
-            failures: machine.failures, waitCounts: machine.waitCounts, databases: machine.durableTables?.rows ?? [:],
-            hasFamilies: machine.families != nil, hasFairTurns: machine.hasFairTurns)
+            isUsed: machine.last.number > 0, automation: machine.automation.status,
+            failures: machine.failures, waitCounts: machine.waitCounts, databases: machine.durableTables.rows,
+            rules: machine.rules)
     }
 
     private func storeWrite(_ write: RaftWrite, _ admission: Admission, _ results: inout JobResults)
@@ -298,15 +300,8 @@ extension JobDatabase {
             try machine.rewind(rewind)
             return .changed(count: 0, hasMore: false)
         }
-        if JobEntry.raises.contains(bytes) {
-            switch bytes {
-            case JobEntry.raise: try machine.migrateToVersion3()
-            case JobEntry.raiseSteps: try machine.migrateToVersion6()
-            case JobEntry.raiseTurns: try machine.migrateToVersion7()
-            case JobEntry.raiseOrder: try machine.migrateToVersion8()
-            case JobEntry.raiseFamilies: try machine.migrateToVersion9()
-            default: try machine.migrateToVersion10()
-            }
+        if let rules = JobEntry.rules(raisedBy: bytes) {
+            try machine.raise(to: rules)
             return .changed(count: 0, hasMore: false)
         }
 

@@ -68,8 +68,5 @@ package struct JobDatabaseStatus: Sendable {
     package var waitCounts: [String: UInt64] = [:]
     /// The rows of the durable databases that have been queried.
     var databases: [UInt8: DurableTables.Row] = [:]
-    /// The tables have version 9.
-    var hasFamilies = false
-    /// The tables have version 10.
-    var hasFairTurns = false
+    var rules = EntryRules.families
 }

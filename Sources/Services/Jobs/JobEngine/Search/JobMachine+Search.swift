@@ -28,7 +28,7 @@ extension JobMachine {
         let payload = try tables.payload(of: job.id) ?? []
         bytesRead += payload.count
         if text.occurs(inJSON: payload.span) {
-            let plan = try automation?.plan(of: job)
+            let plan = try automation.plan(of: job)
             bytesRead += plan?.bytes.count ?? 0
             // A match would give away a body that no route shows.
             if plan?.message?.isRedacted != true { return true }

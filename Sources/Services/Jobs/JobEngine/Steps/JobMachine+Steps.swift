@@ -14,7 +14,7 @@ extension JobMachine {
 
     func listSteps(of id: JobID) throws(DatabaseFault) -> JobAnswer {
         guard try findJob(id) != nil else { return .refused(.notFound) }
-        let rows = try steps?.all(of: id) ?? []
+        let rows = try steps.all(of: id)
         guard try !hasDamagedSteps(id), rows.allSatisfy(\.isSound) else { return .refused(.damagedSteps) }
         let all = rows.map(\.step)
         return .steps(all.map { $0.withResultOfEvent(among: all) })
@@ -22,7 +22,7 @@ extension JobMachine {
 
     /// Throws if there are other copies: giving the job up here alone would make them differ.
     func hasDamagedSteps(_ id: JobID) throws(DatabaseFault) -> Bool {
-        guard let steps, steps.hasChecksums, try steps.hasNewDamage(id) else { return false }
+        guard rules >= .summedSteps, try steps.hasNewDamage(id) else { return false }
         guard !tables.hasOtherCopies else { throw JobTables.damaged(id) }
         return true
     }
@@ -30,7 +30,7 @@ extension JobMachine {
     /// Whether a job that is released without delay stays at the front of its queue. It must have saved a step in this
     /// run, or a job that is always released would block the queue.
     func keepsPlace(_ job: JobRow) throws(DatabaseFault) -> Bool {
-        guard job.extras.contains(.steps), let steps, steps.hasChecksums else { return false }
+        guard job.extras.contains(.steps), rules >= .summedSteps else { return false }
         return try steps.hasResult(of: job.id, since: job.token)
     }
 
@@ -44,7 +44,7 @@ extension JobMachine {
     /// Renews the lease. Returns the refusal or the step that stands, or nil if the step is new.
     func beginStep(_ name: String, of id: JobID, _ token: JobToken) throws(DatabaseFault) -> JobAnswer? {
         if let refusal = try renewLease(of: id, token) { return refusal }
-        guard let saved = try steps?.result(name, of: id) else { return nil }
+        guard let saved = try steps.result(name, of: id) else { return nil }
         if !saved.isSound, try hasDamagedSteps(id) { return .refused(.damagedSteps) }
         return .steps([saved.step])
     }
@@ -61,7 +61,7 @@ extension JobMachine {
         -> JobAnswer
     {
         let id = request.id
-        guard request.events.isEmpty || steps?.hasChecksums == true else { return .refused(.upgradePending) }
+        guard request.events.isEmpty || rules >= .summedSteps else { return .refused(.upgradePending) }
         guard let rows = try soundWaits(of: id) else { return .refused(.damagedSteps) }
         let known = rows.first { $0.step.isNamed(request.name) }
         if let refusal = try renewLease(of: id, token) {
@@ -83,7 +83,7 @@ extension JobMachine {
         let job = try namedJob(id)
         // A join from before the queue was ordered may still end.
         if step.isJoin, isOrdered(job.queue), known == nil || deadline > time { return .refused(.orderedParent) }
-        if step.isJoin, let counts = try families?.counts(of: job), counts.unfinished == 0 {
+        if step.isJoin, case let counts = try families.counts(of: job), counts.unfinished == 0 {
             step.end(with: counts, at: time)
         } else if let earliest = waits.filter(step.isEnded).min(by: { $0.at < $1.at }) {
             guard Self.repeatedBytes(in: waits) < JobLimits.stepBytesMax else { return .refused(.tooManySteps) }
@@ -131,7 +131,7 @@ extension JobMachine {
 
     /// Returns the job's waits, or nil if one of them is damaged.
     func soundWaits(of id: JobID) throws(DatabaseFault) -> [StepRow]? {
-        let rows = try steps?.waits(of: id) ?? []
+        let rows = try steps.waits(of: id)
         if !rows.allSatisfy(\.isSound), try hasDamagedSteps(id) { return nil }
         return rows
     }
@@ -148,9 +148,8 @@ extension JobMachine {
     func store(
         _ step: JobStep, over old: StepRow? = nil, in job: JobRow, isProgress: Bool = false
     ) throws(DatabaseFault) -> JobAnswer {
-        let table = try stepsForWriting()
         let growth = step.size - (old?.step.size ?? 0)
-        let totals = try table.totals(of: job.id)
+        let totals = try steps.totals(of: job.id)
         // A join that has begun always gets its counts, since nobody could be told of a refusal.
         let hasRoom = totals.bytes + growth <= JobLimits.stepBytesMax || (old != nil && (step.isJoin || growth == 0))
         guard old != nil || totals.count < JobLimits.stepsMax, hasRoom else { return .refused(.tooManySteps) }
@@ -158,7 +157,7 @@ extension JobMachine {
         let number = beginChange()
         var row = old ?? StepRow(job: job.id, number: number, step: step)
         row.step = step
-        try table.save(row)
+        try steps.save(row)
 
         var job = job
         job.size += growth

@@ -26,8 +26,8 @@ struct StepRow {
 }
 
 extension StepRow {
-    /// Reads all columns in the table's order; the last three only if `hasChecksums`.
-    init(_ row: borrowing DatabaseRow, hasChecksums: Bool) {
+    /// Reads all columns in the table's order; the last three only if `isSummed`.
+    init(_ row: borrowing DatabaseRow, isSummed: Bool) {
         let state = JobStep.State(rawValue: UInt8(clamping: row.int(4)))
         job = JobID(rawValue: row.uint(0))
         number = row.uint(3)
@@ -35,7 +35,7 @@ extension StepRow {
             name: row.text(2), state: state ?? .elapsed, at: row.time(5), until: row.isNull(6) ? nil : row.time(6),
             result: row.isNull(7) ? nil : row.blob(7))
         isSound = state != nil
-        guard hasChecksums else { return }
+        guard isSummed else { return }
 
         if !row.isNull(9) {
             let names = row.blob(9).split(separator: UInt8(ascii: "\n"), omittingEmptySubsequences: false)

@@ -1,9 +1,9 @@
 import Reactor
 
-/// The steps of jobs: the table of version 5, which a file gets with its first step.
+/// The steps of jobs.
 final class StepTable {
-    /// The table has version 6, with checksums and events.
-    let hasChecksums: Bool
+    /// Every row has a checksum. Under earlier rules some may lack one, so none is checked.
+    let areRowsSummed: Bool
 
     private let database: Database
     private let upsert: Statement
@@ -21,16 +21,14 @@ final class StepTable {
     /// Rows that `sumAllRows` holds in memory.
     private static let rowsPerPage = 1_000
 
-    /// Returns nil if the file has an earlier version.
-    init?(_ database: Database) throws(DatabaseFault) {
-        guard try JobSchema.hasSteps(database) else { return nil }
+    init(_ database: Database) throws(DatabaseFault) {
         self.database = database
-        hasChecksums = try JobSchema.hasStepChecksums(database)
+        areRowsSummed = try JobSchema.rules(of: database) >= .summedSteps
         upsert = try database.prepare(
             """
-            INSERT INTO steps VALUES (?, ?, ?, ?, ?, ?, ?, ?\(hasChecksums ? ", ?, ?, ?" : ""))
-            ON CONFLICT DO UPDATE SET state = excluded.state, at = excluded.at, result = excluded.result
-            \(hasChecksums ? ", checksum = excluded.checksum, event = excluded.event" : "")
+            INSERT INTO steps VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)
+            ON CONFLICT DO UPDATE SET state = excluded.state, at = excluded.at, result = excluded.result,
+                checksum = excluded.checksum, event = excluded.event
             """)
         let select = "SELECT * FROM steps WHERE job = ?"
         selectResult = try database.prepare("\(select) AND is_wait = 0 AND name = ?")
@@ -46,7 +44,7 @@ final class StepTable {
         measure = try database.prepare(
             """
             SELECT count(*), total(length(CAST(name AS BLOB))) + total(length(result))
-            \(hasChecksums ? "+ total(length(CAST(events AS BLOB)))" : "") FROM steps WHERE job = ?
+                + total(length(CAST(events AS BLOB))) FROM steps WHERE job = ?
             """)
         deleteAll = try database.prepare("DELETE FROM steps WHERE job = ?")
     }
@@ -95,9 +93,7 @@ final class StepTable {
         let step = row.step
         upsert.bind(row.job.rawValue).bind(step.state == .done ? 0 : 1).bind(step.name).bind(row.number)
         upsert.bind(Int(step.state.rawValue)).bind(step.at).bind(step.until).bind(step.result)
-        if hasChecksums {
-            upsert.bind(row.isSound ? row.checksum : ~row.checksum).bind(step.eventsText).bind(step.event)
-        }
+        upsert.bind(row.isSound ? row.checksum : ~row.checksum).bind(step.eventsText).bind(step.event)
         try upsert.run()
     }
 
@@ -124,8 +120,8 @@ final class StepTable {
     }
 
     private func read(_ select: Statement) throws(DatabaseFault) -> [StepRow] {
-        let rows = try select.all { StepRow($0, hasChecksums: hasChecksums) }
-        if !hasChecksums, let row = rows.first(where: { !$0.isSound }) { throw JobTables.damaged(row.job) }
+        let rows = try select.all { StepRow($0, isSummed: areRowsSummed) }
+        if !areRowsSummed, let row = rows.first(where: { !$0.isSound }) { throw JobTables.damaged(row.job) }
         return rows
     }
 }
@@ -140,7 +136,7 @@ extension StepTable {
         var last: Int? = 0
         while let after = last {
             let sums = try select.bind(after).bind(Self.rowsPerPage).all {
-                (checksum: StepRow($0, hasChecksums: false).checksum, id: $0.int(11))
+                (checksum: StepRow($0, isSummed: false).checksum, id: $0.int(11))
             }
             for sum in sums { try update.bind(sum.checksum).bind(sum.id).run() }
             last = sums.last?.id

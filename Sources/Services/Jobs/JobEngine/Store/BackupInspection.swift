@@ -61,11 +61,11 @@ package final class BackupInspection {
     private func inspect(_ file: JobFile, of partition: JobPartitionID) throws {
         defer { file.remove() }
         let database = try Database(file.path)
-        try JobSchema.migrate(database, partition)
+        try JobFileUpgrade.open(database, partition)
         let found = try JobDamage(in: database)
         damage[partition] = found.isSerious ? "checksums fail for \(found)" : nil
         finishedDamage[partition] = found.isEmpty || found.isSerious ? nil : found
-        if !found.isSerious { keys.merge(try DurableTables(database)?.keyCounts() ?? [:]) { $1 } }
+        if !found.isSerious { keys.merge(try DurableTables(database).keyCounts()) { $1 } }
     }
 
     /// A statement fails with `other` if the file's header names an unknown format.

@@ -30,14 +30,14 @@ package struct JobDamage: Sendable, CustomStringConvertible {
         else {
             throw DatabaseFault(.corrupt, "the counts of queues or the limits of keys disagree with the jobs")
         }
-        guard try FamilyTable(database)?.isSound() != false else {
+        guard try FamilyTable(database).isSound() else {
             throw DatabaseFault(.corrupt, "the counts of children disagree with the jobs")
         }
 
         let tables = try JobTables(database)
         let withoutPayload = Set(try tables.damagedPayloads(in: database))
-        var withoutStep: [JobID] = []
-        if let table = try StepTable(database), table.hasChecksums { withoutStep = try table.damagedJobs() }
+        let stepTable = try StepTable(database)
+        let withoutStep = stepTable.areRowsSummed ? try stepTable.damagedJobs() : []
         for id in withoutPayload.union(withoutStep).sorted() {
             if try tables.job(id)?.state.isSettled == true {
                 finished.append(id)
@@ -47,7 +47,7 @@ package struct JobDamage: Sendable, CustomStringConvertible {
                 steps.append(id)
             }
         }
-        databases = try DurableTables(database)?.damagedDatabases() ?? []
+        databases = try DurableTables(database).damagedDatabases()
     }
 
     package var isEmpty: Bool { !isSerious && finished.isEmpty }
@@ -75,7 +75,7 @@ package struct JobDamage: Sendable, CustomStringConvertible {
     func remove(from database: Database) throws(DatabaseFault) {
         let tables = try JobTables(database)
         for id in payloads + steps + finished { try tables.markPayloadLost(of: id) }
-        try DurableTables(database)?.empty(databases)
+        try DurableTables(database).empty(databases)
     }
 }
 
@@ -94,7 +94,6 @@ struct UnreadableRows {
         queues = try QueueTable.unreadable(in: database)
         jobs = try JobTables.unreadable(in: database)
         answers = try JobKeys.unreadableAnswers(in: database)
-        guard try JobSchema.hasAutomation(database) else { return }
         rules = try RuleTable.unreadable(in: database)
         schedules = try ScheduleTable.unreadable(in: database)
         plans = try AutomationTables.unreadablePlans(in: database)

@@ -3,27 +3,27 @@ import Reactor
 
 // Copies the tables, leaves out the rows that cannot be decoded, and makes the rest agree.
 extension JobSalvage {
-    mutating func rebuild(_ copy: JobDatabase, from old: Database) throws(DatabaseFault) {
-        let new = copy.database
+    /// The new file gets the old one's rules, because its unapplied entries may still be replayed.
+    mutating func rebuild(_ new: Database, from old: Database) throws {
+        let rules = try JobSchema.evidentRules(of: old)
+        try JobFileUpgrade.open(new, partition, newRules: min(rules, .families))
+        let copy = try JobDatabase(new, partition)
         try new.execute("BEGIN IMMEDIATE")
+        try copy.machine.raise(to: rules)
         try copyTables(from: old, to: copy.machine)
         // Text in the place of a number would be read as 0, and compare as something else.
         try new.execute("DELETE FROM jobs WHERE typeof(state) != 'integer' OR id < 0")
         try addRescueQueues(to: new)
-        if copy.machine.automation != nil {
-            try new.execute("DELETE FROM rules WHERE id NOT IN (SELECT id FROM queues)")
-            if try Self.number("changes()", in: new) > 0 { partialTables.insert("rules") }
-        }
+        try new.execute("DELETE FROM rules WHERE id NOT IN (SELECT id FROM queues)")
+        if try Self.number("changes()", in: new) > 0 { partialTables.insert("rules") }
         let isRulesTablePartial = partialTables.contains("rules")
         let unreadable = try UnreadableRows(in: new)
         partialTables.formUnion(unreadable.tables)
         let copied = try Self.number("count(*) FROM jobs", in: new)
         try remove(unreadable, from: copy.machine)
-        if try copy.machine.families?.repair(copy.machine.tables) == true { partialTables.insert("families") }
-        if copy.machine.automation != nil {
-            try pauseQueues(isRulesTablePartial ? nil : unreadable.rules, in: new)
-            try Self.repairPlans(without: unreadable.plans, in: new, copy.machine.tables)
-        }
+        if try copy.machine.families.repair(copy.machine.tables) { partialTables.insert("families") }
+        try pauseQueues(isRulesTablePartial ? nil : unreadable.rules, in: new)
+        try Self.repairPlans(without: unreadable.plans, in: new, copy.machine.tables)
 
         let states = JobState.allCases.map { "\($0)" }.joined(separator: " + ")
         let counted = max(copied, try Self.number("min(total(\(states)), 1e12) FROM queues", in: new))
@@ -46,30 +46,15 @@ extension JobSalvage {
         try database.prepare("SELECT " + select).first { $0.int(0) } ?? 0
     }
 
-    /// Upgrades before it copies, so that steps keep their checksums.
     private mutating func copyTables(from old: Database, to machine: JobMachine) throws(DatabaseFault) {
-        var tables = ["meta", "queues", "jobs", "bodies", "notes", "attempts", "tags", "keys"]
+        let introduced: [(EntryRules, [String])] = [
+            (.automation, ["rules", "plans", "suspension", "schedules"]), (.durableDatabases, ["groups", "chunks"]),
+            (.steps, ["steps"]), (.families, ["families"]),
+        ]
         let version = try JobSchema.evidentVersion(of: old)
-        if version > JobSchema.openingVersion {
-            try machine.migrateToVersion3()
-            tables += ["rules", "plans", "suspension", "schedules"]
-        }
-        if version >= JobSchema.durableVersion {
-            try JobSchema.addDurableTables(machine.database)
-            tables += ["groups", "chunks"]
-        }
-        if version >= JobSchema.stepsVersion {
-            _ = try machine.stepsForWriting()
-            tables.append("steps")
-        }
-        if version > JobSchema.stepsVersion { try machine.migrateToVersion6() }
-        if version >= JobSchema.turnsVersion { try machine.migrateToVersion7() }
-        if version >= JobSchema.orderVersion { try machine.migrateToVersion8() }
-        if version >= JobSchema.familiesVersion {
-            try machine.migrateToVersion9()
-            tables.append("families")
-        }
-        if version >= JobSchema.fairVersion { try machine.migrateToVersion10() }
+        let tables =
+            ["meta", "queues", "jobs", "bodies", "notes", "attempts", "tags", "keys"]
+            + introduced.filter { $0.0.rawValue <= version }.flatMap(\.1)
 
         let keys = ["attempts": "job", "tags": "hash", "keys": "queue", "steps": "job"]
         for table in tables
@@ -113,7 +98,7 @@ extension JobSalvage {
         }
         for id in rows.jobs { try machine.tables.delete(id) }
         for queue in rows.rules { try new.prepare("DELETE FROM rules WHERE id = ?").bind(queue.rawValue).run() }
-        for number in rows.schedules { try machine.automation?.schedules.delete(number) }
+        for number in rows.schedules { try machine.automation.schedules.delete(number) }
         for (queue, key) in rows.answers {
             let delete = "DELETE FROM keys WHERE CAST(queue AS INTEGER) = ? AND CAST(key AS BLOB) = ? AND kind != 0"
             try new.prepare(delete).bind(queue.rawValue).bind(key).run()
@@ -134,7 +119,7 @@ extension JobSalvage {
 
     /// A job whose debounce key is lost would look superseded, and be cancelled.
     private static func spareJobsWithoutKeys(in machine: JobMachine) throws(DatabaseFault) {
-        guard machine.hasFairTurns else { return }
+        guard machine.rules >= .fairTurns else { return }
         let select = try machine.database.prepare("SELECT id FROM jobs WHERE extras & ? ORDER BY id")
         for id in try select.bind(Int(JobRow.Extras.key.rawValue)).all({ JobID(rawValue: $0.uint(0)) }) {
             guard var job = try machine.tables.job(id), let key = job.head.unique, key.isDebounce,
@@ -147,7 +132,7 @@ extension JobSalvage {
 
     /// A job that has lost a step loses its payload too: it must die rather than repeat that step.
     private mutating func repairSteps(of machine: JobMachine) throws(DatabaseFault) {
-        guard let steps = machine.steps else { return }
+        let steps = machine.steps
         try machine.database.execute(
             """
             DELETE FROM steps WHERE job NOT IN (SELECT id FROM jobs) OR state NOT BETWEEN 0 AND 3
@@ -155,7 +140,7 @@ extension JobSalvage {
             UPDATE meta SET entry = max(entry, (SELECT ifnull(max(number), 0) FROM steps));
             """)
         // `JobDamage` judges only steps that have checksums.
-        guard !steps.hasChecksums else { return }
+        guard !steps.areRowsSummed else { return }
         for id in try steps.damagedJobs() {
             try machine.tables.markPayloadLost(of: id)
             partialTables.insert("steps")
@@ -170,7 +155,7 @@ extension JobSalvage {
             DELETE FROM plans WHERE id NOT IN (SELECT id FROM jobs);
             UPDATE meta SET entry = max(entry, (SELECT ifnull(max(CAST(revision AS INTEGER)), 0) FROM schedules));
             """)
-        guard let automation = try AutomationTables(new) else { return }
+        let automation = try AutomationTables(new)
         for id in lost {
             guard var job = try tables.job(id) else { continue }
             try automation.deletePlan(of: id)

@@ -34,7 +34,7 @@ package struct JobSalvage: Sendable {
             try damaged.checkLength()
             lacksLatest = try damaged.hasLostWAL() || damaged.scanWAL()?.isDamaged == true
             let old = try Database(damaged.path)
-            try rebuild(try JobDatabase(new, partition), from: old)
+            try rebuild(new, from: old)
 
             let ring = (try? damaged.readRing()) ?? []
             do {
@@ -50,7 +50,7 @@ package struct JobSalvage: Sendable {
     init(rebuilding file: JobFile, _ partition: JobPartitionID, of partitionCount: Int) throws(JobStoreFault) {
         self.partition = partition
         self.partitionCount = partitionCount
-        try Self.replace(file) { try rebuild(try JobDatabase($0, partition), from: try Database(file.path)) }
+        try Self.replace(file) { try rebuild($0, from: try Database(file.path)) }
     }
 
     /// The numbers of durable databases that are empty now.

@@ -17,11 +17,8 @@ package struct JobStoreSettings: Hashable, Sendable {
     package var payloadMax = 1 << 20
     /// The partitions that share the disk.
     package var filesOpen = 1
-    /// The latest version of the tables that all nodes can read. Only a leader acts on this, and never the machine (Job
-    /// rule 88).
-    package var readableVersion = Self.versionBeforeFinish
-    package static let versionBeforeFinish = JobSchema.familiesVersion
-    package static let versionLatest = JobSchema.fairVersion
+    /// The latest rules that all nodes can read. Only a leader acts on this, and never the machine (Job rule 88).
+    package var readableVersion = EntryRules.families
 
     /// Requests that may wait for an answer: beyond that they are refused as `busy`.
     package static let waitingMax = 100_000

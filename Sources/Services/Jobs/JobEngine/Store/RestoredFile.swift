@@ -13,8 +13,8 @@ package final class RestoredFile: @unchecked Sendable {
     private var draft: DraftFile?
     /// The number of keys in durable databases, after `finish`. Nil if the file has no durable database.
     package private(set) var durableKeys: Int?
-    /// The version of the file's tables, after `finish`.
-    package private(set) var version = 0
+    /// The rules of the backup, after `finish`.
+    package private(set) var rules = EntryRules.basic
     /// The damaged contents that `finish` has left out.
     package private(set) var losses = JobDamage()
     /// Present if the file had a broken index or an unreadable row, so that `finish` had to copy the rest.
@@ -52,9 +52,9 @@ package final class RestoredFile: @unchecked Sendable {
             try database.prepare("UPDATE meta SET entry = max(entry, ?)").bind(now.milliseconds * 1_000).run()
             try losses.remove(from: database)
             if pausesQueues { try database.execute("UPDATE queues SET paused = 1;") }
-            try AutomationTables(database)?.suspend()
-            durableKeys = try DurableTables(database)?.restore(at: now)
-            version = try JobSchema.version(of: database).tables
+            try AutomationTables(database).suspend()
+            durableKeys = try DurableTables(database).restore(at: now)
+            rules = try JobSchema.rules(of: database)
             try database.execute("COMMIT;")
 
             try JobDatabase(database, partition).found(logID, as: own)
@@ -79,7 +79,7 @@ package final class RestoredFile: @unchecked Sendable {
         rebuilt = nil
         draft = nil
         durableKeys = nil
-        version = 0
+        rules = .basic
         losses = JobDamage()
         file.remove()
     }

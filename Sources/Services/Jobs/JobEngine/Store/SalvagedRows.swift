@@ -52,8 +52,10 @@ struct SalvagedRows {
     private static func insert(into table: String, of new: Database, like select: Statement) throws(DatabaseFault)
         -> Statement
     {
-        let placeholders = Array(repeating: "?", count: select.columnCount).joined(separator: ", ")
-        return try new.prepare("INSERT OR REPLACE INTO \(table) VALUES (\(placeholders))")
+        // A table of an older version lacks the last columns.
+        let missing = max(0, try new.prepare("SELECT * FROM \(table)").columnCount - select.columnCount)
+        let values = Array(repeating: "?", count: select.columnCount) + Array(repeating: "NULL", count: missing)
+        return try new.prepare("INSERT OR REPLACE INTO \(table) VALUES (\(values.joined(separator: ", ")))")
     }
 
     /// Returns the number of rows that it has read, or nil if it ran into damage.

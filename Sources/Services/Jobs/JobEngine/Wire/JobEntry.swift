@@ -15,19 +15,10 @@ package struct JobEntry: Hashable, Sendable {
     package var command: JobCommand
 
     static let format: UInt8 = 1
-    /// The entry that gives a file the tables of version 3 (Job rule 46).
-    static let raise: [UInt8] = [format, 11]
-    /// The entry that gives a file the tables of version 6 (Job rule 63).
-    static let raiseSteps: [UInt8] = [format, 21]
-    /// The entry that gives a file version 7 (Job rule 67).
-    static let raiseTurns: [UInt8] = [format, 23]
-    /// The entry that gives a file version 8 (Job rule 70).
-    static let raiseOrder: [UInt8] = [format, 25]
-    /// The entry that gives a file version 9.
-    static let raiseFamilies: [UInt8] = [format, 26]
-    /// The entry that gives a file version 10, once the upgrade is finished (Job rule 88).
-    static let raiseFairTurns: [UInt8] = [format, 31]
-    static let raises = [raise, raiseSteps, raiseTurns, raiseOrder, raiseFamilies, raiseFairTurns]
+    /// The kinds of the entries that raise a file's rules (Job rule 46). They have no other content.
+    private static let raiseKinds: [EntryRules: UInt8] = [
+        .automation: 11, .summedSteps: 21, .strictTurns: 23, .strictOrder: 25, .families: 26, .fairTurns: 31,
+    ]
     static let kindMax: UInt8 = 31
     private static let noID = WriteID(high: 0, low: 0)
 
@@ -227,5 +218,17 @@ extension JobCommand {
                     try EnqueueRequest(reading: &reader)
                 })
         }
+    }
+}
+
+extension JobEntry {
+    static func raise(to rules: EntryRules) -> [UInt8] {
+        guard let kind = raiseKinds[rules] else { preconditionFailure("no entry raises to \(rules)") }
+        return [format, kind]
+    }
+
+    /// Nil for any other entry.
+    static func rules(raisedBy bytes: [UInt8]) -> EntryRules? {
+        bytes.count == 2 && bytes[0] == format ? raiseKinds.first { $0.value == bytes[1] }?.key : nil
     }
 }

@@ -140,8 +140,8 @@ package final class JobRestore: RestoreSink {
                 let detail = "The backup has durable databases: set groups.durable on all nodes first."
                 return completion(Problem(.conflict, detail))
             }
-            guard file.version <= held.storeSettings.readableVersion else {
-                let detail = "The backup is from a cluster whose upgrade was finished. Run first: tribe upgrade finish"
+            guard file.rules <= held.storeSettings.readableVersion else {
+                let detail = "This backup can be restored once all nodes of cluster.json have been up together."
                 return completion(Problem(.conflict, detail))
             }
             guard case .failure(let fault) = result else { return completion(nil) }
