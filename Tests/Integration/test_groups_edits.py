@@ -5,7 +5,7 @@ import time
 import pytest
 from durable_groups import ask, crash_and_restart, durable, figure, group, primary
 from full_memory import script_call
-from job_clusters import data, running
+from job_clusters import running
 from node_requests import succeed
 from redis_contents import run
 from resp_client import Error
@@ -44,15 +44,6 @@ def expected():
         return run(oracle, *READS)
 
 
-def wait_for_edits(cluster) -> None:
-    ask(cluster["n1"], ("SET", "used", 1))
-
-    def has_open_gate(node) -> bool:
-        return any(b"state/protocol-11" in file.read_bytes() for file in data(node).glob("registry"))
-
-    wait_until(lambda: all(map(has_open_gate, cluster.nodes)), "gate 11 is open", 30)
-
-
 def test_a_thousand_pipelined_bits_survive_a_kill_of_all_nodes():
     offsets = random.Random(2).sample(range(8 * MIB), 1_000)
     bitmap = bytearray(MIB)
@@ -60,7 +51,7 @@ def test_a_thousand_pipelined_bits_survive_a_kill_of_all_nodes():
         bitmap[offset // 8] |= 0x80 >> offset % 8
 
     with running(**durable()) as cluster:
-        wait_for_edits(cluster)
+        ask(cluster["n1"])
         front = cluster.others(primary(cluster))[0]
         ask(front, ("SET", "bitmap", bytes(MIB)))
         assert run(front, *[("SETBIT", "bitmap", offset, 1) for offset in offsets], database=8) == [0] * 1_000
@@ -71,7 +62,7 @@ def test_a_thousand_pipelined_bits_survive_a_kill_of_all_nodes():
 @pytest.mark.full
 def test_a_standby_takes_over_with_the_same_bytes(expected):
     with running(**durable()) as cluster:
-        wait_for_edits(cluster)
+        ask(cluster["n1"])
         owner = primary(cluster)
         front = cluster.others(owner)[0]
         ask(front, *FILL)
@@ -85,7 +76,7 @@ def test_a_backup_has_the_edits_of_commands_pipelines_and_transactions(expected,
     file, databases = tmp_path / "backup", (8, 9, 10)
     with running(1, **durable()) as origin:
         node = origin["n1"]
-        wait_for_edits(origin)
+        ask(origin["n1"])
         for number in databases:
             ask(node, *FILL, number=number)
         ask(node, *EDITS)
@@ -101,7 +92,7 @@ def test_a_backup_has_the_edits_of_commands_pipelines_and_transactions(expected,
 
 def test_the_log_grows_by_the_edits_and_not_by_the_string(tmp_path):
     with running(1, **durable()) as cluster:
-        wait_for_edits(cluster)
+        ask(cluster["n1"])
         edits = [("SETRANGE", "k", 9, "x"), ("APPEND", "k", "x"), ("SETBIT", "k", 9 * MIB, 1), ("EXPIRE", "k", 900)]
         ask(cluster["n1"], ("SET", "k", ORIGINAL), *edits)
         succeed(cluster["n1"], "backup", tmp_path / "backup")
@@ -112,7 +103,7 @@ def test_an_undone_script_leaves_only_the_edits_around_it():
     reads, wanted = [("GET", "k"), ("TTL", "k")], [ORIGINAL + b"before after", -1]
     with running(1, **durable()) as cluster:
         node = cluster["n1"]
-        wait_for_edits(cluster)
+        ask(cluster["n1"])
         ask(node, ("SET", "k", ORIGINAL))
         with group(node) as redis:
             replies = redis.pipeline([("APPEND", "k", "before"), ("EVAL", UNDONE, 1, "k"), ("APPEND", "k", " after")])
@@ -124,7 +115,7 @@ def test_an_undone_script_leaves_only_the_edits_around_it():
 def test_a_string_outlives_the_deadline_that_an_edit_has_removed():
     with running(1, **durable()) as cluster:
         node = cluster["n1"]
-        wait_for_edits(cluster)
+        ask(cluster["n1"])
         *_, deadline, was_removed = ask(
             node, ("SET", "k", ORIGINAL, "EX", 2), ("APPEND", "k", "x"), ("PEXPIRETIME", "k"), ("PERSIST", "k"))
         assert was_removed

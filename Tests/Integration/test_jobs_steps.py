@@ -160,18 +160,6 @@ def test_a_job_between_runs_comes_first_on_every_page(client):
     assert lease(client, job["queue"])[0]["id"] == job["id"]
 
 
-def test_a_single_node_opens_the_gate_for_good_only_once_it_has_jobs():
-    with running(1) as cluster, Connection(cluster["n1"].port) as client:
-        def open_gates():
-            kept = b"".join(file.read_bytes() for file in data(cluster["n1"]).glob("registry"))
-            return [number for number in (8, 9) if b"state/protocol-%d" % number in kept]
-
-        expect_problem(notify(client, {"id": "0" * 16}, "a"), 404)
-        assert open_gates() == []
-        leased(client)
-        wait_until(lambda: open_gates() == [8, 9], "both gates are open")
-
-
 @pytest.mark.parametrize("harm", ["DELETE FROM steps", "UPDATE steps SET result = zeroblob(length(result))"])
 def test_a_job_that_lost_a_step_is_dead_after_a_salvage(harm):
     with running(1, jobPartitions=1) as cluster:

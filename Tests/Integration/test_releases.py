@@ -55,7 +55,8 @@ def clock_library(tmp_path_factory) -> Path:
 def started(expected, clock_library, tmp_path):
     """Starts a cluster on the day after the recording, with the data directories of an archive or with empty ones."""
     @contextmanager
-    def start(count: int, settings: dict, archive: Path | None = None, at: int = expected["recorded"] + DAY_SECONDS):
+    def start(count: int, settings: dict, archive: Path | None = None, at: int = expected["recorded"] + DAY_SECONDS,
+              absent: str | None = None):
         offset = at - int(time.time())
         # The stored roster names other ports, and a higher generation replaces it.
         cluster = Cluster(count, settings | {"generation": 10})
@@ -64,7 +65,10 @@ def started(expected, clock_library, tmp_path):
                 unpack(archive, cluster, tmp_path)
             for node in cluster.nodes:
                 node.prefix = ("env", f"LD_PRELOAD={clock_library}", f"WRONG_BY={offset}")
-            yield cluster.start()
+            if absent:
+                for node in cluster.others(cluster[absent]):
+                    node.start()
+            yield cluster if absent else cluster.start()
         finally:
             cluster.end()
 
@@ -78,9 +82,19 @@ def test_data_directories_open(file, expected, started):
         if "events" in expected:
             expect_events_to_resume(cluster, *expected["events"])
         expect_newest_tables(cluster)
-        # A cluster that could store such a job has no upgrade to finish.
-        if "replaced" not in expected:
-            expect_upgrade_to_finish(cluster)
+        expect_upgrade_to_finish(cluster)
+
+
+@pytest.mark.parametrize("file", [RELEASES / "0.9.0/data.tar.xz"], ids=["0.9.0"])
+def test_gate_13_waits_for_an_absent_node(file, expected, started):
+    job = {"type": "t", "replace": "k"}
+    with started(3, SETTINGS | expected["settings"], file, absent="n3") as cluster:
+        wait_until(lambda: send(cluster["n1"], "POST", "/v1/jobs", {"type": "t"}).status == 202, "jobs are taken", 30)
+        refusal = send(cluster["n1"], "POST", "/v1/jobs", job).json()
+        assert refusal["code"] == "upgrade_pending" and "tribe upgrade finish" in refusal["detail"]
+
+        cluster["n3"].start()
+        wait_until(lambda: send(cluster["n1"], "POST", "/v1/jobs", job).status == 202, "gate 13 opens", 30, 0.1)
 
 
 @each_release_with("backup.xz")
@@ -215,9 +229,9 @@ def expect_events_to_resume(cluster: Cluster, first: str, *later: str):
 def expect_upgrade_to_finish(cluster):
     job = {"type": "t", "replace": "k"}
     for node in cluster.nodes:
+        wait_until(lambda node=node: send(node, "POST", "/v1/jobs", job).status in (200, 202),
+                   "gate 13 opens by itself", 20, 0.1)
         assert "tribe upgrade finish" in node.get("/v1/cluster/status")["notes"][0]
-        refusal = send(node, "POST", "/v1/jobs", job).json()
-        assert refusal["code"] == "upgrade_pending" and "tribe upgrade finish" in refusal["detail"]
 
     first, _, last = cluster.nodes
     assert last.stop() == 0
@@ -228,7 +242,6 @@ def expect_upgrade_to_finish(cluster):
     run(first, "upgrade", "finish", "--yes")
     for node in cluster.nodes:
         assert "notes" not in node.get("/v1/cluster/status")
-        assert send(node, "POST", "/v1/jobs", job).status in (200, 202)
 
 
 def expect_newest_tables(cluster):

@@ -58,14 +58,13 @@ final class RefillTests {
     }
 
     /// Sends the file through the codec to a receiver, which checks it. Returns the bytes on the wire.
-    private func transfer(isSparse: Bool = true) throws -> Int {
+    private func transfer() throws -> Int {
         let receiver = IncomingSnapshot(of: JobFile(path: folder + "/other"), TestJobStore.partition)
         var offset: UInt64 = 0
         var wireBytes = 0
         while true {
             guard case .part(var part) = work(.readPart(transfer: 1, offset: offset)).last else { return 0 }
             part.logID = TestJobStore.opening(nil, .found).logID
-            part.isSparse = isSparse
             var writer = WireWriter()
             CopyMessage.part(part).write(TestJobStore.partition, to: &writer)
             let wire = writer.bytes
@@ -101,9 +100,17 @@ final class RefillTests {
         #expect(spare.count == 1 && spare[0] < 1 << 20)
     }
 
-    @Test func anOlderPeerGetsWholePagesThatAreSound() throws {
-        trim(through: last)
-        #expect(try transfer(isSparse: false) > Self.entryMiB << 20)
+    @Test func aPartWithItsPagesOfZerosIsRead() throws {
+        var part = SnapshotPart()
+        part.bytes = [0, 0, 7]
+        var writer = WireWriter()
+        CopyMessage.part(part).write(TestJobStore.partition, to: &writer)
+        // The dense kind has no flag before its page.
+        var dense = writer.bytes
+        dense[2] = 3
+        dense.remove(at: dense.count - 4)
+        let messages = try CopyMessage.all(in: dense.span)
+        #expect(messages.map(\.1) == [.part(part)])
     }
 
     @Test func entriesThatAnotherFollowerLacksStay() {

@@ -10,7 +10,7 @@ package struct UpgradeCommand: ParsableCommand {
 
     struct Finish: ParsableCommand {
         static let configuration = CommandConfiguration(
-            abstract: "Switch on the new rules for jobs, and end the way back to 0.9.0.",
+            abstract: "Switch on what the previous release cannot read, and end the way back to it.",
             discussion: """
                 Run it once, at any node, when all nodes have run well on this release. It is refused while a node is \
                 absent or older, and names those. A new cluster does not need it. The token needs the role admin.
@@ -25,7 +25,7 @@ package struct UpgradeCommand: ParsableCommand {
         @OptionGroup var options: ClientOptions
 
         private static let warning =
-            "Afterwards there is no way back: 0.9.0 can neither join this cluster nor read its jobs and new backups.\n"
+            "Afterwards there is no way back: the previous release can no longer join this cluster.\n"
 
         func run() throws {
             try reportingFailures {

@@ -46,19 +46,18 @@ struct LinkTableTests {
         let roster = LinkNetwork.roster(["a", "b", "c"])
         let moment = Moment(monotonic: 1_000, wall: 1_000)
         var table = LinkTable(own: LinkNetwork.identity(a), roster: roster)
-        for (id, number, versions) in [(b, 2, 5...12), (c, 4, 1...4)] as [(NodeID, UInt64, ClosedRange<UInt16>)] {
+        for (id, number, versions) in [(b, 2, 5...13), (c, 4, 1...4)] as [(NodeID, UInt64, ClosedRange<UInt16>)] {
             let hello = Hello(
                 versions: versions, cluster: "test", identity: LinkNetwork.identity(id), kind: .control, round: 1,
                 roster: roster.version)
             _ = table.step(.accepted(ConnectionID(rawValue: number), claimed: nil), at: moment, using: &random)
             _ = table.step(.received(ConnectionID(rawValue: number), hello.frame), at: moment, using: &random)
         }
-        #expect(table.version(of: b) == 12 && table.version(of: c) == nil && table.versions == 5...13)
+        #expect(table.version(of: b) == 13 && table.version(of: c) == nil && table.versions == 5...14)
     }
 
-    /// No gate lies above `Hello.versionOldest`, so this begins lower.
-    @Test(arguments: [9, 10])
-    func theGateWaitsForEveryPeerAndThenRefusesOlderOnes(required: UInt16) {
+    @Test(arguments: [13, 14])
+    func anOpenGateRefusesOlderPeers(required: UInt16) {
         var random = SeededRandom(seed: 1)
         let (roster, moment) = (LinkNetwork.roster(["a", "b", "c"]), Moment(monotonic: 1_000, wall: 1_000))
         var table = LinkTable(own: LinkNetwork.identity(a), roster: roster)
@@ -70,14 +69,13 @@ struct LinkTableTests {
             _ = table.step(.accepted(ConnectionID(rawValue: number), claimed: nil), at: moment, using: &random)
             _ = table.step(.received(ConnectionID(rawValue: number), hello.frame), at: moment, using: &random)
         }
-        greet(b, 2, 4...10)
-        greet(c, 4, 4...9)
-        #expect(table.version(of: c) == (required == 9 ? 9 : nil) && table.peers(below: 10) == [c])
-        table.versionRequired = 10
-        #expect(table.outdatedPeers == (required == 9 ? [c] : []))
-        _ = table.closeLinks(to: b, at: moment)
-        greet(c, 6, 4...10)
-        #expect(table.peers(below: 10).isEmpty && table.versions == 4...13)
+        greet(b, 2, 4...14)
+        greet(c, 4, 4...13)
+        #expect(table.version(of: b) == 14 && table.version(of: c) == (required == 13 ? 13 : nil))
+        table.versionRequired = 14
+        #expect(table.outdatedPeers == (required == 13 ? [c] : []))
+        greet(c, 6, 4...14)
+        #expect(table.version(of: c) == 14 && table.versions == 4...14)
     }
 
     /// The secret of a link goes, at one end or at both at once.
@@ -182,7 +180,7 @@ struct LinkTableTests {
     }
 
     private func makeHello(
-        _ identity: PeerIdentity, cluster: String = "test", versions: ClosedRange<UInt16> = 4...12,
+        _ identity: PeerIdentity, cluster: String = "test", versions: ClosedRange<UInt16> = 4...13,
         kind: LinkKind = .control, round: UInt32 = 1, generation: Int = 1
     ) -> Hello {
         Hello(
@@ -210,15 +208,15 @@ struct LinkTableTests {
 
     @Test(
         arguments: [
-            ("x", "test", 4...12, LinkKind.control, nil, GoodbyeReason.notInRoster),
-            ("a", "other", 4...12, .control, nil, .wrongCluster),
+            ("x", "test", 4...13, LinkKind.control, nil, GoodbyeReason.notInRoster),
+            ("a", "other", 4...13, .control, nil, .wrongCluster),
             ("a", "test", 1...3, .control, nil, .version),
-            ("a", "test", 14...15, .control, nil, .version),
-            ("a", "test", 4...12, .bulk, nil, .noControl),
-            ("a", "test", 4...12, .control, "c", .wrongIdentity),
+            ("a", "test", 15...16, .control, nil, .version),
+            ("a", "test", 4...13, .bulk, nil, .noControl),
+            ("a", "test", 4...13, .control, "c", .wrongIdentity),
             ("a", "test", 4...9, .control, nil, .version),
-            ("a", "test", 4...11, .control, nil, .version),
-            ("b", "test", 4...12, .control, nil, .wrongIdentity),
+            ("a", "test", 4...12, .control, nil, .version),
+            ("b", "test", 4...13, .control, nil, .wrongIdentity),
         ] as [(String, String, ClosedRange<UInt16>, LinkKind, String?, GoodbyeReason)])
     func aRejectedPeerIsToldTheReason(
         id: String, cluster: String, versions: ClosedRange<UInt16>, kind: LinkKind, claimed: String?,
@@ -230,7 +228,7 @@ struct LinkTableTests {
         network.give(.accepted(ConnectionID(rawValue: 2), claimed: claimed.flatMap { NodeID($0) }), to: b)
         network.give(.received(ConnectionID(rawValue: 2), hello.frame), to: b)
         #expect(network.nodes[b]!.rejections.map(\.reason) == [reason])
-        #expect(network.nodes[b]!.rejections[0].detail.contains("to 0.9.0") == (versions.upperBound < 12))
+        #expect(network.nodes[b]!.rejections[0].detail.contains("older release") == (versions.upperBound < 13))
         #expect(network.nodes[b]!.written.map(\.frame) == [reason.frame])
         #expect(network.nodes[b]!.ups(kind).isEmpty)
         #expect(network.nodes[b]!.table.connections.isEmpty)

@@ -32,7 +32,7 @@ struct FuzzRaft: FuzzSubject {
         var part = SnapshotPart()
         (part.members, part.bytes) = (Self.members, [1, 2])
         var sparse = part
-        (sparse.isSparse, sparse.bytes) = (true, repeatElement(0, count: 8_192) + [1, 2])
+        sparse.bytes = repeatElement(0, count: 8_192) + [1, 2]
         let checksum = StateChecksum(
             StateProbe(position: position, first: JobID(firstAfter: WallTime(milliseconds: 1))), value: 3)
         let others: [CopyMessage] = [

@@ -107,18 +107,12 @@ package final class OldDiskRun {
         snapshot = (machine.index, machine.files, machine.configuration)
     }
 
-    /// In a third of the runs the stale node runs 0.9.0, and in another third all others do.
     private func goBack() {
         guard let snapshot else { preconditionFailure("no snapshot was taken") }
         let victim = snapshot.machine
         world.takeOutOfService(victim)
         if !stage.roster.contains(victim) { stage = Stage(copies: stage.copies, roster: stage.roster + [victim]) }
-        for machine in Self.machines {
-            if seed % 3 == (machine == victim ? 1 : 2) {
-                world.machines[machine].configuration.reports?.knowsRule = false
-            }
-            configure(machine)
-        }
+        for machine in Self.machines { configure(machine) }
 
         // The others first catch up with each other, since the victim is about to forget what it has acknowledged.
         after(3_000) { run in
@@ -149,10 +143,7 @@ package final class OldDiskRun {
     }
 
     private func finish() {
-        // A sole voter of 0.9.0 gives way only to a leader that writes to it.
-        if let stale, world.machines[stale].configuration.reports?.knowsRule == true || stage.copies.contains(stale) {
-            fail(.rightSoleVoters, "n\(stale + 1) is still a sole voter")
-        }
+        if let stale { fail(.rightSoleVoters, "n\(stale + 1) is still a sole voter") }
         world.isOver = true
     }
 

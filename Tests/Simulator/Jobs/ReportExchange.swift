@@ -9,7 +9,7 @@ struct ReportExchange {
     struct Configuration: Sendable {
         /// The machines of the roster.
         var roster: [Int]
-        /// False for a node of 0.9.0, which only reports.
+        /// False for the mutant that only reports.
         var knowsRule = true
     }
 

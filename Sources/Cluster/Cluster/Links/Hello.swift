@@ -31,14 +31,10 @@ package struct Hello: Hashable, Sendable {
 
     /// The versions that this program offers. Never raise the lower bound: a peer takes a bound of 5 or more to
     /// mean that the cluster has switched to durable databases.
-    package static let versionsSpoken: ClosedRange<UInt16> = 4...13
+    package static let versionsSpoken: ClosedRange<UInt16> = 4...14
     package static let versionWithDurableDatabases: UInt16 = 5
-    /// Job tables of version 10. Release 0.9.0 speaks up to version 12.
-    package static let versionWithFairTurns: UInt16 = 13
-    /// Parts of a job file without their pages of zeros. Each link decides this for itself.
-    package static let versionWithSparseParts: UInt16 = 13
     /// Peers that do not speak this version are always refused.
-    package static let versionOldest: UInt16 = 12
+    package static let versionOldest: UInt16 = 13
 
     /// Higher rounds are rejected, so that further dials cannot soon overflow the counter.
     private static let roundMax = UInt32.max / 2

@@ -1,7 +1,7 @@
 import Reactor
 
 /// The end of a dialler's HELLO, for a receiver whose roster is too old to list the dialler. With it, the receiver can
-/// link to the dialler for long enough to fetch the newer roster. Release 0.9.0 sends none, and ignores it.
+/// link to the dialler for long enough to fetch the newer roster.
 package struct Introduction: Hashable, Sendable {
     /// The dialler's entry in its roster, without zone and weight.
     package let sender: RosterNode

@@ -64,11 +64,7 @@ extension LinkTable {
     }
 
     /// Why a node below `versionRequired` is refused.
-    var outdatedText: String {
-        versionRequired >= Hello.versionWithFairTurns
-            ? "it runs a release before 0.10.0, to which this cluster cannot go back: upgrade it"
-            : "it runs a release before 0.9.0: upgrade all nodes to 0.9.0 before any to this release"
-    }
+    static let outdatedText = "it runs an older release, to which this cluster cannot go back: upgrade it"
 
     /// The reason to refuse this HELLO, or nil if it is acceptable.
     private func refusal(of hello: Hello, on id: ConnectionID) -> (GoodbyeReason, String)? {
@@ -77,9 +73,7 @@ extension LinkTable {
             return (.wrongIdentity, "\(known) claims to be \(peer.id)")
         }
         guard hello.cluster == roster.cluster else { return (.wrongCluster, "it belongs to '\(hello.cluster)'") }
-        guard hello.versions.upperBound >= versionRequired else {
-            return (.version, outdatedText)
-        }
+        guard hello.versions.upperBound >= versionRequired else { return (.version, Self.outdatedText) }
         guard hello.version(with: versions) != nil else { return (.version, "it speaks versions \(hello.versions)") }
         guard peer.id != own.id else { return (.wrongIdentity, "\(peer.id) is this node's own id") }
         guard let peerIndex = peerIndex(of: peer.id) else {

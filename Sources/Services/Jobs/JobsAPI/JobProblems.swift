@@ -62,8 +62,9 @@ extension Problem {
         case .upgradePending:
             self.init(.upgradePending, "The queue's partition has not upgraded its tables for this feature yet.")
         case .upgradeUnfinished:
-            let detail = "The options replace and expiresIn work once all nodes run this release, and after: "
-            self.init(.upgradePending, detail + "tribe upgrade finish")
+            let detail = "The options replace and expiresIn work once all nodes of cluster.json have been up together. "
+            // Clients of the previous release look for the command's name.
+            self.init(.upgradePending, detail + "They do not need `tribe upgrade finish`.")
         case .tooManySteps:
             let size = ByteSize.render(JobLimits.stepBytesMax)
             self.init(.conflict, "A job has at most \(JobLimits.stepsMax) steps, with \(size) of names and results.")

@@ -21,7 +21,7 @@ extension JobService {
         }
 
         if held.awaitsRestore { findings.append(Finding(.restoreAwaited)) }
-        if held.upgrade == .unfinished { findings.append(Finding(.upgradeUnfinished)) }
+        if held.shutGates?.contains(.finish) == true { findings.append(Finding(.upgradeUnfinished)) }
         let rings = held.statuses.compactMap { $0.copy?.ringTrouble }
         if let example = rings.first { findings.append(Finding(.redoFilesFailing, "\(rings.count)", example)) }
         return findings

@@ -37,11 +37,8 @@ extension JobService.Parts {
             return completion(.failure(Problem(.conflict, detail)))
         }
 
-        found([:], without: nodes, JobRecovery(partitions: partitions.all.count, empty: partitions.all.count), time) {
-            result in
-            guard case .success = result else { return completion(result) }
-            cluster.openGates(without: nodes) { completion(result) }
-        }
+        let recovery = JobRecovery(partitions: partitions.all.count, empty: partitions.all.count)
+        found([:], without: nodes, recovery, time, completion)
     }
 
     /// Restarts the partitions that lack a majority without these nodes, from the best remaining copy or else empty.
@@ -71,10 +68,7 @@ extension JobService.Parts {
         recovery.lostDatabases = databases(in: blocked.filter { $0.bestCopy == nil })
         recovery.rewoundDatabases = databases(in: blocked.filter { $0.bestCopy != nil })
         let gone = nodes.filter { !isLinked($0) }
-        found(Dictionary(uniqueKeysWithValues: founders), without: gone, recovery, time) { result in
-            guard case .success = result else { return completion(result) }
-            cluster.openGates(without: gone) { completion(result) }
-        }
+        found(Dictionary(uniqueKeysWithValues: founders), without: gone, recovery, time, completion)
     }
 
     /// The durable databases whose logs lie in these partitions.

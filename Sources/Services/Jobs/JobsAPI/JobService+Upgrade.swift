@@ -6,22 +6,14 @@ import Raft
 import Reactor
 import Web
 
-/// Whether the job tables may leave the version of the previous release (Job rule 88).
-enum UpgradeState {
-    /// Jobs have not begun, or this node's manifest may not be the cluster's.
-    case unknown
-    case unfinished
-    case finished
-}
-
-// Opens and enforces the `UpgradeGate`. Runs on the first loop.
+// Opens and enforces each `UpgradeGate`. Runs on the first loop.
 extension JobService.Parts {
     /// Nil unless this node's manifest is that of the cluster.
-    private var gate: UpgradeGate? {
+    private var manifestID: UInt64? {
         guard !keeper.isUnconfirmed, keeper.outrankedBy.isEmpty, let id = keeper.manifest?.id,
             id == partitions.manifest?.id
         else { return nil }
-        return UpgradeGate(manifestID: id)
+        return id
     }
 
     /// A node that has only run alone refuses no peer: it may be about to join a cluster of the previous release.
@@ -34,32 +26,42 @@ extension JobService.Parts {
             }
     }
 
-    /// Call it when the registry, the manifest or the partitions have changed.
+    /// Call it when the registry, the links, the manifest or the partitions have changed.
     func reviewUpgrade() {
-        partitions.upgrade = gate.map { cluster.registry.view.isOpen($0) ? .finished : .unfinished } ?? .unknown
-        if partitions.upgrade == .finished, hasSharedJobs { cluster.enforceUpgrade() }
+        partitions.shutGates = manifestID.map { id in
+            UpgradeGate.allCases.filter { !cluster.registry.view.isOpen($0, manifestID: id) }
+        }
+        guard let shut = partitions.shutGates else { return }
+        if !shut.contains(.finish), hasSharedJobs { cluster.enforceUpgrade() }
+        // Deferred, because changing the registry sends messages to peers, and calls this again.
+        if shut.contains(.fairTurns), cluster.mayOpen(.fairTurns) { partitions.loop.atEndOfTurn(openFairTurns) }
+    }
+
+    private func openFairTurns() {
+        guard let manifestID, !cluster.registry.view.isOpen(.fairTurns, manifestID: manifestID) else { return }
+        cluster.open([.fairTurns], manifestID: manifestID, by: "upgrade") { _ in }
     }
 
     /// A new cluster has no release to go back to, unless one of its nodes runs that.
-    func openGate(ofNewManifest id: UInt64, completion: @escaping () -> Void) {
-        let (older, absent) = cluster.upgradeObstacles
-        guard older.isEmpty, absent.isEmpty else { return completion() }
-        cluster.open(UpgradeGate(manifestID: id), by: "upgrade") { _ in completion() }
+    func openGates(ofNewManifest id: UInt64, completion: @escaping () -> Void) {
+        let gates = UpgradeGate.allCases.filter(cluster.mayOpen)
+        guard !gates.isEmpty else { return completion() }
+        cluster.open(gates, manifestID: id, by: "upgrade") { _ in completion() }
     }
 
     /// Answers whether the upgrade is finished. Without `isConfirmed` it only checks that it could be.
     func finishUpgrade(isConfirmed: Bool, by author: String, completion: @escaping (Result<Bool, Problem>) -> Void) {
-        guard let gate else {
+        guard let manifestID else {
             let reply: JobReply =
                 keeper.outrankedBy.isEmpty ? .notBegun(missing: keeper.missing) : .outranked(by: keeper.outrankedBy)
             return completion(.failure(Problem(reply) ?? Problem(.conflict, "Jobs have not begun.")))
         }
-        guard !cluster.registry.view.isOpen(gate) else { return completion(.success(true)) }
+        guard !cluster.registry.view.isOpen(.finish, manifestID: manifestID) else { return completion(.success(true)) }
         if let problem = objectionToFinish { return completion(.failure(problem)) }
         guard isConfirmed else { return completion(.success(false)) }
 
         partitions.logger.info("the upgrade is finished", metadata: ["by": "\(author)"])
-        cluster.open(gate, by: author) { outcome in
+        cluster.open(UpgradeGate.allCases, manifestID: manifestID, by: author) { outcome in
             // Whoever has overtaken the change has made the same one.
             if case .overtaken = outcome { return completion(.success(true)) }
             completion(Result { () throws(Problem) in try outcome.pending() }.map { _ in true })
@@ -67,7 +69,7 @@ extension JobService.Parts {
     }
 
     private var objectionToFinish: Problem? {
-        let (older, absent) = cluster.upgradeObstacles
+        let (older, absent) = cluster.obstacles(to: .finish)
         let reasons = [
             older.isEmpty ? nil : "An older release still runs on \(older.phrase).",
             absent.isEmpty ? nil : "There is no link to \(absent.phrase).",

@@ -54,9 +54,7 @@ package actor JobService: NodeService {
     // MARK: Lifecycle
 
     package func start(_ node: NodeContext, _ cluster: NodeCluster) {
-        let peers = JobPeers(
-            node.clusterAtStart, linkVersion: { [unowned cluster] in cluster.linkVersion(of: $0) },
-            transmit: { [unowned cluster] in cluster.send($0) })
+        let peers = JobPeers(node.clusterAtStart) { [unowned cluster] in cluster.send($0) }
         let held = HeldPartitions(begin, folder, peers)
         let leases = WaitingLeases(held, breakers: node.services.all.lazy.compactMap { $0 as? any BreakerStates }.first)
         let calls = JobForwarder(held, leases, send: peers.send)
@@ -78,7 +76,7 @@ package actor JobService: NodeService {
         } onChange: {
             held.reviewSoon()
         }
-        keeper.onFirstDraft = { [unowned self] in parts?.openGate(ofNewManifest: $0, completion: $1) }
+        keeper.onFirstDraft = { [unowned self] in parts?.openGates(ofNewManifest: $0, completion: $1) }
 
         parts = Parts(
             partitions: held, leases: leases, forwarder: calls, keeper: keeper, cluster: cluster,
@@ -162,6 +160,7 @@ package actor JobService: NodeService {
         parts.partitions.clusterChanged(view)
         parts.keeper.clusterChanged(snapshot.roster, linked: parts.partitions.peers.linked)
         parts.forwarder.missing = parts.keeper.missing
+        parts.reviewUpgrade()
         updateGuard(snapshot.roster)
     }
 
@@ -215,11 +214,6 @@ extension JobService.Parts {
             forwarder.updateRoutes(partitions.currentRoutes())
         }
 
-        if partitions.isAlone, !cluster.registry.view.isOpen(.latest),
-            partitions.statuses.contains(where: { $0.copy?.isUsed == true })
-        {
-            cluster.openGates()
-        }
         pusher.updatePushedQueues()
         schedules.updateTimetables()
     }

@@ -41,7 +41,7 @@ extension Operation {
     static let finishUpgrade = Operation(
         "finishUpgrade", "Finish an upgrade, after which no node can go back",
         detail: """
-            Until then, jobs are stored and handed out as in the previous release. It is refused while a node is \
+            Until then, the cluster stores nothing that the previous release cannot read. It is refused while a node is \
             absent or runs an older release, and names those. A new cluster does not need it.
             """,
         tag: .jobs, role: .admin,

@@ -49,8 +49,6 @@ package struct SnapshotPart: Hashable, Sendable {
     package var offset: UInt64 = 0
     package var isLast = false
     package var bytes: [UInt8] = []
-    /// Whether its pages of zeros stay off the wire. Only a peer of `Hello.versionWithSparseParts` can read that.
-    package var isSparse = false
 
     package static let bytesMax = 256 << 10
 
@@ -82,6 +80,7 @@ extension CopyMessage {
     private enum Kind: UInt8 {
         case raft = 1
         case noCopy = 2
+        /// With its pages of zeros. The previous release sends these through a relay.
         case part = 3
         case receipt = 4
         case probe = 5
@@ -100,12 +99,12 @@ extension CopyMessage {
             writer.append(Kind.noCopy.rawValue)
             writer.append(logID)
         case .part(let part):
-            writer.append((part.isSparse ? Kind.sparsePart : .part).rawValue)
+            writer.append(Kind.sparsePart.rawValue)
             for number in [part.logID, part.transfer, part.term.rawValue, part.offset] { writer.append(number) }
             writer.append(part.last)
             writer.append(part.members)
             writer.append(part.isLast)
-            if part.isSparse { writer.append(sparse: part.bytes) } else { writer.append { $0.append(raw: part.bytes) } }
+            writer.append(sparse: part.bytes)
         case .receipt(let transfer, let receipt):
             writer.append(Kind.receipt.rawValue)
             writer.append(transfer)
@@ -136,7 +135,6 @@ extension CopyMessage {
         case .noCopy: self = .noCopy(logID: try reader.number())
         case .part, .sparsePart:
             var part = SnapshotPart()
-            part.isSparse = kind == .sparsePart
             part.logID = try reader.number()
             part.transfer = try reader.number()
             part.term = try reader.term()
@@ -146,7 +144,7 @@ extension CopyMessage {
             part.isLast = try reader.flag()
             let length = Int(try reader.number(UInt32.self))
             guard length <= SnapshotPart.bytesMax else { throw .tooLong }
-            if part.isSparse { part.bytes = try reader.sparse(length) } else { part.bytes = try reader.raw(length) }
+            part.bytes = kind == .sparsePart ? try reader.sparse(length) : try reader.raw(length)
             self = .part(part)
         case .receipt: self = .receipt(transfer: try reader.number(), try reader.word())
         case .probe: self = .probe(try reader.stateProbe())

@@ -40,8 +40,8 @@ package enum LeaderClaim: Hashable, Sendable {
     case credible
     /// Drop them. The sender's report on this term is still on its way, and Raft sends them again.
     case unreported
-    /// Drop them, but take the term. The next leader then outranks the sender, so that even a sole voter of 0.9.0,
-    /// which does not know this rule, gives way.
+    /// Drop them, but take the term. The next leader then outranks the sender, so that it gives way even if the reports
+    /// that would tell it so are late.
     case opposed
 }
 

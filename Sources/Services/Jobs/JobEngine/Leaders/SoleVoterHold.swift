@@ -56,7 +56,7 @@ package struct SoleVoterHold: Sendable {
         }
     }
 
-    /// A link can come up between two reviews, and a node of 0.9.0 would follow whatever it is sent.
+    /// A link can come up between two reviews, and this copy must hear that peer's report before it leads it.
     package func maySend(to member: RaftMember) -> Bool { stance == .serves && heard.contains(member.id) }
 
     private static func wait(for peer: JobPeer, _ census: LogCensus, revision: UInt32) -> Interval {

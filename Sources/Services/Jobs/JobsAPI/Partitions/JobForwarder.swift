@@ -102,10 +102,6 @@ final class JobForwarder {
 extension JobForwarder {
     /// `completion` is called on this loop within `time`.
     func begin(_ work: Work, in partition: JobPartitionID, time: Interval, completion: @escaping (JobReply) -> Void) {
-        // A leader of 0.9.0 could not read the command, and would not say why.
-        if held.upgrade == .unfinished, case .command(let command, _) = work, command.needsFairTurns {
-            return loop.atEndOfTurn { completion(.answer(.refused(.upgradeUnfinished))) }
-        }
         let index = Int(partition.rawValue)
         if case .command(let command, let id) = work, index < gathered.count {
             if gathered[index]?.add(command, time: time, completion) == true { return }

@@ -74,6 +74,10 @@ package final class NodeCluster: @unchecked Sendable {
     /// See `LinkTable.version(of:)`.
     package func linkVersion(of peer: NodeID) -> UInt16? { shell?.version(of: peer) }
 
+    /// After a restore, refuses the peers that the roster does not list. They may be the lost cluster, whose roster is
+    /// newer and whose data is older.
+    func enforceRegistry() { shell?.acceptsIntroductions = registry.view.lastRestore == nil }
+
     package func refusePeers(below version: UInt16) { shell?.protocolFloor = version }
 
     /// Applies reloaded secrets.
@@ -264,8 +268,6 @@ extension NodeCluster: ClusterObserver {
         replication?.adopt(snapshot)
         if rosterChanged { departIfRemoved(by: snapshot.roster) }
         publish(snapshot, members: events, rosterChanged: rosterChanged)
-        // Deferred until after the shell's step, because changing the registry sends messages to peers.
-        if !registry.view.isOpen(.latest) { loop.execute { [self] in reviewGates() } }
 
         for event in events {
             log(event)

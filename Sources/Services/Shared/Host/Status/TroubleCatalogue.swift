@@ -205,8 +205,8 @@ extension Trouble {
         remedy: "see the manual of the [job store](job-store.md)")
     package static let upgradeUnfinished = Trouble(
         .informs,
-        "the upgrade is not finished, so the cluster can still go back to 0.9.0. Once all nodes run well on this "
-            + "release: tribe upgrade finish",
+        "the upgrade is not finished, so the cluster can still go back to the previous release. Once all nodes run "
+            + "well on this release: tribe upgrade finish",
         remedy: "see [Finish the upgrade](operations.md#finish-the-upgrade)")
     /// Only a warning, because the operator waits for a healthy cluster before restoring.
     package static let restoreAwaited = Trouble(
