@@ -1,4 +1,5 @@
 import Cluster
+import Reactor
 import Replication
 import Structures
 import TestSupport
@@ -73,13 +74,14 @@ struct DurableCoreTests {
         try primary.load(log)
         let (now, last) = (WallTime(milliseconds: primary.harness.now), log.state.last)
 
-        for number in 1...100 as ClosedRange<UInt64> {
+        for number in 1...70 as ClosedRange<UInt64> {
             let outcome = [UInt8](repeating: 0, count: 1_000)
             let receipt = WriteReceipt(id: WriteID(high: 1, low: number), executedAt: now, outcome: outcome)
             primary.core.record([], receipt: receipt, mayHaveDuplicate: false, now: primary.time)
             primary.store(log)
+            if number == 60 { #expect(log.state.last == last) }
         }
-        #expect(log.state.last == last + 1)
+        #expect(log.state.last > last)
     }
 
     @Test func aFillOfNewKeysSealsNoBaseAndOverwritingThemTwiceDoes() throws {

@@ -6,9 +6,9 @@ import Testing
 struct TopScreenTests {
     private static let document = """
         {"time":"2026-12-23T08:00:05.123Z","node":"n1","cluster":"shop",
-        "health":{"status":"degraded","score":75,"issues":[
-            {"check":"nodes","state":"warning","text":"n2 does not answer"},
-            {"check":"errors","state":"failing","text":"\\u001b[2J60% of all requests fail"}]},
+        "health":{"status":"degraded","score":75},"concerns":[
+            {"severity":"warning","text":"n2 does not answer"},
+            {"severity":"critical","text":"\\u001b[2J60% of all requests fail"}],
         "metrics":{"requestsPerMinute":1200,"errorsPerMinute":9,"avgResponseTime":80.4,"p95ResponseTime":190.2,
             "activeUsers":31,"cacheHitRate":0.934},
         "members":[{"id":"n1","state":"alive","answers":true,"memoryUsed":1048576,"memoryLimit":1073741824},

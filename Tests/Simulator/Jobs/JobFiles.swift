@@ -56,9 +56,16 @@ final class JobFiles: @unchecked Sendable {
     func snapshot(of copy: JobDatabase, without omitted: String?) throws -> UInt64 {
         try copy.commit()
         let snapshot = try JobDatabase(try Database(nil), Self.partition)
-        try snapshot.machine.raise(to: copy.machine.rules)
+        let names = "SELECT name FROM sqlite_schema WHERE type = 'table'"
+        for table in try snapshot.database.prepare(names).all({ $0.text(0) }) {
+            try snapshot.database.execute("DROP TABLE \(table)")
+        }
+        let listing = "SELECT sql FROM sqlite_schema WHERE sql NOT NULL"
+        for definition in try copy.database.prepare(listing).all({ $0.text(0) }) {
+            try snapshot.database.execute(definition)
+        }
         try snapshot.database.execute("PRAGMA user_version = \(try copy.database.number(of: "user_version"))")
-        let tables = try copy.database.prepare("SELECT name FROM sqlite_schema WHERE type = 'table'").all { $0.text(0) }
+        let tables = try copy.database.prepare(names).all { $0.text(0) }
         for table in tables where table != omitted {
             let select = try copy.database.prepare("SELECT * FROM \(table)")
             let placeholders = Array(repeating: "?", count: select.columnCount).joined(separator: ",")
