@@ -10,8 +10,8 @@ export async function report(booking, text, idempotencyKey) {
   try {
     await publish(`booking:${booking.id}`, { index, text }, { idempotencyKey })
   } catch (error) {
-    // Bookings also work on a cluster that has no durable databases, or is too old for channels.
-    if (!['conflict', 'no_such_route'].includes(error.code)) throw error
+    // Bookings also work on a cluster that has no durable databases.
+    if (error.code !== 'conflict') throw error
   }
 }
 
