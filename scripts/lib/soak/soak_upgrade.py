@@ -1,6 +1,6 @@
 """Three nodes go from the previous release to this one and back under load, and the previous one restores a backup.
 
-`upgrade_finish` then tries the other way: an upgrade that is finished.
+`upgrade_finish` then tries the gates, and an upgrade that is finished.
 """
 import argparse
 import copy

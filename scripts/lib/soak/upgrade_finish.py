@@ -1,29 +1,43 @@
-"""The trials around `tribe upgrade finish`. Each takes the previous release, and yields faults."""
+"""The trials around the gates 13 and 14 (Job rule 88). Each takes the previous release, and yields faults.
+
+Gate 13 opens by itself and raises the job files to version 10, which the previous release reads. Gate 14 opens with
+`tribe upgrade finish`, and locks that release out.
+"""
 import json
 import sqlite3
 import subprocess
+import tarfile
+import time
 from collections import Counter
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing, contextmanager, suppress
 from itertools import count
 from pathlib import Path
+from tempfile import TemporaryDirectory
 from threading import Event
 from typing import Any
 
+import releases
 from cluster import Cluster, ClusterMember, tribe
 from http_client import BrokenAnswer, Connection
 from job_groups import groups
-from servers import TRIBE
+from servers import REPOSITORY, TRIBE
 from waiting import wait_until
 
-SETTINGS = {"jobPartitions": 4, "loops": 2}
+SETTINGS: dict[str, object] = {"jobPartitions": 4, "loops": 2}
 QUEUES = [f"q{number}" for number in range(8)]
-OLD_TABLES = 9
-NEW_TABLES = 10
+# The versions of job files before and after gate 13.
+OLD_VERSION = 9
+NEW_VERSION = 10
+# The last release that wrote OLD_VERSION.
+RECORDING = releases.RELEASES / "0.9.0"
+DAY_SECONDS = 86_400
 # A redo checkpoint adds this to the version in a file's header.
 CHECKPOINT_OFFSET = 100
 PATIENCE_SECONDS = 120
+# It needs NEW_VERSION.
+REPLACING_JOB = {"type": "t", "queue": "replaced", "replace": "k"}
 
 
 class Member(ClusterMember):
@@ -44,32 +58,56 @@ class Member(ClusterMember):
     def finish(self) -> subprocess.CompletedProcess[str]:
         return tribe("upgrade", "finish", "--yes", "--url", self.url)
 
-    def table_versions(self) -> set[int]:
-        versions = set()
-        for file in self.folder.glob("data/jobs-*.sqlite"):
-            # The node holds a lock, and its latest pages may be in the write-ahead log.
-            for suffix in ("", "-wal"):
-                with suppress(FileNotFoundError):
-                    (self.folder / f"copy{suffix}").write_bytes(Path(f"{file}{suffix}").read_bytes())
-            with closing(sqlite3.connect(self.folder / "copy")) as database:
-                versions.add(database.execute("PRAGMA user_version").fetchone()[0] % CHECKPOINT_OFFSET)
-        return versions
+    def is_unfinished(self) -> bool:
+        return "tribe upgrade finish" in str(self.get("/v1/cluster/status").get("notes"))
+
+    def file_versions(self) -> set[int]:
+        """Empty if a file has changed too much while it was copied."""
+        try:
+            return set(map(read_version, self.folder.glob("data/jobs-*.sqlite")))
+        except sqlite3.DatabaseError:
+            return set()
+
+
+def read_version(file: Path) -> int:
+    # The node holds a lock, and its latest pages may be in the write-ahead log.
+    with TemporaryDirectory() as folder:
+        for suffix in ("", "-wal"):
+            with suppress(FileNotFoundError):
+                Path(folder, f"copy{suffix}").write_bytes(Path(f"{file}{suffix}").read_bytes())
+        with closing(sqlite3.connect(Path(folder, "copy"))) as database:
+            return int(database.execute("PRAGMA user_version").fetchone()[0]) % CHECKPOINT_OFFSET
 
 
 @contextmanager
-def founded_by(program: Path, size: int) -> Iterator[tuple[Cluster, list[Member]]]:
-    cluster = Cluster(0, SETTINGS)
-    nodes = [Member(f"n{number + 1}") for number in range(size)]
+def prepared(programs: list[Path], settings: dict[str, object]) -> Iterator[tuple[Cluster, list[Member]]]:
+    """A cluster with one node for each program, which has yet to start."""
+    cluster = Cluster(0, settings)
+    nodes = [Member(f"n{number + 1}") for number in range(len(programs))]
     try:
-        for node in nodes:
+        for node, program in zip(nodes, programs, strict=True):
             node.program = program
             cluster.add(node)
         for node in nodes:
             cluster.give_settings(node)
-        cluster.start()
         yield cluster, nodes
     finally:
         cluster.end()
+
+
+@contextmanager
+def founded_by(program: Path, size: int) -> Iterator[tuple[Cluster, list[Member]]]:
+    with prepared([program] * size, SETTINGS) as (cluster, nodes):
+        cluster.start()
+        yield cluster, nodes
+
+
+def comes_true(condition: Callable[[], object], seconds: float = 30) -> bool:
+    try:
+        wait_until(condition, "the condition holds", seconds, 0.2)
+    except TimeoutError:
+        return False
+    return True
 
 
 class Shop:
@@ -87,6 +125,25 @@ class Shop:
             return next((answer for node in self.nodes if (answer := node.post(path, body, key))), None)
 
         return wait_until(ask, f"a node takes {path}", PATIENCE_SECONDS, 0.05)
+
+    @contextmanager
+    def running(self) -> Iterator[None]:
+        """Produces and works during the block, and then until all jobs have run."""
+        with ThreadPoolExecutor() as threads:
+            producer, *workers = [threads.submit(task) for task in (self.produce, self.work, self.work)]
+            try:
+                yield
+                self.stops_enqueuing.set()
+                producer.result()
+                comes_true(lambda: self.enqueued <= self.runs.keys(), PATIENCE_SECONDS)
+            finally:
+                self.stops_enqueuing.set()
+                self.stops_working.set()
+            for worker in workers:
+                worker.result()
+
+    def check_runs(self) -> Iterator[str]:
+        yield from (f"job {job} ran {self.runs[job]} times" for job in self.enqueued if self.runs[job] != 1)
 
     def produce(self) -> None:
         for number in count():
@@ -111,18 +168,16 @@ class Shop:
 
 
 def finish_under_load(previous: Path) -> Iterator[str]:
-    with founded_by(previous, 3) as (cluster, nodes), ThreadPoolExecutor() as threads:
+    with founded_by(previous, 3) as (cluster, nodes):
         shop = Shop(nodes)
-        clients = [threads.submit(task) for task in (shop.produce, shop.work, shop.work)]
-        try:
+        with shop.running():
             for node in nodes:
-                if "n3" not in (refusal := nodes[0].finish().stderr) and node is not nodes[0]:
+                if node is not nodes[0] and node.id not in (refusal := nodes[0].finish().stderr):
                     yield f"the finish does not name the older node: {refusal}"
                 node.restart_on(TRIBE)
                 cluster.wait_until_settled()
                 shop.wait_for_runs(100)
-            if nodes[0].table_versions() != {OLD_TABLES}:
-                yield "the tables were raised before the finish"
+            yield from (f"{node.id} has finished by itself" for node in nodes if not node.is_unfinished())
 
             leader = cluster[str(groups(nodes[0])[0]["leader"])]
             survivor = next(node for node in nodes if node is not leader)
@@ -132,29 +187,136 @@ def finish_under_load(previous: Path) -> Iterator[str]:
             shop.wait_for_runs(300)
             leader.start()
             cluster.wait_until_settled()
-            shop.stops_enqueuing.set()
-            clients[0].result()
-            with suppress(TimeoutError):
-                wait_until(lambda: shop.enqueued <= shop.runs.keys(), "all jobs run", PATIENCE_SECONDS)
-        finally:
-            shop.stops_enqueuing.set()
-            shop.stops_working.set()
-        for client in clients:
-            client.result()
 
-        yield from (f"job {job} ran {shop.runs[job]} times" for job in shop.enqueued if shop.runs[job] != 1)
-        for node in nodes:
-            if node.table_versions() != {NEW_TABLES} or list(node.folder.glob("data/*.diverged")):
-                yield f"{node.id} has the tables {node.table_versions()}, or has set a copy aside"
+        yield from shop.check_runs()
+        yield from check_files(nodes, NEW_VERSION)
+        yield from (f"{node.id} has missed the finish" for node in nodes if node.is_unfinished())
         yield from check_refusal(nodes, previous)
 
 
+def check_files(nodes: list[Member], version: int) -> Iterator[str]:
+    if not comes_true(lambda: all(node.file_versions() == {version} for node in nodes)):
+        yield f"the job files have the versions {[node.file_versions() for node in nodes]}, not {version}"
+    yield from (f"{node.id} has set aside {file.name}" for node in nodes
+                for pattern in ("data/*.diverged", "data/*.damaged") for file in node.folder.glob(pattern))
+
+
 def check_refusal(nodes: list[Member], previous: Path) -> Iterator[str]:
-    nodes[2].restart_on(previous)
-    try:
-        wait_until(lambda: "cannot go back" in str(nodes[0].issues()), "the status names the older node", 30, 0.2)
-    except TimeoutError:
-        yield f"the status does not explain the older node: {nodes[0].issues()}"
+    first, _, older = nodes
+    older.restart_on(previous)
+    if not comes_true(lambda: any(older.id in issue and "cannot go back" in issue for issue in first.issues())):
+        yield f"the status does not explain the older node: {first.issues()}"
+    if not comes_true(lambda: "the two releases are too far apart" in older.output()):
+        yield "the older node does not log why it is refused"
+
+
+def unfinished_cluster_goes_back(previous: Path) -> Iterator[str]:
+    """The previous release runs on the recording's data, and nobody has finished that upgrade."""
+    expected = json.loads((RECORDING / "expected.json").read_text())
+    # The stored roster names other ports, and a higher generation replaces it.
+    settings = releases.SETTINGS | expected["settings"] | {"generation": 10}
+    with prepared([previous] * 3, settings) as (cluster, nodes):
+        unpack_recording(nodes, expected["recorded"] + DAY_SECONDS)
+        cluster.start()
+        yield from (f"with a node down: {fault}" for fault in visit_while_one_is_down(cluster, nodes, previous))
+        yield from check_recorded(nodes[0], expected)
+        yield from (f"with all nodes up: {fault}" for fault in visit_while_all_are_up(cluster, nodes, previous))
+        yield from check_recorded(nodes[0], expected)
+        yield from upgrade_and_finish(cluster, nodes, previous)
+
+
+def unpack_recording(nodes: list[Member], now: int) -> None:
+    """Also sets the nodes' clocks to `now`, so that nothing has expired."""
+    scratch = nodes[0].folder / "recording"
+    with tarfile.open(RECORDING / "data.tar.xz") as files:
+        files.extractall(scratch)
+    library = scratch / "wrong_clock.so"
+    source = REPOSITORY / "Tests/Integration/support/wrong_clock.c"
+    subprocess.run(["clang", "-shared", "-fPIC", "-o", library, source], check=True)
+
+    offset = now - int(time.time())
+    for node in nodes:
+        (scratch / "data" / node.id).rename(node.folder / "data")
+        node.prefix = ("env", f"LD_PRELOAD={library}", f"WRONG_BY={offset}")
+
+
+def visit_while_one_is_down(cluster: Cluster, nodes: list[Member], previous: Path) -> Iterator[str]:
+    """The absent node could run any release, so gate 13 stays shut."""
+    visitor, _, absent = nodes
+    shop = Shop([visitor])
+    absent.stop()
+    visitor.restart_on(TRIBE)
+    jobs = [shop.insist("/v1/jobs", {"type": "t", "queue": f"visit-{queue}"}, queue)["id"] for queue in QUEUES]
+    if visitor.post("/v1/jobs", REPLACING_JOB):
+        yield "gate 13 has opened"
+
+    visitor.restart_on(previous)
+    absent.start()
+    cluster.wait_until_settled()
+    yield from check_files(nodes, OLD_VERSION)
+    yield from (f"job {job} is not ready" for job in jobs if visitor.get(f"/v1/jobs/{job}")["state"] != "ready")
+
+
+def visit_while_all_are_up(cluster: Cluster, nodes: list[Member], previous: Path) -> Iterator[str]:
+    """One node of this release opens gate 13 for all, and can still go back."""
+    visitor = nodes[0]
+    shop = Shop(nodes)
+    with shop.running():
+        shop.wait_for_runs(100)
+        visitor.restart_on(TRIBE)
+        cluster.wait_until_settled()
+        if not comes_true(lambda: all(node.post("/v1/jobs", REPLACING_JOB) for node in nodes)):
+            yield "gate 13 stays shut"
+        shop.wait_for_runs(100)
+
+        visitor.restart_on(previous)
+        cluster.wait_until_settled()
+        shop.wait_for_runs(100)
+    yield from shop.check_runs()
+    yield from check_files(nodes, NEW_VERSION)
+
+
+def check_recorded(node: Member, expected: dict[str, Any]) -> Iterator[str]:
+    for path, answer in expected["answers"].items():
+        if "state" in answer and path.startswith("/v1/jobs/") and node.get(path)["state"] != answer["state"]:
+            yield f"{path} is no longer {answer['state']}"
+    for words, reply in expected["redis"]:
+        if (found := releases.redis_output(node, words)) != reply:
+            yield f"{words} gives {found!r}, not {reply!r}"
+
+
+def upgrade_and_finish(cluster: Cluster, nodes: list[Member], previous: Path) -> Iterator[str]:
+    for node in nodes:
+        node.restart_on(TRIBE)
+        cluster.wait_until_settled()
+    if not nodes[0].is_unfinished():
+        yield "the upgrade has finished by itself"
+    if (finish := nodes[0].finish()).returncode:
+        yield f"the finish was refused: {finish.stderr}"
+    yield from check_refusal(nodes, previous)
+
+
+def mixed_nodes_begin(previous: Path) -> Iterator[str]:
+    """The first node drafts the manifest, and every node founds some of the partitions."""
+    for programs in ([previous, TRIBE, TRIBE], [TRIBE, previous, previous]):
+        founder = "the previous release" if programs[0] == previous else "this release"
+        with prepared(programs, SETTINGS | {"jobPartitions": 16}) as (cluster, nodes):
+            cluster.start()
+            yield from (f"founded by {founder}: {fault}" for fault in try_mixed_nodes(cluster, nodes, previous))
+
+
+def try_mixed_nodes(cluster: Cluster, nodes: list[Member], previous: Path) -> Iterator[str]:
+    yield from check_files(nodes, NEW_VERSION)
+    shop = Shop(nodes)
+    with shop.running():
+        shop.wait_for_runs(100)
+        for node in nodes:
+            node.restart_on(previous)
+            cluster.wait_until_settled()
+        shop.wait_for_runs(100)
+    yield from shop.check_runs()
+    yield from check_files(nodes, NEW_VERSION)
+    yield from upgrade_and_finish(cluster, nodes, previous)
 
 
 def single_server_goes_back(previous: Path) -> Iterator[str]:
@@ -193,13 +355,11 @@ def check_mixed(nodes: list[Member], joiner: Member) -> Iterator[str]:
         return all(list(node.states().values()) == ["alive"] * 4 for node in [*nodes, joiner])
 
     wait_until(are_all_linked, "the four nodes see each other", 30, 0.2)
-    with suppress(TimeoutError):
-        wait_until(lambda: not are_all_linked(), "a node is refused", 8, 0.2)
+    if comes_true(lambda: not are_all_linked(), 8):
         yield "the joiner has locked a node out"
-    if any(node.table_versions() != {OLD_TABLES} for node in nodes):
-        yield "the joiner has raised the cluster's tables"
-    if not nodes[0].get("/v1/cluster/status").get("notes"):
+    if not nodes[0].is_unfinished():
         yield "the status takes the upgrade for finished"
 
 
-FINISH_TRIALS = (finish_under_load, single_server_goes_back, lone_server_joins)
+FINISH_TRIALS = (
+    finish_under_load, unfinished_cluster_goes_back, mixed_nodes_begin, single_server_goes_back, lone_server_joins)
