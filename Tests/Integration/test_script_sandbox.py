@@ -20,6 +20,7 @@ HOLES = {
     "CVE-2021-32672 debugger": ("return redis.breakpoint()", b"a nil value"),
     "CVE-2022-0543 package": ("return package.loadlib", b"variable 'package'"),
     "CVE-2022-24735 shared globals": ("rawset(_G, 'type', 1) redis.call = 1", b"readonly table"),
+    "rawset names itself in errors": ("rawset(1, 2, 3)", b"user_script:1: bad argument #1 to 'rawset'"),
     "CVE-2022-24736 metatable of globals": ("setmetatable(_G, nil)", b"protected metatable"),
     "CVE-2022-24834 cjson sizes": (
         "local s, t = ('x'):rep(2^22), {} for i = 1, 20 do t[i] = s end return cjson.encode(t)", b"ERR"),
