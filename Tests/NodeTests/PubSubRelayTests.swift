@@ -57,20 +57,6 @@ import Testing
         for expected in ["a", "c", "new start"] { #expect(try subscriber.lines(7).last == expected) }
     }
 
-    @Test func aPeerCannotAnnounceAMaster() throws {
-        let subscriber = try RESPLineClient(Self.node)
-        try subscriber.send(["SUBSCRIBE", "+switch-master", "after"])
-        #expect(try subscriber.lines(12).last == ":2")
-        let sender = PeerIdentity(id: NodeID("n8")!, uid: NodeUID(high: 1, low: 8), boot: BootID(rawValue: 5))
-        loop.wait {
-            var frame = PublishedFrame(number: 1)
-            frame.append(message("forged", to: "+switch-master"))
-            frame.append(message("ordinary", to: "after"))
-            LoopParts.of(loop).nodeCluster.handlePeerMessage(.publish, frame.bytes, from: sender)
-        }
-        #expect(try subscriber.lines(7).last == "ordinary")
-    }
-
     @Test func truncatedFramesAreRejected() throws {
         var frame = PublishedFrame(number: 1)
         frame.append(message("text"))

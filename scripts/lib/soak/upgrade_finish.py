@@ -204,7 +204,7 @@ def check_files(nodes: list[Member], version: int) -> Iterator[str]:
 def check_refusal(nodes: list[Member], previous: Path) -> Iterator[str]:
     first, _, older = nodes
     older.restart_on(previous)
-    if not comes_true(lambda: any(older.id in issue and "cannot go back" in issue for issue in first.issues())):
+    if not comes_true(lambda: any(older.id in issue and "an older release" in issue for issue in first.issues())):
         yield f"the status does not explain the older node: {first.issues()}"
     if not comes_true(lambda: "the two releases are too far apart" in older.output()):
         yield "the older node does not log why it is refused"

@@ -64,7 +64,7 @@ extension LinkTable {
     }
 
     /// Why a node below `versionRequired` is refused.
-    static let outdatedText = "it runs an older release, to which this cluster cannot go back: upgrade it"
+    static let outdatedText = "it runs an older release, which this node cannot work with"
 
     /// The reason to refuse this HELLO, or nil if it is acceptable.
     private func refusal(of hello: Hello, on id: ConnectionID) -> (GoodbyeReason, String)? {

@@ -26,7 +26,7 @@ struct ExtraKeysOptions: ParsableArguments {
     func requireMatch(in report: ImportReport) throws {
         guard keepExtra || report.extraCount == 0 else {
             let message =
-                "the target \(report.extraCount == nil ? "may have" : "has") keys that the source lacks. If any of them "
+                "the target \(report.extraCount == nil ? "may have" : "has") keys that the source lacks. If any "
                 + "belong to another application, add --keep-extra. If all are left over from an earlier run, such as "
                 + "finished jobs, --delete-extra deletes them, up to a million in a run"
             throw CommandFailure(kind: .negative, message: message)

@@ -63,7 +63,7 @@ package enum JobRefusal: UInt8, CaseIterable, Sendable {
     case busy = 7
     /// A backup is being restored, which needs a cluster without jobs.
     case restoring = 8
-    /// Some node may be running an older release that does not support the request.
+    /// The partition's rules are older than the request needs.
     case upgradePending = 9
     /// The partition has as many schedules as it can (`JobLimits.schedulesMax`).
     case tooManySchedules = 10
@@ -77,7 +77,7 @@ package enum JobRefusal: UInt8, CaseIterable, Sendable {
     case orderedParent = 14
     /// A child names a queue that is not its parent's.
     case otherQueue = 15
-    /// The request needs version 10 of the tables, which waits for `tribe upgrade finish`.
+    /// The request needs the rules of version 10, which wait for gate 13.
     case upgradeUnfinished = 16
 }
 

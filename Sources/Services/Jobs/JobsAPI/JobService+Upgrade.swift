@@ -43,7 +43,7 @@ extension JobService.Parts {
     }
 
     /// A new cluster has no release to go back to, unless one of its nodes runs that.
-    func openGates(ofNewManifest id: UInt64, completion: @escaping () -> Void) {
+    func openAllowedGates(ofNewManifest id: UInt64, completion: @escaping () -> Void) {
         let gates = UpgradeGate.allCases.filter(cluster.mayOpen)
         guard !gates.isEmpty else { return completion() }
         cluster.open(gates, manifestID: id, by: "upgrade") { _ in completion() }

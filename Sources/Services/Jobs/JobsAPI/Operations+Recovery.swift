@@ -41,8 +41,8 @@ extension Operation {
     static let finishUpgrade = Operation(
         "finishUpgrade", "Finish an upgrade, after which no node can go back",
         detail: """
-            Until then, the cluster stores nothing that the previous release cannot read. It is refused while a node is \
-            absent or runs an older release, and names those. A new cluster does not need it.
+            Until then, the cluster stores nothing that the previous release cannot read. It is refused while a node \
+            is absent or runs an older release, and names those. A new cluster does not need it.
             """,
         tag: .jobs, role: .admin,
         body: .json(

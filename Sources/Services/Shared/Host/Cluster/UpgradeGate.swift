@@ -1,15 +1,15 @@
 package import Cluster
 
-/// A gate keeps off what an earlier release cannot read (Job rule 88). Its raw value is the version of the peer protocol
-/// that it waits for. It is open on each node whose registry has its key, and never shuts again.
+/// A gate keeps off what an earlier release cannot read (Job rule 88). Its raw value is the version of the peer
+/// protocol that it waits for. It is open on each node whose registry has its key, and never shuts again.
 ///
 /// The key names the id of the jobs' manifest. The package starts every server alone, and the registry merges all keys,
 /// so without the id a server that joins would open the gate of its new cluster.
 package enum UpgradeGate: UInt16, CaseIterable, Sendable {
     /// Job tables 10. The previous release reads them, so this gate opens as soon as a node has met all others.
     case fairTurns = 13
-    /// All that the previous release cannot read. It opens only with `tribe upgrade finish`, or when this release begins
-    /// a cluster's jobs. Until then, the cluster can go back.
+    /// All that the previous release cannot read. It opens only with `tribe upgrade finish`, or when this release
+    /// begins a cluster's jobs. Until then, the cluster can go back.
     case finish = 14
 
     fileprivate func key(manifestID: UInt64) -> String {

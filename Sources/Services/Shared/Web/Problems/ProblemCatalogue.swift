@@ -371,8 +371,8 @@ extension ProblemEntry {
                 """, retryAfter: 2),
         ProblemEntry(
             .upgradePending, 503, "Upgrade pending",
-            meaning: "The cluster's upgrade is not finished, or a partition has not upgraded its tables yet.",
-            remedy: "Run tribe upgrade finish if the detail says so. Otherwise try again, and see tribe status.",
+            meaning: "The feature needs rules for jobs that this cluster has not switched to yet.",
+            remedy: "Start or upgrade each node that tribe status names, then try again.",
             retryAfter: 5),
         ProblemEntry(
             .notCaughtUp, 503, "Not caught up",
