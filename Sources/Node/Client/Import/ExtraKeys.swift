@@ -1,3 +1,4 @@
+import Glibc
 import Reactor
 
 /// The keys that only the target has. After an earlier import, they are the queues and sessions that have ended since.
@@ -20,13 +21,31 @@ struct ExtraKeys {
     init(source: ImportServer, target: ImportServer) throws(CommandFailure) {
         self.source = source
         self.target = target
+        var hashes: Words = []
         try target.scan { keys throws(CommandFailure) in
             let keys = keys.filter { !$0.starts(with: Self.ownPrefix.utf8) }
             let ending = HostProcess.monotonicMilliseconds + ImportRun.deadlineTolerance
             // A key may have expired in the source, and be about to in the target.
             for extra in try KeyDescription.of(try absentFromSource(keys), on: target, withSize: false)
             where !extra.isAbsent && extra.deadline ?? .max >= ending {
-                if found.count < Self.foundMax { found.insert(extra.key) } else { unlistedCount += 1 }
+                guard found.count < Self.foundMax else {
+                    unlistedCount += 1
+                    continue
+                }
+                found.insert(extra.key)
+                if extra.kind == .hash { hashes.append(extra.key) }
+            }
+        }
+        if !hashes.isEmpty { try forgetEnded(among: hashes) }
+    }
+
+    /// A hash also ends with its last field, which its own deadline does not show.
+    private mutating func forgetEnded(among hashes: Words) throws(CommandFailure) {
+        usleep(UInt32(ImportRun.deadlineTolerance) * 1_000)
+        for start in stride(from: 0, to: hashes.count, by: Self.keysPerStep) {
+            let keys = Array(hashes[start...].prefix(Self.keysPerStep))
+            for hash in try KeyDescription.of(keys, on: target, withSize: false) where hash.isAbsent {
+                found.remove(hash.key)
             }
         }
     }
