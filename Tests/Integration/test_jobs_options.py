@@ -101,7 +101,7 @@ def test_a_thousand_replacements_through_a_failover_leave_one_job():
         assert (job["state"], job["payload"], job["runAt"]) == ("scheduled", 999, "2031-01-01T00:00:00.999Z")
 
 
-def test_jobs_begin_leaves_the_upgrade_unfinished_and_a_newer_backup_waits_for_the_last_node(cluster, client, tmp_path):
+def test_jobs_begin_leaves_the_upgrade_unfinished_and_a_newer_backup_needs_no_finish(cluster, client, tmp_path):
     job = enqueue(client, new_queue(), expiresIn="1h")
     backup = str(tmp_path / "backup")
     assert tribe("backup", backup, "--url", cluster["n1"].url).returncode == 0
@@ -112,7 +112,6 @@ def test_jobs_begin_leaves_the_upgrade_unfinished_and_a_newer_backup_waits_for_t
         second.start()
         url = ("--url", first.url)
         wait_until(lambda: tribe("jobs", "begin", "--without", "n3", *url).returncode == 0, "jobs begin", 30, 0.2)
-        wait_until(lambda: "all nodes of cluster.json" in tribe("restore", backup, *url).stderr, "it is refused", 30, 1)
         late.start()
         target.wait_until_settled()
 

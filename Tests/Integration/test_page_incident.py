@@ -202,7 +202,8 @@ def test_a_rule_without_effect_gets_a_warning_and_a_silence_of_no_rule_is_refuse
     assert send(node, "DELETE", "/api/admin/alerts/rules/carts").status == 200
     click(page, "Silence")
     wait_for_text(page, "There is no rule 'carts'", ".news")
-    assert not any(silence.get("rule") == "carts" for silence in node.get("/api/admin/alerts/silences")["items"])
+    silences = send(node, "GET", "/api/admin/alerts/silences").json()["items"]
+    assert not any(silence.get("rule") == "carts" for silence in silences)
 
 
 def test_a_rule_shows_and_keeps_the_time_of_its_increase(browser, node, client, axe):

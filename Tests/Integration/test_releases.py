@@ -65,8 +65,7 @@ def started(expected, clock_library, tmp_path):
                 unpack(archive, cluster, tmp_path)
             for node in cluster.nodes:
                 node.prefix = ("env", f"LD_PRELOAD={clock_library}", f"WRONG_BY={offset}")
-            if absent:
-                for node in cluster.others(cluster[absent]):
+                if absent and node.id != absent:
                     node.start()
             yield cluster if absent else cluster.start()
         finally:

@@ -41,11 +41,11 @@ def test_only_the_watched_key_breaks_the_watch_of_an_absent_key(cluster):
 
 def test_a_ttl_in_the_url_counts_unless_the_body_has_one(cluster):
     for node in cluster.nodes:
-        for path, body, seconds in [("increment?ttl=60s&other=1", None, 60), ("touch?ttl=1h", None, 3_600),
-                                    ("touch?ttl=soon", b'{"ttl":"2h"}', 7_200)]:
+        for path, body, seconds in [("increment?ttl=60s", None, 60), ("touch?ttl=1h", None, 3_600),
+                                    ("touch?ttl=1m", b'{"ttl":"2h"}', 7_200)]:
             assert request(node, "POST", f"/v1/cache/logins/{path}", body).status < 300
             assert seconds - 30 < ask(node, ("TTL", "logins"), number=0)[0] <= seconds
-        for path in ("increment?ttl=soon", "touch?ttl=0s", "touch"):
+        for path in ("increment?ttl=soon", "increment?ttl=60s&other=1", "touch?ttl=0s", "touch"):
             assert request(node, "POST", f"/v1/cache/logins/{path}").status in (400, 422)
         assert ask(node, ("GETDEL", "logins"), number=0) == [b"1"]
 

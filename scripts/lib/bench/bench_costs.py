@@ -148,7 +148,8 @@ def sides(programs: dict[str, Path], database: int, nodes: int) -> Iterator[dict
         found: dict[str, Sequence[Contestant]] = {}
         for side, program in programs.items():
             cluster = stack.enter_context(durable(nodes, program))
-            found[side] = [first := primary(cluster), *cluster.others(first)]
+            first = primary(cluster)
+            found[side] = [first, *cluster.others(first)]
         redis = [Redis(options=SYNCING if database == GROUP else None) for _ in range(nodes)]
         stack.enter_context(running(redis))
         replicate(redis[0], redis[1:])
