@@ -1,7 +1,7 @@
 """Server CPU for scripts, structures and queue libraries, beside Redis and an earlier program of Tribe, in one run.
 
 Each node has one loop. The cache's rows use database 1. The durable rows use database 8, where Redis syncs each write
-too. Servers and clients share all cores, and rounds visit all sides in turn, so that a slow minute hits them alike.
+too. Servers have one core and clients the other. Rounds visit all sides in turn, so that a slow minute hits them alike.
 """
 import argparse
 import csv
@@ -18,11 +18,11 @@ from pathlib import Path
 import report
 from bench_commands import cpu_nanoseconds, wait_until_idle
 from bench_groups import SYNCING, durable, primary, replicate
-from bench_resp import CONNECTIONS, DEPTH, SCRIPT, BenchmarkError
+from bench_resp import CLIENT_CORE, CONNECTIONS, DEPTH, SCRIPT, SERVER_CORE, BenchmarkError
 from bench_types import GROUP, VALUE, Contestant, Part, call
 from replicated_queue import running
 from report import Target, median
-from servers import REPOSITORY, TRIBE, Redis
+from servers import REPOSITORY, TRIBE, Redis, pinned
 
 CACHE = 1
 HERE = Path(__file__).parent
@@ -42,7 +42,8 @@ Load = Callable[[int, int, int], float | None]
 
 
 def output_of(command: list[str], **variables: str) -> str:
-    done = subprocess.run(command, env=os.environ | variables, capture_output=True, text=True, timeout=600, check=False)
+    done = subprocess.run(pinned(command, CLIENT_CORE), env=os.environ | variables, capture_output=True, text=True,
+                          timeout=600, check=False)
     if done.returncode != 0 or "Error" in done.stdout + done.stderr:
         raise BenchmarkError(str(done))
     return done.stdout
@@ -147,10 +148,10 @@ def sides(programs: dict[str, Path], database: int, nodes: int) -> Iterator[dict
     with ExitStack() as stack:
         found: dict[str, Sequence[Contestant]] = {}
         for side, program in programs.items():
-            cluster = stack.enter_context(durable(nodes, program))
+            cluster = stack.enter_context(durable(nodes, program, SERVER_CORE))
             first = primary(cluster)
             found[side] = [first, *cluster.others(first)]
-        redis = [Redis(options=SYNCING if database == GROUP else None) for _ in range(nodes)]
+        redis = [Redis(SERVER_CORE, SYNCING if database == GROUP else None) for _ in range(nodes)]
         stack.enter_context(running(redis))
         replicate(redis[0], redis[1:])
         found["redis"] = redis

@@ -53,10 +53,11 @@ def measure(arguments: argparse.Namespace) -> Part:
 
 
 @contextmanager
-def durable(count: int, program: Path = TRIBE) -> Iterator[Cluster]:
+def durable(count: int, program: Path = TRIBE, cores: str | None = None) -> Iterator[Cluster]:
     cluster = Cluster(count, {"replicas": 3, "cache": {"memory": "1GiB"}, "groups": {"durable": True}})
     for node in cluster.nodes:
         node.program = program
+        node.cores = cores
     try:
         settle(cluster.start())
         yield cluster
