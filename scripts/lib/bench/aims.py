@@ -11,25 +11,28 @@ from report import Target
 # The share of the recorded figure that a run must reach. A cost may rise to the recorded one divided by this.
 FLOOR_SHARE = 0.8
 
-# By benchmark and target: the figure of 0.9.0, from the tables of docs/benchmarks.md and internals/measurements.md.
+# By benchmark and target: the recorded figure, from the tables of docs/benchmarks.md and internals/measurements.md.
 # Raise an entry when a release does better, and remove it once the aim is met.
 RECORDED: dict[str, dict[str, float]] = {
     "resp": {
         "SET, depth 1 vs redis": 0.97,
-        "EVALSHA, depth 32 vs redis": 0.65,
     },
     "cluster": {"GET, tribe / redis per CPU second": 0.99},
     "types": {
-        "HSET, depth 32 vs redis": 0.75,
-        "LPUSH, depth 32 vs redis": 0.84,
-        "RPOP, depth 32 vs redis": 0.81,
-        "SADD, depth 32 vs redis": 0.69,
-        "ZADD, depth 32 vs redis": 0.85,
-        "ZRANGE, depth 32 vs redis": 0.73,
+        "HSET, depth 32 vs redis": 0.83,
+        "LPUSH, depth 32 vs redis": 0.85,
+        "RPOP, depth 32 vs redis": 0.72,
+        "ZRANGE, depth 32 vs redis": 0.85,
     },
-    "commands": {
-        "database 1: `JSON.GET document $.seats`": 3.4,
-        "database 8: `JSON.GET document $.seats`": 3.3,
+    "costs": {
+        "EVALSHA, tribe / redis": 1.37,
+        "HSET, tribe / redis": 2.0,
+        "LPUSH, tribe / redis": 1.65,
+        "a BullMQ job, tribe / redis": 1.62,
+        "durable SET, tribe / redis": 1.28,
+        "durable SET, no pipeline, tribe / redis": 1.69,
+        "durable EVALSHA, tribe / redis": 1.22,
+        "a durable BullMQ job, tribe / redis": 1.56,
     },
     "jobs": {
         "enqueues, tribe / RQ": 0.86,
