@@ -18,7 +18,14 @@ from pathlib import Path
 import report
 from bench_commands import cpu_nanoseconds, wait_until_idle
 from bench_groups import SYNCING, durable, primary, replicate
-from bench_resp import CLIENT_CORE, CONNECTIONS, DEPTH, SCRIPT, SERVER_CORE, BenchmarkError
+from bench_resp import (
+    CLIENT_CORE,
+    CONNECTIONS,
+    DEPTH,
+    SCRIPT,
+    SERVER_CORE,
+    BenchmarkError,
+)
 from bench_types import GROUP, VALUE, Contestant, Part, call
 from replicated_queue import running
 from report import Target, median
