@@ -27,7 +27,7 @@ extension Operation {
             .object([.required("jobs", .array(.component(.newJob)), "1 to \(JobLimits.jobsPerEntryMax) of them.")]),
             "The jobs."),
         answers: [Answer(202, "All are stored. A result for each, in order.", [.json(.component(.enqueuedJobs))])],
-        problems: [.idempotencyKeyReused, .storageFull] + jobProblems)
+        problems: [.conflict, .idempotencyKeyReused, .storageFull] + jobProblems)
 
     static let leaseJobs = Operation(
         "leaseJobs", "Lease jobs of a queue",
