@@ -51,6 +51,16 @@ struct JobFileUpgradeTests {
         #expect(try wakes() == 1)
     }
 
+    @Test func aSalvageCopiesStepsThatLackTheLaterColumns() throws {
+        let old = try file(version: 5)
+        try old.execute("INSERT INTO steps VALUES (1, 0, 'charge', 1, 0, 1, NULL, x'37')")
+        let new = try JobMachine(try file(version: 5), Self.partition)
+        #expect(try SalvagedRows.copy("steps", key: "job", from: old, to: new.database))
+        #expect(try new.steps.all(of: JobID(rawValue: 1)).map(\.step.name) == ["charge"])
+        // Both replay by the rules of version 5, although only one has the later tables.
+        #expect(try [old, new.database].map(JobSchema.evidentRules) == [.steps, .steps])
+    }
+
     @Test func aFileOfAnotherPartitionIsLeftAsItIs() throws {
         let database = try file(version: 3)
         #expect(throws: JobStoreFault.foreign) { try JobMachine(database, JobPartitionID(rawValue: 1)) }
