@@ -21,7 +21,7 @@ raise_descriptor_limit()
 
 
 THREE_NODES = "3-nodes"
-# With `groups.durable`: so many nodes, and loops in each.
+# For tests in database 0: so many nodes, and loops in each.
 DURABLE = {"durable-alone": (1, 3), f"durable-{THREE_NODES}": (3, 2)}
 # These start first, longest first, so that no worker is left with one when the others have finished.
 # `scripts/test --integration` prints the current ten.
@@ -96,14 +96,17 @@ class AsOneNode:
 
 @pytest.fixture(scope="module", params=[1, 4, THREE_NODES, *DURABLE], ids=["1-loop", "4-loops", THREE_NODES, *DURABLE])
 def node(request):
-    """A node under `tribe start`, shared by the tests of a file: each takes keys of its own."""
+    """A node under `tribe start`, shared by the tests of a file: each takes keys of its own. Its `database` is the
+    number that Redis clients should select: 0, which is durable, for the variants of DURABLE, else 1, a cache."""
     if request.param in (THREE_NODES, *DURABLE):
         count, loops = DURABLE.get(request.param, (3, 2 if request.node.get_closest_marker("libraries") else 1))
-        nodes = AsOneNode(count, loops=loops, groups={"durable": request.param in DURABLE})
+        nodes = AsOneNode(count, loops=loops)
+        nodes.database = 0 if request.param in DURABLE else 1
         yield nodes
         nodes.end()
     else:
         server = ClusterNode({"loops": request.param, "cache": {"memory": "256MiB"}}).start()
+        server.database = 1
         with Connection(server.port) as probe:
             wait_until(lambda: probe.request("GET", "/readyz").status == 200, "the node is ready")
         yield server

@@ -116,8 +116,11 @@ class RESPConnection(RawConnection):
     """One connection. `call` waits for the reply; `send` and `read` are its halves, for pipelines and pushes."""
 
     def __init__(self, port: int, host: str = "127.0.0.1", timeout: float = 20, protocol: int = 2,
-                 tls: ssl.SSLContext | None = None):
+                 tls: ssl.SSLContext | None = None, database: int = 0):
         super().__init__(port, host, timeout, tls)
+        if database and (reply := self.call("SELECT", database)) != OK:
+            self.close()
+            raise BrokenReply(f"SELECT {database}: {reply}")
         if protocol != 2:
             reply = self.call("HELLO", protocol)
             if not isinstance(reply, Map):
