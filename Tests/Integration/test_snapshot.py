@@ -32,7 +32,8 @@ def files(node: ClusterMember) -> list[str]:
 
 
 def client(node: ClusterMember) -> RESPConnection:
-    return RESPConnection(node.entry["resp"])
+    """In database 1, which is a cache."""
+    return RESPConnection(node.entry["resp"], database=1)
 
 
 def fill(node: ClusterMember, count: int = KEYS, value: str = "value"):

@@ -7,7 +7,7 @@ READS = 20_000
 
 
 def test_no_read_is_torn(node):
-    found = torn_reads.look_for(node.resp_port, READS)
+    found = torn_reads.look_for(node.resp_port, READS, database=node.database)
     assert [reading.kind for reading in found] == ["EXEC", "MGET"]
     for reading in found:
         assert reading.torn == 0, reading

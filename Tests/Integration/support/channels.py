@@ -7,7 +7,7 @@ from urllib.parse import urlencode
 from receiver import send
 from waiting import wait_until
 
-SETTINGS = {"loops": 2, "jobPartitions": 2, "groups": {"durable": True}}
+SETTINGS = {"loops": 2, "jobPartitions": 2}
 LOG = "tribe:channels:log"
 KEYS = "tribe:channels:keys"
 

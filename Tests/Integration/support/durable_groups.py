@@ -20,7 +20,7 @@ READS = [
 
 
 def durable(**more) -> dict:
-    return {"jobPartitions": 2, "groups": {"durable": True}} | more
+    return {"jobPartitions": 2} | more
 
 
 def group(node, number: int = 8) -> RESPConnection:
@@ -39,8 +39,9 @@ def ask(node, *commands, number: int = 8) -> list:
 
 
 def primary(cluster, number: int = 8):
+    """Of a durable database. Database 0 has the primary of database 8."""
     asked = cluster.running()[0]
-    return cluster[wait_until(lambda: asked.get("/v1/cluster/partitions")["partitions"][number]["primary"],
+    return cluster[wait_until(lambda: asked.get("/v1/cluster/partitions")["partitions"][number or 8]["primary"],
                               f"database {number} has a primary", 60)]
 
 
@@ -50,9 +51,9 @@ def crash_and_restart(cluster):
     cluster.start(settled=False)
 
 
-def figure(node, name: str) -> float:
+def figure(node, name: str, number: int = 8) -> float:
     with Connection(node.port) as client:
-        return total(metrics(client), name, 'database="8"')
+        return total(metrics(client), name, f'database="{number}"')
 
 
 def settle(cluster):

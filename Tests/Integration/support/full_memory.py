@@ -17,7 +17,7 @@ return replies"""
 
 @contextlib.contextmanager
 def small_cluster(count, eviction="evict"):
-    cluster = Cluster(count, settings={"jobPartitions": 1, "loops": 2, "replicas": 3, "groups": {"durable": True},
+    cluster = Cluster(count, settings={"jobPartitions": 1, "loops": 2, "replicas": 3,
                                        "cache": {"memory": "16MiB", "eviction": eviction}})
     try:
         yield cluster.start()
@@ -41,9 +41,9 @@ def plain(reply):
 
 
 class Front:
-    """One database of a node, over RESP or REST."""
+    """One database of a node, over RESP or REST. The default is a cache."""
 
-    def __init__(self, node, database=0, is_rest=False):
+    def __init__(self, node, database=1, is_rest=False):
         self.node = node
         self.database = database
         self.is_rest = is_rest

@@ -25,6 +25,7 @@ PROBE = Path(__file__).parent / "counting/probe.c"
 SHARED = struct.Struct("qq")
 KEYS_COUNT = 2_000
 KEYS = [f"key:{number:012}" for number in range(KEYS_COUNT)]
+CACHE = 1
 DURABLE = 8
 VALUE = b"x" * 100
 JOB = b'{"type":"work","payload":"%b"}' % (b"x" * 1_022)
@@ -54,7 +55,7 @@ class Workload:
     render: Callable[[str], bytes]
     # An HTTP status, or a reply of the Redis protocol.
     expected: object
-    database: int = 0
+    database: int = CACHE
     # Encoded commands that run once, before the load.
     setup: tuple[bytes, ...] = ()
 
@@ -99,6 +100,7 @@ class CountedCluster:
 
     def __init__(self, count: int, loops: int = 1, prefix: tuple[str, ...] = (), patience: float = 120,
                  replicas: int = 2) -> None:
+        # The nodes may run an earlier release, which needs `groups.durable`.
         self.cluster = Cluster(count, {"loops": loops, "replicas": replicas, "cache": {"memory": "64MiB"},
                                        "groups": {"durable": True}})
         self.replicas = replicas
@@ -152,13 +154,20 @@ class CountedCluster:
         return self.cluster[min(followers) if is_follower else partition["primary"]]
 
     def _fill(self) -> None:
-        with RESPConnection(self.cluster.nodes[0].resp_port, timeout=self.patience) as connection:
+        first = self.cluster.nodes[0]
+        with (RESPConnection(first.resp_port, timeout=self.patience) as connection,
+              Connection(first.port, timeout=self.patience) as client):
             for _ in range(KEYS_COUNT // 100):
                 keys = list(itertools.islice(self.keys, 100))
                 strings = [["SET", key, VALUE] for key in keys]
                 members = [["HSET", "hash", *(word for key in keys for word in (key, VALUE[:20]))],
                            ["ZADD", "ranking", *(word for key in keys for word in (0, key))]]
-                connection.pipeline([*strings, *members, ["SELECT", DURABLE], *strings, ["SELECT", 0]])
+                connection.pipeline([["SELECT", CACHE], *strings, *members, ["SELECT", DURABLE], *strings])
+
+                # /v1/cache has its own keys.
+                client.send(b"".join(render_request("PUT", f"/v1/cache/{key}", "localhost", {}, VALUE) for key in keys))
+                for _ in keys:
+                    client.read_response()
 
     @property
     def allocations(self) -> int:
@@ -174,7 +183,7 @@ class CountedCluster:
         database all go to its primary, or all to one follower.
         """
         workload = WORKLOADS[name]
-        nodes = [self.durable_node(through_follower)] if workload.database else self.cluster.nodes
+        nodes = [self.durable_node(through_follower)] if workload.database == DURABLE else self.cluster.nodes
         if workload.setup:
             self._set_up(workload, nodes[0])
 
@@ -185,7 +194,7 @@ class CountedCluster:
                     else RESPConnection(node.resp_port, timeout=self.patience))
                 for node in itertools.islice(itertools.cycle(nodes), clients)]
             for connection in connections:
-                if workload.database and isinstance(connection, RESPConnection):
+                if isinstance(connection, RESPConnection):
                     connection.call("SELECT", workload.database)
 
             def run(rounds: int) -> int:

@@ -9,6 +9,7 @@ RELEASES = REPOSITORY / "Tests/Releases"
 SETTINGS: dict[str, object] = {
     "cluster": "released", "cache": {"memory": "64MiB", "snapshot": {"every": "1h"}},
     "jobs": {"retention": {"age": "3650d"}}}
+# Releases before 0.11.0 need it to keep databases 8 to 15 on disk.
 DURABLE: dict[str, object] = {"groups": {"durable": True}}
 # The lone node of crashed.tar.xz took this many jobs, and as many elements of a list.
 CRASHED_SETTINGS = SETTINGS | DURABLE | {"jobPartitions": 1}

@@ -61,9 +61,13 @@ def read_command(kind: str, group: list[bytes]) -> bytes:
     return encode("MULTI") + b"".join(encode("GET", key) for key in group) + encode("EXEC")
 
 
-def connect(port: int) -> socket.socket:
+def connect(port: int, database: int) -> socket.socket:
     connection = socket.create_connection(("127.0.0.1", port), timeout=RECEIVE_SECONDS)
     connection.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+    if database:
+        connection.sendall(encode("SELECT", database))
+        if (answer := receive(connection, len(b"+OK\r\n"))) != b"+OK\r\n":
+            raise RuntimeError(f"SELECT was answered {answer!r}")
     return connection
 
 
@@ -77,11 +81,11 @@ def receive(connection: socket.socket, count: int) -> bytes:
     return bytes(data)
 
 
-def write(port: int, kind: str, seed: int, must_end):
+def write(port: int, database: int, kind: str, seed: int, must_end):
     """Writes until it is told to end."""
     numbers = random.Random(seed)
     acknowledged = b"+OK\r\n" if kind == "MSET" else b"+OK\r\n" + b"+QUEUED\r\n" * 4 + b"*4\r\n" + b"+OK\r\n" * 4
-    with connect(port) as connection:
+    with connect(port, database) as connection:
         while not must_end.is_set():
             commands = [write_command(kind, numbers.choice(GROUPS), b"%08d" % numbers.randrange(10**VALUE_LENGTH))
                         for _ in range(WRITE_BATCH)]
@@ -91,12 +95,12 @@ def write(port: int, kind: str, seed: int, must_end):
                 raise RuntimeError(f"{kind} was answered {answer[:300]!r}")
 
 
-def read(port: int, kind: str, count: int, seed: int, results):
+def read(port: int, database: int, kind: str, count: int, seed: int, results):
     reading = Reading(kind)
     numbers = random.Random(seed)
     batches = [read_command(kind, group) * BATCH for group in GROUPS]
     last = b""
-    connections = [connect(port) for _ in range(CONNECTIONS)]
+    connections = [connect(port, database) for _ in range(CONNECTIONS)]
     # The writers may start later than the readers.
     deadline = time.monotonic() + RECEIVE_SECONDS
     while reading.reads < count or reading.changes < CHANGES_MIN and time.monotonic() < deadline:
@@ -112,17 +116,18 @@ def read(port: int, kind: str, count: int, seed: int, results):
 
 
 def look_for(port: int, reads: int, readers: tuple[str, ...] = ("MGET", "EXEC"),
-             writers: tuple[str, ...] = ("MSET", "EXEC")) -> list[Reading]:
+             writers: tuple[str, ...] = ("MSET", "EXEC"), database: int = 0) -> list[Reading]:
     """So many reads in all, by one process for each of `readers`."""
-    with connect(port) as connection:
+    with connect(port, database) as connection:
         for group in GROUPS:
             connection.sendall(write_command("MSET", group, b"0" * VALUE_LENGTH))
             receive(connection, len(b"+OK\r\n"))
     context = multiprocessing.get_context("spawn")
     must_end, results = context.Event(), context.Queue()
-    writing = [context.Process(target=write, args=(port, kind, index, must_end), daemon=True)
+    writing = [context.Process(target=write, args=(port, database, kind, index, must_end), daemon=True)
                for index, kind in enumerate(writers)]
-    reading = [context.Process(target=read, args=(port, kind, reads // len(readers), index, results), daemon=True)
+    reading = [context.Process(target=read, args=(port, database, kind, reads // len(readers), index, results),
+                               daemon=True)
                for index, kind in enumerate(readers)]
     for process in writing + reading:
         process.start()
