@@ -1,4 +1,4 @@
-// Reads structures, and databases other than 0, with Redis commands: /v1/cache serves only the strings of database 0.
+// Reads the Redis databases with Redis commands.
 
 import { Problem, request } from './api.js'
 

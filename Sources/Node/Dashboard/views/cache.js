@@ -3,7 +3,7 @@
 import { h } from '../dom.js'
 import { get, Problem, query, request, segment } from '../api.js'
 import { ago, bytes, count, full, percent, plural, seconds, span } from '../format.js'
-import { live, line, perMinute, Resource } from '../live.js'
+import { firstDocument, live, line, perMinute, Resource } from '../live.js'
 import { plot, tableSwitch } from '../plot.js'
 import {
   commands,
@@ -20,7 +20,7 @@ import {
 } from '../redis.js'
 import { ask, attempt, button, empty, field, figure, meter, problem, section, table, tell } from '../parts.js'
 import { contentOf, indentedJSON } from '../value.js'
-import { databaseTable, slowCommands, stopDatabases, traffic } from './databases.js'
+import { databaseTable, homeOfHTTP, HTTP, parameterOf, slowCommands, stopDatabases, traffic } from './databases.js'
 import { without } from './overview.js'
 
 const pageSize = 25
@@ -33,22 +33,30 @@ let hot = null
 let list = null
 let entry = null
 let prefix = ''
-let database = '0'
+/** The number in the address, or null. */
+let number = null
 let shownItem = null
 let trail = []
+
+/** The number of the database that is being browsed, or `HTTP`. */
+const database = () => number ?? homeOfHTTP()
+const isHTTP = () => database() === homeOfHTTP()
+
+/** Loads only once the live document has told whether database 0 has the keys of /v1/cache. */
+const browse = (load, interval) => new Resource((signal) => firstDocument().then(() => load(signal)), interval)
 
 export const cache = {
   title: 'Cache',
   open(here) {
     trail = []
     adopt(here)
-    survey = new Resource((signal) => get(`/v1/prefixes${filter({ prefix, database })}`, signal), 60_000)
+    survey = browse((signal) => get(`/v1/prefixes${filter({ prefix, database: database() })}`, signal), 60_000)
     hot = new Resource((signal) => get(`/v1/hot-keys${query({ prefix })}`, signal), 10_000)
-    list = new Resource(
+    list = browse(
       (signal) =>
-        database === '0'
+        isHTTP()
           ? get(`/v1/cache${query({ prefix, limit: pageSize, cursor: trail.at(-1) })}`, signal)
-          : scan(database, prefix, trail.at(-1), pageSize, signal),
+          : scan(database(), prefix, trail.at(-1), pageSize, signal),
       5_000
     )
     return () => {
@@ -72,7 +80,7 @@ export const cache = {
     h.h1({ class: 'unseen' }, 'Cache'),
     live.now && summary(live.now),
     traffic(),
-    databaseTable(database),
+    databaseTable(database()),
     h.div(
       { class: `split ${shownItem ? 'open' : ''}`, key: 'keys' },
       h.div({ class: 'stack' }, search(), keys(), rankings(), groups()),
@@ -84,20 +92,25 @@ export const cache = {
 
 function adopt(here) {
   prefix = here.prefix ?? ''
-  const former = database
-  database = databases.includes(here.database) ? here.database : '0'
-  if (here.item === shownItem && former === database) return
+  const former = number
+  number = databases.includes(here.database) ? here.database : null
+  if (here.item === shownItem && former === number) return
   entry?.stop()
   shownItem = here.item
-  entry = shownItem ? new Resource((signal) => load(shownItem, signal)) : null
+  entry = shownItem ? browse((signal) => load(here.item, signal)) : null
 }
 
 async function load(key, signal) {
-  const [facts] = await describe(database, [key], signal)
+  const within = database()
+  if (within === HTTP) return loadOverHTTP(key, signal)
+  const [facts] = await describe(within, [key], signal)
   if (facts.type === 'none') throw new Problem(404, 'Not found')
-  if (facts.type === documentType) return { ...facts, text: await documentOf(database, key, facts, signal) }
-  if (facts.type in types) return { ...facts, ...(await elementsOf(database, key, facts, signal)) }
-  if (database !== '0') return { ...facts, ...(await stringOf(database, key, signal)) }
+  if (facts.type === documentType) return { ...facts, text: await documentOf(within, key, facts, signal) }
+  if (facts.type in types) return { ...facts, ...(await elementsOf(within, key, facts, signal)) }
+  return isHTTP() ? loadOverHTTP(key, signal) : { ...facts, ...(await stringOf(within, key, signal)) }
+}
+
+async function loadOverHTTP(key, signal) {
   const response = await request('GET', `/v1/cache/${segment(key)}`, undefined, signal)
   const status = response.headers.get('cache-status') ?? ''
   return {
@@ -108,8 +121,9 @@ async function load(key, signal) {
   }
 }
 
-const filter = (members) => query({ ...members, database: members.database === '0' ? null : members.database })
-const address = (key, start = prefix) => `#/cache${key ? `/${segment(key)}` : ''}${filter({ prefix: start, database })}`
+const filter = (members) => query({ ...members, database: parameterOf(members.database) })
+const address = (key, start = prefix) =>
+  `#/cache${key ? `/${segment(key)}` : ''}${filter({ prefix: start, database: database() })}`
 
 // MARK: Metrics
 
@@ -157,13 +171,17 @@ function search() {
     const form = event.currentTarget.form ?? event.currentTarget
     location.hash = `#/cache${filter(Object.fromEntries(new FormData(form)))}`
   }
+  const choice =
+    homeOfHTTP() === HTTP
+      ? { label: 'Database', options: [[HTTP, 'HTTP cache'], ...databases] }
+      : { label: 'Redis database', options: databases }
   return section(
     'Find keys',
     { actions: button('Invalidate a tag…', invalidate) },
     h.form(
       { class: 'search', role: 'search', onsubmit: find },
       field({ name: 'prefix', label: 'Key prefix', value: prefix, type: 'search', onchange: find }),
-      field({ name: 'database', label: 'Redis database', value: database, options: databases, onchange: find }),
+      field({ name: 'database', ...choice, value: database(), onchange: find }),
       h.button({ class: 'unseen' }, 'Search')
     )
   )
@@ -192,7 +210,7 @@ function groups() {
   const all = found.groups.reduce((sum, group) => sum + group.bytes, 0)
   const about = found.isComplete ? '' : '≈ '
   return section(
-    database === '0' ? 'What fills the cache' : `What fills database ${database}`,
+    isHTTP() ? 'What fills the cache' : `What fills database ${database()}`,
     { note: found.isComplete ? plural(found.looked, 'key') : `estimated from ${plural(found.looked, 'key')}` },
     table(
       'Keys by prefix',
@@ -218,8 +236,8 @@ function rankings() {
   const sample = survey.data?.isComplete === false && `in a sample of ${count(survey.data.looked)}`
   return h.div(
     { class: 'rankings' },
-    // Nodes count hits only in database 0.
-    database === '0' &&
+    // Nodes count hits only for the keys of /v1/cache.
+    isHTTP() &&
       ranking('Hottest keys', 'last two minutes', hot, hot.data?.items, (item) => plural(item.reads, 'hit')),
     ranking('Largest values', sample, survey, survey.data?.largest, (item) => bytes(item.size))
   )
@@ -244,12 +262,13 @@ function ranking(title, note, resource, items, describe) {
 function keys() {
   const rows = list.data?.items ?? []
   const move = () => list.refresh()
+  const name = database() === HTTP ? 'The HTTP cache' : `Database ${database()}`
   return section(
     prefix ? `Keys that begin with ${prefix}` : 'Keys',
     {},
     problem(list.problem),
     rows.length === 0
-      ? !list.problem && empty(!list.data ? 'Loading…' : prefix ? 'No keys found.' : `Database ${database} is empty.`)
+      ? !list.problem && empty(!list.data ? 'Loading…' : prefix ? 'No keys found.' : `${name} is empty.`)
       : table(
           'Keys',
           [
@@ -317,7 +336,7 @@ function details() {
   found.content ??= found.rows ? structureOf(found) : found.bytes ? contentOf(found.bytes) : documentContent(found)
   const { kind, view } = found.content
   const erase = () =>
-    database === '0' ? request('DELETE', `/v1/cache/${segment(shownItem)}`) : commands(database, [['DEL', shownItem]])
+    isHTTP() ? request('DELETE', `/v1/cache/${segment(shownItem)}`) : commands(database(), [['DEL', shownItem]])
   const remove = async () => {
     if (!(await ask({ title: 'Delete this entry?', text: shownItem, action: 'Delete', tone: 'danger' }))) return
     const former = location.hash
@@ -354,21 +373,38 @@ function details() {
 }
 
 function changeExpiry() {
-  const [key, within] = [shownItem, database]
+  const [key, within] = [shownItem, database()]
+  // /v1/cache has no request that removes an expiry.
+  const mayBeEmpty = within !== HTTP
   const submit = async ({ ttl }) => {
     const text = ttl.replaceAll(' ', '')
     const life = Math.round(seconds(text) * 1000)
-    if (text && !(/^(\d+(\.\d+)?(ms|[dhms]))+$/.test(text) && life > 0))
-      throw new Error('Enter a duration such as 30s, 10m or 7d, or leave the field empty.')
-    const [exists] = await commands(within, [['EXISTS', key], text ? ['PEXPIRE', key, life] : ['PERSIST', key]])
-    if (!exists) throw new Error('This key no longer exists.')
+    if (text ? !(/^(\d+(\.\d+)?(ms|[dhms]))+$/.test(text) && life > 0) : !mayBeEmpty)
+      throw new Error(`Enter a duration such as 30s, 10m or 7d${mayBeEmpty ? ', or leave the field empty' : ''}.`)
+    if (!(await expire(within, key, text ? life : null))) throw new Error('This key no longer exists.')
     entry?.refresh()
     list.refresh()
     tell(text ? `The key expires in ${text}.` : 'The key no longer expires.')
   }
   const value = entry.data.ttl ? `${entry.data.ttl}s` : ''
-  const fields = [{ name: 'ttl', label: 'Expires in', value, hint: 'Such as 30s, 10m or 7d. Empty: never.' }]
+  const hint = `Such as 30s, 10m or 7d.${mayBeEmpty ? ' Empty: never.' : ''}`
+  const fields = [{ name: 'ttl', label: 'Expires in', value, hint }]
   ask({ title: 'Change the expiry', text: key, action: 'Save', fields, submit })
+}
+
+/** Returns whether the key exists. `life` is in milliseconds, or null for no expiry. */
+async function expire(within, key, life) {
+  if (within !== HTTP) {
+    const [exists] = await commands(within, [['EXISTS', key], life ? ['PEXPIRE', key, life] : ['PERSIST', key]])
+    return exists > 0
+  }
+  try {
+    await request('POST', `/v1/cache/${segment(key)}/touch`, { ttl: `${life}ms` })
+    return true
+  } catch (error) {
+    if (error.status === 404) return false
+    throw error
+  }
 }
 
 const documentContent = ({ type, text }) => ({

@@ -1,4 +1,4 @@
-// The Redis databases that are in use, their traffic and their slow commands.
+// The HTTP cache and the Redis databases that are in use, and the traffic and slow commands of Redis clients.
 
 import { h } from '../dom.js'
 import { get, query } from '../api.js'
@@ -10,7 +10,8 @@ import { commands } from '../redis.js'
 
 /**
  * @typedef {object} Database
- * @property {number} number
+ * @property {number} [number] The HTTP cache has a name instead.
+ * @property {string} [name]
  * @property {boolean} durable
  * @property {boolean} [served]
  * @property {?string} [primary]
@@ -20,6 +21,20 @@ import { commands } from '../redis.js'
 
 /** Each never-evicted key counts with this much index, as in MemoryLimits.swift. */
 const INDEX_BYTES = 23
+
+/** Database 0 may fill two thirds of the memory, and databases 8 to 15 three quarters, as in MemoryLimits.swift. */
+const ZERO_SHARE = 2 / 3 / (3 / 4)
+
+export const HTTP = 'http'
+
+/** Where the keys of /v1/cache are: `HTTP`, or `'0'` under `tribe dev` and until an upgrade is finished. */
+export const homeOfHTTP = () => (live.now?.databases.some(({ name }) => name === HTTP) ? HTTP : '0')
+
+/** A database as the value of a query parameter. Without one, routes and addresses mean the keys of /v1/cache. */
+export const parameterOf = (database) => (database === homeOfHTTP() ? null : database)
+
+/** @param {Database} database */
+const idOf = ({ name, number }) => name ?? String(number)
 
 /** The figures that the live document lacks, by what they are of. @type {Map<string, Resource>} */
 const resources = new Map()
@@ -51,17 +66,20 @@ function loaded(name, load, interval) {
 /** Nodes count copies too, and not the bytes of each database, so these are asked for. @param {Database} database */
 function withFigures(database) {
   if (database.durable) return database
-  const { number } = database
-  const survey = loaded(`size ${number}`, (signal) => get(`/v1/prefixes?database=${number}`, signal), 60_000)
-  const keys = loaded(`keys ${number}`, (signal) => commands(number, [['DBSIZE']], signal), 5_000)
-  return { ...database, keys: keys?.[0], bytes: survey?.bytes, isEstimate: survey?.isComplete === false }
+  const id = idOf(database)
+  const path = `/v1/prefixes${query({ database: parameterOf(id) })}`
+  const survey = loaded(`size ${id}`, (signal) => get(path, signal), 60_000)
+  const sized = { ...database, bytes: survey?.bytes, isEstimate: survey?.isComplete === false }
+  // No Redis command reaches the HTTP cache, so only the survey counts its keys.
+  if (id === HTTP) return { ...sized, keys: survey?.looked, hasMoreKeys: sized.isEstimate }
+  return { ...sized, keys: loaded(`keys ${id}`, (signal) => commands(id, [['DBSIZE']], signal), 5_000)?.[0] }
 }
 
 /** @param {Database & { isEstimate?: boolean }} database */
-function size({ durable, bytes: stored, keys, isEstimate }) {
+function size({ number, durable, bytes: stored, keys, isEstimate }) {
   const { cache, members } = live.now
   const copies = Math.min(cache.replicas, members.filter((member) => member.answers).length)
-  const limit = durable ? cache.keptMax : cache.memoryBudget / copies
+  const limit = durable ? cache.keptMax * (number === 0 ? ZERO_SHARE : 1) : cache.memoryBudget / copies
   if (stored == null) return '–'
   const used = durable ? stored + (keys ?? 0) * INDEX_BYTES : stored
   // A cache is meant to be full.
@@ -79,14 +97,14 @@ function copies({ number, durable }) {
   return all.map(name).join(', ') || '–'
 }
 
-/** @param {string} chosen The number of the database that is being browsed. */
+/** @param {string} chosen The number of the database that is being browsed, or `HTTP`. */
 export function databaseTable(chosen) {
   const rows = (live.now?.databases ?? []).map(withFigures)
-  const isChosen = (row) => String(row.number) === chosen
+  const isChosen = (row) => idOf(row) === chosen
   const link = (row) =>
     h.a(
-      { href: `#/cache${query({ database: row.number || null })}`, 'aria-current': isChosen(row) ? 'true' : null },
-      `Database ${row.number}`
+      { href: `#/cache${query({ database: parameterOf(idOf(row)) })}`, 'aria-current': isChosen(row) ? 'true' : null },
+      row.name === HTTP ? 'HTTP cache' : `Database ${row.number}`
     )
   const kind = ({ durable, served }) =>
     !durable ? 'Cache' : served ? state('good', 'Durable, served') : state('bad', 'Durable, not served')
@@ -99,7 +117,7 @@ export function databaseTable(chosen) {
   const columns = [
     { name: 'Database', cell: (row) => [link(row), brief(row)] },
     { name: 'Kind', class: 'more', cell: kind },
-    { name: 'Keys', number: true, cell: (row) => count(row.keys) },
+    { name: 'Keys', number: true, cell: (row) => (row.hasMoreKeys ? 'over ' : '') + count(row.keys) },
     { name: 'Size', class: 'wide', cell: size },
     { name: 'Primary', class: 'more', cell: (row) => row.primary ?? '–' },
     { name: 'Copies', class: 'more', cell: copies }
@@ -110,7 +128,7 @@ export function databaseTable(chosen) {
     section(
       'Databases',
       { key: 'databases', class: 'card databases', note: 'databases of one kind share their limit' },
-      table('Databases in use', columns, marked, (row) => row.number)
+      table('Databases in use', columns, marked, idOf)
     )
   )
 }
