@@ -7,12 +7,7 @@ import * as database from './database.js'
 /** Saves before it publishes, so a page either loads the line or hears it. */
 export async function report(booking, text, idempotencyKey) {
   const index = await database.addProgress(booking, text)
-  try {
-    await publish(`booking:${booking.id}`, { index, text }, { idempotencyKey })
-  } catch (error) {
-    // Bookings also work on a cluster that has no durable databases.
-    if (error.code !== 'conflict') throw error
-  }
+  await publish(`booking:${booking.id}`, { index, text }, { idempotencyKey })
 }
 
 /** Here, knowing a booking's id is enough. A real shop checks the user's session. */

@@ -1,4 +1,4 @@
-"""Publishes live events to browsers, and lets them listen. Nodes need durable databases for that."""
+"""Publishes live events to browsers, and lets them listen."""
 import random
 from collections.abc import Iterable
 from typing import Any
