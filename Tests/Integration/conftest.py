@@ -9,6 +9,7 @@ import pytest
 sys.path.insert(0, str(Path(__file__).resolve().parents[2] / "scripts/lib"))
 sys.path.insert(0, str(Path(__file__).resolve().parents[2] / "scripts/lib/harness"))
 
+import earlier_release  # noqa: E402
 import tokens  # noqa: E402
 from application import Application  # noqa: E402
 from cluster import Cluster  # noqa: E402
@@ -37,6 +38,7 @@ def pytest_configure(config):
     config.addinivalue_line("markers", "clustered: these tests run against three nodes too (of a file: pytestmark)")
     config.addinivalue_line("markers", "alone: but not this one, for the reason it gives")
     config.addinivalue_line("markers", "grouped: these tests run with durable groups too")
+    config.addinivalue_line("markers", "upgraded: in this file, database 0 of `node` is still the cache of /v1/cache")
     config.addinivalue_line("markers", "libraries: this file drives real clients, so its three nodes have two loops")
     config.addinivalue_line("markers", "memory: weighs the node, which means nothing of an instrumented one")
     config.addinivalue_line("markers", "heavy: gives nodes more work than instrumented ones do within their deadlines")
@@ -80,8 +82,11 @@ def finish(server: Tribe):
 class AsOneNode:
     """A cluster that is used as one node: HTTP is spoken with one of them, the Redis protocol with another."""
 
-    def __init__(self, count: int = 3, **settings):
-        self.cluster = Cluster(count, settings={"cache": {"memory": "256MiB"}} | settings).start()
+    def __init__(self, count: int = 3, is_upgraded: bool = False, **settings):
+        self.cluster = Cluster(count, settings={"cache": {"memory": "256MiB"}} | settings)
+        if is_upgraded:
+            self.cluster.as_upgraded()
+        self.cluster.start()
         self.port = self.cluster["n1"].port
         self.resp_port = self.cluster.nodes[count // 2].entry["resp"]
 
@@ -98,14 +103,18 @@ class AsOneNode:
 def node(request):
     """A node under `tribe start`, shared by the tests of a file: each takes keys of its own. Its `database` is the
     number that Redis clients should select: 0, which is durable, for the variants of DURABLE, else 1, a cache."""
+    is_upgraded = request.node.get_closest_marker("upgraded") is not None
     if request.param in (THREE_NODES, *DURABLE):
         count, loops = DURABLE.get(request.param, (3, 2 if request.node.get_closest_marker("libraries") else 1))
-        nodes = AsOneNode(count, loops=loops)
+        nodes = AsOneNode(count, is_upgraded, loops=loops)
         nodes.database = 0 if request.param in DURABLE else 1
         yield nodes
         nodes.end()
     else:
-        server = ClusterNode({"loops": request.param, "cache": {"memory": "256MiB"}}).start()
+        server = ClusterNode({"loops": request.param, "cache": {"memory": "256MiB"}})
+        if is_upgraded:
+            earlier_release.leave_directory(server.data, "n1")
+        server.start()
         server.database = 1
         with Connection(server.port) as probe:
             wait_until(lambda: probe.request("GET", "/readyz").status == 200, "the node is ready")

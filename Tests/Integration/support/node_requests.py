@@ -22,5 +22,5 @@ def succeed(node, *words) -> dict:
     return json.loads(done.stdout)
 
 
-def connect(node):
-    return RESPConnection(node.resp_port, node.entry["host"])
+def connect(node, database: int = 0):
+    return RESPConnection(node.resp_port, node.entry["host"], database=database)
