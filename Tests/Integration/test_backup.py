@@ -88,10 +88,10 @@ def test_a_cluster_of_any_size_and_name_gets_everything(origin, nodes, name):
         wait_until_all_is_well(node)
         assert {len(group["copies"]) for group in groups(node)} == {min(nodes, 3)}
         assert node.get("/v1/breakers/payments")["settings"]["minimumCalls"] == 77
-        assert request(node, "GET", "/v1/cache/key-7").body == b"7"
+        cached = request(node, "GET", "/v1/cache/key-7")
+        assert cached.body == b"7" and 3_000 < int(cached["cache-status"].partition("ttl=")[2]) <= 3_600
         assert request(node, "GET", "/v1/cache/tagged").status == (200 if name == "test" else 404)
         with RESPConnection(node.resp_port) as redis:
-            assert 3_000 < redis.call("TTL", "key-7") <= 3_600
             assert redis.pipeline([("SELECT", "3"), ("GET", "other")])[1] == b"database"
         node.kill()
         if nodes == 1:
@@ -165,7 +165,7 @@ def test_a_damaged_or_truncated_file_is_refused_before_anything_changes(origin, 
     whole, file = origin.file.read_bytes(), tmp_path / "bad"
     place = len(whole) - 1_000
     cases = {"is damaged": whole[:place] + bytes([whole[place] ^ 1]) + whole[place + 1:], "incomplete": whole[:-1],
-             "not a backup": b"", "damaged in": whole + b"\n", "later release": whole[:8] + b"\2" + whole[9:]}
+             "not a backup": b"", "damaged in": whole + b"\n", "later release": whole[:8] + b"\3" + whole[9:]}
     with running(1) as cluster:
         (node,) = cluster.nodes
         for words, contents in cases.items():
@@ -246,16 +246,16 @@ def test_the_procedure_of_the_manual(tmp_path):
                               timeout=100, check=False)
         assert done.returncode == 0, done.stdout + done.stderr
 
-    with running(groups={"durable": True}) as cluster:
+    with running() as cluster:
         ready = len(fill(cluster["n1"]))
-        ask(cluster["n1"], ("SET", "session", "ada"))
+        ask(cluster["n1"], ("SET", "session", "ada"), number=0)
         follow(nightly, cluster["n1"])
-    with planned(1, cluster="drill", groups={"durable": True}) as cluster:
+    with planned(1, cluster="drill") as cluster:
         node = cluster["n1"].start()
         follow(drill.replace(drill_url, node.url), node)
         assert count(cluster["n1"], "ready") == ready and lease(cluster["n1"], *QUEUES) == []
-        assert ask(cluster["n1"], ("GET", "session")) == [b"ada"]
-    with planned(groups={"durable": True}, jobs={"awaitRestore": True}) as cluster:
+        assert ask(cluster["n1"], ("GET", "session"), number=0) == [b"ada"]
+    with planned(jobs={"awaitRestore": True}) as cluster:
         follow(real, cluster.start()["n2"])
-        assert ask(cluster["n3"], ("GET", "session")) == [b"ada"]
+        assert ask(cluster["n3"], ("GET", "session"), number=0) == [b"ada"]
         assert wait_until(lambda: lease(cluster["n1"], "q5"), "workers get jobs")

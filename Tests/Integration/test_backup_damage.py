@@ -8,12 +8,12 @@ import socket
 
 import pytest
 from cluster import ClusterMember, tribe
-from durable_groups import ask, primary
+from durable_groups import ask
 from job_clusters import data, running, set_roster, status_says
 from node_jobs import enqueue, lease
 from node_requests import run, succeed
 
-SETTINGS = {"jobPartitions": 1, "loops": 2, "groups": {"durable": True}}
+SETTINGS = {"jobPartitions": 1, "loops": 2}
 
 
 @pytest.fixture
@@ -109,9 +109,10 @@ def test_two_backups_share_no_draft_and_an_empty_one_says_so_at_its_restore(tmp_
 def test_a_long_list_is_read_again_after_a_failover_and_restored_once(tmp_path):
     settings = {"jobPartitions": 1, "cache": {"memory": "256MiB"}}
     with running(3, **settings, replicas=3) as cluster:
-        ask(cluster["n1"], *[("RPUSH", "feed", *["x" * 10_000] * 50)] * 40)
+        victim = cluster["n3"]
+        feed = victim.own_keys("feed", 100)[0]
+        ask(cluster["n1"], *[("RPUSH", feed, *["x" * 10_000] * 50)] * 40, number=1)
         cluster.wait_until_copied(copies=3)
-        victim = primary(cluster)
         connection = http.client.HTTPConnection("127.0.0.1", cluster.others(victim)[0].port, timeout=60)
         connection.connect()
         connection.sock.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 1 << 17)
@@ -123,4 +124,4 @@ def test_a_long_list_is_read_again_after_a_failover_and_restored_once(tmp_path):
     with running(1, **settings) as target:
         restored = succeed(target["n1"], "restore", tmp_path / "backup")
         assert (restored["cacheEntries"], restored["cacheEntriesSkipped"]) == (1, 0)
-        assert ask(target["n1"], ("LLEN", "feed")) == [2_000]
+        assert ask(target["n1"], ("LLEN", feed), number=1) == [2_000]

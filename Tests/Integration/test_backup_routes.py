@@ -88,7 +88,7 @@ def enqueue_status(node) -> int:
 def test_a_cluster_that_awaits_its_restore_takes_data_only_afterwards(origin, tmp_path):
     assert ask(origin, ("SET", "old", 1)) == [OK]
     succeed(origin, "backup", tmp_path / "first", "--cache")
-    with running(3, jobs={"awaitRestore": True}, groups={"durable": True}) as cluster:
+    with running(3, jobs={"awaitRestore": True}) as cluster:
         node = cluster["n1"]
         status = run(node, "status", "--wait", "all")
         assert status.returncode == 0 and "jobs.awaitRestore" in status.stdout and "all is well" not in status.stdout

@@ -1,4 +1,7 @@
-"""One value, whichever way it goes in and comes out: the Redis protocol, HTTP, and the Upstash front."""
+"""One value, whichever way it goes in and comes out: the Redis protocol, HTTP, and the Upstash front.
+
+/v1/cache shares its keys with the other two until an upgrade is finished, and in `tribe dev`.
+"""
 import base64
 import json
 import random
@@ -11,7 +14,7 @@ from expectations import expect_value, put
 from http_client import Connection
 from resp_client import OK, RESPConnection
 
-pytestmark = pytest.mark.clustered
+pytestmark = [pytest.mark.clustered, pytest.mark.upgraded]
 
 SIZES = [0] + [1 << power for power in range(27)]
 MARKED_SIZES = [pytest.param(size, marks=[pytest.mark.heavy] if size >= 16 << 20 else []) for size in SIZES]

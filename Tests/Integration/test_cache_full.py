@@ -68,7 +68,7 @@ def run_somehow(generator, front, commands):
         return front.script(commands)
     if len(commands) == 1:
         return [front(*commands[0])]
-    if way == 1 or front.database == 0:
+    if way == 1 or front.database == 1:
         return front.transaction(commands)
     first, *rest = front.transaction([script_call(commands[:1]), *commands[1:]])
     return [first[0] if isinstance(first, list) else first, *rest]
@@ -97,7 +97,7 @@ def wait_until_the_primary_stays(cluster):
     wait_until(all_know, "all nodes know that they are nearly full", 30, 0.1)
 
 
-@pytest.mark.parametrize("database", [0, 8])
+@pytest.mark.parametrize("database", [1, 8])
 @pytest.mark.parametrize("eviction", ["evict", "refuse"])
 @pytest.mark.parametrize("count", [1, 3])
 def test_random_work_is_refused_whole_or_done_whole(count, eviction, database):

@@ -97,7 +97,7 @@ def test_values_deleted_by_tag_give_their_memory_back(alone):
         assert send(alone, "PUT", f"/v1/cache/page:{number}?tags=t{number % 8 == 0}", "p" * 100_000).status == 201
     assert send(alone, "DELETE", "/v1/cache?tag=tFalse").status == 200
     wait_until(lambda: Front(alone).figure("used_memory") < 2 * MIB, "the memory is free")
-    assert len(Front(alone)("KEYS", "page:*")) == 10
+    assert len(alone.get("/v1/cache?prefix=page:")["items"]) == 10
 
 
 def test_tiny_kept_keys_leave_room_for_the_cache(alone):
@@ -110,7 +110,7 @@ def test_tiny_kept_keys_leave_room_for_the_cache(alone):
 def test_a_node_that_owes_too_much_begins_no_work_with_long_replies(alone):
     resp, rest = Front(alone), Front(alone, is_rest=True)
     count = [("INCR", "n")]
-    with RESPConnection(alone.resp_port) as slow:
+    with RESPConnection(alone.resp_port, database=1) as slow:
         slow.send(encode("EVAL", "local s = ('x'):rep(2^20) local t = {} for i = 1, 40 do t[i] = s end return t", 0))
         assert slow.socket.recv(1) == b"*"
         assert resp.figure("used_memory") < MEMORY

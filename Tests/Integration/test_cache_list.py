@@ -6,7 +6,8 @@ import pytest
 from expectations import expect_problem, post_json, put
 from resp_client import RESPConnection
 
-pytestmark = pytest.mark.clustered
+# Only before the upgrade is finished can Redis clients put structures into this cache.
+pytestmark = [pytest.mark.clustered, pytest.mark.upgraded]
 
 
 def list_page(client, query: str) -> dict:

@@ -6,6 +6,7 @@ from contextlib import suppress
 import pytest
 from cache_snapshots import COUNT, ask_each_list, saving
 from cluster import tribe
+from durable_groups import ask
 from resp_client import OK
 from servers import REPOSITORY
 from test_snapshot import client, folder, metric, said
@@ -86,7 +87,7 @@ def test_never_evicted_entries_are_loaded_into_a_full_cache(start_cluster, loops
         assert set(redis.pipeline(("HSET", key, "field", 1) for key in hashes)) == {1}
         for number in range(4_000):
             redis.call("SET", f"page-{number}", bytes(20_000))
-        assert redis.pipeline([("SELECT", 8), ("SET", "grouped", "value")]) == [OK, OK]
+    assert ask(node, ("SET", "grouped", "value")) == [OK]
     assert node.stop() == 0
     # With less memory, the cache is certain to be full before the file ends.
     cluster.settings, cluster.generation = saving("32MiB", loops=loops), 2
@@ -96,7 +97,7 @@ def test_never_evicted_entries_are_loaded_into_a_full_cache(start_cluster, loops
     with client(node) as redis:
         wait_until(lambda: redis.call("SET", "page", bytes(20_000)) == OK, "eviction pays the overdraft back")
         assert redis.call("EXISTS", *hashes) == len(hashes)
-        assert redis.pipeline([("SELECT", 8), ("GET", "grouped")]) == [OK, b"value"]
+    assert ask(node, ("GET", "grouped")) == [b"value"]
     assert ask_each_list(node, "LLEN") == [LENGTH] * COUNT
 
 

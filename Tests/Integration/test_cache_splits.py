@@ -43,7 +43,7 @@ def node_without_keys(cluster):
 
 def test_a_node_that_is_cut_off_without_a_copy_refuses_to_build_on_it(hosts):
     network, cluster = hosts
-    with connect(cluster["n1"]) as redis:
+    with connect(cluster["n1"], database=1) as redis:
         assert redis.pipeline([("INCRBY", COUNTER, 10_000), ("RPUSH", LIST, 1, 2, 3)]) == [10_000, 3]
     third = wait_until(lambda: node_without_keys(cluster), "one node has no copy", 30)
     links = [(cluster.nodes.index(third) + 1, cluster.nodes.index(other) + 1) for other in cluster.others(third)]
@@ -52,7 +52,7 @@ def test_a_node_that_is_cut_off_without_a_copy_refuses_to_build_on_it(hosts):
     wait_until(lambda: {row["primary"] for row in third.get("/v1/cluster/partitions")["partitions"]} == {third.id},
                "it has taken everything over", 60, interval=0.3)
 
-    with connect(third) as redis:
+    with connect(third, database=1) as redis:
         assert [command for command in REFUSED if not is_refusal(redis.call(*command))] == []
         assert is_refusal(redis.pipeline([("MULTI",), ("SET", PAGE, "half"), ("INCR", COUNTER), ("EXEC",)])[-1])
         assert redis.pipeline([("GET", PAGE), ("EXISTS", LIST), ("SET", PAGE, "nx", "EX", 600)]) == [None, 0, OK]
@@ -64,6 +64,6 @@ def test_a_node_that_is_cut_off_without_a_copy_refuses_to_build_on_it(hosts):
         network.heal(*link)
     cluster.wait_until_well(60)
     cluster.wait_until_copied()
-    with connect(third) as redis:
+    with connect(third, database=1) as redis:
         wait_until(lambda: redis.pipeline([("GET", PAGE), ("LLEN", LIST)]) == [b"nx", 3], "both sides are merged", 30)
         assert redis.call("INCR", COUNTER) == 10_001

@@ -22,15 +22,16 @@ def test_a_write_behind_a_slow_command_runs(start_cluster, count):
 def test_a_heavy_command_is_not_tried_on_the_second_copy(start_cluster):
     cluster = start_cluster(3, settings={"jobPartitions": 1})
     cluster.wait_until_copied()
-    primary = cluster[cluster["n1"].get("/v1/cluster/partitions")["partitions"][8]["primary"]]
-    node = cluster.others(primary)[0]
+    node, primary = cluster["n1"], cluster["n2"]
+    tag = primary.own_keys("tag", 100)[0]
+    members, union = f"{{{tag}}}set", f"{{{tag}}}union"
     with client(node) as heavy, client(node) as light:
-        assert heavy.pipeline([("SELECT", 8), ("SADD", "set", "member")]) == [OK, 1] and light.call("SELECT", 8) == OK
+        assert heavy.call("SADD", members, "member") == 1
         primary.pause()
-        heavy.send(encode("SUNIONSTORE", "union", "set"))
-        assert light.call("SMEMBERS", "set") == [b"member"]
+        heavy.send(encode("SUNIONSTORE", union, members))
+        assert light.call("SMEMBERS", members) == [b"member"]
         assert b"may have taken effect" in heavy.read().text
-        assert light.call("EXISTS", "union") == 0
+        assert light.call("EXISTS", union) == 0
 
 
 @pytest.mark.timed

@@ -7,9 +7,7 @@ import pytest
 from alerting import put_rule
 from cache_snapshots import COUNT, ask_each_list, saving
 from cluster import tribe
-from full_memory import Front
 from http_client import Connection
-from job_clusters import running
 from node_status import condition, status
 from resp_client import OK
 from test_snapshot import client, folder
@@ -113,12 +111,3 @@ def test_info_persistence_follows_the_snapshots(start_cluster):
         wait_until(block_the_file, "a folder is in the way")
         wait_until(lambda: field("last_bgsave_status") == "err", "a snapshot fails")
     assert "could not save its last snapshot" in status(node, "--wait", "all")
-
-
-def test_keys_in_database_8_warn_without_groups_durable():
-    with running(1, cache={"memory": "32MiB", "snapshot": {"every": "1h"}}) as cluster:
-        (node,) = cluster.nodes
-        assert Front(node, 8)("SET", "session", "ada") == "OK"
-        wait_until(lambda: "database 8 in memory only" in status(node), "status warns", 30, 0.2)
-        assert Front(node, 8)("DEL", "session") == 1
-        wait_until(lambda: "all is well" in status(node), "the warning ends", 30, 0.2)

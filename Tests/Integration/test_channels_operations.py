@@ -5,6 +5,7 @@ import json
 import pytest
 from channels import LOG, SETTINGS, Listener, command, grant, publish
 from cluster import tribe, write_secret
+from durable_groups import unswitched
 from job_clusters import planned, running
 from receiver import send
 from waiting import wait_until
@@ -43,10 +44,10 @@ def test_listeners_leave_a_quarter_of_the_connections_and_end_at_a_stop():
         assert node.output().count("can be forged") == 1 and granted not in node.output()
 
 
-def test_channels_need_durable_databases():
-    with running(1) as cluster:
+def test_channels_wait_for_durable_databases():
+    with unswitched() as cluster:
         answer = send(cluster["n1"], "POST", "/v1/channels/a/events", 1)
-        assert answer.status == 409 and "groups.durable" in answer.json()["detail"]
+        assert answer.status == 503 and "durable databases" in answer.json()["detail"]
 
 
 def test_a_grant_outlasts_a_new_secret_and_ends_with_the_rights_of_its_token():

@@ -19,7 +19,7 @@ SIZES = [0, 1, 100, 4_000, 70_000, 1_200_000]
 
 @pytest.fixture(scope="module")
 def cluster():
-    cluster = Cluster(3, settings={"loops": 2, "cache": {"memory": "128MiB"}, "groups": {"durable": True}})
+    cluster = Cluster(3, settings={"loops": 2, "cache": {"memory": "128MiB"}})
     try:
         yield cluster.start()
     finally:
@@ -45,14 +45,14 @@ def put_on_two_nodes(node, key: str, value: bytes):
 
 
 def upstash(node, *words):
-    response = http(node, "POST", "/", json.dumps(words).encode())
+    response = http(node, "POST", "/db/1", json.dumps(words).encode())
     answer = response.json()
     assert response.status == 200, answer
     return answer["result"]
 
 
 def resp(node) -> RESPConnection:
-    return RESPConnection(node.entry["resp"])
+    return RESPConnection(node.entry["resp"], database=1)
 
 
 @pytest.mark.parametrize("size", SIZES)
@@ -62,6 +62,8 @@ def test_a_key_put_at_one_node_is_read_at_each_other(cluster, writer, size):
     for number in range(4):
         key = f"put-{writer}-{size}-{number}"
         put = put_on_two_nodes(cluster.nodes[writer], key, value)
+        with resp(cluster.nodes[writer]) as client:
+            assert client.call("SET", key, value) == OK
         for node in cluster.nodes:
             got = http(node, "GET", f"/v1/cache/{key}")
             assert got.status == 200 and got.body == value
@@ -75,13 +77,15 @@ def test_every_byte_of_a_key_and_value_is_the_same_at_each_node(cluster):
     every = bytes(range(256))
     path = "/v1/cache/" + urllib.parse.quote(every, safe="")
     assert http(cluster.nodes[0], "PUT", path, every).status == 201
+    with resp(cluster.nodes[0]) as client:
+        assert client.call("SET", every, every) == OK
     for node in cluster.nodes:
         assert http(node, "GET", path).body == every
         with resp(node) as client:
             assert client.call("GET", every) == every
 
 
-def test_writes_by_each_front_are_seen_by_each_front(cluster):
+def test_writes_by_each_redis_front_are_seen_by_the_other(cluster):
     for turn, node in enumerate(cluster.nodes):
         others = [other for other in cluster.nodes if other is not node]
         with resp(node) as client:
@@ -89,10 +93,10 @@ def test_writes_by_each_front_are_seen_by_each_front(cluster):
         assert upstash(node, "SET", f"upstash-{turn}", "v") == "OK"
         for other in others:
             assert upstash(other, "GET", f"resp-{turn}") == "v"
-            assert http(other, "GET", f"/v1/cache/upstash-{turn}").body == b"v"
             with resp(other) as client:
+                assert client.call("GET", f"upstash-{turn}") == b"v"
                 assert client.call("DEL", f"resp-{turn}", f"upstash-{turn}") == 2
-            assert http(node, "GET", f"/v1/cache/resp-{turn}").status == 404
+            assert upstash(node, "GET", f"resp-{turn}") is None
             with resp(node) as client:
                 assert client.call("MSET", f"resp-{turn}", "v", f"upstash-{turn}", "v") == OK
 
@@ -111,7 +115,7 @@ def test_a_pipeline_over_http_keeps_the_order_of_each_key(cluster):
         commands += [["SET", "piped-0", "a"], ["MGET", "piped-0", "piped-1"], ["DEL", "piped-0", "piped-1"], ["NOSUCH"]]
         expected += ["OK", ["a", None], 1, None]
         for node in cluster.nodes:
-            answers = http(node, "POST", "/pipeline", json.dumps(commands).encode()).json()
+            answers = http(node, "POST", "/db/1/pipeline", json.dumps(commands).encode()).json()
             assert [answer.get("result") for answer in answers] == expected
 
 
@@ -119,7 +123,7 @@ def test_a_pipeline_over_http_keeps_the_order_of_each_key(cluster):
 def test_a_pipeline_over_http_of_many_commands_answers_each_of_them(cluster):
     commands = [["SET", f"many-{number}", number] for number in range(4_000)]
     for node in cluster.nodes:
-        answer = http(node, "POST", "/pipeline", json.dumps(commands).encode())
+        answer = http(node, "POST", "/db/1/pipeline", json.dumps(commands).encode())
         assert answer.status == 200 and answer.json() == [{"result": "OK"}] * len(commands)
 
 
@@ -162,9 +166,8 @@ def test_commands_that_need_one_partition_say_so(cluster):
     with resp(cluster.nodes[1]) as client:
         client.call("MSET", "cross-1", "1", "cross-2", "2")
         assert client.call("MSETNX", "cross-1", "1", "cross-2", "2") == Error(
-            b"CROSSSLOT Keys in request don't hash to the same slot: give them the same {hash tag}, or end the "
-            b"URL with /8, or make a token with `tribe token add NAME --roles read,write,scripts --database 8`, "
-            b"to use one of the databases 8 to 15")
+            b"CROSSSLOT Keys in request don't hash to the same slot: give them the same {hash tag}, or use "
+            b"database 0, which keeps its keys together (after an upgrade, run `tribe upgrade finish` first)")
         client.call("SET", "{one}a", "1")
         assert client.call("RENAME", "{one}a", "{one}b") == OK
         client.call("MULTI")
@@ -316,9 +319,11 @@ def test_a_put_means_the_same_at_its_primary_and_at_other_nodes(cluster, query, 
         if status == 201:
             assert (got.body, got.headers["etag"]) == (b"value", put.headers["etag"])
             assert {name: got.headers[name.lower()] for name in headers} == headers
-            assert upstash(node, "TTL", key) in (range(3_500, 3_601) if query else [-1])
+            _, _, ttl = got.headers["cache-status"].partition("ttl=")
+            assert int(ttl or -1) in (range(3_500, 3_601) if query else [-1])
             assert http(node, "PUT", f"/v1/cache/{key}{query}", b"", headers).status == 204
-            assert upstash(node, "GETDEL", key) == ""
+            assert http(node, "GET", f"/v1/cache/{key}").body == b""
+            assert http(node, "DELETE", f"/v1/cache/{key}").status == 204
 
 
 def test_a_forwarded_put_keeps_its_stale_time(cluster):

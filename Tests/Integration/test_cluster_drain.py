@@ -40,12 +40,12 @@ def holders(node: ClusterMember) -> set[str]:
 
 
 def write(node: ClusterMember):
-    with RESPConnection(node.entry["resp"]) as client:
+    with RESPConnection(node.entry["resp"], database=1) as client:
         assert client.pipeline(["SET", key, f"value of {key}"] for key in KEYS) == [OK] * len(KEYS)
 
 
 def missing(node: ClusterMember) -> list[str]:
-    with RESPConnection(node.entry["resp"]) as client:
+    with RESPConnection(node.entry["resp"], database=1) as client:
         values = client.pipeline(["GET", key] for key in KEYS)
     return [key for key, value in zip(KEYS, values) if value != f"value of {key}".encode()]
 

@@ -1,11 +1,12 @@
 """What is about all keys answers for the whole cluster, whichever node is asked."""
+import json
 import threading
 
 import pytest
 
 from cluster import Cluster
 from http_client import Connection
-from resp_client import OK, RESPConnection
+from resp_client import OK
 from test_cluster_cache import http, resp, upstash
 from waiting import wait_until
 
@@ -20,13 +21,16 @@ def cluster():
 
 
 def fill(cluster, names: list[str]):
-    """Nothing but these, written at all nodes."""
+    """Nothing but these, written at all nodes: in database 1, and in /v1/cache."""
     with resp(cluster.nodes[0]) as client:
         assert client.call("FLUSHALL") == OK
     for turn, node in enumerate(cluster.nodes):
         with resp(node) as client:
             for start in range(turn * 500, len(names), 1_500):
                 assert client.call("MSET", *(word for name in names[start:start + 500] for word in (name, "v"))) == OK
+                puts = {"operations": [{"op": "put", "key": name, "value": "v"} for name in names[start:start + 500]]}
+                stored = http(node, "POST", "/v1/cache/batch", json.dumps(puts).encode()).json()
+                assert {result["status"] for result in stored["results"]} == {201}
 
 
 def scan(nodes, *words, between=lambda turn: None) -> list[bytes]:
@@ -87,8 +91,8 @@ def test_a_prefix_is_removed_everywhere(cluster):
     answer = http(cluster.nodes[1], "DELETE", "/v1/cache?prefix=gone:")
     assert answer.status == 200 and answer.json() == {"pending": []}
     for node in cluster.nodes:
-        assert upstash(node, "DBSIZE") == 2_000
-        assert upstash(node, "KEYS", "gone:*") == []
+        assert len(listing([node], "limit=1000")) == 2_000
+        assert listing([node], "prefix=gone:") == []
 
 
 def test_a_flush_takes_what_was_written_before_while_another_node_writes(cluster):
@@ -158,7 +162,7 @@ def test_what_was_flushed_does_not_come_back_with_a_node_that_slept(start_cluste
     cluster.wait_until_well()
 
     def keys() -> list[list[bytes]]:
-        return [RESPConnection(node.entry["resp"]).call("KEYS", "*") for node in cluster.nodes]
+        return [resp(node).call("KEYS", "*") for node in cluster.nodes]
 
     wait_until(lambda: keys() == [[b"kept"]] * 3, "all nodes have the one key", 15)
     with Connection(sleeper.port) as client:

@@ -18,7 +18,7 @@ def name_zones(cluster, zones: str):
 
 
 def test_a_lost_zone_costs_nothing_if_the_status_has_not_warned():
-    with planned(6, groups={"durable": True}) as cluster:
+    with planned(6) as cluster:
         name_zones(cluster, "aaabbb")
         cluster.start()
         first = cluster["n1"]
@@ -32,7 +32,7 @@ def test_a_lost_zone_costs_nothing_if_the_status_has_not_warned():
         cluster.wait_until_settled()
         jobs = fill(first)
         ask(first, ("SET", "order", "paid"))
-        ask(first, *(("SET", key, "home") for key in KEYS), number=0)
+        assert all(request(first, "PUT", f"/v1/cache/{key}", b"home").status == 201 for key in KEYS)
 
         for name in ("n5", "n6"):
             cluster[name].kill()

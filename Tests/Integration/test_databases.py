@@ -8,9 +8,9 @@ from resp_client import OK, Error, NullArray, RESPConnection, encode
 from upstash import command, error, run
 from waiting import wait_until
 
-pytestmark = [pytest.mark.clustered, pytest.mark.grouped]
+pytestmark = pytest.mark.grouped
 
-PAIRS = [(0, 1), (1, 8), (8, 0), (9, 15)]
+PAIRS = [(0, 1), (1, 2), (1, 8), (8, 0), (9, 15)]
 # How database 1 stores the name "a".
 RESERVED = bytes.fromhex("f9c19df5c0b7fb01") + b"a"
 VALUE = b"x" * 8_000
@@ -90,8 +90,8 @@ def test_move_and_copy_take_the_time_to_live_along(db, here, there):
 
 
 def test_only_one_of_several_moves_gets_the_key(node, db, select):
-    names = fill(db[0], range(30), "a")
-    movers = {number: select(node, 0) for number in (1, 8, 9)}
+    names = fill(db[2], range(30), "a")
+    movers = {number: select(node, 2) for number in (0, 1, 8, 9)}
     with ThreadPoolExecutor() as pool:
         moved = list(pool.map(lambda to: movers[to].pipeline(["MOVE", name, to] for name in names), movers))
     assert [sum(replies) for replies in zip(*moved, strict=True)] == [1] * 30
@@ -101,15 +101,15 @@ def test_only_one_of_several_moves_gets_the_key(node, db, select):
 @pytest.mark.parametrize("write", ["SET", "RPUSH"])
 def test_renames_that_lose_a_race_leave_no_copy(node, db, select, write):
     """Most targets are the first key of their partition, which therefore has no lease for structures yet."""
-    movers = [select(node, 0) for _ in range(3)]
+    movers = [select(node, 1) for _ in range(3)]
     for number in range(60):
         source, targets = f"source:{number}", [f"target:{number}:{place}" for place in range(3)]
-        db[0].call(write, source, "a")
+        db[1].call(write, source, "a")
         for mover, target in zip(movers, targets, strict=True):
             mover.send(encode("RENAME", source, target))
         replies = [mover.read() for mover in movers]
         assert sorted(replies, key=lambda reply: reply != OK) == [OK] + [Error(b"ERR no such key")] * 2
-        assert db[0].pipeline(["EXISTS", name] for name in targets) == [int(reply == OK) for reply in replies]
+        assert db[1].pipeline(["EXISTS", name] for name in targets) == [int(reply == OK) for reply in replies]
 
 
 @pytest.mark.parametrize("first, second", PAIRS)
@@ -137,10 +137,11 @@ def test_a_group_needs_no_hash_tags_and_watch_stays_in_it(node, db, select):
         assert db[8].pipeline(transaction)[-1] == outcome
 
 
-def test_http_and_upstash_see_only_database_0(db, client):
+def test_upstash_sees_only_database_0_and_http_only_its_own_keys(db, client):
     db[1].call("SET", "a", "hidden")
     db[0].call("SET", "b", "shown")
-    assert client.request("GET", "/v1/cache/a").status == 404
+    assert client.request("PUT", "/v1/cache/c", None, b"own").status == 201
+    assert [client.request("GET", f"/v1/cache/{name}").status for name in "ab"] == [404, 404]
     assert run(client, "KEYS", "*") == ["b"]
     assert client.request("GET", "/v1/cache").body.count(b'"size"') == 1
     assert "out of range" in error(command(client, "COPY", "b", "a", "DB", 1, "REPLACE"))
@@ -148,13 +149,14 @@ def test_http_and_upstash_see_only_database_0(db, client):
     assert client.request("GET", f"/get/{quote(RESERVED)}").status == 400
     for query in ("prefix=a", "prefix=%F9", "all=true"):
         assert client.request("DELETE", f"/v1/cache?{query}").status == 200
-    assert (db[0].call("GET", "b"), db[1].call("GET", "a")) == (None, b"hidden")
+    assert client.request("GET", "/v1/cache/c").status == 404
+    assert (db[0].call("GET", "b"), db[1].call("GET", "a")) == (b"shown", b"hidden")
 
 
 def test_no_name_reaches_into_another_database(db):
     script = "return redis.call('GET', ARGV[1])"
     for call in (["GET", RESERVED], ["DEL", "x", RESERVED], ["WATCH", RESERVED], ["EVAL", script, 0, RESERVED]):
-        for number in (0, 8):
+        for number in (0, 1, 8):
             assert b"reserved" in db[number].call(*call).text
     assert b"unknown command" in db[0].call("transfer-read", "a").text
 
@@ -166,7 +168,7 @@ def test_info_and_monitor_name_the_database(db):
     line = db[0].read().text
     assert b" [9 " in line and line.endswith(b'"SET" "a" "1"')
     assert db[1].call("INFO", "keyspace").startswith(b"# Keyspace\r\ndb9:keys=2,expires=1,")
-    assert [b"policy:noeviction" in db[number].call("INFO", "memory") for number in (7, 8)] == [False, True]
+    assert [b"policy:noeviction" in db[number].call("INFO", "memory") for number in (0, 7, 8)] == [True, False, True]
 
 
 @pytest.mark.parametrize("loops", [1, 4])
@@ -195,12 +197,12 @@ def test_a_group_pushes_other_keys_out_and_is_never_evicted(start_node, select, 
 
 def test_databases_come_back_from_a_snapshot(start_cluster, select):
     node = start_cluster(1, settings={"loops": 2, "cache": {"memory": "32MiB", "snapshot": {"every": "1h"}}})["n1"]
-    for number in (0, 1, 2, 8):
+    for number in (0, 1, 2, 3, 8):
         names = fill(select(node, number), range(20), number)
     assert select(node, 2).pipeline([["MULTI"], ["FLUSHDB"], ["SWAPDB", 1, 8], ["EXEC"]])[-1] == [OK, OK]
     assert node.stop() == 0
     node.start()
-    for number, value in {0: b"0", 1: b"8", 2: None, 8: b"1"}.items():
+    for number, value in {0: b"0", 1: b"8", 2: None, 3: b"3", 8: b"1"}.items():
         assert select(node, number).call("MGET", *names) == [value] * 20
 
 
@@ -208,7 +210,7 @@ def test_a_node_that_missed_a_flush_brings_nothing_back(start_cluster, select):
     cluster = start_cluster(3)
     cluster.wait_until_copied()
     present, absent = cluster["n1"], cluster["n3"]
-    db = {number: select(present, number) for number in (0, 1, 8, 9)}
+    db = {number: select(present, number) for number in (0, 1, 2, 8, 9)}
     for connection in db.values():
         names = fill(connection, range(50), "a")
     absent.pause()
@@ -217,7 +219,7 @@ def test_a_node_that_missed_a_flush_brings_nothing_back(start_cluster, select):
     absent.resume()
     cluster.wait_until_well(60)
     cluster.wait_until_copied()
-    for number, count in {0: 50, 1: 0, 8: 0, 9: 50}.items():
+    for number, count in {0: 50, 1: 0, 2: 50, 8: 0, 9: 50}.items():
         assert select(absent, number).call("EXISTS", *names) == count
     returned = select(absent, 0)
     wait_until(lambda: b"db1:" not in returned.call("INFO", "keyspace"), "the old copies are gone", 60)

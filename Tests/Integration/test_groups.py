@@ -1,4 +1,4 @@
-"""With `groups.durable`, databases 8 to 15 lose nothing that they have answered (docs/durable-databases.md)."""
+"""Databases 0 and 8 to 15 lose nothing that they have answered (docs/durable-databases.md)."""
 import json
 
 import pytest
@@ -32,15 +32,15 @@ def three(start_cluster):
 def test_every_type_survives_a_crash_of_all_nodes(start_cluster, nodes, loops):
     cluster = start_cluster(nodes, settings=durable(loops=loops))
     first, last = cluster.nodes[0], cluster.nodes[-1]
-    before = {number: ask(first, *WRITES, *READS, number=number)[len(WRITES):] for number in (8, 15)}
+    before = {number: ask(first, *WRITES, *READS, number=number)[len(WRITES):] for number in (0, 8, 15)}
     ask(first, ("SET", "flushed", 1), ("FLUSHDB",), ("SET", "later", 1), number=9)
-    ask(first, ("SET", "moved", 1), ("MOVE", "moved", 9), number=0)
+    ask(first, ("SET", "moved", 1), ("MOVE", "moved", 9), number=1)
     crash_and_restart(cluster)
     assert {number: ask(last, *READS, number=number) for number in before} == before
     assert sorted(ask(last, ("KEYS", "*"), number=9)[0]) == [b"later", b"moved"]
-    ask(last, ("MULTI",), ("FLUSHALL",), ("EXEC",), number=0)
+    ask(last, ("MULTI",), ("FLUSHALL",), ("EXEC",), number=1)
     crash_and_restart(cluster)
-    assert ask(first, ("DBSIZE",)) == [0]
+    assert ask(first, ("DBSIZE",)) == ask(first, ("DBSIZE",), number=0) == [0]
 
 
 @pytest.mark.parametrize("loops", [1, 4])
@@ -59,32 +59,32 @@ def test_a_single_node_reaches_all_cache_keys_in_a_transaction_with_a_durable_wr
 def test_such_a_transaction_keeps_the_order_of_writes_to_one_cache_key(start_cluster):
     node = start_cluster(1, settings=durable(loops=4))["n1"]
     ask(node)
-    with group(node, 0) as redis:
+    with group(node, 1) as redis:
         for key in (f"key{number}" for number in range(200)):
             replies = redis.pipeline([
                 ("MULTI",), ("RPUSH", key, "first"), ("EVAL", "return 1", 0), ("SELECT", 8), ("RPUSH", "log", key),
-                ("SELECT", 0), ("RPUSH", key, "second"), ("EXEC",), ("LRANGE", key, 0, -1)])
+                ("SELECT", 1), ("RPUSH", key, "second"), ("EXEC",), ("LRANGE", key, 0, -1)])
             assert replies[-1] == [b"first", b"second"]
 
 
 @pytest.mark.heavy
 def test_such_a_transaction_keeps_its_order_and_its_replies_in_full_memory(start_cluster):
     node = start_cluster(1, settings=durable(loops=2, cache={"memory": "32MiB", "eviction": "refuse"}))["n1"]
-    ask(node, ("SELECT", 0), ("SET", "lock", 1), ("RPUSH", "big", *["x" * 1_000] * 1_000))
+    ask(node, ("SELECT", 1), ("SET", "lock", 1), ("RPUSH", "big", *["x" * 1_000] * 1_000))
     with group(node) as redis:
         def transact(*commands) -> list:
             return redis.pipeline([("SELECT", 8), ("MULTI",), *commands, ("EXEC",)])[-1]
 
         def failures(first: tuple, reads: int) -> list:
-            replies = transact(first, ("SELECT", 0), ("SORT_RO", "none", "BY", "weight*"),
+            replies = transact(first, ("SELECT", 1), ("SORT_RO", "none", "BY", "weight*"),
                                *[("LRANGE", "big", 0, -1)] * reads)
             return [reply for reply in replies if isinstance(reply, Error)]
 
         assert failures(("GET", "count"), reads=18) == []
         assert failures(("INCR", "count"), reads=40) == []
         *_, refused, _, unlocked = transact(
-            ("SELECT", 0), ("INCR", "tries"), ("SELECT", 8), ("SETRANGE", "result", 40 * MIB, "x"),
-            ("SELECT", 0), ("EVAL", "return redis.call('DEL', KEYS[1])", 1, "lock"))
+            ("SELECT", 1), ("INCR", "tries"), ("SELECT", 8), ("SETRANGE", "result", 40 * MIB, "x"),
+            ("SELECT", 1), ("EVAL", "return redis.call('DEL', KEYS[1])", 1, "lock"))
         assert (refused.code, unlocked.code, redis.call("EXISTS", "lock")) == ("OOM", "OOM", 1)
 
 
@@ -204,9 +204,11 @@ def test_pipelined_scripts_share_a_sync_and_keep_their_order(three):
 
 
 @pytest.mark.parametrize("file", ["cluster.json", "scripts/deploy/debian/cluster.json"])
-def test_the_shipped_settings_keep_database_8_through_a_crash(start_cluster, file):
+def test_the_shipped_settings_keep_databases_0_and_8_through_a_crash(start_cluster, file):
     shipped = json.loads((REPOSITORY / file).read_text())
     cluster = start_cluster(len(shipped.pop("nodes")), settings=shipped)
-    ask(cluster["n1"], ("SET", "session", "kept"))
+    for number in (0, 8):
+        ask(cluster["n1"], ("SET", "session", "kept"), number=number)
     crash_and_restart(cluster)
-    assert ask(cluster["n1"], ("GET", "session")) == [b"kept"]
+    for number in (0, 8):
+        assert ask(cluster["n1"], ("GET", "session"), number=number) == [b"kept"]

@@ -1,4 +1,6 @@
 """Durable groups at their limits, in backups, and in a damaged file."""
+from contextlib import contextmanager
+
 import pytest
 from cluster import tribe
 from durable_groups import (
@@ -9,6 +11,7 @@ from durable_groups import (
     durable,
     group,
     primary,
+    unswitched,
 )
 from job_clusters import data, running
 from node_requests import run, succeed
@@ -62,11 +65,18 @@ def test_a_disk_below_its_reserve_refuses_additions_but_not_pops():
         wait_until(lambda: not is_refused(node), "additions work again", 30, 0.2)
 
 
+@contextmanager
+def unswitched_with_jobs():
+    with unswitched() as cluster:
+        wait_until(lambda: run(cluster["n1"], "jobs", "begin", "--without", "n3").returncode == 0, "jobs begin", 30)
+        yield cluster
+
+
 @pytest.mark.heavy
 @pytest.mark.parametrize("was_durable", [True, False])
 def test_a_backup_from_either_side_of_the_switch_fills_empty_groups(tmp_path, was_durable):
     file = tmp_path / "backup"
-    with running(1, **durable(groups={"durable": was_durable})) as origin:
+    with running(1, **durable()) if was_durable else unswitched_with_jobs() as origin:
         before = ask(origin["n1"], *WRITES, *READS)[len(WRITES):]
         succeed(origin["n1"], "backup", file, *["--cache"] * (not was_durable))
     with running(**durable()) as cluster:
@@ -80,9 +90,9 @@ def test_a_backup_from_either_side_of_the_switch_fills_empty_groups(tmp_path, wa
         assert ask(node, *READS) == before
         other, line = cluster.others(primary(cluster))[0], b"db8:keys=%d," % before[-1]
         wait_until(lambda: line in ask(other, ("INFO", "keyspace"))[0], "INFO counts the keys at another node", 30)
-    with running(1, **durable(groups={"durable": False})) as unswitched:
-        result = run(unswitched["n1"], "restore", file)
-        assert (result.returncode, "groups.durable" in result.stderr) == (int(was_durable), was_durable)
+    with unswitched_with_jobs() as cluster:
+        result = run(cluster["n1"], "restore", file)
+        assert (result.returncode, "tribe upgrade finish" in result.stderr) == (int(was_durable), was_durable)
 
 
 def test_a_salvage_keeps_a_group_whole_or_reports_it_lost():

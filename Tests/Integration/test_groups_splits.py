@@ -25,7 +25,7 @@ def call(node, *words, number: int = 8):
 
 
 def key_of_the_home() -> str:
-    """A key of database 0 in partition 8."""
+    """A key of the cache in partition 8."""
     keys = (f"page:{number}" for number in range(100_000))
     return next(key for key in keys if xxh3(key.encode(), xxh3(b"test")) % PARTITIONS == 8)
 
@@ -64,7 +64,7 @@ def test_the_standby_serves_cache_keys_and_its_return_makes_no_node_load(split):
     """A primary that has stalled in the last second yields to the rival (Cache rule 41), and then loads again."""
     cluster, first, standby, heal = split
     page = key_of_the_home()
-    wait_until(lambda: call(standby, "SET", page, "written alone", number=0) == OK, "it serves the home's keys", 30)
+    wait_until(lambda: call(standby, "SET", page, "written alone", number=1) == OK, "it serves the home's keys", 30)
     wait_until(lambda: call(first, "SET", "session", "grace") == OK, "the majority serves the database", 60)
     loads = [figure(node, "tribe_group_loads_total") for node in cluster.nodes]
     heal()
@@ -72,7 +72,7 @@ def test_the_standby_serves_cache_keys_and_its_return_makes_no_node_load(split):
     cluster.wait_until_copied(copies=3)
     wait_until_settled(cluster.nodes)
     for node in cluster.nodes:
-        assert call(node, "GET", "session") == b"grace" and call(node, "GET", page, number=0) == b"written alone"
+        assert call(node, "GET", "session") == b"grace" and call(node, "GET", page, number=1) == b"written alone"
     assert [figure(node, "tribe_group_loads_total") for node in cluster.nodes] == loads
 
 

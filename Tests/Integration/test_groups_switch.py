@@ -1,4 +1,4 @@
-"""A cluster switches to durable groups while it runs, and its old keys move in (Durable rules 7 and 8)."""
+"""An upgraded cluster switches to durable groups while it runs, and its old keys move in (Durable rules 7 and 8)."""
 import itertools
 import shutil
 from contextlib import suppress
@@ -13,25 +13,25 @@ from durable_groups import (
     WRITES,
     ask,
     crash_and_restart,
-    durable,
     group,
-    primary,
+    unswitched,
 )
-from job_clusters import data, planned, status_says, wait_until_all_is_well
+from job_clusters import data, planned, set_roster, status_says, wait_until_all_is_well
 from node_status import status
 from resp_client import BrokenReply, Error
 from waiting import wait_until
 
+SWITCHED = "databases 8 to 15 are durable"
 
-def set_durable(cluster, node, is_on: bool = True):
-    cluster.give_settings(node, generation=2 if is_on else 3, groups={"durable": is_on})
-    assert tribe("reload", "--url", node.url).returncode == 0
+
+@pytest.fixture
+def cluster():
+    with unswitched() as cluster:
+        yield cluster
 
 
 @pytest.mark.heavy
-def test_a_switch_under_load_keeps_every_answered_push_once_and_is_for_good(start_cluster):
-    cluster = start_cluster(3, settings={"jobPartitions": 2})
-    cluster.wait_until_copied()
+def test_a_switch_under_load_keeps_every_answered_push_once_and_is_for_good(cluster):
     first, second, third = cluster.nodes
     before = ask(first, *WRITES, *READS, number=9)[len(WRITES):]
     serials, answered = itertools.count(), []
@@ -43,18 +43,16 @@ def test_a_switch_under_load_keeps_every_answered_push_once_and_is_for_good(star
                     return
                 answered.append(b"%d" % serial)
 
-    with group(third) as idle, repeating(*(lambda node=node: push(node) for node in cluster.nodes)):
-        for node in (first, second):
-            set_durable(cluster, node)
-        wait_until(lambda: "groups.durable: waiting for n3" in tribe("status", "--url", third.url).stdout, "a warning")
-        set_durable(cluster, third)
+    with group(second) as idle, repeating(*(lambda node=node: push(node) for node in cluster.nodes)):
+        status_says(first, "only in memory until all nodes run this release and have a data directory: waiting for n3")
+        wait_until(lambda: answered, "pushes begin", 30)
+        third.start()
         with pytest.raises(BrokenReply):
             idle.read()
-        wait_until(lambda: "all is well" in tribe("status", "--url", first.url).stdout, "the keys have moved", 60, 0.3)
+        wait_until(lambda: all(node.has_logged(SWITCHED) for node in cluster.nodes), "all nodes have switched", 60)
+        cluster.wait_until_settled()
         goal = len(answered) + 100
         wait_until(lambda: len(answered) > goal, "pushes go on", 30)
-    for node in cluster.nodes:
-        set_durable(cluster, node, False)
     crash_and_restart(cluster)
     queue = ask(second, ("LRANGE", "queue", 0, -1))[0]
     assert len(set(queue)) == len(queue) and set(answered) <= set(queue)
@@ -63,45 +61,45 @@ def test_a_switch_under_load_keeps_every_answered_push_once_and_is_for_good(star
     third.kill()
     shutil.rmtree(data(third))
     third.start()
-    wait_until(lambda: "databases 8 to 15 are durable" in third.output() and third.takes_traffic(), "it follows", 60)
+    wait_until(lambda: third.has_logged(SWITCHED) and third.takes_traffic(), "it follows", 60)
     assert ask(third, *READS, number=9) == before
 
 
 @pytest.mark.heavy
-def test_a_snapshot_moves_in_whole_despite_a_crash_and_only_once(start_cluster):
-    cluster = start_cluster(1, settings=saving("256MiB"))
-    node = cluster["n1"]
-    bulk = [("SET", number, "x" * 500_000) for number in range(100)]
-    before = ask(node, *bulk, *WRITES, *READS)[-len(READS):]
-    assert node.stop() == 0
-    snapshot = (data(node) / "snapshot").read_bytes()
-    cluster.give_settings(node, groups={"durable": True})
-    node.start()
-    wait_until(lambda: size(data(node)) > 2 * MIB, "the keys begin to move", 30, 0.002)
-    crash_and_restart(cluster)
-    assert ask(node, *READS, ("DEL", "text")) == [*before, 1]
-    node.kill()
-    (data(node) / "snapshot").write_bytes(snapshot)
-    cluster.start(settled=False)
-    assert ask(node, ("EXISTS", "text", *range(100))) == [100]
+def test_a_snapshot_moves_in_whole_despite_a_crash_and_only_once():
+    with unswitched(**saving("256MiB", replicas=3)) as cluster:
+        node = cluster["n1"]
+        bulk = [("SET", number, "x" * 500_000) for number in range(100)]
+        before = ask(node, *bulk, *WRITES, *READS)[-len(READS):]
+        assert cluster["n2"].stop() == node.stop() == 0
+        snapshot = (data(node) / "snapshot").read_bytes()
+
+        # Alone, the node waits for no other.
+        set_roster(cluster, [node])
+        node.start()
+        wait_until(lambda: size(data(node)) > 2 * MIB, "the keys begin to move", 30, 0.002)
+        crash_and_restart(cluster)
+        assert ask(node, *READS, ("DEL", "text")) == [*before, 1]
+        node.kill()
+        (data(node) / "snapshot").write_bytes(snapshot)
+        cluster.start(settled=False)
+        assert ask(node, ("EXISTS", "text", *range(100))) == [100]
 
 
-def test_a_new_node_serves_no_group_until_all_have_the_setting():
+def test_a_new_node_serves_no_group_until_it_has_met_all_others():
     with planned(2) as cluster:
         first, second = cluster.nodes
-        cluster.give_settings(first, groups={"durable": True})
-        cluster.start(settled=False)
-        status_says(first, "groups.durable: waiting for n2")
+        status_says(first.start(), "have a data directory: waiting for n2")
         with group(first) as redis:
             assert redis.call("SET", "a", 1).code == "CLUSTERDOWN"
-        set_durable(cluster, second)
+        second.start()
         ask(first, ("SET", "a", 1))
         assert "all is well" in status(first, "--wait", "all")
 
 
 def test_a_new_node_serves_the_databases_without_waiting_for_its_disk():
     """A node that waited would count as fit meanwhile, and take the role without the keys."""
-    with planned(2, groups={"durable": True}) as cluster:
+    with planned(2) as cluster:
         first, second = cluster.nodes
         cluster.start()
         ask(first, ("SET", "a", 1))
@@ -115,11 +113,3 @@ def test_a_new_node_serves_the_databases_without_waiting_for_its_disk():
         assert ask(second, ("GET", "a")) == [b"1"]
         (data(second) / "groups").rmdir()
         wait_until(lambda: "all is well" in tribe("status", "--url", second.url).stdout, "the warning ends", 30, 0.2)
-
-
-def test_without_the_switch_two_nodes_still_fail_over(start_cluster):
-    cluster = start_cluster(2, settings=durable(groups={"durable": False}))
-    cluster.wait_until_copied()
-    ask(cluster["n1"], ("SET", "a", 1))
-    primary(cluster).kill()
-    assert ask(cluster.running()[0], ("GET", "a")) == [b"1"]

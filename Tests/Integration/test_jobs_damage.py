@@ -9,7 +9,7 @@ from node_requests import succeed
 from receiver import send
 from waiting import wait_until
 
-SETTINGS = {"jobPartitions": 1, "loops": 2, "groups": {"durable": True}}
+SETTINGS = {"jobPartitions": 1, "loops": 2}
 
 
 def doctor_finds(node) -> list[str]:

@@ -16,7 +16,7 @@ from waiting import wait_until
 
 @pytest.fixture
 def cluster():
-    with planned(generation=2, loops=2, groups={"durable": True}) as cluster:
+    with planned(generation=2, loops=2) as cluster:
         yield cluster
 
 

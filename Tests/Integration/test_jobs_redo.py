@@ -18,7 +18,7 @@ from resp_client import BrokenReply, RESPConnection
 from support_files import SUPPORT
 from waiting import wait_until
 
-SETTINGS = {"jobPartitions": 1, "loops": 2, "groups": {"durable": True}}
+SETTINGS = {"jobPartitions": 1, "loops": 2}
 BLOCK = 4_096
 
 

@@ -82,6 +82,9 @@ def test_data_directories_open(file, expected, started):
             expect_events_to_resume(cluster, *expected["events"])
         expect_newest_tables(cluster)
         expect_upgrade_to_finish(cluster)
+        # The keys of database 0 have moved to its log, and those of /v1/cache have stayed.
+        expect_replies(cluster["n2"], expected["redis"])
+        expect_answers(cluster, {path: answer for path, answer in expected["answers"].items() if "/v1/cache/" in path})
 
 
 @pytest.mark.parametrize("file", [RELEASES / "0.9.0/data.tar.xz"], ids=["0.9.0"])
@@ -239,6 +242,7 @@ def expect_upgrade_to_finish(cluster):
     last.start()
     wait_until(lambda: send(first, "POST", FINISH, {"confirm": False}).json() == {"finished": False}, "n3 is back", 20)
     run(first, "upgrade", "finish", "--yes")
+    cluster.wait_until_settled()
     for node in cluster.nodes:
         assert "notes" not in node.get("/v1/cluster/status")
 
