@@ -1,4 +1,4 @@
-"""A counter, a lock, a list and a script in durable database 8, used at every node under one fault after another."""
+"""A counter, a lock, a list and a script in durable databases 0 and 8, at every node, under one fault after another."""
 import itertools
 import random
 import re
@@ -24,9 +24,14 @@ from chaos.results import Check, NotShown
 from chaos.stage import Stage, network_fault, say
 from chaos.structures import AWAY_SECONDS, GROUP, Client
 
-SETTINGS = {"groups": {"durable": True}, "jobPartitions": 1, "loops": 2}
+SETTINGS = {"jobPartitions": 1, "loops": 2}
+# They share a primary. Both get the same key names, so a write that reaches the wrong one shows.
+DATABASES = (0, GROUP)
 ROUNDS = 2
-PAUSE_SECONDS = 0.005
+PAUSE_SECONDS = 0.01
+HOLD_SECONDS = 0.05
+# In each database, after each fault.
+RECOVERY_PUSHES = 150
 RELEASE = "if redis.call('GET', KEYS[1]) == ARGV[1] then return redis.call('DEL', KEYS[1]) end return 0"
 # Its result differs from zero if any run was applied in part. The ballast keeps compactions going.
 TAKE = """redis.call('SET', 'ballast', string.rep('x', 4000))
@@ -35,7 +40,8 @@ TAKE = """redis.call('SET', 'ballast', string.rep('x', 4000))
 
 
 class Traffic:
-    def __init__(self) -> None:
+    def __init__(self, database: int) -> None:
+        self.database = database
         self.counter, self.queue = CounterLedger(), ListLedger()
         self.holds: list[tuple[float, float]] = []
         self.differences: list[object] = []
@@ -47,7 +53,7 @@ class Traffic:
         return [partial(self.count, "INCR"), partial(self.count, "GET"), self.lock, self.push, self.take]
 
     def repeat(self, node: ClusterMember, step: Callable[[Client], None]) -> None:
-        client = Client(node, GROUP, self.wrong)
+        client = Client(node, self.database, self.wrong)
         while not self.end.wait(PAUSE_SECONDS):
             step(client)
         client.close()
@@ -67,7 +73,7 @@ class Traffic:
         if client.call("SET", "lock", token, "NX")[1] == OK:
             granted = time.monotonic()
             # The reply comes late if a fault begins, so the lock is held through the failover.
-            time.sleep(10 * PAUSE_SECONDS)
+            time.sleep(HOLD_SECONDS)
             outcome, holder = client.call("GET", "lock")
             if outcome is Outcome.DONE and holder != token.encode():
                 self.wrong.append(f"{token} has lost the lock to {holder!r}")
@@ -86,7 +92,7 @@ class Traffic:
             self.differences.append(difference)
 
     def read_back(self, node: ClusterMember) -> None:
-        client = Client(node, GROUP, self.wrong)
+        client = Client(node, self.database, self.wrong)
         for key in ("waiting", "taken"):
             elements = client.call("LRANGE", key, 0, -1)[1]
             self.queue.popped += elements if isinstance(elements, list) else []
@@ -106,52 +112,61 @@ def run(is_short: bool) -> tuple[str, bool]:
 
 def play(stage: Stage, rounds: int, faults: dict[str, Fault], network: Network | None,
          *not_shown: NotShown) -> tuple[str, bool]:
-    traffic, needless_loads = Traffic(), 0
-    places = list(itertools.product(stage.nodes, traffic.steps()))
+    traffics, needless_loads = [Traffic(database) for database in DATABASES], 0
+    places = [(traffic, node, step) for traffic in traffics for node in stage.nodes for step in traffic.steps()]
     with ThreadPoolExecutor(len(places)) as threads:
-        clients = [threads.submit(traffic.repeat, *place) for place in places]
+        clients = [threads.submit(Traffic.repeat, *place) for place in places]
         try:
-            repairs = [recover(stage, traffic)]
+            repairs = [recover(stage, traffics)]
             for _ in range(rounds):
                 for (kind, fault), victim in itertools.product(faults.items(), stage.nodes):
                     primary = stage.cluster[view.look(stage.nodes[0]).primaries[GROUP]]
                     loads = load_count(primary)
                     say(f"{victim.id} {kind}, with {primary.id} as the primary")
                     fault(victim, AWAY_SECONDS[kind])
-                    repairs.append(recover(stage, traffic))
+                    repairs.append(recover(stage, traffics))
                     if victim is not primary and (added := load_count(primary) - loads):
-                        say(f"  {primary.id} has loaded the database {added} times")
+                        say(f"  {primary.id} has loaded a database {added} times")
                         needless_loads += added
                 kill_all(stage)
-                repairs.append(recover(stage, traffic))
+                repairs.append(recover(stage, traffics))
             replace_primary(stage, network)
-            repairs.append(recover(stage, traffic))
+            repairs.append(recover(stage, traffics))
         finally:
-            traffic.end.set()
+            for traffic in traffics:
+                traffic.end.set()
     for client in clients:
         client.result()
-    traffic.read_back(stage.nodes[0])
-    heading = (f"{len(repairs) - 1} faults; {len(traffic.counter.sights):,} increments and reads, "
-               f"{len(traffic.holds):,} locks, {len(traffic.queue.acknowledged):,} pushes and "
-               f"{len(traffic.differences):,} scripts.")
+    for traffic in traffics:
+        traffic.read_back(stage.nodes[0])
+    heading = (f"{len(repairs) - 1} faults; "
+               f"{sum(len(each.counter.sights) for each in traffics):,} increments and reads, "
+               f"{sum(len(each.holds) for each in traffics):,} locks, "
+               f"{sum(len(each.queue.acknowledged) for each in traffics):,} pushes and "
+               f"{sum(len(each.differences) for each in traffics):,} scripts.")
     undisturbed = Target("loads at the primary after another node's fault", needless_loads, 0, True)
-    return results.told([results.worst(repairs), undisturbed, *judge(traffic), *not_shown], heading)
+    verdicts = [check for traffic in traffics for check in judge(traffic)]
+    return results.told([results.worst(repairs), undisturbed, *verdicts, *not_shown], heading)
 
 
 def load_count(node: ClusterMember) -> int:
     with Connection(node.port, str(node.entry["host"])) as client:
         page = client.request("GET", "/metrics").body.decode()
-    (count,) = re.findall(rf'^tribe_group_loads_total{{.*database="{GROUP}".*}} (\d+)$', page, re.MULTILINE)
-    return int(count)
+    total = 0
+    for database in DATABASES:
+        (count,) = re.findall(rf'^tribe_group_loads_total{{.*database="{database}".*}} (\d+)$', page, re.MULTILINE)
+        total += int(count)
+    return total
 
 
-def recover(stage: Stage, traffic: Traffic) -> Check:
+def recover(stage: Stage, traffics: list[Traffic]) -> Check:
     stage.cluster.wait_until_well(30)
     wait_until_settled(stage.nodes)
     if not (home := stage.until_home("every partition at home after a fault")).is_met:
         return home
-    goal = len(traffic.queue.acknowledged) + 300
-    return stage.until(lambda: len(traffic.queue.acknowledged) > goal, "300 more pushes after a fault", 30)
+    goals = {traffic: len(traffic.queue.acknowledged) + RECOVERY_PUSHES for traffic in traffics}
+    return stage.until(lambda: all(len(traffic.queue.acknowledged) > goal for traffic, goal in goals.items()),
+                       f"{RECOVERY_PUSHES} more pushes in each database after a fault", 30)
 
 
 def kill_all(stage: Stage) -> None:
@@ -178,8 +193,9 @@ def replace_primary(stage: Stage, network: Network | None) -> None:
 
 
 def judge(traffic: Traffic) -> list[Check]:
+    name = f"database {traffic.database}"
     for text, count in Counter(traffic.wrong).most_common(results.FINDINGS_TOLD_MAX):
-        say(f"  {count} times: {text}")
+        say(f"  {count} times in {name}: {text}")
     counter, queue = traffic.counter, traffic.queue
     findings = {
         "stale reads and lost increments": len(counter.stale()) + counter.repeated_count(),
@@ -189,5 +205,5 @@ def judge(traffic: Traffic) -> list[Check]:
         "elements there although their push was refused": len(queue.invented()),
         "scripts that saw another one half applied": sum(difference != 0 for difference in traffic.differences),
         "answers that no fault explains": len(traffic.wrong)}
-    return [Target("locks granted", len(traffic.holds), 10),
-            *(Target(what, count, 0, True) for what, count in findings.items())]
+    return [Target(f"{name}: locks granted", len(traffic.holds), 10),
+            *(Target(f"{name}: {what}", count, 0, True) for what, count in findings.items())]

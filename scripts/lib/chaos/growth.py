@@ -9,8 +9,8 @@ from chaos.reading import read_all
 from chaos.results import Check, Failed, Judgement
 from chaos.stage import REPLICAS, Stage, say
 from cluster import ClusterMember, tribe
+from http_client import Connection
 from report import Target
-from resp_client import OK, RESPConnection
 from timed_client import percentile
 
 KEYS = 100_000
@@ -21,7 +21,7 @@ MEMBER_SECONDS_MAX, BALANCED_SECONDS_MAX = 5, 30
 # Of all copies: a fourth node has a quarter of them, and no others need move.
 MOVED_SHARE_MAX = 1.1 / 4
 P99_RATIO_MAX = 3
-BATCH = 1_000
+BATCH = 200
 
 
 def run(is_short: bool) -> tuple[str, bool]:
@@ -73,19 +73,20 @@ def run(is_short: bool) -> tuple[str, bool]:
 
 
 def fill(nodes: list[ClusterMember], keys: list[str]) -> list[Operation]:
-    """Writes every key, through each node in turn, over RESP; how many copies such an answer names it does not say."""
+    """Writes every key, through each node in turn."""
     written = []
     for start in range(0, len(keys), BATCH):
         node = nodes[start // BATCH % len(nodes)]
         batch = list(enumerate(keys[start:start + BATCH], start + 1))
         began = time.monotonic()
-        with RESPConnection(node.entry["resp"], node.entry["host"]) as client:
-            replies = client.pipeline(["SET", key, requests.body_of(serial)] for serial, key in batch)
+        with Connection(node.port, node.entry["host"]) as client:
+            client.send(b"".join(requests.request(Kind.PUT, key, serial, None) for serial, key in batch))
+            replies = [client.read_response() for _ in batch]
         now = time.monotonic()
         for (serial, key), reply in zip(batch, replies):
-            outcome = Outcome.OK if reply == OK else Outcome.UNKNOWN
+            outcome = Outcome.OK if reply.status < 300 else Outcome.UNKNOWN
             written.append(Operation(key, Kind.PUT, serial, began, now, outcome, node.id, now, REPLICAS,
-                                     detail="" if reply == OK else str(reply)))
+                                     detail="" if outcome is Outcome.OK else str(reply)))
     return written
 
 

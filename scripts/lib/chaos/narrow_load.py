@@ -13,8 +13,8 @@ from job_groups import groups, partition_of
 from resp_client import OK, BrokenReply
 
 from chaos.narrow_stage import Host
+from chaos.stage import CACHE
 
-CACHE = 0
 DURABLE = 8
 VALUE_BYTES = 10_000
 JOB_BYTES = 100_000

@@ -1,11 +1,10 @@
-"""All keys of a history as each node answers them at the end, over HTTP and RESP."""
+"""All keys of a history as each node answers them at the end."""
 import time
 
 from chaos import requests
 from chaos.history import Kind, Operation, Outcome
 from cluster import ClusterMember
 from http_client import BrokenAnswer, Connection, render_request
-from resp_client import BrokenReply, RESPConnection
 
 # Requests that are sent at once; a node takes 1,024 before it has answered the first.
 BATCH = 200
@@ -14,11 +13,10 @@ LOCAL = "?consistency=local"
 
 
 def read_all(nodes: list[ClusterMember], keys: list[str], is_local_too: bool = False) -> list[Operation]:
-    """Of each key and node two reads, three with that of the nearest copy."""
+    """Of each key and node one read, two with that of the nearest copy."""
     found = []
     for node in nodes:
         found += _read(_read_http, node, keys, "over HTTP")
-        found += _read(_read_resp, node, keys, "over RESP")
         if is_local_too:
             found += _read(_read_local, node, keys, "of the nearest copy")
     return found
@@ -31,7 +29,7 @@ def _read(read_batch, node: ClusterMember, keys: list[str], how: str) -> list[Op
         began = time.monotonic()
         try:
             values = read_batch(node, batch)
-        except (OSError, BrokenAnswer, BrokenReply) as error:
+        except (OSError, BrokenAnswer) as error:
             values = [error] * len(batch)
         now = time.monotonic()
         for key, value in zip(batch, values):
@@ -58,13 +56,6 @@ def _read_http(node: ClusterMember, keys: list[str], query: str = "") -> list:
 
 def _read_local(node: ClusterMember, keys: list[str]) -> list:
     return _read_http(node, keys, LOCAL)
-
-
-def _read_resp(node: ClusterMember, keys: list[str]) -> list:
-    with RESPConnection(node.entry["resp"], node.entry["host"]) as client:
-        replies = client.pipeline(["GET", key] for key in keys)
-    return [reply if reply is None else requests.value_of(reply) if isinstance(reply, bytes)
-            else RuntimeError(str(reply)) for reply in replies]
 
 
 def settled(finals: list[Operation]) -> list[Operation]:

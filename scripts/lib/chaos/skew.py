@@ -6,7 +6,7 @@ import time
 
 from chaos import results
 from chaos.results import Check
-from chaos.stage import REPLICAS, Stage, say
+from chaos.stage import CACHE, REPLICAS, Stage, say
 from cluster import ClusterMember
 from report import Target
 from resp_client import RESPConnection
@@ -65,7 +65,7 @@ class Reads:
         self.turn += 1
         node = nodes[self.turn % len(nodes)]
         if node.id not in self.clients:
-            self.clients[node.id] = RESPConnection(node.entry["resp"], node.entry["host"], timeout=60)
+            self.clients[node.id] = RESPConnection(node.entry["resp"], node.entry["host"], timeout=60, database=CACHE)
         client = self.clients[node.id]
         keys = [self.draw() for _ in range(BATCH)]
         replies = client.pipeline(["GET", key] for key in keys)

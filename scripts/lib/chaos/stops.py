@@ -14,12 +14,12 @@ from report import Target
 from chaos import results
 from chaos.list_ledger import ListLedger, Outcome
 from chaos.results import Check
-from chaos.stage import Stage, say
+from chaos.stage import CACHE, Stage, say
 from chaos.structures import GROUP, Client
 
 SETTINGS = {"cache": {"memory": "256MiB", "snapshot": {"every": "15m"}}}
 # Enough for each node to be the primary of some.
-DATABASES = (0, 0, 0, 0, 0, 0, GROUP, GROUP + 1)
+DATABASES = (*[CACHE] * 6, 0, GROUP, GROUP + 1)
 PAUSE_SECONDS = 0.05
 CALM_SECONDS = 1
 

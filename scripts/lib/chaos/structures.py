@@ -1,7 +1,8 @@
 """Lists are pushed to and popped with BRPOP at every node while their primary is killed, stopped or cut off.
 
-Databases 8 and 0 each have a short list, on which pops block, and a long one, which a new copy has to pull in parts.
-All four have the same primary, so each fault hits them all. The cluster repairs itself before the next fault.
+Durable database 8 and the cache in database 1 each have a short list, on which pops block, and a long one, which a new
+copy of the cache has to pull in parts. All four have the same primary, so each fault hits them all. The cluster repairs
+itself before the next fault.
 """
 import itertools
 import threading
@@ -21,7 +22,7 @@ from chaos import results, view
 from chaos.jobs import Fault, cut_off, kill, sleep_until, stop
 from chaos.list_ledger import ListLedger, Outcome, outcome_of
 from chaos.results import Check, NotShown
-from chaos.stage import REPLICAS, Stage, network_fault, say
+from chaos.stage import CACHE, REPLICAS, Stage, network_fault, say
 
 GROUP = 8
 ELEMENT_BYTES = 100
@@ -160,11 +161,12 @@ def choose_queues(stage: Stage) -> list[Queue]:
     placed = ((name, placement.xxh3(name.encode(), placement.xxh3(b"test")) % placement.PARTITIONS) for name in names)
     beside_group = (pair for pair in placed if homes[pair[1]][0] == homes[GROUP][0])
     return [Queue(GROUP, "short", GROUP, 0), Queue(GROUP, "long", GROUP, LONG_LENGTH),
-            Queue(0, *next(beside_group), 0), Queue(0, *next(beside_group), LONG_LENGTH)]
+            Queue(CACHE, *next(beside_group), 0), Queue(CACHE, *next(beside_group), LONG_LENGTH)]
 
 
 def play(stage: Stage, form: Form, faults: dict[str, Fault], *not_shown: NotShown) -> tuple[str, bool]:
     first = stage.until_home("every partition at home at the start", 30)
+    stage.cluster.wait_until_settled()
     traffic = Traffic(stage.nodes, choose_queues(stage), form)
     for queue in traffic.queues:
         traffic.fill(queue)

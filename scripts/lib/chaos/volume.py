@@ -5,7 +5,7 @@ import time
 
 from chaos import results
 from chaos.results import Check
-from chaos.stage import Stage, say
+from chaos.stage import CACHE, Stage, say
 from cluster import ClusterMember
 from http_client import Connection
 from report import Target, table
@@ -51,7 +51,7 @@ def key(index: int) -> bytes:
 
 def fill(nodes: list[ClusterMember], count: int):
     """A batch to each node at a time: while one answers the next is written."""
-    clients = [RESPConnection(node.entry["resp"], node.entry["host"], timeout=60) for node in nodes]
+    clients = [RESPConnection(node.entry["resp"], node.entry["host"], timeout=60, database=CACHE) for node in nodes]
     waiting = [0] * len(nodes)
     for number, start in enumerate(range(0, count, BATCH)):
         place = number % len(nodes)
@@ -97,7 +97,7 @@ def misses(nodes: list[ClusterMember], count: int) -> int:
     for start in range(0, SAMPLE, BATCH):
         node = nodes[start // BATCH % len(nodes)]
         indices = [drawn.randrange(count) for _ in range(BATCH)]
-        with RESPConnection(node.entry["resp"], node.entry["host"], timeout=60) as client:
+        with RESPConnection(node.entry["resp"], node.entry["host"], timeout=60, database=CACHE) as client:
             replies = client.pipeline(["GET", key(index)] for index in indices)
         missing += sum(reply != b"%0*d" % (VALUE_BYTES, index) for index, reply in zip(indices, replies))
     return missing
