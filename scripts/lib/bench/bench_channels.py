@@ -54,7 +54,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 
 def measure(arguments: argparse.Namespace) -> tuple[str, list[Target]]:
     # Listeners get three quarters of the connections.
-    settings = {"loops": 1, "cache": {"memory": "256MiB"}, "groups": {"durable": True},
+    settings = {"loops": 1, "cache": {"memory": "256MiB"},
                 "limits": {"connections": arguments.count * 4 // 3 + 100}}
     with Nchan(CORE) as nginx:
         theirs = cost_at(nginx, "/v1/listen", arguments)

@@ -15,6 +15,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 import report
+from bench_resp import CACHE
 from cluster import Cluster
 from http_client import Connection
 from report import Target, median
@@ -68,13 +69,13 @@ def core(number: int) -> str:
 
 class TribeCluster:
     name = "tribe"
+    database = CACHE
     # A SET waits for its copies without a WAIT.
     wait_replicas = 0
 
-    def __init__(self, loops: int = 1, replicas: int = 2, is_durable: bool = False):
+    def __init__(self, loops: int = 1, replicas: int = 2):
         self.replicas = replicas
-        self.cluster = Cluster(NODES, {"cache": {"memory": "256MiB"}, "replicas": replicas, "loops": loops,
-                                       "groups": {"durable": is_durable}})
+        self.cluster = Cluster(NODES, {"cache": {"memory": "256MiB"}, "replicas": replicas, "loops": loops})
         for number, node in enumerate(self.cluster.nodes):
             node.cores = core(number)
 
@@ -108,6 +109,8 @@ class RedisCluster:
     """Masters first, then their replicas. `replicas` counts the master too, as tribe's setting does."""
 
     name = "redis"
+    # Redis Cluster has no other.
+    database = 0
 
     def __init__(self, replicas: int):
         self.wait_replicas = replicas - 1
@@ -208,7 +211,7 @@ def measure(arguments: argparse.Namespace) -> tuple[str, list[Target]]:
     with tempfile.TemporaryDirectory(prefix="tribe-load-") as folder:
         generator = build(Path(folder))
         for number in range(1, arguments.runs + 1):
-            with TribeCluster(replicas=replicas, is_durable=True) as tribe:
+            with TribeCluster(replicas=replicas) as tribe:
                 visit(tribe, number)
                 copies = min(copies, copies_of_a_write(tribe))
             with RedisCluster(replicas) as redis:
@@ -232,7 +235,7 @@ def fill(each: TribeCluster | RedisCluster):
         key = f"key:{number:012}"
         by_port.setdefault(each.port_of(key), []).append(key)
     for port, keys in by_port.items():
-        with RESPConnection(port) as client:
+        with RESPConnection(port, database=each.database) as client:
             for start in range(0, len(keys), BATCH):
                 replies = client.pipeline(["SET", key, "x" * VALUE_BYTES] for key in keys[start:start + BATCH])
                 if wrong := [reply for reply in replies if reply != OK]:
@@ -251,8 +254,8 @@ def copies_of_a_write(tribe: TribeCluster) -> int:
 
 
 def run(generator: Path, each: TribeCluster | RedisCluster, client: str, work: Work, seconds: float, seed: int) -> Load:
-    command = [generator, client, work.depth, work.write_percent, each.wait_replicas, CONNECTIONS, seconds, KEYS_COUNT,
-               VALUE_BYTES, seed, *each.ports]
+    command = [generator, client, each.database, work.depth, work.write_percent, each.wait_replicas, CONNECTIONS,
+               seconds, KEYS_COUNT, VALUE_BYTES, seed, *each.ports]
     before = each.cpu_seconds()
     result = subprocess.run(pinned(list(map(str, command)), CLIENT_CORE), input=each.slots(),
                             capture_output=True, text=True, timeout=seconds + 60)

@@ -1,7 +1,8 @@
 """Server CPU for scripts, structures and queue libraries, beside Redis and an earlier program of Tribe, in one run.
 
-Each node has one loop. The cache's rows use database 1. The durable rows use database 8, where Redis syncs each write
-too. Servers have one core and clients the other. Rounds visit all sides in turn, so that a slow minute hits them alike.
+Each node has one loop. The cache's rows use database 1. The durable rows use database 0, where Redis syncs each write
+too, and database 8 of the earlier program, whose database 0 may be a cache. Servers have one core and clients the
+other. Rounds visit all sides in turn, so that a slow minute hits them alike.
 """
 import argparse
 import csv
@@ -10,6 +11,7 @@ import io
 import os
 import subprocess
 import sys
+import time
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import ExitStack, contextmanager
 from dataclasses import dataclass
@@ -19,6 +21,7 @@ import report
 from bench_commands import cpu_nanoseconds, wait_until_idle
 from bench_groups import SYNCING, durable, primary, replicate
 from bench_resp import (
+    CACHE,
     CLIENT_CORE,
     CONNECTIONS,
     DEPTH,
@@ -26,12 +29,11 @@ from bench_resp import (
     SERVER_CORE,
     BenchmarkError,
 )
-from bench_types import GROUP, VALUE, Contestant, Part, call
+from bench_types import DURABLE, GROUP, VALUE, Contestant, Part, call
 from replicated_queue import running
 from report import Target, median
 from servers import REPOSITORY, TRIBE, Redis, pinned
 
-CACHE = 1
 HERE = Path(__file__).parent
 # A sliding window, as many rate limiters keep it.
 LIMITER = """
@@ -79,6 +81,14 @@ def sidekiq(port: int, database: int, count: int) -> None:
     output_of(["ruby", str(HERE / "sidekiq_load.rb"), str(count)], REDIS_URL=f"redis://127.0.0.1:{port}/{database}")
 
 
+def rest(_port: int, _database: int, seconds: int) -> None:
+    time.sleep(seconds)
+
+
+def database_at(side: str, database: int) -> int:
+    return GROUP if (side, database) == ("previous", DURABLE) else database
+
+
 @dataclass(frozen=True)
 class Row:
     name: str
@@ -97,6 +107,7 @@ LIMIT = script(LIMITER, "limit:# # #", names=1_000)
 SMALL_HASH = commands(f"HSET session field:# {VALUE}", names=10_000)
 # A row may use the keys that an earlier one has written.
 ROWS = [
+    Row("an idle second", CACHE, rest, 10),
     Row("SET", CACHE, commands(SET), 600_000, 1),
     Row("GET", CACHE, commands("GET key:#"), 600_000, 1),
     Row("EVALSHA", CACHE, LOCK, 150_000, 1.05),
@@ -107,16 +118,17 @@ ROWS = [
     Row("a rate limiter's script", CACHE, LIMIT, 80_000),
     Row("a BullMQ job", CACHE, bullmq, 2_000, 1.2),
     Row("a Sidekiq job", CACHE, sidekiq, 4_000),
-    Row("durable SET", GROUP, commands(SET), 300_000, 1.1),
-    Row("durable SET, no pipeline", GROUP, commands(SET, depth=1), 60_000, 1.0, shows_p99=True),
-    Row("durable SET, one client", GROUP, commands(SET, depth=1, clients=1), 4_000, shows_p99=True),
-    Row("durable EVALSHA", GROUP, LOCK, 100_000, 1.15),
-    Row("durable HSET, 10,000 fields", GROUP, SMALL_HASH, 300_000),
-    Row("a durable rate limiter's script", GROUP, LIMIT, 60_000),
-    Row("a durable BullMQ job", GROUP, bullmq, 2_000, 1.25),
-    Row("a durable Sidekiq job", GROUP, sidekiq, 3_000),
-    Row("three nodes: durable SET, no pipeline", GROUP, commands(SET, depth=1), 40_000, nodes=3, shows_p99=True),
-    Row("three nodes: a durable BullMQ job", GROUP, bullmq, 1_500, nodes=3),
+    Row("durable SET", DURABLE, commands(SET), 300_000, 1.1),
+    Row("durable SET, no pipeline", DURABLE, commands(SET, depth=1), 60_000, 1.0, shows_p99=True),
+    Row("durable SET, one client", DURABLE, commands(SET, depth=1, clients=1), 4_000, shows_p99=True),
+    Row("durable EVALSHA", DURABLE, LOCK, 100_000, 1.15),
+    Row("durable HSET, 10,000 fields", DURABLE, SMALL_HASH, 300_000),
+    Row("a durable rate limiter's script", DURABLE, LIMIT, 60_000),
+    Row("a durable BullMQ job", DURABLE, bullmq, 2_000, 1.25),
+    Row("a durable Sidekiq job", DURABLE, sidekiq, 3_000),
+    Row("three nodes: durable SET, no pipeline", DURABLE, commands(SET, depth=1), 40_000, nodes=3, shows_p99=True),
+    Row("three nodes: a durable BullMQ job", DURABLE, bullmq, 1_500, nodes=3),
+    Row("three nodes: an idle second", CACHE, rest, 10, nodes=3),
 ]
 
 
@@ -158,15 +170,15 @@ def sides(programs: dict[str, Path], database: int, nodes: int) -> Iterator[dict
             cluster = stack.enter_context(durable(nodes, program, SERVER_CORE))
             first = primary(cluster)
             found[side] = [first, *cluster.others(first)]
-        redis = [Redis(SERVER_CORE, SYNCING if database == GROUP else None) for _ in range(nodes)]
+        redis = [Redis(SERVER_CORE, SYNCING if database == DURABLE else None) for _ in range(nodes)]
         stack.enter_context(running(redis))
         replicate(redis[0], redis[1:])
         found["redis"] = redis
 
-        for first_server, *_ in found.values():
+        for side, (first_server, *_) in found.items():
             for text in (SCRIPT, LIMITER):
                 call(first_server, "SCRIPT", "LOAD", text)
-            commands(SET)(first_server.resp_port, database, 400_000)
+            commands(SET)(first_server.resp_port, database_at(side, database), 400_000)
         yield found
 
 
@@ -179,7 +191,7 @@ def compare(row: Row, servers: dict[str, Sequence[Contestant]], runs: int) -> tu
             for pid in pids:
                 wait_until_idle(pid)
             before = sum(map(cpu_nanoseconds, pids))
-            p99 = row.load(group[0].resp_port, row.database, row.count)
+            p99 = row.load(group[0].resp_port, database_at(side, row.database), row.count)
             figures[side].append(((sum(map(cpu_nanoseconds, pids)) - before) / 1_000 / row.count, p99 or 0))
     return ({side: median(cpu for cpu, _ in found) for side, found in figures.items()},
             {side: median(p99 for _, p99 in found) for side, found in figures.items()})

@@ -15,6 +15,7 @@ import report
 import wrk
 from bench_cluster import TribeCluster, fill
 from bench_http import CLIENT_CORE, KEYS_COUNT, VALUE, Contestant
+from bench_resp import CACHE
 from http_client import Connection
 from report import Target, median
 from resp_client import RESPConnection
@@ -93,14 +94,14 @@ def timed(is_answered: Callable[[], bool]) -> float:
 
 def run_pipeline(node: FirstNode, commands: Sequence[Sequence[str]]) -> bool:
     with Connection(node.port) as client:
-        answer = client.request("POST", "/pipeline", body=json.dumps(commands).encode())
+        answer = client.request("POST", f"/db/{CACHE}/pipeline", body=json.dumps(commands).encode())
     return answer.status == 200 and all("result" in reply for reply in answer.json())
 
 
 def run_script(node: FirstNode) -> bool:
     script = "for _, key in ipairs(KEYS) do redis.call('EXISTS', key) end return 1"
     keys = [f"{{script}}session:{number:08}" for number in range(LARGE_COUNT)]
-    with RESPConnection(node.resp_port) as client:
+    with RESPConnection(node.resp_port, database=CACHE) as client:
         return bool(client.call("EVAL", script, len(keys), *keys) == 1)
 
 

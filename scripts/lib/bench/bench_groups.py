@@ -1,4 +1,4 @@
-"""Durable database 8 beside Redis with `appendfsync always`: writes, the pause of a failover, and space over time.
+"""Durable database 0 beside Redis with `appendfsync always`: writes, the pause of a failover, and space over time.
 
 Servers and client share all cores and one disk. Rounds visit both sides in turn, so that a slow minute hits both alike.
 """
@@ -16,7 +16,7 @@ from pathlib import Path
 import report
 from bench_memory import settled_memory
 from bench_resp import BenchmarkError
-from bench_types import GROUP, VALUE, Part, call, measure_parts
+from bench_types import DURABLE, GROUP, VALUE, Part, call, measure_parts
 from cluster import Cluster, ClusterMember, tribe
 from job_groups import wait_until_settled
 from replicated_queue import running
@@ -54,6 +54,7 @@ def measure(arguments: argparse.Namespace) -> Part:
 
 @contextmanager
 def durable(count: int, program: Path = TRIBE, cores: str | None = None) -> Iterator[Cluster]:
+    # An earlier release needs `groups.durable`.
     cluster = Cluster(count, {"replicas": 3, "cache": {"memory": "1GiB"}, "groups": {"durable": True}})
     for node in cluster.nodes:
         node.program = program
@@ -70,7 +71,8 @@ def settle(cluster: Cluster) -> None:
     if len(cluster.nodes) > 1:
         cluster.wait_until_copied(copies=3)
     wait_until_settled(cluster.nodes)
-    call(cluster.nodes[0], "DBSIZE", database=GROUP)
+    for database in (DURABLE, GROUP):
+        call(cluster.nodes[0], "DBSIZE", database=database)
 
 
 def primary(cluster: Cluster) -> ClusterMember:
@@ -78,7 +80,7 @@ def primary(cluster: Cluster) -> ClusterMember:
                               "the group has a primary", 60)]
 
 
-def rate(port: int, requests: list[bytes], lines: int, connections: int, seconds: float) -> float:
+def rate(port: int, database: int, requests: list[bytes], lines: int, connections: int, seconds: float) -> float:
     """Each connection waits for so many lines of reply before its next request. redis-benchmark cannot add WAIT."""
     with ExitStack() as stack:
         poll = stack.enter_context(select.epoll())
@@ -86,7 +88,7 @@ def rate(port: int, requests: list[bytes], lines: int, connections: int, seconds
             stack.enter_context(socket.create_connection(("127.0.0.1", port))) for _ in range(connections))}
         missing = dict.fromkeys(sockets, 1)
         for each in sockets.values():
-            each.send(encode("SELECT", GROUP))
+            each.send(encode("SELECT", database))
             poll.register(each, select.EPOLLIN)
         count, end = -connections, time.monotonic() + seconds
         while time.monotonic() < end:
@@ -118,8 +120,8 @@ def writes(arguments: argparse.Namespace) -> Part:
             wait, lines = (encode("WAIT", 1, 0), 2) if count > 1 else (b"", 1)
             for (name, requests), connections in ((item, many) for item in commands.items() for many in (1, 50)):
                 waiting = [request + wait for request in requests]
-                runs = [(rate(primary(cluster).resp_port, requests, 1, connections, arguments.seconds),
-                         rate(servers[0].resp_port, waiting, lines, connections, arguments.seconds))
+                runs = [(rate(primary(cluster).resp_port, DURABLE, requests, 1, connections, arguments.seconds),
+                         rate(servers[0].resp_port, DURABLE, waiting, lines, connections, arguments.seconds))
                         for _ in range(arguments.runs)]
                 ours, theirs = (median(side) for side in zip(*runs, strict=True))
                 case = f"{name}, {'one node' if count == 1 else 'three nodes'}, {connections} at a time"
@@ -135,7 +137,7 @@ def failover(arguments: argparse.Namespace) -> Part:
         with durable(3) as cluster:
             for start in range(0, keys, 1_000):
                 pairs = [word for number in range(start, start + 1_000) for word in (f"key:{number}", VALUE)]
-                call(cluster.nodes[0], "MSET", *pairs, database=GROUP)
+                call(cluster.nodes[0], "MSET", *pairs, database=DURABLE)
             wait_for_standbys(cluster)
             runs = [(pause_during(cluster, keys, kill), pause_during(cluster, keys, restart))
                     for _ in range(arguments.runs)]
@@ -170,7 +172,7 @@ def pause_during(cluster: Cluster, keys: int, outage: Callable[[ClusterMember], 
         longest, last = 0.0, time.monotonic()
         while not is_over.is_set():
             with suppress(ConnectionError), RESPConnection(port, timeout=60) as redis:
-                redis.call("SELECT", GROUP)
+                redis.call("SELECT", DURABLE)
                 while not is_over.wait(0.005):
                     if not isinstance(redis.call("SET", "key:0", VALUE), Error):
                         longest, last = max(longest, time.monotonic() - last), time.monotonic()
@@ -184,14 +186,14 @@ def pause_during(cluster: Cluster, keys: int, outage: Callable[[ClusterMember], 
             wait_for_standbys(cluster)
         finally:
             is_over.set()
-    if (found := call(victim, "DBSIZE", database=GROUP)) != keys:
+    if (found := call(victim, "DBSIZE", database=DURABLE)) != keys:
         raise BenchmarkError(f"{found} keys of {keys} after the failover")
     return pause.result()
 
 
 def highest_disk_use(node: ClusterMember, changes: int) -> int:
     """Disk use rises and falls as the log is compacted, so a single reading could be anywhere in between."""
-    command = ["redis-benchmark", "-p", str(node.resp_port), "--dbnum", str(GROUP), "-n", str(changes), "-c", "20",
+    command = ["redis-benchmark", "-p", str(node.resp_port), "--dbnum", str(DURABLE), "-n", str(changes), "-c", "20",
                "RPOPLPUSH", "queue", "queue"]
     highest = 0
     with ThreadPoolExecutor() as pool:
@@ -208,7 +210,7 @@ def space(_: argparse.Namespace) -> Part:
     step, readings = 500_000, []
     with durable(1) as cluster:
         node = cluster.nodes[0]
-        call(node, "RPUSH", "queue", *[VALUE] * 100, database=GROUP)
+        call(node, "RPUSH", "queue", *[VALUE] * 100, database=DURABLE)
         for _step in range(6):
             disk = highest_disk_use(node, step)
             readings.append((disk / MIB, settled_memory(node) / MIB))

@@ -7,6 +7,7 @@ import sys
 from dataclasses import dataclass
 
 import report
+from bench_resp import CACHE
 from cluster import Cluster
 from report import Target
 from resp_client import OK, RESPConnection
@@ -68,7 +69,7 @@ def measure(arguments: argparse.Namespace) -> tuple[str, list[Target]]:
 def run_tribe(load: Load, copies: int, shares: list[float]) -> Outcome:
     """The cluster would have room for `MEMORY` if all nodes were as small as the smallest."""
     print(f"{load}: {copies} copies on {shares}", file=sys.stderr)
-    cluster = Cluster(len(shares), settings={"loops": 2, "replicas": copies, "groups": {"durable": True}})
+    cluster = Cluster(len(shares), settings={"loops": 2, "replicas": copies})
     try:
         for node, share in zip(cluster.nodes, shares):
             memory = int(MEMORY * copies / len(shares) * share)
@@ -92,7 +93,7 @@ def run(load: Load, ports: list[int]) -> Outcome:
     misses = []
     refused = 0
     with contextlib.ExitStack() as stack:
-        clients = [stack.enter_context(RESPConnection(port)) for port in ports]
+        clients = [stack.enter_context(RESPConnection(port, database=CACHE)) for port in ports]
         for client in itertools.islice(itertools.cycle(clients), load.reads // BATCH):
             keys = generator.choices(range(load.keys), cum_weights=weights, k=BATCH)
             replies = client.pipeline([("GET", key) for key in keys])

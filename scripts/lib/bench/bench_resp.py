@@ -21,6 +21,8 @@ from resp_client import RESPConnection
 from servers import Redis, Server
 
 SERVER_CORE, CLIENT_CORE = "0", "1"
+# A Redis database that is a cache at Tribe. Redis is asked for the same one.
+CACHE = 1
 CONNECTIONS = 50
 VALUE_BYTES = 100
 KEYS_COUNT = 100_000
@@ -90,6 +92,7 @@ def fill(server: Server):
     """The keys that redis-benchmark asks for: 12 digits in place of __rand_int__."""
     with RESPConnection(server.resp_port) as connection:
         connection.call("AUTH", TOKEN)
+        connection.call("SELECT", CACHE)
         connection.call("SCRIPT", "LOAD", SCRIPT)
         for start in range(0, KEYS_COUNT, 1_000):
             connection.pipeline(["SET", f"key:{index:012}", "x" * VALUE_BYTES]
@@ -100,6 +103,7 @@ def check(server: Server):
     """The keys are those that were meant, and have the values that the client wrote."""
     with RESPConnection(server.resp_port) as connection:
         connection.call("AUTH", TOKEN)
+        connection.call("SELECT", CACHE)
         size = connection.call("DBSIZE")
         values = connection.pipeline(["GET", f"key:{index:012}"] for index in range(0, KEYS_COUNT, 997))
     if size != KEYS_COUNT or any(value is None or len(value) != VALUE_BYTES for value in values):
@@ -124,7 +128,7 @@ def run(server: Server, command: str, depth: int, requests: int, options: tuple[
     result = subprocess.run(
         ["taskset", "--cpu-list", CLIENT_CORE, "redis-benchmark", "-h", "127.0.0.1", "-p", str(server.resp_port),
          "-c", str(CONNECTIONS), "-n", str(requests), "-P", str(depth), "-d", str(VALUE_BYTES),
-         "-r", str(KEYS_COUNT), "-e", "--csv", *options, *workload(command)],
+         "--dbnum", str(CACHE), "-r", str(KEYS_COUNT), "-e", "--csv", *options, *workload(command)],
         capture_output=True, text=True, timeout=600)
     busy = server.cpu_seconds() - busy_before
     if result.returncode != 0 or "ERR" in result.stdout + result.stderr:

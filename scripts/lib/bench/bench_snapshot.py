@@ -1,15 +1,14 @@
 """The cache on disk: writing ten million entries while requests are served, and reading them at a start."""
 import argparse
 import itertools
-import socket
 import sys
 import time
 
 import report
+from bench_resp import CACHE
 from cluster import Cluster, ClusterMember
-from http_client import Connection
 from report import Target
-from resp_client import RESPConnection, encode
+from resp_client import OK, RESPConnection
 from waiting import wait_until
 
 VALUE = b"x" * 100
@@ -75,22 +74,21 @@ def key(index: int) -> bytes:
 
 
 def fill(node: ClusterMember, count: int):
-    with socket.create_connection(("127.0.0.1", node.entry["resp"]), timeout=60) as connection:
+    with RESPConnection(node.entry["resp"], timeout=60, database=CACHE) as connection:
         for start in range(0, count, BATCH_COUNT):
             pairs = ((key(index), VALUE) for index in range(start, min(start + BATCH_COUNT, count)))
-            connection.sendall(encode("MSET", *itertools.chain.from_iterable(pairs)))
-            answer = connection.recv(100)
-            assert answer == b"+OK\r\n", answer
+            answer = connection.call("MSET", *itertools.chain.from_iterable(pairs))
+            assert answer == OK, answer
 
 
 def latencies(node: ClusterMember, turns) -> list[float]:
     """Seconds that each GET took, one for each turn."""
     times = []
-    with Connection(node.port) as connection:
+    with RESPConnection(node.entry["resp"], database=CACHE) as connection:
         for _ in turns:
             for _ in range(20):
                 began = time.perf_counter()
-                assert connection.request("GET", "/v1/cache/key:000000000001").status == 200
+                assert connection.call("GET", key(1)) == VALUE
                 times.append(time.perf_counter() - began)
     return times
 
@@ -101,7 +99,7 @@ def percentiles(times: list[float]) -> list[str]:
 
 
 def check(node: ClusterMember, count: int):
-    with RESPConnection(node.entry["resp"]) as redis:
+    with RESPConnection(node.entry["resp"], database=CACHE) as redis:
         for index in range(0, count, max(1, count // SAMPLE_COUNT)):
             assert redis.call("GET", key(index)) == VALUE, index
 

@@ -11,7 +11,14 @@ from pathlib import Path
 
 import report
 from bench_memory import settled_memory
-from bench_resp import CLIENT_CORE, CONNECTIONS, DEPTH, SERVER_CORE, BenchmarkError
+from bench_resp import (
+    CACHE,
+    CLIENT_CORE,
+    CONNECTIONS,
+    DEPTH,
+    SERVER_CORE,
+    BenchmarkError,
+)
 from cluster import Cluster
 from deployed import Deployed
 from report import Target, median
@@ -21,6 +28,8 @@ from servers import REPOSITORY, Redis, Tribe, pinned
 Part = tuple[str, list[Target]]
 Contestant = Tribe | Redis
 
+DURABLE = 0
+# A durable database that earlier releases have too. Its partition also names the primary of database 0.
 GROUP = 8
 MEMBERS = 100_000
 VALUE = "x" * 20
@@ -57,7 +66,7 @@ def measure_parts(parts: Mapping[str, Callable[[argparse.Namespace], Part]], arg
     return "\n\n".join(text for text, _ in results), [target for _, targets in results for target in targets]
 
 
-def call(server: Contestant, *words: Word, database: int = 0) -> object:
+def call(server: Contestant, *words: Word, database: int = CACHE) -> object:
     with RESPConnection(server.resp_port) as connection:
         replies = connection.pipeline([["SELECT", database], words])
     if any(isinstance(reply, Error) for reply in replies):
@@ -65,11 +74,11 @@ def call(server: Contestant, *words: Word, database: int = 0) -> object:
     return replies[1]
 
 
-def fill(server: Contestant, kind: str, key: str, count: int, database: int = 0) -> None:
+def fill(server: Contestant, kind: str, key: str, count: int) -> None:
     command, element = ELEMENTS[kind]
     for start in range(0, count, FILL_BATCH):
         words = [word for index in range(start, min(start + FILL_BATCH, count)) for word in element(index)]
-        call(server, command, key, *words, database=database)
+        call(server, command, key, *words)
 
 
 def cpu_seconds(servers: Sequence[Contestant], command: list[str]) -> tuple[float, str]:
@@ -83,7 +92,7 @@ def cpu_seconds(servers: Sequence[Contestant], command: list[str]) -> tuple[floa
 
 def benchmark(server: Contestant, requests: int, depth: int, *words: str) -> list[str]:
     return ["redis-benchmark", "-h", "127.0.0.1", "-p", str(server.resp_port), "-c", str(CONNECTIONS), "-n",
-            str(requests), "-P", str(depth), "-r", str(MEMBERS), "--csv", *words]
+            str(requests), "-P", str(depth), "-r", str(MEMBERS), "--dbnum", str(CACHE), "--csv", *words]
 
 
 def speed(arguments: argparse.Namespace) -> Part:
@@ -133,12 +142,12 @@ def long_lists(arguments: argparse.Namespace) -> Part:
         cluster.start().wait_until_copied()
         node = cluster.nodes[0]
         for key, length in lengths.items():
-            fill(node, "list", key, length, GROUP)
+            fill(node, "list", key, length)
         for _ in range(arguments.runs):
             for key, length in lengths.items():
-                words = benchmark(node, arguments.requests, 1, "--dbnum", str(GROUP), "RPOPLPUSH", key, key)
+                words = benchmark(node, arguments.requests, 1, "RPOPLPUSH", key, key)
                 costs[key].append(cpu_seconds(cluster.nodes, words)[0] / arguments.requests * 1e6)
-                if call(node, "LLEN", key, database=GROUP) != length:
+                if call(node, "LLEN", key) != length:
                     raise BenchmarkError(f"the {key} list has changed its length")
     finally:
         cluster.end()
@@ -149,17 +158,18 @@ def long_lists(arguments: argparse.Namespace) -> Part:
 
 
 def bullmq(arguments: argparse.Namespace) -> Part:
+    """On several nodes, BullMQ needs a durable database. Only that row syncs its writes."""
     program = [str(REPOSITORY / ".build-python/bin/python"), str(Path(__file__).with_name("bullmq_load.py"))]
     cluster = Cluster(3, {"cache": {"memory": "256MiB"}})
     try:
         cluster.start().wait_until_copied()
         with Deployed(SERVER_CORE) as tribe, Redis(SERVER_CORE) as redis:
             setups: dict[str, Sequence[Contestant]] = {
-                "tribe": [tribe], "redis": [redis], "tribe, three nodes on the same two cores": cluster.nodes}
+                "tribe": [tribe], "redis": [redis], "tribe, durable, three nodes on the same two cores": cluster.nodes}
             runs: dict[str, list[tuple[float, str]]] = {name: [] for name in setups}
             for _ in range(arguments.runs):
                 for name, servers in setups.items():
-                    url = f"redis://127.0.0.1:{servers[0].resp_port}/{GROUP}"
+                    url = f"redis://127.0.0.1:{servers[0].resp_port}/{DURABLE if len(servers) > 1 else CACHE}"
                     runs[name].append(cpu_seconds(servers, [*program, url, str(arguments.jobs)]))
     finally:
         cluster.end()

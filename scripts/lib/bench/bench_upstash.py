@@ -10,10 +10,12 @@ import json
 import bench_http
 import wrk
 from bench_http import CLIENT_CORE, KEY, SERVER_CORE, TRIBE_PATH, VALUE, Contestant
+from bench_resp import CACHE
 from deployed import Deployed
 from http_client import Connection
 from report import Target, median
 
+BASE = f"/db/{CACHE}"
 PIPELINE_LENGTH = 50
 RATIO_MIN = 0.6
 
@@ -28,11 +30,12 @@ def measure(arguments: argparse.Namespace) -> tuple[str, list[Target]]:
         check(tribe, get)
         contestants = [
             Contestant("HTTP GET", tribe, TRIBE_PATH),
-            Contestant("POST / GET, base64", tribe, "/", post_script(get)),
-            Contestant("POST / GET, text", tribe, "/", post_script(get, is_base64=False)),
-            Contestant("GET /get/{key}", tribe, f"/get/{KEY}"),
-            Contestant("POST / SET", tribe, "/", post_script(["SET", KEY, VALUE])),
-            Contestant(f"pipeline of {PIPELINE_LENGTH} GET", tribe, "/pipeline", post_script([get] * PIPELINE_LENGTH)),
+            Contestant("POST / GET, base64", tribe, BASE, post_script(get)),
+            Contestant("POST / GET, text", tribe, BASE, post_script(get, is_base64=False)),
+            Contestant("GET /get/{key}", tribe, f"{BASE}/get/{KEY}"),
+            Contestant("POST / SET", tribe, BASE, post_script(["SET", KEY, VALUE])),
+            Contestant(f"pipeline of {PIPELINE_LENGTH} GET", tribe, f"{BASE}/pipeline",
+                       post_script([get] * PIPELINE_LENGTH)),
         ]
         loads = bench_http.run_rounds(contestants, arguments, CLIENT_CORE, threads=1)
     rate = {name: median([load.rate for load in runs]) for name, runs in loads.items()}
@@ -42,10 +45,11 @@ def measure(arguments: argparse.Namespace) -> tuple[str, list[Target]]:
 
 
 def check(tribe: Deployed, get: list[str]):
-    """The value that HTTP stores is what the front reads."""
+    """Stores the value for HTTP and for the front, which share no keys, and reads it back."""
     with Connection(tribe.port) as connection:
         connection.request("PUT", TRIBE_PATH, {"Content-Type": "text/plain"}, VALUE.encode())
-        answer = connection.request("POST", "/", {"Upstash-Encoding": "base64"}, json.dumps(get).encode())
+        connection.request("POST", BASE, {}, json.dumps(["SET", KEY, VALUE]).encode())
+        answer = connection.request("POST", BASE, {"Upstash-Encoding": "base64"}, json.dumps(get).encode())
     if answer.status != 200 or base64.b64decode(answer.json()["result"]) != VALUE.encode():
         raise wrk.LoadError(f"{get} is answered with {answer.status} {answer.body!r}")
 

@@ -1,6 +1,7 @@
 """Synced writes beside an earlier program of Tribe and beside Redis with `appendfsync always`, in one run.
 
-SET is measured as in bench_groups.py, and enqueues as in bench_jobs.py. Rounds visit all sides in turn.
+SET is measured as in bench_groups.py, but in database 8, which is durable in earlier releases too. Enqueues are
+measured as in bench_jobs.py. Rounds visit all sides in turn.
 """
 import argparse
 from collections import defaultdict
@@ -12,7 +13,7 @@ import report
 from bench_groups import SYNCING, durable, primary, rate, replicate
 from bench_http import SERVER_CORE
 from bench_jobs import make_redis, recorded_enqueue
-from bench_types import VALUE, Part
+from bench_types import GROUP, VALUE, Part
 from cluster import Cluster, ClusterMember
 from job_groups import wait_until_at_rest
 from job_runs import CLIENTS, payload, run
@@ -69,10 +70,10 @@ def written(server: Server) -> int:
 
 def sets(programs: dict[str, Path], count: int, seconds: float) -> Figures:
     def visit(side: str, server: ClusterMember | Redis, requests: list[bytes], lines: int) -> Figures:
-        rate(server.resp_port, requests, lines, 1, seconds / 4)
+        rate(server.resp_port, GROUP, requests, lines, 1, seconds / 4)
         for clients in (1, 50):
             before = written(server)
-            speed = rate(server.resp_port, requests, lines, clients, seconds)
+            speed = rate(server.resp_port, GROUP, requests, lines, clients, seconds)
             yield name("SET", clients, count), side, speed
             if clients == count == 1:
                 yield WRITTEN, side, (written(server) - before) / (speed * seconds) / 1_000

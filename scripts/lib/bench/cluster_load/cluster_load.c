@@ -1,9 +1,9 @@
 // The load generator of scripts/bench cluster: a fixed number of connections, on one thread with one epoll. Each sends
 // DEPTH commands in one write, and the next ones when all of them are answered.
 //
-//     cluster_load CLIENT DEPTH WRITE_PERCENT WAIT CONNECTIONS SECONDS KEYS VALUE_BYTES SEED PORT...
+//     cluster_load CLIENT DB DEPTH WRITE_PERCENT WAIT CONNECTIONS SECONDS KEYS VALUE_BYTES SEED PORT...
 //
-// Connection i is to node i % nodes. CLIENT says which keys it asks for:
+// Connection i is to node i % nodes, and uses the database DB. CLIENT says which keys it asks for:
 //     any         any key: every node answers for all
 //     readonly    the same after READONLY, which lets a node answer from a copy that it has
 //     slots       only keys whose slots its node has, as standard input tells them
@@ -50,7 +50,8 @@ typedef struct {
     uint64_t started;
 } Connection;
 
-static int ports[NODES_MAX], nodes, depth, write_percent, wait_replicas, connection_count, key_count, value_bytes;
+static int ports[NODES_MAX], nodes, database;
+static int depth, write_percent, wait_replicas, connection_count, key_count, value_bytes;
 static bool knows_slots, reads_copies;
 static Connection *connections;
 static uint8_t owner[SLOTS];
@@ -90,15 +91,23 @@ static int slot_of(const char *key, int length) {
 
 static int key_text(char *text, int key) { return sprintf(text, "key:%012d", key); }
 
+static void expect_ok(int fd, const char *command) {
+    char ok[5];
+    ssize_t length = (ssize_t)strlen(command);
+    if (write(fd, command, (size_t)length) != length || recv(fd, ok, 5, MSG_WAITALL) != 5 || ok[0] != '+')
+        fail(command);
+}
+
 static int connect_to(int port) {
     int fd = socket(AF_INET, SOCK_STREAM, 0), one = 1;
     struct sockaddr_in address = {.sin_family = AF_INET, .sin_port = htons((uint16_t)port)};
     address.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
     if (fd < 0 || connect(fd, (struct sockaddr *)&address, sizeof address) != 0) fail("connect");
     setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &one, sizeof one);
-    char ok[5];
-    if (reads_copies && (write(fd, "READONLY\r\n", 10) != 10 || recv(fd, ok, 5, MSG_WAITALL) != 5 || ok[0] != '+'))
-        fail("READONLY");
+    char select[32];
+    sprintf(select, "SELECT %d\r\n", database);
+    if (database != 0) expect_ok(fd, select);
+    if (reads_copies) expect_ok(fd, "READONLY\r\n");
     return fd;
 }
 
@@ -257,22 +266,23 @@ static void run(double seconds) {
 }
 
 int main(int argc, char **argv) {
-    if (argc < 11) fail("usage: CLIENT DEPTH WRITE_PERCENT WAIT CONNECTIONS SECONDS KEYS VALUE_BYTES SEED PORT...");
+    if (argc < 12) fail("usage: CLIENT DB DEPTH WRITE_PERCENT WAIT CONNECTIONS SECONDS KEYS VALUE_BYTES SEED PORT...");
     reads_copies = strcmp(argv[1], "readonly") == 0;
     knows_slots = strcmp(argv[1], "slots") == 0;
-    depth = atoi(argv[2]);
-    write_percent = atoi(argv[3]);
-    wait_replicas = atoi(argv[4]);
-    connection_count = atoi(argv[5]);
-    double seconds = atof(argv[6]);
-    key_count = atoi(argv[7]);
-    value_bytes = atoi(argv[8]);
-    seed = 2 * strtoull(argv[9], NULL, 10) + 1;
-    nodes = argc - 10;
+    database = atoi(argv[2]);
+    depth = atoi(argv[3]);
+    write_percent = atoi(argv[4]);
+    wait_replicas = atoi(argv[5]);
+    connection_count = atoi(argv[6]);
+    double seconds = atof(argv[7]);
+    key_count = atoi(argv[8]);
+    value_bytes = atoi(argv[9]);
+    seed = 2 * strtoull(argv[10], NULL, 10) + 1;
+    nodes = argc - 11;
     if (depth < 1 || depth > DEPTH_MAX || wait_replicas > 9) fail("a depth or a WAIT that is out of range");
     if (nodes > NODES_MAX || connection_count > CONNECTIONS_MAX || connection_count % nodes || value_bytes > VALUE_MAX)
         fail("too many, or connections that are no multiple of the nodes");
-    for (int n = 0; n < nodes; n++) ports[n] = atoi(argv[10 + n]);
+    for (int n = 0; n < nodes; n++) ports[n] = atoi(argv[11 + n]);
     memset(value, 'x', sizeof value);
     connections = calloc((size_t)connection_count, sizeof(Connection));
     latencies = malloc(sizeof(uint32_t) * LATENCIES_MAX);
