@@ -20,7 +20,6 @@ from receiver import send
 from releases import (
     CRASHED_SETTINGS,
     CRASHED_WRITES,
-    DURABLE,
     LARGE_ABBREVIATION,
     LARGE_PAYLOAD,
     RELEASES,
@@ -66,13 +65,13 @@ class Recorder:
         parent = self.store_family()
         self.store_rules()
         self.store_entries()
-        self.store_structures(0)
-        self.store_structures(8)
+        for database in (0, 1, 8):
+            self.store_structures(database)
         self.store_compacted_database()
         events = self.store_events()
 
         return {
-            "recorded": int(time.time()), "settings": DURABLE,
+            "recorded": int(time.time()),
             "answers": {path: self.read(path, members) for path, members in self.paths.items()},
             "dead": {dead: self.read(dead)},
             "redis": [[words, redis_output(self.node, words)] for words in self.commands],
@@ -288,7 +287,7 @@ def pack_data(cluster: Cluster, file: Path) -> None:
 
 
 def record_cluster(folder: Path) -> None:
-    with started(3, SETTINGS | DURABLE) as cluster:
+    with started(3, SETTINGS) as cluster:
         first, second, third = cluster.nodes
         expected = json.dumps(Recorder(second).record())
         (folder / "expected.json").write_text(expected.replace(LARGE_PAYLOAD, LARGE_ABBREVIATION))

@@ -9,6 +9,7 @@ from threading import Event
 from typing import Any
 
 from chaos.job_ledger import Outage
+from chaos.stage import CACHE
 from cluster import ClusterMember
 from deployed import TOKEN
 from http_client import BrokenAnswer
@@ -70,7 +71,7 @@ class Session:
             self._http[process] = Authorized(port(node, "http"), timeout=ANSWER_SECONDS)
         return self._http[process]
 
-    def redis(self, database: int = 0, purpose: str = "") -> Redis:
+    def redis(self, database: int = CACHE, purpose: str = "") -> Redis:
         """A connection that blocks or subscribes needs a `purpose`, which keeps it apart from the others."""
         node = self.node()
         key = node.process, database, purpose

@@ -1,4 +1,7 @@
-"""Activities of the cache. Names never repeat, so whatever a key leaves behind adds up. Live data is bounded."""
+"""Activities of the cache, and a durable stream.
+
+Names never repeat, so whatever a key leaves behind adds up. Live data is bounded.
+"""
 import random
 
 from http_client import Response
@@ -10,7 +13,7 @@ from everything.nodes import Refused
 TTL_SECONDS = 30
 VALUE_BYTES = [20, 200, 2_000, 20_000]
 ELEMENTS_MAX = 200
-GROUP = 8
+DURABLE = 0
 SCRIPT = "redis.call('SET', KEYS[1], cjson.encode({ARGV[1]}), 'EX', ARGV[2]) return redis.call('GET', KEYS[1])"
 
 
@@ -64,12 +67,12 @@ def blocking_pop(session: Session, number: int) -> None:
 
 
 def stream(session: Session, number: int) -> None:
-    if not session.redis(GROUP).call("EXISTS", "events"):
-        session.redis(GROUP).call("XGROUP", "CREATE", "events", "readers", "$", "MKSTREAM")
-    added = session.redis(GROUP).call("XADD", "events", "MAXLEN", ELEMENTS_MAX, "*", "number", number)
-    read = session.redis(GROUP).call("XREADGROUP", "GROUP", "readers", "reader", "STREAMS", "events", ">")
+    if not session.redis(DURABLE).call("EXISTS", "events"):
+        session.redis(DURABLE).call("XGROUP", "CREATE", "events", "readers", "$", "MKSTREAM")
+    added = session.redis(DURABLE).call("XADD", "events", "MAXLEN", ELEMENTS_MAX, "*", "number", number)
+    read = session.redis(DURABLE).call("XREADGROUP", "GROUP", "readers", "reader", "STREAMS", "events", ">")
     expect(read and read[0][1][-1], [added, [b"number", b"%d" % number]], "the last entry of XREADGROUP")
-    session.redis(GROUP).call("XACK", "events", "readers", *(entry[0] for entry in read[0][1]))
+    session.redis(DURABLE).call("XACK", "events", "readers", *(entry[0] for entry in read[0][1]))
 
 
 def script(session: Session, number: int) -> None:

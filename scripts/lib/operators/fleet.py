@@ -14,6 +14,7 @@ from operators.steps import NODES_MAX, Shape
 PATIENCE_SECONDS = 180
 HOSTS = range(1, NODES_MAX + 1)
 PORTS = {"peer": 7400, "http": 8080, "resp": 6380}
+# The previous release may need `groups.durable`.
 SETTINGS = {"insecure": True, "dataDir": "data", "groups": {"durable": True}, "jobPartitions": 4}
 
 
@@ -74,6 +75,8 @@ class Node(ClusterMember):
 class Fleet:
     def __init__(self, network: Network, previous: Path | None, evidence: Path) -> None:
         self.network, self.previous, self.evidence = network, previous, evidence
+        # The durable ones. A walk never finishes its upgrade, and until then database 0 is a cache.
+        self.databases = (8, 9) if previous else (8, 9, 0)
         # The roster. Client threads read it, so it is replaced and never changed in place.
         self.nodes: list[Node] = []
         # Removed from the roster, and kept until the others have their data.

@@ -14,9 +14,9 @@ from operators.fleet import PORTS, Node
 from operators.model import KeyModel, Value
 from operators.writes import NEAR, TYPES, Command, Writes, reads, value_of
 
-# Database 8 grows beyond the 4 MiB from which a node waits for its standby before it takes over. Database 9 does not.
-BLOB_BYTES = {8: 200_000, 9: 40_000}
-DATABASES = tuple(BLOB_BYTES)
+# Database 8 grows beyond the 4 MiB from which a node waits for its standby before it takes over. The others do not.
+BLOB_BYTES = {8: 200_000, 9: 40_000, 0: 40_000}
+WATCHED_DATABASE = 8
 KEYS_PER_TYPE = 10
 # Longer than any fault and the deadline of a request together.
 ANSWER_SECONDS = 60
@@ -134,7 +134,7 @@ class Watcher:
 
     def __init__(self, key: str, ledger: CounterLedger, journal: Journal) -> None:
         self.key, self.ledger = key, ledger
-        self.session = Session(DATABASES[0], journal)
+        self.session = Session(WATCHED_DATABASE, journal)
 
     def act(self, node: Node) -> None:
         self.session.send(node, [("INFO",)])

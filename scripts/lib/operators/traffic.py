@@ -11,7 +11,7 @@ from waiting import wait_until
 
 from operators.fleet import PATIENCE_SECONDS, Broken, Fleet, Node
 from operators.job_client import Producer
-from operators.key_clients import DATABASES, Journal, Session, Watcher, Writer
+from operators.key_clients import Journal, Session, Watcher, Writer
 from operators.model import KeyModel
 from operators.steps import NODES_MAX
 
@@ -27,7 +27,7 @@ class Traffic:
         self.fleet = fleet
         self.journal = Journal()
         self.writers = [Writer(database, number, seed, self.journal)
-                        for database in DATABASES for number in range(WRITERS_PER_DATABASE)]
+                        for database in fleet.databases for number in range(WRITERS_PER_DATABASE)]
         self.producer = Producer(seed, self.journal)
         # Each start moves the clients on to the next node, and gives the watchers a new counter.
         self.starts = 0

@@ -13,8 +13,7 @@ from harm import PAGES, Harm
 from job_groups import groups
 from waiting import wait_until
 
-SETTINGS = {"jobPartitions": 2, "loops": 2, "groups": {"durable": True},
-            "cache": {"memory": "64MiB", "snapshot": {"every": "1s"}}}
+SETTINGS = {"jobPartitions": 2, "loops": 2, "cache": {"memory": "64MiB", "snapshot": {"every": "1s"}}}
 # The larger number gives each partition a ring.
 ROUNDS = (10, 100)
 # Leaders report the progress of their copies once a second.

@@ -6,12 +6,17 @@ import time
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 
+import placement
 import report
-from cluster import Cluster, ClusterMember
+from chaos.stage import CACHE
+from cluster import NAME, Cluster, ClusterMember
 from resp_client import OK, PONG, RESPConnection
 from waiting import wait_until
 
-GROUP = 8
+# The hash tag keeps the structures and their copies in one partition.
+LIST = "{large}:list"
+HASH = "{large}:hash"
+PARTITION = placement.xxh3(b"large", placement.xxh3(NAME.encode())) % placement.PARTITIONS
 PAGE = 5_000
 STEP_SECONDS = 600
 # Per element of both structures and their copies, which may take three quarters of the memory.
@@ -33,9 +38,7 @@ def expect(found: object, wanted: object, what: str) -> None:
 
 
 def connect(node: ClusterMember) -> RESPConnection:
-    connection = RESPConnection(node.resp_port, timeout=STEP_SECONDS)
-    expect(connection.call("SELECT", GROUP), OK, "SELECT")
-    return connection
+    return RESPConnection(node.resp_port, timeout=STEP_SECONDS, database=CACHE)
 
 
 class Trial:
@@ -51,7 +54,7 @@ class Trial:
 
     def partition(self, node: ClusterMember) -> dict[str, object]:
         found: dict[str, object] = next(
-            partition for partition in node.get("/v1/cluster/partitions")["partitions"] if partition["id"] == GROUP)
+            each for each in node.get("/v1/cluster/partitions")["partitions"] if each["id"] == PARTITION)
         return found
 
     def holders(self, node: ClusterMember) -> list[str]:
@@ -65,24 +68,24 @@ class Trial:
     def fill(self) -> None:
         for page in self.pages():
             elements = [element(index) for index in page]
-            expect(self.client.call("RPUSH", "list", *elements), page.stop, "RPUSH")
-            expect(self.client.call("HSET", "hash", *[word for word in elements for _ in range(2)]), len(page), "HSET")
+            expect(self.client.call("RPUSH", LIST, *elements), page.stop, "RPUSH")
+            expect(self.client.call("HSET", HASH, *[word for word in elements for _ in range(2)]), len(page), "HSET")
 
     def read(self) -> None:
         for page in self.pages():
-            expect(self.client.call("LRANGE", "list", page.start, page.stop - 1), list(map(element, page)), "LRANGE")
+            expect(self.client.call("LRANGE", LIST, page.start, page.stop - 1), list(map(element, page)), "LRANGE")
         cursor, found = None, 0
         while cursor != b"0":
-            cursor, words = self.client.call("HSCAN", "hash", cursor or 0, "COUNT", PAGE)
+            cursor, words = self.client.call("HSCAN", HASH, cursor or 0, "COUNT", PAGE)
             expect(words[::2], words[1::2], "HSCAN")
             found += len(words) // 2
         expect(found, self.count, "fields that HSCAN returned")
 
     def copy(self) -> None:
-        for key in ("list", "hash"):
+        for key in (LIST, HASH):
             expect(self.client.call("COPY", key, f"{key}:copy"), 1, "COPY")
-        expect(self.client.call("LPOP", "list:copy"), element(0), "LPOP")
-        expect(self.client.call("HDEL", "hash:copy", element(0)), 1, "HDEL")
+        expect(self.client.call("LPOP", f"{LIST}:copy"), element(0), "LPOP")
+        expect(self.client.call("HDEL", f"{HASH}:copy", element(0)), 1, "HDEL")
 
     def replicate(self) -> None:
         """The third node stands in for the follower, which returns empty. Both pull all four structures."""
@@ -93,8 +96,8 @@ class Trial:
         wait_until(lambda: self.follower.id in self.holders(self.primary), "the follower has a copy", STEP_SECONDS, 0.5)
         self.cluster.wait_until_copied(STEP_SECONDS)
         with connect(self.follower) as local:
-            lengths = local.pipeline([["READONLY"], ["LLEN", "list"], ["HLEN", "hash"], ["LLEN", "list:copy"],
-                                      ["HLEN", "hash:copy"]])
+            lengths = local.pipeline([["READONLY"], ["LLEN", LIST], ["HLEN", HASH], ["LLEN", f"{LIST}:copy"],
+                                      ["HLEN", f"{HASH}:copy"]])
         expect(lengths, [OK, self.count, self.count, self.count - 1, self.count - 1], "the follower's copies")
 
     def save(self) -> None:
@@ -109,7 +112,7 @@ class Trial:
         expect(int(saved["bytes"]) > self.count * len(element(0)), True, "the snapshot has the structures")
 
     def delete(self) -> None:
-        expect(self.client.call("DEL", "list", "hash", "list:copy", "hash:copy"), 4, "DEL")
+        expect(self.client.call("DEL", LIST, HASH, f"{LIST}:copy", f"{HASH}:copy"), 4, "DEL")
         self.cluster.wait_until_copied(STEP_SECONDS)
 
     def suspicions(self, is_follower_excused: bool) -> int:

@@ -1,6 +1,6 @@
 """Three nodes go from the previous release to this one and back under load, and the previous one restores a backup.
 
-`upgrade_finish` then tries the gates, and an upgrade that is finished.
+`upgrade_finish` then tries the gates, and an upgrade that is finished. `upgrade_zero` follows the keys of database 0.
 """
 import argparse
 import copy
@@ -28,6 +28,7 @@ from upgrade_load import (
     Load,
     Session,
 )
+from upgrade_zero import database_zero_moves
 from waiting import wait_until
 
 LOOPS = 2
@@ -74,7 +75,7 @@ def prove(arguments: argparse.Namespace) -> tuple[str, bool]:
         nodes[0].wait_until_whole()
         faults += [f"after the restore: {fault}" for fault in check_cluster(nodes, backed_up, revoked)]
 
-    for trial in FINISH_TRIALS:
+    for trial in (*FINISH_TRIALS, database_zero_moves):
         say(trial.__name__.replace("_", " "))
         faults += [f"{trial.__name__}: {fault}" for fault in trial(previous)]
 

@@ -1,7 +1,7 @@
 """The trials around the gates 13 and 14 (Job rule 88). Each takes the previous release, and yields faults.
 
 Gate 13 opens by itself and raises the job files to version 10, which the previous release reads. Gate 14 opens with
-`tribe upgrade finish`, and locks that release out.
+`tribe upgrade finish`, locks that release out, and moves Redis database 0 to disk.
 """
 import json
 import sqlite3
@@ -22,6 +22,7 @@ import releases
 from cluster import Cluster, ClusterMember, tribe
 from http_client import BrokenAnswer, Connection
 from job_groups import groups
+from resp_client import BrokenReply, RESPConnection
 from servers import REPOSITORY, TRIBE
 from waiting import wait_until
 
@@ -60,6 +61,13 @@ class Member(ClusterMember):
 
     def is_unfinished(self) -> bool:
         return "tribe upgrade finish" in str(self.get("/v1/cluster/status").get("notes"))
+
+    def has_durable_zero(self) -> bool:
+        """False while its keys are moving."""
+        with suppress(OSError, BrokenReply), RESPConnection(self.resp_port) as redis:
+            size, persistence = redis.pipeline([["DBSIZE"], ["INFO", "persistence"]])
+            return isinstance(size, int) and "aof_enabled:1" in str(persistence)
+        return False
 
     def file_versions(self) -> set[int]:
         """Empty if a file has changed too much while it was copied."""
@@ -190,6 +198,7 @@ def finish_under_load(previous: Path) -> Iterator[str]:
 
         yield from shop.check_runs()
         yield from check_files(nodes, NEW_VERSION)
+        yield from check_moved(cluster, nodes)
         yield from (f"{node.id} has missed the finish" for node in nodes if node.is_unfinished())
         yield from check_refusal(nodes, previous)
 
@@ -199,6 +208,13 @@ def check_files(nodes: list[Member], version: int) -> Iterator[str]:
         yield f"the job files have the versions {[node.file_versions() for node in nodes]}, not {version}"
     yield from (f"{node.id} has set aside {file.name}" for node in nodes
                 for pattern in ("data/*.diverged", "data/*.damaged") for file in node.folder.glob(pattern))
+
+
+def check_moved(cluster: Cluster, nodes: list[Member]) -> Iterator[str]:
+    if comes_true(lambda: all(node.has_durable_zero() for node in nodes), PATIENCE_SECONDS):
+        cluster.wait_until_settled()
+    else:
+        yield f"database 0 has not moved to disk: {nodes[0].issues()}"
 
 
 def check_refusal(nodes: list[Member], previous: Path) -> Iterator[str]:
@@ -222,7 +238,9 @@ def unfinished_cluster_goes_back(previous: Path) -> Iterator[str]:
         yield from check_recorded(nodes[0], expected)
         yield from (f"with all nodes up: {fault}" for fault in visit_while_all_are_up(cluster, nodes, previous))
         yield from check_recorded(nodes[0], expected)
-        yield from upgrade_and_finish(cluster, nodes, previous)
+        yield from upgrade_and_finish(cluster, nodes)
+        yield from (f"after the finish: {fault}" for fault in check_recorded(nodes[0], expected))
+        yield from check_refusal(nodes, previous)
 
 
 def unpack_recording(nodes: list[Member], now: int) -> None:
@@ -285,7 +303,7 @@ def check_recorded(node: Member, expected: dict[str, Any]) -> Iterator[str]:
             yield f"{words} gives {found!r}, not {reply!r}"
 
 
-def upgrade_and_finish(cluster: Cluster, nodes: list[Member], previous: Path) -> Iterator[str]:
+def upgrade_and_finish(cluster: Cluster, nodes: list[Member]) -> Iterator[str]:
     for node in nodes:
         node.restart_on(TRIBE)
         cluster.wait_until_settled()
@@ -293,7 +311,7 @@ def upgrade_and_finish(cluster: Cluster, nodes: list[Member], previous: Path) ->
         yield "the upgrade has finished by itself"
     if (finish := nodes[0].finish()).returncode:
         yield f"the finish was refused: {finish.stderr}"
-    yield from check_refusal(nodes, previous)
+    yield from check_moved(cluster, nodes)
 
 
 def mixed_nodes_begin(previous: Path) -> Iterator[str]:
@@ -316,7 +334,8 @@ def try_mixed_nodes(cluster: Cluster, nodes: list[Member], previous: Path) -> It
         shop.wait_for_runs(100)
     yield from shop.check_runs()
     yield from check_files(nodes, NEW_VERSION)
-    yield from upgrade_and_finish(cluster, nodes, previous)
+    yield from upgrade_and_finish(cluster, nodes)
+    yield from check_refusal(nodes, previous)
 
 
 def single_server_goes_back(previous: Path) -> Iterator[str]:
@@ -359,6 +378,8 @@ def check_mixed(nodes: list[Member], joiner: Member) -> Iterator[str]:
         yield "the joiner has locked a node out"
     if not nodes[0].is_unfinished():
         yield "the status takes the upgrade for finished"
+    if joiner.has_durable_zero():
+        yield "the joiner has a durable database 0, while the others have a cache"
 
 
 FINISH_TRIALS = (

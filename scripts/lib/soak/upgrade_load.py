@@ -19,6 +19,7 @@ CLIENTS = 6
 PAUSE_SECONDS = 0.005
 PATIENCE_SECONDS = 120
 QUEUES = 20
+# Until the upgrade is finished, this database is the cache of /v1/cache, and the checks read its strings there.
 CACHE = 0
 DURABLE = 8
 # No lease runs out during a test.
