@@ -63,11 +63,14 @@ def test_node_redis_runs_its_scripts(node):
     assert output("node", "-e", NODE_REDIS, url(node, 2), NODE_PATH="/usr/share/nodejs") == "2 5 5"
 
 
-def test_limits_counts_and_resets_in_a_group(node):
+def test_limits_counts_and_resets_with_the_plain_url(node):
     """Its reset is a script that finds its keys with KEYS."""
-    storage = limits.storage.storage_from_string(url(node, 8))
+    plain = f"redis://127.0.0.1:{node.resp_port}"
+    with redis.from_url(plain) as db:
+        before = db.dbsize()
+    storage = limits.storage.storage_from_string(plain)
     limiter, limit = limits.strategies.FixedWindowRateLimiter(storage), limits.parse("2/day")
     assert [limiter.hit(limit, "ada") for _ in range(3)] == [True, True, False]
     assert storage.reset() == 1
-    with redis.from_url(url(node, 8)) as db:
-        assert db.dbsize() == 0
+    with redis.from_url(plain) as db:
+        assert db.dbsize() == before

@@ -64,7 +64,7 @@ def test_a_monitor_sees_itself_and_leaves_the_keyspace_alone(node):
 
 
 def test_commands_are_fast_again_and_right_when_the_last_monitor_is_gone(node):
-    with RESPConnection(node.resp_port) as client:
+    with RESPConnection(node.resp_port, database=node.database) as client:
         for _ in range(20):
             with RESPConnection(node.resp_port) as monitor:
                 assert monitor.call("MONITOR") == OK

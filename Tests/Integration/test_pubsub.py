@@ -22,7 +22,7 @@ def open_resp(node):
     connections = []
 
     def connect(**options) -> RESPConnection:
-        connections.append(RESPConnection(node.resp_port, **options))
+        connections.append(RESPConnection(node.resp_port, database=node.database, **options))
         return connections[-1]
 
     yield connect

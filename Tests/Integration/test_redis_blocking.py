@@ -8,6 +8,7 @@ import pytest
 import tokens
 from resp_client import OK, PONG, QUEUED, Error, NullArray, RESPConnection, encode
 from upstash import run
+from upstash_database import DatabaseConnection
 from waiting import wait_until
 
 pytestmark = pytest.mark.clustered
@@ -21,9 +22,7 @@ def open_resp():
     with ExitStack() as stack:
 
         def connect(port: int, database: int = 0, **options) -> RESPConnection:
-            connection = stack.enter_context(RESPConnection(port, **options))
-            assert database == 0 or connection.call("SELECT", database) == OK
-            return connection
+            return stack.enter_context(RESPConnection(port, database=database, **options))
 
         yield connect
 
@@ -33,7 +32,13 @@ def resp(node, open_resp):
     """Opens connections to the node, once it serves all partitions."""
     first = open_resp(node.resp_port)
     wait_until(lambda: first.call("FLUSHALL") == OK, "all partitions are served", 60)
-    return lambda database=0, **options: open_resp(node.resp_port, database, **options)
+    return lambda database=node.database, **options: open_resp(node.resp_port, database, **options)
+
+
+@pytest.fixture
+def client(node):
+    with DatabaseConnection(node) as connection:
+        yield connection
 
 
 def blocked_ids(admin: RESPConnection) -> set[int]:
@@ -72,7 +77,6 @@ FORMS = [
 ]
 
 
-@pytest.mark.grouped
 @pytest.mark.parametrize("database", [0, 3, 8])
 @pytest.mark.timed
 def test_each_command_is_woken_by_a_write_and_does_not_block_if_there_is_something(resp, database):
@@ -254,8 +258,8 @@ def test_clients_stay_blocked_while_a_primary_is_replaced(start_cluster, open_re
     cluster = start_cluster()
     cluster.wait_until_copied()
     # Among so many queues, some have their primary on the node that dies.
-    admin, names = open_resp(cluster["n1"].entry["resp"]), [b"queue:%d" % number for number in range(20)]
-    workers = [open_resp(cluster["n1"].entry["resp"]) for _ in names]
+    admin, names = open_resp(cluster["n1"].entry["resp"], 1), [b"queue:%d" % number for number in range(20)]
+    workers = [open_resp(cluster["n1"].entry["resp"], 1) for _ in names]
     for worker, name in zip(workers, names):
         block(admin, worker, "BLPOP", name, 0)
     cluster["n3"].kill()
@@ -275,7 +279,7 @@ def test_wait_counts_the_second_node_of_a_cluster(node, resp):
 def test_wait_never_vouches_for_a_write_with_one_copy(start_cluster, open_resp):
     cluster = start_cluster(2)
     cluster.wait_until_copied()
-    client = open_resp(cluster["n1"].entry["resp"])
+    client = open_resp(cluster["n1"].entry["resp"], 1)
     cluster["n2"].kill()
     wait_until(lambda: client.call("SET", "a", 1) == OK, "the survivor serves the key", 30)
     assert client.pipeline([["WAIT", 1, 0], ["SET", "a", 2], ["WAIT", 1, 0], ["PING"], ["WAIT", 1, 0]]) == [

@@ -32,7 +32,7 @@ def commands(text: str) -> list[list[str]]:
 
 @pytest.fixture
 def resp(node):
-    with RESPConnection(node.resp_port) as connection:
+    with RESPConnection(node.resp_port, database=node.database) as connection:
         wait_until(lambda: connection.call("FLUSHALL") == OK, "all partitions are served", 60)
         yield connection
 

@@ -16,15 +16,15 @@ BENCHMARKS = {"PING_INLINE": "ping_inline", "PING_MBULK": "ping_mbulk", "SET": "
 
 def redis_cli(node, *arguments: str, stdin: bytes | None = None) -> bytes:
     result = subprocess.run(
-        ["redis-cli", "-h", "127.0.0.1", "-p", str(node.resp_port), *arguments], input=stdin, capture_output=True,
-        timeout=60)
+        ["redis-cli", "-h", "127.0.0.1", "-p", str(node.resp_port), "-n", str(node.database), *arguments], input=stdin,
+        capture_output=True, timeout=60)
     assert result.returncode == 0, result
     return result.stdout
 
 
 @pytest.fixture
 def resp(node):
-    with RESPConnection(node.resp_port) as connection:
+    with RESPConnection(node.resp_port, database=node.database) as connection:
         connection.call("FLUSHALL")
         yield connection
 
@@ -88,7 +88,7 @@ def test_the_help_of_commands_is_built_from_the_table(node, resp):
 def test_redis_benchmark_sees_no_error(node, options, resp):
     result = subprocess.run(
         ["redis-benchmark", "-h", "127.0.0.1", "-p", str(node.resp_port), "-n", "2000", "--csv", "-e",
-         "-t", ",".join(BENCHMARKS.values()), *options],
+         "--dbnum", str(node.database), "-t", ",".join(BENCHMARKS.values()), *options],
         capture_output=True, text=True, timeout=120)
     assert result.returncode == 0, result
     assert "ERR" not in result.stdout + result.stderr, result
@@ -99,7 +99,8 @@ def test_redis_benchmark_sees_no_error(node, options, resp):
 def test_redis_benchmark_with_a_command_of_ones_own(node, resp):
     assert not isinstance(resp.call("SET", "counter", "0"), Error)
     result = subprocess.run(
-        ["redis-benchmark", "-h", "127.0.0.1", "-p", str(node.resp_port), "-n", "1000", "-q", "-e", "INCR", "counter"],
+        ["redis-benchmark", "-h", "127.0.0.1", "-p", str(node.resp_port), "-n", "1000", "-q", "-e",
+         "--dbnum", str(node.database), "INCR", "counter"],
         capture_output=True, text=True, timeout=60)
     assert result.returncode == 0 and "ERR" not in result.stdout + result.stderr, result
     assert resp.call("GET", "counter") == b"1000"

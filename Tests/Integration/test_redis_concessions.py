@@ -3,9 +3,12 @@ import json
 
 import pytest
 import tokens
+from cluster_node import ClusterNode
+from conftest import finish
 from http_client import Connection
 from resp_client import OK, Error, RESPConnection
 from servers import Tribe
+from waiting import wait_until
 
 ENTRIES = [
     tokens.entry("app", ["read", "write"]), tokens.entry("default", ["read"]), tokens.entry("writer", ["write"]),
@@ -37,11 +40,28 @@ def test_flushdb_empties_a_cache_database_for_a_token_that_may_read_and_write_al
     with log_in(guarded, "app") as redis:
         assert redis.pipeline([("SELECT", 7), ("SET", "a", 1), ("FLUSHDB",), ("EXISTS", "a")]) == [OK, OK, OK, 0]
         assert redis.pipeline([("SELECT", 9), ("SET", "a", 1), ("FLUSHDB",), ("EXISTS", "a")]) == [OK, OK, OK, 0]
-        assert b"databases 9 to 15" in redis.pipeline([("SELECT", 8), ("FLUSHDB",)])[1].text
+        assert b"databases 1 to 7" in redis.pipeline([("SELECT", 8), ("FLUSHDB",)])[1].text
     for name in ("default", "writer", "bound"):
         assert codes(guarded, name, ("FLUSHDB",)) == ["NOPERM"]
     assert codes(guarded, "app", ("FLUSHALL",)) == ["NOPERM"]
     assert codes(guarded, "admin", ("SELECT", 8), ("FLUSHDB",)) == [None, None]
+
+
+def test_flushdb_in_a_durable_database_0_needs_admin(request, tmp_path):
+    node = ClusterNode({"jobPartitions": 1, "tokensFile": str(tokens.write(tmp_path / "tokens.json", ENTRIES))}).start()
+    request.addfinalizer(lambda: finish(node))
+    with log_in(node, "app") as redis, Connection(node.port) as client:
+        wait_until(lambda: redis.call("SET", "kept", 1) == OK, "database 0 is served", 60)
+        refusal = redis.call("FLUSHDB")
+        assert refusal.code == "NOPERM" and refusal.text.endswith(b"Give a cache one of the databases 1 to 7")
+        assert codes(node, "app", ("SELECT", 1), ("FLUSHDB",), ("SELECT", 0), ("FLUSHDB",)) == [None] * 3 + ["NOPERM"]
+        assert codes(node, "app", ("SELECT", 1), ("MULTI",), ("SELECT", 0), ("FLUSHDB",))[-1] == "NOPERM"
+        for base in ("", "/db/0"):
+            for path, words in (("/", ["FLUSHDB"]), ("/pipeline", [["FLUSHDB"]]), ("/multi-exec", [["FLUSHDB"]])):
+                assert b"NOPERM" in client.request(
+                    "POST", base + path, tokens.bearer("app"), json.dumps(words).encode()).body
+        assert redis.call("GET", "kept") == b"1"
+        assert codes(node, "admin", ("FLUSHDB",)) == [None] and redis.call("GET", "kept") is None
 
 
 def test_flushdb_is_checked_against_the_database_that_it_will_run_in(guarded):

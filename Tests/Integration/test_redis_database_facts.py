@@ -4,7 +4,7 @@ import tokens
 from durable_groups import ask, durable
 from job_clusters import running
 from redis_contents import run
-from resp_client import OK, RESPConnection
+from resp_client import OK, Error, RESPConnection
 from waiting import wait_until
 
 
@@ -31,10 +31,10 @@ def test_dbsize_keeps_its_place_in_a_pipeline(cluster, database):
 
 def test_dbsize_of_the_cache_never_leaves_out_the_keys_of_a_dead_node(start_cluster):
     cluster = start_cluster(3, settings={"jobPartitions": 1})
-    run(cluster["n1"], *[("SET", number, 1) for number in range(500)])
+    run(cluster["n1"], *[("SET", number, 1) for number in range(500)], database=1)
     cluster.wait_until_copied()
     cluster["n3"].kill()
-    with RESPConnection(cluster["n1"].resp_port) as redis:
+    with RESPConnection(cluster["n1"].resp_port, database=1) as redis:
         def is_counted() -> bool:
             reply = redis.call("DBSIZE")
             assert reply == 500 if isinstance(reply, int) else reply.code == "CLUSTERDOWN"
@@ -43,7 +43,7 @@ def test_dbsize_of_the_cache_never_leaves_out_the_keys_of_a_dead_node(start_clus
         wait_until(is_counted, "the keys are counted", 30)
 
 
-def test_info_denies_a_cluster_only_after_a_select_of_8_to_15(start_cluster, tmp_path):
+def test_info_and_cluster_info_deny_a_cluster_only_after_a_select_of_8_to_15(start_cluster, tmp_path):
     cluster = start_cluster(2, settings={"jobPartitions": 1})
     node = cluster["n1"]
     node.stop()
@@ -54,7 +54,13 @@ def test_info_denies_a_cluster_only_after_a_select_of_8_to_15(start_cluster, tmp
     with RESPConnection(node.resp_port) as redis:
         assert redis.call("AUTH", tokens.text("app")) == OK
         assert b"cluster_enabled:1" in redis.call("INFO")
+        assert b"cluster_state:ok" in redis.call("CLUSTER", "INFO")
         for database, is_cluster in [(8, False), (0, True), (7, True), (15, False)]:
             assert redis.call("SELECT", database) == OK
             assert b"cluster_enabled:%d" % is_cluster in redis.call("INFO"), database
+            state = redis.call("CLUSTER", "INFO")
+            if is_cluster:
+                assert b"cluster_state:ok" in state, database
+            else:
+                assert state == Error(b"ERR This instance has cluster support disabled"), database
             assert redis.call("CLUSTER", "SLOTS")[0][:2] == [0, 16_383]

@@ -36,7 +36,7 @@ XGROUP DELCONSUMER st g c; XGROUP DELCONSUMER st g c; XGROUP DESTROY st g; XDEL 
 """.strip().replace("\n", ";").split(";")
 
 
-@pytest.mark.parametrize("letters, database", [("KEA", 0), ("EAn", 8), ("Klz", 1)])
+@pytest.mark.parametrize("letters, database", [("KEA", 1), ("EAn", 0), ("Klz", 8)])
 def test_commands_cause_the_events_that_they_cause_in_redis(node, letters, database):
     with (Redis() as oracle, RESPConnection(oracle.resp_port) as redis, RESPConnection(node.resp_port) as db,
           Listener(oracle.resp_port) as expected, Listener(node.resp_port) as found):
@@ -49,17 +49,19 @@ def test_commands_cause_the_events_that_they_cause_in_redis(node, letters, datab
             assert found.take(len(events)) == events, line
 
 
-def test_events_of_scripts_and_transactions_are_published_unless_undone(node, key):
-    with RESPConnection(node.resp_port) as db, Listener(node.resp_port) as listener:
+@pytest.mark.parametrize("database", [0, 1])
+def test_events_of_scripts_and_transactions_are_published_unless_undone(node, key, database):
+    channel = b"__keyevent@%d__:" % database
+    with RESPConnection(node.resp_port, database=database) as db, Listener(node.resp_port) as listener:
         configure(db, "E$")
         assert db.call("CONFIG", "SET", "lua-time-limit", 50) == OK
         assert b"undone" in db.call("EVAL", "redis.call('SET', KEYS[1], 1) while true do end", 1, key).text
         assert db.call("CONFIG", "SET", "lua-time-limit", 2000) == OK
         # With several loops, this script is run twice.
         db.call("EVAL", "for i = 1, 9 do redis.call('INCR', 'n' .. i) end", 0)
-        assert listener.take(9) == [(b"__keyevent@0__:incrby", b"n%d" % number) for number in range(1, 10)]
+        assert listener.take(9) == [(channel + b"incrby", b"n%d" % number) for number in range(1, 10)]
         db.pipeline([["MULTI"], *(["SET", name, 1] for name in "abcde"), ["EXEC"]])
-        assert listener.take(5) == [(b"__keyevent@0__:set", name.encode()) for name in "abcde"]
+        assert listener.take(5) == [(channel + b"set", name.encode()) for name in "abcde"]
 
 
 def test_the_setting_is_checked_and_shown_as_in_redis(node):
@@ -72,11 +74,11 @@ def test_the_setting_is_checked_and_shown_as_in_redis(node):
 
 def test_evictions_are_announced_when_the_settings_file_asks(start_cluster):
     port = start_cluster(1, settings={"cache": {"memory": "16MiB", "keyspaceEvents": "Ee"}})["n1"].entry["resp"]
-    with RESPConnection(port) as db, Listener(port) as listener:
+    with RESPConnection(port, database=1) as db, Listener(port) as listener:
         for number in range(300):
             assert db.call("SET", number, b"x" * 100_000) == OK
         gone = {b"%d" % number for number in range(300) if not db.call("EXISTS", number)}
-        assert gone and set(listener.take(len(gone))) == {(b"__keyevent@0__:evicted", name) for name in gone}
+        assert gone and set(listener.take(len(gone))) == {(b"__keyevent@1__:evicted", name) for name in gone}
 
 
 def test_in_a_cluster_each_event_is_published_once_whichever_node_has_the_key(start_cluster):
@@ -84,13 +86,14 @@ def test_in_a_cluster_each_event_is_published_once_whichever_node_has_the_key(st
     cluster.wait_until_copied()
     ports = [member.entry["resp"] for member in cluster.nodes]
     names = [b"key%d" % number for number in range(30)]
-    with RESPConnection(ports[0]) as admin, RESPConnection(ports[1]) as db, Listener(ports[2]) as listener:
+    with (RESPConnection(ports[0]) as admin, RESPConnection(ports[1], database=1) as db,
+          Listener(ports[2]) as listener):
         configure(admin, "E$x")
         assert db.call("CONFIG", "GET", "notify-keyspace-events")[1] == b"$xE"
         db.pipeline(["SET", name, 1, "PX", 100] for name in names)
         assert sorted(listener.take(60)) == sorted(
-            (b"__keyevent@0__:" + event, name) for event in (b"set", b"expired") for name in names)
+            (b"__keyevent@1__:" + event, name) for event in (b"set", b"expired") for name in names)
         wait_until(lambda: all(member.get("/v1/cluster/status")["nodes"][index]["figures"]["keys"] == 0
                                for index, member in enumerate(cluster.nodes)), "the copies have gone too")
         db.pipeline(["INCR", name] for name in names)
-        assert sorted(listener.take(30)) == sorted((b"__keyevent@0__:incrby", name) for name in names)
+        assert sorted(listener.take(30)) == sorted((b"__keyevent@1__:incrby", name) for name in names)

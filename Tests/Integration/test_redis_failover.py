@@ -30,7 +30,7 @@ def working(name: str, cluster, monkeypatch):
 
 
 def call(node, *words):
-    with connect(node, 8) as redis:
+    with connect(node) as redis:
         return redis.call(*words)
 
 

@@ -67,16 +67,16 @@ def test_an_export_names_the_keys_that_only_its_target_has_and_deletes_them_only
     assert contents(source) == {b"new": b"2"}
 
 
-def test_an_import_warns_of_the_cache_unless_a_database_is_chosen(source, start_node):
-    node = start_node()
-    result = run_import(url(source), node)
-    assert result.returncode == 0 and all(words in result.stderr for words in ("evict", "app.env", "--database 8"))
-    assert contents(node) == contents(source)
-    for choice in (["--database", "0"], ["--database", "8"], ["--to", url(node, "/0")]):
-        assert "app.env" not in run_import(url(source), node, *choice).stderr
-    durable = run_import(url(source, "/9"), node).stderr
-    assert "app.env" in durable and "evict" not in durable
-    assert "app.env" not in run_import(url(source, "/8"), node).stderr
+def test_an_import_warns_of_the_cache_unless_a_database_is_chosen(source, start_cluster):
+    node = start_cluster(1, settings={"jobPartitions": 1})["n1"]
+    for database in (1, 9):
+        run(source, ["SET", "lasting", 1], database=database)
+    result = run_import(url(source, "/1"), node)
+    assert result.returncode == 0 and all(words in result.stderr for words in ("evict", "--database 0"))
+    assert contents(node, 1) == contents(source, 1)
+    for path, *choice in (["/1", "--database", "1"], ["/1", "--to", url(node, "/1")], [""], ["/9"]):
+        result = run_import(url(source, path), node, *choice)
+        assert (result.returncode, result.stderr) == (0, ""), (path, choice)
 
 
 def test_delete_extra_refuses_an_empty_source_and_names_another_way(source, start_node):

@@ -24,7 +24,7 @@ def server():
 
 @pytest.fixture
 def redis(server):
-    with RESPConnection(server.resp_port) as connection:
+    with RESPConnection(server.resp_port, database=1) as connection:
         yield connection
 
 
@@ -57,7 +57,7 @@ def test_numbers_keep_their_spelling_and_the_last_of_repeated_names_counts(redis
 
 
 def test_resp3_gets_numbers_as_numbers_and_types_in_an_array(server, key):
-    with RESPConnection(server.resp_port, protocol=3) as redis:
+    with RESPConnection(server.resp_port, protocol=3, database=1) as redis:
         assert redis.call("JSON.SET", key, "$", '[1, 1.5, "a"]') == OK
         assert redis.call("JSON.NUMINCRBY", key, "$[*]", 1) == [2, Double(b"2.5"), Null]
         assert redis.call("JSON.TYPE", key, "$[0]") == [[b"integer"]]
@@ -111,11 +111,9 @@ def test_the_allowance_for_a_filter_stops_growing_with_the_document(redis, key):
     assert b"too many steps" in redis.call("JSON.GET", key, path).text
 
 
-def test_a_document_is_a_key_like_others(server, redis, key):
+def test_a_document_is_a_key_like_others(redis, key):
     assert redis.pipeline([("JSON.SET", key, "$", 1), ("EXPIRE", key, 900), ("JSON.SET", key, "$", 2)]) == [OK, 1, OK]
     assert redis.call("TYPE", key) == Status(b"ReJSON-RL")
-    with Connection(server.port) as http:
-        assert http.request("GET", f"/v1/cache/{key}").json()["code"] == "wrong_type"
     assert redis.pipeline([("COPY", key, "copy"), ("RENAME", "copy", "new"), ("JSON.GET", "new")]) == [1, OK, b"2"]
     assert redis.call("TTL", "new") > 0
 
@@ -123,6 +121,13 @@ def test_a_document_is_a_key_like_others(server, redis, key):
     refusals = redis.pipeline([("JSON.SET", key, "$", 3), ("JSON.GET", key), ("JSON.DEL", key)])
     assert [reply.code for reply in refusals] == ["WRONGTYPE"] * 3
     assert redis.call("JSON.MGET", key, "new", ".") == [None, b"2"]
+
+
+def test_the_http_cache_refuses_to_read_a_document(start_node, key):
+    node = start_node()
+    with RESPConnection(node.resp_port) as redis, Connection(node.port) as http:
+        assert redis.call("JSON.SET", key, "$", 1) == OK
+        assert http.request("GET", f"/v1/cache/{key}").json()["code"] == "wrong_type"
 
 
 def test_libraries_find_the_module(redis):
@@ -133,14 +138,14 @@ def test_libraries_find_the_module(redis):
 @pytest.fixture
 def new_node(start_cluster):
     """It has had neither peers nor jobs, so it has opened no gate."""
-    return start_cluster(1, settings={"loops": 2, "jobPartitions": 1, "groups": {"durable": True}}).nodes[0]
+    return start_cluster(1, settings={"loops": 2, "jobPartitions": 1}).nodes[0]
 
 
 FIRST_COMMANDS = [("SET", "first", 1), ("DEL", "first"), ("JSON.SET", "first", "$", "[]"),
                   *[("JSON.ARRAPPEND", "first", ".", number) for number in range(20)]]
 
 
-@pytest.mark.parametrize("database", [0, 8])
+@pytest.mark.parametrize("database", [1, 0])
 @pytest.mark.parametrize("is_transaction", [False, True], ids=["pipeline", "transaction"])
 def test_commands_keep_their_order_at_a_new_node(new_node, database, is_transaction):
     commands = [("MULTI",), *FIRST_COMMANDS, ("EXEC",)] if is_transaction else FIRST_COMMANDS

@@ -9,7 +9,7 @@ from waiting import wait_until
 pytestmark = [pytest.mark.clustered, pytest.mark.filterwarnings("ignore:.*experimental")]
 
 
-@pytest.fixture(params=[(0, 2), (8, 3)], ids=["cache", "group"])
+@pytest.fixture(params=[(1, 2), (0, 3)], ids=["cache", "durable"])
 def db(node, request):
     with redis.Redis(port=node.resp_port, db=request.param[0], protocol=request.param[1]) as client:
         yield client
@@ -86,7 +86,7 @@ def test_hgetdel_returns_each_field_once(db, key):
     assert [db.hgetdel(key, "b"), db.hgetdel(key, "b"), db.exists(key)] == [[b"2"], [None], 0]
 
 
-@pytest.mark.parametrize("database", [0, 8])
+@pytest.mark.parametrize("database", [1, 0])
 def test_xread_with_a_plus_returns_the_last_entry_or_waits_for_the_first(node, key, database):
     def entry(name: str, id: bytes) -> list:
         return [name.encode(), [[id, [b"field", b"value"]]]]

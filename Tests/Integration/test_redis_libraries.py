@@ -45,11 +45,6 @@ def three_nodes():
     yield from running(DefaultCluster(3, {"loops": 2}))
 
 
-@pytest.fixture(scope="module")
-def durable_nodes():
-    yield from running(DefaultCluster(3, {"loops": 2, "groups": {"durable": True}}))
-
-
 def check(library: Library, cluster: Cluster, path: str):
     """The worker and the program that enqueues use different nodes, if there are several."""
     first, last = cluster.nodes[0].resp_port, cluster.nodes[-1].resp_port
@@ -72,43 +67,43 @@ def test_a_library_works_on_one_node_with_default_settings(one_node, name):
 
 
 @pytest.mark.parametrize("name", LIBRARIES)
+def test_a_library_works_on_three_nodes_with_the_plain_url(three_nodes, name):
+    check(LIBRARIES[name], three_nodes, "")
+
+
+@pytest.mark.parametrize("name", ["celery", "bullmq"])
 def test_a_library_works_on_three_nodes_in_database_8(three_nodes, name):
     check(LIBRARIES[name], three_nodes, "/8")
 
 
-@pytest.mark.parametrize("name", LIBRARIES)
-def test_a_library_works_in_a_durable_group(durable_nodes, name):
-    check(LIBRARIES[name], durable_nodes, "/8")
-
-
 @pytest.mark.parametrize("name, done", [
     ("sidekiq", ("LRANGE", "results", 0, -1)), ("bullmq", ("ZRANGE", "bull:sums:completed", 0, -1))])
-def test_a_library_runs_every_job_after_a_crash_of_all_nodes(durable_nodes, name, done):
-    library, node, count = LIBRARIES[name], durable_nodes["n1"], 300
-    ask(node, ("FLUSHDB",))
-    worker = Worker(library, f"redis://127.0.0.1:{node.resp_port}/8")
+def test_a_library_runs_every_job_after_a_crash_of_all_nodes(three_nodes, name, done):
+    library, node, count = LIBRARIES[name], three_nodes["n1"], 300
+    ask(node, ("FLUSHDB",), number=0)
+    worker = Worker(library, f"redis://127.0.0.1:{node.resp_port}")
     subprocess.run([worker.interpreter, PROGRAMS / library.program, "enqueue", str(count)], env=worker.environment(),
                    timeout=90, check=True)
-    crash_and_restart(durable_nodes)
+    crash_and_restart(three_nodes)
     worker.start()
     try:
-        wait_until(lambda: len(set(ask(node, done)[0])) == count, "every job has run", 90, 0.2)
-        assert len(ask(node, done)[0]) == count
+        wait_until(lambda: len(set(ask(node, done, number=0)[0])) == count, "every job has run", 90, 0.2)
+        assert len(ask(node, done, number=0)[0]) == count
     finally:
         worker.kill()
         worker.discard()
 
 
 @pytest.mark.parametrize("name", ["sidekiq", "huey"])
-def test_a_library_that_uses_its_keys_one_by_one_works_on_three_nodes_in_database_0(three_nodes, name):
-    check(LIBRARIES[name], three_nodes, "/0")
+def test_a_library_that_uses_its_keys_one_by_one_works_on_three_nodes_in_a_cache(three_nodes, name):
+    check(LIBRARIES[name], three_nodes, "/1")
 
 
 @pytest.mark.parametrize("limiter", [FixedWindow(3, 1_000, "d"), SlidingWindow(3, 1_000, "d"),
                                      TokenBucket(3, 1, 1_000, "d")], ids=lambda limiter: type(limiter).__name__)
-@pytest.mark.parametrize(("nodes", "path"), [("one_node", ""), ("three_nodes", "/db/8")])
-def test_every_limiter_of_upstash_ratelimit_limits(request, nodes, path, limiter, key):
-    clients = [upstash_redis.Redis(url=node.url + path, token="any", rest_retries=0)
+@pytest.mark.parametrize("nodes", ["one_node", "three_nodes"])
+def test_every_limiter_of_upstash_ratelimit_limits(request, nodes, limiter, key):
+    clients = [upstash_redis.Redis(url=node.url, token="any", rest_retries=0)
                for node in request.getfixturevalue(nodes).nodes]
     limits = [Ratelimit(client, limiter, prefix=key) for client in clients]
     # With several users, the keys of one of them are sure to fall on different loops and nodes.

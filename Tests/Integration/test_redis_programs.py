@@ -68,12 +68,12 @@ class Exporter(Server):
         return {"PATH": os.environ["PATH"], "REDIS_PASSWORD": self.password}
 
     def key_counts(self) -> tuple:
-        """All keys of database 8, and those that expire. Each scrape must succeed."""
+        """All keys of database 0, and those that expire. Each scrape must succeed."""
         with Connection(self.port) as prometheus:
             samples = metrics(prometheus)
         assert samples["redis_up"] == 1, self.output()
         assert samples.get('redis_exporter_last_scrape_error{err=""}') == 0, self.output()
-        return samples.get('redis_db_keys{db="db8"}'), samples.get('redis_db_keys_expiring{db="db8"}')
+        return samples.get('redis_db_keys{db="db0"}'), samples.get('redis_db_keys_expiring{db="db0"}')
 
 
 def variable(file: Path, name: str) -> str:
@@ -95,7 +95,7 @@ def password(etc) -> str:
 
 @pytest.fixture
 def cluster(etc, start_cluster, monkeypatch):
-    """Every node has a copy of database 8, as after `tribe init`. The harness looks at them with the admin's token."""
+    """Every node has a copy of database 0, as after `tribe init`. The harness looks at them with the admin's token."""
     admin = {"Authorization": f"Bearer {variable(etc / 'admin.env', 'TRIBE_TOKEN')}"}
 
     def get(node: ClusterMember, path: str) -> dict:
@@ -110,11 +110,11 @@ def cluster(etc, start_cluster, monkeypatch):
     return cluster
 
 
-def database_8(node: ClusterMember, password: str) -> RESPConnection:
+def database_0(node: ClusterMember, password: str) -> RESPConnection:
     """Once it is served."""
     redis = RESPConnection(node.entry["resp"], timeout=60)
-    assert redis.pipeline([("AUTH", password), ("SELECT", 8)]) == [OK, OK]
-    wait_until(lambda: isinstance(redis.call("DBSIZE"), int), "database 8 is served", 60)
+    assert redis.call("AUTH", password) == OK
+    wait_until(lambda: isinstance(redis.call("DBSIZE"), int), "database 0 is served", 60)
     return redis
 
 
@@ -148,7 +148,7 @@ def test_php_loses_no_visit_of_a_locked_session_when_the_primary_is_killed(clust
     unsure = [page for site in sites.values() for page in site.failures if not page.startswith("not counted")]
     assert len(set(counts)) == len(counts), "two visits got the same count"
     for node in cluster.running():
-        with database_8(node, password) as redis:
+        with database_0(node, password) as redis:
             session, seconds = redis.pipeline([(name, f"PHPREDIS_SESSION:{SESSION}") for name in ("GET", "TTL")])
         visits = int(re.fullmatch(rb"visits\|i:(\d+);", session)[1])
         assert max(counts) <= visits <= len(counts) + len(unsure), unsure
@@ -158,7 +158,7 @@ def test_php_loses_no_visit_of_a_locked_session_when_the_primary_is_killed(clust
 def test_the_exporter_counts_the_keys_at_every_node(cluster, password):
     with ExitStack() as stack:
         exporters = [stack.enter_context(Exporter(node, password)) for node in cluster.nodes]
-        redis = stack.enter_context(database_8(cluster["n1"], password))
+        redis = stack.enter_context(database_0(cluster["n1"], password))
 
         def wait_for(*counts: int):
             """The copy at a standby is behind, and longest after the first writes to an empty database."""

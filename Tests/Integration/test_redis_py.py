@@ -25,7 +25,9 @@ def protocol(request):
 
 @pytest.fixture(params=[redis.Redis, RedisCluster], ids=["server", "cluster"])
 def client(node, protocol, request):
-    with request.param(host="127.0.0.1", port=node.resp_port, protocol=protocol) as client:
+    """The client of clusters knows only database 0."""
+    database = {} if request.param is RedisCluster else {"db": node.database}
+    with request.param(host="127.0.0.1", port=node.resp_port, protocol=protocol, **database) as client:
         client.flushall()
         yield client
 
@@ -129,7 +131,7 @@ def test_a_pipeline_is_a_transaction_unless_told_otherwise(node):
 
 
 def test_django_keeps_many_values_at_once(node):
-    cache = RedisCache(f"redis://127.0.0.1:{node.resp_port}", {})
+    cache = RedisCache(f"redis://127.0.0.1:{node.resp_port}/{node.database}", {})
     values = {f"django:{index}": {"number": index} for index in range(100)}
     assert cache.set_many(values, timeout=60) == []
     assert cache.get_many([*values, "django:none"]) == values

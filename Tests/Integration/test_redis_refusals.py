@@ -1,4 +1,4 @@
-"""Libraries drop the errors that database 8 would avoid, so `tribe status` tells of them."""
+"""Libraries drop the errors that database 0 would avoid, so `tribe status` tells of them."""
 import json
 import re
 from collections import Counter
@@ -14,6 +14,7 @@ from resp_client import Error, RESPConnection
 from waiting import wait_until
 
 SCRIPT = "EVAL or EVALSHA"
+ADVICE = "use database 0, which keeps its keys together"
 CATCHING = "redis.pcall('GET', 'undeclared') redis.pcall('KEYS', '*') return 1"
 
 
@@ -44,28 +45,28 @@ def wait_for(node, expected: dict):
 
 def test_each_refusal_counts_once_under_its_command_and_database(cluster):
     node = cluster["n1"]
-    ask(node, ("LMOVE", "a", "b", "LEFT", "LEFT"), ("EVAL", CATCHING, 0))
-    with group(node, 0) as redis, group(node, 3) as other:
+    ask(node, ("LMOVE", "a", "b", "LEFT", "LEFT"), ("EVAL", CATCHING, 0), number=0)
+    with group(node, 1) as redis, group(node, 3) as other:
         assert isinstance(redis.call("LMOVE", "a"), Error) and not condition(node, "commands_refused")
         for words in [("LMOVE", "a", "b", "LEFT", "LEFT"), ("BLMOVE", "a", "b", "LEFT", "LEFT", 1), ("WATCH", "a", "b"),
                       ("SORT", "a", "BY", "weight:*"), ("EVAL", "return 1", 2, "a", "b"),
                       ("EVAL", "return redis.call('GET', 'b')", 1, "a"), ("EVAL", "return redis.pcall('DBSIZE')", 0)]:
-            assert b"read,write,scripts --database 8" in redis.call(*words).text, words
+            assert ADVICE.encode() in redis.call(*words).text, words
         assert [other.call("EVAL", CATCHING, 1, f"key:{number}") for number in range(10)] == [1] * 10
         # Celery gives a task back in this way.
         redis.pipeline([("WATCH", "unacked"), ["MULTI"], ("RPUSH", "celery", 1), ("RPUSH", "more", 1), ["EXEC"]])
         redis.pipeline([["MULTI"], ("LMOVE", "a", "b", "LEFT", "LEFT"), ["EXEC"]])
         redis.pipeline([["MULTI"], ("SELECT", 3), ("SORT", "a", "BY", "weight:*"), ["EXEC"]])
-    wait_for(cluster["n2"], {("LMOVE", 0): 2, ("BLMOVE", 0): 1, ("WATCH", 0): 2, ("SORT", 0): 1, ("SORT", 3): 1,
-                             ("EVAL", 0): 1, (SCRIPT, 0): 2, (SCRIPT, 3): 10})
+    wait_for(cluster["n2"], {("LMOVE", 1): 2, ("BLMOVE", 1): 1, ("WATCH", 1): 2, ("SORT", 1): 1, ("SORT", 3): 1,
+                             ("EVAL", 1): 1, (SCRIPT, 1): 2, (SCRIPT, 3): 10})
     assert condition(node, "commands_refused") == 1
     text = status(node, "--wait", "all")
-    assert "read,write,scripts --database 8" in text and "all is well" not in text
+    assert ADVICE in text and "all is well" not in text
 
 
 def test_a_probe_does_not_count_two_refusals_only_warn_and_those_over_http_count_too(cluster):
     node, move = cluster["n1"], ["SMOVE", "a", "b", "x"]
-    with group(node, 0) as redis, group(node, 2) as other:
+    with group(node, 1) as redis, group(node, 2) as other:
         probe = ("EVAL", "for _, key in ipairs(KEYS) do redis.call('get', key) end", 2, "test1", "test2")
         assert [each.call(*probe).code for each in (redis, other) * 2] == ["CROSSSLOT"] * 4
         assert [other.call(*move).code for _ in range(2)] == ["CROSSSLOT"] * 2
@@ -73,7 +74,7 @@ def test_a_probe_does_not_count_two_refusals_only_warn_and_those_over_http_count
     assert condition(node, "commands_refused") == 0
     for path, body in [("", move), ("/pipeline", [move]), ("/multi-exec", [["GET", "a"], move]),
                        ("/multi-exec", [["SORT", "a", "BY", "weight:*"]])]:
-        assert b"/db/8" in request(node, "POST", "/db/2" + path, json.dumps(body).encode()).body
+        assert ADVICE.encode() in request(node, "POST", "/db/2" + path, json.dumps(body).encode()).body
     wait_for(node, {("SMOVE", 2): 5, ("SORT", 2): 1})
 
 

@@ -25,14 +25,14 @@ def listen(node) -> RESPConnection:
 def cluster(start_cluster):
     cluster = start_cluster(3, settings=DURABLE)
     cluster.wait_until_copied()
-    ask(cluster["n1"], ("RPUSH", "jobs", "a"))
+    ask(cluster["n1"], ("RPUSH", "jobs", "a"), number=0)
     return cluster
 
 
-def test_all_nodes_name_the_primary_of_database_8_also_when_drained(cluster):
+def test_all_nodes_name_the_primary_of_database_0_also_when_drained(cluster):
     master = find_master(cluster.nodes)
     node = cluster.others(master)[0]
-    assert master is primary(cluster)
+    assert master is primary(cluster, 0)
     assert sentinel(node, "MASTERS") == [sentinel(node, "MASTER", "test")] == sentinel(master, "MASTERS")
     fields = pairs(sentinel(node, "MASTER", "test"))
     assert [fields[name] for name in (b"flags", b"num-other-sentinels", b"quorum")] == [b"master", b"2", b"2"]
@@ -64,14 +64,14 @@ def test_survivors_announce_the_new_master_and_nobody_else_can(cluster):
 
 def test_a_node_without_a_majority_lets_its_clients_go(cluster):
     node = find_master(cluster.nodes)
-    with connect(node, 8) as worker, connect(node, 9) as idle, connect(node) as cache, listen(node) as subscriber:
+    with connect(node) as worker, connect(node, 9) as idle, connect(node, 1) as cache, listen(node) as subscriber:
         for other in cluster.others(node):
             other.pause()
         worker.send(encode("BRPOP", "jobs", 1))
         assert [read(each) for each in (worker, idle, subscriber)] == [CLOSED] * 3
         assert cache.call("ECHO", "still here") == b"still here"
     assert sentinel(node, "MASTERS") == CLOSED
-    with connect(node, 8) as plain, connect(node, 8) as blocking:
+    with connect(node) as plain, connect(node, 8) as blocking:
         plain.send(encode("RPOP", "jobs"))
         blocking.send(encode("BRPOP", "jobs", 1))
         for late in (plain, blocking):
@@ -80,7 +80,7 @@ def test_a_node_without_a_majority_lets_its_clients_go(cluster):
 
 def test_a_node_that_was_frozen_closes_instead_of_saying_so(cluster):
     node = find_master(cluster.nodes)
-    with connect(node, 8) as client:
+    with connect(node) as client:
         node.pause()
         client.send(encode("INCR", "count"))
         paused_at = time.monotonic()
@@ -91,12 +91,12 @@ def test_a_node_that_was_frozen_closes_instead_of_saying_so(cluster):
         assert read(client) == CLOSED
 
 
-def test_the_survivor_of_two_nodes_keeps_its_clients_and_becomes_the_master(start_cluster):
+def test_the_survivor_of_two_nodes_keeps_the_clients_of_its_cache_and_becomes_the_master(start_cluster):
     cluster = start_cluster(2)
     cluster.wait_until_copied()
     old = find_master(cluster.nodes)
     (survivor,) = cluster.others(old)
-    with connect(survivor, 8) as client, listen(survivor) as subscriber:
+    with connect(survivor, 1) as client, listen(survivor) as subscriber:
         old.kill()
         assert subscriber.read()[2].split()[3:] == address(survivor)
         assert client.call("SET", "key", 1) == OK
@@ -114,7 +114,7 @@ def test_redis_py_counts_on_after_the_master_is_killed(cluster, protocol):
         except redis.RedisError:
             return None
 
-    with finder.master_for("test", db=8, protocol=protocol) as db:
+    with finder.master_for("test", protocol=protocol) as db:
         assert (db.role(), db.incr("visits"), db.info()["tcp_port"]) == ([b"master", 0, []], 1, old.resp_port)
         old.kill()
         wait_until(visits, "another node serves", 30)

@@ -39,7 +39,7 @@ INCOMPARABLE = (b"idle", b"radix-tree-keys", b"radix-tree-nodes")
 
 @pytest.fixture
 def resp(node):
-    with RESPConnection(node.resp_port) as connection:
+    with RESPConnection(node.resp_port, database=node.database) as connection:
         wait_until(lambda: connection.call("FLUSHALL") == OK, "all partitions are served", 60)
         yield connection
 
@@ -56,11 +56,11 @@ def comparable(reply, command: str):
 
 
 @pytest.mark.parametrize("script", [ENTRIES, GROUPS], ids=["entries", "groups"])
-@pytest.mark.parametrize("protocol, database", [(2, 0), (3, 8)])
-def test_answers_are_those_of_redis(resp, script, protocol, database):
+@pytest.mark.parametrize("protocol", [2, 3])
+def test_answers_are_those_of_redis(node, resp, script, protocol):
     with Redis() as redis, RESPConnection(redis.resp_port) as oracle:
         for connection in (resp, oracle):
-            assert connection.pipeline([["HELLO", protocol], ["SELECT", database]])[1] == OK
+            assert connection.pipeline([["HELLO", protocol], ["SELECT", node.database]])[1] == OK
         for words in [call.split() for line in script.strip().splitlines() for call in line.split(";")]:
             assert comparable(resp.call(*words), words[0]) == comparable(oracle.call(*words), words[0]), words
 

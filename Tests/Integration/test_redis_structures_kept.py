@@ -2,28 +2,29 @@
 import json
 import signal
 
+import placement
 import pytest
-from cluster import tribe
+from cluster import NAME, Cluster, tribe
 from http_client import Connection
 from resp_client import OK, Error, RESPConnection, encode
 from waiting import wait_until
 
 ITEM = b"x" * 200
+# Of the keys with the hash tag {q}.
+PARTITION = placement.xxh3(b"q", placement.xxh3(NAME.encode())) % placement.PARTITIONS
 
 
-def client(node, database: int = 8) -> RESPConnection:
-    connection = RESPConnection(node.entry["resp"])
-    assert connection.call("SELECT", database) == OK
-    return connection
+def client(node, database: int = 1) -> RESPConnection:
+    return RESPConnection(node.entry["resp"], database=database)
 
 
-def primary_of_8(node) -> str:
-    return node.get("/v1/cluster/partitions")["partitions"][8]["primary"]
+def primary_id(node) -> str:
+    return node.get("/v1/cluster/partitions")["partitions"][PARTITION]["primary"]
 
 
 def primary(cluster):
-    """The primary of database 8, and the node that has its other copy."""
-    partition = cluster.running()[0].get("/v1/cluster/partitions")["partitions"][8]
+    """The primary of PARTITION, and the node that has its other copy."""
+    partition = cluster.running()[0].get("/v1/cluster/partitions")["partitions"][PARTITION]
     return cluster[partition["primary"]], cluster[next(iter(set(partition["complete"]) - {partition["primary"]}))]
 
 
@@ -39,12 +40,13 @@ def fill(redis):
         for start in range(0, count, 1_000):
             names = [b"%d-%s" % (number, ITEM) for number in range(start, min(count, start + 1_000))]
             pairs = [word for number, name in enumerate(names) for word in (number, name)]
-            replies = [redis.call("RPUSH", f"list-{size}", *names), redis.call("SADD", f"set-{size}", *names),
-                       redis.call("HSET", f"hash-{size}", *reversed(pairs)), redis.call("ZADD", f"zset-{size}", *pairs)]
+            replies = [redis.call("RPUSH", f"{{q}}list-{size}", *names), redis.call("SADD", f"{{q}}set-{size}", *names),
+                       redis.call("HSET", f"{{q}}hash-{size}", *reversed(pairs)),
+                       redis.call("ZADD", f"{{q}}zset-{size}", *pairs)]
             assert not [reply for reply in replies if isinstance(reply, Error)]
         for number in range(min(count, 400)):
-            redis.call("XADD", f"stream-{size}", f"1-{number + 1}", "item", ITEM)
-    assert redis.call("EXPIRE", "hash-long", 10_000) == 1
+            redis.call("XADD", f"{{q}}stream-{size}", f"1-{number + 1}", "item", ITEM)
+    assert redis.call("EXPIRE", "{q}hash-long", 10_000) == 1
 
 
 def contents(redis) -> dict:
@@ -63,18 +65,19 @@ def test_every_kind_of_change_reaches_the_copy(start_cluster):
     first, second = primary(cluster)
     with client(second) as redis:
         fill(redis)
-        for command in (("RENAME", "list-long", "renamed"), ("COPY", "renamed", "copied"), ("LPOP", "copied", 7),
-                        ("LMOVE", "renamed", "copied", "LEFT", "RIGHT"), ("PERSIST", "hash-long"),
-                        ("EXPIRE", "zset-long", 5_000), ("SUNIONSTORE", "union", "set-long", "set-short"),
-                        ("ZREMRANGEBYRANK", "zset-long", 10, 7_000), ("COPY", "copied", "shrunk"),
-                        ("LTRIM", "shrunk", 0, 1), ("SET", "set-long", "a string now")):
+        for command in (("RENAME", "{q}list-long", "{q}renamed"), ("COPY", "{q}renamed", "{q}copied"),
+                        ("LPOP", "{q}copied", 7), ("LMOVE", "{q}renamed", "{q}copied", "LEFT", "RIGHT"),
+                        ("PERSIST", "{q}hash-long"), ("EXPIRE", "{q}zset-long", 5_000),
+                        ("SUNIONSTORE", "{q}union", "{q}set-long", "{q}set-short"),
+                        ("ZREMRANGEBYRANK", "{q}zset-long", 10, 7_000), ("COPY", "{q}copied", "{q}shrunk"),
+                        ("LTRIM", "{q}shrunk", 0, 1), ("SET", "{q}set-long", "a string now")):
             assert not isinstance(redis.call(*command), Error), command
-        undone = "redis.call('LPOP', 'copied', 100) redis.call('DEL', 'renamed') while true do end"
+        undone = "redis.call('LPOP', '{q}copied', 100) redis.call('DEL', '{q}renamed') while true do end"
         assert redis.call("CONFIG", "SET", "lua-time-limit", 50) == OK
         with client(first) as direct:
             assert direct.call("CONFIG", "SET", "lua-time-limit", 50) == OK
-        assert isinstance(redis.call("EVAL", undone, 0), Error)
-        assert redis.call("LLEN", "copied") == 7_994
+        assert isinstance(redis.call("EVAL", undone, 1, "{q}"), Error)
+        assert redis.call("LLEN", "{q}copied") == 7_994
         before = contents(redis)
         cluster.wait_until_copied()
         first.kill()
@@ -90,14 +93,12 @@ def test_a_stand_in_pulls_a_list_that_it_lacks(start_cluster):
         fill(redis)
         second.kill()
         assert tree_bytes(third) == 0
-        wait_until(lambda: redis.call("RPOPLPUSH", "list-long", "list-long") and tree_bytes(third), "a pull")
-        assert redis.call("LPUSH", "list-long", "last") == 8_001
-        before = redis.call("LRANGE", "list-long", 0, -1)
+        wait_until(lambda: redis.call("RPOPLPUSH", "{q}list-long", "{q}list-long") and tree_bytes(third), "a pull")
+        assert redis.call("LPUSH", "{q}list-long", "last") == 8_001
+        before = redis.call("LRANGE", "{q}list-long", 0, -1)
         first.kill()
-        # The node has lost its majority, so it lets its clients go.
-        assert redis.socket.recv(1) == b""
-    with client(third) as redis:
-        assert redis.call("LRANGE", "list-long", 0, -1) == before
+        cluster.wait_until_seen(first.id, "unreachable", [third])
+        assert redis.call("LRANGE", "{q}list-long", 0, -1) == before
 
 
 def test_pipelined_pushes_keep_their_order_while_the_new_primary_waits_for_its_lease(start_cluster):
@@ -105,12 +106,12 @@ def test_pipelined_pushes_keep_their_order_while_the_new_primary_waits_for_its_l
     cluster.wait_until_copied()
     first, second = primary(cluster)
     (third,) = set(cluster.nodes) - {first, second}
-    with client(third) as redis, client(third, 0) as clock:
-        assert redis.call("RPUSH", "queue", 0) == 1
+    with client(third) as redis, client(third) as clock:
+        assert redis.call("RPUSH", "{q}queue", 0) == 1
         first.kill()
-        wait_until(lambda: primary_of_8(third) == second.id, "a takeover")
+        wait_until(lambda: primary_id(third) == second.id, "a takeover")
         for number in range(1, 30):
-            redis.send(encode("RPUSH", "queue", number))
+            redis.send(encode("RPUSH", "{q}queue", number))
             # The timeout spreads the pushes over the wait.
             clock.call("XREAD", "BLOCK", 20, "STREAMS", "nothing", 0)
         assert [redis.read() for _ in range(1, 30)] == list(range(2, 31))
@@ -121,36 +122,34 @@ def test_a_lone_survivor_serves_strings_and_changes_no_structure(start_cluster):
     cluster.wait_until_copied()
     survivor, _ = primary(cluster)
     with client(survivor) as redis:
-        assert redis.pipeline([("RPUSH", "queue", "a", "b"), ("SET", "id", 1)]) == [2, OK]
+        assert redis.pipeline([("RPUSH", "{q}queue", "a", "b"), ("SET", "{q}id", 1)]) == [2, OK]
         for node in cluster.others(survivor):
             node.kill()
             cluster.wait_until_seen(node.id, "unreachable", [survivor])
-        assert redis.socket.recv(1) == b""
 
     def call(*command):
-        """A node without a majority closes the connection after a refusal."""
         with client(survivor) as redis:
             return redis.call(*command)
 
-    wait_until(lambda: b"cluster.json" in getattr(call("SADD", "probe", "c"), "text", b""), "the refusal", 15)
-    script = "redis.call('INCR', 'id') return redis.call('RPUSH', 'queue', 'c')"
-    for command in (("LPOP", "queue"), ("DEL", "queue"), ("EXPIRE", "queue", 5), ("RENAME", "queue", "other"),
-                    ("SET", "queue", "string"), ("EVAL", script, 0)):
+    wait_until(lambda: b"cluster.json" in getattr(call("SADD", "{q}probe", "c"), "text", b""), "the refusal", 15)
+    script = "redis.call('INCR', '{q}id') return redis.call('RPUSH', '{q}queue', 'c')"
+    for command in (("LPOP", "{q}queue"), ("DEL", "{q}queue"), ("EXPIRE", "{q}queue", 5),
+                    ("RENAME", "{q}queue", "{q}other"), ("SET", "{q}queue", "string"), ("EVAL", script, 1, "{q}")):
         assert call(*command).code == "CLUSTERDOWN", command
     # These write only to another partition, where no key tells that a structure is coming.
-    assert call("COPY", "id", "target", "DB", 0) == 1
-    assert call("COPY", "queue", "target", "DB", 0, "REPLACE").code == "CLUSTERDOWN"
+    assert call("COPY", "{q}id", "target", "DB", 2) == 1
+    assert call("COPY", "{q}queue", "target", "DB", 2, "REPLACE").code == "CLUSTERDOWN"
     with client(survivor) as redis:
-        replies = redis.pipeline([("MULTI",), ("INCR", "id"), ("RPUSH", "queue", "c"), ("EXEC",)])
+        replies = redis.pipeline([("MULTI",), ("INCR", "{q}id"), ("RPUSH", "{q}queue", "c"), ("EXEC",)])
     assert replies[-1].code == "CLUSTERDOWN"
-    assert call("LRANGE", "queue", 0, -1) == [b"a", b"b"]
-    assert call("EVAL", "return redis.call('INCRBY', 'id', redis.call('LLEN', 'queue'))", 0) == 3
-    assert call("INCR", "id") == 4
+    assert call("LRANGE", "{q}queue", 0, -1) == [b"a", b"b"]
+    assert call("EVAL", "return redis.call('INCRBY', '{q}id', redis.call('LLEN', '{q}queue'))", 1, "{q}") == 3
+    assert call("INCR", "{q}id") == 4
 
     cluster.generation += 1
     survivor.write(cluster.members([survivor]))
     survivor.process.send_signal(signal.SIGHUP)
-    wait_until(lambda: call("RPUSH", "queue", "c") == 3, "a roster of one", 15)
+    wait_until(lambda: call("RPUSH", "{q}queue", "c") == 3, "a roster of one", 15)
 
 
 def test_a_snapshot_and_a_backup_hold_every_type(start_cluster, tmp_path):
@@ -174,7 +173,7 @@ def test_a_snapshot_and_a_backup_hold_every_type(start_cluster, tmp_path):
         assert contents(redis) == before
 
 
-@pytest.mark.parametrize("database", [0, 8])
+@pytest.mark.parametrize("database", [2, 8])
 def test_a_queue_is_never_evicted_and_drains_when_memory_is_full(start_cluster, database):
     node = start_cluster(1, settings={"loops": 2}).nodes[0]
     with client(node, database) as redis, client(node, 1) as cache:
@@ -195,8 +194,11 @@ def test_a_queue_is_never_evicted_and_drains_when_memory_is_full(start_cluster, 
         assert redis.call("HSET", "locks", 2, ITEM) == 1
 
 
-def test_http_refuses_to_read_a_structure_at_any_node(start_cluster):
-    cluster = start_cluster()
+def test_http_refuses_to_read_a_structure_at_any_node(request):
+    """Until an upgrade is finished, database 0 has the keys of /v1/cache."""
+    cluster = Cluster(3)
+    request.addfinalizer(cluster.end)
+    cluster.as_upgraded().start()
     with client(cluster.nodes[0], 0) as redis:
         assert redis.call("RPUSH", "short", "a") == 1 and redis.call("RPUSH", "long", *[ITEM] * 50) == 50
     for node in cluster.nodes:

@@ -8,6 +8,7 @@ import tokens
 from resp_client import OK, BrokenReply, Double, Error, RESPConnection
 from servers import Redis
 from upstash import run
+from upstash_database import DatabaseConnection
 from waiting import wait_until
 
 pytestmark = [pytest.mark.clustered, pytest.mark.grouped]
@@ -22,9 +23,8 @@ TYPES = {
 
 @pytest.fixture
 def db(node):
-    """Database 8, empty."""
-    with RESPConnection(node.resp_port) as connection:
-        assert connection.call("SELECT", 8) == OK
+    """The node's database, empty."""
+    with RESPConnection(node.resp_port, database=node.database) as connection:
         wait_until(lambda: connection.call("FLUSHDB") == OK, "the database is served", 60)
         wait_until(lambda: connection.call("RPUSH", "ready", "x") == 1, "structures are served", 60)
         assert connection.call("DEL", "ready") == 1
@@ -86,7 +86,7 @@ def test_a_reply_past_the_limit_is_refused(node, db):
         """On a busy machine the primary may take longer to reach the limit than another node waits for it. That
         node then answers CLUSTERDOWN, or closes the connection if it was frozen itself."""
         with suppress(BrokenReply), RESPConnection(node.resp_port) as connection:
-            text = connection.pipeline([["SELECT", 8], ["SRANDMEMBER", "k", -1_000]])[1].text
+            text = connection.pipeline([["SELECT", node.database], ["SRANDMEMBER", "k", -1_000]])[1].text
             return not text.startswith(b"CLUSTERDOWN") and text
 
     assert wait_until(refusal, "the primary answers", 60).startswith(b"ERR the strings of a reply have at most")
@@ -98,16 +98,20 @@ def test_replies_name_keys_without_their_database(db):
     assert db.call("ZMPOP", 2, "none", "zset", "MIN") == [b"zset", [[b"a", b"1.5"]]]
 
 
-def test_pairs_are_nested_in_resp3_only(db, node, client, key):
-    with RESPConnection(node.resp_port, protocol=3) as connection:
+def test_pairs_are_nested_in_resp3_only(db, node, key):
+    with RESPConnection(node.resp_port, protocol=3, database=node.database) as connection:
         wait_until(lambda: connection.call("ZADD", key, 0.1, "a", 2, "b") == 2, "structures are served", 60)
         assert connection.call("ZRANGE", key, 0, -1, "WITHSCORES") == [[b"a", Double(b"0.1")], [b"b", Double(b"2")]]
         assert connection.call("EVAL", "return redis.call('ZRANGE', KEYS[1], 0, 0, 'WITHSCORES')", 1, key) == [
             b"a", b"0.1"]
-    assert run(client, "ZRANGE", key, 0, -1, "WITHSCORES") == ["a", "0.1", "b", "2"]
+    with DatabaseConnection(node) as client:
+        assert run(client, "ZRANGE", key, 0, -1, "WITHSCORES") == ["a", "0.1", "b", "2"]
 
 
-def test_sort_reads_patterns_in_its_own_database(db):
+def test_sort_reads_patterns_in_its_own_database(node, db):
+    if hasattr(node, "cluster"):
+        # A cluster's cache refuses patterns.
+        assert db.pipeline([["SELECT", 0], ["FLUSHDB"]]) == [OK, OK]
     db.pipeline([["RPUSH", "ids", 1, 2, 3], ["MSET", "w1", 30, "w2", 10, "w3", 20], ["HSET", "user:2", "name", "b"]])
     assert db.call("SORT", "ids", "BY", "w*", "GET", "#", "GET", "user:*->name") == [b"2", b"b", b"3", None, b"1", None]
     assert db.call("SORT", "ids", "BY", "w*", "DESC", "STORE", "sorted") == 3
@@ -124,11 +128,11 @@ def test_sort_does_not_reach_into_another_database(start_node, loops):
 
 
 def test_a_cluster_names_the_way_out_for_patterns_of_sort(start_cluster):
-    with RESPConnection(start_cluster().nodes[0].resp_port) as connection:
+    with RESPConnection(start_cluster().nodes[0].resp_port, database=1) as connection:
         wait_until(lambda: connection.call("RPUSH", "k", 2, 1) == 2, "structures are served", 60)
         assert connection.call("SORT", "k", "GET", "#") == [b"1", b"2"]
         refusal = connection.call("SORT", "k", "BY", "w*")
-        assert refusal.text.startswith(b"ERR in a cluster, patterns of SORT") and b"8" in refusal.text
+        assert refusal.text.startswith(b"ERR in a cluster, patterns of SORT") and b"use database 0" in refusal.text
 
 
 def test_a_token_for_some_keys_is_held_to_them(start_node, tmp_path):

@@ -17,8 +17,8 @@ SEVERAL = 12
 def connect_redis(node):
     connections = []
 
-    def connect(**options) -> RESPConnection:
-        connections.append(RESPConnection(node.resp_port, **options))
+    def connect(database: int = node.database, **options) -> RESPConnection:
+        connections.append(RESPConnection(node.resp_port, database=database, **options))
         return connections[-1]
 
     yield connect

@@ -5,6 +5,7 @@ from urllib.parse import quote
 
 import pytest
 
+from http_client import Connection
 from resp_client import OK, QUEUED, Error, RESPConnection
 
 pytestmark = pytest.mark.clustered
@@ -12,14 +13,14 @@ pytestmark = pytest.mark.clustered
 
 @pytest.fixture
 def redis(node):
-    with RESPConnection(node.resp_port) as connection:
+    with RESPConnection(node.resp_port, database=node.database) as connection:
         connection.call("FLUSHALL")
         yield connection
 
 
 @pytest.fixture
 def other(node):
-    with RESPConnection(node.resp_port) as connection:
+    with RESPConnection(node.resp_port, database=node.database) as connection:
         yield connection
 
 
@@ -261,20 +262,20 @@ def test_a_flush_happens_at_one_moment_for_commands_over_several_keys(redis, nod
     problems = []
 
     def write():
-        with RESPConnection(node.resp_port) as connection:
+        with RESPConnection(node.resp_port, database=node.database) as connection:
             number = 0
             while not stop.is_set():
                 number += 1
                 connection.call("MSET", "pair:a", number, "pair:bb", number)
 
     def flush():
-        with RESPConnection(node.resp_port) as connection:
+        with RESPConnection(node.resp_port, database=node.database) as connection:
             for _ in range(150):
                 connection.call("FLUSHALL")
             stop.set()
 
     def read():
-        with RESPConnection(node.resp_port) as connection:
+        with RESPConnection(node.resp_port, database=node.database) as connection:
             while not stop.is_set():
                 one, two = connection.call("MGET", "pair:a", "pair:bb")
                 if one != two:
@@ -299,7 +300,7 @@ def test_renaming_between_loops_loses_nothing(redis, node):
     done = threading.Event()
 
     def count():
-        with RESPConnection(node.resp_port) as connection:
+        with RESPConnection(node.resp_port, database=node.database) as connection:
             while not done.is_set():
                 counts.append(connection.call("EXISTS", *ring))
 
@@ -312,17 +313,20 @@ def test_renaming_between_loops_loses_nothing(redis, node):
     assert set(counts) <= {1} and redis.call("TTL", ring[0]) > 990
 
 
-def test_what_http_stored_keeps_all_it_has_when_it_is_renamed_or_copied(redis, client):
-    stored = client.request(
-        "PUT", "/v1/cache/%7Bhttp%7Done?ttl=1h&tags=t", {"Content-Type": "text/x-rare"}, b"<p>")
-    assert stored.status == 201, stored
-    assert redis.call("RENAME", "{http}one", "{http}two") == OK
-    assert redis.call("COPY", "{http}two", "{http}three") == 1
-    for key in ("{http}two", "{http}three"):
-        response = client.request("GET", f"/v1/cache/{quote(key)}")
-        assert (response.status, response.body) == (200, b"<p>")
-        assert response.headers["content-type"] == "text/x-rare"
-        assert 3590 < redis.call("TTL", key) <= 3600
-    assert client.request("GET", "/v1/cache/%7Bhttp%7Done").status == 404
-    client.request("DELETE", "/v1/cache?tag=t")
-    assert redis.call("EXISTS", "{http}two", "{http}three") == 0
+@pytest.mark.parametrize("loops", [1, 4])
+def test_what_http_stored_keeps_all_it_has_when_it_is_renamed_or_copied(start_node, loops):
+    node = start_node(loops=loops)
+    with RESPConnection(node.resp_port) as redis, Connection(node.port) as client:
+        stored = client.request(
+            "PUT", "/v1/cache/%7Bhttp%7Done?ttl=1h&tags=t", {"Content-Type": "text/x-rare"}, b"<p>")
+        assert stored.status == 201, stored
+        assert redis.call("RENAME", "{http}one", "{http}two") == OK
+        assert redis.call("COPY", "{http}two", "{http}three") == 1
+        for key in ("{http}two", "{http}three"):
+            response = client.request("GET", f"/v1/cache/{quote(key)}")
+            assert (response.status, response.body) == (200, b"<p>")
+            assert response.headers["content-type"] == "text/x-rare"
+            assert 3590 < redis.call("TTL", key) <= 3600
+        assert client.request("GET", "/v1/cache/%7Bhttp%7Done").status == 404
+        client.request("DELETE", "/v1/cache?tag=t")
+        assert redis.call("EXISTS", "{http}two", "{http}three") == 0

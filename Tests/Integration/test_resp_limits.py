@@ -12,13 +12,13 @@ MEBIBYTE = 1 << 20
 
 
 @contextlib.contextmanager
-def connections(node, count: int):
+def connections(node, count: int, database: int = 0):
     with contextlib.ExitStack() as stack:
-        yield [stack.enter_context(RESPConnection(node.resp_port)) for _ in range(count)]
+        yield [stack.enter_context(RESPConnection(node.resp_port, database=database)) for _ in range(count)]
 
 
 def test_many_connections_are_all_served(node):
-    with connections(node, CONNECTIONS) as clients:
+    with connections(node, CONNECTIONS, node.database) as clients:
         for index, client in enumerate(clients):
             client.send(encode("SET", f"many:{index}", index) + encode("GET", f"many:{index}"))
         for index, client in enumerate(clients):
@@ -85,7 +85,7 @@ LONG = b"k" * ((32 << 10) + 1)
     ["MGET", "a", "b", "c", "d", LONG], ["DEL", "a", "b", "c", LONG, "d"], ["WATCH", "a", "b", "c", LONG]],
     ids=lambda words: f"{words[0]}-{len(words)}")
 def test_a_key_that_is_too_long_is_an_error_wherever_it_stands(node, words):
-    with RESPConnection(node.resp_port) as client:
+    with RESPConnection(node.resp_port, database=node.database) as client:
         assert client.call(*words).text == b"ERR a key has at most 32768 bytes"
         if words[0] == "WATCH":
             return
@@ -114,7 +114,7 @@ def test_http_is_refused(node, request_line):
 @pytest.mark.parametrize("cut", [1, 2, 3, 7])
 def test_commands_arrive_in_pieces(node, key, cut):
     data = encode("SET", key, b"\x00\r\n\xff") + b"get " + key.encode() + b"\r\n" + encode("DEL", key)
-    with RESPConnection(node.resp_port) as client:
+    with RESPConnection(node.resp_port, database=node.database) as client:
         for start in range(0, len(data), cut):
             client.send(data[start:start + cut])
         assert [client.read() for _ in range(3)] == [OK, b"\x00\r\n\xff", 1]
@@ -122,8 +122,7 @@ def test_commands_arrive_in_pieces(node, key, cut):
 
 def test_every_prefix_of_valid_input_waits_for_the_rest(node, key):
     data = encode("SET", key, "value") + b"get \"" + key.encode() + b"\"\r\n"
-    with contextlib.ExitStack() as stack:
-        clients = [stack.enter_context(RESPConnection(node.resp_port)) for _ in range(len(data))]
+    with connections(node, len(data), node.database) as clients:
         for count, client in enumerate(clients):
             client.send(data[:count])
         for count, client in enumerate(clients):

@@ -5,7 +5,7 @@ import pytest
 import tokens
 from background import repeating
 from durable_groups import ask, durable, group, primary
-from job_clusters import running
+from job_clusters import planned
 from node_requests import request
 from resp_client import OK, Error, NullArray, RESPConnection, encode
 from test_groups_batches import busy_for
@@ -13,8 +13,9 @@ from test_groups_batches import busy_for
 
 @pytest.fixture(scope="module")
 def cluster():
-    with running(3, **durable(loops=2, replicas=3)) as cluster:
-        ask(cluster["n1"])
+    """Its upgrade is unfinished, so database 0 is the cache of /v1/cache, whose tags some of these tests need."""
+    with planned(3, **durable(loops=2, replicas=3)) as cluster:
+        ask(cluster.as_upgraded().start()["n1"])
         yield cluster
 
 

@@ -15,13 +15,13 @@ from waiting import wait_until
 
 @pytest.fixture
 def redis(node):
-    with RESPConnection(node.resp_port) as connection:
+    with RESPConnection(node.resp_port, database=node.database) as connection:
         yield connection
 
 
 @pytest.fixture
 def redis3(node):
-    with RESPConnection(node.resp_port, protocol=3) as connection:
+    with RESPConnection(node.resp_port, protocol=3, database=node.database) as connection:
         yield connection
 
 
@@ -38,9 +38,9 @@ def command_counts(redis, name: str) -> dict[str, float]:
 # INFO
 
 
-def test_info_has_what_clients_read(redis, client, key, path):
+def test_info_has_what_clients_read(redis, node, key):
     assert redis.call("SET", f"{key}:stays", "v") == OK
-    assert client.request("PUT", f"{path}?ttl=60s", body=b"v").status == 201
+    assert redis.call("SET", key, "v", "EX", 60) == OK
     fields = info(redis)
     assert fields["redis_version"] == "7.4.0"
     assert fields["redis_mode"] == "standalone"
@@ -51,7 +51,7 @@ def test_info_has_what_clients_read(redis, client, key, path):
     assert 0 < int(fields["used_memory"]) < int(fields["maxmemory"])
     assert int(fields["used_memory_peak"]) >= int(fields["used_memory"])
     assert len(fields["run_id"]) == 40
-    keys, expires, ttl = (int(field.split("=")[1]) for field in fields["db0"].split(","))
+    keys, expires, ttl = (int(field.split("=")[1]) for field in fields[f"db{node.database}"].split(","))
     assert keys > expires > 0 and 50_000 < ttl <= 60_000
     assert int(fields["total_net_input_bytes"]) > 0 < int(fields["total_net_output_bytes"])
     assert b" qbuf=26 " in redis.call("CLIENT", "INFO")
@@ -115,11 +115,11 @@ def test_resetstat_begins_anew_for_info_alone(redis, key):
     assert info(redis, "stats")["keyspace_misses"] == "1"
 
 
-def test_nothing_is_done_after_a_refused_select(node, redis, key):
+def test_nothing_is_done_after_a_refused_select(node, key):
     """phpredis does not look at the answer: Laravel's cache:clear would empty a database that it does not mean."""
     refused = Error(b"ERR DB index is out of range")
-    assert redis.call("SET", key, "x") == OK
     with RESPConnection(node.resp_port) as client:
+        assert client.call("SET", key, "x") == OK
         for words in (["SELECT", 16], ["FLUSHDB"], ["GET", key], ["MULTI"], ["CLIENT", "REPLY", "OFF"], ["SELECT", -1]):
             assert client.call(*words) == refused, words
         assert client.call("SELECT", 0) == OK
@@ -136,7 +136,7 @@ def test_a_watched_key_that_came_has_changed_though_it_went(node, redis, key, ot
     calls = {"SET": ["SET", key, 1], "DEL": ["DEL", key], "PEXPIRE": ["PEXPIRE", key, 1]}
     assert redis.call("SET", f"{key}:other", 1) == OK
     assert redis.call("WATCH", key) == OK
-    with RESPConnection(node.resp_port) as other:
+    with RESPConnection(node.resp_port, database=node.database) as other:
         assert other.call("DEL", f"{key}:other") == 1
         for name in others:
             assert not isinstance(other.call(*calls[name]), Error)
@@ -187,7 +187,7 @@ def test_tools_set_at_their_start_what_redis_has(start_node):
     with RESPConnection(node.resp_port) as redis:
         for name, value, in_force in [
                 ("maxmemory", "32mb", b"33554432"), ("maxmemory", "0", b"67108864"),
-                ("maxmemory-policy", "noeviction", b"noeviction"), ("maxmemory-policy", "volatile-lru", b"noeviction"),
+                ("maxmemory-policy", "noeviction", b"noeviction"),
                 ("maxmemory-policy", "allkeys-lru", b"allkeys-s3fifo"), ("appendfsync", "everysec", b"everysec")]:
             assert redis.call("CONFIG", "SET", name, value) == OK
             assert redis.call("CONFIG", "GET", name)[1] == in_force
@@ -197,6 +197,14 @@ def test_tools_set_at_their_start_what_redis_has(start_node):
             wait_until(lambda: redis.call("CLIENT", "LIST").count(b"\n") == 2, "the silent client is gone")
             assert silent.is_closed_by_server()
             assert redis.call("PUBLISH", "news", "x") == 1
+
+
+@pytest.mark.parametrize("policy", ["volatile-lru", "volatile-lfu", "volatile-random", "volatile-ttl"])
+def test_a_policy_that_evicts_only_keys_with_a_deadline_is_refused(redis, policy):
+    before = redis.call("CONFIG", "GET", "maxmemory-policy", "slowlog-max-len")
+    refusal = redis.call("CONFIG", "SET", "slowlog-max-len", 7, "maxmemory-policy", policy)
+    assert refusal.code == "ERR" and b"maxmemory-policy" in refusal.text
+    assert redis.call("CONFIG", "GET", "maxmemory-policy", "slowlog-max-len") == before
 
 
 def test_maxclients_is_in_force_at_once(start_node):
@@ -226,7 +234,7 @@ def slow_log(redis):
 
 def test_the_slow_log_keeps_the_newest_of_all_loops(redis, node, slow_log, key):
     redis.call("CLIENT", "SETNAME", "me")
-    others = [RESPConnection(node.resp_port) for _ in range(8)]
+    others = [RESPConnection(node.resp_port, database=node.database) for _ in range(8)]
     for number, other in enumerate(others):
         assert other.call("SET", f"{key}:{number}", "v") == OK
     redis.call("SET", "k" * 200, "v")

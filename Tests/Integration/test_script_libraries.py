@@ -79,7 +79,7 @@ def oracle():
 
 @pytest.fixture
 def db(node):
-    with RESPConnection(node.resp_port) as connection:
+    with RESPConnection(node.resp_port, database=node.database) as connection:
         yield connection
 
 

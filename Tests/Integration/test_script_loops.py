@@ -36,7 +36,7 @@ def ports(request):
 
 @pytest.fixture
 def db(ports):
-    with RESPConnection(ports[1]) as connection:
+    with RESPConnection(ports[1], database=1) as connection:
         yield connection
 
 
@@ -53,7 +53,7 @@ def test_a_script_makes_up_keys_and_takes_effect_once(ports, db, key, database):
         assert post(client, f"/db/{database}/multi-exec", [words]).json() == [{"result": 150}]
 
 
-@pytest.mark.parametrize("database", [0, 8])
+@pytest.mark.parametrize("database", [1, 0])
 @pytest.mark.parametrize("other, answer", [(["ECHO", "a"], b"a"), (["PUBLISH", "a", "b"], 0), (["KEYS", "none"], [])])
 def test_a_script_makes_up_keys_within_a_transaction(db, key, database, other, answer):
     commands = [["SET", key, 10], ["EVAL", CHAIN, 0, key], other, ["MGET", key, f"{key}:7:0"]]
@@ -62,7 +62,7 @@ def test_a_script_makes_up_keys_within_a_transaction(db, key, database, other, a
 
 
 def test_a_watched_key_stops_a_script(ports, db, key):
-    with RESPConnection(ports[1]) as other:
+    with RESPConnection(ports[1], database=1) as other:
         assert (db.call("WATCH", key), other.call("SET", key, 1)) == (OK, OK)
     assert db.pipeline([["MULTI"], ["EVAL", CHAIN, 0, key], ["EXEC"], ["GET", key]])[2:] == [NullArray, b"1"]
 
@@ -92,7 +92,7 @@ def test_scripts_are_atomic_beside_transactions_and_each_other(ports, key):
     accounts = [f"{key}:{number}" for number in range(7)]
 
     def work(worker: int):
-        with RESPConnection(ports[1]) as db:
+        with RESPConnection(ports[1], database=1) as db:
             for turn in range(70):
                 source, target = accounts[(worker + turn) % 7], accounts[(worker + 3 * turn + 1) % 7]
                 steps = [["DECR", source], ["INCR", target]]
@@ -131,13 +131,15 @@ def test_status_and_reload_name_what_a_cluster_would_refuse(start_cluster):
         output = subprocess.check_output([first.program, command, "--url", first.url], text=True)
         return " ".join(output.split())
 
-    with RESPConnection(first.entry["resp"]) as db:
+    with RESPConnection(first.entry["resp"], database=1) as db:
         db.pipeline([["MSET", "a", 1, "b", 2], ["MSETNX", "{a}1", 1, "{a}2", 2], ["EVAL", MOVE, 1, "c", "{c}1", "{c}2"],
-                     ["SELECT", 8], ["MSETNX", "a", 1, "b", 2], ["EVAL", MOVE, 0, "a", "b"], ["SELECT", 0]])
-        assert "warning" not in tribe("status")
+                     ["SELECT", 0], ["MSETNX", "a", 1, "b", 2], ["EVAL", MOVE, 0, "a", "b"], ["SELECT", 1]])
+        db.pipeline([["MULTI"], ["SET", "a", 1], ["SET", "b", 2], ["EXEC"]])
+        assert "warning" not in tribe("status") and "would refuse" not in tribe("status")
         db.pipeline([["MSETNX", "a", 1, "b", 2], ["EVAL", MOVE, 0, "a", "b"], ["EVAL", "return 1", 2, "a", "b"],
-                     ["WATCH", "a"], ["MULTI"], ["INCR", "b"], ["EXEC"]])
-    names = ["MSETNX (1)", "EVAL (2)", "WATCH (1)", "end the URL with /8"]
+                     ["WATCH", "a"], ["MULTI"], ["INCR", "b"], ["EXEC"],
+                     ["MULTI"], ["INCR", "a"], ["INCR", "b"], ["EXEC"]])
+    names = ["MSETNX (1)", "EVAL (2)", "WATCH (1)", "EXEC (1)", "use database 0"]
     status = tribe("status")
     assert "note: a cluster would refuse" in status and all(name in status for name in names), status
     cluster.add(ClusterMember("n2"))

@@ -9,6 +9,7 @@ import upstash_redis
 from redis.lock import Lock
 from resp_client import OK, RESPConnection, encode
 from upstash import command, error, run
+from upstash_database import DatabaseConnection
 from upstash_ratelimit import FixedWindow, Ratelimit, SlidingWindow
 from waiting import wait_until
 
@@ -20,9 +21,15 @@ ENDLESS = "redis.call('SET', KEYS[1], 'half') while true do end"
 
 @pytest.fixture(params=[2, 3], ids=["RESP2", "RESP3"])
 def db(node, request):
-    with redis.Redis(port=node.resp_port, protocol=request.param) as client:
+    with redis.Redis(port=node.resp_port, protocol=request.param, db=node.database) as client:
         client.script_flush()
         yield client
+
+
+@pytest.fixture
+def client(node):
+    with DatabaseConnection(node) as connection:
+        yield connection
 
 
 def digest(text: str) -> str:
@@ -62,7 +69,8 @@ def test_a_lock_is_held_by_one_at_a_time(db, key):
 
 @pytest.mark.parametrize("algorithm", [FixedWindow, SlidingWindow])
 def test_upstash_ratelimit_limits(node, key, algorithm):
-    with upstash_redis.Redis(url=f"http://127.0.0.1:{node.port}", token="any", rest_retries=0) as client:
+    with upstash_redis.Redis(url=f"http://127.0.0.1:{node.port}/db/{node.database}", token="any",
+                             rest_retries=0) as client:
         limit = Ratelimit(redis=client, limiter=algorithm(max_requests=5, window=1, unit="d"), prefix=key)
         # Windows are keys of their own: the tag keeps them together.
         assert [limit.limit("{alice}").allowed for _ in range(7)] == [True] * 5 + [False] * 2
@@ -106,12 +114,11 @@ def test_an_undeclared_key_needs_the_hash_tag_of_a_declared_one(node, db, key):
     if not hasattr(node, "cluster"):
         assert db.eval(text, 0, key) == 1
     else:
-        with pytest.raises(redis.exceptions.ResponseError, match="hash tag.*databases 8 to 15"):
+        with pytest.raises(redis.exceptions.ResponseError, match="hash tag.*use database 0"):
             db.eval(text, 1, key, key + ":other")
 
 
-@pytest.mark.grouped
-@pytest.mark.parametrize("number", [1, 8])
+@pytest.mark.parametrize("number", [0, 2, 8])
 def test_a_script_runs_in_the_database_of_its_connection(node, db, key, number):
     with redis.Redis(port=node.resp_port, db=number) as selected:
         script = selected.register_script("redis.call('SET', KEYS[1], ARGV[1]) return {KEYS, ARGV}")
@@ -175,7 +182,7 @@ def test_keys_of_several_partitions_need_a_hash_tag(node, db, key):
     keys = [f"{key}:{number}" for number in range(20)]
     text = "return redis.call('MSET', KEYS[1], 1, KEYS[2], 2)"
     if hasattr(node, "cluster"):
-        with pytest.raises(redis.exceptions.ResponseError, match="hash tag.*databases 8 to 15"):
+        with pytest.raises(redis.exceptions.ResponseError, match="hash tag.*use database 0"):
             for other in keys:
                 db.eval(text, 2, key, other)
     else:

@@ -41,7 +41,7 @@ EVENTS = "text/event-stream"
 PARAMETERS = {
     "key": "sweep", "queue": "sweep", "name": "sweep", "schedules/id": "sweep", "rules/id": "errors",
     "page/file": "main.js", "views/file": "jobs.js", "code": "no_such_route", "cron": "0 3 * * *", "series": "requests",
-    "database": 8, "plain": "", "verbose": "", "majority": "",
+    "database": 0, "plain": "", "verbose": "", "majority": "",
 }
 # The parameters of the query without which a route refuses, though the document calls them optional.
 NEEDED = {"/v1/schedules/next": ["cron"], "/v1/metrics/history": ["series"], "/v1/listen": ["grant"]}
@@ -67,14 +67,14 @@ class Sweep:
         self.node = self.find_node()
 
     def find_node(self):
-        """Gives database 8 a key, for an empty database has no standby."""
-        ask(self.cluster["n1"], ("SET", "resident", 1))
+        """Gives database 0 a key, for an empty database has no standby."""
+        ask(self.cluster["n1"], ("SET", "resident", 1), number=0)
 
         def owner_with_standbys():
-            owner = primary(self.cluster)
-            return all(figure(node, "tribe_group_standbys") for node in self.cluster.others(owner)) and owner
+            owner = primary(self.cluster, 0)
+            return all(figure(node, "tribe_group_standbys", 0) for node in self.cluster.others(owner)) and owner
 
-        owner = wait_until(owner_with_standbys, "database 8 has two standbys", 60, 0.05)
+        owner = wait_until(owner_with_standbys, "database 0 has two standbys", 60, 0.05)
         return owner if self.role == "primary" else self.cluster.others(owner)[0]
 
     def ended(self) -> list:
@@ -102,7 +102,7 @@ class Sweep:
         """Every node still serves, and has logged no error."""
         with self.sending(f"all else, the last being {self.sent[0]}"):
             for node in self.cluster.nodes:
-                ask(node, ("INCR", "finished"))
+                ask(node, ("INCR", "finished"), number=0)
         for node in self.cluster.nodes:
             self.faults += [f"{node.id}: {line}" for line in node.log() if line["level"] in ("error", "critical")]
         assert not self.faults, "\n".join(self.faults)
@@ -240,9 +240,9 @@ def test_every_command_is_answered_and_ends_no_node(sweep):
     # The databases are emptied last, so that all other calls find keys in them.
     for call in sorted(calls, key=lambda call: call.is_sweeping):
         ways = [plainly, inside_multi, as_a_get_route] + [behind_a_write_inside_multi] * (not call.keys)
-        for database, way in itertools.product((0, 8), ways):
+        for database, way in itertools.product((1, 0), ways):
             sweep.command(call, database, way, is_apart=False)
-            if database == 0 and len(call.keys) > 1:
+            if database == 1 and len(call.keys) > 1:
                 sweep.command(call, database, way, is_apart=True)
     sweep.finish()
 

@@ -3,10 +3,16 @@ import json
 import threading
 
 import pytest
-from http_client import Connection
 from upstash import BASE64, RESP2, command, encoded, error, expect_fields, post, run
+from upstash_database import DatabaseConnection
 
-pytestmark = pytest.mark.clustered
+pytestmark = [pytest.mark.clustered, pytest.mark.grouped]
+
+
+@pytest.fixture
+def client(node):
+    with DatabaseConnection(node) as connection:
+        yield connection
 
 
 def results(response) -> list:
@@ -51,13 +57,12 @@ def test_what_is_no_pipeline_is_400(client, path, body, text):
     assert error(post(client, path, body)) == text
 
 
-@pytest.mark.parametrize("base", ["", "/db/8"])
-def test_a_null_fails_only_its_command_of_a_pipeline_but_a_whole_transaction(client, key, base):
-    first, bad, last = results(post(client, base + "/pipeline", [["INCR", key], ["SET", key, None], ["INCR", key]]))
+def test_a_null_fails_only_its_command_of_a_pipeline_but_a_whole_transaction(client, key):
+    first, bad, last = results(post(client, "/pipeline", [["INCR", key], ["SET", key, None], ["INCR", key]]))
     assert (first, last) == ({"result": 1}, {"result": 2}) and "null" in bad["error"]
-    refusal = post(client, base + "/multi-exec", [["INCR", key], ["SET", key, None]])
+    refusal = post(client, "/multi-exec", [["INCR", key], ["SET", key, None]])
     assert error(refusal) == "ERR failed to parse pipeline request"
-    assert results(post(client, base + "/pipeline", [["GET", key]])) == [{"result": "2"}]
+    assert results(post(client, "/pipeline", [["GET", key]])) == [{"result": "2"}]
 
 
 @pytest.mark.alone("its commands go to other nodes one by one")
@@ -104,7 +109,7 @@ def test_a_reader_never_sees_half_of_a_transaction(node, key):
     stop = threading.Event()
 
     def write():
-        with Connection(node.port) as writer:
+        with DatabaseConnection(node) as writer:
             number = 0
             while not stop.is_set():
                 number += 1
@@ -113,7 +118,7 @@ def test_a_reader_never_sees_half_of_a_transaction(node, key):
     thread = threading.Thread(target=write)
     thread.start()
     try:
-        with Connection(node.port) as reader:
+        with DatabaseConnection(node) as reader:
             for _ in range(500):
                 assert len(set(run(reader, "MGET", *keys))) == 1
     finally:
@@ -133,11 +138,11 @@ def test_put_is_taken_as_post(client, key):
 
 
 def test_requests_behind_a_pipeline_on_its_connection_keep_their_order(node, key):
-    with Connection(node.port) as client:
+    with DatabaseConnection(node) as client:
         body = ('[["SET","%s",1],["MSET","%s:a",1,"%s:b",2],["INCR","%s"]]' % (key, key, key, key)).encode()
-        one = f"POST /pipeline HTTP/1.1\r\nHost: x\r\nContent-Length: {len(body)}\r\n\r\n".encode() + body
+        one = f"POST {client.base}/pipeline HTTP/1.1\r\nHost: x\r\nContent-Length: {len(body)}\r\n\r\n".encode() + body
         get = f'["GET","{key}"]'.encode()
-        two = f"POST / HTTP/1.1\r\nHost: x\r\nContent-Length: {len(get)}\r\n\r\n".encode() + get
+        two = f"POST {client.base}/ HTTP/1.1\r\nHost: x\r\nContent-Length: {len(get)}\r\n\r\n".encode() + get
         client.send(one + two)
         assert results(client.read_response())[2] == {"result": 2}
         assert client.read_response().json() == {"result": "2"}

@@ -1,13 +1,20 @@
 """The Upstash front: single commands, in every form in which a client may write them."""
 import json
-import socket
 
 import pytest
 from expectations import expect_problem
 from http_client import Connection
+from resp_client import OK, RESPConnection
 from upstash import BASE64, RESP2, command, encoded, error, expect_fields, post, result, run
+from upstash_database import DatabaseConnection
 
-pytestmark = pytest.mark.clustered
+pytestmark = [pytest.mark.clustered, pytest.mark.grouped]
+
+
+@pytest.fixture
+def client(node):
+    with DatabaseConnection(node) as connection:
+        yield connection
 
 
 def test_a_command_is_a_json_array(client, key):
@@ -149,11 +156,12 @@ def test_other_methods_are_405_in_this_fronts_form(client, key, method):
 
 @pytest.mark.parametrize(
     "path", ["/nosuch/key", "/v1/get", "/api/get/x", "/assets", "/v3/set/a/b", "//get/x", "/get%20x"])
-def test_a_path_that_begins_with_no_command_is_a_problem(client, path):
-    expect_problem(client.request("GET", path), 404)
+def test_a_path_that_begins_with_no_command_is_a_problem(connect, path):
+    expect_problem(connect().request("GET", path), 404)
 
 
-def test_the_status_page_and_the_other_routes_stay(client):
+def test_the_status_page_and_the_other_routes_stay(connect):
+    client = connect()
     assert client.request("GET", "/")["content-type"].startswith("text/html")
     assert client.request("GET", "/livez").body == b"ok\n"
     allow = expect_problem(client.request("DELETE", "/"), 405) and client.request("DELETE", "/")["allow"]
@@ -192,27 +200,51 @@ def test_the_request_id_is_echoed_and_a_bad_timeout_is_refused(client, key):
     assert "X-Request-Timeout" in error(command(client, "GET", key, headers={"X-Request-Timeout": "soon"}), 422)
 
 
-@pytest.mark.parametrize("size", [0, 1, 100, 16_383, 16_384, 65_536, 1_000_000, 10_000_000])
+SIZES = [0, 1, 100, 16_383, 16_384, 65_536, 1_000_000, 10_000_000]
+
+
+def value_of(size: int) -> bytes:
+    return bytes(index * 31 % 251 for index in range(1_000)) * (size // 1_000) + b"z" * (size % 1_000)
+
+
+def store(node, key: str, value: bytes):
+    with RESPConnection(node.resp_port, database=node.database) as redis:
+        return redis.call("SET", key, value)
+
+
+def load(node, key: str):
+    with RESPConnection(node.resp_port, database=node.database) as redis:
+        return redis.call("GET", key)
+
+
+def test_without_a_data_directory_the_http_cache_has_the_same_values(start_node):
+    node = start_node(loops=4, memory="256MiB")
+    with Connection(node.port) as client, RESPConnection(node.resp_port) as redis:
+        for size in SIZES:
+            value = value_of(size)
+            assert client.request("PUT", f"/v1/cache/{size}", None, value).status == 201
+            assert result(command(client, "GET", size, headers=BASE64)) == encoded(value)
+            assert redis.call("GET", size) == value
+            if size:
+                assert result(client.request("POST", f"/set/{size}:raw", None, value)) == "OK"
+                assert client.request("GET", f"/v1/cache/{size}:raw").body == value
+
+
+@pytest.mark.parametrize("size", SIZES)
 def test_values_of_every_size_come_back_the_same_by_every_front(node, client, key, size):
-    value = bytes(index * 31 % 251 for index in range(1_000)) * (size // 1_000) + b"z" * (size % 1_000)
-    assert client.request("PUT", f"/v1/cache/{key}", None, value).status == 201
+    value = value_of(size)
+    assert store(node, key, value) == OK
     assert result(command(client, "GET", key, headers=BASE64)) == encoded(value)
     if size:
         assert result(client.request("POST", f"/set/{key}:raw", None, value)) == "OK"
-        assert client.request("GET", f"/v1/cache/{key}:raw").body == value
+        assert load(node, f"{key}:raw") == value
     # The command around it is a part of the body, which has 10 MB at most.
     size = min(size, 10_000_000 - 1_000)
     ascii_value = "a" * size
     assert result(post(client, "/", json.dumps(["SET", f"{key}:json", ascii_value]).encode())) == "OK"
-    assert client.request("GET", f"/v1/cache/{key}:json").body == ascii_value.encode()
+    assert load(node, f"{key}:json") == ascii_value.encode()
     assert command(client, "GET", f"{key}:json", headers=RESP2).body == b"$%d\r\n%b\r\n" % (size, ascii_value.encode())
-    with socket.create_connection(("127.0.0.1", node.resp_port)) as resp:
-        resp.sendall(b"*2\r\n$3\r\nGET\r\n$%d\r\n%b\r\n" % (len(key), key.encode()))
-        expected = b"$%d\r\n%b\r\n" % (len(value), value)
-        received = b""
-        while len(received) < len(expected):
-            received += resp.recv(1 << 20)
-        assert received == expected
+    assert load(node, key) == value
 
 
 def test_a_body_beyond_the_limit_is_refused_by_its_announced_length(connect):
@@ -230,7 +262,7 @@ def test_the_limit_of_bodies_can_be_set(start_node, key):
 
 
 def test_a_chunked_body_is_a_body(client, key):
-    client.send(f"POST /set/{key} HTTP/1.1\r\nHost: localhost\r\nTransfer-Encoding: chunked\r\n\r\n".encode()
-                + b"3\r\nabc\r\n2\r\nde\r\n0\r\n\r\n")
+    client.send(f"POST {client.base}/set/{key} HTTP/1.1\r\nHost: localhost\r\n".encode()
+                + b"Transfer-Encoding: chunked\r\n\r\n3\r\nabc\r\n2\r\nde\r\n0\r\n\r\n")
     assert result(client.read_response()) == "OK"
     assert run(client, "GET", key) == "abcde"

@@ -7,10 +7,10 @@ import tokens
 import upstash_redis
 from http_client import Connection
 from resp_client import OK, RESPConnection
-from upstash import Events, command, error, post, result, run
+from upstash import Events, error, post, result, run
 from upstash_ratelimit import Ratelimit, SlidingWindow
 
-pytestmark = [pytest.mark.clustered, pytest.mark.grouped]
+pytestmark = pytest.mark.clustered
 alone = pytest.mark.alone("starts a node of its own")
 
 
@@ -51,21 +51,22 @@ def test_a_page_of_another_origin_cannot_write_behind_a_database(client, key):
     assert client.request("GET", f"/db/8/set/{key}/1", {"Origin": "https://example.com"}).status == 403
 
 
-def test_the_sliding_window_of_upstash_works_in_a_group(node, key):
-    with upstash_redis.Redis(url=f"http://127.0.0.1:{node.port}/db/8", token="any", rest_retries=0) as client:
+def test_the_sliding_window_of_upstash_works_with_the_plain_url(node, key):
+    with upstash_redis.Redis(url=f"http://127.0.0.1:{node.port}", token="any", rest_retries=0) as client:
         limit = Ratelimit(redis=client, limiter=SlidingWindow(max_requests=3, window=1, unit="d"), prefix=key)
         assert [limit.limit("alice").allowed for _ in range(4)] == [True, True, True, False]
 
 
 @alone
-def test_errors_name_the_way_out_for_their_front(start_cluster):
+def test_errors_name_the_way_out_on_both_fronts(start_cluster):
+    advice = "use database 0, which keeps its keys together (after an upgrade, run `tribe upgrade finish` first)"
     member = start_cluster(2).nodes[0]
-    with Connection(member.port) as client, RESPConnection(member.entry["resp"]) as db:
+    with Connection(member.port) as client, RESPConnection(member.entry["resp"], database=1) as db:
         for words in (["RPOPLPUSH", "cross-1", "cross-2"], ["EVAL", "return 1", 2, "cross-1", "cross-2"],
                       ["EVAL", "return redis.call('GET', 'a')", 0], ["EVAL", "return redis.call('KEYS', '*')", 0]):
-            assert b"end the URL with /8" in db.call(*words).text
-            assert "end the base URL with /db/8" in error(command(client, *words))
-            assert "end the base URL with /db/8" in post(client, "/pipeline", [words]).json()[0]["error"]
+            assert db.call(*words).text.endswith(advice.encode())
+            assert error(post(client, "/db/1", words)).endswith(advice)
+            assert post(client, "/db/1/pipeline", [words]).json()[0]["error"].endswith(advice)
 
 
 @alone

@@ -2,7 +2,7 @@
 from resp_client import OK, BrokenReply, RESPConnection, encode
 from waiting import wait_until
 
-DURABLE = {"groups": {"durable": True}, "jobPartitions": 1, "loops": 2}
+DURABLE = {"jobPartitions": 1, "loops": 2}
 CLOSED = "closed"
 
 

@@ -34,7 +34,7 @@ SETBIT $string 3 1; GETBIT $string 3; BITPOS $string 1; BITOP AND $new $string $
 BITFIELD $string INCRBY u8 0 1; BITFIELD_RO $string GET u8 0
 
 DEL $string $list; UNLINK $string $list; EXISTS $string $list; TOUCH $string $list
-RENAME $list $new; RENAMENX $list $new; COPY $list $new; COPY $list $new DB 9; MOVE $list 1; MOVE $list 9
+RENAME $list $new; RENAMENX $list $new; COPY $list $new; COPY $list $new DB 9; MOVE $list 2; MOVE $list 9
 EXPIRE $list 3600; PEXPIRE $list 3600000; EXPIREAT $list 4000000000; PEXPIREAT $list 4000000000000
 SORT $list DESC; SORT $list STORE $new; SORT_RO $list
 KEYS *7}list; SCAN 0; SCAN 0 TYPE list; SWAPDB 0 1; SWAPDB 8 9; SELECT 9

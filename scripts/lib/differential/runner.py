@@ -33,10 +33,10 @@ def tested_server(loops: int) -> Tribe:
 
 
 class DurableServer(ClusterNode):
-    """A single node whose databases 8 to 15 are on disk."""
+    """A single node whose durable databases are on disk."""
 
     def __init__(self, loops: int) -> None:
-        members = {"loops": loops, "cache": {"memory": "1GiB"}, "dataDir": "data", "groups": {"durable": True}}
+        members = {"loops": loops, "cache": {"memory": "1GiB"}, "dataDir": "data"}
         super().__init__(members, settings=TRIBE_SETTINGS)
         self.loops = loops
 

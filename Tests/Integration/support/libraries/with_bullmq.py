@@ -14,7 +14,7 @@ if addresses := os.environ.get("SENTINELS"):
     finder = Sentinel([(host, int(port)) for host, port in (address.split(":") for address in addresses.split())],
                       sentinel_kwargs={"retry": Retry(NoBackoff(), 0)})
     # QueueEvents blocks for 10 s, and ends at its first timeout. The default is 5 s.
-    master = finder.master_for(os.environ["SENTINEL_MASTER"], db=8, decode_responses=True, socket_timeout=30)
+    master = finder.master_for(os.environ["SENTINEL_MASTER"], decode_responses=True, socket_timeout=30)
     OPTIONS = {"connection": master}
 
 

@@ -9,7 +9,7 @@ from redis.retry import Retry
 
 app = Celery("with_celery", broker=os.environ["REDIS_URL"], backend=os.environ["REDIS_URL"])
 if addresses := os.environ.get("SENTINELS"):
-    urls = ";".join(f"sentinel://{address}/8" for address in addresses.split())
+    urls = ";".join(f"sentinel://{address}" for address in addresses.split())
     master = {"master_name": os.environ["SENTINEL_MASTER"], "sentinel_kwargs": {"retry": Retry(NoBackoff(), 0)}}
     app.conf.update(broker_url=urls, result_backend=urls, broker_transport_options=master,
                     result_backend_transport_options=master)

@@ -7,7 +7,7 @@ Redis.silence_deprecations = true
 
 if ENV["SENTINELS"]
   sentinels = ENV["SENTINELS"].split.map { |text| text.split(":") }.map { |host, port| {host:, port: Integer(port)} }
-  Sidekiq.redis = {url: "redis://#{ENV["SENTINEL_MASTER"]}/8", sentinels: sentinels, size: 15}
+  Sidekiq.redis = {url: "redis://#{ENV["SENTINEL_MASTER"]}", sentinels: sentinels, size: 15}
 end
 
 class Add
