@@ -24,7 +24,7 @@ package struct ClusterWalk: EntryWalk {
     ///   - isReserved: the walk is part of a transaction that has locked all partitions; see
     ///     `NodeContext.askPrimaries`.
     package init(
-        _ node: NodeContext, callerLoop: EventLoop, in database: DatabaseID = .zero,
+        _ node: NodeContext, callerLoop: EventLoop, in database: DatabaseID = .httpCache,
         from position: KeyspacePosition = .start,
         isOrdered: Bool = true, isReserved: Bool = false
     ) {

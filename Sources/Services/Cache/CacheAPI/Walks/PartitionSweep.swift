@@ -5,7 +5,7 @@ package import Reactor
 
 /// Removes entries across the cluster. Each primary sweeps its partitions independently, so the removal is not atomic.
 package enum PartitionSweep: Sendable {
-    /// The keys of database 0 that have this prefix.
+    /// The keys of the HTTP cache that have this prefix.
     case prefix([UInt8])
     case database(DatabaseID)
     /// The keys of every database that is not durable.
@@ -17,7 +17,7 @@ package enum PartitionSweep: Sendable {
     /// Runs the sweep. Call from a task on the loop `callerLoop`. If it throws, the entries not yet removed stay in
     /// place.
     package func run(_ node: NodeContext, callerLoop: EventLoop) async throws(WalkFault) {
-        let database = if case .database(let database) = self { database } else { DatabaseID.zero }
+        let database = if case .database(let database) = self { database } else { DatabaseID.httpCache }
         var plan = WalkPlan(in: database, isOrdered: false, entries: node.entriesAbout(asSeenFrom: callerLoop))
         while plan.position != nil {
             let works = plan.step(wanted: Self.stepEntries).map { cursor in

@@ -23,7 +23,7 @@ struct WalkPlan {
     private static let densityMin = 1e-3
 
     /// - Parameter entries: the estimated number of entries in all partitions together.
-    init(from start: ScanCursor = .start, in database: DatabaseID = .zero, isOrdered: Bool, entries: Int) {
+    init(from start: ScanCursor = .start, in database: DatabaseID = .httpCache, isOrdered: Bool, entries: Int) {
         let start = start.in(database)
         partitionEnd = database.partitions.upperBound
         self.isOrdered = isOrdered

@@ -23,7 +23,7 @@ extension WalkWork {
 
     package var forwarded: ForwardedWork {
         var writer = WireWriter(capacity: byteCount + 16)
-        if database != .zero {
+        if database != .httpCache {
             writer.append(Tag.database.rawValue)
             writer.append(database.number)
         }
@@ -58,7 +58,7 @@ extension WalkWork {
 
     init(_ reader: inout WireReader, of partition: PartitionID) throws(WireFault) {
         var tag = try reader.word(Tag.self)
-        var database = DatabaseID.zero
+        var database = DatabaseID.httpCache
         if tag == .database {
             database = try DatabaseID(&reader)
             tag = try reader.word()

@@ -30,9 +30,9 @@ package struct WalkWork: CoordinatedWork {
 
     package let partition: PartitionID
     package let task: Task
-    package var database = DatabaseID.zero
+    package var database = DatabaseID.httpCache
 
-    package init(partition: PartitionID, task: Task, database: DatabaseID = DatabaseID.zero) {
+    package init(partition: PartitionID, task: Task, database: DatabaseID = DatabaseID.httpCache) {
         self.partition = partition
         self.task = task
         self.database = database

@@ -16,17 +16,17 @@ struct CachePartition: ~Copyable {
     /// The number of entries that are never evicted.
     var kept = 0
     /// The number of entries in each database. Element 0 is an exception, and holds the sum of all other elements. The
-    /// array is empty while only database 0 is used.
+    /// array is empty while only the HTTP cache is used.
     private var tallies: [Int32] = []
 
     init(watchesBrokenAt: UInt64 = 0) { self.watchesBrokenAt = watchesBrokenAt }
 
     func entries(of database: DatabaseID) -> Int {
         let tally = tallies.isEmpty ? 0 : Int(tallies[database.index])
-        return database == .zero ? index.count - tally : tally
+        return database == .httpCache ? index.count - tally : tally
     }
 
-    /// Counts an entry that is added to (1) or removed from (-1) a database other than 0.
+    /// Counts an entry that is added to (1) or removed from (-1) a database other than the HTTP cache.
     mutating func tally(_ database: DatabaseID, _ change: Int) {
         if tallies.isEmpty { tallies = Array(repeating: 0, count: DatabaseID.storedCount) }
         tallies[database.index] += Int32(change)

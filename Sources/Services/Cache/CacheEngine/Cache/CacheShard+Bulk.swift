@@ -16,8 +16,8 @@ extension CacheShard {
     ///
     /// - Parameter database: the database to empty, or nil for all databases.
     package func removeAll(of database: DatabaseID? = nil, completion: @escaping @Sendable (_ isWhole: Bool) -> Void) {
-        // Only database 0 has refresh leases.
-        if (database ?? .zero) == .zero { voidLeases(prefix: []) }
+        // Only the HTTP cache has refresh leases.
+        if (database ?? .httpCache) == .httpCache { voidLeases(prefix: []) }
         let version = stamp()
         box.contents.table.voidAll(of: database, before: version)
         clear(database, before: version, from: loop.index, completion: completion)
@@ -26,7 +26,7 @@ extension CacheShard {
     /// Clears a partition so that no copy can bring its entries back, and returns how many it had. The caller must
     /// replicate the change. With `database`, entries of other databases stay but are still counted.
     package func clear(_ partition: PartitionID, of database: DatabaseID? = nil) -> Int {
-        if (database ?? .zero) == .zero { voidLeases(of: partition) }
+        if (database ?? .httpCache) == .httpCache { voidLeases(of: partition) }
         let count = box.contents.table.entries(in: partition)
         box.contents.table.clear(partition, of: database, before: stamp())
         return count

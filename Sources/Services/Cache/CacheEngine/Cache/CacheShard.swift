@@ -97,7 +97,7 @@ extension CacheShard {
 
     /// Passes entries to `show` in scan order, starting at `cursor`. See `CacheTable.scan`.
     package func scan(
-        from cursor: ScanCursor, of database: DatabaseID = .zero, limits: ScanLimits,
+        from cursor: ScanCursor, of database: DatabaseID = .httpCache, limits: ScanLimits,
         _ show: (borrowing CacheEntry) -> Void
     ) -> ScanCursor? {
         box.contents.scan(from: cursor, of: database, limits: limits, now: now, show)
@@ -105,7 +105,7 @@ extension CacheShard {
 
     /// Picks a random key without counting an access; see `CacheTable.sample`. Returns nil if none was found, which can
     /// happen by chance if most entries have expired.
-    package func randomKey(in database: DatabaseID = .zero, using generator: inout some RandomNumberGenerator)
+    package func randomKey(in database: DatabaseID = .httpCache, using generator: inout some RandomNumberGenerator)
         -> [UInt8]?
     {
         var key: [UInt8]?

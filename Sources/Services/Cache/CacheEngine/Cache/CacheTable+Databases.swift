@@ -14,7 +14,7 @@ extension CacheTable {
         let database = record.database
         databases.noteChange(in: database, entries: change, expiring: record.expiresAt == 0 ? 0 : change)
         if record.flags.isKept { partitions.change(localPartition) { $0.kept += change } }
-        if database != .zero { partitions.change(localPartition) { $0.tally(database, change) } }
+        if database != .httpCache { partitions.change(localPartition) { $0.tally(database, change) } }
     }
 
     // MARK: Never-evicted entries

@@ -68,7 +68,7 @@ extension CacheTable {
     /// end. An entry that exists throughout a scan is shown exactly once, whatever else changes. Keys with the same
     /// hash are shown together, so a step may slightly exceed its limits.
     package mutating func scan<Tags: TagLookup & ~Copyable>(
-        from cursor: ScanCursor, _ scope: ScanScope = .all, of database: DatabaseID = .zero, limits: ScanLimits,
+        from cursor: ScanCursor, _ scope: ScanScope = .all, of database: DatabaseID = .httpCache, limits: ScanLimits,
         allowStale: Bool = false, now: UInt64, tags: borrowing Tags, _ show: (borrowing CacheEntry) -> Void
     ) -> ScanCursor? {
         var visits = limits.visits

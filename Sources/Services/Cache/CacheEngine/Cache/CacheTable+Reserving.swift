@@ -42,7 +42,7 @@ extension CacheTable {
     /// Throws if they do not all fit.
     mutating func reserveRoom(forPairsOf words: Arguments, now: UInt64) throws(CacheFault) -> Int {
         let need = try roomNeed(forPairsOf: words)
-        try checkRoomToKeep(keptGrowth(forPairsOf: words), in: words.count > 1 ? DatabaseID(of: words[1]) : .zero)
+        try checkRoomToKeep(keptGrowth(forPairsOf: words), in: words.count > 1 ? DatabaseID(of: words[1]) : .httpCache)
         if account.reserveRoom(need, most: nil) { return need }
         return try shedForRoom(forPairsOf: words, now: now)
     }

@@ -18,7 +18,7 @@ extension CacheTable {
     ///
     /// - Parameter partition: the partition to pick from, or nil for any.
     package mutating func sample<Tags: TagLookup & ~Copyable>(
-        of partition: PartitionID? = nil, in database: DatabaseID = .zero, now: UInt64, tags: borrowing Tags,
+        of partition: PartitionID? = nil, in database: DatabaseID = .httpCache, now: UInt64, tags: borrowing Tags,
         using generator: inout some RandomNumberGenerator,
         _ show: (borrowing CacheEntry) -> Void
     ) -> Bool {

@@ -63,7 +63,8 @@ extension CacheShard {
 
     /// A random key of the partition, without its database prefix. See `CacheTable.sample`.
     package func randomKey(
-        of partition: PartitionID, in database: DatabaseID = .zero, using generator: inout some RandomNumberGenerator
+        of partition: PartitionID, in database: DatabaseID = .httpCache,
+        using generator: inout some RandomNumberGenerator
     ) -> [UInt8]? {
         var key: [UInt8]?
         _ = box.contents.sample(of: partition, in: database, now: loop.now.milliseconds, using: &generator) {
@@ -72,7 +73,7 @@ extension CacheShard {
         return key
     }
 
-    /// Removes entries of database 0 in the partition whose keys begin with `prefix`, from `hash` on.
+    /// Removes entries of the HTTP cache in the partition whose keys begin with `prefix`, from `hash` on.
     package func remove(prefix: [UInt8], of partition: PartitionID, from hash: UInt32, limits: ScanLimits) -> WalkedPart
     {
         if hash == 0 { voidLeases(of: partition, prefix: prefix) }
@@ -80,7 +81,9 @@ extension CacheShard {
         var count = 0
         let next = walk(partition, from: hash, limits: limits, allowStale: true) { entry, _ in
             count += 1
-            if entry.key.hasPrefix(prefix), DatabaseID(of: entry.key) == .zero { keys.append([UInt8](span: entry.key)) }
+            if entry.key.hasPrefix(prefix), DatabaseID(of: entry.key) == .httpCache {
+                keys.append([UInt8](span: entry.key))
+            }
             return true
         }
         for key in keys { _ = remove(key.span) }

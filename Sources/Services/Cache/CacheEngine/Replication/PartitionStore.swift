@@ -61,7 +61,7 @@ package struct PartitionStore: ReplicaStore {
     /// Ends the refresh leases that a replicated entry supersedes. Waiters are answered later, because they may call
     /// into the replica that is applying the entry.
     private func endRefreshLease(_ entry: ReplicaEntry) {
-        if entry.keyHash == CacheTable.clearedHash || entry.keyHash == DatabaseID.zero.flushHash {
+        if entry.keyHash == CacheTable.clearedHash || entry.keyHash == DatabaseID.httpCache.flushHash {
             return shard.assumeIsolated { [partition] in $0.voidLeases(of: partition, answersLater: true) }
         }
         guard case .put(let bytes) = entry.content, let parts = try? EntryCodec.Parts(bytes.span) else { return }

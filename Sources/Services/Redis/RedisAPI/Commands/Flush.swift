@@ -18,7 +18,7 @@ enum Flush {
 
     private static func remove(_ database: DatabaseID?, _ context: CommandContext) async throws(WalkFault) {
         let node = context.node
-        let isAtOnce = context.coordinator.mayRunAtOnce(database ?? DatabaseID.zero)
+        let isAtOnce = context.coordinator.mayRunAtOnce(database ?? DatabaseID.httpCache)
         let isDone = isAtOnce || context.isInTransaction ? await removeAtOnce(database, context) : false
         // A sweep would wait for the partitions that its own transaction has reserved.
         if !isDone, !context.isInTransaction {

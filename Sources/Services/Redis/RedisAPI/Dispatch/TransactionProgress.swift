@@ -31,7 +31,7 @@ struct TransactionProgress {
     mutating func run(
         _ commands: [QueuedCommand], on keys: any Keyspace, answer: (QueuedCommand, _ refusal: CommandError?) -> Reply
     ) -> [Reply] {
-        keys.beginBatch(in: commands.lazy.compactMap(\.databaseOfKeys).first ?? .zero)
+        keys.beginBatch(in: commands.lazy.compactMap(\.databaseOfKeys).first ?? .httpCache)
         defer { keys.endBatch() }
         let batch = keys.batch
         let lastAtRisk = batch.exceeded.isEmpty ? nil : commands.lastIndex { $0.couldMeet(batch.exceeded, in: keys) }

@@ -183,7 +183,7 @@ extension UpstashFront {
         let list = reader.words
         let arguments = list.arguments
         if isCounted(exchange) { countCall(arguments, in: database) }
-        if arguments.count == 2, database == .zero, let index = executor.table.index(of: arguments[0]),
+        if arguments.count == 2, database == .httpCache, let index = executor.table.index(of: arguments[0]),
             executor.table.plans[index].kind == .get, format != .resp2, !executor.redis.pubsub.hasMonitors,
             isHere(arguments[1]),
             access.isUnguarded
