@@ -18,7 +18,7 @@ def slack():
 
 @pytest.fixture
 def cluster(slack):
-    cluster = Cluster(2, settings={"loops": 2, "jobPartitions": 1, "groups": {"durable": True}, "breakers": {"max": 16},
+    cluster = Cluster(2, settings={"loops": 2, "jobPartitions": 1, "breakers": {"max": 16},
                                    "alerts": {"slackWebhookFile": "slack"}})
     for node in cluster.nodes:
         write_secret(node.folder / "slack", f"\ufeff{slack.url('/slack')} \r")

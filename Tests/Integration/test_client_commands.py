@@ -7,6 +7,7 @@ from http.server import BaseHTTPRequestHandler, HTTPServer
 
 import pytest
 
+from receiver import send
 from servers import TRIBE
 
 DONE, NEGATIVE, USAGE, UNREACHABLE = 0, 1, 2, 3
@@ -36,7 +37,7 @@ def test_what_the_node_finds_wrong_is_shown(tribe):
     assert refused.returncode == USAGE and b"--ttl: expected a number and a unit" in refused.stderr
 
 
-def test_options_of_set_reach_the_node(tribe, tmp_path):
+def test_options_of_set_reach_the_node(tribe, node, tmp_path):
     page = tmp_path / "page.html"
     page.write_bytes(b"<p>hello</p>")
     assert tribe("cache", "set", "cli:page", "--file", str(page), "--type", "text/html", "--ttl", "60",
@@ -44,7 +45,7 @@ def test_options_of_set_reach_the_node(tribe, tmp_path):
     described = json.loads(tribe("cache", "get", "cli:page", "--json").stdout)
     assert described["value"] == "<p>hello</p>" and described["contentType"] == "text/html"
     # A number is seconds, as for Redis.
-    assert int(tribe("redis", "TTL", "cli:page").stdout) in (59, 60)
+    assert send(node, "GET", "/v1/cache/cli:page").headers["cache-status"].split("ttl=")[1] in ("59", "60")
     refused = tribe("cache", "set", "cli:page", "other", "--if-absent")
     assert refused.returncode == NEGATIVE and b"already" in refused.stderr
     assert json.loads(tribe("cache", "set", "cli:new", "x", "--json").stdout)["created"] is True
@@ -52,7 +53,7 @@ def test_options_of_set_reach_the_node(tribe, tmp_path):
 
 def test_scan_follows_pages_and_prefixes(tribe):
     for number in range(12):
-        assert tribe("redis", "SET", f"cliscan:{number}", "x").returncode == DONE
+        assert tribe("cache", "set", f"cliscan:{number}", "x").returncode == DONE
     lines = tribe("cache", "scan", "--prefix", "cliscan:").stdout.decode().splitlines()
     assert sorted(line.split("\t")[0] for line in lines) == sorted(f"cliscan:{number}" for number in range(12))
     assert len(tribe("cache", "scan", "--prefix", "cliscan:", "--limit", "5").stdout.splitlines()) == 5

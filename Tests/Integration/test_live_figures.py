@@ -38,7 +38,9 @@ def test_it_has_queues_breakers_and_alerts_as_they_are(node):
     assert week.status == 200
 
 
-def test_prefixes_tell_what_takes_the_memory(node):
+def test_prefixes_tell_what_takes_the_memory(start_node):
+    """Under `tribe dev`, where MEMORY USAGE sees the keys of /v1/cache."""
+    node = start_node()
     with Connection(node.port) as client:
         for number in range(30):
             client.request("PUT", f"/v1/cache/survey:a:{number}", {}, b"x" * 100)
@@ -55,20 +57,20 @@ def test_prefixes_tell_what_takes_the_memory(node):
 
 def test_prefixes_count_the_memory_of_keys_at_other_nodes(start_cluster):
     cluster, names = start_cluster(3, settings={"loops": 2}), [f"limit:{number}" for number in range(100)]
-    with RESPConnection(cluster["n1"].resp_port) as redis:
+    with RESPConnection(cluster["n1"].resp_port, database=1) as redis:
         assert redis.pipeline([("INCR", name) for name in names]) == [1] * 100
         usage = sum(redis.pipeline([("MEMORY", "USAGE", name) for name in names]))
-    assert cluster["n2"].get("/v1/prefixes")["bytes"] == usage
+    assert cluster["n2"].get("/v1/prefixes?database=1")["bytes"] == usage
 
 
 def test_every_node_ranks_the_hottest_keys_of_all(start_cluster):
     cluster = start_cluster(3, settings={"loops": 2})
     assert tribe("status", "--url", cluster["n1"].url, "--wait", "all").returncode == 0
-    with Connection(cluster["n1"].port) as client, RESPConnection(cluster["n2"].resp_port) as redis:
+    with Connection(cluster["n1"].port) as client, Connection(cluster["n2"].port) as other:
         for number in range(12):
             busy_shop.ask(client, "PUT", f"/v1/cache/hot:{number}", "text/plain", b"x")
             for _ in range(number):
-                assert client.request("GET", f"/v1/cache/hot:{number}").body == redis.call("GET", f"hot:{number}")
+                assert {reader.request("GET", f"/v1/cache/hot:{number}").body for reader in (client, other)} == {b"x"}
         assert client.request("GET", f"/v1/hot-keys?prefix={'x' * 513}").status == 422
     ranking = [{"key": f"hot:{number}", "reads": 2 * number} for number in range(11, 0, -1)]
     for node in cluster.nodes:
@@ -76,6 +78,14 @@ def test_every_node_ranks_the_hottest_keys_of_all(start_cluster):
         assert gathered(node, "/v1/hot-keys?prefix=hot:1")["items"] == [*ranking[:2], ranking[-1]]
     cluster["n3"].kill()
     assert "n3" in cluster["n1"].get("/v1/hot-keys")["missing"]
+
+
+def test_reads_of_redis_clients_make_a_key_hot_where_they_share_it(start_node):
+    node = start_node()
+    with RESPConnection(node.resp_port) as redis, Connection(node.port) as client:
+        redis.pipeline([["SET", "hot", "x"], ["GET", "hot"]])
+        client.request("GET", "/v1/cache/hot")
+        assert client.request("GET", "/v1/hot-keys").json()["items"] == [{"key": "hot", "reads": 2}]
 
 
 def test_a_bound_token_sees_only_its_own_hot_keys(start_node, tmp_path):

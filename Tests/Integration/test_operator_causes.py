@@ -10,7 +10,7 @@ from waiting import wait_until
 
 @pytest.fixture(scope="module")
 def node():
-    with running(1, groups={"durable": True}) as cluster:
+    with running(1) as cluster:
         yield cluster["n1"]
 
 

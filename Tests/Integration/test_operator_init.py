@@ -3,10 +3,12 @@ import json
 import shutil
 import subprocess
 from pathlib import Path
+from urllib.parse import urlsplit
 
 import pytest
 from certificates import Certificate
 from cluster import Cluster, tribe
+from job_clusters import planned
 from resp_client import OK, RESPConnection
 from servers import REPOSITORY, TRIBE
 
@@ -38,18 +40,27 @@ def test_a_server_that_joins_gets_the_same_private_files(tmp_path):
     assert [modes.pop(name) for name in ("cluster.json", "admin.env", "app.env", "join.json")] == [0o644] + [0o600] * 3
     assert len(modes) == 4 and set(modes.values()) <= {0o600, 0o440}
     settings = json.loads((second / "cluster.json").read_text())
-    assert settings["groups"]["durable"] and settings["cache"]["snapshot"] and settings["listen"] == "::"
+    assert "groups" not in settings and settings["cache"]["snapshot"] and settings["listen"] == "::"
     assert settings["replicas"] == 3
     Certificate(second)
     assert tribe("config", "check", str(second / "cluster.json"), "--node", "n2").returncode == 0
 
 
-def test_the_redis_password_leads_to_database_8_and_is_no_admin(tmp_path, start_node):
+def test_only_the_url_for_caches_names_a_database(tmp_path):
+    init(tmp_path, "shop", *HOSTS)
+    app = dict(line.split("=", 1) for line in (tmp_path / "app.env").read_text().splitlines())
+    assert [urlsplit(app[name]).path for name in ("REDIS_URL", "UPSTASH_REDIS_REST_URL", "KV_REST_API_URL")] == [""] * 3
+    assert app["REDIS_CACHE_URL"] == app["REDIS_URL"] + "/1"
+    assert {token.get("database") for token in json.loads((tmp_path / "tokens.json").read_text())} == {None}
+
+
+def test_the_redis_password_leads_to_database_0_and_is_no_admin(tmp_path):
     variables = json.loads(init(tmp_path, "shop", *HOSTS, "--json").stdout)["variables"]
     assert (variables["REDIS_HOST"], variables["REDIS_PORT"]) == (HOSTS[0], "6380")
     assert variables["TRIBE_TOKEN"] in variables["REDIS_URL"]
-    with RESPConnection(start_node(tokens=tmp_path / "tokens.json").resp_port) as redis:
-        assert redis.call("AUTH", variables["REDIS_PASSWORD"]) == OK and b" db=8 " in redis.call("CLIENT", "INFO")
+    with (planned(1, tokensFile=str(tmp_path / "tokens.json")) as cluster,
+          RESPConnection(cluster["n1"].start().resp_port) as redis):
+        assert redis.call("AUTH", variables["REDIS_PASSWORD"]) == OK and b" db=0 " in redis.call("CLIENT", "INFO")
         assert redis.call("EVAL", "return redis.call('INCR', 'count')", 0) == 1 and redis.call("GET", "count") == b"1"
         assert redis.call("FLUSHDB").code == "NOPERM"
 

@@ -49,7 +49,7 @@ class HAProxy(Server):
         return ["/usr/sbin/haproxy", "-db", "-f", str(self.folder / "haproxy.cfg")]
 
     def ask(self, *words: str) -> tuple[int, bytes]:
-        return self.post("/db/8", words)
+        return self.post("/", words)
 
     def enqueue(self) -> int:
         return self.post("/v1/jobs", {"type": "mail"})[0]
@@ -65,7 +65,7 @@ class HAProxy(Server):
 
     def count_twice(self) -> list[int]:
         with RESPConnection(self.resp_port, tls=self.own.client()) as redis:
-            return [json.loads(self.ask("INCR", "n")[1])["result"], redis.pipeline([["SELECT", 8], ["INCR", "n"]])[1]]
+            return [json.loads(self.ask("INCR", "n")[1])["result"], redis.call("INCR", "n")]
 
 
 @contextmanager
@@ -73,7 +73,7 @@ def proxied(folder, **settings):
     """Three nodes behind HAProxy, and a function that waits until they are whole."""
     files = Certificate(folder, names=tuple(f"tribe{number}.example.com" for number in (1, 2, 3)))
     with planned(3, tls={"cert": str(files.certificate), "key": str(files.key)}, hostNames=["tribe.example.com"],
-                 groups={"durable": True}, **settings) as cluster:
+                 **settings) as cluster:
         def wait_until_whole():
             assert tribe("status", "--wait", "all", "--url", f"https://127.0.0.1:{cluster['n3'].port}",
                          TRIBE_CA_FILE=str(files.authority)).returncode == 0
@@ -92,7 +92,7 @@ def test_haproxy_serves_both_ports_when_a_node_is_killed_and_none_without_a_majo
         with RESPConnection(proxy.resp_port, tls=proxy.own.client()) as redis:
             assert redis.call("ECHO", "at once") == b"at once"
         assert [proxy.ask("PING")[0] for _ in range(6)] == [200] * 6
-        wait_until(lambda: proxy.ask("GET", "n")[0] == 200, "database 8 has failed over", 30)
+        wait_until(lambda: proxy.ask("GET", "n")[0] == 200, "database 0 has failed over", 30)
         assert [count for _ in range(3) for count in proxy.count_twice()] == [*range(7, 13)]
         cluster["n2"].kill()
         wait_until(lambda: b"No server is available" in proxy.ask("PING")[1], "the last node is left out", 30, 0.2)

@@ -24,6 +24,7 @@ def scene():
         send(node, "POST", "/v1/breakers/bank/open?create", {"reason": TEXT})
         send(node, "PUT", f"/v1/cache/{quote(TEXT)}", 1)
         tribe("cache", "set", "key", TEXT, "--url", node.url)
+        tribe("redis", "--url", node.url, "SET", "key", TEXT)
         yield node, job["id"]
 
 

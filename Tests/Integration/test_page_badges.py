@@ -110,12 +110,12 @@ def test_failing_pushes_give_jobs_a_badge_and_lead_to_their_queue(browser):
 
 
 def test_the_warnings_of_status_are_shown_and_leave_the_score_alone(browser, axe):
-    with running(1, groups={"durable": False}) as cluster:
+    with running(1) as cluster:
         [node] = cluster.nodes
         with RESPConnection(node.resp_port) as redis:
-            redis.pipeline([["SELECT", 8], ["SET", "session:1", "ada"]])
+            redis.call("FT.SEARCH", "tours", "walk")
         page = open_page(browser, node.port)
-        wait_for_text(page, "database 8", ".verdict.warn")
+        wait_for_text(page, "was sent commands", ".verdict.warn")
         warnings = [warning.lower() for warning in node.get("/v1/cluster/status")["warnings"]]
         wait_for_text(page, str(len(warnings)), "nav [href='#/cluster'] .badge")
         assert [text.lower() for text in texts(page, ".verdict li .state")] == warnings

@@ -4,7 +4,7 @@ import pytest
 from certificates import Certificate
 from cluster import tribe
 from dashboard import assert_tables_fit, click, judge, show
-from dashboard_jobs import confirm, open_page, save, submit, wait_for_text
+from dashboard_jobs import confirm, open_page, save, submit, texts, wait_for_text
 from http_client import Connection
 from job_client import enqueue, lease, settle
 from job_clusters import planned, running
@@ -15,12 +15,13 @@ from waiting import wait_until
 pytestmark = pytest.mark.full
 axe, browser, close_pages = dashboard.axe, dashboard.browser, dashboard.close_pages
 DATABASES = '[aria-label="Databases in use"]'
+KEYS = "[aria-label=Keys]"
 
 
 def test_each_database_in_use_has_a_row_that_leads_to_its_keys(browser, axe):
-    with running(groups={"durable": True}) as cluster:
+    with running() as cluster:
         with RESPConnection(cluster["n1"].resp_port) as redis:
-            redis.pipeline([["SET", "page:1", "a"], ["SET", "page:2", "b"], ["SELECT", 8],
+            redis.pipeline([["SELECT", 1], ["SET", "page:1", "a"], ["SET", "page:2", "b"], ["SELECT", 8],
                             *(["SET", f"cart:{number}", "x" * 1_000] for number in range(101)),
                             ["SET", "big", "x" * 9_000]])
         primary = wait_for_primary(cluster["n1"])
@@ -49,7 +50,49 @@ def test_each_database_in_use_has_a_row_that_leads_to_its_keys(browser, axe):
 
 
 def wait_for_primary(node) -> str:
-    return wait_until(lambda: node.get("/v1/metrics/figures")["databases"][1:], "database 8 is listed")[0]["primary"]
+    def find() -> list[dict]:
+        return [row for row in node.get("/v1/metrics/figures")["databases"] if row.get("number") == 8]
+
+    return wait_until(find, "database 8 is listed")[0]["primary"]
+
+
+def test_the_http_cache_and_a_durable_database_0_each_have_their_own_keys(browser, axe):
+    with running(1, cache={"memory": "96MiB"}) as cluster, RESPConnection(cluster["n1"].resp_port) as redis:
+        node = cluster["n1"]
+        send(node, "PUT", "/v1/cache/code", "over HTTP")
+        redis.pipeline([["SET", "code", "over Redis"], ["RPUSH", "list", "x"]])
+        page = open_page(browser, node.port, "cache/code")
+        page.evaluate(f"{axe}; 0")
+        wait_for_text(page, "over HTTP", ".details")
+        for text in ("HTTP cacheCacheCache1", "Copies: n1Durable, served2", "of 64 MiB"):
+            wait_for_text(page, text, DATABASES)
+        wait_for_text(page, "code", KEYS)
+        assert texts(page, f"{KEYS} a") == ["code"] and texts(page, f"{DATABASES} [aria-current]") == ["HTTP cache"]
+        assert page.evaluate("document.querySelector('[name=database]').value") == "http"
+        judge(page, "cache-http")
+
+        click(page, "Change expiry…")
+        submit(page, ttl="")
+        wait_for_text(page, "Enter a duration", "dialog")
+        save(page, ttl="1h 30m")
+        assert 5_300 < int(send(node, "GET", "/v1/cache/code").headers["cache-status"].split("ttl=")[1]) <= 5_400
+        assert redis.call("TTL", "code") == -1
+
+        page.tab_to(lambda name: name == "Database 0")
+        page.press("Enter")
+        wait_for_text(page, "list", KEYS)
+        assert "Hottest keys" not in texts(page, ".rankings h2")
+        show(page, "cache/code?database=0")
+        wait_for_text(page, "over Redis", ".details")
+        confirm(page, "Delete…")
+        page.wait("location.hash === '#/cache?database=0'", "the page has left the deleted key")
+        assert redis.call("EXISTS", "code") == 0
+
+        show(page, "cache/code")
+        wait_for_text(page, "over HTTP", ".details")
+        confirm(page, "Delete…")
+        wait_for_text(page, "The HTTP cache is empty.")
+        assert page.errors == []
 
 
 @pytest.mark.parametrize("database", [3, 8])

@@ -241,11 +241,11 @@ def test_the_commands_of_all_nodes_add_up_in_the_charts(cluster, sign_in):
 def test_a_document_is_indented_and_keeps_its_numbers(cluster, sign_in):
     run(cluster["n2"], ["JSON.SET", "doc:small", "$", f'{{"é":1.50,"7":["{MARKUP}"]}}'],
         ["JSON.SET", "doc:large", "$", json.dumps("x" * 300_000)])
-    page = sign_in("cache/doc:small?prefix=doc:", "reader")
+    page = sign_in("cache/doc:small?prefix=doc:&database=0", "reader")
     assert texts(page, ".details pre") == [f'{{\n  "é": 1.50,\n  "7": [\n    "{MARKUP}"\n  ]\n}}']
     assert texts(page, ".stack h2")[:2] == ["Find keys", "Keys that begin with doc:"]
     assert texts(page, "[aria-label=Keys] td:nth-child(2)") == ["JSON document"] * 2
-    show(page, "cache/doc:large")
+    show(page, "cache/doc:large?database=0")
     wait_for_text(page, "Documents over 256 KiB are not shown", ".details")
 
 

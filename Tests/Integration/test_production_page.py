@@ -38,7 +38,8 @@ from waiting import wait_until
 
 from redis import Redis
 durable = Redis.from_url(os.environ["REDIS_URL"])
-assert durable.set("durable", 1) and durable.client_info()["db"] == 8
+assert durable.set("durable", 1) and durable.client_info()["db"] == 0
+assert Redis.from_url(os.environ["REDIS_CACHE_URL"]).client_info()["db"] == 1
 queues = subprocess.check_output(["curl", "-sf", "-H", "Authorization: Bearer " + os.environ["QSTASH_TOKEN"],
                                   os.environ["QSTASH_URL"] + "/v2/schedules"])
 assert queues.strip() == b"[]" and os.environ["QSTASH_CURRENT_SIGNING_KEY"] == os.environ["TRIBE_SIGNING_KEY"]
@@ -66,7 +67,7 @@ keep_posting() {
     done
 }
 keep_posting /v1/jobs '{"type": "visit", "queue": "visits"}' >> "$WORLD/enqueues" &
-keep_posting /db/8 '["INCR", "visits"]' >> "$WORLD/increments"
+keep_posting / '["INCR", "visits"]' >> "$WORLD/increments"
 wait
 """
 
@@ -119,7 +120,7 @@ def steps() -> list[str]:
         on(1, "tribe status --url https://tribe1.example.com:8443,https://tribe1.example.com:1 2>&1 | grep 401"),
         on(2, "tribe config check | grep '3 nodes'; tribe config show --origin | grep /etc/tribe/cluster.json"),
         on(2, "tribe doctor | grep tribe2.example.com:8443"),
-        on(1, "tribe export redis://127.0.0.1:1 --from rediss://tribe1.example.com:6380/8 2>&1 | grep NOAUTH"),
+        on(1, "tribe export redis://127.0.0.1:1 --from rediss://tribe1.example.com:6380 2>&1 | grep NOAUTH"),
         on(1, "tribe cache set kept 'before the loss'"), "kill -9 $(cat $WORLD/n3.pid); mv $WORLD/server3 $WORLD/lost",
         "rm $WORLD/n3.pid", third, on(3, "tribe status --wait all --timeout 2m; tribe cache get kept")]
     growth = [

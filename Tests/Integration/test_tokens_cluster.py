@@ -181,6 +181,18 @@ def test_a_token_gets_all_that_was_typed_and_the_list_shows_it(alone):
         "web", "read,write,jobs", "a:*,b:*,c", "mail,sms", "added", "8", "5/s,", "burst", "10"]
 
 
+def test_a_new_token_must_name_its_database_once_another_token_has_one(alone):
+    def add(name: str, *options: str):
+        return run(alone, "token", "add", name, "--roles", "read", *options)
+
+    assert [add("zero", "--database", "0").returncode, add("plain").returncode] == [0, 0]
+    assert add("worker", "--database", "8").returncode == 0
+    refused = add("heir")
+    assert refused.returncode == 2 and "--database" in refused.stderr and not refused.stdout
+    assert "heir" not in run(alone, "token", "list").stdout
+    assert add("heir", "--database", "0").returncode == 0
+
+
 @pytest.mark.parametrize(("method", "path"), [("GET", "/v1/audit"), ("POST", "/v1/cluster/jobs/resume")])
 def test_a_bound_admin_is_refused_what_covers_all_queues(alone, method, path):
     assert [send(alone, method, path, **tokens.bearer(name)).status for name in ("bound", "root")] == [403, 200]
