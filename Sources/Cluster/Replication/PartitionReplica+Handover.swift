@@ -2,19 +2,19 @@ package import Cluster
 package import Reactor
 
 /// How well a node can serve the durable database of which a partition is the home (Durable rule 9). For any other
-/// partition it is always `fit`.
-package enum HomeFitness: Sendable {
+/// partition it is always `fit`. The cases are in order from best to worst.
+package enum HomeFitness: Comparable, Sendable {
     case fit
     /// The node is nearly full, so it would be no help to a primary that is full.
     case tight
     /// The log has not answered the latest call, or the standby is still loading.
     case cold
-    /// Calls to the log keep failing.
-    case logless
     /// The node is full, or has been and is still tight.
     case full
     /// The node has too little memory for the database, or has failed to load it.
     case unable
+    /// Calls to the log keep failing.
+    case logless
     /// The primary is writing the in-memory database to its log. An offer would abort that.
     case movingIn
 }

@@ -97,6 +97,8 @@ extension CacheCommand {
 /// The statistics of one node's cache.
 struct CacheFigures: Equatable {
     let entries: Int
+    /// Those of `entries` that belong to `/v1/cache`. Nil while that is also Redis database 0.
+    let httpEntries: Int?
     let memoryUsed: Int
     let memoryBudget: Int
     let hits: Int
@@ -108,6 +110,8 @@ struct CacheFigures: Equatable {
     init(_ metrics: MetricsReading) {
         func count(_ name: String) -> Int { Int(metrics.sum(of: name)) }
         entries = count(MetricName.cacheEntries)
+        httpEntries = metrics.value(of: MetricName.databaseEntries, ("database", MetricName.httpCacheLabel)).map(
+            Int.init)
         memoryUsed = count(MetricName.cacheMemoryUsedBytes)
         memoryBudget = count(MetricName.cacheMemoryBudgetBytes)
         hits = count(MetricName.cacheHits)
@@ -125,7 +129,7 @@ struct CacheFigures: Equatable {
         let memory = "\(ByteText.rounded(memoryUsed)) of \(ByteText.rounded(memoryBudget)) (\(percent) %)"
         let rate = hitRate.map { "\(Int(($0 * 1_000).rounded()) / 10).\(Int(($0 * 1_000).rounded()) % 10) %" } ?? "-"
         return """
-            entries      \(entries)
+            entries      \(entries)\(httpEntries.map { "\nHTTP cache   \($0) of them" } ?? "")
             memory       \(memory)
             hit rate     \(rate) (\(hits) hits, \(misses) misses)
             evicted      \(evictions)
@@ -140,7 +144,7 @@ struct CacheFigures: Equatable {
             ("entries", entries), ("memoryUsed", memoryUsed), ("memoryBudget", memoryBudget), ("hits", hits),
             ("misses", misses), ("evictions", evictions), ("expirations", expirations), ("refusals", refusals),
         ]
-        for (name, number) in numbers {
+        for (name, number) in numbers + (httpEntries.map { [("httpEntries", $0)] } ?? []) {
             json.key(name)
             json.integer(number)
         }

@@ -36,7 +36,7 @@ extension JobsCommand {
             abstract: "Restart queues and durable databases that have lost most of their copies.",
             discussion: """
                 They go on from the best copy that is left, or empty if there is none. Jobs may be lost, and so may \
-                confirmed writes to databases 8 to 15. Make sure that an unreachable node is stopped. The token needs \
+                confirmed writes to durable databases. Make sure that an unreachable node is stopped. The token needs \
                 the role admin.
 
                 EXAMPLES
@@ -54,7 +54,7 @@ extension JobsCommand {
         func validate() throws {
             guard acceptLoss else {
                 throw ValidationError(
-                    "jobs and writes to the durable databases 8 to 15 that only \(nodes.joined(separator: ", ")) had "
+                    "jobs and writes to durable databases that only \(nodes.joined(separator: ", ")) had "
                         + "will be lost: confirm with --accept-loss")
             }
         }

@@ -14,7 +14,7 @@ package struct RedisCommand: ParsableCommand {
             EXAMPLES
               tribe redis SET greeting hello EX 60
               tribe redis GET greeting
-              tribe redis -n 8 TTL session:42
+              tribe redis -n 1 TTL session:42
               tribe redis --json MGET a b
               tribe redis SCAN 0 MATCH 'user:*'
             """)

@@ -9,7 +9,7 @@ struct DurableKeys: ~Copyable {
     var table: CacheTable
     private var clock: HybridClock
 
-    static let database = DatabaseID(exactly: 8)!.durable
+    static let database = DatabaseID.durableZero
     private static let names = DurableRequest.keys.map { stored("key\($0)") }
     private static let historyName = stored("history")
     /// Two such elements make a list a tree.

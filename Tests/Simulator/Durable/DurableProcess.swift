@@ -103,7 +103,7 @@ struct DurableProcess: SimulatedProcess {
         guard call.sendAt <= now || leader != nil && leader != call.attempt?.member else { return }
         if call.attempt != nil { lastLeader = nil }
         let member = leader ?? lastLeader ?? (log.peers + [log.own]).randomElement(using: &random)!
-        let (number, body) = (random.next() as UInt64, DurableLogCall(database: 8, call.request))
+        let (number, body) = (random.next() as UInt64, DurableLogCall(database: 0, call.request))
         (call.attempt, call.sendAt) = ((number, member), now + Self.silenceMax)
         self.call = call
         let bytes =

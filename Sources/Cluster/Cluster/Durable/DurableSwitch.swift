@@ -3,7 +3,7 @@ package import Reactor
 /// How far a node has come in switching to durable databases. From `switched` on there is no way back.
 package enum DurableMode: UInt8, CaseIterable, Comparable, Sendable {
     case off = 0
-    /// `groups.durable` is set.
+    /// The node has a data directory.
     case willing = 1
     /// Its clients no longer reach the volatile databases 8 to 15.
     case switched = 2
@@ -15,8 +15,8 @@ package enum DurableMode: UInt8, CaseIterable, Comparable, Sendable {
 
 /// Decides one node's `DurableMode` from those of its peers (Durable rule 8). A pure core.
 package struct DurableSwitch: Sendable {
-    /// The setting.
-    package var isWanted: Bool
+    /// Whether the node has a data directory.
+    private let isWanted: Bool
     /// Each peer's last reported mode. A missing node counts as off.
     package var peers: [NodeID: DurableMode] = [:]
     /// The mode on disk. Here `willing` means that the node has been willing since its first start.
@@ -50,8 +50,6 @@ package struct DurableSwitch: Sendable {
             goal = .complete
         } else if hasAnySwitched || modes.contains(.switched) || !modes.contains(.off) {
             goal = max(goal, .switched)
-        } else if goal == .willing, !isWanted {
-            goal = .off
         }
     }
 

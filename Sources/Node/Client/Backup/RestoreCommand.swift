@@ -81,7 +81,7 @@ package struct RestoreCommand: ParsableCommand {
         }
         if let lost = answer.root.member("keptEntriesSkipped")?.integer(as: Int.self), lost > 0 {
             losses.append(
-                "\(lost) never-evicted entries, such as lists or keys of database 8, were left out: raise "
+                "\(lost) never-evicted entries, such as lists, were left out: raise "
                     + "cache.memory, and restore again into a cluster without jobs")
         }
         return losses
@@ -114,7 +114,7 @@ package struct RestoreCommand: ParsableCommand {
         let count = { answer.root.member($0)?.integer(as: Int.self) ?? 0 }
         var text =
             "restored \(count("jobs")) jobs, \(count("settings")) settings and \(count("cacheEntries")) cache entries\n"
-        if count("groupKeys") > 0 { text += "restored \(count("groupKeys")) keys of databases 8 to 15\n" }
+        if count("groupKeys") > 0 { text += "restored \(count("groupKeys")) keys of durable databases\n" }
         if count("cacheEntriesSkipped") > 0 {
             text += "left out \(count("cacheEntriesSkipped")) cache entries: expired, without room, or tagged in a "
             text += "cluster of another name\n"

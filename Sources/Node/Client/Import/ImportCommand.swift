@@ -15,10 +15,10 @@ package struct ImportCommand: ParsableCommand {
             --delete-extra or --keep-extra. The source's password may be in REDISCLI_AUTH instead of the URL.
 
             EXAMPLES
-              tribe import redis://old:6379 --database 8
-              tribe import redis://old:6379 --database 8 --delete-extra
-              tribe import redis://old:6379/1 --database 8 --url http://10.0.0.1:8080
-              tribe import rediss://default:password@example.upstash.io:6379 --database 8
+              tribe import redis://old:6379
+              tribe import redis://old:6379 --delete-extra
+              tribe import redis://old:6379/1 --database 9 --url http://10.0.0.1:8080
+              tribe import rediss://default:password@example.upstash.io:6379
             """)
 
     /// An array, because ArgumentParser's error for a second argument would print it, password included.
@@ -70,11 +70,10 @@ package struct ImportCommand: ParsableCommand {
 
     private func warnOfDatabase(_ number: Int) throws {
         let isChosen = try database != nil || to.map { try RedisURL($0, name: "--to") }?.database != nil
-        guard !isChosen, number != 8 else { return }
-        let eviction = number < 8 ? "Databases 0 to 7 are a cache and evict keys, and the" : "The"
+        guard !isChosen, (1...7).contains(number) else { return }
         HostProcess.writeToStandardError(
-            "warning: the keys went to database \(number). \(eviction) URLs in app.env lead to database 8; "
-                + "--database 8 copies them there\n")
+            "warning: the keys went to database \(number). Databases 1 to 7 are a cache and evict keys; --database "
+                + "with 0 or 8 to 15 copies them to disk\n")
     }
 
     /// The imported keys may not be saved, for example. Prints nothing if the token may not read the status.

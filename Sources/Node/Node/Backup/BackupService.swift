@@ -1,4 +1,5 @@
 import CacheAPI
+import Cluster
 import Host
 import JobsAPI
 import Reactor
@@ -38,11 +39,16 @@ actor BackupService: NodeService {
         let hasCache = exchange[cache] ?? false
         let node = service.node
         let settings = service.node.settings
-        let header = BackupHeader(
+        var header = BackupHeader(
             cluster: settings.cluster, version: TribeVersion.text, time: exchange.loop.now,
             jobPartitions: settings.jobPartitions, hasCache: hasCache)
+        let check = DatabaseZeroCheck(node)
+        header.hasDurableZero = check.stage == .moved
         BackupStream(node: node, exchange: exchange).start(with: header) { () throws(Problem) in
-            [try JobBackup(node), RegistryBackup(node)] + (hasCache ? [CacheBackup(node)] : [])
+            let sources: [any BackupSource] =
+                [try JobBackup(node), RegistryBackup(node)] + (hasCache ? [CacheBackup(node)] : [])
+            if let problem = check.problem { throw problem }
+            return sources + [check]
         }
     }
 
@@ -101,7 +107,9 @@ actor BackupService: NodeService {
         do throws(Problem) {
             let jobs = try JobRestore(node, pausesQueues: isPaused)
             restore = RestoreSession(
-                first: jobs, others: [RegistryRestore(node), CacheRestore(node), ChannelRestore(node)], node)
+                first: jobs,
+                others: [DatabaseZeroCheck(node), RegistryRestore(node), CacheRestore(node), ChannelRestore(node)], node
+            )
             restore?.restorePiece(bytes, completion: completion)
         } catch {
             completion(.failure(error))

@@ -20,6 +20,7 @@ extension TokenCommand {
         func run() throws {
             try reportingFailures {
                 let (token, entry) = try rights.draw()
+                if rights.database == nil { try requireOneDatabase() }
                 let answer = try options.client().request(
                     "POST", "/v1/tokens", headers: [("Content-Type", "application/json")], body: Array(entry.utf8))
                 answer.warnOfPendingNodes()
@@ -30,6 +31,20 @@ extension TokenCommand {
                     json.key("pending")
                     json.raw(Array((document.root.member("pending")?.sourceText ?? "[]").utf8).span)
                 }
+            }
+        }
+
+        /// The new token may replace one that starts in another database, and would lead its clients to an empty one.
+        private func requireOneDatabase() throws {
+            let document = try JSONDocument(options.client().request("GET", "/v1/tokens").body)
+            var items = document.root.member("items")?.elements
+            while let item = items?.next() {
+                guard let number = item.member("database")?.integer(as: Int.self), number != 0 else { continue }
+                let name = Terminal.plain(item.member("name")?.string ?? "")
+                throw CommandFailure(
+                    kind: .usage,
+                    message: "the token \(name) starts in Redis database \(number), so say where the new one starts: "
+                        + "--database \(number) to replace that token, or --database 0")
             }
         }
     }

@@ -30,7 +30,7 @@ struct TokenNewCommand: ParsableCommand {
               tribe token new web --roles read,write
               tribe token new mailer --roles jobs --queues 'mail*'
               tribe token new web --roles read --keys 'web:*' --rate 100 --burst 200
-              tribe token new worker --roles read,write,scripts --database 8
+              tribe token new pages --roles read,write --database 1
             """)
 
     @OptionGroup var rights: TokenOptions

@@ -11,18 +11,20 @@ extension CacheService {
         return Self.memory(of: shards, directory.account) + Self.work(of: shards) + own
     }
 
-    /// Counts the entries of each database. Skips empty databases, and also durable databases, which have their own
+    /// Counts the entries of each database. Skips empty Redis databases, and also durable databases, which have their own
     /// metrics.
     private func databases() async -> MetricFamily {
         let shards = await begin.loopSet.gather { [directory] in await directory.shards[$0.index].entriesByDatabase }
         var family = MetricFamily(
-            MetricName.databaseEntries, .gauge, "Entries of a Redis database that is not durable.")
-        volatileDatabases = []
-        for database in DatabaseID.all
-        where !database.hasOnePartition || !LoopParts.of(loop).node.live.hasDurableDatabases {
+            MetricName.databaseEntries, .gauge, "Entries of the HTTP cache, or of a Redis database that is a cache.")
+        let live = LoopParts.of(loop).node.live
+        for database in DatabaseID.all {
             let count = shards.reduce(0) { $0 + $1[database.index] }
-            if count > 0 { family.add(count, ("database", "\(database.number)")) }
-            if count > 0, database.hasOnePartition { volatileDatabases.append(database.number) }
+            if !live.isOutdated(database) {
+                if count > 0 { family.add(count, ("database", "\(database.number)")) }
+            } else if database == .httpCache {
+                family.add(count, ("database", MetricName.httpCacheLabel))
+            }
         }
         return family
     }

@@ -70,10 +70,8 @@ extension CacheService {
             starts.
             """),
         Setting(
-            "groups.durable", \.wantsDurableDatabases, .boolean, .live,
-            """
-            Databases 8 to 15 answer a change only once a majority of nodes has synced it. \
-            It takes effect once all nodes have it, and cannot be undone. `tribe dev` ignores it.
-            """),
+            "groups.durable", \.areGroupsDurable,
+            .onlyTrue("databases 8 to 15 are always on disk, so remove this setting and give a cache one of 1 to 7"),
+            .live, is: .retired, "Every file that an earlier release shipped has it."),
     ]
 }

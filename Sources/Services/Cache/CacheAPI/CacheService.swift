@@ -15,8 +15,11 @@ package actor CacheService: NodeService {
     /// Nil if the node has no data directory.
     private var snapshots: SnapshotKeeper?
     private var trimmer: MemoryTrimmer?
-    /// Runs the cluster's switch to durable databases (`groups.durable`). Nil if the node has no peer port.
+    /// Runs the cluster's switch of databases 8 to 15 to the disk. Nil if the node has no peer port.
     private(set) var durableSwitch: DurableSwitchKeeper?
+    /// Nil until the service has started.
+    private(set) var databaseZero: DatabaseZeroKeeper?
+    private let zeroAtStart: DatabaseZeroRecord
     /// Identifies the last restore of a backup into this cluster, by the version of its record in the cluster's
     /// registry. Nil if there was no restore.
     private(set) var lastRestore: RegistryVersion?
@@ -31,12 +34,12 @@ package actor CacheService: NodeService {
     /// The settings from startup or the latest reload. Changes made with CONFIG SET are not included.
     private(set) var settings: NodeSettings
     private var cluster: NodeCluster { LoopParts.of(loop).nodeCluster }
-    /// Those of the databases 8 to 15 that held keys without being durable, when the metrics were last gathered.
-    var volatileDatabases: [UInt8] = []
     /// Invalidates tags on all nodes.
     private(set) lazy var tags = makeTagInvalidator()
 
-    package static let questions: [PeerQuestion] = [.hotKeys, .clock, .invalidate, .durableSwitch, .keyCount]
+    package static let questions: [PeerQuestion] = [
+        .hotKeys, .clock, .invalidate, .durableSwitch, .databaseZero, .keyCount,
+    ]
     package static let messages: [FrameType] = [.exchange, .replication, .records, .state, .tags]
 
     package init(_ start: ServiceStart) throws {
@@ -44,7 +47,13 @@ package actor CacheService: NodeService {
         directory = try CacheDirectory(
             loopSet: start.loopSet, memory: settings.memory, seed: settings.placementSeed, node: settings.clockNode,
             policy: CacheTable.Policy(settings.eviction), valueMax: settings.valueMax)
-        loaded = SnapshotKeeper.load(settings, start.dataDirectory, into: directory, start.logger)
+        // Without a disk, only other nodes can make database 0 durable.
+        let zero =
+            try start.dataDirectory?.openDatabaseZero()
+            ?? DatabaseZeroRecord(settings.roster.count > 1 ? .waiting : .cache)
+        zeroAtStart = zero
+        let isWanted = settings.snapshotInterval != nil || zero.stage == .closed
+        loaded = SnapshotKeeper.load(settings, start.dataDirectory, isWanted: isWanted, into: directory, start.logger)
         begin = start
         self.settings = settings
     }
@@ -61,11 +70,15 @@ package actor CacheService: NodeService {
         cluster.watch(replication)
         trimmer = MemoryTrimmer(loop: loop, account: directory.account)
         if begin.settings.ownNode != nil {
-            durableSwitch = DurableSwitchKeeper(begin, cluster, whenComplete: replication.serveDurableDatabases)
+            durableSwitch = DurableSwitchKeeper(begin, cluster) { [replication] in
+                replication.serve(DatabaseID.allDurable.filter { $0 != .durableZero })
+            }
         }
         snapshots = begin.dataDirectory.map {
             SnapshotKeeper(node, $0, isDue: loaded.isDamaged, logger: begin.logger)
         }
+        databaseZero = DatabaseZeroKeeper(zeroAtStart, begin, cluster, replication, snapshots, durableSwitch)
+        cluster.databaseZero = databaseZero
     }
 
     private func makeTagInvalidator() -> TagInvalidator {
@@ -84,12 +97,12 @@ package actor CacheService: NodeService {
         if settings.eviction != self.settings.eviction { cluster.node.adopt(settings.eviction) }
         self.settings = settings
         snapshots?.adopt(settings.snapshotInterval)
-        durableSwitch?.adopt(settings)
     }
 
     package func clusterChanged(_ view: ClusterView) {
         if view.partitions.isFilled { snapshots?.noteFilled() }
         durableSwitch?.advanceSwitch()
+        databaseZero?.reviewPeers()
     }
 
     package func registryChanged(_ view: RegistryView) {
@@ -108,6 +121,8 @@ package actor CacheService: NodeService {
             loop.run { [node = cluster.node] in completion(await KeyCount.answerPeer(node, payload)) }
         } else if question == .durableSwitch {
             completion(durableSwitch?.answer(payload, from: peer.id) ?? [])
+        } else if question == .databaseZero {
+            loop.run { [databaseZero] in completion(await databaseZero?.makeReport().bytes ?? []) }
         } else if question == .invalidate {
             invalidate(payload, completion: completion)
         } else {

@@ -240,8 +240,7 @@ extension JobService {
 
     /// The durable databases whose logs are in `partition`.
     private func databases(in partition: JobPartitionID) -> [UInt8] {
-        guard LoopParts.of(loop).node.live.hasDurableDatabases else { return [] }
-        return DatabaseID.allDurable.map(\.shown.number).filter {
+        LoopParts.of(loop).node.live.durableDatabases.map(\.shown.number).filter {
             JobPartitionID(logOf: $0, count: begin.settings.jobPartitions) == partition
         }
     }

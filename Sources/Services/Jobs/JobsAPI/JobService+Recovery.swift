@@ -73,8 +73,7 @@ extension JobService.Parts {
 
     /// The durable databases whose logs lie in these partitions.
     private func databases(in views: [JobPartitionView]) -> [UInt8] {
-        guard cluster.node.live.hasDurableDatabases else { return [] }
-        return DatabaseID.allDurable.map(\.shown.number).filter { number in
+        cluster.node.live.durableDatabases.map(\.shown.number).filter { number in
             views.contains { $0.id == DurableLogCall(database: number, .figures).partition(of: partitions.all.count) }
         }
     }
@@ -171,8 +170,4 @@ extension JobPartitionView {
     fileprivate var outage: JobOutage? {
         if case .blocked(let outage) = route { outage } else { nil }
     }
-}
-
-extension [NodeID] {
-    var phrase: String { map(\.text).joined(separator: ", ") }
 }

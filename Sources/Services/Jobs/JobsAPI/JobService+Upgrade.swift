@@ -31,6 +31,7 @@ extension JobService.Parts {
         partitions.shutGates = manifestID.map { id in
             UpgradeGate.allCases.filter { !cluster.registry.view.isOpen($0, manifestID: id) }
         }
+        cluster.databaseZero?.review(manifestID: manifestID)
         guard let shut = partitions.shutGates else { return }
         if !shut.contains(.finish), hasSharedJobs { cluster.enforceUpgrade() }
         // Deferred, because changing the registry sends messages to peers, and calls this again.
@@ -42,30 +43,38 @@ extension JobService.Parts {
         cluster.open([.fairTurns], manifestID: manifestID, by: "upgrade") { _ in }
     }
 
-    /// A new cluster has no release to go back to, unless one of its nodes runs that.
-    func openAllowedGates(ofNewManifest id: UInt64, completion: @escaping () -> Void) {
-        let gates = UpgradeGate.allCases.filter(cluster.mayOpen)
-        guard !gates.isEmpty else { return completion() }
-        cluster.open(gates, manifestID: id, by: "upgrade") { _ in completion() }
+    func openGates(ofNewManifest id: UInt64, completion: @escaping () -> Void) {
+        partitions.loop.run { [cluster, completion = LoopBound(completion, on: partitions.loop)] in
+            await cluster.openGates(ofNewManifest: id)
+            completion.value()
+        }
     }
 
     /// Answers whether the upgrade is finished. Without `isConfirmed` it only checks that it could be.
-    func finishUpgrade(isConfirmed: Bool, by author: String, completion: @escaping (Result<Bool, Problem>) -> Void) {
-        guard let manifestID else {
-            let reply: JobReply =
-                keeper.outrankedBy.isEmpty ? .notBegun(missing: keeper.missing) : .outranked(by: keeper.outrankedBy)
-            return completion(.failure(Problem(reply) ?? Problem(.conflict, "Jobs have not begun.")))
-        }
-        guard !cluster.registry.view.isOpen(.finish, manifestID: manifestID) else { return completion(.success(true)) }
-        if let problem = objectionToFinish { return completion(.failure(problem)) }
-        guard isConfirmed else { return completion(.success(false)) }
+    func finishUpgrade(isConfirmed: Bool, by author: String) async throws -> Bool {
+        guard !cluster.registry.view.isOpen(.finish, manifestID: try requireManifestID()) else { return true }
+        if let objectionToFinish { throw objectionToFinish }
+        if let objection = try await cluster.databaseZero?.findObjection() { throw Problem(.conflict, objection) }
+        // Counting the keys takes a while.
+        if let objectionToFinish { throw objectionToFinish }
+        let id = try requireManifestID()
+        guard isConfirmed else { return false }
 
         partitions.logger.info("the upgrade is finished", metadata: ["by": "\(author)"])
-        cluster.open(UpgradeGate.allCases, manifestID: manifestID, by: author) { outcome in
-            // Whoever has overtaken the change has made the same one.
-            if case .overtaken = outcome { return completion(.success(true)) }
-            completion(Result { () throws(Problem) in try outcome.pending() }.map { _ in true })
+        let outcome = await awaitCallback {
+            cluster.open(UpgradeGate.allCases, manifestID: id, by: author, completion: $0)
         }
+        // Whoever has overtaken the change has made the same one.
+        if case .overtaken = outcome { return true }
+        _ = try outcome.pending()
+        return true
+    }
+
+    private func requireManifestID() throws(Problem) -> UInt64 {
+        if let manifestID { return manifestID }
+        let reply: JobReply =
+            keeper.outrankedBy.isEmpty ? .notBegun(missing: keeper.missing) : .outranked(by: keeper.outrankedBy)
+        throw Problem(reply) ?? Problem(.conflict, "Jobs have not begun.")
     }
 
     private var objectionToFinish: Problem? {
@@ -80,27 +89,27 @@ extension JobService.Parts {
     }
 }
 
+extension JobService {
+    fileprivate func finishUpgrade(isConfirmed: Bool, by author: String) async throws -> Bool {
+        guard let parts else { preconditionFailure("a request before the start") }
+        return try await parts.finishUpgrade(isConfirmed: isConfirmed, by: author)
+    }
+}
+
 enum UpgradeHandlers {
+    /// The timeout of the request, which looks at every entry of the cache.
+    private static let finishTime = Interval.minutes(10)
+
     static let finish: APIRoute.Handler = { service, exchange, body in
         guard exchange.admitsToWholeCluster(),
             let isConfirmed = exchange.readJSON(body, { $0.required("confirm", .boolean) })
         else { return }
         let call = JobExchange(service, exchange)
         let author = exchange.authorName
-        let callerLoop = exchange.loop
-        call.jobs.tellLater { jobs in
-            guard let parts = jobs.parts else { preconditionFailure("a request before the start") }
-            parts.finishUpgrade(isConfirmed: isConfirmed, by: author) { result in
-                callerLoop.executeHereOrThere { answer(call, result) }
-            }
-        }
-    }
-
-    private static func answer(_ call: JobExchange, _ result: Result<Bool, Problem>) {
-        guard call.exchange.isAnswerable else { return }
-        switch result {
-        case .success(let isFinished): call.answer { $0.member("finished", isFinished) }
-        case .failure(let problem): call.exchange.respond(problem)
+        exchange.expire(after: finishTime)
+        exchange.perform {
+            let isFinished = try await call.jobs.finishUpgrade(isConfirmed: isConfirmed, by: author)
+            if exchange.isAnswerable { call.answer { $0.member("finished", isFinished) } }
         }
     }
 }

@@ -76,7 +76,7 @@ package actor JobService: NodeService {
         } onChange: {
             held.reviewSoon()
         }
-        keeper.onFirstDraft = { [unowned self] in parts?.openAllowedGates(ofNewManifest: $0, completion: $1) }
+        keeper.onFirstDraft = { [unowned self] in parts?.openGates(ofNewManifest: $0, completion: $1) }
 
         parts = Parts(
             partitions: held, leases: leases, forwarder: calls, keeper: keeper, cluster: cluster,

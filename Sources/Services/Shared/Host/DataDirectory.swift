@@ -183,6 +183,33 @@ package final class DataDirectory: Sendable {
 
     private static func line(of mode: DurableMode) -> [UInt8] { Array("\(mode.rawValue)\n".utf8) }
 
+    // MARK: Database 0
+
+    private var zeroFile: String { "\(folder)/zero" }
+
+    /// Reads the node's stage, or writes the first one. A node whose file is unreadable waits, and learns its stage
+    /// from the registry. Blocks, so call it only at startup, before `noteJoining`.
+    package func openDatabaseZero() throws(Fault) -> DatabaseZeroRecord {
+        guard HostFile.isMissing(zeroFile) else {
+            let bytes = try? HostFile.contents(of: zeroFile, bytesMax: Self.sectorBytes)
+            return bytes.flatMap(DatabaseZeroRecord.init(line:)) ?? DatabaseZeroRecord(.waiting)
+        }
+        // The oldest releases recorded no start.
+        guard formerBoot == nil, HostFile.isMissing(snapshotFile) else { return DatabaseZeroRecord(.cache) }
+        let record = DatabaseZeroRecord(.waiting)
+        do throws(HostFile.Fault) {
+            try save(record)
+        } catch {
+            throw .unusable(error)
+        }
+        return record
+    }
+
+    /// Blocking.
+    package func save(_ record: DatabaseZeroRecord) throws(HostFile.Fault) {
+        try HostFile.replace(zeroFile, with: record.line)
+    }
+
     // MARK: The record
 
     private static func record(_ identity: NodeIdentity, joined: BootID?, _ settings: NodeSettings, _ fixed: [Setting])

@@ -10,7 +10,8 @@ package final class LiveSettings: Sendable {
     private let latencyThreshold = Atomic<Int64>(0)
     private let silentMilliseconds = Atomic<UInt64>(0)
     private let latestSlowID = Atomic<UInt64>(0)
-    private let durableDatabases = Atomic(false)
+    private let groupsSwitched = Atomic(false)
+    private let stageOfZero = Atomic(DatabaseZeroStage.cache.rawValue)
     private let jobManifest = Atomic(false)
     private let volatileDatabasesServed = Atomic(false)
 
@@ -51,9 +52,18 @@ package final class LiveSettings: Sendable {
 
     /// Whether clients' databases 8 to 15 are the durable ones.
     package var hasDurableDatabases: Bool {
-        get { durableDatabases.load(ordering: .sequentiallyConsistent) }
-        set { durableDatabases.store(newValue, ordering: .sequentiallyConsistent) }
+        get { groupsSwitched.load(ordering: .sequentiallyConsistent) }
+        set { groupsSwitched.store(newValue, ordering: .sequentiallyConsistent) }
     }
+
+    /// What Redis clients get in database 0.
+    package var zeroStage: DatabaseZeroStage {
+        get { DatabaseZeroStage(rawValue: stageOfZero.load(ordering: .sequentiallyConsistent)) ?? .waiting }
+        set { stageOfZero.store(newValue.rawValue, ordering: .sequentiallyConsistent) }
+    }
+
+    /// The durable databases that clients reach, in the order of their numbers.
+    package var durableDatabases: [DatabaseID] { DatabaseID.allDurable.filter { !isOutdated($0) } }
 
     /// Whether this node has a job manifest that another node has confirmed, or under which it has stored data.
     package var hasJobManifest: Bool {
@@ -63,6 +73,7 @@ package final class LiveSettings: Sendable {
 
     /// The database that a client means by this number.
     package func database(_ shown: DatabaseID) -> DatabaseID {
+        guard shown != .zero else { return zeroStage == .cache ? .httpCache : .durableZero }
         if shown.hasOnePartition, !hasDurableDatabases {
             volatileDatabasesServed.store(true, ordering: .sequentiallyConsistent)
         }
@@ -72,9 +83,10 @@ package final class LiveSettings: Sendable {
     /// Whether `database(_:)` may have returned one of the old, non-durable databases 8 to 15.
     package var hasServedVolatileDatabases: Bool { volatileDatabasesServed.load(ordering: .sequentiallyConsistent) }
 
-    /// Whether this is the variant (durable or not) of a database from 8 to 15 that its number no longer selects.
+    /// Whether the database's Redis number no longer selects it, but its durable or in-memory counterpart.
     package func isOutdated(_ database: DatabaseID) -> Bool {
-        database.hasOnePartition && database.isDurable != hasDurableDatabases
+        guard database.shown != .zero else { return database.isDurable == (zeroStage == .cache) }
+        return database.hasOnePartition && database.isDurable != hasDurableDatabases
     }
 
     /// Applies reloaded settings, except `clientsMax` and `eviction`, which CONFIG SET may have changed.

@@ -11,7 +11,7 @@ package protocol LoopPart: AnyObject {
     func adopt(_ tls: TLSContext?)
     /// The loop has a new token table, so clients that are logged in need checking again.
     func tokensChanged()
-    /// `LiveSettings.hasDurableDatabases` has changed.
+    /// `LiveSettings.database` now gives another database for some number.
     func databasesSwitched()
     /// Called every 100 ms with the lateness of the loop's timer.
     func tick(lateness: Interval)
@@ -107,5 +107,14 @@ package final class LoopParts {
         loop.assertInLoop()
         guard let parts = loop.occupant as? LoopParts else { preconditionFailure("loop \(loop.index) has no parts") }
         return parts
+    }
+}
+
+extension NodeContext {
+    /// Calls `LoopPart.databasesSwitched` on every loop.
+    package func announceDatabaseSwitch() {
+        for loop in loopSet.loops {
+            loop.execute { for part in LoopParts.of(loop).services { part.databasesSwitched() } }
+        }
     }
 }

@@ -53,7 +53,7 @@ package struct NodeSettings: Sendable {
     package var valueMax = 64 << 20
     /// The time between snapshots on disk. Nil disables them.
     package var snapshotInterval: Interval?
-    package var wantsDurableDatabases = false
+    package var areGroupsDurable = true
     /// An IP address for all three ports. If nil, the node listens on its host in the roster.
     package var listen: String?
 

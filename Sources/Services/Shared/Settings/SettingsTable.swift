@@ -12,6 +12,9 @@ package struct SettingsTable: Sendable {
         byKey = Dictionary(uniqueKeysWithValues: all.map { ($0.key, $0) })
     }
 
+    /// The settings that the manual and `tribe config show` list.
+    package var listed: [Setting] { all.filter { !$0.isRetired } }
+
     package subscript(_ key: String) -> Setting {
         guard let setting = byKey[key] else { preconditionFailure("no setting is called \(key)") }
         return setting

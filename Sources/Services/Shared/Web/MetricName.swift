@@ -30,6 +30,8 @@ package enum MetricName {
     package static let clusterMemberState = "tribe_cluster_member_state"
     package static let condition = "tribe_condition"
     package static let databaseEntries = "tribe_database_entries"
+    /// The label `database` of `databaseEntries` for the HTTP cache, once that is not Redis database 0.
+    package static let httpCacheLabel = "http"
     package static let diskFull = "tribe_disk_full"
     package static let diskUsageRatio = "tribe_disk_usage_ratio"
     package static let durableBytes = "tribe_group_bytes"

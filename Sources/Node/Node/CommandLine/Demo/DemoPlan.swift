@@ -58,7 +58,6 @@ struct DemoPlan: Equatable {
                 ],
                 "loops": \(loops),
                 "cache": {"memory": "\(Self.memory)", "snapshot": {"every": "15m"}},
-                "groups": {"durable": true},
                 "jobs": {"push": {"keysFile": "\(Self.keysFile)", "allow": ["127.0.0.0/8", "::1"]}}
             }
 

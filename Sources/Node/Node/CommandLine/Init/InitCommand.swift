@@ -163,8 +163,8 @@ struct InitCommand: ParsableCommand {
 
         The application's variables, also in \(dir)/app.env:
         \(files[.app] ?? "")
-        The URLs for Upstash and Redis lead to database 8, and so does REDIS_PASSWORD. It is durable and evicts \
-        nothing, so give cached values a time to live.
+        The URLs for Upstash and Redis lead to database 0, which is on disk and evicts nothing. Give caches \
+        REDIS_CACHE_URL.
         \(files[.slack] == nil ? "Alerts only reach the log until you give them a target: see docs/alerts.md.\n" : "")
         """
     }

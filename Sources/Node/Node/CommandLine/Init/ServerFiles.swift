@@ -49,8 +49,7 @@ struct ServerFiles {
         let roles: [RoleName] = [.read, .write, .jobs, .scripts]
         let entries = [
             Self.entry("app", app, roles), Self.entry("admin", admin, roles + [.admin]),
-            // For programs that take a password, but cannot choose a database.
-            Self.entry("redis", redis, [.read, .write, .scripts], database: DatabaseID(exactly: 8)),
+            Self.entry("redis", redis, [.read, .write, .scripts]),
         ]
         let secret: [UInt8] = (0..<32).map { _ in random.next() }
         let key = PushKeys.random().texts[0]
@@ -65,11 +64,12 @@ struct ServerFiles {
             TRIBE_URL=\(urls.joined(separator: ","))
             TRIBE_TOKEN=\(app)
             TRIBE_SIGNING_KEY=\(key)
-            UPSTASH_REDIS_REST_URL=\(urls[0])/db/8
+            UPSTASH_REDIS_REST_URL=\(urls[0])
             UPSTASH_REDIS_REST_TOKEN=\(app)
-            KV_REST_API_URL=\(urls[0])/db/8
+            KV_REST_API_URL=\(urls[0])
             KV_REST_API_TOKEN=\(app)
-            REDIS_URL=rediss://default:\(app)@\(names[0]):\(Self.respPort)/8
+            REDIS_URL=rediss://default:\(app)@\(names[0]):\(Self.respPort)
+            REDIS_CACHE_URL=rediss://default:\(app)@\(names[0]):\(Self.respPort)/1
             REDIS_HOST=\(hosts[0])
             REDIS_PORT=\(Self.respPort)
             REDIS_PASSWORD=\(redis)
@@ -113,10 +113,8 @@ struct ServerFiles {
         return String(decoding: json.bytes, as: UTF8.self) + "\n"
     }
 
-    private static func entry(
-        _ name: String, _ token: String, _ roles: [RoleName], database: DatabaseID? = nil
-    ) -> String {
-        TokenEntry(name: name, digest: SHA256Digest(of: token.utf8.span), roles: roles, database: database).line
+    private static func entry(_ name: String, _ token: String, _ roles: [RoleName]) -> String {
+        TokenEntry(name: name, digest: SHA256Digest(of: token.utf8.span), roles: roles).line
     }
 
     /// Laid out for the person who will edit it.
@@ -138,7 +136,6 @@ struct ServerFiles {
             #""jobs": {"push": {"keysFile": "push.keys"}}"#,
             #""alerts": {\#(hasSlack ? #""slackWebhookFile": "slack", "# : "")"backupEvery": "1d"}"#,
             #""cache": {"memory": "50%", "snapshot": {"every": "15m"}}"#,
-            #""groups": {"durable": true}"#,
         ]
         return "{\n    " + members.compactMap(\.self).joined(separator: ",\n    ") + "\n}\n"
     }

@@ -12,7 +12,7 @@ struct ServerFolder {
     /// scripts/deploy/debian/cluster.json without its whitespace.
     private static let packaged = """
         {"cluster":"tribe","generation":1,"nodes":[{"id":"n1","host":"127.0.0.1","peer":7400,"http":8080,"resp":6380}],\
-        "cache":{"snapshot":{"every":"15m"}},"groups":{"durable":true}}
+        "cache":{"snapshot":{"every":"15m"}}}
         """
 
     /// Reads the files as their node would, in a scratch folder. The certificate does not exist yet.

@@ -46,19 +46,25 @@ final class NodeReplication: ReplicatedPartitions, @unchecked Sendable {
     /// Call on the first loop, once every loop is connected.
     func start() { hub.start(hosts) }
 
-    /// Starts serving the durable databases. Call once, when the whole cluster has switched to them.
-    func serveDurableDatabases() {
-        guard let log = node.services.all.lazy.compactMap({ $0 as? any DurableLog }).first else { return }
+    var durableLog: (any DurableLog)? { node.services.all.lazy.compactMap { $0 as? any DurableLog }.first }
+
+    /// Starts serving durable databases. Call it when the whole cluster has switched to them.
+    func serve(_ databases: [DatabaseID]) {
+        guard let log = durableLog else { return }
         let cache = CacheService.of(node)
         for host in hosts {
             host.loop.executeHereOrThere { [node] in
-                host.serveDurableDatabases(in: LoopCache.of(host.loop).keyspace, log: log, board: cache.durableReports)
-                { id, old, new in
+                host.serve(databases, in: LoopCache.of(host.loop).keyspace, log: log, board: cache.durableReports) {
+                    id, old, new in
                     node.durableBytes.wrappingAdd(new.size.bytes - old.size.bytes, ordering: .relaxed)
                     if let trouble = new.trouble, trouble != old.trouble { cache.log(trouble, of: id) }
                 }
             }
         }
+    }
+
+    func suspend(_ database: DatabaseID) {
+        for host in hosts { host.loop.executeHereOrThere { host.suspend(database) } }
     }
 
     func forgetDurableLogs() { for host in hosts { host.loop.executeHereOrThere { host.forgetDurableLogs() } } }

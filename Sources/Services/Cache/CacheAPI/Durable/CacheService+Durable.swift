@@ -9,32 +9,37 @@ import Web
 extension CacheService {
     var durableFindings: [Finding] {
         var findings = troubleFindings(areDown: true) + troubleFindings(areDown: false)
-        let cold = DatabaseID.allDurable.filter { durableReports[$0].isCold }.map(\.shown.number)
+        let cold = served.filter { durableReports[$0].isCold }.map(\.shown.number)
         if !cold.isEmpty { findings.append(Finding(.standbyLoading, Self.list(cold))) }
         if isSwitching { findings.append(Finding(.databasesSwitching)) }
         if let finding = durableSwitch?.finding { findings.append(finding) }
-        guard !settings.isDevelopment else { return findings }
+        if isZeroNearlyFull { findings.append(Finding(.databaseZeroFull, "\(MemoryLimits.keptWarningPercent)")) }
+        return findings + (databaseZero?.findings ?? [])
+    }
 
-        if settings.wantsDurableDatabases, begin.dataDirectory == nil {
-            findings.append(Finding(.databasesLackDirectory))
+    /// The durable databases that have a host on this node.
+    private var served: [DatabaseID] {
+        DatabaseID.allDurable.filter {
+            $0 == .durableZero ? LoopParts.of(loop).node.live.zeroStage == .moved : durableSwitch?.isComplete == true
         }
-        if !volatileDatabases.isEmpty, !settings.wantsDurableDatabases {
-            findings.append(Finding(.databasesVolatile, Self.list(volatileDatabases)))
-        }
-        return findings
+    }
+
+    private var isZeroNearlyFull: Bool {
+        durableReports[.durableZero].size.keys > 0
+            && directory.account.kept > directory.account.limits.keptWarningOfZero
     }
 
     /// The metrics of the durable databases. Only the node that serves a database counts its keys, so that the sum over
     /// the cluster is right.
     var durableFigures: [MetricFamily] {
-        guard durableSwitch?.isComplete == true else { return [] }
+        guard !served.isEmpty else { return [] }
         var keys = MetricFamily(MetricName.durableKeys, .gauge, "Keys of a durable database that this node serves.")
         var bytes = MetricFamily(MetricName.durableBytes, .gauge, "Memory of a durable database that this node serves.")
         var loads = MetricFamily("tribe_group_loads_total", .counter, "Loads of a durable database from its log.")
         var appends = MetricFamily("tribe_group_appends_total", .counter, "Synced batches of a durable database.")
         var down = MetricFamily(MetricName.durableDown, .gauge, "1 while this node fails to serve a durable database.")
         var standbys = MetricFamily("tribe_group_standbys", .gauge, "Standbys of a durable database that keep up.")
-        for database in DatabaseID.allDurable {
+        for database in served {
             let report = durableReports[database]
             let number = "\(database.shown.number)"
             let size = report.isServedHere ? report.size : DurableSize()
@@ -54,7 +59,7 @@ extension CacheService {
         var family = MetricFamily(
             MetricName.durablePrimary, .gauge, "1 if this node serves a durable database that has keys, else 0.",
             merging: .highest)
-        for database in DatabaseID.allDurable where durableReports[database].size.keys > 0 {
+        for database in served where durableReports[database].size.keys > 0 {
             family.add(
                 durableReports[database].isServedHere ? 1 : 0, ("database", "\(database.shown.number)"),
                 ("member", begin.identity.peer.id.text))
@@ -71,10 +76,9 @@ extension CacheService {
     private typealias Troubled = [(number: UInt8, report: DurableReport)]
 
     private var troubled: Troubled {
-        guard durableSwitch?.isComplete == true else { return [] }
         // Durable databases keep their logs in the job store, so no database can take over its log while that store
         // waits for a restore. The job store warns about that itself, so only databases that are down are listed then.
-        return DatabaseID.allDurable.map { (number: $0.shown.number, report: durableReports[$0]) }.filter {
+        served.map { (number: $0.shown.number, report: durableReports[$0]) }.filter {
             $0.report.trouble != nil && ($0.report.isDown || !awaitsRestore)
         }
     }

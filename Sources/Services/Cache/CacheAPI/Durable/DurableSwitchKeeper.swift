@@ -31,7 +31,7 @@ final class DurableSwitchKeeper {
         logger = start.logger
         self.whenComplete = whenComplete
         core = DurableSwitch(
-            isWanted: start.settings.wantsDurableDatabases && directory != nil, saved: directory?.durableMode ?? .off,
+            isWanted: directory != nil, saved: directory?.durableMode ?? .off,
             isFirstStart: directory?.formerBoot == nil)
         timer = LoopTimer(loop: cluster.loop) { [unowned self] in
             told = [:]
@@ -57,14 +57,8 @@ final class DurableSwitchKeeper {
         let trouble: Trouble = core.meansDurable ? .databasesAwaitSwitch : .databasesNotSwitched
         if let saveFailure { return Finding(trouble, ": \(saveFailure)") }
         let awaited = core.awaited(of: others).map(\.text).joined(separator: ", ")
-        let step = core.goal >= .switched ? "have finished the switch to" : "run with"
-        return Finding(
-            trouble, " until all nodes \(step) groups.durable" + (awaited.isEmpty ? "" : ": waiting for \(awaited)"))
-    }
-
-    func adopt(_ settings: NodeSettings) {
-        core.isWanted = settings.wantsDurableDatabases && directory != nil
-        advanceSwitch()
+        let step = core.goal >= .switched ? "have finished the switch" : "run this release and have a data directory"
+        return Finding(trouble, " until all nodes \(step)" + (awaited.isEmpty ? "" : ": waiting for \(awaited)"))
     }
 
     /// Notes the peer's mode, which `question` carries, and returns this node's mode.
@@ -73,7 +67,7 @@ final class DurableSwitchKeeper {
         return [core.reported(at: now).rawValue]
     }
 
-    /// Forgets a peer's mode, because the peer may come back with other settings or another release.
+    /// Forgets a peer's mode, because the peer may come back with another release.
     func handleLinkLost(_ peer: NodeID) {
         core.peers[peer] = nil
         told[peer] = nil
@@ -94,9 +88,7 @@ final class DurableSwitchKeeper {
             if live.hasServedVolatileDatabases {
                 core.quietAt = now + max(live.requestTime, Self.interval) + Self.interval
             }
-            for loop in cluster.node.loopSet.loops {
-                loop.execute { for part in LoopParts.of(loop).services { part.databasesSwitched() } }
-            }
+            cluster.node.announceDatabaseSwitch()
         }
         if core.goal != core.saved { save(core.goal) }
         if core.saved >= .switched { cluster.refusePeers(below: Hello.versionWithDurableDatabases) }

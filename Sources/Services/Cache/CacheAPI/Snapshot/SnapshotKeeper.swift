@@ -20,7 +20,14 @@ final class SnapshotKeeper: @unchecked Sendable {
     /// Called when the snapshot in progress has ended.
     private var afterRun: (() -> Void)?
     private var isFilled = false
+    private var isFinished = false
+    /// The number of snapshots begun, and the number of the last one that was written.
+    private var counts = (begun: 0, written: 0)
+    /// Whether a snapshot is needed although the settings ask for none, because database 0 is moving to its log.
+    var isForced = false
     private(set) var statistics = SnapshotStatistics()
+
+    private static let pollInterval = Interval.milliseconds(20)
 
     private var loop: EventLoop { node.loopSet.loops[0] }
 
@@ -40,7 +47,7 @@ final class SnapshotKeeper: @unchecked Sendable {
         let isNew = self.interval == nil
         self.interval = interval
         startTimer(isDue: isNew)
-        guard interval == nil else { return }
+        guard interval == nil, !isForced else { return }
         statistics.isFailing = false
         whenIdle { [self] in
             let path = path
@@ -68,8 +75,32 @@ final class SnapshotKeeper: @unchecked Sendable {
         loop.assertInLoop()
         timer?.close()
         timer = nil
-        guard interval != nil else { return completion() }
+        isFinished = true
+        guard interval != nil || isForced else { return completion() }
         whenIdle { [self] in write(isLast: true, completion: completion) }
+    }
+
+    /// Makes the disk show the cache as it is now: writes a snapshot, or removes the file if none is wanted. Returns
+    /// whether that worked.
+    func bringUpToDate() async -> Bool {
+        let needed = counts.begun + 1
+        while run != nil { await loop.sleep(for: Self.pollInterval) }
+        guard !isFinished else { return false }
+        guard interval != nil || isForced else {
+            statistics.isFailing = false
+            await awaitCallback { done in
+                loop.offload { [path] in
+                    HostFile.remove(path)
+                } completion: {
+                    done(())
+                }
+            }
+            return true
+        }
+        if counts.written < needed { write(isLast: false) {} }
+        // A snapshot that replaces this one counts too.
+        while run != nil { await loop.sleep(for: Self.pollInterval) }
+        return counts.written >= needed
     }
 
     private func startTimer(isDue: Bool) {
@@ -96,6 +127,7 @@ final class SnapshotKeeper: @unchecked Sendable {
         let header = SnapshotHeader(
             seed: node.settings.placementSeed, boot: node.identity.boot, time: loop.now.milliseconds, isLast: isLast)
         statistics.runningSince = header.time
+        counts.begun += 1
         let loopSet = node.loopSet
         run = SnapshotRun(path, header, of: node.cache, on: loop) { partition in
             LoopCache.of(loopSet.loops[Int(partition.rawValue) % loopSet.loops.count]).replicas.savedState(
@@ -115,6 +147,7 @@ final class SnapshotKeeper: @unchecked Sendable {
         loop.assertInLoop()
         switch outcome {
         case .written(let bytes):
+            counts.written = counts.begun
             statistics.time = header.time
             statistics.nanoseconds = nanoseconds
             statistics.bytes = bytes
@@ -157,9 +190,10 @@ extension SnapshotKeeper {
     }
 
     /// Loads the last snapshot into a cache that has not served yet. A bad snapshot never keeps the node from starting.
-    /// This call blocks, so never make it on a loop.
+    /// Unless `isWanted`, it is set aside. This call blocks, so never make it on a loop.
     static func load(
-        _ settings: NodeSettings, _ dataDirectory: DataDirectory?, into cache: CacheDirectory, _ logger: Logger
+        _ settings: NodeSettings, _ dataDirectory: DataDirectory?, isWanted: Bool, into cache: CacheDirectory,
+        _ logger: Logger
     ) -> Loaded {
         guard let dataDirectory else {
             if settings.snapshotInterval != nil {
@@ -170,7 +204,7 @@ extension SnapshotKeeper {
         let path = dataDirectory.snapshotFile
         DraftFile.removeLeftover(of: path)
         guard HostFile.status(of: path) != nil else { return Loaded() }
-        guard settings.snapshotInterval != nil else {
+        guard isWanted else {
             setAside(path, "unused", logger)
             return Loaded()
         }

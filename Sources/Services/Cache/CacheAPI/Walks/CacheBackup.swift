@@ -69,12 +69,18 @@ package final class CacheRestore: RestoreSink {
     private var stored = 0
     /// The number of entries in the backup that are exempt from eviction and have not been stored.
     private var keptSkipped = 0
-    /// Entries for durable databases, from a backup made before `groups.durable` was turned on. They are stored last,
+    /// Entries for durable databases, from a backup in which those were in memory, by `MoveRank`. They are stored last,
     /// because the end of the restore replaces the logs in which those databases keep their data.
-    private var deferred: Deque<Shares> = []
-    private var deferredBytes = 0
+    private var deferred = MoveRank.allCases.map { _ in Deferred() }
+    /// Whether the backup's database 0 was the cache, and this cluster's is durable.
+    private var movesZero = false
 
     private typealias Shares = [PartitionID: [[UInt8]]]
+
+    private struct Deferred {
+        var blocks: Deque<(shares: Shares, bytes: Int)> = []
+        var bytes = 0
+    }
 
     /// An entry that expires within this time may do so on its way to the primary, so it does not count as lost.
     private static let travelTime = Interval.seconds(15)
@@ -82,12 +88,15 @@ package final class CacheRestore: RestoreSink {
     package init(_ node: NodeContext) { self.node = node }
 
     package func restoreBlock(_ block: BackupBlock, completion: @escaping (Problem?) -> Void) {
-        if case .header(let header) = block { keepsTagged = header.cluster == node.settings.cluster }
+        if case .header(let header) = block {
+            keepsTagged = header.cluster == node.settings.cluster
+            movesZero = !header.hasDurableZero && node.live.zeroStage == .moved
+        }
         guard case .cache(let entries) = block else { return completion(nil) }
 
         var kept: Shares = [:]
         var others: Shares = [:]
-        var later: Shares = [:]
+        var later: [MoveRank: Shares] = [:]
         let shard = node.cache.shards[0]
         for entry in entries {
             let place = shard.locate(ofEntry: entry, at: (shard.loop.now + Self.travelTime).milliseconds)
@@ -97,17 +106,16 @@ package final class CacheRestore: RestoreSink {
                 if place?.isKept == true { keptSkipped += 1 }
             }
             guard let place, keepsTagged || !place.hasTags else { continue }
-            if node.live.hasDurableDatabases, let partition = place.database.durable.partition {
-                deferredBytes += entry.count
-                guard place.isKept, deferredBytes <= node.cache.account.limits.keptMax else { continue }
-                later[partition, default: []].append(CacheShard.madeDurable(entry))
+            if place.database.hasOnePartition, node.live.isOutdated(place.database), !place.isKept { continue }
+            if let rank = rank(of: place), let partition = place.database.durable.partition {
+                later[rank, default: [:]][partition, default: []].append(CacheShard.madeDurable(entry))
             } else if place.isKept {
                 kept[place.partition, default: []].append(entry)
             } else {
                 others[place.partition, default: []].append(entry)
             }
         }
-        if !later.isEmpty { deferred.append(later) }
+        for (rank, shares) in later { putOff(shares, rank) }
         // A primary returns only one count per request. Never-evicted entries are counted separately, so they get
         // requests of their own.
         load(kept, areKept: true) { [self] problem in
@@ -115,9 +123,29 @@ package final class CacheRestore: RestoreSink {
         }
     }
 
+    /// Nil unless the entry belongs in a durable database.
+    private func rank(of place: CacheShard.EntryPlace) -> MoveRank? {
+        guard place.database.hasOnePartition else { return movesZero ? place.moveRank : nil }
+        return node.live.isOutdated(place.database) ? .kept : nil
+    }
+
+    /// Holds no more than could be stored, and drops the last rank first.
+    private func putOff(_ shares: Shares, _ rank: MoveRank) {
+        let bytes = shares.values.joined().reduce(0) { $0 + $1.count }
+        deferred[Int(rank.rawValue)].blocks.append((shares, bytes))
+        deferred[Int(rank.rawValue)].bytes += bytes
+        // The block that crosses the limit stays, because some of its entries may fit.
+        while let last = deferred.lastIndex(where: { !$0.blocks.isEmpty }), let block = deferred[last].blocks.last,
+            deferred.reduce(0, { $0 + $1.bytes }) - block.bytes > node.cache.account.limits.keptMax
+        {
+            deferred[last].blocks.removeLast()
+            deferred[last].bytes -= block.bytes
+        }
+    }
+
     package func finish(completion: @escaping (Problem?) -> Void) {
-        guard let shares = deferred.popFirst() else { return completion(nil) }
-        load(shares, areKept: true) { [self] problem in
+        guard let first = deferred.firstIndex(where: { !$0.blocks.isEmpty }) else { return completion(nil) }
+        load(deferred[first].blocks.removeFirst().shares, areKept: first == MoveRank.kept.rawValue) { [self] problem in
             if let problem { completion(problem) } else { finish(completion: completion) }
         }
     }

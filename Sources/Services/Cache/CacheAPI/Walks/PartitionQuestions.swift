@@ -36,11 +36,12 @@ extension NodeContext {
         let shard = coordinator.shard
         let partition = work.partition
         // A walk does not use a replica's read lease. It reads at the primary, so that all its steps see one table.
-        let isHere = !work.isChange && coordinator.mayRead(partition, usesLease: false)
+        let isRead = !work.isChange && !work.needsWholeReign
+        let isHere = isRead && coordinator.mayRead(partition, usesLease: false)
         guard !isReserved, !isHere else {
             return completion(result(of: shard.assumeIsolated { work.answer(of: $0) }, to: work))
         }
-        coordinator.submit(work.partition, isRead: !work.isChange, time: time, work) { ending in
+        coordinator.submit(work.partition, isRead: isRead, time: time, work) { ending in
             completion(answer(of: ending, to: work))
         }
     }

@@ -13,16 +13,22 @@ extension WalkWork {
         case remove = 3
         case clear = 4
         case flush = 5
-        /// A prefix that selects the database. The database number and the task's own tag follow. Omitted for database
-        /// 0.
+        /// A prefix that selects the database. The database number and the task's own tag follow. Omitted for the HTTP
+        /// cache.
         case database = 6
         case export = 7
         case load = 8
         case exportPart = 9
+        /// A prefix for `needsWholeReign`, which comes first.
+        case wholeReign = 10
+        case weighMovable = 11
+        case exportMovable = 12
+        case removeMoved = 13
     }
 
     package var forwarded: ForwardedWork {
         var writer = WireWriter(capacity: byteCount + 16)
+        if needsWholeReign { writer.append(Tag.wholeReign.rawValue) }
         if database != .httpCache {
             writer.append(Tag.database.rawValue)
             writer.append(database.number)
@@ -52,12 +58,29 @@ extension WalkWork {
         case .load(let entries):
             writer.append(Tag.load.rawValue)
             writer.append(list: entries) { $0.append(data: $1) }
+        case .move(let step, let hash):
+            Self.write(step, to: &writer)
+            writer.append(hash)
         }
         return ForwardedWork(kind: .walk, bytes: writer.bytes)
     }
 
+    private static func write(_ step: MoveStep, to writer: inout WireWriter) {
+        switch step {
+        case .weigh: writer.append(Tag.weighMovable.rawValue)
+        case .export(let rank):
+            writer.append(Tag.exportMovable.rawValue)
+            writer.append(rank.rawValue)
+        case .remove(let time):
+            writer.append(Tag.removeMoved.rawValue)
+            writer.append(time)
+        }
+    }
+
     init(_ reader: inout WireReader, of partition: PartitionID) throws(WireFault) {
         var tag = try reader.word(Tag.self)
+        let needsWholeReign = tag == .wholeReign
+        if needsWholeReign { tag = try reader.word() }
         var database = DatabaseID.httpCache
         if tag == .database {
             database = try DatabaseID(&reader)
@@ -65,6 +88,7 @@ extension WalkWork {
         }
         let task = try Self.task(tag, &reader)
         self.init(partition: partition, task: task, database: database)
+        self.needsWholeReign = needsWholeReign
     }
 
     private static func task(_ tag: Tag, _ reader: inout WireReader) throws(WireFault) -> Task {
@@ -86,7 +110,10 @@ extension WalkWork {
             let ticket = try reader.number(UInt64.self)
             return .exportPart(key: key, ticket: ticket, from: Int(clamping: try reader.number(UInt64.self)))
         case .load: return .load(try reader.entries())
-        case .database: throw .invalid
+        case .weighMovable: return .move(.weigh, from: try reader.number())
+        case .exportMovable: return .move(.export(try reader.word()), from: try reader.number())
+        case .removeMoved: return .move(.remove(before: try reader.time()), from: try reader.number())
+        case .database, .wholeReign: throw .invalid
         }
     }
 }

@@ -2,6 +2,7 @@ package import CacheEngine
 package import Cluster
 package import Host
 import Reactor
+package import Replication
 
 /// One partition's share of a query or change that covers all keys. The outcome is a `WalkAnswer`.
 package struct WalkWork: CoordinatedWork {
@@ -26,11 +27,15 @@ package struct WalkWork: CoordinatedWork {
         case exportPart(key: [UInt8], ticket: UInt64, from: Int)
         /// Stores entries from a backup. The answer's `count` says how many of their keys have a value afterwards.
         case load([[UInt8]])
+        /// Takes a step of the move of database 0, starting at the given hash.
+        case move(MoveStep, from: UInt32)
     }
 
     package let partition: PartitionID
     package let task: Task
     package var database = DatabaseID.httpCache
+    /// Whether only a primary that is sure to have the newest entries may answer (Cache rule 30).
+    var needsWholeReign = false
 
     package init(partition: PartitionID, task: Task, database: DatabaseID = DatabaseID.httpCache) {
         self.partition = partition
@@ -41,9 +46,9 @@ package struct WalkWork: CoordinatedWork {
     /// This and the next two constants limit the entries, index slots and key bytes of one step, so that a step takes a
     /// few hundred microseconds.
     package static let entriesMax = 512
-    private static let visits = 4_096
+    static let visits = 4_096
     private static let bytesMax = 24 << 10
-    private static let exportBytes = 256 << 10
+    static let exportBytes = 256 << 10
     /// The most bytes compared with a pattern in one step.
     private static let compareMax = 100_000
     /// The hard limit on an answer's size in bytes. An answer may exceed `bytesMax`, because keys with the same hash
@@ -54,6 +59,7 @@ package struct WalkWork: CoordinatedWork {
         switch task {
         case .listEntries, .count, .draw, .export, .exportPart: false
         case .remove, .clear, .flush, .load: true
+        case .move(let step, _): if case .remove = step { true } else { false }
         }
     }
 
@@ -62,7 +68,7 @@ package struct WalkWork: CoordinatedWork {
         case .listEntries(let filter, _, _): filter.byteCount
         case .remove(let prefix, _), .exportPart(let prefix, _, _): prefix.count
         case .load(let entries): entries.reduce(8) { $0 + 4 + $1.count }
-        case .count, .draw, .clear, .flush, .export: 8
+        case .count, .draw, .clear, .flush, .export, .move: 8
         }
     }
 
@@ -73,6 +79,16 @@ package struct WalkWork: CoordinatedWork {
 
     package func run(on shard: isolated CacheShard, _ node: NodeContext) -> [UInt8] {
         answer(of: shard).bytes
+    }
+
+    package func run(as number: ForwardNumber, in partition: PartitionID, by coordinator: Coordinator) {
+        if needsWholeReign {
+            coordinator.replicas.wantStructures(in: partition)
+            guard coordinator.replicas.structureAccess(of: partition) == .open else {
+                return coordinator.forwarder.postpone(number)
+            }
+        }
+        coordinator.forwarder.handleOutcome(number, coordinator.shard.assumeIsolated { answer(of: $0).bytes })
     }
 
     func answer(of shard: isolated CacheShard) -> WalkAnswer {
@@ -92,7 +108,8 @@ package struct WalkWork: CoordinatedWork {
             return WalkAnswer(count: part.count, next: part.next)
         case .clear: return WalkAnswer(count: shard.clear(partition))
         case .flush: return WalkAnswer(count: shard.clear(partition, of: database))
-        case .export(let hash): return export(from: hash, of: shard)
+        case .export(let hash): return export(from: hash, of: shard) { _ in true }
+        case .move(let step, let hash): return answer(step, from: hash, of: shard)
         case .exportPart(let key, let ticket, let start):
             switch shard.export(key.span, ticket: ticket, from: start, bytesMax: Self.exportBytes) {
             case .part(let bytes, let next): return WalkAnswer(count: next ?? 0, entries: [bytes])
@@ -103,12 +120,15 @@ package struct WalkWork: CoordinatedWork {
         }
     }
 
-    private func export(from hash: UInt32, of shard: isolated CacheShard) -> WalkAnswer {
+    func export(from hash: UInt32, of shard: isolated CacheShard, where isWanted: (borrowing CacheEntry) -> Bool)
+        -> WalkAnswer
+    {
         var entries: [[UInt8]] = []
         var rows: [WalkRow] = []
         var bytes = 0
         let limits = ScanLimits(entries: Self.entriesMax, visits: Self.visits)
         let next = shard.walk(partition, from: hash, limits: limits, allowStale: true) { entry, hash in
+            guard isWanted(entry) else { return true }
             if entry.inParts == nil {
                 entries.append(entry.encoded)
                 bytes += entries[entries.count - 1].count

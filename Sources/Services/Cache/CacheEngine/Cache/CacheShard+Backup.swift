@@ -55,6 +55,8 @@ extension CacheShard {
         /// Whether the entry is exempt from eviction and has not expired.
         package let isKept: Bool
         package let database: DatabaseID
+        /// Nil unless this is an entry of the HTTP cache that a Redis client may have written.
+        package let moveRank: MoveRank?
     }
 
     /// Finds the partition and database of an encoded entry, or returns nil if the bytes are invalid. An entry that has
@@ -65,7 +67,8 @@ extension CacheShard {
         return EntryPlace(
             partition: partition(of: parts.key), hasTags: !parts.tags.isEmpty,
             key: Array(span: parts.key),
-            isKept: parts.isKept && (expiresAt == 0 || expiresAt > time), database: DatabaseID(of: parts.key))
+            isKept: parts.isKept && (expiresAt == 0 || expiresAt > time), database: DatabaseID(of: parts.key),
+            moveRank: MoveRank(parts))
     }
 
     /// Rewrites an encoded entry so that its key belongs to the durable database of the same number.
@@ -83,7 +86,8 @@ extension CacheShard {
         let metadata = CacheMetadata(
             kind: parts.kind, deadlines: deadlines, contentType: parts.contentType,
             contentEncoding: parts.contentEncoding, tags: tags.span)
-        box.contents.table.isRestoring = true
+        // Strings of an old database 0 were evictable, so they must not take the room of databases 8 to 15.
+        box.contents.table.isRestoring = parts.kind != .bytes || DatabaseID(of: parts.key) != .durableZero
         defer { box.contents.table.isRestoring = false }
         guard parts.part != nil else {
             return (try? put(parts.key, .bytes(parts.value), metadata, condition: .ifAbsent)) != nil

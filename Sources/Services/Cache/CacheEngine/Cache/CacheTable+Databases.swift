@@ -35,7 +35,7 @@ extension CacheTable {
     /// The memory limits that are already exceeded for a script or transaction that starts now in `database`.
     func exceededLimits(in database: DatabaseID) -> WriteBatch.Limits {
         var limits: WriteBatch.Limits = []
-        if !account.hasRoomToKeep(1) || databases[database].refusesGrowth { limits.insert(.keptShare) }
+        if !account.hasRoomToKeep(1, in: database) || databases[database].refusesGrowth { limits.insert(.keptShare) }
         if evictor.policy == .refuse, account.used > account.budget { limits.insert(.budget) }
         if account.enforcesCeiling(evicts: evictor.policy == .evict) { limits.insert(.ceiling) }
         return limits
@@ -44,11 +44,11 @@ extension CacheTable {
     mutating func checkRoomToKeep(_ growth: Int, in database: DatabaseID) throws(CacheFault) {
         guard growth > 0, !hasReservedRoom else { return }
         try checkDisk(of: database)
-        let fits = isRestoring ? account.hasRoomToRestore(growth) : account.hasRoomToKeep(growth)
+        let fits = isRestoring ? account.hasRoomToRestore(growth) : account.hasRoomToKeep(growth, in: database)
         let isClosed = databases[database].refusesGrowth && !batch.isLifted
         guard isClosed || (!fits && batch.enforces(.keptShare)) else { return }
         counts.refused += 1
-        throw .full
+        throw database == .durableZero ? .databaseZeroFull : .full
     }
 
     /// Refuses a write if the database's log is short of disk space, unless the running script or transaction has

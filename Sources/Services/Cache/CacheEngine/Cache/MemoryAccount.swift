@@ -1,3 +1,4 @@
+import Cluster
 import Reactor
 import Synchronization
 
@@ -237,7 +238,9 @@ package final class MemoryAccount: MemoryBudget {
     /// The size of all never-evicted entries, including durable databases on other nodes. `keptMax` limits it.
     package var kept: Int { keptBytes.load(ordering: .relaxed) + elsewhereBytes.load(ordering: .relaxed) }
 
-    package func hasRoomToKeep(_ growth: Int) -> Bool { growth <= 0 || kept + growth <= limits.keptMax }
+    func hasRoomToKeep(_ growth: Int, in database: DatabaseID) -> Bool {
+        growth <= 0 || kept + growth <= (database == .durableZero ? limits.keptMaxOfZero : limits.keptMax)
+    }
 
     /// Like `hasRoomToKeep`, for a new entry from a backup. It ignores index memory, because older releases did not
     /// count that and their backups must still fit.

@@ -16,7 +16,7 @@ package struct ScanCursor: Hashable, Sendable {
     /// Converts a client's cursor to the one used to scan `database`. Clients see only cache partition numbers, so for
     /// a durable database this substitutes the number of its durable partition.
     package func `in`(_ database: DatabaseID) -> ScanCursor {
-        guard database.isDurable, partition == database.shown.index else { return self }
+        guard database.isDurable, partition == database.partition.map({ Int($0.home.rawValue) }) else { return self }
         return ScanCursor(partition: database.partitions.lowerBound, hash: hash)
     }
 }

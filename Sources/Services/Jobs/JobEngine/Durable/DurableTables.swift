@@ -78,6 +78,7 @@ final class DurableTables {
         guard row.isPossible else { throw Self.damaged(call.database) }
         switch call.request {
         case .claim:
+            try removeStrays(of: call.database)
             // Epochs follow the clock, so that a restored log never reuses one.
             row.state.epoch = max(row.state.epoch + 1, time.milliseconds)
             try save(row, of: call.database)
@@ -95,6 +96,12 @@ final class DurableTables {
         case .figures: break
         }
         return DurableLogAnswer(row.state)
+    }
+
+    /// An old salvage may have left rows whose damaged ids fall among those of database 0. They go before its log begins.
+    private func removeStrays(of databaseNumber: UInt8) throws(DatabaseFault) {
+        guard databaseNumber == 0, try row(of: 0) == nil else { return }
+        try deleteChunks.bind(Self.id(0, .base, 0)).bind(Self.id(0, .tail, .max)).run()
     }
 
     private func store(_ append: DurableAppend, in databaseNumber: UInt8, _ row: inout Row) throws(DatabaseFault) {
@@ -243,6 +250,8 @@ extension DurableTables {
         var counts: [UInt8: Int] = [:]
         let _: [Void] = try selectChunks.bind(Int.min).all { row in
             let check = ChunkCheck(row, bytes: row.blob(3))
+            // See `removeStrays`.
+            guard check.database != 0 || rows[0] != nil || check.hasChecksum else { return }
             counts[check.database, default: 0] += 1
             if !check.fits(rows[check.database]) { damaged.insert(check.database) }
         }
@@ -258,6 +267,7 @@ extension DurableTables {
         let known = DatabaseID.allDurable.map { "\($0.shown.number)" }.joined(separator: ", ")
         try database.execute(
             "DELETE FROM chunks WHERE id >> 53 NOT IN (\(known)); DELETE FROM groups WHERE id NOT IN (\(known));")
+        try removeStrays(of: 0)
         for databaseNumber in databaseNumbers {
             try deleteChunks.bind(Self.id(databaseNumber, .base, 0)).bind(Self.id(databaseNumber, .tail, .max)).run()
             try save(Row(), of: databaseNumber)

@@ -104,7 +104,7 @@ package final class JobRestore: RestoreSink {
         var count = 0
         var keys = 0
         let countdown = Countdown(from: queries.count) {
-            let data = count > 0 ? "\(count) jobs, finished ones included" : "\(keys) keys in databases 8 to 15"
+            let data = count > 0 ? "\(count) jobs, finished ones included" : "\(keys) keys in durable databases"
             var detail = "This cluster holds \(data). Restore into one that has none."
             if count == 0 { detail += " Open pages write tribe:channels:log, unless jobs.awaitRestore is set." }
             completion(count + keys > 0 ? Problem(.conflict, detail) : problem)
@@ -137,7 +137,7 @@ package final class JobRestore: RestoreSink {
         } completion: { [self] result in
             durableKeys[piece.partition] = file.durableKeys
             guard durableKeys.isEmpty || hasDurableDatabases else {
-                let detail = "The backup has durable databases: set groups.durable on all nodes first."
+                let detail = "The backup has durable databases, so all nodes need this release and a data directory."
                 return completion(Problem(.conflict, detail))
             }
             guard file.rules <= held.storeSettings.readableVersion else {

@@ -27,7 +27,7 @@ struct LiveDocument {
             concerns.write(to: &json)
             json.object("metrics", MetricsSummary(figures, breakers: nil).writeMetrics)
             json.object("cache", writeCache)
-            json.array("databases") { json in for database in DatabaseID.all { write(database, to: &json) } }
+            json.array("databases", writeDatabases)
             json.array("queues", writeQueues)
             json.member("queuesComplete", figures.hasAllQueues)
             json.array("breakers", writeBreakers)
@@ -87,6 +87,17 @@ struct LiveDocument {
             let values = figures.families.samples(of: family).map(\.value.number)
             json.member(name, Int(values.reduce(0, +)))
         }
+    }
+
+    private func writeDatabases(to json: inout JSONWriter) {
+        let label = MetricName.httpCacheLabel
+        if MetricFamily.value(MetricName.databaseEntries, ("database", label), in: figures.families) != nil {
+            json.object { json in
+                json.member("name", label)
+                json.member("durable", false)
+            }
+        }
+        for database in DatabaseID.all { write(database, to: &json) }
     }
 
     /// Writes nothing if it is not in use.

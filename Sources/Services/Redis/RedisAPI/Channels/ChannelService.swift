@@ -13,7 +13,6 @@ package actor ChannelService: NodeService {
     struct Policy: Sendable {
         var historyBytes = 0
         var listenersMax = 0
-        var wantsDurableDatabases = false
         var secrets: [[UInt8]] = []
     }
 
@@ -84,7 +83,6 @@ package actor ChannelService: NodeService {
         sharedPolicy.withLock {
             $0.historyBytes = min(settings.channelHistory, settings.memory / 8)
             $0.listenersMax = connections * 3 / 4
-            $0.wantsDurableDatabases = settings.wantsDurableDatabases
         }
     }
 

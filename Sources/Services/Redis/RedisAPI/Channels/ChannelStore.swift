@@ -68,8 +68,8 @@ struct ChannelStore: Sendable {
     private func database() throws(Problem) -> DatabaseID {
         let node = executor.node
         if node.live.hasDurableDatabases || node.settings.isDevelopment { return node.live.database(Self.database) }
-        guard policy.wantsDurableDatabases else {
-            throw Problem(.conflict, "Channels need durable databases: set groups.durable on all nodes.")
+        guard node.settings.dataDir != nil else {
+            throw Problem(.conflict, "Channels need durable databases: give every node a dataDir.")
         }
         throw Problem(.noQuorum, "Channels wait for the switch to durable databases; see tribe status.")
     }

@@ -67,7 +67,7 @@ struct ConfigParameter: Sendable {
             "maxmemory-policy",
             .word(
                 Eviction.allCases.map(\.redisName) + otherPolicies,
-                { node, name in if let policy = policy(named: name) { node.adopt(policy) } }
+                { node, name in node.adopt(Eviction.allCases.first { $0.redisName == name } ?? .evict) }
             ), { $0.live.eviction.redisName }),
         ConfigParameter(
             "proto-max-bulk-len",
@@ -88,17 +88,9 @@ struct ConfigParameter: Sendable {
             { "\($0.live.silenceMax.wholeSeconds)" }),
     ]
 
-    private static let otherPolicies = [
-        "allkeys-lru", "allkeys-lfu", "allkeys-random", "volatile-lru", "volatile-lfu", "volatile-random",
-        "volatile-ttl",
-    ]
-
-    /// Maps a Redis eviction policy to ours. Nil leaves the policy unchanged. `volatile-…` makes room for new entries
-    /// but never evicts one without an expiry, and neither of our policies promises both.
-    private static func policy(named name: String) -> Eviction? {
-        if name.hasPrefix("allkeys-") { return .evict }
-        return Eviction.allCases.first { $0.redisName == name }
-    }
+    /// These mean `Eviction.evict`. `volatile-…` is refused: it makes room for new entries but never evicts one without
+    /// an expiry, and neither of our policies promises both.
+    private static let otherPolicies = ["allkeys-lru", "allkeys-lfu", "allkeys-random"]
 
     /// The same minimum as in Redis.
     private static let bulkMin = Int64(1 << 20)

@@ -11,6 +11,8 @@ enum Flush {
     /// - Parameter database: nil for all of them.
     static func run(_ database: DatabaseID?, _ context: CommandContext, _ list: ArgumentList) async throws -> Reply {
         try check(list.arguments)
+        // Keys that have been copied already would survive.
+        if database == nil, context.node.live.zeroStage == .closed { throw CommandError.loading }
         // Whatever one partition says, others may already have been emptied.
         guard (try? await remove(database, context)) != nil else { throw CommandError.outcomeUnknown }
         return .ok
@@ -25,8 +27,8 @@ enum Flush {
             try await (database.map(PartitionSweep.database) ?? .cache).run(node, callerLoop: context.loop)
         }
 
-        if database == nil, node.live.hasDurableDatabases, !context.isInTransaction {
-            let partitions = DatabaseID.allDurable.compactMap(\.partition)
+        if database == nil, !context.isInTransaction {
+            let partitions = node.live.durableDatabases.compactMap(\.partition)
             _ = try await node.askPrimaries(partitions.map { WalkWork(partition: $0, task: .clear) })
         }
     }

@@ -7,7 +7,7 @@ import Web
 /// Calls of a command that a token may make without the command's role. Frameworks send these in ordinary work, and
 /// would otherwise be given the admin token.
 enum RoleExemption: Sendable {
-    /// FLUSHDB, for a token that could list and delete every key anyway. Not in the database of queues and sessions.
+    /// FLUSHDB, for a token that could list and delete every key anyway. Not in the databases of queues and sessions.
     case cacheDatabase
     /// CONFIG GET of `ConfigParameter.open`.
     case openParameters
@@ -20,12 +20,14 @@ enum RoleExemption: Sendable {
     /// PSUBSCRIBE to them.
     case sentinelPatterns
 
-    /// The database in the URLs that `tribe init` generates.
-    private static let queueDatabase: UInt8 = 8
+    /// Whether the URLs that `tribe init` generates, or once generated, lead to the database.
+    private static func holdsQueues(_ database: DatabaseID) -> Bool {
+        database == .durableZero || database.shown.number == 8
+    }
 
     func permits(_ caller: Caller, _ arguments: Arguments, in database: DatabaseID) -> Bool {
         switch self {
-        case .cacheDatabase: caller.mayChangeAllKeys && database.shown.number != Self.queueDatabase
+        case .cacheDatabase: caller.mayChangeAllKeys && !Self.holdsQueues(database)
         case .moreEvents: caller.mayChangeAllKeys && arguments.count == 4 && Self.setsEvents(arguments)
         case .ownConnections: caller.roles.contains(.read) && caller.patterns == nil
         case .sentinelChannels, .sentinelPatterns: (1..<arguments.count).allSatisfy { opens(arguments[$0]) }
@@ -49,8 +51,9 @@ enum RoleExemption: Sendable {
     func advice(_ arguments: Arguments, in database: DatabaseID) -> String {
         let allKeys = "the roles read and write without a limit on keys"
         switch self {
-        case .cacheDatabase where database.shown.number == Self.queueDatabase:
-            return " in database 8, which holds queues and sessions. Give a cache one of the databases 9 to 15"
+        case .cacheDatabase where Self.holdsQueues(database):
+            return " in database \(database.shown.number), which holds queues and sessions. Give a cache one of the "
+                + "databases 1 to 7"
         case .cacheDatabase: return ", or \(allKeys)"
         case .moreEvents where Self.setsEvents(arguments):
             return ". With \(allKeys) it can add to \(KeyEventSwitch.parameter), if that is the only parameter. Or set "

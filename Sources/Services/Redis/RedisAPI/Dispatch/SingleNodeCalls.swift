@@ -48,17 +48,33 @@ extension CommandExecutor {
         redis.singleNodeCalls.count(command)
     }
 
-    /// The same for a transaction, which a cluster runs in parts unless it watches keys.
+    /// The same for a transaction.
     func noteIfClusterWouldRefuse(bound commands: [QueuedCommand], _ watched: [WatchedKey]) {
-        guard let first = watched.first, !hasOthers else { return }
-        let partition = shard.partition(of: first.key.span)
-        let isTogether =
-            watched.allSatisfy { shard.partition(of: $0.key.span) == partition }
-            && commands.allSatisfy { queued in
-                let found = queued.command.partitions(of: queued.list.arguments) { shard.partition(of: $0) }
-                return !queued.command.asksEveryNode && found.allSatisfy { $0 == partition }
+        guard !hasOthers, !watched.isEmpty || !commands.mayRunInParts, !sharePartition(commands, watched) else {
+            return
+        }
+        redis.singleNodeCalls.count(named: watched.isEmpty ? "exec" : "watch")
+    }
+
+    private func sharePartition(_ commands: [QueuedCommand], _ watched: [WatchedKey]) -> Bool {
+        var first: PartitionID?
+        func isInFirst(_ key: Span<UInt8>) -> Bool {
+            let partition = shard.partition(of: key)
+            first = first ?? partition
+            return partition == first
+        }
+
+        guard watched.allSatisfy({ isInFirst($0.key.span) }) else { return false }
+        for queued in commands {
+            let command = queued.command
+            let list = queued.list
+            let arguments = list.arguments
+            guard !command.asksEveryNode else { return false }
+            for index in command.keys.indexes(in: arguments) where !command.isBlank(arguments[index]) {
+                guard isInFirst(arguments[index]) else { return false }
             }
-        if !isTogether { redis.singleNodeCalls.count(named: "watch") }
+        }
+        return true
     }
 }
 

@@ -4,6 +4,8 @@ import RedisCommands
 
 /// Divides a transaction in a cluster into consecutive rounds.
 ///
+/// Other clients can see one part without the others, so several nodes allow that only if `mayRunInParts`.
+///
 /// Each partition gets a part: all commands on its keys, which its primary runs atomically. Parts run in the order of
 /// their first commands, so a client that finds a lock released (SET, then DEL) also sees the writes made under it.
 /// Consecutive parts that begin with the same command, as in a bulk write, share a round, since they would take a
@@ -52,6 +54,8 @@ struct TransactionPlan: Sendable {
     private var open: [PartitionID: Int] = [:]
     /// The name of the command that the parts of the last round begin with.
     private var beginning = ""
+
+    var hasSeveralSteps: Bool { parts.count > 1 || rounds.count > 1 }
 
     /// Throws if a command needs keys of several partitions at once. Also throws if the transaction reaches beyond the
     /// partition of its watched keys, because the watch could not be checked atomically.
@@ -135,6 +139,35 @@ struct TransactionPlan: Sendable {
     }
 }
 
+extension [QueuedCommand] {
+    /// The writes that the caches of Django, Laravel and Rails send in bulk, with their close relatives.
+    private static let plainWrites: Set = [
+        "set", "setex", "psetex", "mset", "del", "unlink", "expire", "pexpire", "expireat", "pexpireat", "persist",
+        "flushdb", "flushall",
+    ]
+
+    /// Whether a transaction of these commands may be divided by partition. Caches wrap their bulk reads and writes in
+    /// MULTI without needing it. Database 0 divides all of them while it is still the cache, as the previous release
+    /// does. An unspread database divides only at commands such as DBSIZE.
+    var mayRunInParts: Bool {
+        let commands = lazy.filter { $0.command.isKeyed || $0.command.asksEveryNode }
+        guard let database = commands.first?.database else { return true }
+        if database == .httpCache || database.hasOnePartition, commands.allSatisfy({ $0.database == database }) {
+            return true
+        }
+        return commands.allSatisfy { !$0.command.mayWrite } || commands.allSatisfy(Self.isPlainWrite)
+    }
+
+    private static func isPlainWrite(_ queued: QueuedCommand) -> Bool {
+        guard queued.command.name == "set" else { return plainWrites.contains(queued.command.name) }
+        let list = queued.list
+        let arguments = list.arguments
+        guard arguments.count == 5 else { return arguments.count == 3 }
+        return arguments.has("ex", at: 3) || arguments.has("px", at: 3) || arguments.has("exat", at: 3)
+            || arguments.has("pxat", at: 3)
+    }
+}
+
 extension Command {
     /// Whether the command covers all keys, and so involves every node of a cluster.
     var asksEveryNode: Bool {
@@ -151,6 +184,9 @@ extension Command {
 }
 
 extension CommandError {
+    static let transactionApart = CommandError(
+        "CROSSSLOT A transaction is atomic only if its keys share a slot: give them the same {hash tag}, or "
+            + databaseAdvice)
     static let watchedWithAllKeys = CommandError(
         "CROSSSLOT After WATCH a transaction cannot have a command on a whole database, such as DBSIZE: send it apart")
     static let watchedApart = CommandError(

@@ -31,7 +31,8 @@ struct TransactionProgress {
     mutating func run(
         _ commands: [QueuedCommand], on keys: any Keyspace, answer: (QueuedCommand, _ refusal: CommandError?) -> Reply
     ) -> [Reply] {
-        keys.beginBatch(in: commands.lazy.compactMap(\.databaseOfKeys).first ?? .httpCache)
+        let database = commands.lazy.compactMap(\.databaseOfKeys).first ?? .httpCache
+        keys.beginBatch(in: database)
         defer { keys.endBatch() }
         let batch = keys.batch
         let lastAtRisk = batch.exceeded.isEmpty ? nil : commands.lastIndex { $0.couldMeet(batch.exceeded, in: keys) }
@@ -45,7 +46,7 @@ struct TransactionProgress {
             // A script that meets a limit itself is undone, so only the commands after it matter.
             batch.isHeadedForLimit = index + (queued.command.isScript ? 1 : 0) <= lastAtRisk ?? -1
             let isRefused = queued.command.flags.isAddition && batch.refusesAdditions
-            let reply = answer(queued, stop ?? (isRefused ? .outOfMemory : nil))
+            let reply = answer(queued, stop ?? (isRefused ? .outOfMemory(in: database) : nil))
             note(reply, hasWritten: batch.hasWritten)
             return reply
         }
@@ -66,7 +67,7 @@ extension QueuedCommand {
     }
 
     /// Whether one of `limits` could refuse this command. Scripts of the cache are not held to the kept share, because
-    /// a full database 8 must not stop work on evictable keys.
+    /// a full durable database must not stop work on evictable keys.
     fileprivate func couldMeet(_ limits: WriteBatch.Limits, in keys: any Keyspace) -> Bool {
         let arguments = list.arguments
         if command.name == "persist", limits.contains(.keptShare), databaseOfKeys?.hasOnePartition == false {

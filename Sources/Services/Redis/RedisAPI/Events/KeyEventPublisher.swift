@@ -1,6 +1,7 @@
 import CacheAPI
 import CacheEngine
 import Cluster
+import Host
 import Reactor
 import RedisCommands
 
@@ -84,7 +85,10 @@ final class KeyEventPublisher {
 
     private func send(_ event: KeyEvent) {
         let key = event.key
-        let database = DatabaseID(of: key.span).shown.number
+        let stored = DatabaseID(of: key.span)
+        // No Redis client reaches the HTTP cache once database 0 is durable.
+        guard !LoopParts.of(hub.loop).node.live.isOutdated(stored) else { return }
+        let database = stored.shown.number
         let name = [UInt8](span: DatabaseID.name(of: key.span))
         if types.contains(.byKey) { send(Array(event.name.utf8), to: Array("__keyspace@\(database)__:".utf8) + name) }
         if types.contains(.byEvent) { send(name, to: Array("__keyevent@\(database)__:\(event.name)".utf8)) }

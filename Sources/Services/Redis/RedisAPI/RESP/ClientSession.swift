@@ -28,7 +28,8 @@ final class ClientSession: @unchecked Sendable {
     var leavesNoTrace = false
     /// Set by READONLY: any copy on this node may answer reads.
     var readsCopies = false
-    var database = DatabaseID.zero
+    /// The stored database, not the number that the client gave.
+    var database = DatabaseID.httpCache
     /// The client has chosen `database` itself, so logging in does not change it.
     var hasSelected = false
     /// The error of the last SELECT, if it failed. A client that ignores the reply would work in the wrong database, so
@@ -49,6 +50,11 @@ final class ClientSession: @unchecked Sendable {
 
     /// The database of the next command, which differs from `database` after a queued SELECT.
     var nextDatabase: DatabaseID { transaction?.database ?? database }
+
+    /// Whether the client has selected one of the databases 8 to 15, and so must not be offered cluster mode: it would
+    /// change to a cluster client, which selects nothing. Cluster clients never send SELECT, though their token may put
+    /// them into such a database.
+    var wantsOneServer: Bool { hasSelected && database.shown.hasOnePartition }
 
     /// A RESP2 subscriber may run only a few commands, because messages look like replies.
     var isConfinedToSubscriptions: Bool { version == .two && isSubscriber }
@@ -83,8 +89,8 @@ final class ClientSession: @unchecked Sendable {
         latestAt = monotonicNow
     }
 
-    /// Restores the initial state, for RESET.
-    func reset() {
+    /// Restores the initial state, for RESET. `first` is the database that the number 0 means.
+    func reset(in first: DatabaseID) {
         version = .two
         name = []
         transaction = nil
@@ -93,7 +99,7 @@ final class ClientSession: @unchecked Sendable {
         isExemptFromEviction = false
         leavesNoTrace = false
         readsCopies = false
-        database = .zero
+        database = first
         hasSelected = false
         databaseFault = nil
     }

@@ -1,3 +1,4 @@
+import Cluster
 import Host
 import Reactor
 import RedisCommands
@@ -61,7 +62,7 @@ extension RESPConnection {
     /// Restores the state of a new connection.
     func reset() {
         leavePubSub()
-        session.reset()
+        session.reset(in: executor.node.live.database(.zero))
         session.caller = server.access.newcomer
         updateSufficientRoles()
         admission.noteLimits(areForStranger: isStranger)

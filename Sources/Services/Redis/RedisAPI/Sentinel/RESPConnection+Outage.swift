@@ -18,7 +18,7 @@ extension RESPLoopServer {
 }
 
 extension RESPConnection {
-    /// Clients of databases 0 to 7 stay, because any node serves the cache.
+    /// Clients of a cache stay, because any node serves the cache.
     fileprivate var followsMaster: Bool {
         session.isSubscriber || session.database.hasOnePartition || session.nextDatabase.hasOnePartition
     }

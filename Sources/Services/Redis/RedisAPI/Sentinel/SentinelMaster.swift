@@ -3,7 +3,7 @@ import Host
 import Web
 
 /// The node that all Sentinels name. Every node serves every key, so the choice only has to be the same everywhere and
-/// to follow failures. The primary of database 8 is both, and it saves queue libraries a hop.
+/// to follow failures. The primary of databases 0 and 8 is both, and it saves queue libraries a hop.
 struct SentinelMaster: Equatable {
     let host: String
     let port: Int

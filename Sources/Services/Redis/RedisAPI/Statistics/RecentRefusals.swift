@@ -32,7 +32,7 @@ struct RecentRefusals {
         recent(now: now).values.flatMap(\.values).reduce(0, +) >= Self.repeatedMin
     }
 
-    /// The warning about calls that one of the databases 8 to 15 would have run, if there were any.
+    /// The warning about calls that a durable database would have run, if there were any.
     func finding(now: MonotonicTime) -> Finding? {
         guard let calls = summary(now: now) else { return nil }
         var finding = Finding(.callsRefused, calls, CommandError.databaseAdvice)
@@ -57,7 +57,7 @@ struct RecentRefusals {
 }
 
 extension CommandExecutor {
-    /// Counts the error of a client's command if database 8 would have avoided it. A script that has run has counted
+    /// Counts the error of a client's command if a durable database would have avoided it. A script that has run has counted
     /// its own refusals, including those that it caught.
     func noteRefusal(_ error: CommandError, of command: Command, in database: DatabaseID) {
         guard error.hasDatabaseAdvice, !command.isScript || error == .scriptCrossSlot else { return }

@@ -59,7 +59,10 @@ enum ClusterCommands {
 
     static let ownID: LocalHandler = { context, _ in .text(ClusterNode.own(view(context)).id) }
 
-    static let information: LocalHandler = { context, _ in
+    static let information: LocalHandler = { context, _ throws(CommandError) in
+        guard context.client?.wantsOneServer != true else {
+            throw CommandError("ERR This instance has cluster support disabled")
+        }
         let snapshot = view(context).snapshot
         let lines: [(String, Int)] = [
             ("cluster_slots_assigned", KeySlot.count), ("cluster_slots_ok", KeySlot.count),

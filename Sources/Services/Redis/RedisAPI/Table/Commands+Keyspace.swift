@@ -139,7 +139,10 @@ extension KeyspacePosition {
     private static let hashBits: UInt64 = 32
 
     /// The cursor for SCAN. The partition determines the loop. Zero is the start, which a walk never returns to.
-    var scanCursor: UInt64 { UInt64(max(cursor.partition, loop)) << Self.hashBits | UInt64(cursor.hash) }
+    var scanCursor: UInt64 {
+        let home = PartitionID(rawValue: UInt16(cursor.partition)).home
+        return UInt64(max(Int(home.rawValue), loop)) << Self.hashBits | UInt64(cursor.hash)
+    }
 
     /// Every number is a valid cursor: unused high bits are ignored.
     init(scanCursor number: UInt64, loops: Int) {

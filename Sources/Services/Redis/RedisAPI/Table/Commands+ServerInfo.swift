@@ -11,8 +11,7 @@ enum ServerCommands {
         let sections = InfoSection.chosen((1..<list.count).map { list.arguments.text($0).lowercased() })
         let readings = await context.node.loopSet.gather { ServerReading(of: $0) }
         let hasPeers = LoopParts.of(context.loop).cluster.view.snapshot.members.count > 1
-        // Cluster clients never send SELECT, though their token may put them into such a database.
-        let isOneServer = context.database.hasOnePartition && context.client?.hasSelected == true
+        let isOneServer = context.client?.wantsOneServer == true
         let page = InfoPage(
             node: context.node, readings: readings, database: context.database, isCluster: hasPeers && !isOneServer)
         return .verbatim(page.text(of: sections))

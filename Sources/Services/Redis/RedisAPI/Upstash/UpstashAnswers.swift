@@ -65,7 +65,10 @@ extension UpstashFront {
 
     func answerError(_ exchange: HTTPExchange, _ error: CommandError) {
         countError(error, of: exchange)
-        answerError(exchange, HTTPStatus(error.isRefusalOfAccess ? 403 : 400), error.upstashText)
+        guard error != .loading else {
+            return answerError(exchange, HTTPStatus(503), error.text) { $0.headers("Retry-After: 1\r\n") }
+        }
+        answerError(exchange, HTTPStatus(error.isRefusalOfAccess ? 403 : 400), error.text)
     }
 
     /// `extra` writes further header fields.
@@ -161,7 +164,7 @@ extension JSONWriter {
     mutating func result(_ reply: Reply, isBase64: Bool) {
         object { writer in
             switch reply {
-            case .error(let error): writer.member("error", error.upstashText)
+            case .error(let error): writer.member("error", error.text)
             case .ok: writer.member("result", "OK")
             case .status, .line, .integer, .bytes, .text, .blob, .slice, .double, .null, .nullArray, .array, .map,
                 .set, .pairs, .keyed, .strings, .verbatim, .versioned:
@@ -191,7 +194,7 @@ extension JSONWriter {
             array { writer in
                 for item in items { writer.write(item, isBase64: isBase64) }
             }
-        case .error(let error): string(error.upstashText)
+        case .error(let error): string(error.text)
         }
     }
 

@@ -268,7 +268,7 @@ extension UpstashFront {
 
     private func answerTimeout(_ exchange: HTTPExchange, _ error: CommandError) {
         countError(error, of: exchange)
-        answerError(exchange, HTTPStatus(503), error.upstashText) { $0.headers("Retry-After: 1\r\n") }
+        answerError(exchange, HTTPStatus(503), error.text) { $0.headers("Retry-After: 1\r\n") }
     }
 
     func refuse(_ exchange: HTTPExchange, _ refusal: HTTPRefusal) {

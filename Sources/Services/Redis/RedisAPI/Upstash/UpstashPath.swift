@@ -4,7 +4,7 @@ import Reactor
 import RedisCommands
 import Web
 
-/// A base URL that ends in `/db/8` chooses a database. Upstash's clients append their paths to whatever base they are
+/// A base URL that ends in `/db/1` chooses a database. Upstash's clients append their paths to whatever base they are
 /// given, so this needs no change to them.
 enum UpstashPath {
     /// The length of `/db/`.
@@ -59,18 +59,9 @@ extension Caller {
 }
 
 extension CommandError {
-    private static let databaseURL = "URL with /8"
-
-    private static let databasePurpose = "to use one of the databases 8 to 15"
-
     /// Ends every error that a durable database would avoid.
     static let databaseAdvice =
-        "end the \(databaseURL), or make a token with `tribe token add NAME --roles read,write,scripts --database 8`, "
-        + databasePurpose
+        "use database 0, which keeps its keys together (after an upgrade, run `tribe upgrade finish` first)"
 
-    var hasDatabaseAdvice: Bool { text.hasSuffix(Self.databasePurpose) }
-
-    /// The text with the advice that suits the Upstash front. An error may come from another node or from within a
-    /// script, neither of which knows the front.
-    var upstashText: String { text.replacing(Self.databaseURL, with: "base URL with /db/8") }
+    var hasDatabaseAdvice: Bool { text.hasSuffix(Self.databaseAdvice) }
 }

@@ -1,4 +1,5 @@
 package import CacheEngine
+package import Cluster
 package import Reactor
 
 /// Why a command was not done, in the words of Redis 7: clients look at them. The first word is a code.
@@ -22,7 +23,8 @@ package struct CommandError: Error, Equatable, Sendable {
     }
 
     private static let kinds: [(code: String, kind: Kind)] = [
-        ("CLUSTERDOWN ", .unavailable), ("TRYAGAIN ", .unavailable), ("OOM ", .outOfMemory), ("NOPERM ", .forbidden),
+        ("CLUSTERDOWN ", .unavailable), ("TRYAGAIN ", .unavailable), ("LOADING ", .unavailable), ("OOM ", .outOfMemory),
+        ("NOPERM ", .forbidden),
     ]
 
     package static let syntax = CommandError("ERR syntax error")
@@ -31,7 +33,14 @@ package struct CommandError: Error, Equatable, Sendable {
     package static let notAFloat = CommandError("ERR value is not a valid float")
     package static let overflow = CommandError("ERR increment or decrement would overflow")
     package static let outOfMemory = CommandError("OOM command not allowed when used memory > 'maxmemory'.")
+    package static let databaseZeroFull = CommandError(
+        "\(outOfMemory.text) If database 0 is a cache, end its URL with /1")
     package static let replyTooLarge = replyExceeds(Reply.copiedMax)
+
+    /// The error for an addition that a script or transaction may not make, because memory is full.
+    package static func outOfMemory(in database: DatabaseID) -> CommandError {
+        database == .durableZero ? databaseZeroFull : outOfMemory
+    }
 
     package static func replyExceeds(_ bytesMax: Int) -> CommandError {
         CommandError("\(replyExceedsPrefix) \(bytesMax) bytes: ask for less at once")
@@ -86,6 +95,7 @@ package struct CommandError: Error, Equatable, Sendable {
         case .overflow: self = .overflow
         case .wrongKind: self = .wrongType
         case .full: self = .outOfMemory
+        case .databaseZeroFull: self = .databaseZeroFull
         case .diskShort:
             self = CommandError("OOM the disk of this durable database is nearly full: delete keys, or free disk space")
         case .tooLarge: self = CommandError("OOM the entry alone is larger than the memory for the cache")

@@ -52,6 +52,9 @@ package struct BackupHeader: Hashable, Sendable {
     package let time: WallTime
     package let jobPartitions: Int
     package let hasCache: Bool
+    /// Whether Redis database 0 was durable. The file's format number says so, since the previous release would take
+    /// the log of that database for damage.
+    package var hasDurableZero = false
 
     package init(cluster: String, version: String, time: WallTime, jobPartitions: Int, hasCache: Bool) {
         self.cluster = cluster
@@ -76,20 +79,23 @@ extension BackupBlock.Setting {
 ///     block  kind 1 | length 4 | contents | checksum 8
 ///
 /// Each checksum is seeded with the one before it, so a block that is missing, moved or from another backup is noticed.
+/// The first is seeded with the format minus one.
 package struct BackupWriter: Sendable {
     private var checksum: UInt64 = 0
 
     static let magic = Array("TRIBEBAK".utf8)
-    static let format: UInt32 = 1
+    static let formatWithDurableZero: UInt32 = 2
 
     package init() {}
 
     /// Encodes a block. The header must come first; its bytes include the file's magic and format number.
     package mutating func bytes(of block: BackupBlock) -> [UInt8] {
         var writer = WireWriter()
-        if case .header = block {
+        if case .header(let header) = block {
+            let format = header.hasDurableZero ? Self.formatWithDurableZero : 1
             writer.append(raw: Self.magic)
-            writer.append(Self.format)
+            writer.append(format)
+            checksum = UInt64(format - 1)
         }
         let start = writer.bytes.count
         writer.append(block.kind.rawValue)

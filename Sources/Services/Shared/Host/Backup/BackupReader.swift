@@ -37,6 +37,7 @@ package struct BackupReader: Sendable {
     /// Bytes of the file that lie before `buffer`.
     private var passed = 0
     private var checksum: UInt64 = 0
+    private var format: UInt32 = 0
 
     private static let startBytes = 12
     private static let headBytes = 5
@@ -57,7 +58,9 @@ package struct BackupReader: Sendable {
         var blocks: [BackupBlock] = []
         var index = 0
         if passed == 0 {
-            guard try hasStart else { return [] }
+            guard let found = try formatAtStart else { return [] }
+            format = found
+            checksum = UInt64(found - 1)
             index = Self.startBytes
         }
 
@@ -77,15 +80,18 @@ package struct BackupReader: Sendable {
         guard hasEnded else { throw count == 0 ? .foreign : .truncated }
     }
 
-    private var hasStart: Bool {
+    /// Nil until it has arrived.
+    private var formatAtStart: UInt32? {
         get throws(BackupFault) {
             guard zip(buffer, BackupWriter.magic).allSatisfy(==) else {
                 throw RedisDump(start: buffer).map(BackupFault.dump) ?? .foreign
             }
-            guard buffer.count >= Self.startBytes else { return false }
+            guard buffer.count >= Self.startBytes else { return nil }
             let format = UInt32(number(at: BackupWriter.magic.count, size: 4))
-            guard format == BackupWriter.format else { throw format == 0 ? .foreign : .laterFormat(format) }
-            return true
+            guard (1...BackupWriter.formatWithDurableZero).contains(format) else {
+                throw format == 0 ? .foreign : .laterFormat(format)
+            }
+            return format
         }
     }
 
@@ -106,8 +112,12 @@ package struct BackupReader: Sendable {
         let bytes = buffer
         checksum = XXH3.hash(bytes.span.extracting(index..<end), seed: checksum)
         guard checksum == number(at: end, size: Self.checksumBytes),
-            let block = try? BackupBlock(kind, reading: bytes.span.extracting(end - length..<end))
+            var block = try? BackupBlock(kind, reading: bytes.span.extracting(end - length..<end))
         else { throw damage }
+        if case .header(var header) = block {
+            header.hasDurableZero = format == BackupWriter.formatWithDurableZero
+            block = .header(header)
+        }
         return (block, end + Self.checksumBytes - index)
     }
 

@@ -16,6 +16,6 @@ package enum RedisDump: Hashable, Sendable {
         let product = self == .redis ? "Redis or Valkey" : "Valkey"
         return "it is a dump file of \(product). Load it into the product that wrote it, at least as new, with "
             + "`\(self)-server --bind 127.0.0.1 --port 6390 --save '' --dir FOLDER --dbfilename NAME`, and then run "
-            + "`tribe import redis://127.0.0.1:6390 --database 8`"
+            + "`tribe import redis://127.0.0.1:6390`"
     }
 }

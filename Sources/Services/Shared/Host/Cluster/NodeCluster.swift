@@ -22,6 +22,8 @@ package final class NodeCluster: @unchecked Sendable {
     package var replication: (any ReplicatedPartitions)?
     /// Nil until the services have started.
     var watch: PartitionWatch?
+    /// Nil until the services have started.
+    package var databaseZero: (any DatabaseZeroKeeping)?
     /// The roster no longer has this node.
     var isRemoved = false
     private var conditionsKnown: [ClusterCondition: String] = [:]
@@ -219,7 +221,7 @@ package final class NodeCluster: @unchecked Sendable {
         case .undrain: completion([drain(false).rawValue])
         case .registry: completion(registry.answer(Array(payload.dropFirst())))
         case .clock, .invalidate, .breakers, .metrics, .jobs, .workers, .scripts, .hotKeys, .subscribers,
-            .durableSwitch,
+            .durableSwitch, .databaseZero,
             .keyCount, .slowCommands, nil:
             completion([])
         }

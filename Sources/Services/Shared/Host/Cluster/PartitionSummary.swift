@@ -10,7 +10,7 @@ package struct PartitionSummary: Equatable, Sendable {
     package var isFilled = true
     /// Whether the node is being drained.
     package var isLeaving = false
-    /// The primary of the partition of each database from 8 to 15. During a takeover, the last known one.
+    /// The primary of the home of each durable database. During a takeover, the last known one.
     package var databasePrimaries: [DatabaseID: NodeID] = [:]
     /// The number of partitions that would lose data, or a copy that they could otherwise have, if this node stopped
     /// now. Nil if it is not leaving, or has not counted them yet.
@@ -18,8 +18,8 @@ package struct PartitionSummary: Equatable, Sendable {
     /// The node was removed from the roster, has handed everything over, and has closed its links.
     var hasDeparted = false
 
-    /// The primary of database 8, or nil if there has been none since this node started.
-    package var master: NodeID? { databasePrimaries[DatabaseID.allDurable[0].shown] }
+    /// The primary of databases 0 and 8, or nil if there has been none since this node started.
+    package var master: NodeID? { databasePrimaries[.durableZero] }
 
     /// A node that has departed no longer learns who has its data, and can hand nothing over: waiting is of no use.
     mutating func note(needing count: Int) { needing = hasDeparted ? 0 : count }

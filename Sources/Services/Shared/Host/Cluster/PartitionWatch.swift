@@ -36,7 +36,7 @@ final class PartitionWatch: @unchecked Sendable {
     private var timer: LoopTimer?
 
     private static let interval = Interval.milliseconds(100)
-    private static let databases = DatabaseID.all.filter(\.hasOnePartition)
+    private static let databases = DatabaseID.allDurable
     /// The minimum time between two censuses, as a multiple of the time that one takes.
     private static let restMin: UInt64 = 20
 
@@ -91,7 +91,7 @@ final class PartitionWatch: @unchecked Sendable {
 
         if let states = replication.partitions {
             for database in Self.databases {
-                if let primary = database.partition.flatMap({ states[$0].primary }) {
+                if let primary = database.partition.flatMap({ states[$0.home].primary }) {
                     summary.databasePrimaries[database] = primary
                 }
             }

@@ -32,6 +32,8 @@ package enum PeerQuestion: UInt8, CaseIterable {
     case keyCount = 15
     /// Asks for the node's slow log. See `SlowCommands`.
     case slowCommands = 16
+    /// Asks for the node's `DatabaseZeroReport`.
+    case databaseZero = 17
 
     package var payload: [UInt8] { [rawValue] }
 

@@ -1,4 +1,5 @@
 package import Cluster
+import Reactor
 
 /// A gate keeps off what an earlier release cannot read (Job rule 88). Its raw value is the version of the peer
 /// protocol that it waits for. It is open on each node whose registry has its key, and never shuts again.
@@ -8,12 +9,16 @@ package import Cluster
 package enum UpgradeGate: UInt16, CaseIterable, Sendable {
     /// Job tables 10. The previous release reads them, so this gate opens as soon as a node has met all others.
     case fairTurns = 13
-    /// All that the previous release cannot read. It opens only with `tribe upgrade finish`, or when this release
-    /// begins a cluster's jobs. Until then, the cluster can go back.
+    /// All that the previous release cannot read. It opens only with `tribe upgrade finish`, or when a cluster of new
+    /// nodes begins its jobs. Until then, the cluster can go back.
     case finish = 14
 
     fileprivate func key(manifestID: UInt64) -> String {
         "\(RegistryView.gateKeyPrefix)-\(rawValue)-\(String(manifestID, radix: 16))"
+    }
+
+    fileprivate func record(manifestID: UInt64) -> (key: String, value: [UInt8]?) {
+        (key(manifestID: manifestID), Array("\(rawValue)".utf8))
     }
 }
 
@@ -24,6 +29,11 @@ extension RegistryView {
 
     package func isOpen(_ gate: UpgradeGate, manifestID: UInt64) -> Bool {
         self[gate.key(manifestID: manifestID)] != nil
+    }
+
+    /// This key says that Redis database 0 is durable, and that no keys are left to move there (Durable rule 12).
+    package static func movedKey(manifestID: UInt64) -> String {
+        "\(gateKeyPrefix)-zero-\(String(manifestID, radix: 16))"
     }
 }
 
@@ -44,11 +54,50 @@ extension NodeCluster {
         _ gates: [UpgradeGate], manifestID: UInt64, by author: String, completion: @escaping (RegistryOutcome) -> Void
     ) {
         let shut = gates.filter { !registry.view.isOpen($0, manifestID: manifestID) }
-        registry.change(
-            shut.map { ($0.key(manifestID: manifestID), Array("\($0.rawValue)".utf8)) }, by: author,
-            completion: completion)
+        registry.change(shut.map { $0.record(manifestID: manifestID) }, by: author, completion: completion)
+    }
+
+    /// Opens the gates for a cluster's first manifest. A new cluster has no release to go back to, unless a node runs
+    /// that or has its data. An absent node has been given up with `tribe jobs begin`.
+    ///
+    /// Returns once every linked node has the keys: one that saw the manifest first would take database 0 for a cache.
+    package func openGates(ofNewManifest id: UInt64) async {
+        let origin = await databaseZero?.findOrigin() ?? .withoutDisks
+        let gates = UpgradeGate.allCases.filter {
+            obstacles(to: $0).older.isEmpty && ($0 != .finish || origin != .upgraded)
+        }
+        var records = gates.map { $0.record(manifestID: id) }
+        if gates.contains(.finish), origin == .new {
+            records.append((RegistryView.movedKey(manifestID: id), Array("true".utf8)))
+        }
+        while !node.isDraining {
+            let outcome = await awaitCallback { registry.change(records, by: "upgrade", completion: $0) }
+            guard case .done(let pending) = outcome, pending.contains(where: { view.snapshot.links[$0] != nil }) else {
+                return
+            }
+            await loop.sleep(for: .milliseconds(100))
+        }
     }
 
     /// Refuses the nodes that a finished upgrade leaves behind, until this node stops.
     package func enforceUpgrade() { shell?.require(version: UpgradeGate.finish.rawValue) }
+}
+
+/// The cache's part in gate 14, which makes Redis database 0 durable. Used on the first loop.
+package protocol DatabaseZeroKeeping: AnyObject {
+    /// Call it whenever the registry or the manifest may have changed. The id is nil unless this node's manifest is that
+    /// of the cluster.
+    func review(manifestID: UInt64?)
+    /// Asks all linked nodes.
+    func findOrigin() async -> ClusterOrigin
+    /// Why database 0 cannot become durable now, if so.
+    func findObjection() async throws -> String?
+}
+
+package enum ClusterOrigin: Sendable {
+    /// Every node has a data directory, and database 0 has been a cache on none.
+    case new
+    /// No node has a data directory, so database 0 stays the cache.
+    case withoutDisks
+    case upgraded
 }

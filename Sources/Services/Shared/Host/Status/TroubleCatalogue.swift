@@ -6,7 +6,8 @@ extension Trouble {
         keptUnsaved, snapshotFailed, snapshotUnusable, snapshotDamaged, snapshotTooLarge, copiesAway, keptMemoryFull,
         cacheFull, versionsAhead, databasesSwitching,
         standbyLoading, databasesAwaitSwitch, databasesNotSwitched, switchUnsaved,
-        databasesLackDirectory, databasesVolatile, databaseLoading, databaseLogless, databaseCannotMoveIn,
+        databaseZeroWaits, databaseZeroMoving, databaseZeroUnsaved, databaseZeroLeftKeys, databaseZeroFull,
+        databaseLoading, databaseLogless, databaseCannotMoveIn,
         databaseTooLarge, databaseMemoryShort, databaseUnreadable, databaseDiskShort, callsRefused, scriptsEnded,
         commandsMissing, subscriberDeaf, singleNodeCalls, listenersFull, jobsWithoutMajority, jobsAwaitUnlisted,
         soleVoterDoubted, jobsAtRisk, jobsMoving, jobNotice, restoreAwaited, redoFilesFailing, upgradeUnfinished,
@@ -49,7 +50,7 @@ extension Trouble {
 
     package static let keptUnsaved = Trouble(
         .warns,
-        "holds never-evicted entries, such as lists or database 8, that are not saved to disk: set "
+        "holds never-evicted entries, such as lists in a cache, that are not saved to disk: set "
             + "cache.snapshot.every",
         remedy: "[switch snapshots on](operations.md#the-cache-on-disk)")
     package static let snapshotFailed = Trouble(
@@ -90,27 +91,37 @@ extension Trouble {
 
     package static let databasesSwitching = Trouble(
         .degradesCluster, "databases 8 to 15 are not served yet", sets: .databaseRefuses,
-        remedy: "wait while the nodes [switch them on](operations.md#switch-on-durable-databases)")
+        remedy: "wait while the nodes switch them to the disk")
     package static let standbyLoading = Trouble(
         .degradesNode, "is still loading its standby of database …",
         remedy: "wait. A standby is the node's copy in memory, with which it can take over at once")
     package static let databasesAwaitSwitch = Trouble(
         .warns, "does not serve databases 8 to 15…",
-        remedy: "start the nodes that it names, for which the "
-            + "[switch](operations.md#switch-on-durable-databases) waits")
+        remedy: "start or upgrade the nodes that it names")
     package static let databasesNotSwitched = Trouble(
         .warns, "keeps databases 8 to 15 only in memory…",
-        remedy: "set `groups.durable` on the nodes that it names")
+        remedy: "upgrade the nodes that it names, or give them a `dataDir`")
     package static let switchUnsaved = Trouble(
         .warns, "cannot record that databases 8 to 15 are durable: …",
         remedy: "free disk space, or repair the disk. It serves them, but has to ask its peers again after a "
             + "restart")
-    package static let databasesLackDirectory = Trouble(
-        .warns, "cannot make databases 8 to 15 durable: set dataDir",
-        remedy: "give the node a data directory, and restart it")
-    package static let databasesVolatile = Trouble(
-        .warns, "keeps database … in memory only, so a crash can lose keys: set groups.durable",
-        remedy: "[switch durable databases on](operations.md#switch-on-durable-databases)")
+    package static let databaseZeroWaits = Trouble(
+        .degradesCluster, "database 0 is not served until …", sets: .databaseRefuses,
+        remedy: "start or upgrade the other nodes")
+    package static let databaseZeroMoving = Trouble(
+        .degradesNode, "answers LOADING while database 0 is moving to disk…", sets: .databaseRefuses,
+        remedy: "wait, and start any node that it names. See [the move](operations.md#upgrade-to-a-durable-database-0)")
+    package static let databaseZeroUnsaved = Trouble(
+        .warns, "cannot record whether database 0 is durable: …", remedy: "free disk space, or repair the disk")
+    package static let databaseZeroLeftKeys = Trouble(
+        .warns, "had no room for … keys of database 0 when it moved them to disk, and dropped them",
+        remedy: "raise `cache.memory`. Only keys that the cache could have evicted are dropped. The warning ends after "
+            + "an hour")
+    package static let databaseZeroFull = Trouble(
+        .warns,
+        "has used over …% of the memory that database 0 may fill, and refuses additions there with OOM when that is "
+            + "full. If database 0 is a cache, end its URL with /1", sets: .keptMemoryFull,
+        remedy: "otherwise remove keys, or [raise `cache.memory`](memory.md#durable-databases)")
     package static let databaseLoading = Trouble(
         .warns, "is still loading database …",
         remedy: "wait. This happens when no standby was ready, as after a restart of all nodes")
@@ -147,7 +158,7 @@ extension Trouble {
         .warns,
         "has refused calls in the last hour whose keys may be on several nodes: …. Give their keys the same "
             + "{hash tag}, or …", sets: .commandsRefused,
-        remedy: "let that client use [database 8](redis.md#databases), which runs such calls. The alert fires "
+        remedy: "let that client use [database 0](redis.md#databases), which runs such calls. The alert fires "
             + "after three refusals")
     package static let scriptsEnded = Trouble(
         .warns,
@@ -205,8 +216,8 @@ extension Trouble {
         remedy: "see the manual of the [job store](job-store.md)")
     package static let upgradeUnfinished = Trouble(
         .informs,
-        "the upgrade is not finished, so the cluster can still go back to the previous release. Once all nodes run "
-            + "well on this release: tribe upgrade finish",
+        "the upgrade is not finished, so the cluster can still go back to the previous release, and Redis database 0 "
+            + "is still a cache. Once all nodes run well on this release: tribe upgrade finish",
         remedy: "see [Finish the upgrade](operations.md#finish-the-upgrade)")
     /// Only a warning, because the operator waits for a healthy cluster before restoring.
     package static let restoreAwaited = Trouble(

@@ -10,11 +10,6 @@ struct SessionMode {
     let version: RESPVersion
     let database: DatabaseID
 
-    /// That of a new connection.
-    static let initial = SessionMode(isPlain: true, version: .two, database: .zero)
-}
-
-extension SessionMode {
     init(of session: ClientSession) {
         isPlain =
             session.transaction == nil && !session.isConfinedToSubscriptions && !session.isMonitor
