@@ -29,7 +29,7 @@ struct DurableSwitchTests {
         #expect(goal(&core, .switched, .switched, at: 10) == .complete)
     }
 
-    @Test(arguments: [DurableMode.switched, .complete]) func aNodeWithoutTheSettingFollowsForGood(mode: DurableMode) {
+    @Test(arguments: [DurableMode.switched, .complete]) func aNodeWithoutADiskFollowsForGood(mode: DurableMode) {
         var core = DurableSwitch(isWanted: false, saved: .off, isFirstStart: true)
         #expect(goal(&core, .willing, .willing) == .off)
         #expect(goal(&core, mode, nil) == mode)
@@ -37,11 +37,9 @@ struct DurableSwitchTests {
         #expect(DurableSwitch(isWanted: false, saved: mode, isFirstStart: false).meansDurable)
     }
 
-    @Test func aNewNodeServesNoVolatileDatabasesUnlessTheSettingIsTakenBack() {
+    @Test func aNewNodeServesNoVolatileDatabases() {
         #expect(DurableSwitch(isWanted: true, saved: .off, isFirstStart: true).meansDurable)
         var core = DurableSwitch(isWanted: true, saved: .willing, isFirstStart: false)
         #expect(goal(&core, .off, nil) == .willing && core.meansDurable)
-        core.isWanted = false
-        #expect(goal(&core, .off, nil) == .off)
     }
 }

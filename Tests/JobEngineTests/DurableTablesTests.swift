@@ -17,6 +17,7 @@ struct DurableTablesTests {
         return if case .durable(let found) = answer { found } else { nil }
     }
 
+    @discardableResult
     private func claim(database: UInt8 = 8) throws -> UInt64 {
         try #require(try call(.claim, database: database)).state.epoch
     }
@@ -89,6 +90,19 @@ struct DurableTablesTests {
         #expect(try tables.damagedDatabases() == [8])
         let page = DurableLogCall(database: 8, .page(epoch: epoch, lane: .tail, from: 1))
         #expect(throws: DatabaseFault.self) { try tables.perform(page, at: 0) }
+    }
+
+    @Test func anOldStrayRowIsNoPartOfDatabaseZero() throws {
+        try claim()
+        try jobs.machine.database.execute("INSERT INTO chunks VALUES (1, 0, 0, x'')")
+        #expect(try DurableTables(jobs.machine.database).damagedDatabases() == [])
+        var first = DurableAppend(epoch: try claim(database: 0), number: 1)
+        first.base = [1]
+        try call(.append(first), database: 0)
+        try jobs.machine.durableTables.saveRows()
+        #expect(try DurableTables(jobs.machine.database).damagedDatabases() == [])
+        try jobs.machine.database.execute("DELETE FROM groups WHERE id = 0")
+        #expect(try DurableTables(jobs.machine.database).damagedDatabases() == [0])
     }
 
     @Test func aRowOfNoDatabaseIsDamageOnlyIfALogLacksIt() throws {

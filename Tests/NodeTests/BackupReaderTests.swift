@@ -47,6 +47,17 @@ struct BackupReaderTests {
         }
     }
 
+    @Test func theFormatSaysWhetherDatabaseZeroIsDurable() throws {
+        var header = BackupHeader(cluster: "shop", version: "1", time: 5, jobPartitions: 0, hasCache: false)
+        header.hasDurableZero = true
+        var bytes = Array(Self.frames([.header(header), .end]).joined())
+        var reader = BackupReader()
+        let blocks = try reader.read(bytes.span)
+        #expect(bytes[8] == 2 && blocks == [.header(header), .end])
+        bytes[8] = 1
+        #expect(!Self.isSound(bytes))
+    }
+
     @Test func aBlockThatIsMissingIsNoticed() {
         for index in Self.blocks.indices {
             var frames = Self.frames(Self.blocks)

@@ -22,6 +22,24 @@ struct TransactionPlanTests {
         }
     }
 
+    @Test(arguments: [
+        (["get a", "hgetall b", "dbsize", "ping"], true), (["set a 1 PX 5", "mset b 1", "del c", "expire b 5"], true),
+        (["set a 1 NX", "set b 1"], false), (["set a 1 NX GET", "set b 1"], false), (["get a", "del b"], false),
+        (["incr a", "expire b 5"], false),
+    ])
+    func onlyBulkReadsAndWritesOfACacheMayRunInParts(lines: [String], mayRunInParts: Bool) {
+        func commands(in database: DatabaseID) -> [QueuedCommand] {
+            lines.map { line in
+                let list = ArgumentList(line.split(separator: " ").map { Array($0.utf8) })
+                let command = CommandTable.shared.command(named: list.arguments[0])!
+                return QueuedCommand(command: command, list: list, database: database)
+            }
+        }
+        #expect(commands(in: DatabaseID.all[1]).mayRunInParts == mayRunInParts)
+        #expect(commands(in: .httpCache).mayRunInParts && commands(in: .durableZero).mayRunInParts)
+        #expect((commands(in: .durableZero) + commands(in: DatabaseID.all[8].durable)).mayRunInParts == mayRunInParts)
+    }
+
     private func partitions(_ plan: TransactionPlan) -> [String] {
         plan.rounds.map { round in
             guard case .parts(let parts) = round else { return "*" }

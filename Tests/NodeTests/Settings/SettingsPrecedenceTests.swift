@@ -42,7 +42,6 @@ import Testing
         Sample("cache.keyspaceEvents", "KA", "Ex", "Kg"),
         Sample("jobs.awaitRestore", "true", "false", "true", quoted: false),
         Sample("listen", "127.0.0.2", "127.0.0.3", "::1"),
-        Sample("groups.durable", "true", "false", "true", quoted: false),
         Sample("limits.connections", numbers: 1, 2, 3), Sample("limits.headerMax", "9KiB", "10KiB", "11KiB"),
         Sample("limits.fieldsMax", numbers: 1, 2, 3), Sample("limits.uriMax", "1KiB", "2KiB", "3KiB"),
         Sample("limits.headerTimeout", "1s", "2s", "3s"), Sample("limits.bodyRateMin", "2KiB", "3KiB", "4KiB"),
@@ -73,7 +72,7 @@ import Testing
     ]
 
     @Test func everyKeyIsTried() {
-        #expect(Set(Self.samples.map(\.key) + Self.special) == Set(ServiceList.settings.all.map(\.key)))
+        #expect(Set(Self.samples.map(\.key) + Self.special) == Set(ServiceList.settings.listed.map(\.key)))
     }
 
     @Test(arguments: samples)

@@ -54,7 +54,7 @@ extension Operation {
                 200, "Nothing stands in its way.",
                 [.json(.object([.required("finished", .boolean, "Whether the upgrade is finished now.")]))])
         ],
-        problems: [.conflict, .noQuorum, .storageFailed, .storageFull])
+        problems: [.conflict, .noQuorum, .deadline, .storageFailed, .storageFull])
 
     private static let begun = Schema.object([
         .required("partitions", .integer, "Job partitions that were started."),

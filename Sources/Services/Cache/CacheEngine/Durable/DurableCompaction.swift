@@ -66,14 +66,15 @@ struct DurableCompaction {
 }
 
 extension EntryCodec {
-    /// Rewrites an encoded entry so that its key belongs to the durable database of the same number. The other bytes
-    /// stay the same.
+    /// Rewrites an encoded entry so that its key belongs to the durable database of the same Redis number. A key of the
+    /// HTTP cache grows by its prefix.
     static func madeDurable(_ entry: [UInt8]) -> [UInt8] {
         guard let parts = try? Parts(entry.span) else { return entry }
         let key = DatabaseID(of: parts.key).durable.key(for: parts.key)
         let end = entry.count - parts.value.count
         var moved = entry
-        moved.replaceSubrange(end - key.count..<end, with: key)
+        moved.replaceSubrange(end - parts.key.count..<end, with: key)
+        moved.replaceSubrange(2..<4, with: [UInt8(truncatingIfNeeded: key.count), UInt8(key.count >> 8)])
         return moved
     }
 }
