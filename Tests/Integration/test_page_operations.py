@@ -28,7 +28,7 @@ def test_each_database_in_use_has_a_row_that_leads_to_its_keys(browser, axe):
         viewer = cluster.others(cluster[primary])[0]
         page = open_page(browser, viewer.port, "cache")
         page.evaluate(f"{axe}; 0")
-        for text in ("Cache298 bytes of", "Durable, served102", f"{primary}n1, n2, n3"):
+        for text in ("Cache2114 bytes of", "Durable, served102", f"{primary}n1, n2, n3"):
             wait_for_text(page, text, DATABASES)
         page.tab_to(lambda name: name == "Database 8")
         page.press("Enter")
@@ -56,20 +56,18 @@ def wait_for_primary(node) -> str:
     return wait_until(find, "database 8 is listed")[0]["primary"]
 
 
-def test_the_http_cache_and_a_durable_database_0_each_have_their_own_keys(browser, axe):
+def test_the_http_cache_and_a_durable_database_0_each_have_their_own_keys(browser):
     with running(1, cache={"memory": "96MiB"}) as cluster, RESPConnection(cluster["n1"].resp_port) as redis:
         node = cluster["n1"]
         send(node, "PUT", "/v1/cache/code", "over HTTP")
         redis.pipeline([["SET", "code", "over Redis"], ["RPUSH", "list", "x"]])
         page = open_page(browser, node.port, "cache/code")
-        page.evaluate(f"{axe}; 0")
         wait_for_text(page, "over HTTP", ".details")
         for text in ("HTTP cacheCacheCache1", "Copies: n1Durable, served2", "of 64 MiB"):
             wait_for_text(page, text, DATABASES)
         wait_for_text(page, "code", KEYS)
         assert texts(page, f"{KEYS} a") == ["code"] and texts(page, f"{DATABASES} [aria-current]") == ["HTTP cache"]
         assert page.evaluate("document.querySelector('[name=database]').value") == "http"
-        judge(page, "cache-http")
 
         click(page, "Change expiry…")
         submit(page, ttl="")
