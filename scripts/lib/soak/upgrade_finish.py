@@ -211,7 +211,12 @@ def check_files(nodes: list[Member], version: int) -> Iterator[str]:
 
 
 def check_moved(cluster: Cluster, nodes: list[Member]) -> Iterator[str]:
-    if comes_true(lambda: all(node.has_durable_zero() for node in nodes), PATIENCE_SECONDS):
+    def has_moved(node: Member) -> bool:
+        if node not in cluster.running():
+            raise RuntimeError(f"{node.id} has died:\n{node.output()[-2_000:]}")
+        return node.has_durable_zero()
+
+    if comes_true(lambda: all(map(has_moved, nodes)), PATIENCE_SECONDS):
         cluster.wait_until_settled()
     else:
         yield f"database 0 has not moved to disk: {nodes[0].issues()}"
