@@ -120,7 +120,8 @@ def steps() -> list[str]:
         on(1, "tribe status --url https://tribe1.example.com:8443,https://tribe1.example.com:1 2>&1 | grep 401"),
         on(2, "tribe config check | grep '3 nodes'; tribe config show --origin | grep /etc/tribe/cluster.json"),
         on(2, "tribe doctor | grep tribe2.example.com:8443"),
-        on(1, "tribe export redis://127.0.0.1:1 --from rediss://tribe1.example.com:6380 2>&1 | grep NOAUTH"),
+        # With a number other than 0, the refused SELECT ends the command before it turns to the target.
+        on(1, "tribe export redis://127.0.0.1:1 --from rediss://tribe1.example.com:6380/1 2>&1 | grep NOAUTH"),
         on(1, "tribe cache set kept 'before the loss'"), "kill -9 $(cat $WORLD/n3.pid); mv $WORLD/server3 $WORLD/lost",
         "rm $WORLD/n3.pid", third, on(3, "tribe status --wait all --timeout 2m; tribe cache get kept")]
     growth = [
