@@ -28,7 +28,7 @@ def fill(cluster, names: list[str]):
         with resp(node) as client:
             for start in range(turn * 500, len(names), 1_500):
                 assert client.call("MSET", *(word for name in names[start:start + 500] for word in (name, "v"))) == OK
-                puts = {"operations": [{"op": "put", "key": name, "value": "v"} for name in names[start:start + 500]]}
+                puts = {"operations": [{"op": "put", "key": name, "value": "dg=="} for name in names[start:start + 500]]}
                 stored = http(node, "POST", "/v1/cache/batch", json.dumps(puts).encode()).json()
                 assert {result["status"] for result in stored["results"]} == {201}
 
@@ -122,12 +122,12 @@ def test_a_flush_takes_what_was_written_before_while_another_node_writes(cluster
 
 def test_commands_about_all_keys_take_their_turn_in_a_transaction(cluster):
     with resp(cluster.nodes[0]) as client:
-        client.call("MULTI")
-        for number in (1, 2):
-            client.call("SET", f"turn-{number}", "a")
-            client.call("KEYS", "turn-*")
-        first, found, second, more = client.call("EXEC")
-        assert (first, found, second, sorted(more)) == (OK, [b"turn-1"], OK, [b"turn-1", b"turn-2"])
+        def transact(*commands):
+            return client.pipeline([("MULTI",), *commands, ("EXEC",)])[-1]
+
+        assert transact(("SET", "turn-1", "a"), ("FLUSHDB",), ("SET", "turn-2", "a")) == [OK] * 3
+        assert transact(("SET", "turn-3", "a"), ("KEYS", "turn-*")).code == "CROSSSLOT"
+        assert transact(("GET", "turn-2"), ("KEYS", "turn-*")) == [b"a", [b"turn-2"]]
 
 
 def test_a_scan_goes_on_while_a_node_dies_and_finds_all(start_cluster):

@@ -120,6 +120,7 @@ def test_swapdb_swaps_for_every_connection(db, first, second):
         assert db[number].pipeline([["DBSIZE"], ["MGET", *names]]) == [len(names), [value] * len(names)]
 
 
+@pytest.mark.alone("several nodes refuse a transaction across databases")
 def test_select_in_a_transaction_counts_once_it_is_executed(db):
     calls = [["SET", "a", 0], ["SELECT", 1], ["SET", "a", 1], ["MOVE", "a", 8], ["DBSIZE"], ["SELECT", 8], ["DBSIZE"]]
     db[0].pipeline([["MULTI"], *calls, ["DISCARD"]])
@@ -163,9 +164,9 @@ def test_no_name_reaches_into_another_database(db):
 
 @pytest.mark.alone("INFO counts the keys of one node")
 def test_info_and_monitor_name_the_database(db):
-    assert db[0].call("MONITOR") == OK
+    assert db[2].call("MONITOR") == OK
     db[9].pipeline([["SET", "a", 1], ["SET", "b", 1, "EX", 900], ["EXPIRE", "a", 900], ["PERSIST", "b"]])
-    line = db[0].read().text
+    line = db[2].read().text
     assert b" [9 " in line and line.endswith(b'"SET" "a" "1"')
     assert db[1].call("INFO", "keyspace").startswith(b"# Keyspace\r\ndb9:keys=2,expires=1,")
     assert [b"policy:noeviction" in db[number].call("INFO", "memory") for number in (0, 7, 8)] == [True, False, True]

@@ -13,7 +13,7 @@ from durable_groups import (
     primary,
     unswitched,
 )
-from job_clusters import data, running
+from job_clusters import data, planned, running
 from node_requests import run, succeed
 from node_status import condition
 from resp_client import OK, Error
@@ -82,7 +82,7 @@ def test_a_backup_from_either_side_of_the_switch_fills_empty_groups(tmp_path, wa
     with running(**durable()) as cluster:
         node = cluster["n2"]
         ask(node, ("SET", "in the way", 1))
-        assert "1 keys in databases 8 to 15" in run(node, "restore", file).stderr
+        assert "1 keys in durable databases" in run(node, "restore", file).stderr
         ask(node, ("FLUSHDB",))
         assert succeed(node, "restore", file)["groupKeys" if was_durable else "cacheEntries"] == before[-1]
         assert ask(node, *READS) == before
@@ -90,9 +90,9 @@ def test_a_backup_from_either_side_of_the_switch_fills_empty_groups(tmp_path, wa
         assert ask(node, *READS) == before
         other, line = cluster.others(primary(cluster))[0], b"db8:keys=%d," % before[-1]
         wait_until(lambda: line in ask(other, ("INFO", "keyspace"))[0], "INFO counts the keys at another node", 30)
-    with unswitched_with_jobs() as cluster:
-        result = run(cluster["n1"], "restore", file)
-        assert (result.returncode, "tribe upgrade finish" in result.stderr) == (int(was_durable), was_durable)
+    with planned(1, **durable()) as upgraded:
+        result = run(upgraded.as_upgraded().start()["n1"], "restore", file)
+        assert (result.returncode, "tribe upgrade finish" in result.stderr) == (int(was_durable), was_durable), result
 
 
 def test_a_salvage_keeps_a_group_whole_or_reports_it_lost():
@@ -106,7 +106,7 @@ def test_a_salvage_keeps_a_group_whole_or_reports_it_lost():
         node.start()
         with group(node) as redis:
             assert redis.call("GET", "a").code == "CLUSTERDOWN"
-        wait_for_warning(node, "cannot serve database 8")
+        wait_for_warning(node, "cannot serve database 0, 8")
         assert "database 8 is lost" in run(node, "jobs", "salvage").stdout
         assert ask(node, ("DBSIZE",), ("SET", "a", 2)) == [0, OK]
         assert ask(node, ("GET", "a"), number=9) == [b"sound"]

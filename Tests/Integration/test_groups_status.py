@@ -95,7 +95,7 @@ def test_a_recovery_names_the_databases_that_lose_writes():
         assert ask(node, ("SET", "session", "ada")) == [OK]
         for other in cluster.others(node):
             other.kill()
-        assert "databases 8 to 15" in run(node, "jobs", "recover", "n2", "n3").stderr
+        assert "writes to durable databases" in run(node, "jobs", "recover", "n2", "n3").stderr
         status_says(node, "2 job partitions have lost their majority")
         answer = wait_until(lambda: run(node, "jobs", "recover", "n2", "n3", "--accept-loss").stdout, "recovery", 30, 1)
         assert answer.splitlines()[1:] == [

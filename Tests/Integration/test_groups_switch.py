@@ -1,6 +1,7 @@
 """An upgraded cluster switches to durable groups while it runs, and its old keys move in (Durable rules 7 and 8)."""
 import itertools
 import shutil
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
 
 import pytest
@@ -71,7 +72,8 @@ def test_a_snapshot_moves_in_whole_despite_a_crash_and_only_once():
         node = cluster["n1"]
         bulk = [("SET", number, "x" * 500_000) for number in range(100)]
         before = ask(node, *bulk, *WRITES, *READS)[-len(READS):]
-        assert cluster["n2"].stop() == node.stop() == 0
+        with ThreadPoolExecutor() as pool:
+            assert list(pool.map(lambda each: each.stop(), cluster.running())) == [0, 0]
         snapshot = (data(node) / "snapshot").read_bytes()
 
         # Alone, the node waits for no other.

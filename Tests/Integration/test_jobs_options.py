@@ -101,7 +101,7 @@ def test_a_thousand_replacements_through_a_failover_leave_one_job():
         assert (job["state"], job["payload"], job["runAt"]) == ("scheduled", 999, "2031-01-01T00:00:00.999Z")
 
 
-def test_jobs_begin_leaves_the_upgrade_unfinished_and_a_newer_backup_needs_no_finish(cluster, client, tmp_path):
+def test_a_new_cluster_that_began_without_a_node_needs_no_finish_for_a_backup(cluster, client, tmp_path):
     job = enqueue(client, new_queue(), expiresIn="1h")
     backup = str(tmp_path / "backup")
     assert tribe("backup", backup, "--url", cluster["n1"].url).returncode == 0
@@ -116,5 +116,5 @@ def test_jobs_begin_leaves_the_upgrade_unfinished_and_a_newer_backup_needs_no_fi
         target.wait_until_settled()
 
         assert tribe("restore", backup, *url).returncode == 0
-        assert "tribe upgrade finish" in first.get("/v1/cluster/status")["notes"][0]
+        assert "notes" not in first.get("/v1/cluster/status")
         assert "startBy" in late.get(f"/v1/jobs/{job}")

@@ -1,4 +1,5 @@
 """Jobs go on without a node that never came, and without what was on a lost disk, once an operator says so."""
+import re
 import shutil
 
 import pytest
@@ -29,7 +30,9 @@ def run(node, *words: str):
 def recover(node, *names: str):
     done = run(node, "recover", *names, "--accept-loss")
     assert done.returncode == 0, done.stderr
-    assert done.stdout == f"the queues of {', '.join(names)} take jobs again\n"
+    queues, *databases = done.stdout.splitlines()
+    assert queues == f"the queues of {', '.join(names)} take jobs again"
+    assert all(re.fullmatch(r"database \d+ may lack its latest writes", line) for line in databases), databases
 
 
 def all_take_jobs(cluster):
