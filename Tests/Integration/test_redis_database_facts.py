@@ -26,7 +26,10 @@ def test_dbsize_keeps_its_place_in_a_pipeline(cluster, database):
         assert run(node, *commands, database=database)[1::2] == [*range(1, 41), *range(39, -1, -1)]
         assert run(node, ("DBSIZE",), ("SELECT", 9), ("DBSIZE",), database=database) == [0, OK, 1]
         transaction = [("MULTI",), ("SET", "k", 1), ("DBSIZE",), ("DEL", "k"), ("EXEC",)]
-        assert run(node, *transaction, database=database)[-1] == [OK, 1, 1]
+        with RESPConnection(node.resp_port, database=database) as redis:
+            replies = redis.pipeline(transaction)[-1]
+        # In the cache of a cluster it would run in parts.
+        assert replies.code == "CROSSSLOT" if database == 3 and len(cluster.nodes) > 1 else replies == [OK, 1, 1]
 
 
 def test_dbsize_of_the_cache_never_leaves_out_the_keys_of_a_dead_node(start_cluster):

@@ -34,6 +34,8 @@ XTRIM st MAXLEN 1; XSETID st 3; XGROUP CREATE st g 0; XGROUP CREATE new g 0 MKST
 XGROUP CREATECONSUMER st g c; XGROUP CREATECONSUMER st g c; XREADGROUP GROUP g c STREAMS st >; XACK st g 3
 XGROUP DELCONSUMER st g c; XGROUP DELCONSUMER st g c; XGROUP DESTROY st g; XDEL st 9; XDEL st 3
 """.strip().replace("\n", ";").split(";")
+# Out of a durable database, these cause the events of Redis' MIGRATE.
+TRANSFERS = ("COPY c f DB 2", "MOVE f 3", "MOVE c 3")
 
 
 @pytest.mark.parametrize("letters, database", [("KEA", 1), ("EAn", 0), ("Klz", 8)])
@@ -44,9 +46,19 @@ def test_commands_cause_the_events_that_they_cause_in_redis(node, letters, datab
             assert server.pipeline([["FLUSHALL"], ["SELECT", database]]) == [OK, OK]
             configure(server, letters)
         for line in [*COMMANDS, "SET end 1", "RPUSH last 1"]:
+            if database != 1 and line.strip() in TRANSFERS:
+                continue
             assert isinstance(redis.call(*line.split()), Error) == isinstance(db.call(*line.split()), Error), line
             events = expected.take_all()
             assert found.take(len(events)) == events, line
+
+
+def test_a_key_that_leaves_a_durable_database_is_announced_as_restored(node, key):
+    with RESPConnection(node.resp_port) as db, Listener(node.resp_port) as listener:
+        configure(db, "Eg")
+        assert db.pipeline([["SET", key, 1], ["COPY", key, key, "DB", 2], ["MOVE", key, 3]]) == [OK, 1, 1]
+        assert sorted(listener.take(3)) == [
+            (b"__keyevent@%s" % event, key.encode()) for event in (b"0__:del", b"2__:restore", b"3__:restore")]
 
 
 @pytest.mark.parametrize("database", [0, 1])

@@ -72,7 +72,7 @@ def test_an_import_warns_of_the_cache_unless_a_database_is_chosen(source, start_
     for database in (1, 9):
         run(source, ["SET", "lasting", 1], database=database)
     result = run_import(url(source, "/1"), node)
-    assert result.returncode == 0 and all(words in result.stderr for words in ("evict", "--database 0"))
+    assert result.returncode == 0 and all(words in result.stderr for words in ("evict", "--database with 0"))
     assert contents(node, 1) == contents(source, 1)
     for path, *choice in (["/1", "--database", "1"], ["/1", "--to", url(node, "/1")], [""], ["/9"]):
         result = run_import(url(source, path), node, *choice)

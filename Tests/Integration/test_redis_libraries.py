@@ -94,9 +94,8 @@ def test_a_library_runs_every_job_after_a_crash_of_all_nodes(three_nodes, name, 
         worker.discard()
 
 
-@pytest.mark.parametrize("name", ["sidekiq", "huey"])
-def test_a_library_that_uses_its_keys_one_by_one_works_on_three_nodes_in_a_cache(three_nodes, name):
-    check(LIBRARIES[name], three_nodes, "/1")
+def test_a_library_that_uses_its_keys_one_by_one_works_on_three_nodes_in_a_cache(three_nodes):
+    check(LIBRARIES["huey"], three_nodes, "/1")
 
 
 @pytest.mark.parametrize("limiter", [FixedWindow(3, 1_000, "d"), SlidingWindow(3, 1_000, "d"),

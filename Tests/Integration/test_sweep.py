@@ -30,6 +30,8 @@ REFUSALS = {
 REFUSALS_IN_MULTI = {"multi": b"ERR MULTI calls can not be nested", "watch": b"ERR WATCH inside MULTI"} | dict.fromkeys(
     ["hello", "client|reply", "monitor", "subscribe", "unsubscribe", "psubscribe", "punsubscribe", "ssubscribe",
      "sunsubscribe"], b"ERR Command not allowed inside a transaction")
+# In the cache these reach every partition, so a transaction that also counts would not be atomic.
+WHOLE_DATABASE = ("keys", "scan", "randomkey", "dbsize", "flushall", "flushdb", "swapdb")
 # HTTP has no commands of connections, and a request reaches one database only.
 REFUSALS_OVER_HTTP = (b"ERR Command is not available", b"ERR DB index is out of range")
 # A busy machine may cause these. The call is then made again, with new keys.
@@ -120,7 +122,7 @@ class Sweep:
 
         (reply,) = wait_until(attempt, f"{what} is served", 60)
         if isinstance(reply, Error):
-            is_right = reply.text.startswith(refusals(call, way, is_apart))
+            is_right = reply.text.startswith(refusals(call, database, way, is_apart))
         else:
             is_right = reply not in (None, NullArray) or all(key.startswith("$new") for key in call.keys)
         if not is_right:
@@ -173,8 +175,9 @@ def as_a_get_route(node, redis, database: int, words: list[str]):
     return Error(answer["error"].encode()) if "error" in answer else answer["result"]
 
 
-def refusals(call: Call, way, is_apart: bool) -> tuple[bytes, ...]:
-    known = [REFUSALS.get(call.name), is_apart and b"CROSSSLOT"]
+def refusals(call: Call, database: int, way, is_apart: bool) -> tuple[bytes, ...]:
+    is_parted = database == 1 and way is behind_a_write_inside_multi and call.name in WHOLE_DATABASE
+    known = [REFUSALS.get(call.name), (is_apart or is_parted) and b"CROSSSLOT"]
     if way is as_a_get_route:
         known += REFUSALS_OVER_HTTP
     elif way is not plainly:

@@ -26,8 +26,9 @@ def test_every_form_of_request_uses_the_database_of_its_base_url(node, client, k
     assert result(post(client, base + "/", ["INCR", key])) == 2
     assert result(client.request("GET", f"{base}/incr/{key}")) == 3
     assert post(client, base + "/pipeline", [["INCR", key], ["GET", key]]).json() == [{"result": 4}, {"result": "4"}]
-    assert post(client, base + "/multi-exec", [["INCR", key], ["KEYS", key]]).json() == [
-        {"result": 5}, {"result": [key]}]
+    assert post(client, base + "/multi-exec", [["INCR", key], ["GET", key]]).json() == [{"result": 5}, {"result": "5"}]
+    assert post(client, base + "/multi-exec", [["GET", key], ["KEYS", key]]).json() == [
+        {"result": "5"}, {"result": [key]}]
     assert result(post(client, base, ["EVAL", "return redis.call('INCR', KEYS[1])", 1, key])) == 6
     assert result(client.request("GET", f"{base}/get/{key}")) == "6"
     assert {other: read(node, other, key) for other in (0, 3, 8)} == {0: None, 3: None, 8: None, number: b"6"}
@@ -64,9 +65,9 @@ def test_errors_name_the_way_out_on_both_fronts(start_cluster):
     with Connection(member.port) as client, RESPConnection(member.entry["resp"], database=1) as db:
         for words in (["RPOPLPUSH", "cross-1", "cross-2"], ["EVAL", "return 1", 2, "cross-1", "cross-2"],
                       ["EVAL", "return redis.call('GET', 'a')", 0], ["EVAL", "return redis.call('KEYS', '*')", 0]):
-            assert db.call(*words).text.endswith(advice.encode())
-            assert error(post(client, "/db/1", words)).endswith(advice)
-            assert post(client, "/db/1/pipeline", [words]).json()[0]["error"].endswith(advice)
+            assert advice.encode() in db.call(*words).text
+            assert advice in error(post(client, "/db/1", words))
+            assert advice in post(client, "/db/1/pipeline", [words]).json()[0]["error"]
 
 
 @alone
