@@ -37,6 +37,8 @@ struct CacheArena: ~Copyable {
     /// The search for a free page starts at this word of `taken`, because all earlier words are full.
     private var lowestRoom = 0
     private(set) var pageCount = 0
+    /// The number of blocks freed so far, which wraps. While it stays the same, no record has gone or moved.
+    private(set) var freeCount: UInt32 = 0
     /// The page that is being emptied by moving its records to other pages (*evacuation*), or zero for none.
     private(set) var evacuating: UInt32 = Self.noPage
     /// The index of the block in that page at which the search for records resumes.
@@ -138,6 +140,7 @@ struct CacheArena: ~Copyable {
         let sizeClass = sizeClass(of: ref)
         let record = record(ref)
         precondition(record.flags.isLive, "block \(ref) is free already")
+        freeCount &+= 1
         record.markFree(next: pages[number].freeHead)
         pages[number].freeHead = UInt16(ref % UInt32(Self.pageUnits))
         pages[number].used -= 1

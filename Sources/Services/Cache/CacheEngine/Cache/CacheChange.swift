@@ -24,6 +24,19 @@ package struct CacheChange: Equatable, Sendable {
     /// Whether the removal leaves a tombstone at `version`, so that an older copy cannot bring the key back
     /// (Cache rule 19).
     package let leavesTombstone: Bool
+    /// For a put, the entry's record and `CacheArena.freeCount` at that time. They save a search of the index, which
+    /// would miss the processor's cache.
+    var ref: UInt32 = 0
+    var freeCount: UInt32 = 0
+}
+
+extension CacheTable {
+    /// The present record of a changed key, or zero if it has none.
+    @inline(__always)
+    func ref(of change: CacheChange) -> UInt32 {
+        guard change.ref == 0 || change.freeCount != arena.freeCount else { return change.ref }
+        return ref(of: change.keyHash, at: partitions.localPartition(of: change.partition))
+    }
 }
 
 /// Holds changes in order until they are read. It reuses its storage, because every write adds a change.

@@ -104,7 +104,7 @@ extension CacheTable {
         queues.append(ref, isMain: isMain, bytes: footprint(ref), arena)
         tally(arena.record(ref), 1, at: localPartition)
         settleKept()
-        log(put: keyHash, version, key.partition)
+        log(put: ref, keyHash, version, key.partition)
     }
 
     /// Overwrites the old entry in place. Its block must have the right size.
@@ -202,13 +202,15 @@ extension CacheTable {
         }
         record.version = version
         record.expiresAt = deadlines.expiresAt
-        log(put: keyHash, version, key.partition)
+        log(put: ref, keyHash, version, key.partition)
     }
 
     @inline(__always)
-    private mutating func log(put keyHash: UInt64, _ version: Version, _ partition: PartitionID) {
+    private mutating func log(put ref: UInt32, _ keyHash: UInt64, _ version: Version, _ partition: PartitionID) {
         pending.append(
-            CacheChange(keyHash: keyHash, version: version, partition: partition, kind: .put, leavesTombstone: false))
+            CacheChange(
+                keyHash: keyHash, version: version, partition: partition, kind: .put, leavesTombstone: false, ref: ref,
+                freeCount: arena.freeCount))
     }
 
     /// The hash that identifies the key in digests and replicated changes. It is the same on every node.
