@@ -46,7 +46,7 @@ extension UpstashFront {
         PubSubHub.of(executor.loop).showToMonitors(command, arguments, from: address, in: database)
     }
 
-    /// Whether this loop may read `key` now.
+    /// Whether this loop may read `key` now, in any database that is a cache.
     func isHere(_ key: Span<UInt8>) -> Bool {
         guard key.count <= CacheKey.lengthMax, !DatabaseID.isReserved(key), !executor.keyspace.isReserved(key) else {
             return false

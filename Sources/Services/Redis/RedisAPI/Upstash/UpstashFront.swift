@@ -23,6 +23,7 @@ final class UpstashFront: HTTPFallback, @unchecked Sendable {
     /// Whether this front offers each command, by table index.
     let isOffered: [Bool]
     var reader: UpstashReader
+    private let binder = KeyBinder()
     /// Reused for every response.
     var writer = JSONWriter()
     /// The open event streams, and the timer that keeps their connections from looking idle.
@@ -183,13 +184,13 @@ extension UpstashFront {
         let list = reader.words
         let arguments = list.arguments
         if isCounted(exchange) { countCall(arguments, in: database) }
-        if arguments.count == 2, database == .httpCache, let index = executor.table.index(of: arguments[0]),
+        if arguments.count == 2, !database.hasOnePartition, let index = executor.table.index(of: arguments[0]),
             executor.table.plans[index].kind == .get, format != .resp2, !executor.redis.pubsub.hasMonitors,
             isHere(arguments[1]),
             access.isUnguarded
                 || caller(of: exchange).refusal(of: executor.table.commands[index], arguments, in: database) == nil
         {
-            return answerValue(of: arguments[1], exchange, format)
+            return binder.withWords(arguments, keyAt: 1, in: database) { answerValue(of: $0[1], exchange, format) }
         }
 
         let requester = Requester(mandate(takingOver: exchange), database: database)
