@@ -57,8 +57,8 @@ struct RecentRefusals {
 }
 
 extension CommandExecutor {
-    /// Counts the error of a client's command if a durable database would have avoided it. A script that has run has counted
-    /// its own refusals, including those that it caught.
+    /// Counts the error of a client's command if a durable database would have avoided it. A script that has run has
+    /// counted its own refusals, including those that it caught.
     func noteRefusal(_ error: CommandError, of command: Command, in database: DatabaseID) {
         guard error.hasDatabaseAdvice, !command.isScript || error == .scriptCrossSlot else { return }
         countRefusal(of: command.name.trimmingPrefix("scoped-").uppercased(), in: database)
