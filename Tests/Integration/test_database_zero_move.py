@@ -1,6 +1,5 @@
 """`tribe upgrade finish` moves the keys of Redis database 0 from the cache to the disk (Durable rule 12)."""
 import itertools
-import time
 from contextlib import contextmanager, suppress
 
 import pytest
@@ -14,7 +13,6 @@ from job_clusters import (
     running,
     set_roster,
     status_says,
-    takes_jobs,
     wait_until_all_is_well,
 )
 from node_requests import connect, request, run, succeed
@@ -87,9 +85,11 @@ class Producer:
             for serial in itertools.islice(self.serials, 50):
                 if isinstance(reply := redis.call("RPUSH", "queue", serial), Error):
                     self.errors.add(reply.code)
-                    break
-                self.confirmed.append(b"%d" % serial)
-        time.sleep(0.02)
+                    wait_until(lambda: isinstance(redis.call("LLEN", "queue"), int), "it is served", 120, 0.05)
+                else:
+                    self.confirmed.append(b"%d" % serial)
+        with suppress(TimeoutError):
+            wait_until(lambda: node.process.poll() is None, "the node runs", 0.2)
 
     def wait_for_more(self):
         goal = len(self.confirmed) + 100
@@ -103,8 +103,8 @@ def test_a_move_under_load_loses_and_doubles_nothing_when_its_primary_dies(count
         mover, last = primary(cluster), cluster.nodes[-1]
         asked = (cluster.others(mover) or [mover])[0]
         write_strings(asked)
-        ask(asked, ("RPUSH", "backlog", *range(30_000)), ("HSET", "session", "a", 1), ("PEXPIREAT", "session", DEADLINE),
-            number=0)
+        ask(asked, ("RPUSH", "backlog", *range(30_000)), ("HSET", "session", "a", 1),
+            ("PEXPIREAT", "session", DEADLINE), number=0)
         fill_http_cache(last)
         assert "Redis database 0 is still a cache" in status(asked)
 
@@ -158,6 +158,21 @@ def test_the_move_waits_for_a_node_that_dies_before_it_is_quiet():
         assert ask(victim, ("LRANGE", "queue", 0, -1), number=0) == [[b"1", b"2"]]
 
 
+def test_the_move_waits_for_a_node_that_dies_with_the_only_copy():
+    with upgraded(3, jobPartitions=1, replicas=1, cache={"memory": "128MiB"}) as cluster:
+        mover = primary(cluster)
+        victim = cluster.others(mover)[0]
+        write_strings(mover)
+        finish(mover)
+        wait_until(lambda: mover.has_logged("the keys of database 0 are moving to disk"), "the move begins", 60, 0.002)
+        victim.kill()
+        status_says(mover, "waiting for the nodes that may have its newest keys")
+        victim.start()
+        wait_until_moved(cluster)
+        check_strings(victim)
+        assert http_keys(mover) == set()
+
+
 def test_the_finish_is_refused_while_the_keys_do_not_fit_one_node():
     with upgraded(3, jobPartitions=1, replicas=1) as cluster, connect(node := cluster["n1"]) as redis:
         for number in range(300):
@@ -194,18 +209,25 @@ def test_backups_cross_the_finish_only_forwards(tmp_path):
         assert refused.returncode == 1 and "tribe upgrade finish" in refused.stderr
 
 
-def test_a_server_that_has_run_alone_does_not_finish_the_cluster_that_it_joins():
-    with planned(3, jobPartitions=1) as cluster:
-        first, second, joiner = cluster.nodes
+@pytest.mark.parametrize("was_tried", [False, True])
+def test_a_server_that_has_run_alone_does_not_finish_the_cluster_that_it_joins(was_tried):
+    """The cluster has never had a job, and the joiner has the lowest id."""
+    with planned(3 if was_tried else 2, jobPartitions=1) as cluster:
+        joiner, *members = cluster.nodes
         set_roster(cluster, [joiner])
         cluster.start()
+        if was_tried:
+            ask(joiner, ("SET", "hello", 1), number=0)
         assert joiner.has_logged(MOVED) and joiner.stop() == 0
-        set_roster(cluster, [first, second])
+        set_roster(cluster, members)
         cluster.as_upgraded().start()
-        assert takes_jobs(first) and ask(first, ("SET", "a", 1), number=0) == [OK]
+        assert ask(members[0], ("SET", "a", 1), number=0) == [OK]
 
-        set_roster(cluster, [first, second, joiner])
+        set_roster(cluster, [joiner, *members])
         joiner.start()
-        wait_until(lambda: "Redis database 0 is still a cache" in run(joiner, "status").stdout, "it has joined", 60, 0.2)
-        wait_until_all_is_well(joiner)
-        assert ask(joiner, ("GET", "a"), number=0) == [b"1"] and not first.has_logged(MOVED)
+        if was_tried:
+            status_says(joiner, "takes no jobs")
+        else:
+            wait_until(lambda: "database 0 is still a cache" in run(joiner, "status").stdout, "it has joined", 60, 0.2)
+            assert ask(joiner, ("GET", "a"), number=0) == [b"1"]
+        assert ask(members[0], ("GET", "a"), number=0) == [b"1"] and not members[0].has_logged(MOVED)

@@ -7,18 +7,16 @@ import Testing
 @testable import CacheEngine
 
 struct MovedBaseTests {
-    private static func entry(_ key: [UInt8], _ value: [UInt8], _ metadata: borrowing CacheMetadata = CacheMetadata())
-        -> [UInt8]
-    {
-        EntryCodec.encode(key: key.span, value.span, metadata)
+    private static func entry(_ key: [UInt8], _ value: [UInt8], deadlines: Deadlines = .none) -> [UInt8] {
+        EntryCodec.encode(key: key.span, value.span, CacheMetadata(deadlines: deadlines))
     }
 
     @Test(arguments: [0, 1, 250, CacheKey.lengthMax]) func aMovedEntryGainsOnlyThePrefix(keyLength: Int) {
         let name = [UInt8](repeating: 97, count: keyLength)
         let deadlines = Deadlines(expiresAt: 5_000, staleUntil: 0)
-        let moved = EntryCodec.madeDurable(Self.entry(name, [1, 2], CacheMetadata(deadlines: deadlines)))
+        let moved = EntryCodec.madeDurable(Self.entry(name, [1, 2], deadlines: deadlines))
         let key = DatabaseID.durableZero.key(for: name.span)
-        #expect(moved == Self.entry(key, [1, 2], CacheMetadata(deadlines: deadlines)))
+        #expect(moved == Self.entry(key, [1, 2], deadlines: deadlines))
     }
 
     @Test func onlyTheSealedAttemptIsLoaded() throws {
@@ -26,7 +24,8 @@ struct MovedBaseTests {
         let value = [UInt8](repeating: 1, count: 400_000)
         for (names, isLast) in [(["lost", "b"], false), (["a", "b"], true)] {
             let claimed = try #require(log.perform(.claim)).state
-            var base = MovedBase(after: claimed, seed: PlacementSeed(rawValue: TableHarness.seed), version: .zero)
+            var base = MovedBase(
+                after: claimed, seed: PlacementSeed(rawValue: TableHarness.seed), version: Version(time: 1, node: 0))
             for name in names { base.add(Self.entry(bytes(name), value)) }
             base.count(keys: 2, bytes: 800_000)
             while base.hasWholeChunk { #expect(log.perform(.append(base.takeAppend())) != nil) }

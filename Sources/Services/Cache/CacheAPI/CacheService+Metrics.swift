@@ -11,8 +11,8 @@ extension CacheService {
         return Self.memory(of: shards, directory.account) + Self.work(of: shards) + own
     }
 
-    /// Counts the entries of each database. Skips empty Redis databases, and also durable databases, which have their own
-    /// metrics.
+    /// Counts the entries of each database. Skips empty Redis databases, and also durable databases, which have their
+    /// own metrics.
     private func databases() async -> MetricFamily {
         let shards = await begin.loopSet.gather { [directory] in await directory.shards[$0.index].entriesByDatabase }
         var family = MetricFamily(

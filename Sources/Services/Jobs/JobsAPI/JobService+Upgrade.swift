@@ -4,6 +4,7 @@ import JobEngine
 import Logging
 import Raft
 import Reactor
+import Settings
 import Web
 
 // Opens and enforces each `UpgradeGate`. Runs on the first loop.
@@ -32,6 +33,11 @@ extension JobService.Parts {
             UpgradeGate.allCases.filter { !cluster.registry.view.isOpen($0, manifestID: id) }
         }
         cluster.databaseZero?.review(manifestID: manifestID)
+        // A server that has run alone brings a manifest whose database 0 has moved already. A node that adopted it
+        // would never move its own keys. One that was renamed has set its snapshot aside, and has none.
+        partitions.guardsOldKeys =
+            cluster.node.live.zeroStage == .cache && partitions.settings.dataDir != nil && !keeper.isRenamed
+            && cluster.registry.view.hasAnyMoved
         guard let shut = partitions.shutGates else { return }
         if !shut.contains(.finish), hasSharedJobs { cluster.enforceUpgrade() }
         // Deferred, because changing the registry sends messages to peers, and calls this again.

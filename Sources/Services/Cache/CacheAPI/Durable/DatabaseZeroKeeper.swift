@@ -5,8 +5,8 @@ import Logging
 import Reactor
 import Settings
 
-/// Drives this node's part in making Redis database 0 durable (Durable rule 12). `DatabaseZeroRecord` decides the stage.
-/// This class applies it, saves it, and does the work of each stage in one task:
+/// Drives this node's part in making Redis database 0 durable (Durable rule 12). `DatabaseZeroRecord` decides the
+/// stage. This class applies it, saves it, and does the work of each stage in one task:
 ///
 /// 1. `closed`: waits until its clients' requests have timed out, and saves a snapshot. It is then *quiet*.
 /// 2. The primary of the database's home waits until all nodes are quiet, runs the `DatabaseZeroMove`, and records the
@@ -66,7 +66,8 @@ final class DatabaseZeroKeeper: @unchecked Sendable {
     var node: NodeContext { cluster.node }
     private var loop: EventLoop { cluster.loop }
 
-    /// An older node cannot serve the database, or read a request for it. One can join only a server that has run alone.
+    /// An older node cannot serve the database, or read a request for it. One can join only a server that has run
+    /// alone.
     private var hasOlderPeers: Bool { !cluster.obstacles(to: .finish).older.isEmpty }
 
     private func beginStage() {

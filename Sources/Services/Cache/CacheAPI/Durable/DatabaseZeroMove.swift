@@ -5,8 +5,8 @@ import Host
 import Reactor
 import Settings
 
-/// Moves Redis' keys from the HTTP cache, which lies on all nodes, into the log of database 0 (Durable rule 12). Runs in
-/// a task of the first loop.
+/// Moves Redis' keys from the HTTP cache, which lies on all nodes, into the log of database 0 (Durable rule 12). Runs
+/// in a task of the first loop.
 ///
 /// The log decides. A mover claims it as a primary would, so a second mover shuts the first out, and the seal is the
 /// one moment at which the keys have moved. Until then nothing is removed, and a crash only starts the move over.

@@ -34,7 +34,7 @@ package struct WalkWork: CoordinatedWork {
     package let partition: PartitionID
     package let task: Task
     package var database = DatabaseID.httpCache
-    /// Whether only a primary that is sure to have the newest entries may answer (Cache rule 30).
+    /// Whether only a primary that is sure to have the newest entries may answer (Cache rules 4 and 30).
     var needsWholeReign = false
 
     package init(partition: PartitionID, task: Task, database: DatabaseID = DatabaseID.httpCache) {
@@ -84,7 +84,10 @@ package struct WalkWork: CoordinatedWork {
     package func run(as number: ForwardNumber, in partition: PartitionID, by coordinator: Coordinator) {
         if needsWholeReign {
             coordinator.replicas.wantStructures(in: partition)
-            guard coordinator.replicas.structureAccess(of: partition) == .open else {
+            // The lease alone allows for one missed node, which may have the only copy.
+            guard coordinator.replicas.structureAccess(of: partition) == .open,
+                !coordinator.replicas.isPartial(partition)
+            else {
                 return coordinator.forwarder.postpone(number)
             }
         }

@@ -98,7 +98,8 @@ final class DurableTables {
         return DurableLogAnswer(row.state)
     }
 
-    /// An old salvage may have left rows whose damaged ids fall among those of database 0. They go before its log begins.
+    /// An old salvage may have left rows whose damaged ids fall among those of database 0. They go before its log
+    /// begins.
     private func removeStrays(of databaseNumber: UInt8) throws(DatabaseFault) {
         guard databaseNumber == 0, try row(of: 0) == nil else { return }
         try deleteChunks.bind(Self.id(0, .base, 0)).bind(Self.id(0, .tail, .max)).run()

@@ -78,7 +78,7 @@ package struct JobBootstrap: Sendable {
     /// name.
     package private(set) var isUnconfirmed: Bool
     /// The node's data is from a cluster of another name, as on a server that was tried out before it joined.
-    private var isRenamed: Bool
+    package private(set) var isRenamed: Bool
 
     /// How long to wait before yielding, so that requests accepted before the two manifests met can take effect.
     private static let yieldTime = Interval.seconds(2)

@@ -54,6 +54,7 @@ final class JobManifestKeeper {
 
     var manifest: JobManifest? { core.manifest }
     var isUnconfirmed: Bool { core.isUnconfirmed }
+    var isRenamed: Bool { core.isRenamed }
     var missing: [NodeID] { core.missing }
     var outrankedBy: [NodeID] { core.outrankedBy }
 

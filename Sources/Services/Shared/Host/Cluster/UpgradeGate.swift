@@ -33,8 +33,13 @@ extension RegistryView {
 
     /// This key says that Redis database 0 is durable, and that no keys are left to move there (Durable rule 12).
     package static func movedKey(manifestID: UInt64) -> String {
-        "\(gateKeyPrefix)-zero-\(String(manifestID, radix: 16))"
+        movedKeyPrefix + String(manifestID, radix: 16)
     }
+
+    private static let movedKeyPrefix = "\(gateKeyPrefix)-zero-"
+
+    /// Whether any manifest has that key.
+    package var hasAnyMoved: Bool { !entries(prefix: Self.movedKeyPrefix).isEmpty }
 }
 
 extension NodeCluster {
@@ -85,8 +90,8 @@ extension NodeCluster {
 
 /// The cache's part in gate 14, which makes Redis database 0 durable. Used on the first loop.
 package protocol DatabaseZeroKeeping: AnyObject {
-    /// Call it whenever the registry or the manifest may have changed. The id is nil unless this node's manifest is that
-    /// of the cluster.
+    /// Call it whenever the registry or the manifest may have changed. The id is nil unless this node's manifest is
+    /// that of the cluster.
     func review(manifestID: UInt64?)
     /// Asks all linked nodes.
     func findOrigin() async -> ClusterOrigin
