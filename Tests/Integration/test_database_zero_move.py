@@ -175,12 +175,13 @@ def test_the_move_waits_for_a_node_that_dies_with_the_only_copy():
 
 def test_the_finish_is_refused_while_the_keys_do_not_fit_one_node():
     with upgraded(3, jobPartitions=1, replicas=1) as cluster, connect(node := cluster["n1"]) as redis:
-        for number in range(300):
-            assert redis.call("SET", number, "x" * 100_000) == OK
+        # The values alone would fit, but not the blocks that hold them.
+        for first in range(0, 2_600, 100):
+            assert set(redis.pipeline(("SET", first + number, "x" * 8_200) for number in range(100))) == {OK}
         wait_until(lambda: "switching" not in run(node, "upgrade", "finish", "--yes").stderr, "8 to 15 switch", 30, 0.2)
         refused = run(node, "upgrade", "finish", "--yes")
         assert refused.returncode == 1 and "end its URL with /1 and empty database 0" in refused.stderr
-        assert redis.pipeline([("DBSIZE",), ("FLUSHDB",)]) == [300, OK]
+        assert redis.pipeline([("DBSIZE",), ("FLUSHDB",)]) == [2_600, OK]
         succeed(node, "upgrade", "finish", "--yes")
 
 

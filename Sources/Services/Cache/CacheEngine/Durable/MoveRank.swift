@@ -1,4 +1,6 @@
 import Cluster
+import Reactor
+import Structures
 
 /// The entries of the HTTP cache that a Redis client may have written, in the order in which they move to the durable
 /// database 0 (Durable rule 12). Only `/v1/cache` stores a content type, an encoding, tags or a stale time, so strings
@@ -32,8 +34,16 @@ package enum MoveRank: UInt8, CaseIterable, Sendable {
 }
 
 extension CacheEntry {
-    /// About how much this entry of the HTTP cache would add to `MemoryAccount.kept` in the durable database 0.
-    package var bytesOnceMoved: Int { facts.footprint + DatabaseID.prefixBytes + MemoryLimits.keptIndexBytes }
+    private static let sizes = SizeClasses()
+
+    /// How much this entry of the HTTP cache would add to `MemoryAccount.kept` in the durable database 0.
+    package var bytesOnceMoved: Int {
+        let shape = RecordShape(
+            keyLength: DatabaseID.prefixBytes + key.count, valueLength: valueLength, isTree: hasTree,
+            metadata: CacheMetadata())
+        let outside = hasTree ? record.tree.elements.footprint : shape.hasBlob ? valueLength + Blob.overhead : 0
+        return Self.sizes.bytes(Self.sizes.index(for: shape.bytes)) + outside + MemoryLimits.keptIndexBytes
+    }
 }
 
 extension CacheShard {
