@@ -3,6 +3,7 @@ import sys
 from pathlib import Path
 
 import pytest
+from resp_client import RESPConnection
 
 sys.path.append(str(Path(__file__).parents[2] / "scripts/lib/bench"))
 import bench_page
@@ -13,6 +14,9 @@ pytestmark = pytest.mark.full
 def test_the_recorded_requests_of_every_view_are_served(start_cluster):
     node = start_cluster(1)["n1"]
     bench_page.fill(node)
+    # The dashboard posts commands only for a Redis database, to count its keys.
+    with RESPConnection(node.resp_port, database=1) as redis:
+        redis.call("SET", "page", "x")
     views = bench_page.record(node, 7)
     posts = [request for view in views for request in view if request.method == "POST"]
     assert posts and all(post.body and post.headers["upstash-encoding"] == "base64" for post in posts)

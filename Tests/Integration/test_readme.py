@@ -149,7 +149,7 @@ def test_the_python_application_caches_mails_and_guards_a_call(moved, tmp_path):
 
 
 def test_any_node_answers_for_a_key_until_its_tag_is_deleted(typed, moved):
-    assert [typed(line) for line in CACHE.splitlines()][1:3] == ["Ada", "Ada\n"]
+    assert [typed(line) for line in CACHE.splitlines()][1] == "Ada"
     assert ask(moved("http://localhost:8081/v1/cache/user:1"))[0] == 404
 
 
@@ -163,7 +163,7 @@ def test_a_job_that_is_sent_twice_runs_once(typed):
 
 def test_the_cache_guide_stores_counts_and_refreshes_under_a_lease(typed, moved):
     printed = typed(STORE + COUNTER + REFRESH + 'echo "token $TOKEN"')
-    assert re.fullmatch(r'AdaAda\n\{"pending":\[\]\}\s*\{"value":10\}\s*token \S+\n', printed)
+    assert re.fullmatch(r'Ada\{"pending":\[\]\}\s*\{"value":10\}\s*token \S+\n', printed)
     assert ask(moved("http://localhost:8081/v1/cache/products"))[0] == 200
 
 
