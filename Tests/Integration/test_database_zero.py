@@ -6,7 +6,7 @@ import upstash
 from cache_snapshots import saving
 from durable_groups import ask, crash_and_restart, primary
 from http_client import Connection
-from job_clusters import planned, running, wait_until_all_is_well
+from job_clusters import planned, running, set_roster, wait_until_all_is_well
 from node_requests import connect, request, run, succeed
 from node_status import condition, status
 from queue_libraries import LIBRARIES, PROGRAMS, Worker
@@ -119,3 +119,23 @@ def test_the_primary_of_database_8_serves_0_and_both_fail_over():
         (owner.folder / "data/zero").write_text("?")
         wait_until_all_is_well(owner.start())
         assert ask(owner, ("GET", "a"), number=0) == [b"0"]
+
+
+def test_a_node_that_has_lost_its_registry_still_tells_joiners_that_0_is_durable():
+    with planned(2) as cluster:
+        first, second = cluster.nodes
+        set_roster(cluster, [first])
+        cluster.start()
+        assert ask(first, ("SET", "a", 1), number=0) == [OK] and first.stop() == 0
+        (first.folder / "data/registry").unlink()
+        assert ask(first.start(), ("GET", "a"), number=0) == [b"1"]
+        set_roster(cluster, [first, second])
+        assert ask(second.start(), ("GET", "a"), number=0) == [b"1"]
+
+
+def test_without_data_directories_0_is_a_cache_that_needs_no_other_node():
+    with planned(3, dataDir=None) as cluster:
+        first, second, _ = cluster.nodes
+        first.start()
+        assert ask(second.start(), ("SET", "a", 1), number=0) == [OK]
+        assert request(first, "GET", "/v1/cache/a").body == b"1"

@@ -47,10 +47,7 @@ package actor CacheService: NodeService {
         directory = try CacheDirectory(
             loopSet: start.loopSet, memory: settings.memory, seed: settings.placementSeed, node: settings.clockNode,
             policy: CacheTable.Policy(settings.eviction), valueMax: settings.valueMax)
-        // Without a disk, only other nodes can make database 0 durable.
-        let zero =
-            try start.dataDirectory?.openDatabaseZero()
-            ?? DatabaseZeroRecord(settings.roster.count > 1 ? .waiting : .cache)
+        let zero = try start.dataDirectory?.openDatabaseZero() ?? DatabaseZeroRecord(.cache)
         zeroAtStart = zero
         let isWanted = settings.snapshotInterval != nil || zero.stage == .closed
         loaded = SnapshotKeeper.load(settings, start.dataDirectory, isWanted: isWanted, into: directory, start.logger)

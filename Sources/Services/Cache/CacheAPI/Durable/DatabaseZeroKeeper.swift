@@ -125,7 +125,7 @@ extension DatabaseZeroKeeper: DatabaseZeroKeeping {
         let registry = cluster.registry
         let news = DatabaseZeroRecord.News(
             manifestID: id, isGateOpen: registry.view.isOpen(.finish, manifestID: id),
-            hasMoved: registry.view[RegistryView.movedKey(manifestID: id)] != nil,
+            hasMoved: registry.view.hasMoved(manifestID: id),
             isComplete: registry.peers.map { $0.isCaughtUp && !$0.isComparing } ?? false)
         let before = record
         record.update(with: news, hasDisk: directory != nil, now: loop.now)
@@ -137,6 +137,16 @@ extension DatabaseZeroKeeper: DatabaseZeroKeeping {
 
     private var hasWork: Bool {
         record != saved || record.stage == .closed || (record.stage == .waiting && manifestID != nil)
+            || isRegistryBehind
+    }
+
+    /// After the loss of the registry, a node that joins would take database 0 for a cache.
+    private var isRegistryBehind: Bool {
+        guard record.stage == .closed || record.stage == .moved, let id = manifestID, id == record.manifestID else {
+            return false
+        }
+        let view = cluster.registry.view
+        return !view.isOpen(.finish, manifestID: id) || (record.stage == .moved && !view.hasMoved(manifestID: id))
     }
 
     private func work() async {
@@ -157,6 +167,10 @@ extension DatabaseZeroKeeper: DatabaseZeroKeeping {
     }
 
     private func takeStep() async throws {
+        if isRegistryBehind {
+            _ = await cluster.open(
+                UpgradeGate.allCases, hasMoved: record.stage == .moved, manifestID: record.manifestID)
+        }
         if record.stage == .moved, saved.stage == .closed { try await forgetOldKeys() }
         if record != saved { try await save() }
         guard record.stage == .closed, loop.monotonicNow >= quietAt else { return }
@@ -203,8 +217,7 @@ extension DatabaseZeroKeeper: DatabaseZeroKeeping {
         guard record == closed else { return }
         try await move.removeOldKeys(before: closed.closedAt)
         mayHaveOldKeys = false
-        let key = RegistryView.movedKey(manifestID: closed.manifestID)
-        _ = await awaitCallback { cluster.registry.change(key, to: Array("true".utf8), by: "upgrade", completion: $0) }
+        _ = await cluster.open([], hasMoved: true, manifestID: closed.manifestID)
     }
 
     private func note(left keys: Int) {

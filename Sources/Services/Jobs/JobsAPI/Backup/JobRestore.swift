@@ -16,6 +16,8 @@ package final class JobRestore: RestoreSink {
     private var logs: [JobPartitionID: UInt64] = [:]
     private var jobs: [UInt16: Int] = [:]
     private var durableKeys: [UInt16: Int] = [:]
+    /// The backup's cache may hold the keys of its database 0, and these go to a durable database here.
+    private var movesKeys = false
     private var random = LoopRandom()
     /// The files have to be removed if the restore ends now.
     private var isStaging = false
@@ -36,6 +38,7 @@ package final class JobRestore: RestoreSink {
     package func restoreBlock(_ block: BackupBlock, completion: @escaping (Problem?) -> Void) {
         switch block {
         case .header(let header):
+            movesKeys = header.hasCache && !header.hasDurableZero && parts.cluster.node.live.zeroStage == .moved
             guard header.jobPartitions == files.count else {
                 let detail =
                     "The backup has \(header.jobPartitions) job partitions and this cluster \(files.count). Set "
@@ -74,7 +77,7 @@ package final class JobRestore: RestoreSink {
         var warnings = rebuilt.map { "job partition \($0.partition.rawValue) was damaged, and has been rebuilt" }
         warnings += rebuilt.flatMap(\.notes)
         if !losses.finished.isEmpty, !losses.isSerious { warnings.append("the backup has lost \(losses)") }
-        if jobs.values.reduce(0, +) + durableKeys.values.reduce(0, +) == 0 {
+        if jobs.values.reduce(0, +) + durableKeys.values.reduce(0, +) == 0, !movesKeys {
             warnings.append("the backup has no jobs and no durable keys. If you expected some, try an older one")
         }
         if !warnings.isEmpty { json.array("warnings") { json in for warning in warnings { json.string(warning) } } }

@@ -32,11 +32,13 @@ extension RegistryView {
     }
 
     /// This key says that Redis database 0 is durable, and that no keys are left to move there (Durable rule 12).
-    package static func movedKey(manifestID: UInt64) -> String {
+    fileprivate static func movedKey(manifestID: UInt64) -> String {
         movedKeyPrefix + String(manifestID, radix: 16)
     }
 
     private static let movedKeyPrefix = "\(gateKeyPrefix)-zero-"
+
+    package func hasMoved(manifestID: UInt64) -> Bool { self[Self.movedKey(manifestID: manifestID)] != nil }
 
     /// Whether any manifest has that key.
     package var hasAnyMoved: Bool { !entries(prefix: Self.movedKeyPrefix).isEmpty }
@@ -62,6 +64,13 @@ extension NodeCluster {
         registry.change(shut.map { $0.record(manifestID: manifestID) }, by: author, completion: completion)
     }
 
+    /// Writes the keys even of gates that are open. With `hasMoved`, it also records that database 0 is durable.
+    package func open(_ gates: [UpgradeGate], hasMoved: Bool, manifestID: UInt64) async -> RegistryOutcome {
+        var records = gates.map { $0.record(manifestID: manifestID) }
+        if hasMoved { records.append((RegistryView.movedKey(manifestID: manifestID), Array("true".utf8))) }
+        return await awaitCallback { registry.change(records, by: "upgrade", completion: $0) }
+    }
+
     /// Opens the gates for a cluster's first manifest. A new cluster has no release to go back to, unless a node runs
     /// that or has its data. An absent node has been given up with `tribe jobs begin`.
     ///
@@ -71,12 +80,8 @@ extension NodeCluster {
         let gates = UpgradeGate.allCases.filter {
             obstacles(to: $0).older.isEmpty && ($0 != .finish || origin != .upgraded)
         }
-        var records = gates.map { $0.record(manifestID: id) }
-        if gates.contains(.finish), origin == .new {
-            records.append((RegistryView.movedKey(manifestID: id), Array("true".utf8)))
-        }
         while !node.isDraining {
-            let outcome = await awaitCallback { registry.change(records, by: "upgrade", completion: $0) }
+            let outcome = await open(gates, hasMoved: gates.contains(.finish) && origin == .new, manifestID: id)
             guard case .done(let pending) = outcome, pending.contains(where: { view.snapshot.links[$0] != nil }) else {
                 return
             }
