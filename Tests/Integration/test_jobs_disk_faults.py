@@ -52,7 +52,10 @@ class Queue:
 
     def check_victim_leads_again(self):
         wait_until_settled(self.cluster.nodes)
-        assert groups(self.other)[self.partition]["leader"] == self.victim.id
+        # The leader follows the primary of the partition's first durable database, which returns a moment later.
+        wait_until(lambda: groups(self.other)[self.partition]["leader"] == self.victim.id, "it leads again", 30, 0.1)
+        self.cluster.wait_until_copied()
+        wait_until_settled(self.cluster.nodes)
 
 
 @pytest.mark.parametrize("fault, word", [("full", "disk is full"), ("sync", "I/O error")])
