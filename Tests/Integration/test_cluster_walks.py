@@ -28,8 +28,8 @@ def fill(cluster, names: list[str]):
         with resp(node) as client:
             for start in range(turn * 500, len(names), 1_500):
                 assert client.call("MSET", *(word for name in names[start:start + 500] for word in (name, "v"))) == OK
-                puts = {"operations": [{"op": "put", "key": name, "value": "dg=="} for name in names[start:start + 500]]}
-                stored = http(node, "POST", "/v1/cache/batch", json.dumps(puts).encode()).json()
+                puts = [{"op": "put", "key": name, "value": "dg=="} for name in names[start:start + 500]]
+                stored = http(node, "POST", "/v1/cache/batch", json.dumps({"operations": puts}).encode()).json()
                 assert {result["status"] for result in stored["results"]} == {201}
 
 
