@@ -81,7 +81,7 @@ class Application:
             self.refusals.append(f"{answer.status} {answer.body.decode()}")
 
         key = f"key{self.rounds}"
-        answer = self.ask("POST", "", ["SET", key, "x"])
+        answer = self.ask("POST", "/", ["SET", key, "x"])
         if answer.status == 200:
             self.keys.append(key)
         else:
@@ -108,5 +108,5 @@ class Application:
     def lost(self) -> list[str]:
         """The acknowledged jobs and keys that the nodes do not return."""
         jobs = [job for job in self.jobs if self.ask("GET", f"/v1/jobs/{job}").status != 200]
-        values = self.ask("POST", "", ["MGET", *self.keys]).json()["result"]
+        values = self.ask("POST", "/", ["MGET", *self.keys]).json()["result"]
         return jobs + [key for key, value in zip(self.keys, values, strict=True) if value != "x"]
