@@ -42,7 +42,7 @@ struct FuzzBackups: FuzzSubject {
         return [Array(framed.joined()), [40] + [UInt8](fields: bare)]
     }
 
-    private var start: [UInt8] { BackupWriter.magic + [UInt8](littleEndian: UInt64(BackupWriter.format), size: 4) }
+    private var start: [UInt8] { BackupWriter.magic + [UInt8](littleEndian: 1, size: 4) }
 
     func run(_ input: [UInt8]) -> Bool {
         let file = input.starts(with: BackupWriter.magic.prefix(2)) ? input : seal(Array(input.dropFirst()))
