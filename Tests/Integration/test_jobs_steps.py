@@ -119,7 +119,8 @@ def behind_shut_gates():
         set_roster(cluster, [first, ClusterMember("n2")])
         wait_until(lambda: "n2" in first.states(), "the roster has grown")
         first.stop()
-        (data(first) / "registry").unlink()
+        for name in ("registry", "zero"):
+            (data(first) / name).unlink()
         with closing(sqlite3.connect(data(first) / "jobs-00.sqlite")) as database:
             database.executescript("DROP INDEX keyed_by_turn; DROP INDEX keyed_by_type;")
             database.executescript("ALTER TABLE keyed DROP COLUMN turn; ALTER TABLE keyed DROP COLUMN type;")
