@@ -118,6 +118,8 @@ def test_a_move_under_load_loses_and_doubles_nothing_when_its_primary_dies(count
             assert request(asked, "PUT", "/v1/cache/late", b"1").status == 201
             assert cache.call("SET", "page", 1) == OK and cache.call("FLUSHALL").code == "LOADING"
             assert run(asked, "backup", "-").returncode == 1
+            refused = request(asked, "GET", "/get/s0")
+            assert (refused.status, refused.json()["error"].split()[0]) == (503, "LOADING")
 
             wait_until(lambda: max(size(data(node)) for node in cluster.nodes) > 2 * MIB, "keys move", 90, 0.002)
             mover.kill()
