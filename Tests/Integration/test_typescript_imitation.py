@@ -106,6 +106,141 @@ def test_jobs_are_cancelled_and_retried(run: Run) -> None:
                             "true ready 0", "1 dead 1", "false dead 1"]
 
 
+@pytest.mark.parametrize("handler, state", [
+    ("() => {}", "completed"), ("(_, { step }) => step.sleep('rest', '1h')", "scheduled")])
+def test_only_a_forced_retry_reruns_a_job_or_ends_its_wait(run: Run, handler: str, state: str) -> None:
+    assert run(f"""
+        const {{ id }} = await add('a', 1)
+        await work('a', {handler})
+        return [await tribe.retryJob(id), await stateOf(id), await tribe.retryJob(id, {{ force: true }}),
+          await stateOf(id)]""") == [False, state, True, "ready"]
+
+
+@pytest.mark.parametrize("option, newer, is_spared", [
+    ("replace", "waits", True), ("replace", "has completed", True), ("replace", "is missing", False),
+    ("unique", "waits", True), ("unique", "has completed", False)])
+@pytest.mark.parametrize("ending", ["work('a', fail)", "tribe.cancelJob(id)"])
+def test_a_retry_spares_a_job_that_a_newer_one_has_taken_over(
+    run: Run, ending: str, option: str, newer: str, is_spared: bool,
+) -> None:
+    assert run(f"""
+        const {{ id }} = await add('a', 'old', {{ [option]: 'k', maxAttempts: 1 }})
+        await {ending}
+        if (newer !== 'is missing') await add('a', 'new', {{ [option]: 'k' }})
+        if (newer === 'has completed') await work('a', () => {{}})
+        const isSpared = !await tribe.retryJob(id)
+        if (isSpared) await tribe.retryJob(id, {{ force: true }})
+        await work('a', () => {{}})
+        return [isSpared, await stateOf(id)]""", option=option, newer=newer) == [is_spared, "completed"]
+
+
+def test_a_cancel_takes_the_children_along_unless_they_are_kept(run: Run) -> None:
+    assert run("""
+        const seen = []
+        for (const [delay, options] of [['1h'], ['1h', { children: false }], [0]]) {
+          const { id } = await add('a', 1)
+          await work('a', async (_, { step }) => {
+            await step.spawn('child', [{ type: 'b' }])
+            await step.sleep('rest', delay)
+          })
+          const isCancelled = await tribe.cancelJob(id, options)
+          const { state, children } = await tribe.getJob(id)
+          seen.push([isCancelled, state, children.cancelled, await tribe.cancelJob(id, options)])
+        }
+        return seen""") == [[True, "cancelled", 1, True], [True, "cancelled", 0, True], [True, "completed", 1, False]]
+
+
+def test_a_cancelled_job_says_why(run: Run) -> None:
+    run("""
+        const failing = [{ expiresIn: '1h', backoff: { base: '2h' } }, { replace: 'k', backoff: { base: '500ms' } }]
+        for (const options of failing) await add('a', 1, options)
+        await work('a', fail, { max: 2 })
+        await tribe.cancelJob((await add('a', 2, { replace: 'k', expiresIn: '1h' })).id)""")
+    in_time(run, "(await tribe.listJobs({ queue: key, state: 'ready' }).next()).value !== undefined")
+    assert run("""
+        await work('a', fail)
+        const reasonsOf = job => [job.state, ...['expired', 'replaced'].filter(name => job[name])].join(' ')
+        const seen = []
+        for await (const job of tribe.listJobs({ queue: key })) seen.push([job, await tribe.getJob(job.id)])
+        return seen.map(views => views.map(reasonsOf)).sort()
+        """) == [[words] * 2 for words in ("cancelled expired", "cancelled replaced", "cancelled")]
+
+
+def test_a_replacement_brings_all_its_options(run: Run) -> None:
+    assert run("""
+        const old = { priority: 1, maxAttempts: 3, tags: ['old'], onComplete: { type: 'next', payload: 'old' } }
+        const { id } = await add('a', 1, { replace: 'k', limit: { key: 'l', concurrency: 5 }, ...old })
+        const before = await tribe.getJob(id)
+        await add('a', 2)
+        await add('a', 3, { replace: 'k', priority: 9, tags: ['new'] })
+        const { maxAttempts, tags, oneAtATime } = await tribe.getJob(id)
+        const seen = []
+        for (const type of ['a', 'next']) await work(type, payload => seen.push(payload))
+        return ['oneAtATime' in before, oneAtATime, maxAttempts, tags.filter(tag => tag !== 'tribe:typed'), seen]
+        """) == [False, True, 20, ["new"], [3, 2]]
+
+
+def test_the_jobs_of_one_replace_key_run_one_at_a_time(run: Run) -> None:
+    assert run("""
+        const seen = []
+        let worker
+        await add('a', 'old', { replace: 'k' })
+        await new Promise(end => {
+          let otherRan
+          worker = tribe.worker('a', async payload => {
+            if (payload === 'old') {
+              const other = new Promise(resolve => { otherRan = resolve })
+              const { id } = await add('a', 'new', { replace: 'k' })
+              await add('a', 'other', { replace: 'another key' })
+              await other
+              seen.push(await stateOf(id))
+            }
+            seen.push(payload)
+            if (payload === 'other') otherRan()
+            if (payload === 'new') end()
+          }, { queue: key, concurrency: 3 })
+        })
+        await worker.stop()
+        return seen""") == ["other", "held", "old", "new"]
+
+
+def test_a_unique_key_belongs_to_one_type_and_takes_the_deadline_of_a_duplicate(run: Run) -> None:
+    assert run("""
+        const { id } = await add('a', 1, { unique: 'k', expiresIn: '1h' })
+        const seen = [(await add('b', 1, { unique: 'k' })).duplicate]
+        for (const expiresIn of ['3h', undefined]) {
+          await add('a', 2, { unique: 'k', expiresIn })
+          const { startBy, enqueuedAt } = await tribe.getJob(id)
+          seen.push(startBy ? Math.round((Date.parse(startBy) - Date.parse(enqueuedAt)) / 3_600_000) : 'none')
+        }
+        return seen""") == [False, 3, "none"]
+
+
+@pytest.mark.parametrize("wait", ["waitFor('news', until)", "waitForAny('any', ['news'], until)"])
+@pytest.mark.parametrize("until, heard", [
+    ("new Date(Date.parse(enqueuedAt) - 1000)", None), ("new Date(Date.parse(enqueuedAt) + 60_000)", 7), ("0", 7)])
+def test_a_wait_until_a_date_ignores_later_news(run: Run, wait: str, until: str, heard: int | None) -> None:
+    assert run(f"""
+        const {{ id }} = await add('a', 1, {{ backoff: {{ base: '1h' }} }})
+        await tribe.notifyJob(id, 'news', 7)
+        const seen = []
+        const handler = async (_, {{ step, enqueuedAt }}) => {{
+          const until = {until}
+          fail(seen.push((await step.{wait})?.data ?? null))
+        }}
+        await work('a', handler)
+        await tribe.retryJob(id)
+        await work('a', handler)
+        return seen""") == [heard, heard]
+
+
+def test_a_handler_is_stopped_at_the_timeout_of_its_job(run: Run) -> None:
+    assert run("""
+        const { id } = await add('a', 1, { timeout: '100ms', maxAttempts: 1 })
+        await work('a', (_, { signal }) => new Promise(resolve => signal.addEventListener('abort', resolve)))
+        return stateOf(id)""") == "dead"
+
+
 def test_an_idempotency_key_adds_one_job_to_each_queue(run: Run) -> None:
     assert run("""
         const once = (payload, queue = key) => add('a', payload, { idempotencyKey: key, queue })
@@ -221,9 +356,10 @@ def test_channels_have_their_limits(run: Run, call: str, outcome: str) -> None:
         return eval(`tribe.${call}`).then(members, error => `${error.status} ${error.code}`)""", call=call) == outcome
 
 
-def test_a_failed_job_waits_for_as_long_as_the_service_has_asked(run: Run) -> None:
+@pytest.mark.parametrize("backoff, pause", [("1m", 3600), ("2h", 7200)])
+def test_a_failed_job_waits_for_the_longer_of_retry_after_and_its_backoff(run: Run, backoff: str, pause: int) -> None:
     seconds = run("""
-        const { id, enqueuedAt } = await tribe.getJob((await add('a', 1)).id)
+        const { id, enqueuedAt } = await tribe.getJob((await add('a', 1, { backoff: { base, jitter: 0 } })).id)
         await work('a', () => { throw { message: 'busy', headers: { 'retry-after': '3600' } } })
-        return (Date.parse((await tribe.getJob(id)).runAt) - Date.parse(enqueuedAt)) / 1000""")
-    assert 3600 <= seconds < 3660
+        return (Date.parse((await tribe.getJob(id)).runAt) - Date.parse(enqueuedAt)) / 1000""", base=backoff)
+    assert pause <= seconds < pause + 60

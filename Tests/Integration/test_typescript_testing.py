@@ -21,13 +21,13 @@ def test_jobs_and_schedules_are_listed(application: Application) -> None:
     job, schedule = application.run("""
         Date.now = () => 0
         await tribe.enqueue('mail', { to: new Set(['ada']) }, { queue: 'q', delay: 2, tags: ['t'], idempotencyKey: 1 })
-        await tribe.schedule('nightly', '0 3 * * *', 'report', 7, { priority: 9 })
+        await tribe.schedule('nightly', '0 3 * * *', 'report', 7, { priority: 9, overlap: true })
         const [{ id, payload, ...job }] = kept.test.jobs
         return [{ ...job, hasAda: payload.to.has('ada') }, ...kept.test.schedules]""")
     assert job == {"type": "mail", "queue": "q", "runAt": "1970-01-01T00:00:02.000Z", "attempt": 0, "hasAda": True,
                    "options": {"delay": "2000ms", "tags": ["t"], "idempotencyKey": "1"}}
     assert schedule == {"id": "nightly", "cron": "0 3 * * *", "timeZone": "UTC", "type": "report", "payload": 7,
-                        "queue": "default", "options": {"priority": 9}}
+                        "queue": "default", "options": {"priority": 9, "overlap": True}}
 
 
 def test_drain_runs_what_is_due_and_tells_what_failed(application: Application) -> None:

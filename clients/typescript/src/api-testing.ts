@@ -26,7 +26,7 @@ export interface TestSchedule extends Pick<TestJob, 'id' | 'type' | 'payload' | 
 
 export type DrainOptions = Pick<WorkOptions, 'timeout' | 'isFailure' | 'keepResult' | 'waitsForBreakers' | 'onError'>
 
-/** The attempts of one `drain`, in order. `isDead`: the job is not tried again. */
+/** The attempts of one `drain`, in order. `isDead`: that attempt has made the job dead. */
 export interface Drained {
   completed: TestJob[]
   failed: (TestJob & { error: any; isDead: boolean })[]

@@ -13,15 +13,15 @@ export interface StoredJob {
   queue: string
   given: NewJob
   idempotencyKey?: string | undefined
-  /** `waiting` is shown as `scheduled`, `retrying` or `ready`, by the clock. */
+  /** `waiting` is shown as `scheduled`, `retrying`, `ready` or `held`, by the clock and its limit. */
   state: 'waiting' | 'leased' | 'completed' | 'dead' | 'cancelled'
   enqueuedAt: number
   runAt: number
   /** No attempt starts after this time. */
   startBy?: number | undefined
-  /** It was cancelled after that time, while it was waiting. */
-  hasExpired?: boolean
-  /** It had started when a newer job took its `debounce` or `replace` key. */
+  /** Why it is cancelled, unless that was done by hand. */
+  cancelReason?: 'expired' | 'replaced' | undefined
+  /** A newer job has taken its `debounce` or `replace` key. */
   isSuperseded?: boolean
   /** When it last ended. */
   finishedAt?: number
@@ -45,6 +45,15 @@ export interface StoredJob {
 /** Keys of all kinds apply within one queue. */
 export const keyIn = (queue: string, ...parts: string[]): string => JSON.stringify([queue, ...parts])
 
+/** `debounce` and `replace` share their keys, which apply to one type. */
+export function replaceKeyOf(queue: string, { type, debounce, replace }: NewJob): string | undefined {
+  const key = debounce?.key ?? replace
+  return key ? keyIn(queue, type, key) : undefined
+}
+
+/** Whether it has the hidden limit that keeps the jobs of one such key from overlapping. */
+export const isOneAtATime = ({ given }: StoredJob): boolean => !given.limit && Boolean(given.debounce ?? given.replace)
+
 export const priorityOf = (job: StoredJob): number => job.given.priority ?? jobDefaults.priority
 export const attemptsMaxOf = (job: StoredJob): number => job.given.maxAttempts ?? jobDefaults.maxAttempts
 
@@ -56,6 +65,9 @@ export const turnOf = (job: StoredJob): Turn => ({
 /** A job that has run and has steps never expires. */
 export const deadlineToStart = (job: StoredJob): number | undefined =>
   job.attempts.length && job.steps.list().length ? undefined : job.startBy
+
+/** A job with steps or notifications goes on, because it may have done half of its work. */
+export const isOutdated = (job: StoredJob): boolean => Boolean(job.isSuperseded) && !job.steps.list().length
 
 export const isUnfinished = (job: StoredJob): boolean => job.state === 'waiting' || job.state === 'leased'
 

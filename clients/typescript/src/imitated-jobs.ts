@@ -2,6 +2,7 @@ import type { JobDetails } from './api-jobs.js'
 import type { TestJob, TestSchedule } from './api-testing.js'
 import type { TimeSpan } from './api-time.js'
 import { attemptsMaxOf, childCountsOf, descendantsOf, isUnfinished, joinResultOf } from './imitated-job.js'
+import { isOneAtATime, isOutdated } from './imitated-job.js'
 import { deadlineToStart, keyIn, priorityOf, shownJob, shownParts, turnOf, type StoredJob } from './imitated-job.js'
 import { ImitatedKeys } from './imitated-keys.js'
 import { ImitatedLimits } from './imitated-limits.js'
@@ -13,7 +14,7 @@ import { ImitatedTurns } from './imitated-turns.js'
 import { answerWith, notImitated, Refusal, type Asked, type Routes, type TestClock } from './imitation.js'
 import { isJobName, listFilters, type StoredStep } from './jobs.js'
 import type { Answer } from './platform.js'
-import { inMilliseconds } from './time.js'
+import { inMilliseconds, spanText } from './time.js'
 import type { LeasedJob } from './workers.js'
 
 // ---- The jobs of the imitated node (docs/jobs.md) ----
@@ -51,11 +52,11 @@ export function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
   const jobs = new Map<string, StoredJob>()
   const turns = new ImitatedTurns()
   const keys = new ImitatedKeys(now)
-  const limits = new ImitatedLimits(now)
+  const limits = new ImitatedLimits(now, turns)
   const schedules = new Map<string, TestSchedule>()
   const idempotencyKeys = new Map<string, { body: string; answer: Answer; until: number }>()
 
-  /** Every change of a job's state or `runAt` ends here, so that the indexes and its parent's counts follow. */
+  /** Every change of a job's state, options or `runAt` ends here, so that indexes and its parent's counts follow. */
   function setState(job: StoredJob, state: StoredJob['state']): void {
     const { parent } = job
     if (parent) {
@@ -74,21 +75,22 @@ export function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
     setState(job, 'waiting')
   }
 
-  /** Gives the payload to the job that has the same `debounce` or `replace` key, and returns that job. */
+  /** Gives the payload and options to the job that has the same `debounce` or `replace` key, and returns that job. */
   function maybeReplace(queue: string, given: NewJob): StoredJob | undefined {
     const job = keys.replaceable(queue, given)
     if (!job) return undefined
 
-    job.given.payload = given.payload
     const dueAt = dueTimeOf(given, now())
     const latest = given.debounce ? job.enqueuedAt + debounceTimesOf(given.debounce).max : Infinity
     // A job that is due keeps its place, unless a replacement puts it off.
-    if (stateOf(job) === 'scheduled' || given.replace && dueAt > now()) waitUntilDue(job, Math.min(dueAt, latest))
+    const moves = job.runAt > now() || given.replace && dueAt > now()
+    job.given = given
+    waitUntilDue(job, moves ? Math.min(dueAt, latest) : job.runAt)
     job.startBy = startByOf(given, Math.max(job.runAt, now()))
     return job
   }
 
-  const isPastDeadline = (job: StoredJob): boolean => now() >= (deadlineToStart(job) ?? Infinity)
+  const isTooLate = (job: StoredJob, start = now()): boolean => start >= (deadlineToStart(job) ?? Infinity)
 
   function checkRoomFor(count: number): void {
     if (jobs.size + count > imitatedJobsMax) throw notImitated(`more than ${imitatedJobsMax} jobs`)
@@ -108,17 +110,24 @@ export function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
     return job
   }
 
-  /** A waiting job that will never run must not keep a fresh one out. A window outlasts its job anyway. */
-  function maybeCancelExpiredHolder(queue: string, given: NewJob): void {
+  /** Returns the job that has the same unique key. Its deadline must not drop the new request unrun. */
+  function maybeAbsorb(queue: string, given: NewJob): StoredJob | undefined {
     const holder = keys.uniqueHolder(queue, given)
-    if (holder?.state === 'waiting' && holder.given.unique?.until !== 'window' && isPastDeadline(holder)) cancel(holder)
+    // A window outlasts its job anyway.
+    if (!holder || holder.given.unique!.until === 'window') return holder
+    if (holder.state === 'waiting' && isTooLate(holder)) {
+      cancel(holder, 'expired')
+      return undefined
+    }
+    holder.startBy = startByOf(given, dueTimeOf(given, now()))
+    return holder
   }
 
   function enqueue(given: NewJob, headers: Asked['headers'], idempotencyKey?: string): { id: string; duplicate?: true } {
     const queue = given.queue ?? jobDefaults.queue
-    maybeCancelExpiredHolder(queue, given)
-    const holder = keys.uniqueHolder(queue, given) ?? maybeReplace(queue, given)
-    return holder ? { id: holder.id, duplicate: true } : { id: add(queue, withTrace(given, headers), idempotencyKey).id }
+    const traced = withTrace(given, headers)
+    const holder = maybeAbsorb(queue, traced) ?? maybeReplace(queue, traced)
+    return holder ? { id: holder.id, duplicate: true } : { id: add(queue, traced, idempotencyKey).id }
   }
 
   function enqueueOnce({ body, headers, query }: Asked): Answer {
@@ -148,19 +157,19 @@ export function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
     return answerWith(202, { results: batch.map(given => enqueue(given, headers)) })
   }
 
-  /** Cancels a job that has expired, or that is superseded and has no steps or notifications. */
-  function maybeCancelOutdated(job: StoredJob): boolean {
-    const isOutdated = job.isSuperseded && !job.steps.list().length
-    if (!isPastDeadline(job) && !isOutdated) return false
-    cancel(job)
-    return true
+  /** Cancels a job that must not run any more. */
+  function maybeDiscard(job: StoredJob): boolean {
+    const reason = isOutdated(job) ? 'replaced' : isTooLate(job) ? 'expired' : undefined
+    if (reason) cancel(job, reason)
+    return reason !== undefined
   }
 
   function nextDue(types: string[], queue?: string): StoredJob | undefined {
     for (let id; (id = turns.next(now(), types, queue));) {
       const head = jobs.get(id)!
+      if (limits.maybePark(head)) continue
       const job = limits.passerOf(head, types) ?? head
-      if (!maybeCancelOutdated(job)) return job
+      if (!maybeDiscard(job)) return job
     }
     return undefined
   }
@@ -172,22 +181,28 @@ export function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
     job.keepsPlace = false
     job.token = nextSerial()
     job.attempts = [...job.attempts, { number: ++job.attempt, outcome: 'running' }].slice(-attemptsShownMax)
-    return JSON.parse(JSON.stringify({ ...fieldsOf(job), token: job.token }))
+    const { limit, timeout } = job.given
+    return JSON.parse(JSON.stringify({
+      ...fieldsOf(job), token: job.token, limitKey: limit?.key,
+      ...timeout && { timeout: spanText(inMilliseconds(timeout, 'timeout')) },
+    }))
   }
 
   const fieldsOf = (job: StoredJob): object => ({
     id: job.id, queue: job.queue, type: job.given.type, payload: job.given.payload ?? null, ...splitTrace(job.given),
     attempt: job.attempt, maxAttempts: attemptsMaxOf(job), priority: priorityOf(job), enqueuedAt: new Date(job.enqueuedAt),
+    ...job.cancelReason && { [job.cancelReason]: true },
   })
 
   function stateOf(job: StoredJob): JobDetails['state'] {
     if (job.state !== 'waiting') return job.state
-    return job.runAt <= now() ? 'ready' : job.attempts.at(-1)?.outcome === 'failed' ? 'retrying' : 'scheduled'
+    if (job.runAt <= now()) return limits.isHeld(job) ? 'held' : 'ready'
+    return job.attempts.at(-1)?.outcome === 'failed' ? 'retrying' : 'scheduled'
   }
 
   /** The time that a node shows for a delayed or finished job. */
   function stateTimeOf(job: StoredJob): { runAt?: Date; finishedAt?: Date } {
-    if (['ready', 'leased'].includes(stateOf(job))) return {}
+    if (['ready', 'held', 'leased'].includes(stateOf(job))) return {}
     return job.state === 'waiting' ? { runAt: new Date(job.runAt) } : { finishedAt: new Date(job.finishedAt!) }
   }
 
@@ -214,9 +229,9 @@ export function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
     add(job.queue, { ...next, payload, tags: [...next.tags ?? [], `parent:${job.id}`] })
   }
 
-  function cancel(job: StoredJob): void {
+  function cancel(job: StoredJob, reason?: StoredJob['cancelReason']): void {
     if (job.state === 'leased') job.attempts.at(-1)!.outcome = 'cancelled'
-    if (job.state === 'waiting') job.hasExpired = isPastDeadline(job)
+    job.cancelReason = reason
     end(job, 'cancelled')
   }
 
@@ -280,14 +295,27 @@ export function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
     const job = heldWith(report.token, id)
     Object.assign(job.attempts.at(-1)!, { outcome }, report.error && { error: report.error })
     change(job, report)
-    return answerWith(200)
+    return answerWith(200, { state: stateOf(job) })
   }
 
   const putBack = (job: StoredJob, milliseconds: number): void => waitUntilDue(job, now() + milliseconds)
 
+  /** A job that can never start again must not keep its key, or its parent waiting. */
+  function putBackOrExpire(job: StoredJob, milliseconds: number): void {
+    if (isTooLate(job, now() + milliseconds)) cancel(job, 'expired')
+    else putBack(job, milliseconds)
+  }
+
   const isReleased = (job: StoredJob): boolean => job.state === 'waiting' && job.attempts.at(-1)?.outcome === 'released'
 
   const isParkedOnWait = (job: StoredJob): boolean => stateOf(job) === 'scheduled' && job.steps.hasOpenWait(now())
+
+  /** Why only a forced retry may run the job, if that is so. */
+  function reasonToSpare(job: StoredJob): string | undefined {
+    if (job.state === 'completed') return 'The job has completed.'
+    if (isParkedOnWait(job)) return 'The job is in one of its waits.'
+    return keys.isTakenOver(job) ? 'A newer job has taken its key.' : undefined
+  }
 
   const wrongState = (): Refusal => new Refusal(409, 'conflict', "The job's current state does not allow this.")
 
@@ -318,16 +346,17 @@ export function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
       end(job, 'completed', { result: result ?? null })
     }),
 
-    'POST /v1/jobs/*/fail': forHolder('failed', (job, { error, retry, retryIn }) => {
-      if (retry === false || job.attempt >= attemptsMaxOf(job)) end(job, 'dead', { error })
-      else putBack(job, retryIn ? inMilliseconds(retryIn, 'retryIn') : pauseAfter(job.attempt, job.given))
+    'POST /v1/jobs/*/fail': forHolder('failed', (job, { error, retry, retryIn, retryAfter = 0 }) => {
+      if (retry === false || job.attempt >= attemptsMaxOf(job)) return end(job, 'dead', { error })
+      const pause = Math.max(pauseAfter(job.attempt, job.given), inMilliseconds(retryAfter, 'retryAfter'))
+      putBackOrExpire(job, retryIn ? inMilliseconds(retryIn, 'retryIn') : pause)
     }),
 
     'POST /v1/jobs/*/release': forHolder('released', (job, { retryIn = 0 }) => {
       job.attempt--
       const delay = inMilliseconds(retryIn, 'retryIn')
       job.keepsPlace = delay === 0 && job.savedWith === job.token
-      putBack(job, delay)
+      putBackOrExpire(job, delay)
     }),
 
     'GET /v1/jobs/*/steps': (_, id) => answerWith(200, { steps: known(id).steps.list() }),
@@ -352,7 +381,7 @@ export function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
       const job = heldWith(token, id)
       const until = runAt ? Date.parse(runAt) : now() + inMilliseconds(delay, 'delay')
       const step = children ? job.steps.join(name, until, now(), joinResultOf(job))
-        : job.steps.wait(name, until, now(), { on })
+        : job.steps.wait(name, until, now(), { on }, Boolean(runAt))
       if (step.state === 'waiting') {
         job.attempts.at(-1)!.outcome = 'released'
         job.attempt--
@@ -383,29 +412,28 @@ export function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
       const startBy = deadlineToStart(job)
       return answerWith(200, {
         ...fieldsOf(job), ...stateTimeOf(job), state: stateOf(job), result: job.result, attempts: job.attempts,
-        progress: job.progress, ...startBy && { startBy: new Date(startBy) }, ...job.hasExpired && { expired: true },
-        ...job.children && { children: childCountsOf(job) },
+        progress: job.progress, ...startBy && { startBy: new Date(startBy) },
+        ...isOneAtATime(job) && { oneAtATime: true }, ...job.children && { children: childCountsOf(job) },
       })
     },
 
     'POST /v1/jobs/*/cancel'({ query }, id) {
       const job = known(id)
-      const withChildren = query.get('children') === 'true'
-      if (job.state !== 'completed' && job.state !== 'dead') cancel(job)
-      else if (!withChildren) throw wrongState()
+      const children = query.get('children')
+      const unfinished = children === 'false' ? [] : descendantsOf(job).filter(isUnfinished)
+      if (isUnfinished(job)) cancel(job)
+      if (job.state !== 'cancelled' && !unfinished.length && children !== 'true') throw wrongState()
 
-      const unfinished = withChildren ? descendantsOf(job).filter(isUnfinished) : []
-      unfinished.forEach(cancel)
-      return answerWith(200, { state: job.state, ...withChildren && { cancelledChildren: unfinished.length } })
+      for (const descendant of unfinished) cancel(descendant)
+      return answerWith(200, { state: job.state, ...children !== 'false' && { cancelledChildren: unfinished.length } })
     },
 
     'POST /v1/jobs/*/retry'({ body, query }, id) {
       const seen = retryConditionOf(body)
       const job = known(id)
       if (job.state === 'leased' || seen && !isAsSeen(job, seen)) throw wrongState()
-      if (query.get('safe') === 'true' && (job.state === 'completed' || isParkedOnWait(job))) {
-        throw new Refusal(409, 'job_spared', 'The job has completed, or is in one of its waits.')
-      }
+      const reason = query.get('force') === 'true' ? undefined : reasonToSpare(job)
+      if (reason) throw new Refusal(409, 'job_spared', reason)
 
       if (isReleased(job)) job.steps.endOpenWaits()
       if (job.state !== 'waiting') {
@@ -413,17 +441,17 @@ export function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
         job.result = undefined
       }
       job.startBy = undefined
-      job.hasExpired = false
+      job.cancelReason = undefined
       keys.noteRetry(job)
       if (stateOf(job) !== 'ready') putBack(job, 0)
       return answerWith(200)
     },
 
     'PUT /v1/queues/*/schedules/*'({ body }, queue, id) {
-      const { cron, timeZone = 'UTC', misfire, job } = JSON.parse(body)
-      checkSchedule(job, misfire, now())
+      const { cron, timeZone = 'UTC', job, ...own } = JSON.parse(body)
+      checkSchedule(job, own, now())
       const { type, payload, options } = shownParts(job)
-      schedules.set(keyIn(queue, id), { id, cron, timeZone, type, payload, queue, options: { ...options, ...misfire && { misfire } } })
+      schedules.set(keyIn(queue, id), { id, cron, timeZone, type, payload, queue, options: { ...options, ...own } })
       return answerWith(200)
     },
 

@@ -1,20 +1,31 @@
-import { keyIn, priorityOf, turnOf, type StoredJob } from './imitated-job.js'
+import { isOneAtATime, keyIn, priorityOf, replaceKeyOf, turnOf, type StoredJob } from './imitated-job.js'
+import type { NewJob } from './imitated-options.js'
 import { ImitatedTurns } from './imitated-turns.js'
 import { notImitated } from './imitation.js'
 import { inMilliseconds } from './time.js'
 
 // ---- The limit keys of the imitated node (docs/queues.md) ----
 //
-// No job is ever held here, but keys take turns as on a node. There, a job's turn is the moment at which it was both due
-// and within its key's concurrency. So it is enough to remember when each of a key's slots became free.
+// Only the hidden limits of `debounce` and `replace` hold a job back here, but all keys take turns as on a node. There,
+// a job's turn is the moment at which it was both due and within its key's concurrency. So it is enough to remember
+// when each of a key's slots became free.
 
 /** A time, and a number that orders the changes within one millisecond. */
 type Moment = [time: number, change: number]
 
 const byMoment = (a: Moment, b: Moment): number => a[0] - b[0] || a[1] - b[1]
 
+/** The job's own limit or its hidden one, with a key that is distinct across queues. */
+function limitOf(job: StoredJob): NewJob['limit'] {
+  const { queue, given } = job
+  if (isOneAtATime(job)) return { key: replaceKeyOf(queue, given)!, concurrency: 1 }
+  return given.limit && { ...given.limit, key: keyIn(queue, given.limit.key) }
+}
+
 interface LimitKey {
   running: Set<StoredJob>
+  /** Due jobs that were taken out of the turns until the running one stops. */
+  parked: Set<StoredJob>
   /** When its jobs have started, within the period of its rate. */
   starts: number[]
   /** When the slots that have been used and are now free became so, oldest first. */
@@ -23,39 +34,56 @@ interface LimitKey {
 
 export class ImitatedLimits {
   private readonly now: () => number
+  /** Those of all waiting jobs. */
+  private readonly turns: ImitatedTurns
   private readonly keys = new Map<string, LimitKey>()
   /** The waiting jobs with a key, in one line for each key. */
   private readonly lines = new ImitatedTurns()
   private readonly waiting = new Map<string, { job: StoredJob; due: Moment; wasPassed: boolean }>()
   private changeCount = 0
 
-  constructor(now: () => number) {
+  constructor(now: () => number, turns: ImitatedTurns) {
     this.now = now
+    this.turns = turns
   }
 
-  /** Call it after each change of a job's state or `runAt`. */
+  /** Call it after each change of a job's state, options or `runAt`. */
   noteChange(job: StoredJob): void {
-    const { limit } = job.given
+    const limit = limitOf(job)
     if (!limit) return
     const key = this.keyOf(job)
     const change = ++this.changeCount
     const hasStopped = job.state !== 'leased' && key.running.delete(job)
     if (hasStopped && limit.concurrency) key.freed.push([this.now(), change])
+    if (hasStopped) this.unpark(key)
 
     if (job.state === 'waiting') {
       this.waiting.set(job.id, { job, due: [job.runAt, change], wasPassed: false })
-      this.lines.put({ ...turnOf(job), queue: keyIn(job.queue, limit.key) })
+      this.lines.put({ ...turnOf(job), queue: limit.key })
     } else {
       this.waiting.delete(job.id)
       this.lines.remove(job.id)
     }
   }
 
+  /** Whether a due job has to wait for another one with its hidden limit. */
+  isHeld(job: StoredJob): boolean {
+    if (!isOneAtATime(job)) return false
+    return !this.hasRoomFor(job) || this.lines.next(this.now(), [job.given.type], limitOf(job)!.key) !== job.id
+  }
+
+  /** Takes a due job out of the turns while another one with its hidden limit runs. */
+  maybePark(job: StoredJob): boolean {
+    if (!isOneAtATime(job) || this.hasRoomFor(job)) return false
+    this.keyOf(job).parked.add(job)
+    this.turns.remove(job.id)
+    return true
+  }
+
   /** Counts a job that starts. Throws if its `limit` would hold it back. */
   takeSlot(job: StoredJob): void {
-    const { limit } = job.given
-    if (!limit) return
-    if (!this.hasRoomFor(job)) throw notImitated(`a job that waits for its limit '${limit.key}'`)
+    if (!limitOf(job)) return
+    if (!this.hasRoomFor(job)) throw notImitated(`a job that waits for its limit '${job.given.limit!.key}'`)
 
     const key = this.keyOf(job)
     if (this.slotFreedFor(job)) key.freed.shift()
@@ -76,6 +104,11 @@ export class ImitatedLimits {
     return waiting.wasPassed ? first : undefined
   }
 
+  private unpark({ parked }: LimitKey): void {
+    for (const job of parked) if (job.state === 'waiting') this.turns.put(turnOf(job))
+    parked.clear()
+  }
+
   private turnMomentOf(job: StoredJob): Moment {
     const { due } = this.waiting.get(job.id)!
     const freed = this.slotFreedFor(job)
@@ -85,23 +118,23 @@ export class ImitatedLimits {
   /** Undefined if the key has a slot that was never used. */
   private slotFreedFor(job: StoredJob): Moment | undefined {
     const { running, freed } = this.keyOf(job)
-    return running.size + freed.length >= (job.given.limit!.concurrency ?? Infinity) ? freed[0] : undefined
+    return running.size + freed.length >= (limitOf(job)!.concurrency ?? Infinity) ? freed[0] : undefined
   }
 
   private hasRoomFor(job: StoredJob): boolean {
-    const { rate, concurrency } = job.given.limit!
+    const { rate, concurrency } = limitOf(job)!
     return this.recentStartsOf(job).length < (rate?.count ?? Infinity)
       && this.keyOf(job).running.size < (concurrency ?? Infinity)
   }
 
   private recentStartsOf(job: StoredJob): number[] {
-    const since = this.now() - inMilliseconds(job.given.limit!.rate?.per ?? 0, 'per')
+    const since = this.now() - inMilliseconds(limitOf(job)!.rate?.per ?? 0, 'per')
     return this.keyOf(job).starts.filter(time => time > since)
   }
 
-  private keyOf({ queue, given }: StoredJob): LimitKey {
-    const name = keyIn(queue, given.limit!.key)
-    if (!this.keys.has(name)) this.keys.set(name, { running: new Set(), starts: [], freed: [] })
+  private keyOf(job: StoredJob): LimitKey {
+    const name = limitOf(job)!.key
+    if (!this.keys.has(name)) this.keys.set(name, { running: new Set(), parked: new Set(), starts: [], freed: [] })
     return this.keys.get(name)!
   }
 }

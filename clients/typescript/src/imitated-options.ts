@@ -3,7 +3,6 @@ import type { TimeSpan } from './api-time.js'
 import { Refusal, utf8Of } from './imitation.js'
 import { isJobName } from './jobs.js'
 import { inMilliseconds, timeOf } from './time.js'
-import { backoffBase, backoffMax } from './workers.js'
 
 // ---- The options of a job, as the imitated node checks and reads them (docs/jobs.md) ----
 
@@ -18,12 +17,13 @@ export interface NewJob extends Pick<EnqueueOptions, 'queue' | 'delay' | 'priori
   debounce?: Debounce
   replace?: string
   expiresIn?: TimeSpan
+  timeout?: TimeSpan
   onComplete?: NewJob
   onDead?: NewJob
 }
 
 /** A node's defaults and limits. */
-export const jobDefaults = { queue: 'default', priority: 5, maxAttempts: 20, base: backoffBase, max: backoffMax }
+export const jobDefaults = { queue: 'default', priority: 5, maxAttempts: 20, base: 15_000, max: 3_600_000 }
 const payloadBytesMax = 1 << 20
 /** For the payload of a schedule, and for those of a job's follow-ups together. */
 export const planBytesMax = 64 << 10
@@ -116,9 +116,9 @@ export function checkChildren(jobs: NewJob[], parentQueue: string, now: number):
 }
 
 /** A node adds two tags to the jobs of a schedule. */
-export function checkSchedule(job: NewJob, misfire: unknown, now: number): void {
+export function checkSchedule(job: NewJob, options: object, now: number): void {
   checkJob(job, now)
-  objectOf({ misfire: oneOf('fire_once', 'skip') })({ misfire }, '')
+  objectOf({ misfire: oneOf('fire_once', 'skip'), overlap: value => typeof value === 'boolean' })(options, '')
   const rules = { tags: tagsUpTo(jobTagsMax - 2), runAt: isForbidden, debounce: isForbidden, replace: isForbidden }
   objectOf(rules)({ tags: job.tags, runAt: job.runAt, debounce: job.debounce, replace: job.replace }, '/job')
   if (payloadBytesOf(job) > planBytesMax) {

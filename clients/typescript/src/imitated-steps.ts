@@ -12,6 +12,8 @@ const stepBytesMax = 1 << 20
 interface ImitatedStep extends StoredStep {
   /** The deadline of a wait. */
   until?: number
+  /** The same as a node shows it. */
+  runAt?: string
   /** When a notification came. */
   notifiedAt?: number
 }
@@ -19,6 +21,9 @@ interface ImitatedStep extends StoredStep {
 const resultBytesOf = (result: unknown): number => utf8Of(JSON.stringify(result) ?? '').length
 
 const tooManySteps = (): Refusal => new Refusal(409, 'conflict', 'A job keeps up to 1,000 steps, and 1 MiB of names and results.')
+
+const waitEndAt = (until: number): Pick<ImitatedStep, 'until' | 'runAt'> =>
+  ({ until, runAt: new Date(until).toISOString() })
 
 function endWaitWith(event: ImitatedStep, wait: ImitatedStep): void {
   wait.state = 'notified'
@@ -45,15 +50,21 @@ export class ImitatedSteps {
     return { step: found ?? this.put({ name, state: 'done', result }), isNew: !found }
   }
 
-  /** The client has checked the names in `on`. */
-  wait(name: string, until: number, now: number, { on, children }: WaitCause): ImitatedStep {
+  /** The client has checked the names in `on`. `isDate`: notifications from after `until` do not count. */
+  wait(name: string, until: number, now: number, { on, children }: WaitCause, isDate = false): ImitatedStep {
     if (until > now + delayMax) throw new Refusal(422, 'invalid_body', 'A wait may last up to 3650 days.')
     const found = this.findWait(name, now)
     if (found && found.children !== children) throw new Refusal(409, 'conflict', 'Another kind of wait has this name.')
     if (on && found?.state === 'notified' && !found.on) throw new Refusal(409, 'conflict', 'This name was notified.')
+    const isInTime = ({ state, notifiedAt }: ImitatedStep): boolean =>
+      state === 'notified' && notifiedAt !== undefined && (!isDate || notifiedAt <= until)
+    if (found && isDate && found.until === undefined) {
+      if (!isInTime(found)) this.dropNotification(found)
+      return Object.assign(found, waitEndAt(until))
+    }
     if (found) return found
 
-    const [earliest] = this.list().filter(event => event.notifiedAt !== undefined && on?.includes(event.name))
+    const [earliest] = this.list().filter(event => isInTime(event) && on?.includes(event.name))
       .sort((a, b) => a.notifiedAt! - b.notifiedAt!)
     // The list repeats an event's data for each wait that it has ended.
     if (earliest && this.list().reduce((sum, wait) => sum + (wait.event ? resultBytesOf(wait.result) : 0), 0) >= stepBytesMax) {
@@ -61,7 +72,7 @@ export class ImitatedSteps {
     }
 
     const state = until > now ? 'waiting' : 'elapsed'
-    const step = this.put({ name, state, until, ...on && { on }, ...children && { children } })
+    const step = this.put({ name, state, ...waitEndAt(until), ...on && { on }, ...children && { children } })
     if (earliest) endWaitWith(earliest, step)
     return step
   }
@@ -91,7 +102,7 @@ export class ImitatedSteps {
     if (found && found.state !== 'waiting') return { step: found, endsWait: false }
     if (isOver) throw new Refusal(409, 'conflict', 'The job has ended.')
 
-    const step = this.put({ name, state: 'notified', result, notifiedAt: now })
+    const step = this.put({ ...found, name, state: 'notified', result, notifiedAt: now })
     const waits = this.list().filter(wait => wait.on?.includes(name) && this.findWait(wait.name, now)!.state === 'waiting')
     for (const wait of waits) endWaitWith(step, wait)
     return { step, endsWait: found !== undefined || waits.length > 0 }
@@ -103,6 +114,12 @@ export class ImitatedSteps {
 
   endOpenWaits(): void {
     for (const step of this.steps.values()) if (step.state === 'waiting') step.state = 'elapsed'
+  }
+
+  private dropNotification(step: ImitatedStep): void {
+    this.bytes -= resultBytesOf(step.result)
+    step.state = 'elapsed'
+    step.result = undefined
   }
 
   private findWait(name: string, now: number): ImitatedStep | undefined {
