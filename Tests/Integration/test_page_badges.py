@@ -64,7 +64,8 @@ def test_a_tab_has_a_badge_while_it_has_trouble(browser, node, client):
         enqueue(client, queue)
     page = open_page(browser, node.port, "jobs?tab=schedules")
     click(page, "Run now leap")
-    wait_for_text(page, "one extra job, payout, in payouts", "dialog")
+    wait_for_text(page, "one extra job, payout, in payouts. It waits for any earlier run to end.", "dialog")
+    wait_for_text(page, "payoutone at a time", "tbody")
     page.press("Enter")
     page.wait("!document.querySelector('dialog')", "Enter declines")
     assert lease(client, "payouts") == []

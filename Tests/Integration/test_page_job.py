@@ -143,6 +143,7 @@ def test_a_parents_unfinished_link_lists_only_those(browser, node, client):
     job, (done, failing, running) = start_family(client, queue, 3)
     work(client, done)
     work(client, failing, "fail", retryIn="1h")
+    work(client, running, "children", name="mail", jobs=[{"type": "receipt"}] * 3)
     stranger = enqueue(client, queue)
     page = open_page(browser, node.port, f"jobs/{job}")
     wait_for_text(page, "2 unfinished", ".children")
@@ -154,7 +155,8 @@ def test_a_parents_unfinished_link_lists_only_those(browser, node, client):
     click(page, "Cancel all")
     wait_for_text(page, f"Every unfinished job in “{queue}” spawned by “{job}”", "dialog")
     page.evaluate("document.querySelector('dialog .main').click()")
-    wait_for_text(page, "2 jobs cancelled.", ".news")
+    wait_for_text(page, "2 jobs cancelled, with 3 descendants.", ".news")
+    assert look(client, running["id"])["children"]["cancelled"] == 3
     assert state(client, stranger) == "ready"
     assert texts(page, ".states [aria-current] span") == ["Unfinished"]
     page.evaluate("document.querySelector('.parent > a').click()")

@@ -8,7 +8,7 @@ from application import Application
 from browser import Page
 from busy_shop import MARKUP
 from dashboard import click, judge, show
-from dashboard_jobs import confirm, open_page, rows, wait_for_text
+from dashboard_jobs import confirm, open_page, rows, texts, wait_for_text
 from expectations import post_json
 from http_client import Connection
 from job_client import enqueue, lease, settle, state
@@ -78,6 +78,20 @@ def test_a_job_shows_the_events_of_its_wait_and_the_steps_that_failed(browser, n
             wait_for_text(page, text, ".steps")
         judge(page, "jobs-failed-step")
     assert page.errors == []
+
+
+def test_a_worker_that_varies_the_order_of_its_queues_has_one_row(browser, node, client):
+    page = open_page(browser, node.port)
+    request = {"worker": "shop", "queues": ["reports", "mail"]}
+    post_json(client, "/v1/lease", request)
+    # The browser stands in for the worker's second connection.
+    other = json.dumps(request | {"queues": ["mail", "reports"]})
+    assert page.evaluate(f"fetch('/v1/lease', {{ method: 'POST', body: {other!r} }}).then(({{ ok }}) => ok)")
+    assert len(client.request("GET", "/v1/workers").json()["items"]) == 2
+
+    show(page, "jobs?tab=workers")
+    wait_for_text(page, "shop", "section[aria-label=Workers]")
+    assert texts(page, "section[aria-label=Workers] .rules") == ["on 127.0.0.1, for mail, reports"]
 
 
 def test_errors_workers_and_run_times_are_readable_and_stay_text(browser, node, client, axe):
@@ -152,7 +166,7 @@ def test_only_selected_or_matching_jobs_are_changed(browser, node, client):
     assert [state(client, job) for job in dead] == ["completed", "cancelled", "ready", "dead"]
 
 
-def test_run_all_now_lists_first_and_ends_only_the_waits_that_it_saw(browser, node, client):
+def test_run_all_now_lists_first_and_starts_only_the_jobs_as_it_saw_them(browser, node, client):
     moved, unmoved = (enqueue(client, "mail", delay=delay) for delay in ("1d", "2d"))
     page = open_page(browser, node.port, "jobs?state=scheduled")
     wait_for_jobs(page, [moved, unmoved])
@@ -168,7 +182,7 @@ def test_run_all_now_lists_first_and_ends_only_the_waits_that_it_saw(browser, no
         }
     }""")
     click(page, "Run all now")
-    wait_for_text(page, "Waits between steps end", "dialog")
+    wait_for_text(page, "in a wait or replaced by a newer job are left alone", "dialog")
     page.evaluate("document.querySelector('dialog .main').click()")
     page.wait("'resume' in window", "the first page is listed")
     assert state(client, unmoved) == "scheduled"

@@ -1,17 +1,17 @@
-"""No slip in the dashboard ends a wait or reruns a completed job without a question, or retries a job twice."""
+"""The dashboard asks before it ends a wait or reruns a completed or replaced job, and retries no job twice."""
 import json
 
 import dashboard
 import pytest
 from browser import Page
-from dashboard import click, show
-from dashboard_jobs import confirm, open_page, rows, wait_for_text
+from dashboard import click, judge, show
+from dashboard_jobs import confirm, open_page, rows, texts, wait_for_text
 from expectations import post_json
 from http_client import Connection
-from job_client import enqueue, lease, settle, state
+from job_client import enqueue, lease, look, settle, state
 
 pytestmark = pytest.mark.full
-browser, close_pages = dashboard.browser, dashboard.close_pages
+axe, browser, close_pages = dashboard.axe, dashboard.browser, dashboard.close_pages
 
 HEADLINE = ".details .headline"
 CARD_HAS_FOCUS = "document.activeElement.matches('.details')"
@@ -40,7 +40,7 @@ def press(page: Page, label: str) -> None:
 
 def retries(page: Page) -> list[str]:
     page.evaluate("new Promise(requestAnimationFrame)")
-    return [request["url"] for request in page.requests if request["url"].endswith("/retry")]
+    return [request["url"] for request in page.requests if "/retry" in request["url"]]
 
 
 def test_a_second_enter_presses_no_other_button(browser, node, client):
@@ -137,7 +137,7 @@ def test_questions_about_many_jobs_warn_of_reruns_and_waits(browser, node, clien
         return [warning for warning in (RERUN_WARNING, WAITS_WARNING) if warning in text]
 
     for view, count, whole, selected, expected in [
-        ("state=completed", 1, "Retry all", "Retry 1 job", [RERUN_WARNING]),
+        ("state=completed", 1, None, "Retry 1 job", [RERUN_WARNING]),
         ("state=scheduled", 1, "Run all now", "Retry 1 job", [WAITS_WARNING]),
         ("state=dead", 1, "Retry all", "Retry 1 job", []),
         ("queue=mail", 3, None, "Retry 3 jobs", [RERUN_WARNING, WAITS_WARNING]),
@@ -145,10 +145,90 @@ def test_questions_about_many_jobs_warn_of_reruns_and_waits(browser, node, clien
         show(page, "overview")
         show(page, f"jobs?{view}")
         page.wait(f"{rows('Jobs')}.length === {count}", "the jobs are listed")
-        assert not whole or warnings_of(whole) == expected, view
+        assert (warnings_of(whole) if whole else texts(page, ".sweeps button")) == [], view
         page.evaluate("document.querySelector('thead input').click()")
         assert warnings_of(selected) == expected, view
     assert warnings_of("Cancel 1 job") == [] and retries(page) == []
+
+    confirm(page, "Retry 3 jobs")
+    wait_for_text(page, "3 jobs will run again.", ".news")
+    assert sorted(url.endswith("?force=true") for url in retries(page)) == [False, True, True]
+
+
+def test_run_all_now_ends_no_wait(browser, node, client):
+    waiting = enqueue(client, "mail")
+    park(client)
+    delayed = enqueue(client, "mail", delay="1d")
+    page = open_page(browser, node.port, "jobs?state=scheduled")
+    confirm(page, "Run all now")
+    wait_for_text(page, "1 job will run again; 1 left alone (in a wait or replaced by a newer job).", ".news")
+    assert [state(client, job) for job in (waiting, delayed)] == ["scheduled", "ready"]
+
+
+def bury_and_replace(client: Connection, key: str) -> str:
+    job = enqueue(client, "mail", "index", replace=key)
+    work(client, "fail", retry=False)
+    enqueue(client, "mail", "index", replace=key, delay="1d")
+    return job
+
+
+def test_a_dead_job_that_a_newer_one_has_taken_over_runs_only_after_a_question(browser, node, client):
+    job = bury_and_replace(client, "ann")
+    page = open_page(browser, node.port, "jobs?state=dead")
+    confirm(page, "Retry all")
+    wait_for_text(page, "0 jobs will run again; 1 left alone (replaced by a newer job).", ".news")
+
+    show(page, f"jobs/{job}")
+    wait_for_text(page, "Runsone at a time", ".facts")
+    press(page, "Retry")
+    page.wait("document.querySelector('dialog')?.textContent.includes('newer job')", "the node's reason shows")
+    page.press("Enter")
+    wait_for_text(page, "index was left alone.", ".news")
+    assert state(client, job) == "dead"
+
+    confirm(page, "Retry")
+    wait_for_text(page, "index will run again.", ".news")
+    assert [leased["id"] for leased in lease(client, "mail")] == [job]
+
+
+def test_cancelled_jobs_say_why_and_retry_all_leaves_out_the_replaced(browser, node, client, axe):
+    replaced = [bury_and_replace(client, key) for key in ("ann", "bob")]
+    enqueue(client, "mail")
+    work(client, "fail", retry=False)
+    page = open_page(browser, node.port, "queue/mail")
+    confirm(page, "Retry dead jobs…")
+    wait_for_text(page, "1 job will run again; 2 cancelled (replaced by a newer job).", ".news")
+    work(client, "complete")
+
+    expired = enqueue(client, "mail", "code", expiresIn="1h")
+    work(client, "fail", retryIn="2h")
+    by_hand = enqueue(client, "mail")
+    post_json(client, f"/v1/jobs/{by_hand}/cancel", {})
+    page.evaluate(f"{axe}; 0")
+    show(page, f"jobs/{expired}")
+    wait_for_text(page, "Expired", HEADLINE)
+    show(page, "jobs?state=cancelled")
+    page.wait(f"{rows('Jobs')}.length === 4", "the jobs are listed")
+    assert sorted(texts(page, "tbody .state")) == ["Cancelled", "Expired", *["Replaced by a newer job"] * 2]
+    judge(page, "jobs-cancelled")
+    confirm(page, "Retry all")
+    wait_for_text(page, "2 jobs will run again; 2 left alone (replaced by a newer job).", ".news")
+    assert [state(client, job) for job in (expired, by_hand, *replaced)] == ["ready"] * 2 + ["cancelled"] * 2
+
+    show(page, f"jobs/{replaced[0]}")
+    wait_for_text(page, "Replaced by a newer job", HEADLINE)
+    judge(page, "job-replaced")
+    click(page, "Retry")
+    wait_for_text(page, "index was replaced by a newer job.", "dialog")
+    click(page, "Run anyway")
+    wait_for_text(page, "Ready", HEADLINE)
+    assert "replaced" not in look(client, replaced[0])
+
+    show(page, "overview")
+    page.wait("document.querySelector('.samples .warn')?.textContent === 'expired'", "the chart names its line")
+    page.wait("document.querySelector('.line.warn').getAttribute('d')", "the line has points")
+    judge(page, "overview-expired")
+    assert page.errors == []
 
 
 def test_a_redrive_of_two_requests_leaves_out_the_jobs_that_die_again(browser, node, client):

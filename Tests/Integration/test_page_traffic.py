@@ -164,14 +164,16 @@ def test_a_parent_is_cancelled_alone_or_with_its_children(owner, sign_in, axe):
     click(page, "Cancel…")
     wait_for_text(page, "month has 3 unfinished children.", "dialog")
     assert page.evaluate(f"{axe}; {JUDGE}") == []
-    fill(page, scope="family")
     click(page, "Cancel the job")
     wait_for_text(page, "Cancelled month and 3 descendants.", ".news")
     assert look(owner, together)["children"]["cancelled"] == 3
 
     show(page, f"jobs/{alone}")
     wait_for_text(page, alone, ".details")
-    confirm(page, "Cancel…")
+    click(page, "Cancel…")
+    wait_for_text(page, "Only this job", "dialog")
+    fill(page, scope="job")
+    click(page, "Cancel the job")
     wait_for_text(page, "Cancel children…", ".details")
     assert look(owner, alone)["children"]["unfinished"] == 3
     confirm(page, "Cancel children…")

@@ -32,14 +32,17 @@ const placesByCheck = {
 }
 
 /** The rules that lead to their queue's page, which has its errors and its push target. */
-const queueAdvice = new Map([
-  ['jobs-failing', 'View errors'],
-  ['push-failing', 'View errors'],
-  ['push-web-page', 'View queue']
+const failureRules = new Set(['jobs-failing', 'push-failing'])
+
+/** The state of the jobs that a rule is about. */
+const statesByRule = new Map([
+  ['dead-jobs', 'dead'],
+  ['jobs-expired', 'cancelled']
 ])
 
 /** @type {(issue: Issue) => boolean} */
-export const isAboutJobs = ({ check, rule = '' }) => check === 'jobs' || rule.includes('jobs') || queueAdvice.has(rule)
+export const isAboutJobs = ({ check, rule = '' }) =>
+  check === 'jobs' || rule.includes('jobs') || failureRules.has(rule)
 
 /** @type {(issue: Issue) => Place | undefined} */
 function placeOf(issue) {
@@ -47,10 +50,9 @@ function placeOf(issue) {
 
   // Beyond 100 queues, a node reports the rest under one name.
   const queue = issue.subject === '(others)' ? null : issue.subject
-  const advice = queueAdvice.get(issue.rule)
-  if (queue && advice) return { href: `#/queue/${segment(queue)}`, advice }
-  if (issue.rule === 'dead-jobs') return { href: `#/jobs${query({ queue, state: 'dead' })}`, advice: 'View jobs' }
-  if (queue) return { href: `#/jobs${query({ queue })}`, advice: 'View jobs' }
+  if (queue && failureRules.has(issue.rule)) return { href: `#/queue/${segment(queue)}`, advice: 'View errors' }
+  const state = statesByRule.get(issue.rule)
+  if (queue || state) return { href: `#/jobs${query({ queue, state })}`, advice: 'View jobs' }
   return { href: '#/jobs?tab=queues', advice: 'View queues' }
 }
 

@@ -4,8 +4,8 @@ import { h } from '../dom.js'
 import { get, query, segment } from '../api.js'
 import { ago, count, exact, full } from '../format.js'
 import { page, Resource } from '../live.js'
-import { button, empty, field, section, shape, stateIn, table } from '../parts.js'
-import { enqueueNew, isOver, jobStates } from './job.js'
+import { button, empty, field, section, shape, table } from '../parts.js'
+import { enqueueNew, isOver, jobStates, stateOfJob } from './job.js'
 import { gaps, itemsOf } from './schedules.js'
 import { selection, selectionColumn, sweeps } from './sweeps.js'
 
@@ -216,7 +216,7 @@ const parentLine = () =>
 // MARK: List
 
 const columns = [
-  { name: 'State', cell: (row) => stateIn(jobStates, row.state) },
+  { name: 'State', cell: stateOfJob },
   {
     name: 'Type',
     class: 'rest',

@@ -24,14 +24,31 @@ export const isOver = (name) => ['completed', 'dead', 'cancelled'].includes(name
 export const isDelayed = (name) => name === 'scheduled' || name === 'retrying'
 export const canRetry = (name) => isOver(name) || isDelayed(name)
 
-/** Fails with 409 if the job has changed since it was read. It could otherwise run twice, or skip its next wait. */
-export const retryJob = ({ id, state: seen, runAt, finishedAt }) =>
-  post(`/v1/jobs/${id}/retry`, { if: { state: seen, at: runAt ?? finishedAt } })
+/** A job's state. If Tribe itself has cancelled the job, it says why. */
+export function stateOfJob({ state: name, expired, replaced }) {
+  if (replaced) return h.span({ class: 'replaced' }, state('idle', 'Replaced by a newer job'))
+  return expired ? state('warn', 'Expired') : stateIn(jobStates, name)
+}
+
+/**
+ * Fails with 409 if the job has changed since it was read. It could otherwise run twice, or skip its next wait.
+ * @param {boolean} [isForced] Only after the user was told what that does. Without it, the node spares a job that has
+ *   completed, is in a wait, or was taken over by a newer one.
+ */
+export const retryJob = ({ id, state: seen, runAt, finishedAt }, isForced = false) =>
+  post(`/v1/jobs/${id}/retry${isForced ? '?force=true' : ''}`, { if: { state: seen, at: runAt ?? finishedAt } })
+
+export const isSpared = (error) => error.code === 'job_spared'
 
 export const rerunWarning = "A completed job's work may be done a second time."
+export const replacedWarning = "A replaced job may repeat the newer job's work, or undo it with an older payload."
 const waitWarning = 'The wait will end as if its time were up.'
 
-export const cancelJob = ({ id }) => post(`/v1/jobs/${id}/cancel`)
+/**
+ * Also cancels the job's descendants. The request has no time limit, because a large family takes a while.
+ * @param {boolean} [children] False lets them run. With true, it is no error if nothing is left to cancel.
+ */
+export const cancelJob = ({ id }, children) => post(`/v1/jobs/${id}/cancel${query({ children })}`)
 
 /**
  * A job with its `steps`. If only those cannot be read, it has a `stepsProblem`.
@@ -83,7 +100,7 @@ export function jobDetails(id, job, back, changed) {
     problem(job.problem ?? found.stepsProblem),
     h.p(
       { class: 'headline', key: 'headline' },
-      stateIn(jobStates, found.state),
+      stateOfJob(found),
       failedStep(found, workflow),
       timeLeft(openWait(found)) ?? when(found),
       h.span({ class: 'actions' }, actions(job, back, changed))
@@ -108,7 +125,7 @@ function failedStep({ state: now, attempts }, workflow) {
 }
 
 function facts(job, hasSteps) {
-  const { id, queue, priority, enqueuedAt, startBy, expired, tags, trace } = job
+  const { id, queue, priority, enqueuedAt, startBy, expired, oneAtATime, tags, trace } = job
   const worker = hasSteps && job.attempts.at(-1)?.worker
   const parent = tags.map((tag) => /^parent:([0-9a-f]{16})$/.exec(tag)?.[1]).findLast(Boolean)
   const traceId = traceIdOf(trace)
@@ -121,7 +138,8 @@ function facts(job, hasSteps) {
     attemptFact(job, hasSteps),
     worker && fact(job.state === 'leased' ? 'Worker' : 'Last worker', worker),
     fact('Enqueued', `${full(enqueuedAt)}, ${ago(enqueuedAt)}`),
-    startBy && fact(expired ? 'Expired' : 'Must start by', full(startBy)),
+    startBy && fact(expired ? 'Had to start by' : 'Must start by', full(startBy)),
+    oneAtATime && fact('Runs', 'one at a time with the other jobs of its key or schedule'),
     parent && fact('Parent', h.a({ href: `#/jobs/${parent}` }, h.code(parent))),
     traceId && fact('Trace', h.code({ class: 'trace' }, traceId)),
     tags.length > 0 && fact('Tags', tags.map(tagLink))
@@ -155,20 +173,22 @@ const values = ({ payload, progress, result, trace }) => [
 function actions(job, back, changed) {
   const found = job.data
   const act = async (send, text) => {
-    await attempt(() => send(found), text)
+    await attempt(send, text)
     changed()
     await job.refresh()
   }
   const retry = async () => {
     const question = retryQuestion(found)
     if (question && !(await ask(question))) return
-    await act(retryJob, `${found.type} will run again.`)
+    const send = () => (question ? retryJob(found, true) : retryOrAsk(found))
+    await act(send, (answer) => `${found.type} ${answer ? 'will run again' : 'was left alone'}.`)
   }
   const cancel = async () => {
-    const answer = found.children ? await ask(cancelQuestion(found)) : { scope: 'job' }
+    if (!found.children) return act(() => cancelJob(found), cancelNews)
+    const answer = await ask(cancelQuestion(found))
     if (!answer) return
-    if (answer.scope === 'job') return act(cancelJob, `${found.type} was cancelled.`)
-    await act(cancelFamily, familyNews)
+    const withChildren = answer.scope !== 'job'
+    await act(() => cancelJob(found, withChildren), withChildren ? familyNews : cancelNews)
   }
   const remove = async () => {
     const text = `1 dead job, ${found.type}, is deleted with its payload and attempts.`
@@ -192,8 +212,21 @@ function actions(job, back, changed) {
   ]
 }
 
-/** Null unless a retry would rerun a completed job, or might end a wait. */
+/** Only the node knows whether a newer job holds this one's key. Returns null if the user then declines. */
+async function retryOrAsk(job) {
+  try {
+    return await retryJob(job)
+  } catch (error) {
+    if (!isSpared(error)) throw error
+    return (await ask(overrideQuestion(error.message))) && retryJob(job, true)
+  }
+}
+
+const overrideQuestion = (text) => ({ title: 'Run this job anyway?', text, action: 'Run anyway', tone: 'danger' })
+
+/** Null unless a retry would rerun a completed job or a replaced one, or might end a wait. */
 function retryQuestion(job) {
+  if (job.replaced) return overrideQuestion(`${job.type} was replaced by a newer job. ${replacedWarning}`)
   if (job.state === 'completed') {
     return { title: 'Run this job again?', text: `${job.type} has completed. ${rerunWarning}`, action: 'Run again' }
   }
@@ -268,14 +301,15 @@ function cancelQuestion({ type, state: now, children: { unfinished } }) {
   if (isOver(now)) return { title: 'Cancel the children?', text, action: 'Cancel the children', tone: 'danger' }
 
   const options = [
-    ['job', 'Only this job'],
-    ['family', 'This job and its children']
+    ['family', 'This job and its children'],
+    ['job', 'Only this job']
   ]
   const fields = [{ name: 'scope', label: 'What to cancel', options }]
   return { title: 'Cancel this job?', text, fields, action: 'Cancel the job', tone: 'danger' }
 }
 
-const cancelFamily = ({ id }) => post(`/v1/jobs/${id}/cancel?children=true`)
+/** A job may have spawned children since it was read. */
+const cancelNews = (job) => (job.cancelledChildren > 0 ? familyNews(job) : `${job.type} was cancelled.`)
 
 const familyNews = ({ type, state: now, cancelledChildren }) =>
   `Cancelled ${now === 'cancelled' ? `${type} and ` : ''}${countOf(cancelledChildren, 'descendant', 'descendants')}.`

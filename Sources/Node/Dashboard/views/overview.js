@@ -157,7 +157,11 @@ function charts({ metrics, queues, queuesComplete, cache }, shown) {
     {
       title: 'Jobs completed per minute',
       ...ofJobs(count(completed), `${count(sum('dead'))} dead`),
-      lines: [one('completed', 'jobsCompleted'), one('failed', 'jobsFailed', 'bad')],
+      lines: [
+        one('completed', 'jobsCompleted'),
+        one('failed', 'jobsFailed', 'bad'),
+        one('expired', 'jobsExpired', 'warn')
+      ],
       format: count,
       top: 10
     },

@@ -89,7 +89,8 @@ function summary(found) {
 function retryButton({ name, counts: { dead } }) {
   const confirm = async () => {
     const title = `Retry ${plural(dead, 'dead job')} of ${name}?`
-    if (!(await ask({ title, text: 'Each job gets a full set of attempts.', action: 'Retry' }))) return
+    const text = 'Each job gets a full set of attempts. One that a newer job has replaced is cancelled instead.'
+    if (!(await ask({ title, text, action: 'Retry' }))) return
     // Later requests send `diedBy` back, so that they leave out the jobs that have died again since the first.
     const redrive = (max, previous) =>
       post(`/v1/queues/${segment(name)}/redrive${query({ diedBy: previous?.diedBy })}`, { max })
@@ -139,7 +140,7 @@ function deleteQueue(name) {
   ask({ title: `Delete the queue ${name}?`, text, action: 'Delete', tone: 'danger', submit })
 }
 
-/** @typedef {{ jobs: number, more: boolean, diedBy?: string }} SweepAnswer */
+/** @typedef {{ jobs: number, superseded?: number, more: boolean, diedBy?: string }} SweepAnswer */
 
 /**
  * Repeats a request that changes some of a queue's jobs, and says how many it has changed.
@@ -151,14 +152,19 @@ function deleteQueue(name) {
 async function sweep(total, send, noun, outcome) {
   const repeat = async () => {
     let changed = 0
+    let superseded = 0
     let answer
     do {
-      answer = await send(total - changed, answer)
+      answer = await send(total - changed - superseded, answer)
       changed += answer.jobs
-    } while (answer.more && answer.jobs > 0 && changed < total)
-    return changed
+      superseded += answer.superseded ?? 0
+    } while (answer.more && (answer.jobs > 0 || answer.superseded > 0) && changed + superseded < total)
+    return { changed, superseded }
   }
-  await attempt(repeat, (changed) => `${plural(changed, noun)} ${outcome}.`)
+  await attempt(repeat, ({ changed, superseded }) => {
+    const others = superseded > 0 ? `; ${exact(superseded)} cancelled (replaced by a newer job)` : ''
+    return `${plural(changed, noun)} ${outcome}${others}.`
+  })
   shown.refresh()
   failing.refresh()
 }

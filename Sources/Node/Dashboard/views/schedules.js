@@ -50,6 +50,9 @@ export async function loadSchedules(signal) {
 /** The health issue that says that pushes or schedules stand still, if there is one. */
 export const stall = () => live.now?.health.issues.find(({ rule }) => rule === 'jobs-stalled')
 
+const overlapOf = ({ overlap, job }) =>
+  overlap ? 'runs may overlap' : job.limit ? `limited by ${job.limit.key}` : 'one at a time'
+
 const columns = [
   {
     name: 'Schedule',
@@ -60,7 +63,7 @@ const columns = [
     ]
   },
   { name: 'Queue', class: 'more', cell: (row) => row.queue },
-  { name: 'Job', class: 'more', cell: (row) => row.job.type },
+  { name: 'Job', class: 'more', cell: (row) => [row.job.type, h.small({ class: 'rules' }, overlapOf(row))] },
   { name: 'When', class: 'more', cell: (row) => [h.code(row.cron), ` ${row.timeZone}`] },
   { name: 'Last', class: 'more', cell: (row) => when(row.last) },
   { name: 'Next', cell: (row) => (row.paused ? state('idle', 'Paused') : when(row.next[0])) }
@@ -84,7 +87,7 @@ export function scheduleTable(schedules) {
   )
 }
 
-function actions({ id, queue, paused, job, next }, schedules) {
+function actions({ id, queue, paused, overlap, job, next }, schedules) {
   const action = (label, word, text, question) => {
     const path = `/v1/queues/${segment(queue)}/schedules/${segment(id)}/${word}`
     const onclick = guarded(path, async () => {
@@ -95,7 +98,8 @@ function actions({ id, queue, paused, job, next }, schedules) {
     return button(question ? `${label}…` : label, onclick, { 'aria-label': `${label} ${id}` })
   }
   const afterwards = next[0] ? `The schedule still runs again on ${full(next[0])}.` : 'The schedule stays as it is.'
-  const text = `This enqueues one extra job, ${job.type}, in ${queue}. ${afterwards}`
+  const turn = overlap || job.limit ? '' : ' It waits for any earlier run to end.'
+  const text = `This enqueues one extra job, ${job.type}, in ${queue}.${turn} ${afterwards}`
   return [
     action('Run now', 'run', `The job of ${id} is enqueued.`, { title: `Run ${id} now?`, text, action: 'Run now' }),
     paused ? action('Resume', 'resume', `${id} has been resumed.`) : action('Pause', 'pause', `${id} is paused.`)

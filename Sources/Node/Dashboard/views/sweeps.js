@@ -5,7 +5,7 @@ import { get, query } from '../api.js'
 import { exact, plural } from '../format.js'
 import { page } from '../live.js'
 import { ask, button, state, tell } from '../parts.js'
-import { cancelJob, canRetry, isDelayed, isOver, rerunWarning, retryJob } from './job.js'
+import { cancelJob, canRetry, isDelayed, isOver, isSpared, replacedWarning, rerunWarning, retryJob } from './job.js'
 
 /** The most jobs changed at once. */
 const sweepMax = 10_000
@@ -20,8 +20,22 @@ let isSweeping = false
 
 const retry = {
   name: 'Retry',
-  send: retryJob,
+  send: retrySelected,
   fits: canRetry,
+  warnings: (rows) => [
+    rows.some((row) => row.state === 'completed') && rerunWarning,
+    rows.some((row) => isDelayed(row.state)) && 'Waits between steps end as if their time were up.',
+    rows.some((row) => row.replaced) && replacedWarning
+  ],
+  done: 'will run again'
+}
+/** Nobody has looked at these jobs one by one, so it never forces a retry. */
+const retryAll = {
+  name: 'Retry',
+  send: retryJob,
+  fits: (name) => canRetry(name) && name !== 'completed',
+  leavesOut: (row) => row.replaced,
+  warnings: (rows) => [`Jobs that are ${reasonsToSpare(rows)} are left alone.`],
   done: 'will run again',
   // Retried jobs can match again, so a second sweep could run them twice.
   more: 'More may match: the rest were left unchanged.'
@@ -30,21 +44,22 @@ const cancel = {
   name: 'Cancel',
   send: cancelJob,
   fits: (name) => !isOver(name),
+  warnings: () => ['Unfinished children are cancelled too. Keep this page open until it ends.'],
   done: 'cancelled',
   more: 'More may match: repeat this for the rest.',
   tone: 'danger'
 }
-const changes = [retry, cancel]
 
-const endsWaits = (change, name) => change === retry && isDelayed(name)
-const waitsWarning = 'Waits between steps end as if their time were up.'
-
-/** Adds the warnings that a change of jobs in these `states` calls for. */
-function withWarnings(text, change, states) {
-  const reruns = change === retry && states.includes('completed')
-  const hasWaits = states.some((name) => endsWaits(change, name))
-  return [text, reruns && rerunWarning, hasWaits && waitsWarning].filter(Boolean).join(' ')
+/** Forces only what the question has warned of. A row does not show that a newer job has taken its key. */
+async function retrySelected(row) {
+  const mayWait = isDelayed(row.state) && (await get(`/v1/jobs/${row.id}/steps`)).steps.length > 0
+  return retryJob(row, mayWait || row.state === 'completed' || Boolean(row.replaced))
 }
+
+const reasonsToSpare = (rows) =>
+  `${rows.some((row) => isDelayed(row.state)) ? 'in a wait or ' : ''}replaced by a newer job`
+
+const withWarnings = (text, change, rows) => [text, ...change.warnings(rows)].filter(Boolean).join(' ')
 
 export function selectionColumn(rows) {
   const box = (label, some) => {
@@ -70,25 +85,24 @@ export function sweeps(rows, filter, changed) {
   const chosen = rows.filter(({ id }) => selection.has(id))
   if (chosen.length === 0) selection.clear()
   else {
-    const offers = changes.map((change) => {
+    const offers = [retry, cancel].map((change) => {
       const some = chosen.filter((row) => change.fits(row.state))
       const jobs = plural(some.length, 'job')
-      const states = some.map((row) => row.state)
-      const text = withWarnings(`${jobs} of the ${chosen.length} selected.`, change, states)
+      const text = withWarnings(`${jobs} of the ${chosen.length} selected.`, change, some)
       const question = { action: `${change.name} ${jobs}`, text }
       return some.length > 0 && offer(change, question, () => ({ rows: some, hasMore: false }))
     })
     return line(`${chosen.length} selected:`, offers)
   }
-  if (!filter.state) return line('Select jobs to retry or cancel them.')
+  const fitting = filter.state ? [retryAll, cancel].filter((change) => change.fits(filter.state)) : []
+  if (fitting.length === 0) return line('Select jobs to retry or cancel them.')
   const { type, queue, tag, parent, search } = filter
   const parts = Object.entries({ 'of type': type, in: queue, tagged: tag, 'spawned by': parent, containing: search })
   const which = parts.map(([words, value]) => (value ? ` ${words} “${value}”` : '')).join('')
   const scope = `Every ${filter.state} job${which}, up to ${exact(sweepMax)} of them.`
-  const fitting = changes.filter((change) => change.fits(filter.state))
   const questionOf = (change) => {
-    const text = withWarnings(scope, change, [filter.state])
-    return endsWaits(change, filter.state)
+    const text = withWarnings(scope, change, [{ state: filter.state }])
+    return change === retryAll && isDelayed(filter.state)
       ? { action: 'Run all now', title: 'Run these jobs now?', text }
       : { action: `${change.name} all`, text }
   }
@@ -114,18 +128,31 @@ async function everyMatch(filter) {
 }
 
 /** `find` returns the `rows` to change, and `hasMore` if it stopped before the end of the list. */
-async function perform({ send, done, more }, find) {
+async function perform({ send, leavesOut, done, more }, find) {
+  const spared = []
   let changed = 0
+  let descendants = 0
   let skipped = 0
   let trouble = null
-  const failed = (error) => ([404, 409].includes(error.status) ? skipped++ : (trouble = error.message))
+  const change = async (row) => {
+    if (leavesOut?.(row)) return spared.push(row)
+    try {
+      const { cancelledChildren = 0 } = await send(row)
+      descendants += cancelledChildren
+      changed++
+    } catch (error) {
+      if (isSpared(error)) spared.push(row)
+      else if ([404, 409].includes(error.status)) skipped++
+      else trouble = error.message
+    }
+  }
   isSweeping = true
   page.draw()
 
   try {
     const { rows, hasMore } = await find()
     for (let start = 0; start < rows.length && !trouble; start += batchSize) {
-      await Promise.all(rows.slice(start, start + batchSize).map((row) => send(row).then(() => changed++, failed)))
+      await Promise.all(rows.slice(start, start + batchSize).map(change))
     }
     if (hasMore) trouble ??= more
   } catch (error) {
@@ -133,7 +160,11 @@ async function perform({ send, done, more }, find) {
   }
 
   isSweeping = false
-  const others = skipped > 0 ? `; ${exact(skipped)} had changed meanwhile` : ''
-  const tone = trouble ? 'bad' : others ? 'warn' : 'good'
-  tell(`${plural(changed, 'job')} ${done}${others}. ${trouble ?? ''}`, tone)
+  const outcomes = [
+    `${plural(changed, 'job')} ${done}${descendants > 0 ? `, with ${plural(descendants, 'descendant')}` : ''}`,
+    spared.length > 0 && `${exact(spared.length)} left alone (${reasonsToSpare(spared)})`,
+    skipped > 0 && `${exact(skipped)} had changed meanwhile`
+  ].filter(Boolean)
+  const tone = trouble ? 'bad' : outcomes.length > 1 ? 'warn' : 'good'
+  tell(`${outcomes.join('; ')}. ${trouble ?? ''}`, tone)
 }

@@ -14,7 +14,9 @@ const queuesMax = 10
 /** Nodes list each connection. Here, those with the same name, host and queues are one worker. */
 function merged(connections) {
   const workers = new Map()
-  for (const { name, address, queues, jobs, seenAt } of connections) {
+  for (const { name, address, queues: asked, jobs, seenAt } of connections) {
+    // A worker may vary the order of its queues from one request to the next.
+    const queues = [...asked].sort()
     const host = address.replace(/:\d+$/, '')
     const key = JSON.stringify([name, host, queues])
     const known = workers.get(key) ?? { key, name, host, queues, jobs: 0, seenAt }
