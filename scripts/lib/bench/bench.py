@@ -9,6 +9,7 @@ import bench_commands
 import bench_connections
 import bench_costs
 import bench_count
+import bench_flow
 import bench_forwarding
 import bench_groups
 import bench_hits
@@ -35,7 +36,8 @@ BENCHES = {"http": bench_http, "resp": bench_resp, "upstash": bench_upstash, "me
            "snapshot": bench_snapshot, "page": bench_page, "services": bench_services, "pauses": bench_pauses,
            "forwarding": bench_forwarding, "count": bench_count, "push": bench_push, "types": bench_types,
            "groups": bench_groups, "writes": bench_writes, "channels": bench_channels, "hits": bench_hits,
-           "commands": bench_commands, "tails": bench_tails, "python": bench_python, "costs": bench_costs}
+           "commands": bench_commands, "tails": bench_tails, "python": bench_python, "costs": bench_costs,
+           "flow": bench_flow}
 # These help a user choose. The others are for contributors.
 COMPARISONS = {"resp", "cluster", "types", "groups", "jobs", "http", "memory", "pauses", "hits", "commands", "python",
                "tails", "costs"}
