@@ -92,11 +92,6 @@ groups:
         for: 30s
         labels: {severity: critical}
         annotations: {summary: "The pushes of {{ $labels.queue }} keep failing"}
-      - alert: TribePushWebPage
-        expr: "max by (queue) (tribe_push_web_page) > 0"
-        for: 0s
-        labels: {severity: critical}
-        annotations: {summary: "The push URL of {{ $labels.queue }} answers with a web page: correct it, and retry its jobs"}
       - alert: TribeJobsFailing
         expr: "max by (queue) (tribe_jobs_failing) > 0"
         for: 30s
@@ -107,6 +102,11 @@ groups:
         for: 0s
         labels: {severity: warning}
         annotations: {summary: "{{ $value }} jobs of {{ $labels.queue }} died in the last 5 minutes"}
+      - alert: TribeJobsExpired
+        expr: "max by (queue) (tribe_jobs_expiring) > 0"
+        for: 0s
+        labels: {severity: warning}
+        annotations: {summary: "Jobs of {{ $labels.queue }} have expired before they could run"}
       - alert: TribeAlertTargetFailing
         expr: "max by (target) (tribe_alert_target_failing) > 0"
         for: 0s
