@@ -80,8 +80,9 @@ def test_data_directories_open(file, expected, started):
         expect_contents(cluster, expected)
         if "events" in expected:
             expect_events_to_resume(cluster, *expected["events"])
-        expect_newest_tables(cluster)
+        expect_migrated_tables(cluster)
         expect_upgrade_to_finish(cluster)
+        expect_unique_key_to_hold(cluster["n2"])
         # The keys of database 0 have moved to its log, and those of /v1/cache have stayed.
         expect_replies(cluster["n2"], expected["redis"])
         expect_answers(cluster, {path: answer for path, answer in expected["answers"].items() if "/v1/cache/" in path})
@@ -176,9 +177,7 @@ def expect_contents(cluster: Cluster, expected: dict):
     leased = ask(third, "POST", "/v1/queues/ready/lease", {"max": 9})["jobs"]
     assert [job["id"] for job in leased] == expected["order"]
 
-    duplicate = {"type": "mail", "queue": "unique", "unique": {"key": "user:1", "until": "finished"}}
-    ask(first, "POST", "/v1/jobs", duplicate)
-    assert first.get("/v1/queues/unique")["counts"]["ready"] == 1
+    expect_unique_key_to_hold(first)
 
     if "parent" in expected:
         expect_last_child_to_wake(first, expected["parent"])
@@ -189,6 +188,12 @@ def expect_contents(cluster: Cluster, expected: dict):
         (job,) = ask(third, "POST", "/v1/queues/turns/lease", {"max": 1})["jobs"]
         assert job["id"] == next_id
         ask(third, "POST", f"/v1/jobs/{next_id}/complete", {"token": job["token"]})
+
+
+def expect_unique_key_to_hold(node):
+    duplicate = {"type": "mail", "queue": "unique", "unique": {"key": "user:1", "until": "finished"}}
+    ask(node, "POST", "/v1/jobs", duplicate)
+    assert node.get("/v1/queues/unique")["counts"]["ready"] == 1
 
 
 def expect_answers(cluster: Cluster, answers: dict):
@@ -247,8 +252,8 @@ def expect_upgrade_to_finish(cluster):
         assert "notes" not in node.get("/v1/cluster/status")
 
 
-def expect_newest_tables(cluster):
-    """Old jobs can be read without the later migrations. A debounced job needs them all."""
+def expect_migrated_tables(cluster):
+    """Old jobs can be read without the later migrations. A debounced job needs version 9."""
     jobs = [{"type": "t", "queue": f"new-{number}", "debounce": {"key": "k", "for": "1h"}} for number in range(16)]
     wait_until(lambda: all(send(cluster["n1"], "POST", "/v1/jobs", job).status in (200, 202) for job in jobs),
                "the migrated partitions take debounced jobs", 20, 0.1)

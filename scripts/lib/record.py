@@ -58,6 +58,7 @@ class Recorder:
         """Returns the contents of expected.json."""
         order = self.store_jobs()
         dead = f"/v1/jobs/{self.store_dead_job()}"
+        self.store_dropped_jobs()
         self.store_queues()
         self.store_steps()
         replaced = self.store_replaced_job()
@@ -110,6 +111,16 @@ class Recorder:
         self.settle("dead", "fail", error={"message": "no such user"}, retry=False)
         del self.paths[f"/v1/jobs/{job}"]
         return job
+
+    def store_dropped_jobs(self) -> None:
+        """One job expires, and one is replaced. Each stores that reason."""
+        self.enqueue("expired", expiresIn="1h", timeout="90s")
+        self.settle("expired", "fail", retryIn=FAR)
+
+        self.enqueue("outdated", replace="tour:1")
+        self.settle("outdated", "fail", retry=False)
+        self.enqueue("outdated", replace="tour:1", delay=FAR)
+        self.ask("POST", "/v1/queues/outdated/redrive", {})
 
     def store_queues(self) -> None:
         self.enqueue("paused")

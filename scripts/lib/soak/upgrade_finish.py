@@ -1,7 +1,7 @@
 """The trials around the gates 13 and 14 (Job rule 88). Each takes the previous release, and yields faults.
 
 Gate 13 opens by itself and raises the job files to version 10, which the previous release reads. Gate 14 opens with
-`tribe upgrade finish`, locks that release out, and moves Redis database 0 to disk.
+`tribe upgrade finish`, locks that release out, raises the files to version 11, and moves Redis database 0 to disk.
 """
 import json
 import sqlite3
@@ -28,9 +28,10 @@ from waiting import wait_until
 
 SETTINGS: dict[str, object] = {"jobPartitions": 4, "loops": 2}
 QUEUES = [f"q{number}" for number in range(8)]
-# The versions of job files before and after gate 13.
+# The versions of job files before gate 13, after it, and after gate 14.
 OLD_VERSION = 9
 NEW_VERSION = 10
+FINISHED_VERSION = 11
 # The last release that wrote OLD_VERSION.
 RECORDING = releases.RELEASES / "0.9.0"
 DAY_SECONDS = 86_400
@@ -197,7 +198,7 @@ def finish_under_load(previous: Path) -> Iterator[str]:
             cluster.wait_until_settled()
 
         yield from shop.check_runs()
-        yield from check_files(nodes, NEW_VERSION)
+        yield from check_files(nodes, FINISHED_VERSION)
         yield from check_moved(cluster, nodes)
         yield from (f"{node.id} has missed the finish" for node in nodes if node.is_unfinished())
         yield from check_refusal(nodes, previous)
@@ -316,6 +317,7 @@ def upgrade_and_finish(cluster: Cluster, nodes: list[Member]) -> Iterator[str]:
         yield "the upgrade has finished by itself"
     if (finish := nodes[0].finish()).returncode:
         yield f"the finish was refused: {finish.stderr}"
+    yield from check_files(nodes, FINISHED_VERSION)
     yield from check_moved(cluster, nodes)
 
 
