@@ -59,6 +59,36 @@ def test_the_retries_of_one_job_do_not_make_its_queue_failing(node):
         assert not failing(client, queue)
 
 
+@pytest.mark.parametrize("attempts, is_failing", [(2, 0), (1, 1)])
+def test_a_job_that_asks_for_a_retry_has_failed_only_in_its_last_attempt(node, attempts, is_failing):
+    with Connection(node.port) as client:
+        queue, jobs = new_queue(), []
+        for error, members in (ERROR, {}), ({"class": "Retry"}, {"maxAttempts": attempts}):
+            jobs.append(enqueue(client, queue, **members))
+            assert settle(client, lease(client, queue)[0], "fail", error=error, retryIn="1h").status == 200
+        assert failing(client, queue) == is_failing
+        for job in jobs:
+            client.request("POST", f"/v1/jobs/{job}/cancel")
+
+
+def test_expired_jobs_are_counted_and_raise_a_warning_unless_they_are_a_schedules(node):
+    codes, ticks = new_queue(), new_queue()
+    schedule = f"/v1/queues/{ticks}/schedules/sweep"
+    assert send(node, "PUT", schedule, {"cron": "@yearly", "job": {"type": "t", "expiresIn": "1m"}}).status == 200
+    with Connection(node.port) as client:
+        assert client.request("POST", f"{schedule}/run").status < 300
+        for _ in range(2):
+            enqueue(client, codes, expiresIn="1m")
+        for job in lease(client, codes, max=2) + lease(client, ticks):
+            assert settle(client, job, "release", retryIn="1h").json()["state"] == "cancelled"
+        samples = metrics(client)
+    assert [total(samples, "tribe_jobs_expired_total", queue) for queue in (codes, ticks)] == [2, 1]
+    assert [total(samples, "tribe_jobs_expiring", queue) for queue in (codes, ticks)] == [1, 0]
+    (alert,) = wait_until(lambda: firing(node, "jobs-expired"), "it fires", 30, 0.2)
+    assert (alert["labels"], alert["severity"]) == ({"queue": codes}, "warning")
+    wait_until(lambda: "jobsExpired" in node.get("/v1/metrics/timeline")["lines"], "the timeline has it", 30, 0.2)
+
+
 def test_a_restart_is_no_all_clear():
     with running(1, loops=2) as cluster:
         node = cluster["n1"]

@@ -36,7 +36,7 @@ def check_rules(node):
     put_rule(node, "errors", enabled=False)
 
 
-def test_only_an_operation_that_always_fails_is_told_with_its_error(cluster, slack):
+def test_only_an_operation_or_a_method_that_always_fails_is_told_with_the_class_of_its_error(cluster, slack):
     def tell(node, *events):
         ask(cluster[node], "POST", "/v1/metrics/events", {"events": events}, 202)
 
@@ -46,19 +46,25 @@ def test_only_an_operation_that_always_fails_is_told_with_its_error(cluster, sla
     def error(name):
         return {"kind": "error", "class": "AuthError", "message": "no key for https://u:hunter2@pay", "route": name}
 
+    def request(route, method, status):
+        return {"kind": "request", "route": route, "method": method, "status": status, "duration": 0.1}
+
     def visit():
-        request = {"kind": "request", "route": "/flaky", "duration": 0.1}
-        tell("n1", request | {"status": 200})
-        tell("n2", call("mail"), error("mail"), call("declined"), request | {"status": 500})
+        tell("n1", request("/flaky", "GET", 200), request("/bookings", "GET", 200))
+        tell("n2", call("mail"), error("mail"), call("declined"), request("/flaky", "GET", 500),
+             request("/bookings", "POST", 500), error("/bookings"), request("/bookings", "GET", 200))
         check_rules(cluster["n1"])
-        return heard(slack, "fails every time")
+        return len(lines := heard(slack, "fails every time")) > 1 and lines
 
     tell("n1", call("one bad job"), error("one bad job"))
-    assert wait_until(visit, "the alert", 90, 1) == [
-        ("🔴 A route or an operation fails every time (latest error: AuthError: no key for https://u:***@pay) "
-         "(operation: mail)")]
-    tell("n1", call("mail", "success"))
-    wait_until(lambda: check_rules(cluster["n1"]) or heard(slack, "✅"), "the all-clear", 90, 1)
+    assert sorted(wait_until(visit, "the alerts", 90, 1)) == [
+        "🔴 A route or an operation fails every time (latest error: AuthError) (operation: mail)",
+        "🔴 A route or an operation fails every time (method POST, latest error: AuthError) (route: /bookings)"]
+    summaries = [alert["summary"] for alert in ask(cluster["n1"], "GET", ALERTS)["alerts"]]
+    assert sum("latest error: AuthError: no key for https://u:***@pay" in summary for summary in summaries) == 2
+    tell("n1", call("mail", "success"), request("/bookings", "POST", 200))
+    wait_until(lambda: check_rules(cluster["n1"]) or len(heard(slack, "✅")) == 2, "both all-clears", 90, 1)
+    assert not heard(slack, "no key")
 
 
 def test_alerts_outlive_a_bad_slack_file_and_a_hanging_disk(cluster, slack):

@@ -1,4 +1,4 @@
-"""A node whose clock is an hour ahead starts no job early."""
+"""A node whose clock is an hour ahead starts no job early, and a month later it still has the right dead jobs."""
 import subprocess
 import time
 from datetime import UTC, datetime, timedelta
@@ -14,7 +14,8 @@ from job_clusters import (
     status_says,
     wait_until_all_is_well,
 )
-from node_jobs import lease
+from node_jobs import enqueue, lease, post
+from receiver import send
 from support_files import SUPPORT
 from waiting import wait_until
 
@@ -86,3 +87,18 @@ def test_partitions_whose_time_is_ahead_say_so_and_are_set_back(ahead, nodes):
         jobs = all_jobs(first)
         assert all(1_700 < seconds_until(jobs[job_id]["runAt"]) < 1_830 for job_id in dated)
         assert all(seconds_until(jobs[job_id]["expiresAt"]) <= 60 for job_id in leased)
+
+
+def test_a_dead_job_is_kept_as_long_as_its_queue_keeps_jobs_and_its_deletion_is_logged(ahead):
+    with running(1, jobPartitions=1) as cluster:
+        node = cluster["n1"]
+        assert send(node, "PUT", "/v1/queues/payouts", {"retention": {"age": "365d"}}).status == 200
+        kept, dropped = (enqueue(node, queue, None) for queue in ("payouts", "mail"))
+        for job in lease(node, "payouts") + lease(node, "mail"):
+            assert post(node, f"/v1/jobs/{job['id']}/fail", {"token": job["token"], "retry": False}).status == 200
+
+        restart(node, (*ahead, f"WRONG_BY={31 * 86_400}"))
+        (line,) = wait_until(lambda: [line for line in node.log() if line["message"] == "a dead job was deleted"],
+                             "the deletion is logged", 30, 0.1)
+        assert (line["job"], line["queue"], line["type"]) == (dropped, "mail", "t")
+        assert list(all_jobs(node)) == [kept]

@@ -1,4 +1,4 @@
-"""Lists with payloads, cancelling a family, and what must not start a job or spend its rate by mistake."""
+"""Lists with payloads, cancelling and keeping a family, and what must not start a job or spend its rate by mistake."""
 import json
 import socket
 from collections.abc import Iterator
@@ -61,8 +61,8 @@ def listed(client: Connection, query: str, member: str = "type") -> list:
     return [job[member] for page in pages(client, query) for job in page]
 
 
-def cancel_family(client: Connection, job: str) -> tuple[str, int]:
-    answer = post_json(client, f"/v1/jobs/{job}/cancel?children=true", {})
+def cancel_family(client: Connection, job: str, query: str = "") -> tuple[str, int]:
+    answer = post_json(client, f"/v1/jobs/{job}/cancel{query}", {})
     assert answer.status == 200, answer
     return answer.json()["state"], answer.json()["cancelledChildren"]
 
@@ -132,7 +132,8 @@ def test_a_family_is_cancelled_through_finished_children_and_without_follow_ups(
     settle(client, parent, "fail", retry=False)
 
     assert cancel_family(client, parent["id"]) == ("dead", 3)
-    assert cancel_family(client, parent["id"]) == ("dead", 0)
+    expect_problem(post_json(client, f"/v1/jobs/{parent['id']}/cancel", {}), 409, "conflict")
+    assert cancel_family(client, parent["id"], "?children=true") == ("dead", 0)
     expect_problem(settle(client, busy), 409, "job_cancelled")
     assert [job["type"] for job in lease(client, queue, max=10)] == ["refund"] * 2
     assert listed(client, f"queue={queue}&state=scheduled") == []
@@ -143,16 +144,54 @@ def test_the_children_of_a_deleted_job_are_cancelled(client, queue):
     spawn(client, parent, CHILD)
     settle(client, parent, "fail", retry=False)
     assert client.request("DELETE", f"/v1/jobs/{parent['id']}").status == 204
-    expect_problem(post_json(client, f"/v1/jobs/{parent['id']}/cancel?children=true", {}), 404)
+    expect_problem(post_json(client, f"/v1/jobs/{parent['id']}/cancel", {}), 404)
     assert listed(client, f"parent={parent['id']}", "state") == ["cancelled"]
 
 
-def test_the_command_cancels_children_only_if_it_is_told_to(cluster, client, queue):
+def test_children_run_on_only_if_the_caller_asks_for_it(client, queue):
+    assert cancel_family(client, enqueue(client, new_queue())) == ("cancelled", 0)
     parent = start(client, queue)
     spawn(client, parent, CHILD, CHILD)
-    for options, children in [([], "ready"), (["--children"], "cancelled")]:
-        assert tribe(cluster["n2"], "jobs", "cancel", parent["id"], *options).returncode == 0
-        assert listed(client, f"queue={queue}", "state") == [children, children, "cancelled"]
+    assert post_json(client, f"/v1/jobs/{parent['id']}/cancel?children=false", {}).json()["state"] == "cancelled"
+    assert listed(client, f"parent={parent['id']}", "state") == ["ready"] * 2
+    assert cancel_family(client, parent["id"]) == ("cancelled", 2)
+
+
+@pytest.mark.parametrize("options, children", [
+    ([], "cancelled"), (["--children"], "cancelled"), (["--keep-children"], "ready")])
+def test_the_command_cancels_children_unless_it_is_told_to_keep_them(cluster, client, queue, options, children):
+    parent = start(client, queue)
+    spawn(client, parent, CHILD, CHILD)
+    done = tribe(cluster["n2"], "jobs", "cancel", parent["id"], *options)
+    assert done.returncode == 0 and ("2" in (done.stdout + done.stderr).split()) == (children == "cancelled")
+    assert listed(client, f"queue={queue}", "state") == [children, children, "cancelled"]
+
+
+def test_retention_spares_the_children_of_an_unfinished_or_dead_parent(client, queue):
+    def run_others() -> None:
+        others = [start(client, queue, "mail") for _ in range(4)]
+        for job in others:
+            settle(client, job)
+        kept = [job["id"] for job in others[:1:-1]]
+        wait_until(lambda: listed(client, f"queue={queue}&type=mail", "id") == kept, "only the last two are kept")
+
+    assert client.request("PUT", f"/v1/queues/{queue}", body=b'{"retention": {"count": 2}}').status == 200
+    parent = start(client, queue)
+    spawn(client, parent, *[CHILD] * 3)
+    for child in lease(client, queue, max=3):
+        settle(client, child, result=10)
+    results = f"parent={parent['id']}&with=result"
+    run_others()
+    assert listed(client, results, "result") == [10] * 3
+
+    settle(client, parent, "fail", retry=False)
+    run_others()
+    assert listed(client, results, "result") == [10] * 3
+
+    post_json(client, f"/v1/jobs/{parent['id']}/retry", {})
+    settle(client, lease(client, queue)[0])
+    run_others()
+    wait_until(lambda: not listed(client, results), "the children have gone with their parent")
 
 
 def test_emptying_a_queue_does_not_run_a_waiting_parent(cluster, client, queue):
@@ -211,7 +250,7 @@ def test_a_large_family_is_cancelled_through_a_kill_of_its_leader(queue):
         other = cluster.others(leader)[0]
 
         with Application(other.url) as application, Connection(other.port) as client:
-            call = application.begin("return tribe.cancelJob(id, { children: true })", id=parent["id"])
+            call = application.begin("return tribe.cancelJob(id)", id=parent["id"])
             wait_until(lambda: look(client, parent["id"])["children"]["cancelled"], "it has begun", 20, 0.001)
             leader.kill()
             assert application.finish(call) is True

@@ -83,18 +83,20 @@ def test_a_handler_that_dies_is_not_called_on_every_open_connection(node):
     assert len(target.calls) == 8 + 2 and "closed without an answer" in job["attempts"][0]["error"]["message"]
 
 
-def web_pages(node, queue: str) -> float:
-    with Connection(node.port) as client:
-        return total(metrics(client), "tribe_push_web_page", queue)
-
-
 @pytest.mark.parametrize("body, is_page", [
     (b"<!DOCTYPE html><html>", True), (b"\xef\xbb\xbf\r\n <HTML lang=en>" + b"x" * 200_000, True),
     (b"ok <html>", False), (b"", False)], ids=["doctype", "long", "text", "empty"])
-def test_a_web_page_fails_the_test_and_is_noticed_when_it_completes_a_job(node, body, is_page):
+def test_a_web_page_fails_the_test_and_the_attempt(node, body, is_page):
     with Receiver(lambda call: Reply(body=body, headers={"Content-Type": "text/html"})) as target:
         queue = pushed(node, target.url)
         trial = tribe("queues", "push", queue, "--test", "--url", node.url)
-        assert (trial.returncode, "web page" in trial.stderr, web_pages(node, queue)) == (is_page, is_page, 0)
-        job_in(node, enqueue(node, queue), "completed")
-        assert web_pages(node, queue) == is_page
+        assert (trial.returncode, "web page" in trial.stderr) == (is_page, is_page)
+        job = job_in(node, enqueue(node, queue), "retrying" if is_page else "completed")
+        assert failing(node, queue) == is_page
+    assert job["attempts"][0].get("error", {}).get("class") == ("web_page" if is_page else None)
+
+
+def test_a_web_page_still_delivers_a_qstash_message(node):
+    with Receiver(lambda _: Reply(body=b"<!DOCTYPE html><html>", headers={"Content-Type": "text/html"})) as target:
+        message = send(node, "POST", f"/v2/publish/{target.url}/", {}).json()["messageId"]
+        job_in(node, message.removeprefix("msg_"), "completed")

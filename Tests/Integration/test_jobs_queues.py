@@ -102,7 +102,7 @@ def test_redrive_gives_dead_jobs_of_a_type_another_chance(client, queue):
         settle(client, job, "fail", retry=False)
     path = f"/v1/queues/{queue}/redrive"
     assert post_json(client, path, {"dryRun": True}).json() == {"jobs": 3, "more": False, "dryRun": True}
-    assert post_json(client, path, {"filter": {"type": "a"}}).json() == {"jobs": 2, "more": False}
+    assert post_json(client, path, {"filter": {"type": "a"}}).json() == {"jobs": 2, "superseded": 0, "more": False}
     jobs = lease(client, queue, max=3)
     assert [job["type"] for job in jobs] == ["a", "a"]
     assert look(client, jobs[0]["id"])["attempts"][0]["outcome"] == "failed"

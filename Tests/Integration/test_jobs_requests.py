@@ -34,7 +34,11 @@ def pointers(problem: dict) -> list[str]:
     (f"/v1/jobs/{ID}/extend", {"token": "x", "lease": "0s"}, ["/token", "/lease"]),
     (f"/v1/jobs/{ID}/release", {"token": ID, "result": 1}, ["/result"]),
     ("/v1/queues/a/purge", {"states": ["leased"]}, ["/states/0"]),
-    ("/v1/queues/a/redrive", {"rate": 100, "max": 0}, ["/rate", "/max"]),
+    ("/v1/queues/a/redrive", {"rate": 100, "max": 0, "force": "yes"}, ["/rate", "/max", "/force"]),
+    ("/v1/queues/a/lease", {"types": [f"t{number}" for number in range(1_001)]}, ["/types"]),
+    (f"/v1/jobs/{ID}/fail", {"token": ID, "retryAfter": "1s", "retryIn": "1s"}, ["/retryAfter"]),
+    (f"/v1/jobs/{ID}/fail", {"token": ID, "retryAfter": "1s", "retry": False}, ["/retryAfter"]),
+    (f"/v1/jobs/{ID}/release", {"token": ID, "retryAfter": "1s"}, ["/retryAfter"]),
 ])
 def test_a_body_is_refused_with_all_its_faults(client, path, body, wrong):
     assert sorted(pointers(expect_problem(post_json(client, path, body), 422, "invalid_body"))) == sorted(wrong)

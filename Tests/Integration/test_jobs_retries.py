@@ -1,10 +1,6 @@
 """No slip of an operator pays early or twice: retries of one job, and redrives of a queue."""
 import json
-import os
-import pty
-import subprocess
 import threading
-from contextlib import suppress
 from urllib.parse import quote
 
 import pytest
@@ -12,7 +8,6 @@ from expectations import expect_problem, post_json
 from http_client import Connection
 from job_client import enqueue, lease, look, new_queue, settle, state
 from job_commands import start_worker, tribe
-from servers import TRIBE
 
 
 def configured_queue(client, **rules):
@@ -49,41 +44,24 @@ class Booking:
                 assert settle(self.client, job).status == 200
 
 
-def at_terminal(node, answer, *words):
-    """Returns the exit code and the screen."""
-    screen, device = pty.openpty()
-    shown = b""
-    variables = os.environ | {"TRIBE_URL": f"http://127.0.0.1:{node.port}"}
-    with subprocess.Popen([TRIBE, *words], stdin=device, stdout=device, stderr=device, env=variables) as process:
-        os.close(device)
-        with suppress(OSError):
-            while more := os.read(screen, 4_096):
-                shown += more
-                if shown.endswith(b"[y/N] "):
-                    os.write(screen, f"{answer() if callable(answer) else answer}\n".encode())
-    os.close(screen)
-    return process.returncode, shown.decode()
-
-
 CALLERS = {
     "route": lambda node, client, job: client.request("POST", f"/v1/jobs/{job}/retry"),
     "route, safe": lambda node, client, job: client.request("POST", f"/v1/jobs/{job}/retry?safe=true"),
-    "script": lambda node, client, job: tribe(node, "jobs", "retry", job),
-    "script, safe": lambda node, client, job: tribe(node, "jobs", "retry", "--safe", job),
-    "terminal, no": lambda node, client, job: at_terminal(node, "n", "jobs", "retry", job),
-    "terminal, yes": lambda node, client, job: at_terminal(node, "y", "jobs", "retry", job),
-    "terminal, --yes": lambda node, client, job: at_terminal(node, "n", "jobs", "retry", "--yes", job),
-    "terminal, safe": lambda node, client, job: at_terminal(node, "y", "jobs", "retry", "--safe", job)}
-# The payouts after one plain retry, and after two.
+    "route, forced": lambda node, client, job: client.request("POST", f"/v1/jobs/{job}/retry?force=true"),
+    "route, unsafe, so forced": lambda node, client, job: client.request("POST", f"/v1/jobs/{job}/retry?safe=false"),
+    "command": lambda node, client, job: tribe(node, "jobs", "retry", job),
+    "command, safe": lambda node, client, job: tribe(node, "jobs", "retry", "--safe", job),
+    "command, forced": lambda node, client, job: tribe(node, "jobs", "retry", "--force", job)}
+# The payouts after one forced retry, and after two.
 PAYOUTS = {
     "healthy": [1, 2], "recovered": [1, 2], "completed": [1, 2], "failing": [0, 1], "dead": [0, 1], "cancelled": [0, 1]}
 
 
 @pytest.mark.parametrize("caller", CALLERS)
 @pytest.mark.parametrize("is_ordered", [False, True])
-def test_only_a_plain_retry_pays_early_or_twice(node, client, caller, is_ordered):
+def test_only_a_forced_retry_pays_early_or_twice(node, client, caller, is_ordered):
     found, expected = {}, {}
-    for history, plain in PAYOUTS.items():
+    for history, forced in PAYOUTS.items():
         booking = Booking(client, history, is_ordered)
         found[history] = []
         for _ in range(2):
@@ -91,63 +69,45 @@ def test_only_a_plain_retry_pays_early_or_twice(node, client, caller, is_ordered
             booking.work()
             found[history].append(booking.payouts)
 
-        is_careful = caller.endswith("safe") or (caller == "terminal, no" and history != "completed")
-        expected[history] = [0, 0] if is_careful else plain
+        is_careful = not caller.endswith("forced")
+        expected[history] = [0, 0] if is_careful else forced
         if is_careful and history != "completed":
             assert look(client, booking.id)["attempts"][-1]["outcome"] == "released", f"the {history} job waits"
     assert found == expected
 
 
-def test_a_safe_retry_says_why_it_spares_a_job(node, client):
+def test_a_retry_says_why_it_spares_a_job(node, client):
     waiting, completed, dead = (Booking(client, history).id for history in ("healthy", "completed", "dead"))
-    expect_problem(client.request("POST", f"/v1/jobs/{waiting}/retry?safe=true"), 409, "job_spared")
+    expect_problem(client.request("POST", f"/v1/jobs/{waiting}/retry"), 409, "job_spared")
     outdated = {"if": {"state": "ready"}}
-    expect_problem(post_json(client, f"/v1/jobs/{waiting}/retry?safe=true", outdated), 409, "conflict")
+    expect_problem(post_json(client, f"/v1/jobs/{waiting}/retry", outdated), 409, "conflict")
 
-    done = tribe(node, "jobs", "retry", "--safe", waiting, completed, dead)
+    done = tribe(node, "jobs", "retry", waiting, completed, dead)
     assert done.returncode == 0 and state(client, dead) == "ready"
     assert done.stderr.splitlines() == [
-        f"tribe: left {waiting} alone. The job is in one of its waits, which a retry would end.",
-        f"tribe: left {completed} alone. The job has completed."]
-    assert json.loads(tribe(node, "jobs", "retry", "--safe", "--json", waiting).stdout) == {"spared": waiting}
+        f"tribe: left {waiting} alone. The job is in one of its waits, which a retry would end. Add --force to run it.",
+        f"tribe: left {completed} alone. The job has completed. Add --force to run it."]
+    assert json.loads(tribe(node, "jobs", "retry", "--json", waiting).stdout) == {"spared": waiting}
 
 
-def test_a_safe_retry_names_each_refused_job_and_goes_on(node, client):
+def test_a_retry_names_each_refused_job_and_goes_on(node, client):
     queue = new_queue()
     running = [enqueue(client, queue) for _ in range(2)]
     assert len(lease(client, queue, max=2)) == 2
     dead = Booking(client, "dead").id
 
-    done = tribe(node, "jobs", "retry", "--safe", *running, dead)
+    done = tribe(node, "jobs", "retry", *running, dead)
     assert done.returncode == 1 and state(client, dead) == "ready"
     for job, line in zip(running, done.stderr.splitlines(), strict=True):
         assert line.startswith("tribe: 409") and line.endswith(f"(job {job})")
 
 
-def test_the_question_names_the_wait_and_its_date(node, client):
-    job = Booking(client, "recovered").id
-    code, shown = at_terminal(node, "", "jobs", "retry", job)
-    assert code == 1 and f"waits for review until {look(client, job)['runAt']}. End that wait now?" in shown
-
-
-def test_a_late_yes_does_not_end_another_wait(node, client):
-    booking = Booking(client, "healthy")
-
-    def answer():
-        post_json(client, f"/v1/jobs/{booking.id}/notify", {"name": "review"})
-        settle(client, lease(client, booking.queue)[0], "wait", name="next", delay="30d")
-        return "y"
-
-    code, shown = at_terminal(node, answer, "jobs", "retry", booking.id)
-    assert code == 1 and "409 conflict" in shown and state(client, booking.id) == "scheduled"
-
-
 def test_a_misspelled_safeguard_is_refused(client):
     job = look(client, enqueue(client, new_queue(), delay="1h"))
     path = f"/v1/jobs/{job['id']}/retry"
-    for body in {"If": {"state": "scheduled", "at": job["runAt"]}}, {"note": 1, "when": {"state": "dead"}}:
+    for body in {"If": {"state": "scheduled", "at": job["runAt"]}}, {"when": {"state": "dead"}}, {"force": True}:
         expect_problem(post_json(client, path, body), 422)
-    for query in "safe=yes", "safe", "safe=true&safe=false", "save=true":
+    for query in "force=yes", "force", "safe=true&safe=false", "forced=true", "safe=true&force=true":
         expect_problem(client.request("POST", f"{path}?{query}"), 422)
     assert state(client, job["id"]) == "scheduled"
 
@@ -176,7 +136,7 @@ def test_a_redrive_of_two_requests_leaves_out_the_jobs_that_die_again(client):
 
     path += f"?diedBy={quote(first['diedBy'])}"
     assert post_json(client, path, {"dryRun": True}).json()["jobs"] == 2
-    assert post_json(client, path, {}).json() == {"jobs": 2, "more": False}
+    assert post_json(client, path, {}).json() == {"jobs": 2, "superseded": 0, "more": False}
     assert len(set(again + fail_all(client, queue))) == 5
     expect_problem(post_json(client, f"/v1/queues/{queue}/redrive?diedBy=yesterday", {}), 422)
     expect_problem(post_json(client, f"/v1/queues/{new_queue()}/redrive", {}), 404)

@@ -1,6 +1,7 @@
 """The steps of jobs over plain HTTP: results, waits, the protocol gate, failover, backups and salvage."""
 import sqlite3
 from contextlib import closing, contextmanager
+from datetime import datetime, timedelta
 
 import pytest
 from cluster import ClusterMember
@@ -56,6 +57,24 @@ def test_every_request_can_be_repeated(client):
     first, second = (settle(client, job, "wait", name="a", delay=delay).json() for delay in ("3d", "1s"))
     assert first == second and look(client, job["id"])["runAt"] == first["runAt"]
     assert [notify(client, job, "a", result=result).json()["result"] for result in (None, 4)] == [None, None]
+
+
+@pytest.mark.parametrize("members", [{"name": "cancelled"}, {"name": "any", "on": ["cancelled"]}], ids=["one", "any"])
+@pytest.mark.parametrize("lead, verdict", [(1, ("notified", 7)), (-1, ("elapsed", None))], ids=["in time", "late"])
+def test_a_wait_until_a_date_takes_only_a_notification_from_before_it(client, members, lead, verdict):
+    job = leased(client)
+    notified = datetime.fromisoformat(notify(client, job, "cancelled", result=7).json()["at"])
+    date = notified + timedelta(milliseconds=lead)
+    # A later run gets the verdict of the first, whatever date it names.
+    for run_at in date, date - timedelta(days=lead):
+        step = settle(client, job, "wait", runAt=run_at.isoformat(), **members).json()
+        assert (step["state"], step.get("result"), datetime.fromisoformat(step["runAt"])) == (*verdict, date)
+
+
+def test_a_wait_for_a_time_span_takes_any_earlier_notification(client):
+    job = leased(client)
+    notify(client, job, "cancelled", result=7)
+    assert settle(client, job, "wait", name="cancelled", delay="0s").json()["result"] == 7
 
 
 @pytest.mark.parametrize("word, members", [

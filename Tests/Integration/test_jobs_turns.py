@@ -31,10 +31,10 @@ def put(client, path, body):
 def test_a_repeated_retry_does_not_skip_the_next_wait(client):
     queue = new_queue()
     job = enqueue(client, queue, delay="1h")
-    path, seen = f"/v1/jobs/{job}/retry", {"state": "scheduled", "at": look(client, job)["runAt"]}
+    path, seen = f"/v1/jobs/{job}/retry?force=true", {"state": "scheduled", "at": look(client, job)["runAt"]}
     assert post_json(client, path, {"if": seen}).status == 200
     assert settle(client, lease(client, queue)[0], "wait", name="week", delay="7d").status == 200
-    expect_problem(post_json(client, path, {"if": seen}), 409)
+    expect_problem(post_json(client, path, {"if": seen}), 409, "conflict")
     for wrong in {"state": "scheduled"}, seen | {"state": "asleep"}, "scheduled":
         expect_problem(post_json(client, path, {"if": wrong}), 422)
     assert state(client, job) == "scheduled"

@@ -1,5 +1,6 @@
 """Jobs over HTTP, as the tests ask for them."""
 import uuid
+from datetime import datetime, timedelta
 
 from expectations import post_json
 from http_client import Connection
@@ -33,3 +34,8 @@ def look(client: Connection, job_id: str, query: str = "") -> dict:
 
 def state(client: Connection, job_id: str) -> str:
     return look(client, job_id)["state"]
+
+
+def pause_after_failure(client: Connection, job_id: str) -> timedelta:
+    job = look(client, job_id)
+    return datetime.fromisoformat(job["runAt"]) - datetime.fromisoformat(job["attempts"][-1]["endedAt"])
