@@ -16,7 +16,7 @@ extension JobsCommand {
                   tribe jobs list --queue mail --state dead --limit 100
                   tribe jobs list --search user@example.com
                   tribe jobs list --state dead --limit 1000 --json | jq -r .id |
-                    xargs tribe jobs retry --safe
+                    xargs tribe jobs retry
                 """)
 
         @Option(help: ArgumentHelp("Only jobs of this queue.", valueName: "name"))
@@ -127,7 +127,8 @@ enum JobText {
     }
 
     static func row(_ job: JSONValue) -> [String] {
-        let state = job.member("state")?.string ?? ""
+        let cause = ["expired", "replaced"].first { job.member($0)?.boolean == true }
+        let state = (job.member("state")?.string ?? "") + (cause.map { " (\($0))" } ?? "")
         let tries = "\(job.member("attempt")?.int64 ?? 0)/\(job.member("maxAttempts")?.int64 ?? 0)"
         let names = [("queue", 14), ("type", 40)].map { Terminal.cut(job.member($0)?.string ?? "", to: $1) }
         return [job.member("id")?.string ?? "", names[0], names[1], state, tries, time(job)] + lastError(job)
@@ -175,7 +176,7 @@ enum JobText {
         var rows: [[String]] = []
         let names = [
             "id", "queue", "type", "state", "priority", "enqueuedAt", "runAt", "readyAt", "expiresAt", "finishedAt",
-            "startBy", "expired", "payload", "progress", "result",
+            "startBy", "expired", "replaced", "oneAtATime", "payload", "progress", "result",
         ]
         for name in names {
             guard let value = job.member(name) else { continue }

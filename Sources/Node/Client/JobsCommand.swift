@@ -11,7 +11,7 @@ package struct JobsCommand: ParsableCommand {
               tribe jobs enqueue send_email '{"to":"user@example.com"}'
               tribe jobs list --state dead
               tribe jobs show 019b4c2f8a100003
-              tribe jobs retry --safe 019b4c2f8a100003
+              tribe jobs retry 019b4c2f8a100003
             """,
         subcommands: [
             Enqueue.self, List.self, Show.self, Notify.self, Cancel.self, Retry.self, Delete.self, Begin.self,
@@ -57,7 +57,7 @@ extension JobsCommand {
             help: ArgumentHelp("Maximum number of attempts. (default: 20)", valueName: "number"))
         var maxAttempts: Int?
 
-        @Option(help: ArgumentHelp("Do nothing if an unfinished job has this key.", valueName: "key"))
+        @Option(help: ArgumentHelp("Do nothing if an unfinished job of this type has this key.", valueName: "key"))
         var unique: String?
 
         @Option(
@@ -206,46 +206,57 @@ extension JobsCommand {
 
     struct Cancel: ParsableCommand {
         static let configuration = CommandConfiguration(
-            abstract: "Cancel unfinished jobs.",
+            abstract: "Cancel jobs and their unfinished descendants, but no follow-ups.",
             discussion: """
                 EXAMPLES
                   tribe jobs cancel 019b4c2f8a100003
-                  tribe jobs cancel --children 019b4c2f8a100003
+                  tribe jobs cancel --keep-children 019b4c2f8a100003
                 """)
 
         @Argument(help: "Ids of the jobs.")
         var ids: [String]
 
-        @Flag(help: "Also cancel all their unfinished descendants, but no follow-ups. Safe to repeat.")
+        @Flag(help: "Let their children run.")
+        var keepChildren = false
+
+        @Flag(help: .hidden)
         var children = false
 
         @OptionGroup var options: ClientOptions
 
+        func validate() throws {
+            if children, keepChildren { throw ValidationError("Give --children or --keep-children, not both.") }
+        }
+
         func run() throws {
             try reportingFailures {
                 let client = try options.client()
-                try JobsCommand.forEach(ids) { id in
-                    let path = "/v1/jobs/\(NodeClient.percentEncoded(id))/cancel"
-                    guard !children else { return try cancelFamily(path, client) }
-                    let answer = try client.request("POST", path)
-                    if options.json { Terminal.print(json: answer.body) }
-                }
+                try JobsCommand.forEach(ids) { try cancel("/v1/jobs/" + NodeClient.percentEncoded($0), client) }
             }
         }
 
         /// Milliseconds, unless `--timeout` says otherwise. A family may have millions of jobs.
         private static let familyTime = 30 * 60_000
 
-        private func cancelFamily(_ path: String, _ client: NodeClient) throws {
+        private func cancel(_ path: String, _ client: NodeClient) throws {
+            let mayTakeLong = keepChildren || options.timeout != nil ? false : try mayHaveChildren(path, client)
+            let query = children || keepChildren ? "?children=\(children)" : ""
             let answer = try client.request(
-                "POST", path + "?children=true", waitingFor: options.timeout == nil ? Self.familyTime : 0)
-            guard let document = try? JSONDocument(answer.body),
-                let count = document.root.member("cancelledChildren")?.int64
-            else {
-                throw CommandFailure(kind: .negative, message: "the answer cannot be read")
-            }
+                "POST", path + "/cancel" + query, waitingFor: mayTakeLong ? Self.familyTime : 0)
             guard !options.json else { return Terminal.print(json: answer.body) }
-            HostProcess.writeToStandardOutput(Array("\(count) descendants were cancelled\n".utf8))
+
+            let document = try JSONDocument(answer.body)
+            guard let count = document.root.member("cancelledChildren")?.int64, count > 0 else { return }
+            HostProcess.writeToStandardOutput(
+                "\(count) \(count == 1 ? "descendant was" : "descendants were") cancelled\n")
+        }
+
+        /// Children outlive a parent that has been removed.
+        private func mayHaveChildren(_ path: String, _ client: NodeClient) throws -> Bool {
+            let answer = try client.ask("GET", path)
+            guard answer.status == 200 else { return answer.status == 404 }
+            let job = try JSONDocument(answer.body, limits: .payloads)
+            return job.root.member("children") != nil
         }
     }
 

@@ -95,6 +95,8 @@ extension QueuesCommand {
         static let configuration = CommandConfiguration(
             abstract: "Retry the dead jobs of a queue, with a full set of attempts.",
             discussion: """
+                A job whose unique, debounce or replace key a newer job has taken is cancelled instead.
+
                 EXAMPLES
                   tribe queues redrive mail --dry-run
                   tribe queues redrive mail --type send_email --max 100
@@ -112,6 +114,9 @@ extension QueuesCommand {
         @Flag(help: "Only count the jobs.")
         var dryRun = false
 
+        @Flag(help: "Also retry jobs whose key a newer job has taken.")
+        var force = false
+
         @OptionGroup var options: ClientOptions
 
         func run() throws {
@@ -121,6 +126,7 @@ extension QueuesCommand {
                     if let type { json.object("filter") { $0.member("type", type) } }
                     if let max { json.member("max", max) }
                     if dryRun { json.member("dryRun", true) }
+                    if force { json.member("force", true) }
                 }
                 try QueuesCommand.sweep(
                     name, "redrive", json.bytes, options, what: dryRun ? "dead" : "ready again",
@@ -135,21 +141,28 @@ extension QueuesCommand {
     ) throws {
         let client = try options.client()
         var count: Int64 = 0
+        var superseded: Int64 = 0
         var hasMore = true
         var query = ""
         while hasMore {
             let answer = try client.send("POST", path(name, word) + query, body)
             let document = try JSONDocument(answer.body)
             count += document.root.member("jobs")?.int64 ?? 0
+            superseded += document.root.member("superseded")?.int64 ?? 0
             hasMore = (document.root.member("more")?.boolean ?? false) && !once
             if let time = document.root.member("diedBy")?.string {
                 query = "?diedBy=" + NodeClient.percentEncoded(time)
             }
         }
-        if options.json {
-            Terminal.print { $0.member("jobs", Int(count)) }
-        } else {
-            HostProcess.writeToStandardOutput("\(count) \(count == 1 ? "job" : "jobs") \(what)\n")
+        guard !options.json else {
+            return Terminal.print { json in
+                json.member("jobs", Int(count))
+                if superseded > 0 { json.member("superseded", Int(superseded)) }
+            }
         }
+        HostProcess.writeToStandardOutput("\(count) \(count == 1 ? "job" : "jobs") \(what)\n")
+        guard superseded > 0 else { return }
+        HostProcess.writeToStandardOutput(
+            "\(superseded) \(superseded == 1 ? "job" : "jobs") cancelled, because newer jobs have taken over\n")
     }
 }

@@ -33,6 +33,9 @@ extension SchedulesCommand {
         @Flag(inversion: .prefixedNo, help: "Enqueue no job for ticks that were missed by over a minute.")
         var skipMissed: Bool?
 
+        @Flag(inversion: .prefixedNo, help: "Let its jobs run side by side, and not one at a time.")
+        var overlap: Bool?
+
         @Option(
             help: ArgumentHelp("Start no attempt later than this after a tick.", valueName: "duration"),
             transform: ClientOptions.summed)
@@ -79,6 +82,7 @@ extension SchedulesCommand {
             if let zone = zone ?? storedZone { json.member("timeZone", zone) }
             let misfire = skipMissed.map { $0 ? "skip" : "fire_once" } ?? stored.member("misfire")?.string
             if let misfire { json.member("misfire", misfire) }
+            if overlap ?? stored.member("overlap")?.boolean == true { json.member("overlap", true) }
 
             json.object("job") { json in
                 if let type { json.member("type", type) }

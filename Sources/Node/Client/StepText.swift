@@ -13,7 +13,7 @@ enum StepText {
     }
 
     /// The name or the events of the wait on which the job is parked.
-    static func openWait(in list: JSONValue, of job: JSONValue) -> String? {
+    private static func openWait(in list: JSONValue, of job: JSONValue) -> String? {
         guard var steps = list.member("steps")?.elements, let deadline = job.member("runAt")?.string else { return nil }
         var found: String?
         while let step = steps.next() {

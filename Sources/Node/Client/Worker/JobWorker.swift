@@ -131,13 +131,15 @@ final class JobWorker: @unchecked Sendable {
         }
         run.heartbeat = LoopTimer(loop: loop) { [self] in extend(run) }
         run.heartbeat?.start(after: plan.lease / 3, every: plan.lease / 3)
-        guard let time = plan.timeout else { return }
+        guard let time = timeLimit(of: job) else { return }
         run.timeout = LoopTimer(loop: loop) {
             run.isTimedOut = true
             run.command?.stop()
         }
         run.timeout?.start(after: time)
     }
+
+    private func timeLimit(of job: WorkerJob) -> Interval? { [plan.timeout, job.timeout].compactMap(\.self).min() }
 
     private func extend(_ run: JobRun) {
         guard !run.isLost else { return }
@@ -169,7 +171,9 @@ final class JobWorker: @unchecked Sendable {
         run.command = nil
         guard !run.isLost else { return finish(run, "lost") }
         var outcome = JobOutcome(how, run.errors, discardCode: plan.discardCode)
-        if run.isTimedOut, let time = plan.timeout { outcome = JobOutcome(timeout: time.milliseconds, run.errors) }
+        if run.isTimedOut, let time = timeLimit(of: run.job) {
+            outcome = JobOutcome(timeout: time.milliseconds, run.errors)
+        }
         settle(run, outcome, until: loop.monotonicNow + plan.lease)
     }
 

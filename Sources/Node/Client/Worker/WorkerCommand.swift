@@ -13,9 +13,10 @@ package struct WorkerCommand: ParsableCommand {
             0 completes the job. Any other code is a failed attempt that is retried later, with the end of standard \
             error as its reason. Processes that the command leaves in the background do not keep the job.
 
-            The lease is renewed while the command runs, without limit unless --timeout sets one for an attempt. If \
-            that is over, the job is cancelled or the lease is lost, the command gets SIGTERM, and 5 seconds later it \
-            and all its children get SIGKILL. If the worker dies, they get SIGKILL at once.
+            The lease is renewed while the command runs, without limit unless --timeout or the job's own timeout \
+            sets one for an attempt. If the shorter of those is over, the job is cancelled or the lease is lost, the \
+            command gets SIGTERM, and 5 seconds later it and all its children get SIGKILL. If the worker dies, they \
+            get SIGKILL at once.
 
             On SIGTERM or Ctrl-C the worker takes no more jobs, waits for running commands and exits with 0. A second \
             signal stops the commands too; their jobs go to another worker when the leases expire.
@@ -172,6 +173,8 @@ struct WorkerJob: Sendable {
     /// The trace context as JSON. If it is empty, `ShellCommand` unsets the variable, which the worker may have
     /// inherited.
     var trace = ""
+    /// The time limit that its enqueue gave.
+    var timeout: Interval?
 
     /// The environment variables passed to the command.
     var variables: [(name: String, value: String)] {
@@ -194,7 +197,8 @@ struct WorkerJob: Sendable {
                     id: text("id"), queue: text("queue"), type: text("type"), token: text("token"),
                     attempt: Int(job.member("attempt")?.int64 ?? 0),
                     payload: Array((job.member("payload")?.sourceText ?? "null").utf8),
-                    trace: job.member("trace")?.sourceText ?? ""))
+                    trace: job.member("trace")?.sourceText ?? "",
+                    timeout: DurationText.milliseconds(ofSum: text("timeout")).map { .milliseconds(UInt64($0)) }))
         }
         return jobs
     }

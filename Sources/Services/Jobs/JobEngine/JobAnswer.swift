@@ -26,6 +26,11 @@ package enum JobAnswer: Hashable, Sendable {
     case many([JobAnswer])
     case steps([JobStep])
     indirect case leftovers(QueueLeftovers)
+    /// Like `changed`. `superseded` more jobs were cancelled.
+    case redriven(count: Int, superseded: Int, hasMore: Bool)
+
+    /// The answer to `JobQuery.suspect` if the worker runs one.
+    package static let runsSuspect = JobAnswer.changed(count: 1, hasMore: false)
 
     /// The number of disks that hold the new jobs or records.
     package var copies: Int {
@@ -79,6 +84,8 @@ package enum JobRefusal: UInt8, CaseIterable, Sendable {
     case otherQueue = 15
     /// The request needs the rules of version 10, which wait for gate 13.
     case upgradeUnfinished = 16
+    /// A newer job has taken over this one's work.
+    case superseded = 17
 }
 
 /// A piece of a partition's file as it was at one moment, and the figures of that moment.
@@ -123,6 +130,16 @@ package struct LeasedJob: Hashable, Sendable {
     package var tags: [String]
     /// Set if the job's queue is pushed. It contains secrets, so it is not encoded with the answer.
     @Boxed package var push: PushOrder?
+    /// Always empty before version 11 of the tables.
+    package var terms = Terms()
+
+    package struct Terms: Hashable, Sendable {
+        package var isSuspect = false
+        /// Only a key that the job's caller gave.
+        package var limitKey: String?
+        /// See `NewJob.hasOwnTimeout`.
+        package var timeout: Interval?
+    }
 
     package init(
         id: JobID, queue: String, type: String, payload: [UInt8], attempt: UInt32, attemptsMax: UInt32,
@@ -151,6 +168,15 @@ package enum Settled: Hashable, Sendable {
     case notFound
 }
 
+/// Why a job was cancelled (Job rule 92).
+package enum CancelCause: UInt8, CaseIterable, Sendable {
+    case request = 1
+    /// It could not start before its deadline.
+    case expired = 2
+    /// A newer job has taken over its work.
+    case replaced = 3
+}
+
 package struct JobSummary: Hashable, Sendable {
     package var id: JobID
     package var queue: String
@@ -164,6 +190,8 @@ package struct JobSummary: Hashable, Sendable {
     /// keeps its place between two runs.
     package var stateAt: WallTime
     package var tags: [String]
+    /// Nil unless the job is cancelled, and version 11 of the tables has recorded why.
+    package var cause: CancelCause?
 
     package init(
         id: JobID, queue: String, type: String, state: JobState, priority: UInt8, attempt: UInt32,
@@ -196,9 +224,10 @@ package struct JobDetails: Hashable, Sendable {
     /// No attempt starts from then on.
     package var startBy: WallTime?
 
-    /// It was cancelled after its deadline, and not in mid-run.
+    /// Without a recorded cause: it was cancelled after its deadline, and not in mid-run.
     package var isExpired: Bool {
-        summary.state == .cancelled && attempts.last?.ending != .cancelled
+        if let cause = summary.cause { return cause == .expired }
+        return summary.state == .cancelled && attempts.last?.ending != .cancelled
             && startBy.map { $0 <= summary.stateAt } == true
     }
 
@@ -251,7 +280,7 @@ package struct QueueFigures: Hashable, Sendable {
     package var retention: JobRetention
     /// By `JobState.rawValue`.
     package var counts: [Int]
-    /// When the oldest ready job became ready. Nil if no job is ready.
+    /// When the oldest ready job became ready, counting those that `KeyLimit.serial` holds. Nil if there is none.
     package var oldestReadyAt: WallTime?
     /// Jobs that died in the last 5 minutes; at most 1,000 are counted.
     package var deadRecently = 0

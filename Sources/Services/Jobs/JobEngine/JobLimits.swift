@@ -35,7 +35,9 @@ package enum JobLimits {
     package static let priorityMax: UInt8 = 9
     /// The type of the job that `tribe queues push --test` sends.
     package static let pushTestType = "tribe.test"
-    package static let typesPerLeaseMax = 100
+    package static let typesPerLeaseMax = 1_000
+    /// The previous release cannot read a lease with more types.
+    package static let typesPerOldLeaseMax = 100
     package static let queuesPerLeaseMax = 100
     /// The longest queue name, type, key, tag, worker name or search text, in UTF-8 bytes.
     package static let nameBytesMax = 512
@@ -47,11 +49,11 @@ package enum JobLimits {
     package static let leaseBytesMax = 4 << 20
     /// A job dies after this many expired leases in a row (Job rule 23).
     package static let lostLeasesMax = 3
-    /// How long a suspect waits while its worker runs another (Job rule 87).
+    /// How long a suspect waits while its worker runs another, under version 10 (Job rule 87).
     static let suspectPause: ClosedRange<Interval> = .seconds(1) ... .seconds(60)
     /// How long the outcome of a request is known (Job rule 5): longer than any request lives.
     package static let requestMemory = Interval.minutes(2)
-    /// How long dead jobs are kept (Job rule 25).
+    /// How long dead jobs are kept at least (Job rule 25).
     package static let deadKeptFor = Interval.days(30)
     /// A death counts as recent for this long. At most `rowsPerPageMax` are counted.
     package static let recentTime = Interval.minutes(5)

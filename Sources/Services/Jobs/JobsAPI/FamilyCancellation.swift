@@ -4,7 +4,7 @@ import JobEngine
 import Reactor
 import Web
 
-/// `POST /v1/jobs/{id}/cancel?children=true`: cancels a job, and then its unfinished descendants (Job rule 81).
+/// `POST /v1/jobs/{id}/cancel`: cancels a job, and then its unfinished descendants (Job rule 81).
 ///
 /// Each job is cancelled by an entry of its own, before its children are listed. So no job spawns children that the
 /// walk misses, and none is woken by the end of its children. The walk keeps no state: a repeated request passes
@@ -20,10 +20,12 @@ struct FamilyCancellation {
     /// Each job is read whole, for the payload that tells a follow-up from a child.
     private static let batchMax = 32
 
-    static func perform(_ id: JobID, _ call: JobExchange) async throws {
-        var walk = FamilyCancellation(call: call, partition: call.jobPartition(of: id), pending: [(id, nil)])
+    /// - Parameter insists: it is no conflict if the job has finished, and nothing is left to cancel.
+    static func perform(_ id: JobID, _ call: JobExchange, insists: Bool) async throws {
+        var walk = FamilyCancellation(call: call, partition: call.jobPartition(of: id), pending: [])
         let root = try await walk.cancel([id]).first
         walk.cancelledCount = 0
+        if root == nil || root?.children != nil { walk.pending = [(id, nil)] }
         while let (parent, position) = walk.pending.popLast() {
             guard call.exchange.isAnswerable else { return }
             call.allow(wait: .zero)
@@ -34,6 +36,9 @@ struct FamilyCancellation {
         guard let root else {
             let rest = walk.cancelledCount > 0 ? " \(walk.cancelledCount) of its descendants were cancelled." : ""
             throw Problem(.notFound, "There is no such job.\(rest)")
+        }
+        guard insists || root.summary.state == .cancelled || walk.cancelledCount > 0 else {
+            throw Problem(JobRefusal.conflict)
         }
         call.answer { [count = walk.cancelledCount] json in
             root.summary.write(to: &json)

@@ -29,6 +29,8 @@ extension LeasedJob {
             if withExpiry { json.member("expiresAt", time: expiresAt) }
             json.member("enqueuedAt", time: enqueuedAt)
             json.member("priority", Int(priority))
+            if let key = terms.limitKey { json.member("limitKey", key) }
+            if let timeout = terms.timeout { json.member("timeout", duration: timeout) }
             let (trace, tags) = JobTrace.split(tags)
             json.member("tags", texts: tags)
             trace?.write(to: &json)
@@ -47,6 +49,8 @@ extension JobSummary {
         json.member("maxAttempts", Int(attemptsMax))
         json.member("enqueuedAt", time: enqueuedAt)
         json.member(timeName, time: shownAt)
+        if cause == .expired { json.member("expired", true) }
+        if cause == .replaced { json.member("replaced", true) }
         json.member("tags", texts: JobTrace.split(tags).tags)
     }
 
@@ -88,7 +92,8 @@ extension JobDetails {
         json.member("payload", json: plan.shown(payload))
         plan?.write(to: &json)
         if let startBy { json.member("startBy", time: startBy) }
-        if isExpired { json.member("expired", true) }
+        if plan?.limit?.isSerial == true { json.member("oneAtATime", true) }
+        if isExpired, summary.cause == nil { json.member("expired", true) }
         if let progress { json.member("progress", json: progress) }
         if let result { json.member("result", json: result) }
         if let children {

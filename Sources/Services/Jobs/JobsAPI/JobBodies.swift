@@ -38,7 +38,10 @@ struct JobBody: Sendable {
         job.priority = fields.optional("priority", .integer(in: 0...JobLimits.priorityMax)) ?? job.priority
         job.attemptsMax = fields.optional("maxAttempts", .integer(in: 1...JobRanges.attemptsMax)) ?? job.attemptsMax
         job.backoff = fields.optional("backoff", backoff) ?? job.backoff
-        job.timeout = fields.optional("timeout", .duration(in: JobRanges.lease)) ?? job.timeout
+        if let timeout = fields.optional("timeout", .duration(in: JobRanges.lease)) {
+            job.timeout = timeout
+            job.hasOwnTimeout = true
+        }
         job.unique = fields.optional("unique", unique)
         job.tags = fields.optional("tags", .array(of: .jobName, countMax: place.tagsMax)) ?? []
         job.plan = JobPlan.read(&fields, mayFollow: place != .followUp)
@@ -63,6 +66,7 @@ struct JobBody: Sendable {
             }
             job.unique = UniqueKey(key: key, until: .replaced)
         }
+        if job.isDebounced, let key = job.unique?.key { job.limitByDefault(.serial(type: job.type, key: key)) }
         if place == .followUp || place == .scheduled, fields.optional("queue", .source) != nil {
             fields.addFault("queue", "this job joins the queue of its parent or its schedule: leave it out")
         }
@@ -141,6 +145,15 @@ struct JobBody: Sendable {
             if window == nil { _ = fields.required("window", .duration(in: JobRanges.window)) }
             return window.map { UniqueKey(key: key, until: .window($0)) }
         }
+    }
+}
+
+extension NewJob {
+    /// Gives the job this limit, unless its caller has given one.
+    mutating func limitByDefault(_ limit: KeyLimit) {
+        var plan = plan ?? JobPlan()
+        plan.limit = plan.limit ?? limit
+        self.plan = plan
     }
 }
 

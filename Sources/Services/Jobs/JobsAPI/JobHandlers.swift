@@ -9,8 +9,7 @@ enum JobHandlers {
         "wait", .duration(in: JobRanges.wait), "How long to wait for the job to end; at most 60s.")
     static let children = QueryParameter(
         "children", .boolean,
-        "true: also cancel its unfinished descendants, even if it has finished. Follow-ups stay. The time limit then "
-            + "applies to each batch, and repeating the request finishes an interrupted one.")
+        "false: cancel only this job. true: answer 200 even if it has finished and has no descendant to cancel.")
 
     static let get: APIRoute.Handler = { service, exchange, _ in
         let call = JobExchange(service, exchange)
@@ -21,7 +20,7 @@ enum JobHandlers {
     }
 
     static let cancel: APIRoute.Handler = { service, exchange, _ in
-        guard exchange[children] == true else {
+        guard exchange[children] != false else {
             return change(service, exchange) { call, id in
                 try await call.run(.cancel(id), in: call.jobPartition(of: id))
             }
@@ -29,7 +28,8 @@ enum JobHandlers {
 
         let call = JobExchange(service, exchange)
         guard let id = call.jobInPath() else { return }
-        call.admit(id) { call.perform { try await FamilyCancellation.perform(id, call) } }
+        let insists = exchange[children] == true
+        call.admit(id) { call.perform { try await FamilyCancellation.perform(id, call, insists: insists) } }
     }
 
     static let delete: APIRoute.Handler = { service, exchange, _ in

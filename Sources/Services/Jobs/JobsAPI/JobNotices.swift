@@ -37,7 +37,7 @@ enum JobNotices {
         "a wrong clock had moved the time of job partitions "
             + "\(DurationText.approximate(milliseconds: lead.milliseconds)) ahead, and "
             + "it was set back. Jobs delayed meanwhile may start that much late: "
-            + "tribe jobs retry --safe starts one now"
+            + "tribe jobs retry starts one now"
     }
 
     static let disputed =

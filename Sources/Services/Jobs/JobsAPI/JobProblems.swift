@@ -75,6 +75,7 @@ extension Problem {
         case .orderedParent:
             self.init(.conflict, "A job in an ordered queue cannot have children, because it would block them.")
         case .otherQueue: self.init(.conflict, "Children join the queue of their parent: leave out their queue.")
+        case .superseded: self.init(.jobSpared, "A newer job with its key has taken over its work.")
         case .busy: self.init(.overloaded, "Too many requests are waiting for the disk.")
         case .restoring:
             self.init(.overloaded, "A backup is being restored, or awaited (jobs.awaitRestore). Try again afterwards.")

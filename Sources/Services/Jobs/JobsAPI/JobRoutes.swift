@@ -37,8 +37,12 @@ extension JobService {
     ]
 
     private static let workerRoutes: [APIRoute] = [
-        APIRoute(Route(.post, "/v1/queues/{queue}/lease", .leaseJobs, .anywhere(WorkerHandlers.leaseFromQueue))),
-        APIRoute(Route(.post, "/v1/lease", .leaseJobsOfQueues, .anywhere(WorkerHandlers.leaseFromQueues))),
+        APIRoute(Route(.post, "/v1/queues/{queue}/lease", .leaseJobs, .anywhere(WorkerHandlers.leaseFromQueue))) { _ in
+            WorkerHandlers.leaseBodyMax
+        },
+        APIRoute(Route(.post, "/v1/lease", .leaseJobsOfQueues, .anywhere(WorkerHandlers.leaseFromQueues))) { _ in
+            WorkerHandlers.leaseBodyMax
+        },
         APIRoute(Route(.post, "/v1/jobs/settle", .settleJobs, .anywhere(WorkerHandlers.settleMany))) { _ in
             WorkerHandlers.settleBodyMax
         },

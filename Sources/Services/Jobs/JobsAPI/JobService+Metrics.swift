@@ -65,10 +65,10 @@ extension JobService {
         let named = ranked.prefix(Self.queuesMax)
         let others = ranked.dropFirst(Self.queuesMax)
         let rows = named.map { Row(name: $0.name, queues: [$0]) }
-        var families = Self.sizes(rows, .highest, now: loop.now) + totals(rows, .highest) + failing(rows)
+        var families = Self.sizes(rows, .highest, now: loop.now) + totals(rows, .highest) + trouble(rows)
         if !others.isEmpty {
             let rest = [Row(name: "(others)", queues: Array(others))]
-            families += Self.sizes(rest, .sum, now: loop.now) + totals(rest, .sum) + failing(rest)
+            families += Self.sizes(rest, .sum, now: loop.now) + totals(rest, .sum) + trouble(rest)
         }
         return families + [waiting(Set(named.map(\.name)))]
     }
@@ -103,7 +103,7 @@ extension JobService {
     }
 
     private func totals(_ rows: [Row], _ merging: MetricFamily.Merging) -> [MetricFamily] {
-        let waits = ledCopies.map(\.waitCounts)
+        let copies = ledCopies
         func counter(_ name: String, _ help: String, _ value: (QueueFigures) -> UInt64) -> MetricFamily {
             var family = MetricFamily(name, .counter, help, merging: merging)
             for row in rows { family.add(row.queues.reduce(0) { $0 + value($1) }, ("queue", row.name)) }
@@ -114,25 +114,45 @@ extension JobService {
             counter(MetricName.jobsCompleted, "Jobs completed.") { $0.completed },
             counter(MetricName.jobsFailed, "Attempts that failed.") { $0.failed },
             counter(MetricName.jobsWaits, "Runs that ended in a wait, since the queue's leader started.") { queue in
-                waits.reduce(0) { $0 + $1[queue.name, default: 0] }
+                copies.reduce(0) { $0 + $1.waitCounts[queue.name, default: 0] }
+            },
+            counter(MetricName.jobsExpired, "Jobs that expired, since the queue's leader took over.") { queue in
+                copies.reduce(0) { $0 + $1.expiries.count(of: queue.name) }
             },
         ]
+    }
+
+    private func trouble(_ rows: [Row]) -> [MetricFamily] {
+        let expiries = ledCopies.map(\.expiries)
+        let now = loop.monotonicNow
+        var expiring = MetricFamily(
+            MetricName.jobsExpiring, .gauge, "1 for 5 minutes after a job has expired, unless it was a schedule's.",
+            merging: .highest)
+        for row in rows {
+            let isRecent = row.queues.contains { queue in expiries.contains { $0.isRecent(in: queue.name, at: now) } }
+            expiring.add(isRecent ? 1 : 0, ("queue", row.name))
+        }
+        return failing(rows) + [expiring]
     }
 
     private func failing(_ rows: [Row]) -> [MetricFamily] {
         let failures = ledCopies.map(\.failures)
         var details = MetricFamily.alertDetails
-        func summary(of queue: QueueFigures) -> String? {
-            failures.compactMap { $0.summary(of: queue.name) }.first ?? parts?.pusher.failures.summary(of: queue.name)
+        func summary(of queues: [QueueFigures], isBrief: Bool) -> String? {
+            queues.compactMap { queue in
+                failures.compactMap { $0.summary(of: queue.name, isBrief: isBrief) }.first
+                    ?? parts?.pusher.failures.summary(of: queue.name)
+            }.first
         }
         func gauge(_ name: String, _ help: String, isPushed: Bool) -> MetricFamily {
             var family = MetricFamily(name, .gauge, help, merging: .highest)
             for row in rows {
                 let queues = row.queues.filter { ($0.setup?.rules.isPushed == true) == isPushed }
                 guard !queues.isEmpty else { continue }
-                let detail = queues.compactMap(summary).first
+                let detail = summary(of: queues, isBrief: false)
                 family.add(detail == nil ? 0 : 1, ("queue", row.name))
-                if let detail { details.add(detail: detail, to: name, ("queue", row.name)) }
+                guard let detail, let brief = summary(of: queues, isBrief: true) else { continue }
+                details.add(detail: detail, brief: brief, to: name, ("queue", row.name))
             }
             return family
         }
@@ -212,13 +232,8 @@ extension JobService {
             merging: .highest)
         stalled.add(parts.notices.isEmpty ? 0 : 1)
 
-        var pages = MetricFamily(
-            MetricName.pushWebPage, .gauge, "1 for an hour after a web page has completed a pushed job of a queue.",
-            merging: .highest)
-        for queue in parts.pusher.failures.queuesWithWebPages(now: loop.monotonicNow) { pages.add(1, ("queue", queue)) }
-
         return [
-            calls, stalled, pages,
+            calls, stalled,
             MetricFamily("tribe_push_calls", .gauge, "Pushes that wait for their answers.", parts.pusher.count),
             MetricFamily(
                 "tribe_schedule_ticks_total", .counter, "Ticks of schedules that this node has fired.",

@@ -100,6 +100,28 @@ extension JobService {
         guard let parts else { preconditionFailure("a request before the start") }
         return try await parts.finishUpgrade(isConfirmed: isConfirmed, by: author)
     }
+
+    /// Until the upgrade is finished, a postponement takes the place of the job's backoff, which no answer shows. So
+    /// one that is shorter than the default backoff is left out, or it would use up the attempts within seconds.
+    func adaptPostponements(in settlements: [Settlement], _ partition: JobPartitionID, time: Interval) async
+        -> [Settlement]
+    {
+        guard parts?.partitions.isUpgradeFinished == false else { return settlements }
+        var adapted = settlements
+        let indexes = settlements.indices.filter { settlements[$0].isPostponement }
+        for (index, reply) in zip(indexes, await ask(indexes.map { (.job(settlements[$0].id), partition) }, time: time))
+        {
+            guard case .postpone(let error, let wait) = settlements[index].outcome, case .answer(.job(let job)) = reply,
+                wait <= Backoff().wait(after: job.summary.attempt)
+            else { continue }
+            adapted[index].outcome = .fail(error, retryIn: nil, isFinal: false)
+        }
+        return adapted
+    }
+}
+
+extension Settlement {
+    var isPostponement: Bool { if case .postpone = outcome { true } else { false } }
 }
 
 enum UpgradeHandlers {

@@ -22,7 +22,7 @@ package actor JobService: NodeService {
     private(set) var parts: Parts?
     private(set) var isDraining = false
     /// Pending lease requests, by ticket.
-    private var searches: [UInt64: LeaseSearch] = [:]
+    private var searches: [UInt64: WorkerSearch] = [:]
     let latestTicket = Atomic<UInt64>(0)
     /// `tribe dev` signs pushes with a key of its own, unless it is given a file.
     package nonisolated let developmentKeys: PushKeys?
@@ -35,6 +35,7 @@ package actor JobService: NodeService {
         let partitions: HeldPartitions
         let leases: WaitingLeases
         let forwarder: JobForwarder
+        let searching: WorkerSearch.Context
         let keeper: JobManifestKeeper
         let cluster: NodeCluster
         let pusher: Pusher
@@ -79,7 +80,9 @@ package actor JobService: NodeService {
         keeper.onFirstDraft = { [unowned self] in parts?.openGates(ofNewManifest: $0, completion: $1) }
 
         parts = Parts(
-            partitions: held, leases: leases, forwarder: calls, keeper: keeper, cluster: cluster,
+            partitions: held, leases: leases, forwarder: calls,
+            searching: WorkerSearch.Context(calls, partitions: partitions, loop: loop), keeper: keeper,
+            cluster: cluster,
             pusher: Pusher(held, leases, calls, descriptors: node.descriptors.limit), schedules: ScheduleRunner(held))
         if begin.dataDirectory == nil {
             begin.logger.info("jobs are kept in memory: they are gone when this node stops")
@@ -240,10 +243,13 @@ extension JobService {
         completion: @escaping (JobReply) -> Void
     ) {
         guard let parts else { return completion(.draining) }
-        let search = LeaseSearch(
-            request, wait: isDraining ? .zero : wait, time: time, parts.forwarder, loop: loop,
-            partition: partition
-        ) { [self] reply in
+        var shares = request.parts(by: partition)
+        if request.types.count > JobLimits.typesPerOldLeaseMax, !parts.partitions.isUpgradeFinished {
+            var random = LoopRandom()
+            shares = shares.flatMap { $0.splitTypes(turn: random.next()) }
+        }
+        let search = WorkerSearch(shares, wait: isDraining ? .zero : wait, time: time, parts.searching) {
+            [self] reply in
             searches[ticket] = nil
             completion(reply)
         }

@@ -26,10 +26,11 @@ extension OpenAPIComponent {
             .optional("backoff", .object(backoff), "How long it waits after a failed attempt."),
             .optional(
                 "timeout", .component(.duration),
-                "How long an attempt may take before another worker gets the job; 60s."),
-            .optional("unique", .object(unique), "While a job holds the key, no other with it is enqueued."),
+                "How long an attempt may take. By default a lease lasts 60s, and a worker may extend it for ever."),
+            .optional(
+                "unique", .object(unique), "While a job holds the key, no other of its type with it is enqueued."),
             .optional("debounce", .object(debounce), "Runs the newest payload once the enqueues of a key pause."),
-            .optional("replace", .string, "A key. The waiting job that has it gets this payload and this time."),
+            .optional("replace", .string, "A key. The waiting job that has it gets this payload and these options."),
             .optional("expiresIn", .component(.duration), "No attempt starts later than this after the job is due."),
             .optional("tags", .array(.string), "Up to 10 tags to search by."),
         ] + planMembers)
@@ -43,7 +44,7 @@ extension OpenAPIComponent {
     ]
 
     private static let unique: [Schema.Member] = [
-        .required("key", .string, "Unique within the queue."),
+        .required("key", .string, "Unique within the queue and the type."),
         .optional(
             "until", .words(["started", "finished", "window"]),
             "When the key is free again: once a worker has the job, once it has ended, or after the window."),
@@ -101,6 +102,9 @@ extension OpenAPIComponent {
                     .required("enqueuedAt", .formatted("date-time"), "When it was enqueued."),
                     .required("priority", .integerWithin(0...9), "9 is first."),
                     .required("tags", .array(.string), "Its tags."),
+                    .optional("limitKey", .string, "The key of its limit, if its enqueue gave one."),
+                    .optional(
+                        "timeout", .component(.duration), "The time limit of an attempt, if its enqueue gave one."),
                     .trace,
                 ])), "The jobs leased to the caller.")
     ])
@@ -108,6 +112,7 @@ extension OpenAPIComponent {
     static let failureMembers: [Schema.Member] = [
         .optional("error", .object(error), "What went wrong. Each part is cut to 16 KiB."),
         .optional("retryIn", .component(.duration), "When to try again, in place of the job's backoff."),
+        .optional("retryAfter", .component(.duration), "The least time to wait; a longer backoff still applies."),
         .optional("retry", .boolean, "false: this was the last attempt, whatever maxAttempts says."),
     ]
 
@@ -166,6 +171,8 @@ extension OpenAPIComponent {
         .optional("readyAt", .formatted("date-time"), "When it became ready, if it is waiting for a worker."),
         .optional("expiresAt", .formatted("date-time"), "When the lease ends, if it is leased."),
         .optional("finishedAt", .formatted("date-time"), "When it finished, if it has."),
+        .optional("expired", .boolean, "true: it was cancelled because it could not start before its deadline."),
+        .optional("replaced", .boolean, "true: it was cancelled because a newer job has taken over its work."),
         .required("tags", .array(.string), "Its tags."),
     ]
 
@@ -175,7 +182,7 @@ extension OpenAPIComponent {
             .optional("payload", .any, "In lists that ask for it."),
             .optional("result", .any, "In lists that ask for it, if the job has one."),
             .optional(
-                "cancelledChildren", .integer, "After a cancellation with children: the descendants that it ended."),
+                "cancelledChildren", .integer, "After a cancellation: the descendants that it ended."),
             .optional(
                 "lastError", .nullable(.object(Array(error.prefix(2)))),
                 "In lists that ask for it: why a dead or retrying job last failed, shortened; null for other jobs."),
@@ -186,7 +193,8 @@ extension OpenAPIComponent {
             .required("payload", .any, "As it was enqueued, byte for byte."),
             .trace,
             .optional("startBy", .formatted("date-time"), "With expiresIn: no attempt starts from then on."),
-            .optional("expired", .boolean, "true: it was cancelled after that time."),
+            .optional(
+                "oneAtATime", .boolean, "true: it waits for other runs of its schedule, debounce or replace key."),
             .optional("progress", .any, "What the worker reported last."),
             .optional("result", .any, "The result that the worker reported."),
             .required("attempts", .array(.object(attempt)), "The last ten."),

@@ -85,6 +85,7 @@ extension OpenAPIComponent {
 
     static let queueSweepSchema = Schema.object([
         .required("jobs", .integer, "Number of jobs affected."),
+        .optional("superseded", .integer, "Jobs that a redrive has cancelled, since a newer job has their key."),
         .required("more", .boolean, "Whether there are more: ask again."),
         .optional("diedBy", .formatted("date-time"), "If a redrive has more to do: send it in the next query."),
         .optional("dryRun", .boolean, "true: nothing was changed."),

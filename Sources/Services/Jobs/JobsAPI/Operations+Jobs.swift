@@ -89,8 +89,12 @@ extension Operation {
         problems: [.notFound] + jobProblems)
 
     static let cancelJob = Operation(
-        "cancelJob", "Cancel a job",
-        detail: "The job ends at once. A worker that has it is told when it next settles or extends the lease.",
+        "cancelJob", "Cancel a job and its unfinished descendants",
+        detail: """
+            The job ends at once. A worker that has it is told when it next settles or extends the lease. Follow-ups \
+            stay. The time limit applies to each batch of descendants, and repeating the request finishes an \
+            interrupted one.
+            """,
         tag: .jobs, role: .jobs,
         parameters: [job, .query(JobHandlers.children)],
         answers: [Answer(200, "The job as it is now.", [.json(.component(.jobSummary))])],
@@ -108,10 +112,13 @@ extension Operation {
 
     static let retryJob = Operation(
         "retryJob", "Rerun a job, or run it now",
-        detail: "A finished job starts over with all its attempts; a scheduled one becomes ready, and its wait ends. "
-            + "Steps stay. To retry a job because it has failed, use safe=true.",
+        detail: """
+            A dead or cancelled job starts over with all its attempts, and a delayed one becomes ready. Steps stay. \
+            Without force, the answer is 409 job_spared if the job has completed, is in a wait, or a newer job has its \
+            key.
+            """,
         tag: .jobs, role: .jobs,
-        parameters: [job, .query(RetryRequest.safe)],
+        parameters: [job, .query(RetryRequest.force), .query(RetryRequest.safe)],
         body: .json(
             .object([.optional("if", .object(seenState), "Answer 409 unless the job is still as the caller saw it.")]),
             "A condition that makes the request safe to repeat.", isRequired: false),
@@ -135,7 +142,7 @@ extension Operation {
     private static let leaseMembers: [Schema.Member] = [
         .optional("worker", .string, "The worker's name."),
         .optional("max", .integerWithin(1...JobLimits.jobsPerEntryMax), "Maximum number of jobs. Default: 1."),
-        .optional("types", .array(.string), "Only jobs of these types."),
+        .optional("types", .array(.string), "Only jobs of these types; at most \(JobLimits.typesPerLeaseMax)."),
         .optional("lease", .component(.duration), "Length of the lease. Default: each job's timeout."),
         .optional("wait", .component(.duration), "How long to wait for a job if there is none; at most 60s."),
     ]

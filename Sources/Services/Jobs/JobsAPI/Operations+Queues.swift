@@ -93,6 +93,9 @@ extension Operation {
                 .optional("filter", .object([.optional("type", .string, "Only jobs of this type.")]), "Which jobs."),
                 .optional("max", .integer, "Maximum number of jobs. Default: all."),
                 .optional("dryRun", .boolean, "true: only count them."),
+                .optional(
+                    "force", .boolean,
+                    "true: also retry jobs whose key a newer job has taken, which are otherwise cancelled."),
             ]), "Which jobs.", isRequired: false),
         answers: [Answer(200, "How many are ready again.", [.json(.component(.queueSweep))])],
         problems: [.invalidKey, .notFound] + jobProblems)

@@ -200,6 +200,7 @@ struct RedriveBody: Sendable {
     var type: String?
     var max = Int.max
     var isDryRun = false
+    var isForced = false
 
     static func read(_ fields: inout JSONFields) -> RedriveBody? {
         var body = RedriveBody()
@@ -207,6 +208,7 @@ struct RedriveBody: Sendable {
             .flatMap { $0.isEmpty ? nil : $0 }
         body.max = fields.optional("max", .integer(in: 1...1_000_000_000)) ?? body.max
         body.isDryRun = fields.optional("dryRun", .boolean) ?? false
+        body.isForced = fields.optional("force", .boolean) ?? false
         return body
     }
 }

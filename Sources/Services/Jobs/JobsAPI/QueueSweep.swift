@@ -14,7 +14,7 @@ extension JobExchange {
             var count = 0
             // Also if a later step fails.
             defer { if count > 0 { auditPurge(of: count, in: states, queue, by: author) } }
-            var step: (count: Int, hasMore: Bool)
+            var step: (count: Int, superseded: Int, hasMore: Bool)
             repeat {
                 step = try await change(queue, .purge(queue: queue, states: states))
                 count += step.count
@@ -44,18 +44,23 @@ extension JobExchange {
             var left = try await deadJobs(in: queue, asked, after: diedBy.map(JobPosition.init(diedBy:))).jobs
             let diedBy = diedBy ?? left.first?.stateAt ?? .zero
             var count = 0
+            // These are among `count`.
+            var superseded = 0
             // An unknown queue has an empty list, but gets 404.
             if left.isEmpty { _ = try await ask(.queue(queue), in: jobs.partition(of: queue)) }
 
             while !left.isEmpty, count < asked.max, count == 0 || mayGoOn(until: end) {
                 let max = min(left.count, asked.max - count)
-                let step = try await change(queue, .redrive(queue: queue, type: asked.type, max: max))
-                count += step.count
+                let step = try await change(
+                    queue, .redrive(queue: queue, type: asked.type, max: max, spares: !asked.isForced))
+                count += step.count + step.superseded
+                superseded += step.superseded
                 left = step.hasMore ? try await deadJobs(in: queue, asked, after: JobPosition(diedBy: diedBy)).jobs : []
             }
 
             answer { json in
-                json.member("jobs", count)
+                json.member("jobs", count - superseded)
+                json.member("superseded", superseded)
                 json.member("more", !left.isEmpty)
                 if !left.isEmpty { json.member("diedBy", time: diedBy) }
             }
@@ -84,11 +89,13 @@ extension JobExchange {
 
     private func mayGoOn(until end: MonotonicTime) -> Bool { exchange.isAnswerable && exchange.loop.monotonicNow < end }
 
-    private func change(_ queue: String, _ command: JobCommand) async throws -> (count: Int, hasMore: Bool) {
-        guard case .changed(let count, let hasMore) = try await run(command, in: jobs.partition(of: queue)) else {
-            throw Problem.unexpectedAnswer
-        }
-        return (count, hasMore)
+    private func change(
+        _ queue: String, _ command: JobCommand
+    ) async throws -> (count: Int, superseded: Int, hasMore: Bool) {
+        let answer = try await run(command, in: jobs.partition(of: queue))
+        if case .redriven(let count, let superseded, let hasMore) = answer { return (count, superseded, hasMore) }
+        guard case .changed(let count, let hasMore) = answer else { throw Problem.unexpectedAnswer }
+        return (count, 0, hasMore)
     }
 
     /// One page, newest first.

@@ -3,20 +3,23 @@ import JobEngine
 import Reactor
 import Web
 
-/// A request to retry one job. A plain retry also ends a wait and reruns a completed job, which is wrong for an
-/// operator who saw the job fail a moment ago. `if` and `safe` guard against that.
+/// A request to retry one job. Unless it is forced, it spares a job that has completed, is in a wait, or whose work a
+/// newer job has taken over. Its caller may have seen the job fail a moment ago, and would get its effect twice.
 struct RetryRequest: Sendable {
     /// Retry only while the job is in this state.
     var seen: SeenState?
-    /// Spare a job that has completed, or that is parked on a wait.
-    var isSafe = false
+    var isForced = false
 
-    static let safe = QueryParameter(
-        "safe", .boolean, "true: answer 409 job_spared if the job has completed or is in a wait.")
+    static let force = QueryParameter(
+        "force", .boolean, "true: also rerun a completed job, end a wait, or run a job that a newer one has replaced.")
+    static let safe = QueryParameter("safe", .boolean, "The opposite of force; true by default.")
 
     static let handler: APIRoute.Handler = { service, exchange, body in
+        if let isForced = exchange[force], isForced == exchange[safe] {
+            return exchange.respond(invalid: [force.fault("safe says the opposite: leave it out.")])
+        }
         let request = exchange.readJSON(body, isOptional: true) { fields in
-            RetryRequest(seen: fields.optional("if", seenState), isSafe: exchange[safe] ?? false)
+            RetryRequest(seen: fields.optional("if", seenState), isForced: exchange[force] ?? (exchange[safe] == false))
         }
         if let request { JobHandlers.change(service, exchange, request.perform) }
     }
@@ -35,7 +38,7 @@ struct RetryRequest: Sendable {
 
 extension RetryRequest {
     private func perform(_ call: JobExchange, _ id: JobID) async throws -> JobAnswer {
-        guard isSafe else { return try await retry(id, if: seen, call) }
+        guard !isForced else { return try await retry(id, if: seen, call) }
         let job = try await read(id, call)
         guard job.summary.state != .completed else { throw Problem(.jobSpared, "The job has completed.") }
         guard try await !isParkedOnWait(job, call) else {
@@ -67,6 +70,6 @@ extension RetryRequest {
     }
 
     private func retry(_ id: JobID, if condition: SeenState?, _ call: JobExchange) async throws -> JobAnswer {
-        try await call.run(.retry(id, if: condition), in: call.jobPartition(of: id))
+        try await call.run(.retry(id, if: condition, spares: !isForced), in: call.jobPartition(of: id))
     }
 }

@@ -56,7 +56,7 @@ extension JobPlan {
 
     /// Leaves out QStash messages, because their targets are secret.
     func write(to json: inout JSONWriter) {
-        if let limit {
+        if let limit, !limit.isSerial {
             json.object("limit") { json in
                 json.member("key", limit.key)
                 limit.limit.write(to: &json)
@@ -75,7 +75,8 @@ extension NewJob {
         json.member("payload", json: plan.shown(payload))
         json.member("priority", Int(priority))
         json.member("maxAttempts", Int(attemptsMax))
-        json.member("timeout", duration: timeout)
+        // If the default were sent back in a PUT, it would become a time limit for workers.
+        if hasOwnTimeout || timeout != Self.timeoutDefault { json.member("timeout", duration: timeout) }
         switch start {
         case .now: break
         case .after(let delay): json.member("delay", duration: delay)

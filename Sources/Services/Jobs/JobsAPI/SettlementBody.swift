@@ -13,7 +13,7 @@ enum SettlementBody {
         let word: Word? = fields.required("outcome", .word)
         guard let word else {
             // Consume the members of all outcomes, so that they are not also reported as unknown.
-            for name in ["token", "result", "error", "retryIn", "retry", "lease", "progress"] {
+            for name in ["token", "result", "error", "retryIn", "retryAfter", "retry", "lease", "progress"] {
                 _ = fields.value(name)
             }
             return nil
@@ -35,7 +35,12 @@ enum SettlementBody {
             let retryIn = fields.optional("retryIn", .duration(in: JobRanges.delay))
             let isFinal = fields.optional("retry", .boolean) == false
             if isFinal, retryIn != nil { fields.addFault("retryIn", "cannot be combined with \"retry\": false") }
-            outcome = .fail(error, retryIn: retryIn, isFinal: isFinal)
+            let retryAfter = fields.optional("retryAfter", .duration(in: JobRanges.delay))
+            if retryAfter != nil, isFinal || retryIn != nil {
+                fields.addFault("retryAfter", "cannot be combined with retryIn or \"retry\": false")
+            }
+            outcome =
+                retryAfter.map { .postpone(error, atLeast: $0) } ?? .fail(error, retryIn: retryIn, isFinal: isFinal)
         case .extend:
             let lease = fields.optional("lease", .duration(in: JobRanges.lease))
             outcome = .extend(lease: lease, progress: fields.optional("progress", .shortSource))

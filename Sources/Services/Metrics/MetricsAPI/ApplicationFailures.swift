@@ -12,7 +12,7 @@ enum ApplicationFailures {
     static func flags(of series: [SeriesFigures], at now: WallTime) -> MetricFamily {
         var family = MetricFamily(flagName, .gauge, "1 while a route or an operation only fails.", merging: .highest)
         for figures in series where figures.key.hasRuns {
-            family.add(figures.run.isFailing(at: now) ? 1 : 0, label(of: figures.key))
+            family.add(figures.runs.isFailing(at: now) ? 1 : 0, label(of: figures.key))
         }
         return family
     }
@@ -23,18 +23,21 @@ enum ApplicationFailures {
         let errors = store.errorGroups
         let byName = Dictionary(errors.map { ($0.route, $0) }) { newest, _ in newest }
         for figures in report.series where figures.key.hasRuns {
-            guard let error = byName[figures.key.name], error.last > figures.run.succeededAt else { continue }
-            details.add(
-                detail: text(of: error), rank: Int(error.last.milliseconds), to: flagName, label(of: figures.key))
+            let (method, run) = figures.runs.latest
+            let error = byName[figures.key.name].flatMap { $0.last > run.succeededAt ? $0 : nil }
+            // Any node that knows the error outranks those that only know the method.
+            let rank = error.map { Int($0.last.milliseconds) } ?? 1
+            guard let (detail, brief) = words(method.map { "method \($0.rawValue)" }, error) else { continue }
+            details.add(detail: detail, brief: brief, rank: rank, to: flagName, label(of: figures.key))
         }
 
         let worst = store.worstRoute(at: now)
         let route = worst.map { "most at \(ForeignText.line($0))" }
         let recent = errors.filter { $0.last + .minutes(1) > now.wall }
-        let latest = (recent.first { $0.route == worst } ?? recent.first).map(text)
-        let words = [route, latest].compactMap(\.self).joined(separator: ", ")
         let count = Int(clamping: report.application.errorsPerMinute)
-        if !words.isEmpty { details.add(detail: words, rank: count, to: MetricName.appErrorsPerMinute) }
+        if let (detail, brief) = words(route, recent.first { $0.route == worst } ?? recent.first) {
+            details.add(detail: detail, brief: brief, rank: count, to: MetricName.appErrorsPerMinute)
+        }
         return details
     }
 
@@ -42,7 +45,13 @@ enum ApplicationFailures {
         (key.kind == .request ? "route" : "operation", key.name)
     }
 
-    private static func text(of error: ErrorGroup) -> String {
-        "latest error: " + ForeignText.error(error.kind, message: error.example)
+    /// Nil if there is nothing to say.
+    private static func words(_ place: String?, _ error: ErrorGroup?) -> (detail: String, brief: String)? {
+        guard let error else { return place.map { ($0, $0) } }
+        let start = (place.map { $0 + ", " } ?? "") + "latest error: "
+        return (
+            start + ForeignText.error(error.kind, message: error.example),
+            start + ForeignText.error(error.kind, message: "")
+        )
     }
 }

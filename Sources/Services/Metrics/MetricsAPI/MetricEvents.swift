@@ -25,7 +25,7 @@ enum MetricEvents {
     }
 
     private static let allMembers = [
-        "route", "status", "duration", "class", "message", "id", "name", "outcome", "value", "labels",
+        "route", "method", "status", "duration", "class", "message", "id", "name", "outcome", "value", "labels",
     ]
 
     private static func read(_ fields: inout JSONFields, _ userSeed: UInt64) -> ApplicationEvent? {
@@ -47,10 +47,12 @@ enum MetricEvents {
 
     private static func readRequest(_ fields: inout JSONFields) -> ApplicationEvent? {
         let route = fields.required("route", .name)
+        let method = fields.optional("method", .name).flatMap { FailureRuns.Method(rawValue: $0.uppercased()) }
         let status: Int? = fields.required("status", .integer(in: 100...599))
         let duration = fields.required("duration", .elapsed)
         guard let route, let status, let duration else { return nil }
-        return .request(route: route, isError: status >= 500, duration: duration, isNeutral: status / 100 == 4)
+        return .request(
+            route: route, isError: status >= 500, duration: duration, isNeutral: status / 100 == 4, method: method)
     }
 
     private static func readError(_ fields: inout JSONFields) -> ApplicationEvent? {

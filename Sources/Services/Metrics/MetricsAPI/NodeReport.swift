@@ -54,6 +54,7 @@ extension NodeReport {
         case disk = 5
         /// One for each of the series before it.
         case runs = 6
+        case runsOfMethods = 7
     }
 
     func bytes(_ parts: Parts) -> [UInt8] {
@@ -69,7 +70,10 @@ extension NodeReport {
         }
         append(.application) { application.write(to: &$0, withUsers: parts.contains(.users)) }
         if parts.contains(.series) { append(.series) { SeriesFigures.write(series, to: &$0) } }
-        if hasRuns { append(.runs) { writer in for figures in series { figures.run.write(to: &writer) } } }
+        if hasRuns {
+            append(.runs) { writer in for figures in series { figures.runs.plain.write(to: &writer) } }
+            append(.runsOfMethods) { writer in for figures in series { figures.runs.writeMethods(to: &writer) } }
+        }
         // Only a page of metrics shows help texts, and it asks for all of the application's.
         let hasHelp = parts.contains(.application)
         append(.families) { writer in for family in families { family.write(to: &writer, withHelp: hasHelp) } }
@@ -94,8 +98,9 @@ extension NodeReport {
             case .application: application = try ApplicationFigures(reading: &content)
             case .series: series = try SeriesFigures.read(from: &content)
             case .runs:
-                for index in series.indices { series[index].run = try FailureRun(reading: &content) }
+                for index in series.indices { series[index].runs.plain = try FailureRun(reading: &content) }
                 hasRuns = true
+            case .runsOfMethods: for index in series.indices { try series[index].runs.readMethods(from: &content) }
             case .families: while content.remaining > 0 { families.append(try MetricFamily(reading: &content)) }
             case .disk:
                 let free = Int(clamping: try content.number(UInt64.self))

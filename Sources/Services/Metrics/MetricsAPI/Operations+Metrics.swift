@@ -195,6 +195,7 @@ extension Operation {
             "request",
             [
                 .required("route", .string, "The route pattern, such as /users/{id}; each has its own metrics."),
+                .optional("method", .string, "Such as POST. Failures in a row are counted for each method."),
                 .required("status", .integerWithin(100...599), "HTTP status of the response."), duration,
             ]),
         event("query", [duration]),

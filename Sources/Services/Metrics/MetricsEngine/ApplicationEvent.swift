@@ -1,7 +1,8 @@
 /// Something that an application reports about itself. Durations are in microseconds.
 package enum ApplicationEvent: Hashable, Sendable {
     /// `isNeutral`: the request was bad, or its client left. Neither shows that the route works.
-    case request(route: String, isError: Bool, duration: UInt64, isNeutral: Bool = false)
+    case request(
+        route: String, isError: Bool, duration: UInt64, isNeutral: Bool = false, method: FailureRuns.Method? = nil)
     case query(duration: UInt64)
     /// `kind`: the error's class. `route`: where it happened, if that is known.
     case error(kind: String, message: String, route: String)
@@ -58,7 +59,7 @@ package struct SeriesKey: Hashable, Comparable, Sendable {
         self.labels = labels.sorted()
     }
 
-    /// Whether the series is one route or one operation, and so keeps a `FailureRun`.
+    /// Whether the series is one route or one operation, and so keeps `FailureRuns`.
     package var hasRuns: Bool { (kind == .request || kind == .operation) && self != .other(kind) }
 
     /// Where events go once there are as many series as there may be.

@@ -72,23 +72,23 @@ package struct SeriesFigures: Hashable, Sendable {
     /// The last reported value, and its time (milliseconds since 1970).
     package var value: Double
     package var time: WallTime
-    package var run = FailureRun()
+    package var runs = FailureRuns()
 
     /// The same series of several nodes, added up; of a gauge the newest value counts.
     package static func merged(_ all: [[SeriesFigures]]) -> [SeriesFigures] {
         var merged: [SeriesFigures] = []
-        var runs: [FailureRun] = []
+        var runs: [FailureRuns] = []
         for figures in all.flatMap(\.self).sorted(by: { ($0.key, $0.time) < ($1.key, $1.time) }) {
             guard let last = merged.last, last.key == figures.key else {
                 merged.append(figures)
-                runs = [figures.run]
+                runs = [figures.runs]
                 continue
             }
             merged[merged.count - 1].total += figures.total
             merged[merged.count - 1].value = figures.value
             merged[merged.count - 1].time = figures.time
-            runs.append(figures.run)
-            merged[merged.count - 1].run = FailureRun(merging: runs)
+            runs.append(figures.runs)
+            merged[merged.count - 1].runs = FailureRuns(merging: runs)
         }
         return merged
     }

@@ -31,10 +31,10 @@ package struct ApplicationMetrics: Sendable {
 
     package mutating func record(_ event: ApplicationEvent, at now: Moment) {
         switch event {
-        case .request(let route, let isError, let duration, let isNeutral):
+        case .request(let route, let isError, let duration, let isNeutral, let method):
             requests.record(Double(duration), isError: isError, at: now)
             let index = record(Double(duration), isError: isError, in: SeriesKey(.request, route), at: now)
-            if !isNeutral { noteOutcome(isFailure: isError, of: index, at: now) }
+            if !isNeutral { noteOutcome(isFailure: isError, of: index, method, at: now) }
         case .query(let duration):
             queries.record(Double(duration), isError: duration >= Self.slowQuery, at: now)
         case .error(let kind, let message, let route):
@@ -63,20 +63,25 @@ package struct ApplicationMetrics: Sendable {
         return index
     }
 
-    private mutating func noteOutcome(isFailure: Bool, of index: Int, at now: Moment) {
+    private mutating func noteOutcome(
+        isFailure: Bool, of index: Int, _ method: FailureRuns.Method? = nil, at now: Moment
+    ) {
         guard series[index].key.hasRuns else { return }
-        if isFailure { series[index].run.fail(at: now.wall) } else { series[index].run.succeed(at: now.wall) }
+        if isFailure {
+            series[index].runs.fail(method, at: now.wall)
+        } else {
+            series[index].runs.succeed(method, at: now.wall)
+        }
     }
 
     /// Takes from the cluster's merged series what the restart or death of another node must not undo: newer gauges and
     /// successes, and runs that are failing.
     package mutating func adoptMerged(_ merged: [SeriesFigures], at now: Moment) {
         for other in merged {
-            let isFailing = other.run.isFailing(at: now.wall)
+            let isFailing = other.runs.isFailing(at: now.wall)
             guard let index = isFailing ? indexIfRoom(of: other.key, at: now) : indexes[other.key] else { continue }
             if other.key.kind == .gauge { series[index].adoptIfNewer(other.value, reportedAt: other.time) }
-            series[index].run.succeed(at: other.run.succeededAt)
-            if isFailing { series[index].run = FailureRun(merging: [series[index].run, other.run]) }
+            series[index].runs.adopt(other.runs, at: now.wall)
         }
     }
 
@@ -101,7 +106,9 @@ package struct ApplicationMetrics: Sendable {
     private mutating func sweep(at now: Moment) {
         guard now.monotonic >= sweepAt else { return }
         sweepAt = now.monotonic + Self.sweepInterval
-        series.removeAll { $0.usedAt + Self.idleMax < now.monotonic && !$0.run.isWorthKeeping(at: now.wall) }
+        series.removeAll { series in
+            series.usedAt + Self.idleMax < now.monotonic && !series.runs.contains { $0.isWorthKeeping(at: now.wall) }
+        }
         indexes.removeAll(keepingCapacity: true)
         for (index, series) in series.enumerated() { indexes[series.key] = index }
     }
@@ -133,14 +140,14 @@ package struct ApplicationMetrics: Sendable {
 
     private func figures(with last: (MetricSeries) -> (value: Double, time: WallTime)) -> [SeriesFigures] {
         series.map {
-            SeriesFigures(key: $0.key, total: $0.total, value: last($0).value, time: last($0).time, run: $0.run)
+            SeriesFigures(key: $0.key, total: $0.total, value: last($0).value, time: last($0).time, runs: $0.runs)
         }
         .sorted { $0.key < $1.key }
     }
 
     /// Whether another node may know of a newer gauge, or of a success that ends this node's failures.
     package func dependsOnOthers(at now: Moment) -> Bool {
-        series.contains { $0.key.kind == .gauge || $0.run.canCount(at: now.wall) }
+        series.contains { $0.key.kind == .gauge || $0.runs.contains { $0.canCount(at: now.wall) } }
     }
 
     /// The route with the most failed requests in the last minute.

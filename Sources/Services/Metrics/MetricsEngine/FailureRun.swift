@@ -46,6 +46,15 @@ package struct FailureRun: Hashable, Sendable {
         failures.append(time)
     }
 
+    /// Takes the success of `other`, and its failures if it is failing.
+    mutating func adopt(_ other: FailureRun, at now: WallTime) {
+        succeed(at: other.succeededAt)
+        if other.isFailing(at: now) { self = FailureRun(merging: [self, other]) }
+    }
+
+    /// Orders runs by their length, and then by their latest failure.
+    var gravity: (Int, WallTime) { (failures.count, failures.last ?? .zero) }
+
     /// Whether it is failing, or has a failure that can still become part of a run.
     func canCount(at now: WallTime) -> Bool { hasFailed(within: Self.gapMax, at: now) || isFailing(at: now) }
 

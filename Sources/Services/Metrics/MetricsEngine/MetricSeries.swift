@@ -12,7 +12,7 @@ package struct MetricSeries: Sendable {
     private(set) var newest: (value: Double, time: WallTime) = (0, .zero)
     private(set) var usedAt = MonotonicTime.zero
     /// Empty unless `key.hasRuns`.
-    var run = FailureRun()
+    var runs = FailureRuns()
     private var seconds = TallyRing(slots: 60)
     private var hour = TallyRing(slots: longSlotCount)
     private var durations: HistogramRing?

@@ -154,6 +154,8 @@ package struct AlertSettings: Equatable, Sendable {
     package var heartbeatURL: String?
     /// The interval at which an alert that is still firing is sent again.
     package var repeatInterval = Interval.hours(4)
+    /// Whether messages to targets quote the text of an application's error.
+    package var sendsErrorText = false
     /// Nil if no backups are expected.
     package var backupInterval: Interval?
 }

@@ -86,9 +86,18 @@ extension MetricFamily {
 
     /// Adds `text` to the summary of alerts about the sample of `series` that has these labels. Among the texts
     /// of several nodes, the highest `rank` wins.
-    package mutating func add(detail text: String, rank: Int = 1, to series: String, _ labels: (String, String)...) {
-        samples.append(Sample(labels: [("series", series), ("text", text)] + labels, value: .integer(rank)))
+    ///
+    /// - Parameter brief: the same without the message of any error, so that it may leave the cluster.
+    package mutating func add(
+        detail text: String, brief: String, rank: Int = 1, to series: String, _ labels: (String, String)...
+    ) {
+        for (series, text) in [(series, text), (Self.briefSeries(of: series), brief)] {
+            samples.append(Sample(labels: [("series", series), ("text", text)] + labels, value: .integer(rank)))
+        }
     }
+
+    /// Brief details travel under a name that no metric has, so the previous release passes over them.
+    package static func briefSeries(of series: String) -> String { "brief " + series }
 
     package var isShown: Bool { name != Self.alertDetails.name }
 }

@@ -1,3 +1,4 @@
+import Cluster
 package import Reactor
 
 /// Rarely used options of a job. They are kept in a row of their own, so plain jobs don't pay for them.
@@ -42,6 +43,24 @@ package struct KeyLimit: Hashable, Sendable {
         self.key = key
         self.limit = limit
     }
+
+    /// Begins the keys that Tribe gives to jobs of the same work, so that they run one at a time (Job rule 96).
+    static let serialPrefix = "tribe:serial:"
+
+    /// Schedules' keys sort first, so a bounded look at these keys sees them.
+    package static func serial(schedule id: String) -> KeyLimit { serial("cron", id) }
+
+    package static func serial(type: String, key: String) -> KeyLimit { serial("key", "\(type)\n\(key)") }
+
+    /// Hashed, because a type and a key together may be longer than a key.
+    private static func serial(_ kind: String, _ name: String) -> KeyLimit {
+        let hash = String(XXH3.hash(name.utf8.span, seed: 0), radix: 16)
+        return KeyLimit(key: "\(serialPrefix)\(kind):\(hash)", JobLimit(concurrency: 1))
+    }
+
+    static func isSerial(_ key: String) -> Bool { key.utf8.starts(with: serialPrefix.utf8) }
+
+    package var isSerial: Bool { Self.isSerial(key) }
 }
 
 package struct KeyFigures: Hashable, Sendable {

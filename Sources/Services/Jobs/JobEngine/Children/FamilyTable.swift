@@ -29,6 +29,13 @@ final class FamilyTable {
         try insertChild.bind(child.rawValue).bind(parent.rawValue).run()
     }
 
+    func parent(of child: JobID) throws(DatabaseFault) -> JobID {
+        guard let parent = try selectParent.bind(child.rawValue).first({ JobID(rawValue: $0.uint(0)) }) else {
+            throw JobTables.damaged(child)
+        }
+        return parent
+    }
+
     /// All are zero for a job that has never had children.
     func counts(of job: JobRow) throws(DatabaseFault) -> ChildCounts {
         guard job.extras.contains(.parent) else { return ChildCounts() }
@@ -50,9 +57,7 @@ final class FamilyTable {
     /// Call it before the child's state changes to `state`.
     func countStateChange(_ child: JobRow, as state: JobState) throws(DatabaseFault) {
         guard child.state.isSettled || state.isSettled else { return }
-        guard let parent = try selectParent.bind(child.id.rawValue).first({ JobID(rawValue: $0.uint(0)) }) else {
-            throw JobTables.damaged(child.id)
-        }
+        let parent = try parent(of: child.id)
         guard var counts = try storedCounts(of: parent) else { return }
         guard counts[child.state] > 0 else { throw JobTables.damaged(parent) }
         counts[child.state] -= 1

@@ -17,8 +17,10 @@ package enum EntryRules: Int, Comparable, CaseIterable, Sendable {
     case families
     /// Job rules 84 to 87.
     case fairTurns
+    /// Job rules 90 to 96.
+    case safeDefaults
 
-    package static let latest = fairTurns
+    package static let latest = safeDefaults
 
     package static func < (left: Self, right: Self) -> Bool { left.rawValue < right.rawValue }
 }

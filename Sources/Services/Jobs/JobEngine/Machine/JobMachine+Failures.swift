@@ -19,7 +19,7 @@ extension JobMachine {
     }
 
     private static func suffices(_ job: JobRow, failedAttempts: UInt32) -> Bool {
-        failedAttempts >= scheduledAttemptsMin && job.head.tags.contains { $0.hasPrefix("schedule:") }
+        failedAttempts >= scheduledAttemptsMin && job.isOfSchedule
     }
 
     /// Notes that the job has completed or reached a new step. Call it before storing the step, which can change the
@@ -61,7 +61,7 @@ extension JobMachine {
             for position in try tables.first(Self.sampledJobsMax, state, in: queue) {
                 guard let job = try? findJob(position.id), job.attempt > (state == .leased ? 1 : 0) else { continue }
                 let attempts = try notes.attempts(of: job.id)
-                guard let last = attempts.last, last.ending == .failed else { continue }
+                guard let last = attempts.last, last.ending == .failed, last.error?.isPoll != true else { continue }
                 // The first attempt may no longer be kept.
                 let since = attempts.last { $0.number == 1 }?.endedAt ?? job.enqueuedAt
                 failed.append((job, since, last.error ?? JobError()))

@@ -10,19 +10,8 @@ extension JobMachine {
             let queue = queues.rows[queueIndex].id
             let before = grant.jobs.count
             grant.beginQueue(room: turns(of: queue).room)
-            // Loop, so that further jobs make up for any that are set aside.
-            while grant.hasRoom, queues.rows[queueIndex][.ready] > 0 {
-                let found = try candidates(queue, request, grant.countLeft)
-                guard !found.isEmpty else { break }
-                let readyBefore = queues.rows[queueIndex][.ready]
-                let lastJobBefore = last.job
-                for candidate in found where grant.hasRoom { try leaseInTurn(candidate.id, &grant) }
-                // A pass that changes no job would repeat for ever: the index disagrees with the rows. The follow-up of
-                // a damaged job can leave the count as it was.
-                guard queues.rows[queueIndex][.ready] != readyBefore || last.job != lastJobBefore else {
-                    throw JobTables.damaged(found[0].id)
-                }
-            }
+            if let types = try narrow(request.types, to: queue) { try lease(from: queueIndex, types, &grant) }
+            if queues.rows[queueIndex][.ready] == 0 { suspects.noteEmpty(queue, named: name) }
             try automation.rules.noteLeases(grant.jobs.count - before, in: queue, at: time)
             // Waiting workers would take the short answer to mean that the queue is empty.
             if grant.isSpent { try noteReadyJobs(of: queueIndex) }
@@ -33,9 +22,14 @@ extension JobMachine {
     /// Returns false if `lease` would hand out nothing, and the request has no stored outcome to repeat.
     func mayGrant(_ request: LeaseRequest, id: WriteID?) throws(DatabaseFault) -> Bool {
         if let id, try requests.outcome(of: id, at: time) != nil { return true }
+        var grant = Grant(request)
         for queueIndex in request.queues.compactMap(queues.index) where turns(of: queues.rows[queueIndex].id).room > 0 {
             let row = queues.rows[queueIndex]
-            if !row.isPaused, row[.ready] > 0, try !candidates(row.id, request, 1).isEmpty { return true }
+            guard !row.isPaused, row[.ready] > 0, let types = try narrow(request.types, to: row.id),
+                let first = try candidates(queueIndex, types, 1, grant).first
+            else { continue }
+            guard rules >= .safeDefaults, try mustWait(try namedJob(first.id), &grant) else { return true }
+            if try !candidates(queueIndex, types, 1, grant).isEmpty { return true }
         }
         return false
     }
@@ -53,8 +47,13 @@ extension JobMachine {
         var setAsideCount = 0
         /// When the worker's suspect started, and nil within if it runs none. Looked up on first use.
         var suspectSince: WallTime??
+        /// The worker is known to run a suspect, since version 11.
+        var skipsSuspects: Bool
 
-        init(_ request: LeaseRequest) { self.request = request }
+        init(_ request: LeaseRequest) {
+            self.request = request
+            skipsSuspects = request.skipsSuspects
+        }
 
         var countLeft: Int { countMax - jobs.count }
         var isSpent: Bool { setAsideCount >= JobLimits.jobsPerEntryMax }
@@ -70,27 +69,83 @@ extension JobMachine {
         }
     }
 
-    /// The ready jobs that come first and may start, of the types that were asked for.
+    /// Each type costs a query, so a long list is cut to the types that have ready jobs. Nil if none is left.
+    private func narrow(_ types: [String], to queue: QueueID) throws(DatabaseFault) -> [String]? {
+        guard types.count > JobLimits.typesPerOldLeaseMax else { return types }
+        var present: Set<String> = []
+        var last = ""
+        for _ in types {
+            guard let next = try tables.nextType(after: last, in: queue) else {
+                let kept = types.filter(present.contains)
+                return kept.isEmpty ? nil : kept
+            }
+            if next.firstReady != nil { present.insert(next.type) }
+            last = next.type
+        }
+        return types
+    }
+
+    private func lease(from queueIndex: Int, _ types: [String], _ grant: inout Grant) throws(DatabaseFault) {
+        // Loop, so that further jobs make up for any that are set aside or skipped.
+        while grant.hasRoom, queues.rows[queueIndex][.ready] > 0 {
+            let found = try candidates(queueIndex, types, grant.countLeft, grant)
+            guard !found.isEmpty else { return }
+            let before = (queues.rows[queueIndex][.ready], last.job, skips: grant.skipsSuspects)
+            for candidate in found where grant.hasRoom && grant.skipsSuspects == before.skips {
+                try leaseInTurn(candidate.id, types, &grant)
+            }
+            // A pass that changes nothing would repeat for ever: the index disagrees with the rows. The follow-up of a
+            // damaged job can leave the count as it was.
+            guard (queues.rows[queueIndex][.ready], last.job, grant.skipsSuspects) != before else {
+                throw JobTables.damaged(found[0].id)
+            }
+        }
+    }
+
+    /// The ready jobs that come first and may start, of these types or of all.
     private func candidates(
-        _ queue: QueueID, _ request: LeaseRequest, _ max: Int
+        _ queueIndex: Int, _ types: [String], _ max: Int, _ grant: borrowing Grant
     ) throws(DatabaseFault) -> [JobPosition] {
+        let queue = queues.rows[queueIndex].id
+        let skipsSuspects = grant.skipsSuspects
+        func first(of type: String?) throws(DatabaseFault) -> [JobPosition] {
+            if skipsSuspects { return try suspects.firstSound(max, of: type, in: queues.rows[queueIndex]) }
+            guard let type else { return try tables.first(max, .ready, in: queue) }
+            return try tables.first(max, .ready, in: queue, type: type)
+        }
+
         let line = try line(of: queue)
-        guard !request.types.isEmpty else { return line.eligible(try tables.first(max, .ready, in: queue)) }
+        guard !types.isEmpty else { return line.eligible(try first(of: nil)) }
         var found: [JobPosition] = []
-        for type in request.types { found += try tables.first(max, .ready, in: queue, type: type) }
-        if request.types.count > 1 { found.sort { ($0.rank, $0.id) < ($1.rank, $1.id) } }
+        for type in types { found += try first(of: type) }
+        if types.count > 1 { found.sort { $0.precedes($1) } }
         return line.eligible(Array(found.prefix(max)))
     }
 
-    private func leaseInTurn(_ id: JobID, _ grant: inout Grant) throws(DatabaseFault) {
+    private func leaseInTurn(_ id: JobID, _ types: [String], _ grant: inout Grant) throws(DatabaseFault) {
         var job = try namedJob(id)
         // It has passed an earlier candidate, or the request lists its type twice.
-        guard job.state == .ready else { return }
-        if var other = try letPass(job, types: grant.request.types) {
+        guard job.state == .ready, try !mustWait(job, &grant) else { return }
+        if var other = try passer(of: job, types: types), try !mustWait(other, &grant) {
+            try automation.keys.turns?.giveFirstTurn(to: job)
             try lease(&other, &grant)
-            guard grant.hasRoom else { return }
+            guard grant.hasRoom, try !mustWait(job, &grant) else { return }
         }
         try lease(&job, &grant)
+    }
+
+    /// Whether the job is a suspect, and the worker runs another (Job rule 95).
+    private func mustWait(_ job: JobRow, _ grant: inout Grant) throws(DatabaseFault) -> Bool {
+        guard job.isSuspect, rules >= .safeDefaults else { return false }
+        if !grant.skipsSuspects { grant.skipsSuspects = try suspectSince(&grant) != nil }
+        return grant.skipsSuspects
+    }
+
+    private func suspectSince(_ grant: inout Grant) throws(DatabaseFault) -> WallTime? {
+        if let known = grant.suspectSince { return known }
+        let since = try suspects.runningSince(at: grant.request.worker)
+        grant.suspectSince = .some(since)
+        return since
     }
 
     private func lease(_ job: inout JobRow, _ grant: inout Grant) throws(DatabaseFault) {
@@ -123,19 +178,15 @@ extension JobMachine {
         grant.append(try leased(job, payload))
     }
 
-    /// Cancels a job that must not run any more (Job rules 86 and 89), or puts off a suspect for as long as its worker
-    /// has run another (Job rule 87). Returns false if the job may start.
+    /// Cancels a job that must not run any more (Job rules 86 and 89). Version 10 also puts off a suspect for as long
+    /// as its worker has run another (Job rule 87). Returns false if the job may start.
     private func setAside(_ job: inout JobRow, _ grant: inout Grant) throws(DatabaseFault) -> Bool {
-        let isOutdated = job.extras.contains(.steps) ? false : try isSuperseded(job)
+        let isOutdated = job.extras.contains(.steps) || !job.hasStarted ? false : try isSuperseded(job)
         if isOutdated || job.isExpired(at: time) {
-            try discard(&job)
+            try discard(&job, as: isOutdated ? .replaced : .expired)
             return true
         }
-        guard job.isSuspect else { return false }
-        if grant.suspectSince == nil {
-            grant.suspectSince = .some(try JobTables.suspectSince(at: grant.request.worker, in: database))
-        }
-        guard case let since?? = grant.suspectSince else { return false }
+        guard job.isSuspect, rules < .safeDefaults, let since = try suspectSince(&grant) else { return false }
         let pause = JobLimits.suspectPause
         let ran = time.since(min(since, time))
         try move(&job, to: .retrying, at: time + min(max(ran, pause.lowerBound), pause.upperBound))
@@ -143,18 +194,12 @@ extension JobMachine {
         return true
     }
 
-    /// Whether a newer job has taken this one's debounce key. Jobs that started before version 10 lack the flag.
-    func isSuperseded(_ job: JobRow) throws(DatabaseFault) -> Bool {
-        guard job.token.rawValue != 0, job.extras.contains(.key), let key = job.head.unique, key.isDebounce else {
-            return false
-        }
-        return try keys.holder(of: key, type: job.type, in: job.queue, at: time) != job.id
-    }
-
-    /// Cancels a waiting job, and leaves it to the next tick to drop old ones. `makeRoom` would take an entry number,
-    /// which a lease uses as its token, and could delete a candidate.
-    func discard(_ job: inout JobRow) throws(DatabaseFault) {
-        try releaseKey(of: &job)
+    /// Cancels a job that no worker has, and leaves it to the next tick to drop old ones. `makeRoom` would take an
+    /// entry number, which a lease uses as its token, and could delete a candidate.
+    func discard(_ job: inout JobRow, as cause: CancelCause) throws(DatabaseFault) {
+        if rules >= .safeDefaults { job.extras.insert(cause == .expired ? .expired : .replaced) }
+        if cause == .expired { noteDropped(job, .expired(isOfSchedule: job.isOfSchedule)) }
+        try releaseUniqueKey(of: &job)
         try move(&job, to: .cancelled, at: time)
         try tables.update(job)
     }
@@ -165,6 +210,14 @@ extension JobMachine {
             attemptsMax: job.head.attemptsMax, token: job.token, expiresAt: WallTime(milliseconds: job.rank),
             enqueuedAt: job.enqueuedAt,
             priority: job.head.priority, tags: job.head.tags)
+        if rules >= .safeDefaults {
+            leased.terms.isSuspect = job.isSuspect
+            if job.extras.contains(.ownTimeout) { leased.terms.timeout = job.head.timeout }
+            if job.extras.contains(.limit), case let key = try automation.keys.key(of: job).name {
+                leased.terms.limitKey = KeyLimit.isSerial(key) ? nil : key
+            }
+        }
+
         guard let rules = automation.rules[job.queue], rules.isPushed else { return leased }
         let plan = try automation.plan(of: job)
         let destination: PushOrder.Destination =
@@ -189,7 +242,7 @@ extension JobMachine {
 
     /// Makes a job dead that has used up its attempts or was given up. The caller writes the row.
     func bury(_ job: inout JobRow, _ error: JobError) throws(DatabaseFault) {
-        try releaseKey(of: &job)
+        try releaseUniqueKey(of: &job)
         try move(&job, to: .dead, at: time)
         try followUp(job, error: error)
     }

@@ -149,7 +149,7 @@ extension JobMachine {
         var job = try namedJob(id)
         // The worker of a lost lease may still report, until the job's next lease.
         guard !job.isExpired(at: time) || job.ending == .lost else {
-            try discard(&job)
+            try discard(&job, as: .expired)
             return false
         }
         try move(&job, to: .ready, rank: JobRank.ready(job.head.priority, at: job.stateAt))
@@ -171,9 +171,9 @@ extension JobMachine {
         return true
     }
 
-    /// Returns the job of another key that goes before this one: that with the earliest turn (Job rule 84). This job
-    /// then has the first turn itself, so it is passed only once.
-    func letPass(_ job: JobRow, types: [String]) throws(DatabaseFault) -> JobRow? {
+    /// Returns the job of another key that goes before this one: that with the earliest turn (Job rule 84). The caller
+    /// then gives this job the first turn, so it is passed only once.
+    func passer(of job: JobRow, types: [String]) throws(DatabaseFault) -> JobRow? {
         let keys = automation.keys
         guard job.extras.contains(.limit), job.rank != JobRank.front.milliseconds,
             let turns = keys.turns, automation.rules[job.queue]?.isOrdered != true,
@@ -181,40 +181,13 @@ extension JobMachine {
         else { return nil }
         let other = try namedJob(id)
         guard other.state == .ready else { throw JobTables.damaged(id) }
-        guard try keys.key(of: job) != keys.key(of: other) else { return nil }
-        try turns.giveFirstTurn(to: job)
-        return other
+        return try keys.key(of: job) == keys.key(of: other) ? nil : other
     }
 
     /// Rebuilds the row of a key that was deleted as idle before one of its settled jobs was restarted.
     private func formerRow(of key: KeyTable.Key) throws(DatabaseFault) -> KeyTable.Row? {
         guard let id = try automation.keys.firstHeld(1, of: key).first else { return nil }
         return KeyTable.Row(limit: try automation.plan(of: try namedJob(id))?.limit?.limit ?? JobLimit())
-    }
-
-    /// Announces the ready jobs of queues that have gained room.
-    func noteFreedQueues() throws(DatabaseFault) {
-        let rules = automation.rules
-        if ready.all.count > 1, !rules.rows.isEmpty { try arrangeReadyTypes() }
-        guard !rules.freed.isEmpty else { return }
-        let queueIndexes = rules.freed.map(queues.index).sorted()
-        rules.freed = []
-        for queueIndex in queueIndexes where !queues.rows[queueIndex].isPaused && queues.rows[queueIndex][.ready] > 0 {
-            try noteReadyJobs(of: queueIndex)
-        }
-    }
-
-    /// Orders the announced types of each queue in which they compete for room.
-    private func arrangeReadyTypes() throws(DatabaseFault) {
-        for (name, announced) in Dictionary(grouping: ready.all, by: \.queue) where announced.count > 1 {
-            guard automation.rules.byName[name] != nil, let queueIndex = queues.index(of: name) else { continue }
-            var firsts: [(type: String, job: JobPosition)] = []
-            for type in announced.map(\.type) {
-                let first = try tables.first(1, .ready, in: queues.rows[queueIndex].id, type: type)
-                firsts += first.map { (type, $0) }
-            }
-            ready.arrange(Turns.wakeOrder(firsts), of: name)
-        }
     }
 
     func figures(of name: String, in queue: String) throws(DatabaseFault) -> JobAnswer {

@@ -13,7 +13,7 @@ extension JobMachine {
         }
 
         beginChange()
-        try releaseKey(of: &job)
+        try releaseUniqueKey(of: &job)
         try move(&job, to: .cancelled, at: time)
         try tables.update(job)
         let answer = try details(of: id)
@@ -21,19 +21,21 @@ extension JobMachine {
         return answer
     }
 
-    func retry(_ id: JobID, if seen: SeenState?) throws(DatabaseFault) -> JobAnswer {
+    func retry(_ id: JobID, if seen: SeenState?, spares: Bool) throws(DatabaseFault) -> JobAnswer {
         guard seen == nil || rules >= .strictTurns else { return .refused(.upgradePending) }
         guard var job = try findJob(id) else { return .refused(.notFound) }
         guard seen?.matches(job.summary(queue: "")) != false else { return .refused(.conflict) }
+        if spares, job.state != .leased, try isTakenOver(job) { return .refused(.superseded) }
+
         switch job.state {
         case .leased: return .refused(.conflict)
         case .ready:
-            guard try spare(&job) else { return try details(of: id) }
+            guard try reprieve(&job) else { return try details(of: id) }
             beginChange()
             try tables.update(job)
         case .scheduled, .retrying, .held:
             beginChange()
-            try spare(&job)
+            try reprieve(&job)
             if job.isParked { try steps.elapseWaits(of: id, at: time) }
             try makeReady(&job, at: time)
             try tables.update(job)
@@ -47,7 +49,7 @@ extension JobMachine {
 
     /// A retry by hand runs even a job that its next lease would cancel. Returns whether that has changed the job.
     @discardableResult
-    private func spare(_ job: inout JobRow) throws(DatabaseFault) -> Bool {
+    private func reprieve(_ job: inout JobRow) throws(DatabaseFault) -> Bool {
         let hadDeadline = job.head.startBy != nil
         try tables.setDeadline(nil, of: &job)
         guard try isSuperseded(job) else { return hadDeadline }
@@ -61,13 +63,17 @@ extension JobMachine {
             try notes.add(attempt, job.token, of: job.id)
             job.extras.insert(.attempts)
         }
-        if let key = job.head.unique, key.until == .started || key.until == .finished,
+        if try isSuperseded(job) { try releaseKey(of: &job) }
+        if let key = job.head.unique,
+            key.until == .started || key.until == .finished || (key.isDebounce && rules >= .safeDefaults),
             try keys.holder(of: key, type: job.type, in: job.queue, at: time) == nil
         {
             try keys.hold(key, for: job, at: time)
             job.extras.insert(.key)
         }
 
+        job.extras.subtract([.expired, .replaced])
+        job.lostCount = 0
         try tables.setDeadline(nil, of: &job)
         try makeReady(&job, at: time)
         if job.extras.contains(.notes) {
@@ -76,7 +82,6 @@ extension JobMachine {
             job.extras.remove(.notes)
         }
         job.attempt = 0
-        job.lostCount = 0
         job.token = JobToken(rawValue: 0)
         job.ending = .running
         try tables.update(job)
@@ -90,26 +95,6 @@ extension JobMachine {
         if let retention = change.retention { queues[queueIndex].retention = retention }
         if wasPaused && !queues.rows[queueIndex].isPaused { try noteReadyJobs(of: queueIndex) }
         return .queues([try figures(queueIndex)])
-    }
-
-    /// Announces the ready jobs of a queue that was paused or full: for each type, as many as the queue has room for.
-    func noteReadyJobs(of queueIndex: Int) throws(DatabaseFault) {
-        let row = queues.rows[queueIndex]
-        let room = min(turns(of: row.id).room, JobLimits.jobsPerEntryMax)
-        guard room > 0 else { return }
-        let line = try line(of: row.id)
-        var firsts: [(type: String, job: JobPosition)] = []
-        var type = ""
-        for _ in 0..<JobLimits.jobsPerEntryMax {
-            let found = line.eligible(try tables.first(room, .ready, in: row.id, type: type))
-            if let first = found.first {
-                ready.add(found.count, queue: row.name, type: type)
-                firsts.append((type, first))
-            }
-            guard let next = try tables.nextType(after: type, in: row.id) else { break }
-            type = next
-        }
-        if firsts.count > 1 { ready.arrange(Turns.wakeOrder(firsts), of: row.name) }
     }
 
     func purge(_ name: String, _ states: [JobState]) throws(DatabaseFault) -> JobAnswer {
@@ -128,18 +113,28 @@ extension JobMachine {
         return .changed(count: count, hasMore: hasMore)
     }
 
-    func redrive(_ name: String, _ type: String?, _ max: Int) throws(DatabaseFault) -> JobAnswer {
+    func redrive(_ name: String, _ type: String?, _ max: Int, spares: Bool) throws(DatabaseFault) -> JobAnswer {
         guard let queueIndex = queues.index(of: name) else { return .refused(.notFound) }
         let queue = queues.rows[queueIndex].id
         let max = min(max, JobLimits.jobsPerEntryMax)
         let dead = try firstDead(max, type, in: queue)
         if !dead.isEmpty { beginChange() }
+        var superseded = 0
         for position in dead {
             var job = try namedJob(position.id)
             guard job.state == .dead else { throw JobTables.damaged(job.id) }
-            try restart(&job)
+            // If it stayed dead, every further step of the redrive would meet it again.
+            if spares, try isTakenOver(job) {
+                try discard(&job, as: .replaced)
+                superseded += 1
+            } else {
+                try restart(&job)
+            }
         }
-        return .changed(count: dead.count, hasMore: try !firstDead(1, type, in: queue).isEmpty)
+
+        let hasMore = try !firstDead(1, type, in: queue).isEmpty
+        guard spares else { return .changed(count: dead.count, hasMore: hasMore) }
+        return .redriven(count: dead.count - superseded, superseded: superseded, hasMore: hasMore)
     }
 
     func removeDead(_ ids: [JobID]) throws(DatabaseFault) -> JobAnswer {

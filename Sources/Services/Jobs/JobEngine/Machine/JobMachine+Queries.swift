@@ -23,6 +23,8 @@ extension JobMachine {
         case .runTimes(let queue): return try runTimes(in: queue)
         case .durable(let call): return try perform(call)
         case .steps(let id): return try listSteps(of: id)
+        case .suspect(let worker):
+            return try suspects.runningSince(at: worker) == nil ? .changed(count: 0, hasMore: false) : .runsSuspect
         }
     }
 
@@ -33,6 +35,9 @@ extension JobMachine {
         var figures = QueueFigures(name: row.name, retention: row.retention ?? defaultRetention, counts: counts)
         figures.isPaused = row.isPaused
         if row[.ready] > 0 { figures.oldestReadyAt = try tables.oldestReady(in: row.id) }
+        if row[.held] > 0, let since = try automation.keys.oldestSerial(in: row.id) {
+            figures.oldestReadyAt = min(since, figures.oldestReadyAt ?? .never)
+        }
         if row[.dead] > 0 {
             figures.deadRecently = try tables.count(
                 .dead, in: row.id, since: time - JobLimits.recentTime, max: JobLimits.rowsPerPageMax)

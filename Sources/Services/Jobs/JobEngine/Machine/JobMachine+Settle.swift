@@ -11,7 +11,11 @@ extension JobMachine {
     func settle(_ settlement: Settlement) throws(DatabaseFault) -> Settled {
         guard var job = try findJob(settlement.id) else { return .notFound }
         guard job.token == settlement.token, settlement.token.rawValue != 0 else { return .leaseLost }
-        guard job.state != .cancelled else { return .cancelled }
+        guard job.state != .cancelled else {
+            // The settlement itself may have let the job expire, and its answer may have been lost.
+            let answer = job.extras.contains(.expired) ? Self.answerAgain(job, settlement.outcome) : .leaseLost
+            return answer == .leaseLost ? .cancelled : .done(.cancelled, expiresAt: nil)
+        }
         switch job.ending {
         case .running: break
         case .lost: return try settleLate(&job, settlement.outcome)
@@ -24,6 +28,9 @@ extension JobMachine {
         case .fail(let error, let retryIn, let isFinal): return try fail(&job, error, retryIn, isFinal)
         case .extend(let lease, let progress): return try extend(&job, lease, progress)
         case .release(let delay): return try release(&job, delay)
+        case .postpone(let error, let wait):
+            return try fail(&job, error, max(wait, job.head.wait(after: job.attempt, of: job.id)), false)
+        case .giveBack: return try giveBack(&job)
         }
     }
 
@@ -31,8 +38,9 @@ extension JobMachine {
     private static func answerAgain(_ job: JobRow, _ outcome: Settlement.Outcome) -> Settled {
         switch (outcome, job.ending) {
         case (.complete, .completed): .done(.completed, expiresAt: nil)
-        case (.fail, .failed): .done(job.state == .dead ? .dead : .retrying, expiresAt: nil)
-        case (.release, .released): .done(job.state == .scheduled ? .scheduled : .ready, expiresAt: nil)
+        case (.fail, .failed), (.postpone, .failed): .done(job.state == .dead ? .dead : .retrying, expiresAt: nil)
+        case (.release, .released), (.giveBack, .released):
+            .done(job.state == .scheduled ? .scheduled : .ready, expiresAt: nil)
         default: .leaseLost
         }
     }
@@ -54,7 +62,8 @@ extension JobMachine {
         case .fail(let error, _, isFinal: true) where rules >= .strictTurns && job.state != .dead:
             try undoLeaseExpiry(&job)
             return try fail(&job, error, nil, true)
-        case .fail(let error, _, _):
+        case .giveBack: return .done(job.state, expiresAt: nil)
+        case .fail(let error, _, _), .postpone(let error, _):
             try notes.set(error, of: job.id, job.token)
             return .done(job.state, expiresAt: nil)
         case .release:
@@ -103,15 +112,16 @@ extension JobMachine {
         _ job: inout JobRow, _ error: JobError, _ retryIn: Interval?, _ isFinal: Bool
     ) throws(DatabaseFault) -> Settled {
         try endAttempt(&job, .failed, error)
-        job.lostCount = 0
+        clearSuspicion(of: &job)
         queues[queues.index(of: job.queue)].failed += 1
         // A final failure is the worker's deliberate choice, and no sign of a broken handler.
-        if !isFinal { try noteFailure(of: job, error) }
-        if isFinal || job.attempt >= job.head.attemptsMax {
+        let isLast = job.attempt >= job.head.attemptsMax
+        if !isFinal, isLast || !error.isPoll { try noteFailure(of: job, error) }
+        if isFinal || isLast {
             try bury(&job, error)
         } else {
             let wait = min(retryIn ?? job.head.wait(after: job.attempt, of: job.id), JobLimits.waitMax)
-            try move(&job, to: .retrying, at: time + wait)
+            if try !expire(&job, ifLateAt: time + wait) { try move(&job, to: .retrying, at: time + wait) }
             try followUp(job, error: error)
         }
         try tables.update(job)
@@ -132,14 +142,39 @@ extension JobMachine {
     private func release(_ job: inout JobRow, _ delay: Interval?) throws(DatabaseFault) -> Settled {
         try endAttempt(&job, .released, nil)
         job.attempt -= 1
-        job.lostCount = 0
-        if let delay, delay > .zero {
-            try move(&job, to: turns(of: job.queue).parkedState, at: time + min(delay, JobLimits.waitMax))
+        clearSuspicion(of: &job)
+        let start = time + min(delay ?? .zero, JobLimits.waitMax)
+        if try expire(&job, ifLateAt: start) { return .done(job.state, expiresAt: nil) }
+        if start > time {
+            try move(&job, to: turns(of: job.queue).parkedState, at: start)
         } else {
             try makeReady(&job, at: try keepsPlace(job) ? JobRank.front : time)
         }
         try tables.update(job)
         return .done(job.state, expiresAt: nil)
+    }
+
+    /// It adds no attempt to the history, where it would push out the lost leases.
+    private func giveBack(_ job: inout JobRow) throws(DatabaseFault) -> Settled {
+        job.ending = .released
+        job.attempt -= 1
+        try makeReady(&job, at: time)
+        try tables.update(job)
+        return .done(job.state, expiresAt: nil)
+    }
+
+    /// A job that can never start again must not keep its key, its place in an ordered queue or its parent waiting (Job
+    /// rule 92). Returns whether it has cancelled the job.
+    private func expire(_ job: inout JobRow, ifLateAt start: WallTime) throws(DatabaseFault) -> Bool {
+        guard rules >= .safeDefaults, job.isExpired(at: start) else { return false }
+        try discard(&job, as: .expired)
+        return true
+    }
+
+    /// The job's worker has survived it.
+    func clearSuspicion(of job: inout JobRow) {
+        if job.isSuspect { suspects.noteEnd() }
+        job.lostCount = 0
     }
 
     /// Records how the current attempt ended. The caller writes the job's row.

@@ -27,13 +27,13 @@ struct JobRow: Sendable {
     var extras: Extras = []
     var head: JobHead
 
-    /// Rows of other tables that go with the job.
+    /// Rows of other tables that go with the job, and the flags of version 11.
     struct Extras: OptionSet, Sendable {
-        let rawValue: UInt8
+        let rawValue: UInt16
 
         static let notes = Extras(rawValue: 1)
         static let attempts = Extras(rawValue: 2)
-        /// The job holds its unique key for as long as it runs or waits.
+        /// The job has taken its unique key, and not let go of it. A newer job may have taken a debounce key since.
         static let key = Extras(rawValue: 4)
         static let plan = Extras(rawValue: 8)
         /// Its plan has a limit, so it is in the table `keyed`.
@@ -43,6 +43,15 @@ struct JobRow: Sendable {
         static let child = Extras(rawValue: 64)
         /// It has a row in `families`.
         static let parent = Extras(rawValue: 128)
+        /// It was enqueued under version 11 or later, so none of its runs has acted on a late notification.
+        static let strict = Extras(rawValue: 256)
+        /// See `NewJob.hasOwnTimeout`.
+        static let ownTimeout = Extras(rawValue: 512)
+        /// See `CancelCause`.
+        static let expired = Extras(rawValue: 1_024)
+        static let replaced = Extras(rawValue: 2_048)
+
+        var isInFamily: Bool { !isDisjoint(with: [.child, .parent]) }
     }
 
     var enqueuedAt: WallTime { WallTime(milliseconds: id.milliseconds) }
@@ -53,6 +62,13 @@ struct JobRow: Sendable {
     /// One more lost lease would kill it, so it may be what kills its workers.
     var isSuspect: Bool { lostCount >= JobLimits.lostLeasesMax - 1 }
 
+    /// A restart clears the token, but keeps the attempts.
+    var hasStarted: Bool { token.rawValue != 0 || extras.contains(.attempts) }
+
+    var isOfSchedule: Bool { head.tags.contains { $0.hasPrefix("schedule:") } }
+
+    var position: JobPosition { JobPosition(rank: rank, id: id) }
+
     /// Its deadline, unless it has begun to save steps.
     var startBy: WallTime? { extras.contains(.steps) && token.rawValue != 0 ? nil : head.startBy }
 
@@ -62,9 +78,17 @@ struct JobRow: Sendable {
     var heldRank: UInt64 { state == .held ? JobRank.ready(head.priority, at: stateAt) : 0 }
 
     func summary(queue name: String) -> JobSummary {
-        JobSummary(
+        var summary = JobSummary(
             id: id, queue: name, type: type, state: state, priority: head.priority, attempt: attempt,
             attemptsMax: head.attemptsMax, enqueuedAt: enqueuedAt, stateAt: stateAt, tags: head.tags)
+        if state == .cancelled { summary.cause = cause }
+        return summary
+    }
+
+    private var cause: CancelCause? {
+        if extras.contains(.expired) { return .expired }
+        if extras.contains(.replaced) { return .replaced }
+        return extras.contains(.strict) ? .request : nil
     }
 }
 
@@ -136,13 +160,7 @@ struct JobHead: Sendable {
     /// The wait before the next attempt, after `attempt` have failed. The jitter is a hash, so that all copies compute
     /// the same wait (Job rule 18).
     func wait(after attempt: UInt32, of id: JobID) -> Interval {
-        let wait =
-            switch backoff.kind {
-            case .fixed: backoff.base
-            case .linear: backoff.base * UInt64(attempt)
-            case .exponential: backoff.base * (1 << UInt64(min(max(attempt, 1) - 1, 62)))
-            }
-        let limited = min(wait, backoff.max, JobLimits.waitMax)
+        let limited = backoff.wait(after: attempt)
         var seed = WireWriter(capacity: 12)
         seed.append(id.rawValue)
         seed.append(attempt)

@@ -101,6 +101,13 @@ enum JobSchema {
         CREATE INDEX keyed_by_turn ON keyed (queue, turn, rank) WHERE turn IS NOT NULL;
         CREATE INDEX keyed_by_type ON keyed (queue, type, turn, rank) WHERE turn IS NOT NULL;
         """,
+        """
+        CREATE TABLE spared (
+            job INTEGER PRIMARY KEY, parent INTEGER NOT NULL, queue INTEGER NOT NULL, state INTEGER NOT NULL,
+            rank INTEGER NOT NULL, size INTEGER NOT NULL);
+        CREATE INDEX spared_by_rank ON spared (queue, state, rank);
+        CREATE INDEX spared_by_parent ON spared (parent);
+        """,
     ]
 
     /// Every open file has at least the tables of this version (`JobFileUpgrade`).

@@ -41,6 +41,7 @@ final class KeyTable {
     private let countHeldFront: Statement
     private let countReadyFront: Statement
     private let selectHeld: Statement
+    private let selectOldestSerial: Statement
 
     init(_ database: Database) throws(DatabaseFault) {
         let ofKey = "WHERE queue = ? AND key = ?"
@@ -67,6 +68,14 @@ final class KeyTable {
             """)
         selectHeld = try database.prepare(
             "SELECT id \(jobs) AND state = \(JobState.held.rawValue) ORDER BY rank, id LIMIT ?")
+        selectOldestSerial = try database.prepare(
+            """
+            SELECT min((
+                SELECT rank & \(1 << JobRank.timeBits - 1) FROM keyed INDEXED BY keyed_by_state
+                WHERE queue = ?1 AND key = name AND state = \(JobState.held.rawValue) AND rank > \(JobRank.front)
+                ORDER BY rank LIMIT 1))
+            FROM (SELECT key AS name FROM limits WHERE queue = ?1 AND key BETWEEN ?2 AND ?2 || '~' LIMIT ?3)
+            """)
         try prepareTurns(database)
     }
 
@@ -202,6 +211,12 @@ extension KeyTable {
 
     func firstHeld(_ max: Int, of key: Key) throws(DatabaseFault) -> [JobID] {
         try selectHeld.bind(key).bind(max).all { JobID(rawValue: $0.uint(0)) }
+    }
+
+    /// Since when the oldest job has waited for an earlier run of the same work. Looks at a bounded number of keys.
+    func oldestSerial(in queue: QueueID) throws(DatabaseFault) -> WallTime? {
+        selectOldestSerial.bind(queue.rawValue).bind(KeyLimit.serialPrefix).bind(JobLimits.rowsPerPageMax)
+        return try selectOldestSerial.first { $0.isNull(0) ? nil : $0.time(0) } ?? nil
     }
 
     /// How many more leases the key may have now.

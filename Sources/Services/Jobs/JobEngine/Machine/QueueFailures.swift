@@ -16,7 +16,7 @@ package struct QueueFailures: Sendable {
         /// The latest jobs that have failed and may still run.
         var jobs: [JobID]
         /// The latest error. Nil until two different jobs have failed their first attempt, or one suffices.
-        var error: String?
+        var error: (kind: String, whole: String)?
     }
 
     /// The streaks of each queue, with the most recently failed one last.
@@ -28,9 +28,13 @@ package struct QueueFailures: Sendable {
     var isEmpty: Bool { streaks.isEmpty }
 
     /// Names the failing work of a queue and its latest error. Nil if no kind of work keeps failing.
-    package func summary(of queue: String) -> String? {
+    ///
+    /// - Parameter isBrief: give only the error's class.
+    package func summary(of queue: String, isBrief: Bool = false) -> String? {
         let failing = streaks[queue, default: []].filter { $0.error != nil }
-        guard let latest = failing.last, let error = latest.error else { return nil }
+        guard let latest = failing.last, let error = isBrief ? latest.error?.kind : latest.error?.whole else {
+            return nil
+        }
         let steps = latest.kind.finishedSteps
         let others = Set(failing.map(\.kind.type)).count - 1
 
@@ -52,7 +56,9 @@ package struct QueueFailures: Sendable {
 
         streak.jobs = streak.jobs.filter { $0 != job }.suffix(Self.jobsMax - 1) + [job]
         if streak.jobs.count > 1 || streak.error != nil || suffices {
-            streak.error = ForeignText.error(error.kind, message: error.message)
+            streak.error = (
+                ForeignText.error(error.kind, message: ""), ForeignText.error(error.kind, message: error.message)
+            )
         }
         all.append(streak)
         if all.count > Self.streaksMax { all.remove(at: all.firstIndex { $0.error == nil } ?? 0) }

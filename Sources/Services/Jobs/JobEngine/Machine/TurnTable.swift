@@ -12,6 +12,7 @@ final class TurnTable {
     private let updateTurn: Statement
     private let selectNext: Statement
     private let selectNextOfType: Statement
+    private let selectEarliest: Statement
     private let selectBest: Statement
     private let selectWorst: Statement
     private let selectRange: Statement
@@ -26,6 +27,11 @@ final class TurnTable {
         selectNext = try database.prepare("\(select) keyed_by_turn WHERE turn IS NOT NULL AND queue = ? \(order)")
         selectNextOfType = try database.prepare(
             "\(select) keyed_by_type WHERE turn IS NOT NULL AND queue = ? AND type = ? \(order)")
+        selectEarliest = try database.prepare(
+            """
+            SELECT turn FROM keyed INDEXED BY keyed_by_type WHERE turn IS NOT NULL AND queue = ? AND type = ?
+                AND EXISTS (SELECT 1 FROM keyed WHERE id = ?) ORDER BY turn LIMIT 1
+            """)
         let ofKey = "SELECT rank, id FROM keyed INDEXED BY keyed_by_state WHERE queue = ? AND key = ? AND state ="
         selectBest = try database.prepare("\(ofKey) \(JobState.held.rawValue) ORDER BY rank, id LIMIT 1")
         selectWorst = try database.prepare("\(ofKey) \(JobState.ready.rawValue) ORDER BY rank DESC, id DESC LIMIT 1")
@@ -59,6 +65,11 @@ final class TurnTable {
             if let found, best.map({ found < $0 }) ?? true { best = found }
         }
         return best.map { JobID(rawValue: $0.id) }
+    }
+
+    /// The earliest turn of a type. Nil unless the job `keyed` has a key.
+    func earliest(of type: String, in queue: QueueID, if keyed: JobID) throws(DatabaseFault) -> UInt64? {
+        try selectEarliest.bind(queue.rawValue).bind(type).bind(keyed.rawValue).first { $0.uint(0) }
     }
 
     func giveFirstTurn(to job: JobRow) throws(DatabaseFault) {

@@ -111,8 +111,19 @@ struct Turns {
         max(room - ready, isStrict ? min(room, heldAtFront) : 0)
     }
 
-    /// The order in which the workers of these types are woken, given the first ready job of each.
-    static func wakeOrder(_ firsts: [(type: String, job: JobPosition)]) -> [String] {
-        firsts.sorted { ($0.job.rank, $0.job.id) < ($1.job.rank, $1.job.id) }.map(\.type)
+    /// The first ready job of a type.
+    struct First {
+        let type: String
+        let job: JobPosition
+        /// The earliest turn of the type's jobs. Nil if its first job has no key.
+        var turn: UInt64?
+    }
+
+    /// The order in which the workers of these types are woken: that of their first jobs. Types with a turn then swap
+    /// places among themselves, since a backlog always has the oldest job.
+    static func wakeOrder(_ firsts: [First]) -> [String] {
+        let inLine = firsts.sorted { $0.job.precedes($1.job) }
+        var inTurn = inLine.filter { $0.turn != nil }.sorted { $0.turn ?? 0 < $1.turn ?? 0 }[...]
+        return inLine.map { $0.turn == nil ? $0.type : inTurn.removeFirst().type }
     }
 }

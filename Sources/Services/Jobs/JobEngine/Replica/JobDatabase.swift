@@ -121,6 +121,7 @@ extension JobDatabase {
         if !wasAlone, log.state != before || results.write != nil { needsSave = true }
         results.needsCommit = results.needsCommit || results.write != nil || wasAlone
         results.ready = try machine.takeReady()
+        results.dropped = exchange(&machine.dropped, with: [])
         results.status = try status()
         return results
     }

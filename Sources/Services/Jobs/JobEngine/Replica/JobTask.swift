@@ -34,6 +34,7 @@ package struct JobResults: Sendable {
     package var reads: [(ticket: UInt64, answer: JobAnswer?)] = []
     package var fetched: [(member: RaftMember, entries: [RaftEntry])] = []
     package var ready: [ReadyJobs] = []
+    package var dropped: [DroppedJob] = []
     /// The index of a queue that has jobs to drop.
     package var retentionCursor: Int?
     /// `next` is where the next checksum should begin.

@@ -53,7 +53,7 @@ extension JobMachine {
         var job = job
         // Reset these after the renewal, which adjusts both counts if the lease had expired.
         job.attempt = 1
-        job.lostCount = 0
+        clearSuspicion(of: &job)
         return try store(JobStep(name: name, state: .done, at: time, result: result), in: job, isProgress: true)
     }
 
@@ -76,16 +76,24 @@ extension JobMachine {
             known?.step ?? JobStep(name: request.name, state: .waiting, at: time, until: until, events: request.events)
         if step.state == .notified, step.events.isEmpty, !request.events.isEmpty { return .refused(.nameOfWait) }
         guard step.isJoin == request.isJoin else { return .refused(.nameOfWait) }
+        let job = try namedJob(id)
+        if step.state == .notified, step.until == nil, job.extras.contains(.strict) {
+            // The notification came first. Storing the deadline with the verdict makes both final.
+            step.until = until
+            if isLate(step, for: until, in: job) { step.end(by: nil, at: time) }
+            return try store(step, over: known, in: job, isProgress: true)
+        }
         guard step.state == .waiting, let deadline = step.until else {
             return .steps([step.withResultOfEvent(among: waits)])
         }
 
-        let job = try namedJob(id)
         // A join from before the queue was ordered may still end.
         if step.isJoin, isOrdered(job.queue), known == nil || deadline > time { return .refused(.orderedParent) }
         if step.isJoin, case let counts = try families.counts(of: job), counts.unfinished == 0 {
             step.end(with: counts, at: time)
-        } else if let earliest = waits.filter(step.isEnded).min(by: { $0.at < $1.at }) {
+        } else if let earliest = waits.filter(step.isEnded).min(by: { $0.at < $1.at }),
+            !isLate(earliest, for: deadline, in: job)
+        {
             guard Self.repeatedBytes(in: waits) < JobLimits.stepBytesMax else { return .refused(.tooManySteps) }
             step.end(by: earliest.name, at: time)
         } else if deadline <= time {
@@ -99,6 +107,11 @@ extension JobMachine {
             waitCounts[queues.name(of: job.queue), default: 0] += 1
         }
         return .steps([step.withResultOfEvent(among: waits)])
+    }
+
+    /// Whether a notification came after the date of a wait that the job has reached only now (Job rule 93).
+    private func isLate(_ notification: JobStep, for deadline: WallTime, in job: JobRow) -> Bool {
+        job.extras.contains(.strict) && deadline < min(notification.at, time)
     }
 
     /// A list of steps repeats an event's result for each wait that it has ended.

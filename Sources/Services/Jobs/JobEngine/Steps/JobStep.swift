@@ -2,7 +2,7 @@ package import Reactor
 
 /// A saved result or a wait of a job (Job rule 54). Results and waits have separate namespaces.
 package struct JobStep: Hashable, Sendable {
-    /// Only `waiting` ever changes.
+    /// Only `waiting` ever changes, and a notification that turns out to be too late for its wait.
     package enum State: UInt8, CaseIterable, Sendable {
         case done = 0
         case waiting = 1
@@ -14,9 +14,10 @@ package struct JobStep: Hashable, Sendable {
     package var state: State
     /// When it entered its state.
     package var at: WallTime
-    /// The deadline of a wait. Nil if the notification came first.
+    /// The deadline of a wait. Nil for a notification whose wait has not come yet.
     package var until: WallTime?
-    /// JSON. In answers, a wait that an event has ended shows the result of that event's row.
+    /// JSON. In answers, a wait that an event has ended shows the result of that event's row. A late
+    /// notification keeps its result when it elapses, since another wait may have listed it as an event.
     package var result: [UInt8]?
     /// The notifications that end this wait. If empty, only a notification with the wait's own name does.
     package var events: [String]
@@ -65,7 +66,7 @@ package struct JobStep: Hashable, Sendable {
     func withResultOfEvent(among steps: [JobStep]) -> JobStep {
         guard let event else { return self }
         var step = self
-        step.result = steps.first { $0.state == .notified && $0.isNamed(event) }?.result
+        step.result = steps.first { $0.state != .done && $0.isNamed(event) }?.result
         return step
     }
 }

@@ -28,7 +28,7 @@ final class StepTable {
             """
             INSERT INTO steps VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)
             ON CONFLICT DO UPDATE SET state = excluded.state, at = excluded.at, result = excluded.result,
-                checksum = excluded.checksum, event = excluded.event
+                checksum = excluded.checksum, event = excluded.event, until = excluded.until
             """)
         let select = "SELECT * FROM steps WHERE job = ?"
         selectResult = try database.prepare("\(select) AND is_wait = 0 AND name = ?")

@@ -30,7 +30,7 @@ package struct JobDamage: Sendable, CustomStringConvertible {
         else {
             throw DatabaseFault(.corrupt, "the counts of queues or the limits of keys disagree with the jobs")
         }
-        guard try FamilyTable(database).isSound() else {
+        guard try FamilyTable(database).isSound(), try SparedChildren(database)?.isSound() != false else {
             throw DatabaseFault(.corrupt, "the counts of children disagree with the jobs")
         }
 

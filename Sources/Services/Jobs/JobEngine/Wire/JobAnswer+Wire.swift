@@ -32,6 +32,8 @@ extension JobAnswer {
         case leftovers = 22
         /// A deadline, and then one of the three kinds of job.
         case expiringJob = 23
+        case leasedWithTerms = 24
+        case redriven = 25
     }
 
     package var bytes: [UInt8] {
@@ -62,9 +64,7 @@ extension JobAnswer {
                 writer.append(job.id.rawValue)
                 writer.append(job.isDuplicate)
             }
-        case .leased(let jobs):
-            writer.append(Kind.leased.rawValue)
-            writer.append(list: jobs) { $1.write(to: &$0) }
+        case .leased(let jobs): Self.write(jobs, to: &writer)
         case .settled(let outcomes):
             writer.append(Kind.settled.rawValue)
             writer.append(list: outcomes) { $1.write(to: &$0) }
@@ -76,11 +76,11 @@ extension JobAnswer {
             writer.append(Kind.jobs.rawValue)
             writer.append(list: jobs) { $1.write(to: &$0) }
             writer.append(optional: next) { $1.write(to: &$0) }
-        case .queues(let queues):
-            let hasRules = queues.contains { $0.setup != nil }
-            writer.append((hasRules ? Kind.queuesWithRules : .queues).rawValue)
-            writer.append(list: queues) { $1.write(to: &$0) }
-            for queue in queues where hasRules { writer.append(optional: queue.setup) { $1.write(to: &$0) } }
+        case .queues(let queues): Self.write(queues, to: &writer)
+        case .redriven(let count, let superseded, let hasMore):
+            writer.append(Kind.redriven.rawValue)
+            for number in [count, superseded] { writer.append(count: number) }
+            writer.append(hasMore)
         case .changed(let count, let hasMore):
             writer.append(Kind.changed.rawValue)
             writer.append(count: count)
@@ -119,6 +119,27 @@ extension JobAnswer {
         case .steps(let steps):
             Self.write(steps, to: &writer)
         }
+    }
+
+    private static func write(_ jobs: [LeasedJob], to writer: inout WireWriter) {
+        let hasTerms = jobs.contains { $0.terms != LeasedJob.Terms() }
+        writer.append((hasTerms ? Kind.leasedWithTerms : .leased).rawValue)
+        writer.append(list: jobs) { $1.write(to: &$0) }
+        for job in jobs where hasTerms { job.terms.write(to: &writer) }
+    }
+
+    private static func readJobsWithTerms(_ reader: inout WireReader) throws(WireFault) -> [LeasedJob] {
+        var jobs = try reader.list(max: JobLimits.jobsPerEntryMax, LeasedJob.init(reading:))
+        for index in jobs.indices { jobs[index].terms = try LeasedJob.Terms(reading: &reader) }
+        guard jobs.contains(where: { $0.terms != LeasedJob.Terms() }) else { throw .invalid }
+        return jobs
+    }
+
+    private static func write(_ queues: [QueueFigures], to writer: inout WireWriter) {
+        let hasRules = queues.contains { $0.setup != nil }
+        writer.append((hasRules ? Kind.queuesWithRules : .queues).rawValue)
+        writer.append(list: queues) { $1.write(to: &$0) }
+        for queue in queues where hasRules { writer.append(optional: queue.setup) { $1.write(to: &$0) } }
     }
 
     private static func write(_ details: JobDetails, to writer: inout WireWriter) {
@@ -169,6 +190,9 @@ extension JobAnswer {
                     Enqueued(id: try reader.jobID(), isDuplicate: try reader.flag())
                 })
         case .leased: self = .leased(try reader.list(max: jobsMax, LeasedJob.init(reading:)))
+        case .leasedWithTerms: self = .leased(try Self.readJobsWithTerms(&reader))
+        case .redriven:
+            self = .redriven(count: try reader.count(), superseded: try reader.count(), hasMore: try reader.flag())
         case .settled: self = .settled(try reader.list(max: jobsMax, Settled.init(reading:)))
         case .leftovers: self = .leftovers(try QueueLeftovers(reading: &reader))
         case .job, .jobWithPlan, .parent: self = .job(try Self.readDetails(kind, &reader))

@@ -32,6 +32,20 @@ extension LeasedJob {
     }
 }
 
+extension LeasedJob.Terms {
+    func write(to writer: inout WireWriter) {
+        writer.append(isSuspect)
+        writer.append(optional: limitKey) { $0.append(text: $1) }
+        writer.append(optional: timeout) { $0.append($1) }
+    }
+
+    init(reading reader: inout WireReader) throws(WireFault) {
+        isSuspect = try reader.flag()
+        limitKey = try reader.optionalText()
+        timeout = try reader.optionalInterval()
+    }
+}
+
 extension Settled {
     private enum Word: UInt8 { case done, leaseLost, cancelled, notFound }
 
@@ -58,11 +72,14 @@ extension Settled {
 }
 
 extension JobSummary {
+    /// The cause shares the state's byte, so summaries without one keep their layout.
+    private static let stateBits: UInt8 = 4
+
     func write(to writer: inout WireWriter) {
         writer.append(id.rawValue)
         writer.append(text: queue)
         writer.append(text: type)
-        writer.append(state.rawValue)
+        writer.append((cause?.rawValue ?? 0) << Self.stateBits | state.rawValue)
         writer.append(priority)
         writer.append(attempt)
         writer.append(attemptsMax)
@@ -75,7 +92,10 @@ extension JobSummary {
         id = try reader.jobID()
         queue = try reader.text()
         type = try reader.text()
-        state = try reader.state()
+        let byte: UInt8 = try reader.number()
+        cause = CancelCause(rawValue: byte >> Self.stateBits)
+        guard let state = JobState(rawValue: byte ^ ((cause?.rawValue ?? 0) << Self.stateBits)) else { throw .invalid }
+        self.state = state
         priority = try reader.number()
         attempt = try reader.number()
         attemptsMax = try reader.number()

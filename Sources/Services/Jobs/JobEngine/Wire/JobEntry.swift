@@ -18,8 +18,9 @@ package struct JobEntry: Hashable, Sendable {
     /// The kinds of the entries that raise a file's rules (Job rule 46). They have no other content.
     private static let raiseKinds: [EntryRules: UInt8] = [
         .automation: 11, .summedSteps: 21, .strictTurns: 23, .strictOrder: 25, .families: 26, .fairTurns: 31,
+        .safeDefaults: 32,
     ]
-    static let kindMax: UInt8 = 31
+    static let kindMax: UInt8 = 34
     private static let noID = WriteID(high: 0, low: 0)
 
     enum Kind: UInt8 {
@@ -50,7 +51,9 @@ package struct JobEntry: Hashable, Sendable {
         case spawn = 28
         case join = 29
         case deleteQueue = 30
-        // 31 is `raiseFairTurns`.
+        // 31 and 32 raise the rules to versions 10 and 11.
+        case retrySparing = 33
+        case redriveSparing = 34
     }
 
     package init(_ command: JobCommand, id: WriteID? = nil, time: WallTime = .zero) {
@@ -99,10 +102,10 @@ extension JobCommand {
         case .lease: .lease
         case .settle: .settle
         case .cancel: .cancel
-        case .retry(_, let seen): seen == nil ? .retry : .retryIf
+        case .retry(_, let seen, let spares): spares ? .retrySparing : seen == nil ? .retry : .retryIf
         case .configure: .configure
         case .purge: .purge
-        case .redrive: .redrive
+        case .redrive(_, _, _, let spares): spares ? .redriveSparing : .redrive
         case .setRules: .setRules
         case .schedule: .schedule
         case .fire: .fire
@@ -125,11 +128,11 @@ extension JobCommand {
             for job in request.jobs { writer.append(optional: job.plan) { $1.write(to: &$0) } }
         case .lease(let request): request.write(to: &writer)
         case .settle(let settlements): writer.append(list: settlements) { $1.write(to: &$0) }
-        case .cancel(let id), .retry(let id, nil): writer.append(id.rawValue)
-        case .retry(let id, let seen?):
+        case .cancel(let id): writer.append(id.rawValue)
+        case .retry(let id, let seen, let spares):
             writer.append(id.rawValue)
-            writer.append(seen.state.rawValue)
-            writer.append(optional: seen.at) { $0.append($1) }
+            if spares { writer.append(seen != nil) }
+            seen?.write(to: &writer)
         case .configure(let queue, let change):
             writer.append(text: queue)
             writer.append(optional: change.isPaused) { $0.append($1) }
@@ -137,7 +140,7 @@ extension JobCommand {
         case .purge(let queue, let states):
             writer.append(text: queue)
             writer.append(list: states) { $0.append($1.rawValue) }
-        case .redrive(let queue, let type, let max):
+        case .redrive(let queue, let type, let max, _):
             writer.append(text: queue)
             writer.append(optional: type) { $0.append(text: $1) }
             writer.append(count: max)
@@ -167,11 +170,9 @@ extension JobCommand {
                 })
         case .cancel: self = .cancel(try reader.jobID())
         case .retry: self = .retry(try reader.jobID())
-        case .retryIf:
-            let id = try reader.jobID()
-            let state = try reader.state()
-            let at = try reader.optional { reader throws(WireFault) in try reader.time() }
-            self = .retry(id, if: SeenState(state, at: at))
+        case .retryIf: self = .retry(try reader.jobID(), if: try SeenState(reading: &reader))
+        case .retrySparing:
+            self = .retry(try reader.jobID(), if: try reader.optional(SeenState.init(reading:)), spares: true)
         case .configure:
             let queue = try reader.text()
             var change = QueueChange()
@@ -184,10 +185,10 @@ extension JobCommand {
                 try reader.state()
             }
             self = .purge(queue: queue, states: states)
-        case .redrive:
+        case .redrive, .redriveSparing:
             let queue = try reader.text()
             let type = try reader.optionalText()
-            self = .redrive(queue: queue, type: type, max: try reader.count())
+            self = .redrive(queue: queue, type: type, max: try reader.count(), spares: kind == .redriveSparing)
         case .enqueueWithPlans, .enqueueDebounced:
             var request = try EnqueueRequest(reading: &reader)
             request.rules = try reader.optionalRules()

@@ -20,6 +20,7 @@ extension JobQuery {
         case runTimes = 10
         case durable = 11
         case steps = 12
+        case suspect = 13
     }
 
     package var bytes: [UInt8] {
@@ -63,6 +64,9 @@ extension JobQuery {
         case .steps(let id):
             writer.append(Kind.steps.rawValue)
             writer.append(id.rawValue)
+        case .suspect(let worker):
+            writer.append(Kind.suspect.rawValue)
+            writer.append(text: worker)
         }
         return writer.bytes
     }
@@ -86,6 +90,7 @@ extension JobQuery {
         case .runTimes: self = .runTimes(queue: try reader.text())
         case .durable: self = .durable(try DurableLogCall(reading: &reader, isChange: false))
         case .steps: self = .steps(try reader.jobID())
+        case .suspect: self = .suspect(worker: try reader.text())
         }
         try reader.finish()
     }

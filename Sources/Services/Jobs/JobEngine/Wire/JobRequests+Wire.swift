@@ -27,10 +27,13 @@ extension EnqueueRequest {
 extension NewJob {
     /// Comes before the start, with the interval. It is none of the start's words, so other jobs keep their layout.
     private static let expiryMark: UInt8 = 3
+    /// Comes before that, for `hasOwnTimeout`.
+    private static let timeoutMark: UInt8 = 4
 
     func write(to writer: inout WireWriter) {
         writer.append(text: type)
         writer.append(data: payload)
+        if hasOwnTimeout { writer.append(Self.timeoutMark) }
         if let expiresIn {
             writer.append(Self.expiryMark)
             writer.append(expiresIn)
@@ -48,6 +51,10 @@ extension NewJob {
         type = try reader.text()
         payload = try reader.data()
         var word: UInt8 = try reader.number()
+        if word == Self.timeoutMark {
+            hasOwnTimeout = true
+            word = try reader.number()
+        }
         if word == Self.expiryMark {
             expiresIn = try reader.interval()
             word = try reader.number()
@@ -142,10 +149,25 @@ extension UniqueKey {
     }
 }
 
+extension SeenState {
+    func write(to writer: inout WireWriter) {
+        writer.append(state.rawValue)
+        writer.append(optional: at) { $0.append($1) }
+    }
+
+    init(reading reader: inout WireReader) throws(WireFault) {
+        self.init(try reader.state(), at: try reader.optionalTime())
+    }
+}
+
 extension LeaseRequest {
+    /// Comes before `max`, for `skipsSuspects`. No request asks for so many jobs.
+    private static let skipMark = JobLimits.jobsPerEntryMax << 10
+
     func write(to writer: inout WireWriter) {
         writer.append(list: queues) { $0.append(text: $1) }
         writer.append(list: types) { $0.append(text: $1) }
+        if skipsSuspects { writer.append(count: Self.skipMark) }
         writer.append(count: max)
         writer.append(optional: time) { $0.append($1) }
         writer.append(text: worker)
@@ -155,6 +177,10 @@ extension LeaseRequest {
         queues = try reader.list(max: JobLimits.queuesPerLeaseMax) { reader throws(WireFault) in try reader.text() }
         types = try reader.list(max: JobLimits.typesPerLeaseMax) { reader throws(WireFault) in try reader.text() }
         max = try reader.count()
+        if max == Self.skipMark {
+            skipsSuspects = true
+            max = try reader.count()
+        }
         time = try reader.optionalInterval()
         worker = try reader.text()
     }
@@ -175,7 +201,7 @@ extension JobRetention {
 }
 
 extension Settlement {
-    private enum Word: UInt8 { case complete, fail, extend, release }
+    private enum Word: UInt8 { case complete, fail, extend, release, postpone, giveBack }
 
     func write(to writer: inout WireWriter) {
         writer.append(id.rawValue)
@@ -196,6 +222,11 @@ extension Settlement {
         case .release(let delay):
             writer.append(Word.release.rawValue)
             writer.append(optional: delay) { $0.append($1) }
+        case .postpone(let error, let wait):
+            writer.append(Word.postpone.rawValue)
+            error.write(to: &writer)
+            writer.append(wait)
+        case .giveBack: writer.append(Word.giveBack.rawValue)
         }
     }
 
@@ -210,6 +241,8 @@ extension Settlement {
             outcome = .fail(error, retryIn: retryIn, isFinal: try reader.flag())
         case .extend: outcome = .extend(lease: try reader.optionalInterval(), progress: try reader.optionalData())
         case .release: outcome = .release(after: try reader.optionalInterval())
+        case .postpone: outcome = .postpone(try JobError(reading: &reader), atLeast: try reader.interval())
+        case .giveBack: outcome = .giveBack
         }
     }
 }

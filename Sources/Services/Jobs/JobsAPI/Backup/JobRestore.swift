@@ -144,8 +144,10 @@ package final class JobRestore: RestoreSink {
                 return completion(Problem(.conflict, detail))
             }
             guard file.rules <= held.storeSettings.readableVersion else {
-                let detail = "This backup can be restored once all nodes of cluster.json have been up together."
-                return completion(Problem(.conflict, detail))
+                let condition =
+                    file.rules >= .safeDefaults
+                    ? "after `tribe upgrade finish`" : "once all nodes of cluster.json have been up together"
+                return completion(Problem(.conflict, "This backup can be restored \(condition)."))
             }
             guard case .failure(let fault) = result else { return completion(nil) }
             let cause = fault.isDamage ? "was damaged when the backup was made" : "cannot be restored"

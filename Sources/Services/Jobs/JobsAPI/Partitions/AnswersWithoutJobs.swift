@@ -21,6 +21,7 @@ extension JobQuery {
     var answerWithoutJobs: JobAnswer {
         switch self {
         case .job, .queue, .key, .runTimes, .steps: .refused(.notFound)
+        case .suspect: .changed(count: 0, hasMore: false)
         case .schedules: .schedules([])
         case .timings: .timings([])
         case .list: .jobs([], next: nil)

@@ -206,7 +206,10 @@ extension JobForwarder {
     }
 
     private func dispatch(_ number: UInt64, to node: NodeID) {
-        guard let call = calls[number] else { return }
+        guard var call = calls[number] else { return }
+        if !held.isUpgradeFinished, case .command(let command, let id) = call.work {
+            call.work = .command(command.beforeFinish, id: id)
+        }
         if node == own { return runHere(number, call) }
         calls[number]?.copies += 1
 

@@ -14,8 +14,8 @@ final class LeaseSearch {
     private let deadline: MonotonicTime
     private let time: Interval
     private let loop: EventLoop
-    /// The queues in their given order. Consecutive queues of the same partition share a part.
-    private var parts: [LeaseCall.Part] = []
+    /// In the order in which they are asked.
+    private let parts: [LeaseCall.Part]
     /// The numbers of all calls made so far. Withdrawing a finished call is harmless.
     private var numbers: [UInt64] = []
     /// The number of shares that are waiting for jobs, or are in `announced`.
@@ -30,21 +30,15 @@ final class LeaseSearch {
 
     /// `wait` is how long to wait for jobs, and `time` is the timeout for a node's answer.
     init(
-        _ request: LeaseRequest, wait: Interval, time: Interval, _ calls: JobForwarder, loop: EventLoop,
-        partition: (String) -> JobPartitionID, completion: @escaping (JobReply) -> Void
+        _ parts: [LeaseCall.Part], wait: Interval, time: Interval, _ calls: JobForwarder, loop: EventLoop,
+        completion: @escaping (JobReply) -> Void
     ) {
+        self.parts = parts
         self.calls = calls
         self.time = time
         self.loop = loop
         self.completion = completion
         deadline = wait > .zero ? loop.monotonicNow + wait : .zero
-
-        var empty = request
-        empty.queues = []
-        for queue in request.queues {
-            if parts.last?.partition != partition(queue) { parts.append(LeaseCall.Part(partition(queue), empty)) }
-            parts[parts.count - 1].request.queues.append(queue)
-        }
     }
 
     func start() {
@@ -75,7 +69,7 @@ final class LeaseSearch {
         guard let first = rest.first else {
             return deadline > loop.monotonicNow ? waitForWork(parts) : endWithoutJobs()
         }
-        let step = rest.prefix { haveOneLeader(first, $0) }
+        let step = rest.prefix { mayShareCall(first, $0) }
         let call = LeaseCall(id: calls.makeRequestID(), waits: false, parts: Array(step))
         let number = calls.lease(call, time: time) { [self] reply in
             guard let reply else { return tryParts(rest) }
@@ -146,15 +140,46 @@ final class LeaseSearch {
 
     private func byLeader(_ parts: [LeaseCall.Part]) -> [[LeaseCall.Part]] {
         parts.reduce(into: []) { shares, part in
-            guard let nodeIndex = shares.firstIndex(where: { haveOneLeader($0[0], part) }) else {
+            guard let nodeIndex = shares.firstIndex(where: { mayShareCall($0[0], part) }) else {
                 return shares.append([part])
             }
             shares[nodeIndex].append(part)
         }
     }
 
-    private func haveOneLeader(_ one: LeaseCall.Part, _ other: LeaseCall.Part) -> Bool {
+    /// A leader wakes a waiting call only for the types of its first part.
+    private func mayShareCall(_ one: LeaseCall.Part, _ other: LeaseCall.Part) -> Bool {
+        guard one.request.types == other.request.types else { return false }
         let leader = calls.leader(of: one.partition)
         return one.partition == other.partition || (leader != nil && leader == calls.leader(of: other.partition))
+    }
+}
+
+extension LeaseRequest {
+    /// The queues in their given order. Consecutive queues of the same partition share a part.
+    func parts(by partition: (String) -> JobPartitionID) -> [LeaseCall.Part] {
+        var empty = self
+        empty.queues = []
+        var parts: [LeaseCall.Part] = []
+        for queue in queues {
+            if parts.last?.partition != partition(queue) { parts.append(LeaseCall.Part(partition(queue), empty)) }
+            parts[parts.count - 1].request.queues.append(queue)
+        }
+        return parts
+    }
+}
+
+extension LeaseCall.Part {
+    /// Splits the types into lists that the previous release can read. `turn` picks the list that goes first, so that a
+    /// backlog in one does not starve the others.
+    func splitTypes(turn: UInt64) -> [LeaseCall.Part] {
+        let size = JobLimits.typesPerOldLeaseMax
+        let count = max(1, (request.types.count + size - 1) / size)
+        return (0..<count).map { offset in
+            let index = (offset + Int(turn % UInt64(count))) % count
+            var part = self
+            part.request.types = Array(request.types.dropFirst(index * size).prefix(size))
+            return part
+        }
     }
 }

@@ -22,6 +22,7 @@ extension QueuePartition {
         let automation: AutomationStatus
         let failures: QueueFailures
         let waitCounts: [String: UInt64]
+        let expiries: ExpiryCounts
         let statistics: JobStoreStatistics
         let hasCaughtUp: Bool
         let isDiskHung: Bool
@@ -43,7 +44,8 @@ extension QueuePartition {
         return store.withReplica { [statistics = store.statistics, ringTrouble = store.ringTrouble] in
             OpenCopy(
                 opening: openingCount, term: $0.raft.hardState.term, automation: $0.status.automation,
-                failures: $0.status.failures, waitCounts: $0.status.waitCounts, statistics: statistics,
+                failures: $0.status.failures, waitCounts: $0.status.waitCounts, expiries: expiries,
+                statistics: statistics,
                 hasCaughtUp: $0.hasCaughtUp, isDiskHung: $0.isDiskHung,
                 isDisputed: $0.isDisputed, timeAhead: $0.timeAhead, ringTrouble: ringTrouble,
                 isUsed: $0.status.isUsed)

@@ -56,6 +56,8 @@ actor QueuePartition: LoopActor {
     private var failures: UInt64 = 0
     private var openedAt = MonotonicTime.zero
     private(set) var openingCount: UInt64 = 0
+    /// The jobs that have expired since this copy began to lead.
+    var expiries = ExpiryCounts()
     private var whenStopped: (() -> Void)?
 
     /// The delay before reopening a file grows by this much with each consecutive failure.
@@ -325,7 +327,10 @@ extension QueuePartition {
                 handleLinkLost(member.id, isReset: false)
             case .send(let message, let member): host.send(message, of: id, to: member)
             case .ready(let jobs): host.onReady(jobs)
-            case .changed: host.reviewSoon()
+            case .dropped(let jobs): report(jobs)
+            case .changed:
+                if !isLeader { expiries = ExpiryCounts() }
+                host.reviewSoon()
             case .fault:
                 reportSuspectFile("two nodes lead this partition at once, as if a data directory had been copied")
             case .rewound(let lead): host.noteRewind(by: lead)
@@ -408,6 +413,19 @@ extension QueuePartition {
         guard let (reason, remedy) = hindrance, reason != before else { return }
         let metadata: Logger.Metadata = ["reason": "\(reason)", "remedy": "\(remedy)"]
         log(isHung ? .error : .warning, isHung ? "jobs can't be kept" : "no room for new jobs on this node", metadata)
+    }
+
+    private func report(_ dropped: [DroppedJob]) {
+        for job in dropped {
+            switch job.cause {
+            case .expired(let isOfSchedule):
+                expiries.note(in: job.queue, isOfSchedule: isOfSchedule, at: loop.monotonicNow)
+            case .deletedDead:
+                log(
+                    .info, "a dead job was deleted",
+                    ["job": "\(job.id)", "queue": "\(job.queue)", "type": "\(job.type)"])
+            }
+        }
     }
 
     func log(_ level: Logger.Level, _ message: Logger.Message, _ metadata: Logger.Metadata = [:]) {

@@ -225,5 +225,8 @@ extension WaitingLeases {
 }
 
 extension LeasedJob {
-    var givenBack: Settlement { Settlement(id: id, token: token, outcome: .release(after: nil)) }
+    /// Returns a job that no worker has seen.
+    var givenBack: Settlement {
+        Settlement(id: id, token: token, outcome: terms.isSuspect ? .giveBack : .release(after: nil))
+    }
 }

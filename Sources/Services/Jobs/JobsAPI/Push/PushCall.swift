@@ -48,7 +48,7 @@ struct PushCall: Sendable {
         if case .message(let message) = order.destination { return outcome(of: message, result, at: now) }
         switch result {
         case .failure(let fault): return .fail(JobError(fault), retryIn: nil, isFinal: false)
-        case .success where job.type == JobLimits.pushTestType && isWebPage(result):
+        case .success(let response) where response.isSuccess && response.isWebPage:
             return .fail(.webPage, retryIn: nil, isFinal: false)
         case .success(let response) where response.isSuccess:
             let isJSON = !response.isCut && (try? JSONDocument(response.body)) != nil
@@ -62,21 +62,17 @@ struct PushCall: Sendable {
                 isFinal: response.status == 410)
         }
     }
-
-    /// Whether a queue's target has answered with success and a web page. Next.js answers a POST to any page in that
-    /// way, so the URL is probably wrong.
-    func isWebPage(_ result: HTTPClient.Outcome) -> Bool {
-        guard case .queue = order.destination, case .success(let response) = result, response.isSuccess else {
-            return false
-        }
-        let body = response.body.trimmingPrefix("\u{FEFF}".utf8).drop { $0 <= UInt8(ascii: " ") }
-        let start = String(decoding: body.prefix(16), as: UTF8.self).lowercased()
-        return start.hasPrefix("<!doctype html") || start.hasPrefix("<html")
-    }
 }
 
 extension HTTPTransfer.Response {
     var isSuccess: Bool { (200..<300).contains(status) }
+
+    /// A login page answers like this, and so does Next.js to a POST to any page. No handler has run then.
+    fileprivate var isWebPage: Bool {
+        let text = body.trimmingPrefix("\u{FEFF}".utf8).drop { $0 <= UInt8(ascii: " ") }
+        let start = String(decoding: text.prefix(16), as: UTF8.self).lowercased()
+        return start.hasPrefix("<!doctype html") || start.hasPrefix("<html")
+    }
 
     /// The `Retry-After` delay.
     func retryAfter(at now: WallTime) -> Interval? { header("Retry-After").flatMap { PushCall.delay(of: $0, at: now) } }

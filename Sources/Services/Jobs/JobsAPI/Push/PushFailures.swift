@@ -1,17 +1,12 @@
 import JobEngine
-import Reactor
 
 /// Detects a misconfigured push target from a single call. `QueueFailures` covers failing handlers. A pure core.
 struct PushFailures {
     /// By queue: the latest error of its route, if no call has succeeded since.
     private var errors: [String: String] = [:]
-    /// By queue: when a web page last completed one of its jobs.
-    private var webPages: [String: MonotonicTime] = [:]
 
-    private static let webPageTime = Interval.hours(1)
-    private static let webPagesMax = 100
     /// These errors, like redirects, point to a wrong route rather than a problem with one job.
-    private static let routeErrors: Set = ["http_401", "http_403", "http_404", "forbidden_address"]
+    private static let routeErrors: Set = ["http_401", "http_403", "http_404", "forbidden_address", "web_page"]
 
     /// Nil while the route works.
     func summary(of queue: String) -> String? { errors[queue] }
@@ -21,18 +16,8 @@ struct PushFailures {
         case .complete: errors[job.queue] = nil
         case .fail(let error, _, _) where Self.routeErrors.contains(error.kind) || error.kind.hasPrefix("http_3"):
             errors[job.queue] = "type \(job.type), latest error: \(error.kind)"
-        case .fail, .release, .extend: break
+        case .fail, .postpone, .release, .giveBack, .extend: break
         }
-    }
-
-    mutating func noteWebPage(of queue: String, now: MonotonicTime) {
-        if webPages[queue] == nil { webPages = webPages.filter { $0.value + Self.webPageTime > now } }
-        if webPages[queue] != nil || webPages.count < Self.webPagesMax { webPages[queue] = now }
-    }
-
-    /// The queues whose target has answered with a web page in the last hour.
-    func queuesWithWebPages(now: MonotonicTime) -> [String] {
-        webPages.filter { $0.value + Self.webPageTime > now }.keys.sorted()
     }
 
     /// Clears the errors of queues with no jobs to push, since they cannot show that their target has recovered.
@@ -43,8 +28,5 @@ struct PushFailures {
         }
     }
 
-    mutating func keep(where isPushedHere: (String) -> Bool) {
-        errors = errors.filter { isPushedHere($0.key) }
-        webPages = webPages.filter { isPushedHere($0.key) }
-    }
+    mutating func keep(where isPushedHere: (String) -> Bool) { errors = errors.filter { isPushedHere($0.key) } }
 }

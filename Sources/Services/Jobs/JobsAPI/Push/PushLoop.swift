@@ -21,15 +21,15 @@ final class PushLoop: @unchecked Sendable {
     /// - Parameter now: the cluster's time, which may differ from this machine's.
     func send(
         _ number: UInt64, _ call: PushCall, _ keys: PushKeys, _ addresses: AddressGuard, at now: WallTime,
-        completion: @escaping @Sendable (Settlement.Outcome, _ isWebPage: Bool) -> Void
+        completion: @escaping @Sendable (Settlement.Outcome) -> Void
     ) {
         loop.execute { [self] in
-            guard var request = call.request(keys, at: now) else { return completion(.noTarget, false) }
+            guard var request = call.request(keys, at: now) else { return completion(.noTarget) }
             request.objection = { addresses.objection(to: $0) }
             let began = loop.monotonicNow
             tickets[number] = client.send(request) { [self] result in
                 tickets[number] = nil
-                completion(call.outcome(of: result, at: now + loop.monotonicNow.since(began)), call.isWebPage(result))
+                completion(call.outcome(of: result, at: now + loop.monotonicNow.since(began)))
             }
         }
     }

@@ -153,11 +153,8 @@ extension Pusher {
         guard let pushLoop, let keys else { return end(number, .release(after: Self.extendAfter)) }
         let callerLoop = loop
         let now = held.clusterTime
-        pushLoop.send(number, call, keys, addresses, at: now) { [self, queue = call.job.queue] outcome, isWebPage in
-            callerLoop.execute { [self] in
-                if isWebPage, case .complete = outcome { failures.noteWebPage(of: queue, now: callerLoop.monotonicNow) }
-                end(number, outcome)
-            }
+        pushLoop.send(number, call, keys, addresses, at: now) { [self] outcome in
+            callerLoop.execute { [self] in end(number, outcome) }
         }
     }
 
@@ -175,8 +172,8 @@ extension Pusher {
         let word =
             switch outcome {
             case .complete: "completed"
-            case .fail: "failed"
-            case .release: "released"
+            case .fail, .postpone: "failed"
+            case .release, .giveBack: "released"
             case .extend, nil: "aborted"
             }
         ended[word, default: 0] += 1

@@ -16,6 +16,8 @@ extension Operation {
                 .optional(
                     "misfire", .words(["fire_once", "skip"]),
                     "Ticks that were missed by over a minute get one job together (the default), or none."),
+                .optional(
+                    "overlap", .boolean, "true: its jobs may run side by side. A job's own limit applies in any case."),
                 .optional("paused", .boolean, "If it is left out, a paused schedule stays paused."),
             ]), "The schedule."),
         answers: [scheduleAnswer], problems: [.invalidKey, .conflict, .storageFull] + jobProblems)
@@ -88,6 +90,7 @@ extension OpenAPIComponent {
             .required("cron", .string, "When it fires."),
             .required("timeZone", .string, "The zone of cron."),
             .required("misfire", .words(["fire_once", "skip"]), "The rule for ticks that were missed."),
+            .required("overlap", .boolean, "Whether its jobs may run side by side without any limit."),
             .required("paused", .boolean, "Whether it is paused."),
             .required("job", .component(.newJob), "The job of each tick."),
             .required("createdAt", .formatted("date-time"), "When it was created."),

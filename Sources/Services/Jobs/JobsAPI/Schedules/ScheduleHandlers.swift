@@ -11,7 +11,9 @@ enum ScheduleHandlers {
 
     static let put: APIRoute.Handler = { service, exchange, body in
         let call = JobExchange(service, exchange)
-        guard let name = call.scheduleInPath(), let (schedule, isPaused) = exchange.readJSON(body, read) else { return }
+        guard let name = call.scheduleInPath(),
+            let (schedule, isPaused) = exchange.readJSON(body, { read(&$0, id: name.id) })
+        else { return }
         call.perform {
             try await call.requireZone(schedule.zone, member: "/timeZone")
             try await answer(call, try await call.change(name, .put(schedule, isPaused: isPaused, rules: nil)))
@@ -123,12 +125,13 @@ enum ScheduleHandlers {
         return job
     }
 
-    private static func read(_ fields: inout JSONFields) -> (Schedule, isPaused: Bool?)? {
+    private static func read(_ fields: inout JSONFields, id: String) -> (Schedule, isPaused: Bool?)? {
         let cron = fields.required("cron", .string)
         let zone = fields.optional("timeZone", .string)
         let job = fields.required("job", job)
         let misfire = fields.optional("misfire", .word as JSONShape<Misfire>)
         let isPaused = fields.optional("paused", .boolean)
+        let mayOverlap = fields.optional("overlap", .boolean) ?? false
         guard let cron else { return nil }
 
         var spelling: CronSpelling?
@@ -140,6 +143,7 @@ enum ScheduleHandlers {
         guard let job, let spelling else { return nil }
         var schedule = Schedule(cron: spelling.text, zone: spelling.zone, job: job)
         schedule.skipsMissed = misfire == .skip
+        if !mayOverlap { schedule.job.limitByDefault(.serial(schedule: id)) }
         return (schedule, isPaused)
     }
 
@@ -152,6 +156,7 @@ enum ScheduleHandlers {
         json.member("cron", schedule.cron)
         json.member("timeZone", schedule.zone)
         json.member("misfire", (schedule.skipsMissed ? Misfire.skip : .fireOnce).rawValue)
+        json.member("overlap", schedule.job.plan?.limit == nil)
         json.member("paused", details.isPaused)
         json.object("job", schedule.job.write)
         json.member("createdAt", time: details.createdAt)

@@ -123,7 +123,7 @@ extension JobStep {
         json.member("name", name)
         json.member("state", "\(state)")
         json.member("at", time: at)
-        if let result { json.member("result", json: result) }
+        if let result, state != .elapsed { json.member("result", json: result) }
         if let until { json.member("runAt", time: until) }
         if isJoin { json.member("children", true) } else if !events.isEmpty { json.member("on", texts: events) }
         if let event { json.member("event", event) }

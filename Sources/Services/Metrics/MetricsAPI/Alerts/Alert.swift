@@ -32,10 +32,14 @@ struct Alert: Equatable, Sendable {
     var told: [String]?
     /// The notices to send, in order.
     var notices: [Notice] = []
-    /// Such as a job's error. It may hold users' data, so only admins and the targets of alerts see it.
+    /// Such as a job's error. It may hold users' data, so only admins see it, unless `alerts.errorText` is set.
     var detail: String?
+    /// The detail without the message of any error. Nil if it came from a node of the previous release.
+    var brief: String?
 
-    var detailedSummary: String { detail.map { "\(summary) (\($0))" } ?? summary }
+    var detailedSummary: String { summary(with: detail) }
+
+    func summary(with words: String?) -> String { words.map { "\(summary) (\($0))" } ?? summary }
 
     /// A piece of news of an alert, and who has not got it yet.
     struct Notice: Equatable, Sendable {
@@ -84,6 +88,7 @@ extension Alert {
             json.member("node", key.node.text)
             json.member("summary", summary)
             if let detail { json.member("detail", detail) }
+            if let brief { json.member("brief", brief) }
             json.member("severity", severity.rawValue)
             json.member("since", Int(since.milliseconds))
             json.member("value", value)
@@ -110,6 +115,7 @@ extension Alert {
         let since = fields.required("since", .wallTime).map(WallTime.init(milliseconds:))
         let value = fields.optional("value", .number(in: -.greatestFiniteMagnitude ... .greatestFiniteMagnitude)) ?? 0
         detail = fields.optional("detail", .string)
+        brief = fields.optional("brief", .string)
         endedAt = fields.optional("endedAt", .wallTime).map(WallTime.init(milliseconds:))
         announcedAt = fields.optional("announcedAt", .wallTime).map(WallTime.init(milliseconds:))
         told = fields.optional("told", .array(of: .string, countMax: Self.targetsMax))

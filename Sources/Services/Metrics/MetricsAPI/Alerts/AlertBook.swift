@@ -1,5 +1,6 @@
 import Cluster
 import Reactor
+import Web
 
 /// Decides which alerts begin and end, and what has to be told of them. A core: its shell gathers the figures, writes
 /// what comes out to the registry, and only then sends it.
@@ -205,7 +206,9 @@ struct AlertBook {
             var firing = alert ?? Alert(instance.labels, rule, input)
             if alert == nil || firing.endedAt != nil { firing.begin(rule, value, at: now) }
             firing.value = value
-            firing.detail = input.details.first { $0.series == rule.series && $0.labels == instance.labels }?.text
+            let details = input.details.filter { $0.labels == instance.labels }
+            firing.detail = details.first { $0.series == rule.series }?.text
+            firing.brief = details.first { $0.series == MetricFamily.briefSeries(of: rule.series) }?.text
             firing.announceIfDue(input)
             alert = firing
         case .fine:
@@ -221,12 +224,12 @@ struct AlertBook {
     // MARK: Messages
 
     /// The messages still owed to this target, oldest first.
-    static func messages(for target: String, in alerts: [Alert]) -> [AlertMessage] {
+    static func messages(for target: String, in alerts: [Alert], quotesErrors: Bool = false) -> [AlertMessage] {
         var messages: [String: AlertMessage] = [:]
         for alert in alerts.sorted(by: { $0.key < $1.key }) {
             for notice in alert.notices where notice.owed.contains(target) {
                 messages[notice.message, default: AlertMessage(id: notice.message, at: notice.at)].items.append(
-                    AlertMessage.Item(alert, notice))
+                    AlertMessage.Item(alert, notice, quotesErrors: quotesErrors))
             }
         }
         return messages.values.sorted { ($0.at, $0.id) < ($1.at, $1.id) }

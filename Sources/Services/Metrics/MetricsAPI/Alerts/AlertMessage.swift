@@ -14,9 +14,9 @@ struct AlertMessage: Equatable, Sendable {
         let severity: AlertRule.Severity
         let notice: Alert.Notice
 
-        init(_ alert: Alert, _ notice: Alert.Notice) {
+        init(_ alert: Alert, _ notice: Alert.Notice, quotesErrors: Bool) {
             key = alert.key
-            summary = alert.detailedSummary
+            summary = alert.summary(with: quotesErrors ? alert.detail : alert.brief)
             severity = alert.severity
             self.notice = notice
         }
@@ -54,7 +54,7 @@ struct AlertMessage: Equatable, Sendable {
         MetricName.breakerState, MetricName.clusterMemberState, MetricName.condition, MetricName.diskFull,
         MetricName.durableDown,
         MetricName.jobsAutomationStalled, MetricName.jobsFailing, MetricName.jobsPaused, MetricName.pushFailing,
-        MetricName.pushWebPage, ApplicationFailures.flagName,
+        MetricName.jobsExpiring, ApplicationFailures.flagName,
     ]
 
     /// With the unit that the name of its metric gives it. Nil: the metric only says yes or no.

@@ -117,6 +117,8 @@ extension AlertRule {
             "errors", "Applications report many errors", severity: .critical,
             series: MetricName.appErrorsPerMinute, threshold: 10, for: .seconds(30), endLevel: 5),
         AlertRule(
+            "jobs-expired", "Jobs have expired before they could run", series: MetricName.jobsExpiring, threshold: 0),
+        AlertRule(
             "jobs-failing", "The jobs of a queue keep failing", severity: .critical,
             series: MetricName.jobsFailing, threshold: 0, for: .seconds(30)),
         AlertRule(
@@ -153,11 +155,6 @@ extension AlertRule {
         AlertRule(
             "push-failing", "The pushes of a queue keep failing", severity: .critical,
             series: MetricName.pushFailing, threshold: 0, for: .seconds(30)),
-        AlertRule(
-            "push-web-page",
-            "A push URL answers with a web page, so jobs may have completed without running. Correct the URL, then "
-                + "retry only this queue's jobs that completed since it went wrong",
-            severity: .critical, series: MetricName.pushWebPage, threshold: 0),
         AlertRule(
             "slow-responses", "Applications respond slowly",
             series: MetricName.appResponseAverageSeconds, threshold: 1, for: .minutes(1), endLevel: 0.8),

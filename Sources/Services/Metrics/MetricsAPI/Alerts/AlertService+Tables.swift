@@ -37,5 +37,12 @@ extension AlertService {
         Setting(
             "alerts.repeat", \.alerts.repeatInterval, .time(.minutes(1) ... .days(30)), .live,
             "How often to repeat an alert that still fires."),
+        Setting(
+            "alerts.errorText", \.alerts.sendsErrorText, .boolean, .live,
+            """
+            Whether messages quote up to 200 characters of an application's error, with any personal data in them. \
+            Tribe masks passwords in URLs, bearer tokens, and the values of names that end in `key`, `token`, \
+            `secret`, `password` or `pwd`.
+            """),
     ]
 }

@@ -213,7 +213,8 @@ package actor AlertService: NodeService {
         guard let cluster, isEvaluator else { return }
         let alerts = AlertDocument.alerts(in: cluster.registry.view)
         for target in targets {
-            for message in AlertBook.messages(for: target.name, in: alerts).flatMap(target.parts) {
+            let messages = AlertBook.messages(for: target.name, in: alerts, quotesErrors: settings.sendsErrorText)
+            for message in messages.flatMap(target.parts) {
                 queues[target.name, default: AlertQueue()].add(message)
             }
             send(to: target)

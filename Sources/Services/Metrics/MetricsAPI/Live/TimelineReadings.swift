@@ -8,7 +8,8 @@ import Web
 /// Nodes, queues and breakers have lines of their own, such as `memory:n1`, `queue:mail` and `breaker:stripe`. Each
 /// kind is limited, so that none of them crowds out the others.
 struct TimelineReadings {
-    private var jobRates = JobRates()
+    private var jobRates = JobRates.totals
+    private var expiryRates = JobRates.expiries
     private var redisRates = RedisRates()
 
     private static let nodesMax = 20
@@ -19,7 +20,8 @@ struct TimelineReadings {
         let traffic = figures.families.samples(of: MetricName.respTraffic)
         let redis = redisRates.readings(of: traffic, members: figures.nodes.keys.map(\.text), at: wall)
         let jobs = jobRates.readings(of: figures.families, hasAllQueues: figures.hasAllQueues, at: wall)
-        return Self.ofApplication(figures) + redis + Self.ofServices(figures) + jobs
+        let expiries = expiryRates.readings(of: figures.families, hasAllQueues: figures.hasAllQueues, at: wall)
+        return Self.ofApplication(figures) + redis + Self.ofServices(figures) + jobs + expiries
             + [Timeline.Reading("score", Double(health.score))]
     }
 

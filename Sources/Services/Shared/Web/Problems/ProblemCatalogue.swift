@@ -276,8 +276,8 @@ extension ProblemEntry {
             remedy: "Stop the work and go on with the next job."),
         ProblemEntry(
             .jobSpared, 409, "Job spared",
-            meaning: "A safe retry left the job alone, because it has completed or is in one of its waits.",
-            remedy: "Usually none: the job is not failing. To end its wait or rerun it, retry without safe=true."),
+            meaning: "A retry left the job alone: it has completed, is in a wait, or a newer job has its work.",
+            remedy: "Usually none. To run the job all the same, or to end its wait, retry with force=true."),
         ProblemEntry(
             .idempotencyKeyInFlight, 409, "Idempotency key in flight",
             meaning: "The first request with this Idempotency-Key has not been answered yet.",

@@ -1,0 +1,96 @@
+import Reactor
+
+// What a new job does to the holder of its key, and how a job learns that a newer one has its work (Job rules 86, 90
+// and 91).
+
+extension JobMachine {
+    /// Returns false if the holder of a unique key has expired: a job that will never run must not keep a fresh one
+    /// out. A window outlasts its job anyway.
+    func absorb(_ new: NewJob, into holder: JobID) throws(DatabaseFault) -> Bool {
+        guard rules >= .fairTurns, var job = try findJob(holder), let startBy = job.startBy,
+            job.head.unique?.until == .started || job.head.unique?.until == .finished
+        else { return true }
+        guard startBy > time || job.state == .leased else {
+            try discard(&job, as: .expired)
+            return false
+        }
+        // Otherwise a request that comes just before the holder expires would be lost with it.
+        if rules >= .safeDefaults {
+            try tables.setDeadline(deadline(of: new, due: dueTime(of: new.start)).map { max($0, startBy) }, of: &job)
+        }
+        return true
+    }
+
+    /// Gives the newest payload to a job that has never been leased, and moves it to its new time.
+    /// Returns false if the job has started or ended. The new job then takes its key.
+    func debounce(_ id: JobID, by new: NewJob) throws(DatabaseFault) -> Bool {
+        var job = try namedJob(id)
+        if rules >= .fairTurns, job.token.rawValue != 0 { return false }
+        if rules >= .safeDefaults, job.hasStarted || job.state.isSettled { return false }
+        guard job.extras.contains(.key), job.token.rawValue == 0 else { throw JobTables.damaged(id) }
+
+        if rules >= .safeDefaults { try replaceOptions(of: &job, with: new) }
+        let due = try reschedule(&job, for: new)
+        try tables.setDeadline(deadline(of: new, due: due), of: &job)
+        job.size = new.payload.count
+        // Notifications may come before the first run.
+        if job.extras.contains(.steps) { job.size += try steps.totals(of: id).bytes }
+        try tables.replacePayload(of: id, with: new.payload)
+        try tables.update(job)
+        return true
+    }
+
+    /// Tags and follow-ups describe the payload, so they must not outlive it.
+    private func replaceOptions(of job: inout JobRow, with new: NewJob) throws(DatabaseFault) {
+        let head = JobHead(new, startBy: job.head.startBy)
+        let hasNewPlan = try automation.plan(of: job) != new.plan
+        // A job that is due leaves the line while its priority or its key changes, and returns with its old time.
+        let readyAt = job.state != .scheduled && (hasNewPlan || head.priority != job.head.priority) ? job.stateAt : nil
+        if let readyAt { try move(&job, to: .scheduled, at: readyAt) }
+
+        if head.bytes != job.head.bytes {
+            try notes.delete(job.head.tags, of: job.id)
+            try notes.add(head.tags, of: job.id)
+            job.head = head
+            try tables.updateHead(of: job)
+        }
+        if new.hasOwnTimeout { job.extras.insert(.ownTimeout) } else { job.extras.remove(.ownTimeout) }
+        if hasNewPlan {
+            try detachPlan(from: &job)
+            if let plan = new.plan { try attach(plan, to: &job) }
+        }
+
+        if let readyAt { try makeReady(&job, at: readyAt) }
+    }
+
+    /// Returns when the job is due now. Only a replacement puts off a job that is due already.
+    private func reschedule(_ job: inout JobRow, for new: NewJob) throws(DatabaseFault) -> WallTime {
+        let due = dueTime(of: new.start)
+        if case .debounced(let max) = new.unique?.until {
+            guard job.state == .scheduled else { return time }
+            try move(&job, to: .scheduled, at: min(due, job.enqueuedAt + min(max, JobLimits.waitMax)))
+            return job.stateAt
+        }
+        if due > time {
+            try move(&job, to: .scheduled, at: due)
+        } else if job.state == .scheduled {
+            try makeReady(&job, at: time)
+        }
+        return due
+    }
+
+    /// Whether a newer job has taken this one's debounce key. Jobs that started before version 10 lack the flag.
+    func isSuperseded(_ job: JobRow) throws(DatabaseFault) -> Bool {
+        guard job.extras.contains(.key), let key = job.head.unique, key.isDebounce else { return false }
+        return try keys.holder(of: key, type: job.type, in: job.queue, at: time) != job.id
+    }
+
+    /// Whether a retry would run an old payload after a newer one, or two jobs with one key. An unfinished job that has
+    /// saved steps runs to its end in any case.
+    func isTakenOver(_ job: JobRow) throws(DatabaseFault) -> Bool {
+        guard let key = job.head.unique else { return false }
+        guard job.state.isSettled else { return job.extras.contains(.steps) ? false : try isSuperseded(job) }
+        if try job.extras.contains(.replaced) ? true : isSuperseded(job) { return true }
+        return try keys.holder(of: key, type: job.type, in: job.queue, at: time) ?? job.id != job.id
+    }
+}

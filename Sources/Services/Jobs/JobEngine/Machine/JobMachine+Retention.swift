@@ -1,0 +1,113 @@
+import Reactor
+
+// Removes finished jobs that are over their queue's limits (Job rules 25 and 94).
+
+extension JobMachine {
+    /// Queues that one step looks at.
+    private static let queuesPerStep = 100
+    /// One step deletes at most this many jobs, and as many keys and requests.
+    private static let dropsPerStep = 1_000
+
+    /// Returns the index of a queue that has jobs to drop. Looks at a bounded number of queues and moves `cursor` past
+    /// them.
+    func findOld(from cursor: inout Int, at time: WallTime) throws(DatabaseFault) -> Int? {
+        for _ in 0..<min(queues.rows.count, Self.queuesPerStep) {
+            cursor = (cursor + 1) % queues.rows.count
+            if try nextToDrop(cursor, at: time) != nil { return cursor }
+        }
+        return nil
+    }
+
+    /// Deletes a bounded number of jobs that are over their queue's limits, beginning with the queue at `start`.
+    func dropOld(from start: Int = 0, at time: WallTime) throws(DatabaseFault) {
+        advanceTime(time)
+        var left = Self.dropsPerStep
+        for step in 0..<min(queues.rows.count, Self.queuesPerStep) {
+            while left > 0, let id = try nextToDrop((start + step) % queues.rows.count, at: time), try retire(id) {
+                left -= 1
+            }
+        }
+    }
+
+    /// Deletes rows of keys and requests that no longer count. That changes no answer, so it needs no entry.
+    func forgetExpired() throws(DatabaseFault) {
+        try keys.forget(Self.dropsPerStep, at: time)
+        try requests.forget(Self.dropsPerStep, at: time)
+    }
+
+    private func nextToDrop(_ queueIndex: Int, at time: WallTime) throws(DatabaseFault) -> JobID? {
+        let row = queues.rows[queueIndex]
+        if let id = try spared?.nextReleased(in: row.id) { return id }
+        let age = min((row.retention ?? defaultRetention).age, JobLimits.waitMax)
+        if let oldest = try oldestSettled(queueIndex), isOverfull(queueIndex) || oldest.rank < (time - age).milliseconds
+        {
+            return oldest.id
+        }
+        guard row[.dead] > 0, let oldest = try oldest(.dead, in: row.id) else { return nil }
+        let keptFor = rules >= .safeDefaults ? max(age, JobLimits.deadKeptFor) : JobLimits.deadKeptFor
+        return oldest.rank < (time - keptFor).milliseconds ? oldest.id : nil
+    }
+
+    /// Called when a job settles. Drops up to two old jobs, so that an overfull queue shrinks back to its limit.
+    func makeRoom(_ queueIndex: Int) throws(DatabaseFault) {
+        for _ in 0..<2 where isOverfull(queueIndex) {
+            if let oldest = try oldestSettled(queueIndex) { try retire(oldest.id) }
+        }
+    }
+
+    private func isOverfull(_ queueIndex: Int) -> Bool {
+        let row = queues.rows[queueIndex]
+        let limit = row.retention ?? defaultRetention
+        guard row.settledCount > limit.count || row.settledBytes > limit.bytes else { return false }
+        // If spared children counted, a large family would push out every other job as soon as it finished.
+        guard let share = spared?.share(of: row.id) else { return true }
+        return row.settledCount - share.count > limit.count || row.settledBytes - share.bytes > limit.bytes
+    }
+
+    private func oldestSettled(_ queueIndex: Int) throws(DatabaseFault) -> JobPosition? {
+        let row = queues.rows[queueIndex]
+        var oldest: JobPosition?
+        for state in [JobState.completed, .cancelled] where row[state] > 0 {
+            guard let first = try self.oldest(state, in: row.id) else { continue }
+            if first.rank < (oldest?.rank ?? .max) { oldest = first }
+        }
+        return oldest
+    }
+
+    private func oldest(_ state: JobState, in queue: QueueID) throws(DatabaseFault) -> JobPosition? {
+        guard let spared, let floor = try spared.last(state, in: queue) else {
+            return try tables.first(1, state, in: queue).first
+        }
+        return try spared.firstJob(state, in: queue, after: floor)
+    }
+
+    /// Drops a job, or spares it for its parent. Returns false if it can do neither yet.
+    @discardableResult
+    private func retire(_ id: JobID) throws(DatabaseFault) -> Bool {
+        let job = try namedJob(id)
+        if let spared, job.extras.contains(.child), let parent = try findJob(try families.parent(of: id)),
+            SparedChildren.areNeeded(byParentIn: parent.state)
+        {
+            // A job that finishes later in this millisecond could sort before it, where retention no longer looks.
+            guard job.rank < time.milliseconds else { return false }
+            beginChange()
+            try spared.add(job, of: parent.id)
+            return true
+        }
+
+        if job.state == .dead { noteDropped(job, .deletedDead) }
+        beginChange()
+        try remove(job)
+        return true
+    }
+
+    func drop(_ id: JobID) throws(DatabaseFault) {
+        let job = try namedJob(id)
+        beginChange()
+        try remove(job)
+    }
+
+    func noteDropped(_ job: JobRow, _ cause: DroppedJob.Cause) {
+        dropped.append(DroppedJob(id: job.id, queue: queues.name(of: job.queue), type: job.type, cause: cause))
+    }
+}
