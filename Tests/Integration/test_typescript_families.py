@@ -60,7 +60,7 @@ def test_the_manuals_payout_pays_once_when_it_is_started_again() -> None:
           await test.drain({ monthly_payouts: handlers.monthly_payouts })
           return id
         }
-        await tribe.cancelJob(await start())
+        await tribe.cancelJob(await start(), { children: false })
         await start()
         await test.drain(handlers)
         return [transfers.size, mails, queries]
@@ -85,7 +85,7 @@ def test_the_manuals_report_names_the_unpaid_and_joins_again() -> None:
         const { id } = await tribe.enqueue('month', null)
         const { failed } = await test.drain(handlers)
         closed.clear()
-        await tribe.retryJob(failed[0].id, { safe: true })
+        await tribe.retryJob(failed[0].id)
         await tribe.notifyJob(id, 'mended 1')
         await test.drain(handlers)
         return [mails, due[1], (await tribe.getJob(id)).state, transfers.size]""", 3)
@@ -142,21 +142,22 @@ def test_a_family_is_cancelled_through_finished_children_and_without_follow_ups(
     assert run("""
         await once('parent', step => step.spawn('a', [{ type: 'done', onComplete: { type: 'refund' } }, { type: 'b' }]))
         await once('done', step => step.spawn('a', [{ type: 'grandchild', delay: '1h' }]))
-        const cancel = id => tribe.cancelJob(id, { children: true })
-        const answers = [await tribe.cancelJob(id), await cancel(id), await cancel(id), await cancel('0'.repeat(16))]
+        const cancel = tribe.cancelJob
+        const answers = [await cancel(id, { children: false }), await cancel(id), await cancel(id)]
+        answers.push(await cancel('0'.repeat(16)))
         return [answers, (await list({ queue: key })).map(job => `${job.type} ${job.state}`).sort()]
         """) == [[False, True, False, False], ["b cancelled", "done completed", "grandchild cancelled",
                                                "parent completed", "refund ready", "refund ready"]]
 
 
-def test_the_children_of_a_cancelled_parent_go_on_until_they_are_cancelled_too(run: Run) -> None:
+def test_children_that_were_spared_go_on_until_their_parent_is_cancelled_again(run: Run) -> None:
     assert run("""
         await once('parent', step => step.spawn('a', [{ type: 'a' }]).then(() => step.join('all', '1h')))
-        const alone = await Promise.all([id].map(tribe.cancelJob))
+        const alone = await tribe.cancelJob(id, { children: false })
         const before = (await tribe.getJob(id)).children.unfinished
-        const together = await tribe.cancelJob(id, { children: true })
+        const together = await Promise.all([id].map(tribe.cancelJob))
         const { state, children } = await tribe.getJob(id)
-        return [alone, before, together, state, children.cancelled]""") == [[True], 1, True, "cancelled", 1]
+        return [alone, before, together, state, children.cancelled]""") == [True, 1, [True], "cancelled", 1]
 
 
 def test_the_function_of_a_spawn_may_fail_and_is_not_called_once_it_is_saved(run: Run) -> None:

@@ -136,10 +136,10 @@ export const POST = withMetrics(async request => new Response(request.url))
 declare const variable: string | undefined
 createTribe({ url: variable, browserUrl: variable, token: variable })
 receive({}, { key: variable })
-export const retried: Promise<boolean>[] = [...['1', '2'].map(retryJob), retryJob('3', { safe: true })]
-export const ended: Promise<boolean>[] = [...['1'].map(cancelJob), cancelJob('2', { children: true })]
-// @ts-expect-error: a misspelled safeguard.
-retryJob('4', { save: true })
+export const retried: Promise<boolean>[] = [...['1', '2'].map(retryJob), retryJob('3', { force: true })]
+export const ended: Promise<boolean>[] = [...['1'].map(cancelJob), cancelJob('2', { children: false })]
+// @ts-expect-error: a misspelled option.
+retryJob('4', { forse: true })
 // @ts-expect-error: a plain handler of Express returns no promise.
 withMetrics((_: unknown, response: { statusCode: number }) => response.statusCode)({}, { statusCode: 200 }).catch()
 """

@@ -19,7 +19,7 @@ def pass_time(run: Run) -> None:
     in_time(run, f"await stateOf('{id}') === 'ready'")
 
 
-def test_a_replacement_moves_the_job_either_way_and_keeps_its_other_options(run: Run) -> None:
+def test_a_replacement_moves_the_job_either_way_and_brings_its_own_options(run: Run) -> None:
     assert run(SEEN + """
         const runAt = new Date(Date.now() + 86_400_000)
         const first = await add('a', 'first', { replace: 'k', priority: 7 })
@@ -30,7 +30,7 @@ def test_a_replacement_moves_the_job_either_way_and_keeps_its_other_options(run:
         await work('a', note)
         return [first.duplicate, second.duplicate, second.id === first.id, moved.state, moved.payload, moved.priority,
           Date.parse(moved.runAt) === +runAt, seen.map(set => [...set])]
-        """) == [False, True, True, "scheduled", "second", 7, True, [[3]]]
+        """) == [False, True, True, "scheduled", "second", 1, True, [[3]]]
 
 
 def test_a_job_that_is_replaced_by_a_due_one_keeps_its_place(run: Run) -> None:
@@ -63,7 +63,7 @@ def test_wrong_options_are_refused(run: Run, call: str) -> None:
 @pytest.mark.parametrize("first_run, between, state", [
     ("", "", "cancelled"), ("await job.step.run('saved', () => 1)", "", "completed"),
     ("", "await tribe.notifyJob(kept.old, 'news')", "completed"),
-    ("", "await tribe.retryJob(kept.old)", "completed")])
+    ("", "await tribe.retryJob(kept.old, { force: true })", "completed")])
 def test_an_old_payload_does_not_run_after_a_newer_job(
     run: Run, option: str, first_run: str, between: str, state: str,
 ) -> None:
@@ -101,14 +101,14 @@ def test_an_expired_job_is_cancelled_and_a_retry_by_hand_runs_it(run: Run) -> No
         """) == ["cancelled", True, ["fresh", "expired"], False, False]
 
 
-@pytest.mark.parametrize("safe", [False, True])
-def test_a_retry_saves_a_ready_job_whose_deadline_has_passed(run: Run, safe: bool) -> None:
+@pytest.mark.parametrize("force", [False, True])
+def test_a_retry_saves_a_ready_job_whose_deadline_has_passed(run: Run, force: bool) -> None:
     run("kept.id = (await add('a', 'late', { expiresIn: '100ms' })).id; await add('a', 'second')")
     pass_time(run)
     assert run(SEEN + """
-        const isRetried = await tribe.retryJob(kept.id, { safe })
+        const isRetried = await tribe.retryJob(kept.id, { force })
         await work('a', note)
-        return [isRetried, seen]""", safe=safe) == [True, ["late", "second"]]
+        return [isRetried, seen]""", force=force) == [True, ["late", "second"]]
 
 
 @pytest.mark.parametrize("until, outcome", [

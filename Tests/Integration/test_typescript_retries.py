@@ -37,11 +37,11 @@ RETRIES = """
     }
     return seen
 """
-SAFE_CALL = "tribe.retryJob(id, { safe: true })"
+FORCED_CALL = "tribe.retryJob(id, { force: true })"
 CALLS = [
-    SAFE_CALL, "tribe.retryJob(id)", "tribe.retryJob(id, { safe: false })",
+    FORCED_CALL, "tribe.retryJob(id)", "tribe.retryJob(id, { force: false })",
     "Promise.all([id].map(tribe.retryJob)).then(([answer]) => answer)"]
-# The payouts after one plain retry, and after two.
+# The payouts after one forced retry, and after two.
 PAYOUTS = {
     "healthy": [1, 2], "recovered": [1, 2], "completed": [1, 2], "failing": [0, 1], "dead": [0, 1], "cancelled": [0, 1]}
 STOPPED = ["failing", "dead", "cancelled"]
@@ -49,7 +49,7 @@ STOPPED = ["failing", "dead", "cancelled"]
 
 def expected(history: str, call: str) -> list[list]:
     """The answer and the payouts after each of two calls."""
-    if call == SAFE_CALL:
+    if call != FORCED_CALL:
         return [[history in STOPPED, 0], [False, 0]]
     return [[True, payouts] for payouts in PAYOUTS[history]]
 
@@ -72,25 +72,20 @@ def run_in(queue: str, shop: Application, code: str, **values):
 
 @pytest.mark.parametrize("call", CALLS)
 @pytest.mark.parametrize("history", PAYOUTS)
-def test_only_a_plain_retry_pays_early_or_twice(run: Run, history: str, call: str) -> None:
+def test_only_a_forced_retry_pays_early_or_twice(run: Run, history: str, call: str) -> None:
     assert run(RETRIES, history=history, call=call) == expected(history, call)
 
 
 @pytest.mark.parametrize("call", CALLS)
-def test_only_a_plain_retry_pays_early_or_twice_in_an_ordered_queue(client, shop: Application, call: str) -> None:
+def test_only_a_forced_retry_pays_early_or_twice_in_an_ordered_queue(client, shop: Application, call: str) -> None:
     found = {history: run_in(ordered_queue(client), shop, RETRIES, history=history, call=call) for history in PAYOUTS}
     assert found == {history: expected(history, call) for history in PAYOUTS}
 
 
-def test_a_safe_retry_starts_a_job_that_is_only_delayed(run: Run) -> None:
+def test_a_retry_starts_a_job_that_is_only_delayed(run: Run) -> None:
     assert run("""
         const { id } = await add('a', 1, { delay: '1h' })
-        return [await tribe.retryJob(id, { safe: true }), await stateOf(id)]""") == [True, "ready"]
-
-
-def test_a_misspelled_option_is_reported_but_not_the_index_of_map(shop: Application) -> None:
-    shop.run("await Promise.all([...['1', '2'].map(tribe.retryJob), tribe.retryJob('1', { save: true })])")
-    assert shop.end().splitlines() == ["Tribe: retryJob ignores the option 'save'; it knows safe"]
+        return [await tribe.retryJob(id), await stateOf(id)]""") == [True, "ready"]
 
 
 def test_process_queue_ends_behind_a_job_that_nobody_takes(client, shop: Application) -> None:

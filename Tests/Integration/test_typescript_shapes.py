@@ -12,8 +12,8 @@ COLLECT_REPORTS = """
     console.warn = () => {}
     return Promise.all(shapes.map(async ({ name, blame, call }) => {
       const node = shopNode()
-      const { safeStripeCall, settled } = connect(node)
-      for (let count = 0; count < 20; count++) await safeStripeCall(call, null)
+      const { safeDatabaseCall, settled } = connect(node)
+      for (let count = 0; count < 20; count++) await safeDatabaseCall(call, null)
       await settled()
       return [name, blame, node.requests.flatMap(({ body }) => body.reports ?? [])]
     }))"""

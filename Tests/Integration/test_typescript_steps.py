@@ -53,7 +53,7 @@ def test_a_result_is_the_same_in_the_first_run_and_in_later_ones(run: Run) -> No
           await step.waitFor('0', '1h')
         }
         await once(handler)
-        await tribe.retryJob(id)
+        await tribe.retryJob(id, { force: true })
         await once(handler)
         return seen""") == [["1970-01-01T00:00:00.000Z", "Set(1) { 5n }", "'$date:x'", "null", "undefined",
                              "0", "'a:b'", r"'\ud83d'"]] * 2
@@ -250,7 +250,7 @@ def test_try_saves_the_failure_of_its_last_attempt(run: Run, work: str, options:
           seen.push(tried)
         }}
         while (!['completed', 'dead'].includes(await stateOf(job.id))) {{
-          await tribe.retryJob(job.id)
+          await tribe.retryJob(job.id, { force: true })
           await work('b', handler)
         }}
         return [calls, ...seen]
@@ -276,7 +276,7 @@ def test_run_reads_the_success_of_a_try_and_discards_at_its_failure(run: Run) ->
           await step.try('bad', fail, { attempts: 1 })
           await step.waitFor('nap', '1h')
         })
-        await tribe.retryJob(id)
+        await tribe.retryJob(id, { force: true })
         return [await once(async step => {
           for (const name of ['good', 'bad']) seen.push(await step.run(name, () => 2))
         }), seen]""") == ["dead", [1]]

@@ -114,7 +114,7 @@ export const showPayment = withMetrics(async request => {
 /** Gives the fallback only if Stripe was not called. However often it is called with one key, Stripe charges once. */
 const charge = (order, idempotencyKey, fallback) =>
   safeStripeCall(() => stripe.charges.create(order, { idempotencyKey }), fallback, {
-    timeout: process.env.PAYMENT_TIMEOUT ?? '10s', throwIfTried: true,
+    timeout: process.env.PAYMENT_TIMEOUT ?? '10s',
   })
 
 /** A declined or invalid card was not charged. Other 4xx, such as 409 for a key in use, leave that open. */

@@ -39,7 +39,7 @@ export interface WorkOptions {
     concurrency?: number;
     /** If this process dies, its jobs go to others after this time. A job may run for longer. Default: `'30s'`. */
     lease?: TimeSpan;
-    /** An attempt fails after this time, and `job.signal` is aborted. Default: no limit. */
+    /** An attempt fails after this time or the job's own, and `job.signal` is aborted. Default: no limit. */
     timeout?: TimeSpan;
     /** Whether a value that the handler returned is a failed attempt. Default: see `Handler`. */
     isFailure?: (result: any) => boolean;
@@ -62,6 +62,8 @@ export interface ScheduleOptions extends Omit<EnqueueOptions, 'idempotencyKey' |
     timeZone?: string;
     /** Ticks that were missed by over a minute get one job together (the default), or none. */
     misfire?: 'fire_once' | 'skip';
+    /** Lets a tick's job start while an earlier one runs. Default: one at a time, unless the job has a `limit`. */
+    overlap?: boolean;
 }
 export interface ProcessOptions extends WorkOptions {
     /** End after this many jobs. */
@@ -79,23 +81,23 @@ export interface Job {
     /** The context in which it was enqueued; see `traceJobs`. */
     trace?: TraceContext;
     /**
-     * Aborted when the job is cancelled, its `timeout` is over, or its lease is lost. Under `receive` it is aborted with
-     * the request's signal. Once the handler has read this property, a step or handler that returns after the abort
-     * fails with the abort's reason, because its work may be incomplete.
+     * Aborted when the job is cancelled, its `timeout` is over, or a node says that its lease is lost. Under `receive`
+     * it is also aborted with the request's signal. Once the handler has read this property, a step or handler that
+     * returns after the abort fails with the abort's reason, because its work may be incomplete.
      */
     signal: AbortSignal;
     step: Steps;
     /**
      * Shows up to 64 KiB of plain JSON in `getJob` and the dashboard. It never waits or throws. The newest value is sent at
-     * most once a second, and the last one before the job ends.
+     * most once a second, and the last one before the job ends. If the job is cancelled, the answer aborts `signal`.
      *
      * @example job.progress({ done: 40, of: 100 })
      */
     progress(value: unknown): void;
 }
 /**
- * Does a job. To throw is a failed attempt, and so is returning `{ data: null, error }` or a `Response` with 5xx or 429.
- * An array fails if it holds such an `error` for an outage or a 401.
+ * Does a job. To throw is a failed attempt, and so is returning `{ data: null, error }` or a `Response` with 4xx or
+ * 5xx. An array fails if it holds such an `error` for an outage or a 401.
  * `throw new Discard()` makes the attempt the last one, and `throw new Retry({ after })` times the next.
  */
 export declare type Handler<Payload> = (payload: Payload, job: Job) => unknown;
@@ -106,12 +108,12 @@ export interface CallOptions<Result = unknown> {
     throwCallerErrors?: boolean;
     /**
      * Gives the fallback only if the call was not made, and throws every error. For payments and the like: a call that
-     * failed or timed out may still have taken effect.
+     * failed or timed out may still have taken effect. Default: on for `safeStripeCall` and `safeEmailCall`.
      */
     throwIfTried?: boolean;
     /** Whether a thrown error is the caller's mistake, and so no outage. `undefined` leaves it to the built-in rule. */
     isCallerError?: (error: any) => boolean | undefined;
-    /** Whether a returned value counts as a failure. Default: the values that fail a job's `Handler`. */
+    /** Whether a returned value counts as a failure. Default: as for a `Handler`, but of the 4xx only 429. */
     isFailure?: (result: Result) => boolean;
 }
 export interface Breaker {
@@ -130,7 +132,7 @@ export interface Breaker {
 export declare type Labels = Record<string, string | number | boolean | undefined>;
 export interface Tracker {
     /** A request that was answered. `route` is a pattern like `/products/:id`, so that there are not too many. */
-    request(route: string, status: number, milliseconds: number): void;
+    request(route: string, status: number, milliseconds: number, method?: string): void;
     /** A database query. */
     query(milliseconds: number): void;
     /** A user who is active now. Nodes keep a hash of the id. */
@@ -187,7 +189,8 @@ export interface Tribe {
      * Adds a job and resolves once it is on disk. Rejects with a `TribeError` if it may not be. `duplicate`: a job with
      * the same `unique`, `debounce` or `replace` key was there, and `id` is that one's.
      *
-     * The handler gets a `bigint`, `Map` or `Set` in the payload as such, and a `Date` as text.
+     * The handler gets a `bigint`, `Map` or `Set` in the payload as such, and a `Date` as text. It rejects a
+     * value of which JSON keeps nothing, such as an `ArrayBuffer` or a promise.
      *
      * @example await enqueue('send_email', { to: 'user@example.com', subject: 'Welcome!' }, { delay: '10m' })
      */
@@ -252,39 +255,45 @@ export interface Tribe {
      */
     listJobs<Payload = unknown>(filter?: JobFilter): AsyncIterableIterator<ListedJob<Payload>>;
     /**
-     * With `children`, cancels the job and then its unfinished descendants, even if the job itself has ended. Follow-ups
-     * are spared. If it rejects, repeat it. False: the job is unknown, or is completed or dead and had none to cancel.
+     * With `children: false`, cancels only the job itself.
      *
-     * @example await cancelJob(id, { children: true })
+     * @example await cancelJob(id, { children: false })
      */
     cancelJob(id: string, options: {
         children?: boolean;
     } | undefined): Promise<boolean>;
-    /** Cancels a job, and leaves its children alone. False: it has already ended, or is unknown. It fits `ids.map`. */
+    /**
+     * Cancels a job and then its unfinished descendants, even if the job itself has ended. Follow-ups are spared. If it
+     * rejects, repeat it. False: the job is unknown, or is completed or dead and had none to cancel. It fits `ids.map`.
+     */
     cancelJob(id: string): Promise<boolean>;
     /**
-     * Cancels the unfinished jobs with a tag, and resolves with their number. If it rejects, repeat it.
+     * Does `cancelJob` for each job with a tag, and resolves with the number of those that were unfinished. If it
+     * rejects, repeat it.
      *
      * @example await cancelJobs({ tag: `booking:${id}` })
      */
     cancelJobs(jobs: {
         tag: string;
         queue?: string;
+        children?: boolean;
     }): Promise<number>;
     /**
-     * With `safe`, leaves a job alone if it has completed or is in a wait. Without it, a retry also reruns a completed
-     * job, and ends a wait as if its time were up. Use `safe` for a job that has failed: it may have recovered since.
+     * With `force`, also reruns a completed job, ends a wait as if its time were up, and runs a job that a newer one has
+     * taken over.
      *
-     * Any other job that has ended or is delayed runs now. False: it was spared, is running, or is unknown. A job that is
-     * ready or held only loses its deadline, one that changes during the call is left alone, and the result is true.
-     * It is false if that change has left the job expired, or due with its deadline.
-     *
-     * @example await retryJob(id, { safe: true })
+     * @example await retryJob(id, { force: true })
      */
     retryJob(id: string, options: {
-        safe?: boolean;
+        force?: boolean;
     } | undefined): Promise<boolean>;
-    /** Unlike `retryJob(id, { safe: true })`, this also ends a wait and reruns a completed job. It fits `ids.map`. */
+    /**
+     * Runs a dead, cancelled or delayed job now. A job that is ready or held only loses its deadline. False: the job has
+     * completed, is in a wait, is running or is unknown, or a newer job has taken its key. It fits `ids.map`.
+     *
+     * A job that changes during the call is left alone. The result is then true, unless the job has expired, was
+     * replaced, or is due with its deadline.
+     */
     retryJob(id: string): Promise<boolean>;
     /**
      * Ends the wait for this name, in the job with an id or in all jobs with a tag. A job that is not waiting yet
@@ -326,9 +335,9 @@ export interface Tribe {
      * @example const rates = await breaker('exchange-rates').call(() => fetchRates(), lastKnownRates)
      */
     breaker(name: string): Breaker;
-    /** `breaker('stripe').call` */
+    /** `breaker('stripe').call` with `throwIfTried`: the fallback means that the call was not made. */
     safeStripeCall: Breaker['call'];
-    /** `breaker('email').call` */
+    /** `breaker('email').call` with `throwIfTried`. */
     safeEmailCall: Breaker['call'];
     /** `breaker('database').call` */
     safeDatabaseCall: Breaker['call'];
@@ -409,16 +418,18 @@ export interface EnqueueOptions {
     /** Up to 9, to search by. */
     tags?: string[];
     /**
-     * While a job has this key, its queue takes no other with it: `enqueue` gives the id of the first. `until` frees the
-     * key when the job has `'finished'` (the default), when it has `'started'`, or a time span after it was enqueued.
+     * While a job has this key, its queue takes no other of its type with it: `enqueue` gives the id of the first.
+     * `until` frees the key when the job has `'finished'` (the default), when it has `'started'`, or a time span after it
+     * was enqueued.
      */
     unique?: string | {
         key: string;
         until?: 'finished' | 'started' | TimeSpan;
     };
     /**
-     * Runs the job once no other of its type has come with this key `for` some time, and with the newest payload. It is
-     * due at most `max` after the first (default: ten times `for`). Not with `unique`, `delay` or `runAt`.
+     * Runs the job once no other of its type has come with this key `for` some time, with the newest payload and
+     * options. It is due at most `max` after the first (default: ten times `for`). Without a `limit`, the jobs of one key
+     * run one at a time. Not with `unique`, `delay` or `runAt`.
      */
     debounce?: {
         key: string;
@@ -426,13 +437,13 @@ export interface EnqueueOptions {
         max?: TimeSpan;
     };
     /**
-     * If a job of this type has this key and has not started, it gets this payload and time, and no job is added. Its other
-     * options stay, except `expiresIn`. Not with `unique` or `debounce`.
+     * If a job of this type has this key and has not started, it gets this call's payload, time and options, and no job
+     * is added. Without a `limit`, the jobs of one key run one at a time. Not with `unique` or `debounce`.
      */
     replace?: string;
     /** No attempt starts later than this after the job was first due. The job is cancelled instead. */
     expiresIn?: TimeSpan;
-    /** How long a pushed call may take. Default: `'60s'`. */
+    /** How long an attempt may take. Default: `'60s'` for a pushed call, and no limit at a worker. */
     timeout?: TimeSpan;
     /** Limits all jobs of the queue with this key together. */
     limit?: {
@@ -491,8 +502,12 @@ export interface JobDetails<Payload = unknown> {
     enqueuedAt: string;
     /** With the option `expiresIn`: no attempt starts after this time. */
     startBy?: string;
-    /** The job was cancelled because that time had passed. */
+    /** The job was cancelled because it could not start by its deadline. */
     expired?: boolean;
+    /** The job was cancelled because a newer one has taken its key. */
+    replaced?: boolean;
+    /** The job never runs beside another of its schedule, or of its `debounce` or `replace` key. */
+    oneAtATime?: boolean;
     /** The context in which it was enqueued; see `traceJobs`. */
     trace?: TraceContext;
     /** For a job that has spawned some. */
@@ -521,7 +536,7 @@ export interface JobFilter {
     parent?: string | undefined;
 }
 /** A job as `listJobs` finds it. A payload that QStash has redacted is the text `'REDACTED'`. */
-export interface ListedJob<Payload = unknown> extends Omit<JobDetails<Payload>, 'children' | 'attempts' | 'trace' | 'progress' | 'startBy' | 'expired'> {
+export interface ListedJob<Payload = unknown> extends Omit<JobDetails<Payload>, 'children' | 'attempts' | 'trace' | 'progress' | 'startBy' | 'oneAtATime'> {
     tags: string[];
     /** Null unless the job is dead or retrying. */
     lastError: {
@@ -570,7 +585,7 @@ export interface Steps {
     sleep(name: string, until: Deadline): Promise<void>;
     /**
      * Like `sleep`, but ends early with the data of a `notifyJob` for this name. `null`: the wait has run out.
-     * A notification that came before the wait began counts, even if it came after `until`.
+     * A notification that came before the wait began counts, unless `until` is a date and it came after that.
      *
      * @example const review = await step.waitFor<Review>('review', '3d')
      */
@@ -578,8 +593,8 @@ export interface Steps {
         data: Data;
     } | null>;
     /**
-     * Waits for the earliest notification of 1 to 16 `events`, which may have come before. `null`: the wait ran out.
-     * `name` names the wait, and is not one of the events.
+     * Waits for the earliest notification of 1 to 16 `events`, which may have come before the wait began, but not after
+     * its date. `null`: the wait ran out. `name` names the wait, and is not one of the events.
      *
      * @example const decision = await step.waitForAny('decision', ['approved', 'rejected'], '3d')
      */
@@ -625,7 +640,7 @@ export interface TestSchedule extends Pick<TestJob, 'id' | 'type' | 'payload' | 
     timeZone: string;
 }
 export declare type DrainOptions = Pick<WorkOptions, 'timeout' | 'isFailure' | 'keepResult' | 'waitsForBreakers' | 'onError'>;
-/** The attempts of one `drain`, in order. `isDead`: the job is not tried again. */
+/** The attempts of one `drain`, in order. `isDead`: that attempt has made the job dead. */
 export interface Drained {
     completed: TestJob[];
     failed: (TestJob & {

@@ -5,34 +5,39 @@ e.message??"The job has asked for a retry",e);this.tribeRetry={after:retryPauseO
 performance.timeOrigin+performance.now());const units={ms:1,s:1e3,m:6e4,h:36e5,d:864e5};function inMilliseconds(e,t){
 const[,n,s="s"]=/^(-?[\d.]+(?:e[+-]?\d+)?|Infinity)(ms|s|m|h|d)?$/.exec(String(e))??[];const r=Number(n)*units[s];if(
 Number.isNaN(r))throw optionError(`${t}: '${e}' is not a time span such as 300, '5m' or '250ms'`);return r}
-function retryPauseOf(e){if(typeof e!=="object")throw optionError(`Retry takes options, such as { after: '10m' }`);if(
-e.after===undefined)return undefined;const t=inMilliseconds(e.after,"after");if(t>3650*units.d)throw optionError(
-`after: '${e.after}' is more than 3,650 days`);return Math.max(t,0)}function timeOf(e){const[,t
-]=/^(\d{4}-\d\d-\d\d)[T ](?!24)\d\d:\d\d:\d\d(?:\.\d+)?(?:Z|[+-]\d\d:\d\d)$/i.exec(String(e))??[];return t&&new Date(t
-).toJSON()?.startsWith(t)?Date.parse(String(e)):NaN}const optionError=e=>new TribeError(e,422,"invalid_option");
-const spanText=e=>`${Math.ceil(e)}ms`;const after=(e,t)=>setTimeout(t,Math.min(Math.max(e,0),2**31-1));
-function stopTimer(e){if(e!==undefined)clearTimeout(e)}const sleep=t=>new Promise(e=>after(t,e));async function within(t
-,e,n){if(t===Infinity)return e;let s;const r=new Promise(e=>{s=after(t,e)}).then(n);try{return await Promise.race([e,r])
-}finally{stopTimer(s)}}async function limited(t,n,e){return within(t,e(),()=>{const e=Object.assign(new Error(
-`No result within ${t} ms`),{name:"TimeoutError"});after(0,()=>n.abort(e));throw e})}const halves=/[\ud800-\udfff]/gu;
+function retryPauseOf(e){if(typeof e!=="object")throw optionError(`Retry takes options, such as { after: '10m' }`);
+checkOptions("Retry",e,"after message cause");if(e.after===undefined)return undefined;const t=inMilliseconds(e.after,
+"after");if(t>3650*units.d)throw optionError(`after: '${e.after}' is more than 3,650 days`);return Math.max(t,0)}
+function timeOf(e){const[,t]=/^(\d{4}-\d\d-\d\d)[T ](?!24)\d\d:\d\d:\d\d(?:\.\d+)?(?:Z|[+-]\d\d:\d\d)$/i.exec(String(e)
+)??[];return t&&new Date(t).toJSON()?.startsWith(t)?Date.parse(String(e)):NaN}const optionError=e=>new TribeError(e,422,
+"invalid_option");function checkOptions(e,t,n){const s=n.split(" ");const r=typeof t==="object"?Object.keys(t??{}):[
+String(t)];const a=r.find(e=>!s.includes(e));if(a!==undefined)throw optionError(
+`${e} has no option '${a}'; it knows ${s.join(", ")}`)}const spanText=e=>`${Math.ceil(e)}ms`;const after=(e,t
+)=>setTimeout(t,Math.min(Math.max(e,0),2**31-1));function stopTimer(e){if(e!==undefined)clearTimeout(e)}
+const sleep=t=>new Promise(e=>after(t,e));async function within(t,e,n){if(t===Infinity)return e;let s;
+const r=new Promise(e=>{s=after(t,e)}).then(n);try{return await Promise.race([e,r])}finally{stopTimer(s)}}
+async function limited(t,n,e){return within(t,e(),()=>{const e=Object.assign(new Error(`No result within ${t} ms`),{
+name:"TimeoutError"});after(0,()=>n.abort(e));throw e})}const halves=/[\ud800-\udfff]/gu;
 const segment=e=>encodeURIComponent(String(e).replace(halves,e=>`%${e.charCodeAt(0).toString(16)}`));const shortened=(e,
 t)=>String(e).slice(0,t).replace(halves,"");const objectText=/\[object (?:Object|Promise)\]/;
-const isAmbiguousKey=e=>objectText.test(String(e));function warnOfKeys(e,t,n){const[s]=objectText.exec(t.join())??[];if(
-!s)return;const r=s==="[object Promise]"?"await it first":"use its id";n(
-`${e}: a key or tag contains ${s}, which is the same for every object; ${r}`)}const marked=/^\$+(date|bigint|map|set):/;
-const isBytes=e=>ArrayBuffer.isView(e)||e instanceof ArrayBuffer||typeof Blob!=="undefined"&&e instanceof Blob;
+const isAmbiguousKey=e=>objectText.test(String(e));function refuse(e){throw optionError(e)}function warnOfKeys(e,t,n){
+const[s]=objectText.exec(t.join())??[];if(!s)return;const r=s==="[object Promise]"?"await it first":"use its id";n(
+`${e}: a name, key or tag contains ${s}, which is the same for every object; ${r}`)}const checkKeys=(e,t)=>warnOfKeys(e,
+t,refuse);const marked=/^\$+(date|bigint|map|set):/;const isBytes=e=>ArrayBuffer.isView(e
+)||e instanceof ArrayBuffer||typeof Blob!=="undefined"&&e instanceof Blob;
 const isHollow=e=>typeof e==="object"&&e!==null&&!Array.isArray(e)&&(e.constructor?.name??"Object"
-)!=="Object"&&!Object.keys(e).length;function encode(e,a,i){let o=false;const c=new WeakSet;const t=JSON.stringify(e,
-function(e,t){if(e==="0"&&c.has(this))return t;const n=a?this[e]:t;if(n instanceof Date&&t)return`$date:${t}`;if(
-typeof n==="bigint"){o=true;return`$bigint:${n}`}if(t instanceof Map||t instanceof Set){o=true;const r=[
-t instanceof Map?"$map:":"$set:",...t];c.add(r);return r}const s=typeof t==="object"&&[this[e],t].find(isBytes);if(s)i(
+)!=="Object"&&!Object.keys(e).length;function encode(e,i,o,c=o){let u=false;const d=new WeakSet;const t=JSON.stringify(e
+,function(e,t){if(e==="0"&&d.has(this))return t;const n=i?this[e]:t;if(n instanceof Date&&t)return`$date:${t}`;if(
+typeof n==="bigint"){u=true;return`$bigint:${n}`}if(t instanceof Map||t instanceof Set){u=true;const a=[
+t instanceof Map?"$map:":"$set:",...t];d.add(a);return a}const s=typeof t==="object"&&[this[e],t].find(isBytes);
+const r=isHollow(t)?c:o;if(s)r(
 `the bytes of this ${s.constructor.name} will not come back as such; pass them as base64 text`);if(
-typeof t?.then==="function"){i("a Promise travels as JSON, and will not come back as such; await it first")}else if(
-t instanceof RegExp||t instanceof Error||!s&&isHollow(t)){i(
+typeof t?.then==="function"){c("a Promise travels as JSON, and will not come back as such; await it first")}else if(
+t instanceof RegExp||t instanceof Error||!s&&isHollow(t)){r(
 `a ${t.constructor.name} travels as JSON, and will not come back as such`)}if(typeof t==="string"&&typeof this[e
-]?.toFixed==="function"){i("a Decimal comes back as text, whatever its type says; convert it first")}
-return typeof t==="string"&&marked.test(t)?`$${t}`:t});return{text:t,hasTypes:o}}function warnOfLosses(e,n){if(!encode(e
-,false,n).hasTypes)return;JSON.stringify(e,(e,t)=>{if(t instanceof Map||t instanceof Set){n(
+]?.toFixed==="function"){o("a Decimal comes back as text, whatever its type says; convert it first")}
+return typeof t==="string"&&marked.test(t)?`$${t}`:t});return{text:t,hasTypes:u}}function reportLosses(e,t,n=t){if(
+!encode(e,false,t,n).hasTypes)return;JSON.stringify(e,(e,t)=>{if(t instanceof Map||t instanceof Set){n(
 `a ${t.constructor.name} becomes {} in an event, a job's result or a follow-up job; pass an array`)}
 return typeof t==="bigint"?null:t})}function decode(e){const t=(e,t)=>{if(Array.isArray(t)&&(t[0]===Map||t[0]===Set)
 )return new t[0](t.slice(1));if(typeof t!=="string"||!marked.test(t))return t;if(t.startsWith("$date:"))return new Date(
@@ -87,32 +92,34 @@ const n=looksLikeResponse(e);const s=!n&&e?.error&&"data"in e&&(e.data===null||t
 e.data)&&Object.values(e.data).every(e=>e===null));if(!(t?t(e):s||n&&(e.status>=500||e.status===429))){return undefined}
 const{name:r,message:a}=describe(e?.error??e);return Object.assign(new Error(
 n?`The answer was ${e.status} ${e.statusText}`.trim():a),{name:n?"Response":r,stack:"",headers:e?.headers,
-status:statusOf(e?.error)??statusOf(e),code:e?.error?.code})}const deniedResponse=e=>looksLikeResponse(e
-)&&isAccessDenied(e)?returnedError(e,()=>true):undefined;function joinedWithin(e,t){let n=e-2*(t.length-1);let s=n;for(
-const[r,a]of t.map(e=>e.length).sort((e,t)=>e-t).entries()){s=Math.floor(n/(t.length-r));if(a>s)break;n-=a}return t.map(
-e=>shortened(e,s)).join(": ")}const withoutParameters=e=>String(e).replace(/\nparams:[^]*?(?=\n {4}at |$)/,"");
-function describe(e,t=1e3){try{const n=causes(e).flatMap(e=>[e,...Array.isArray(e?.errors)?e.errors.slice(0,5):[]]);
-const s=n.map(e=>typeof e?.message==="string"?e.message||e.code:typeof e==="object"?plainJSON(e):String(e));const{
-name:r="Error",type:a,constructor:i}=typeof e==="object"&&e||{};const o=typeof a==="string"&&/^\w+Error$/.test(a
-)?a:i?.name;const c=n.map(e=>e?.stack??(e?.message&&plainJSON(e))).filter(e=>e);return{name:shortened(
+status:statusOf(e?.error)??statusOf(e),code:e?.error?.code})}function jobErrorOf(e,t){return returnedError(e,t??(
+looksLikeResponse(e)?({status:e})=>e>=400:undefined))}const deniedResponse=e=>looksLikeResponse(e)&&isAccessDenied(e
+)?returnedError(e,()=>true):undefined;function joinedWithin(e,t){let n=e-2*(t.length-1);let s=n;for(const[r,a]of t.map(
+e=>e.length).sort((e,t)=>e-t).entries()){s=Math.floor(n/(t.length-r));if(a>s)break;n-=a}return t.map(e=>shortened(e,s)
+).join(": ")}const withoutParameters=e=>String(e).replace(/\nparams:[^]*?(?=\n {4}at |$)/,"");function describe(e,t=1e3
+){try{const n=causes(e).flatMap(e=>[e,...Array.isArray(e?.errors)?e.errors.slice(0,5):[]]);const s=n.map(
+e=>typeof e?.message==="string"?e.message||e.code:typeof e==="object"?plainJSON(e):String(e));const{name:r="Error",
+type:a,constructor:i}=typeof e==="object"&&e||{};const o=typeof a==="string"&&/^\w+Error$/.test(a)?a:i?.name;
+const c=n.map(e=>e?.stack??(e?.message&&plainJSON(e))).filter(e=>e);return{name:shortened(
 r==="Error"&&e instanceof Error&&o||r,80),message:joinedWithin(t,[...new Set(s)].filter(e=>e).map(withoutParameters)),
 detail:c.map(e=>shortened(withoutParameters(e),4e3/c.length)).join("\nCaused by: ")}}catch{return{name:"Error",
 message:Object.prototype.toString.call(e),detail:""}}}const isPassing=e=>e instanceof TribeError&&(
-e.status>=500||e.status===429||["unreachable","idempotency_key_in_flight"].includes(e.code));function variable(e,t=false
-){try{const n=t||typeof Deno==="undefined"||Deno.permissions.querySync({name:"env",variable:e}).state==="granted";
+e.status>=500||e.status===429||["unreachable","idempotency_key_in_flight"].includes(e.code));
+const isOutage=e=>e instanceof TribeError&&[0,502,503,504].includes(e.status)&&e.code!=="storage_full";
+const isLeaseOver=e=>[404,409].includes(Object(e).status);function variable(e,t=false){try{
+const n=t||typeof Deno==="undefined"||Deno.permissions.querySync({name:"env",variable:e}).state==="granted";
 return n?process.env[e]:undefined}catch{return undefined}}const isBuilding=()=>variable("NEXT_PHASE"
 )==="phase-production-build";const globals=globalThis;const isCloudflare=(
 )=>globals.navigator?.userAgent==="Cloudflare-Workers";const randomName=()=>globals.crypto?.randomUUID?.()??[Date.now(),
-Math.random(),Math.random()].map(e=>e.toString(36).replace("0.","")).join("-");function currentRequest(){
-const e=globalThis;try{return(e[Symbol.for("@next/request-context")]??e[Symbol.for("@vercel/request-context")])?.get?.()
-}catch{return undefined}}function platformOf(n){const s=new Set;let o;const r=[()=>s.clear()];function onReset(e){
-r.push(e)}function reset(e){o=e;for(const t of r)t()}function warn(e,t=e){if(s.has(t)||s.size>=100)return;s.add(t);
-console.warn(`Tribe: ${e}`)}function warnOfError(e,t){if(isSignal(t))return;const{name:n,message:s}=describe(t);const{
-code:r}=Object(t);warn(`${e}: ${n}: ${s}`,[e,n,typeof r==="string"&&r,statusOf(t)].join())}function checkOptions(e,t,n){
-const s=n.split(" ");for(const r of typeof t==="object"?Object.keys(t??{}):[String(t)]){if(!s.includes(r))warn(
-`${e} ignores the option '${r}'; it knows ${s.join(", ")}`)}}const a=e=>e.catch(e=>warnOfError(
-"work in the background failed",e)).catch(()=>undefined);function handOver(e){try{const t=n.waitUntil?n:currentRequest()
-t?.waitUntil?.(e);if(!t?.waitUntil&&!o&&isCloudflare()){warn(
+Math.random(),Math.random()].map(e=>e.toString(36).replace("0.","")).join("-");function workerName(){const e=globalThis;
+return e[Symbol.for("tribe.workerName")]??=`${variable("HOSTNAME")||"client"}-${randomName().slice(-6)}`}
+function currentRequest(){const e=globalThis;try{return(e[Symbol.for("@next/request-context")]??e[Symbol.for(
+"@vercel/request-context")])?.get?.()}catch{return undefined}}function platformOf(n){const s=new Set;let o;const r=[(
+)=>s.clear()];function onReset(e){r.push(e)}function reset(e){o=e;for(const t of r)t()}function warn(e,t=e){if(s.has(t
+)||s.size>=100)return;s.add(t);console.warn(`Tribe: ${e}`)}function warnOfError(e,t){if(isSignal(t))return;const{name:n,
+message:s}=describe(t);const{code:r}=Object(t);warn(`${e}: ${n}: ${s}`,[e,n,typeof r==="string"&&r,statusOf(t)].join())}
+const a=e=>e.catch(e=>warnOfError("work in the background failed",e)).catch(()=>undefined);function handOver(e){try{
+const t=n.waitUntil?n:currentRequest();t?.waitUntil?.(e);if(!t?.waitUntil&&!o&&isCloudflare()){warn(
 "refreshes, breaker reports and metrics are lost: give createTribe the waitUntil of 'cloudflare:workers'")}
 return Boolean(t?.waitUntil)}catch(e){if(e instanceof TypeError)warnOfError(
 "waitUntil failed; pass work => context.waitUntil(work)",e);return false}}function inBackground(e){handOver(a(e))}
@@ -142,7 +149,7 @@ const isRefused=({status:e})=>e>=400&&![404,409].includes(e);function lateAnswer
 return e.then(readAnswer).catch(()=>undefined).finally(()=>clearTimeout(n))}const urlsIn=(e="")=>e.split(",").map(
 e=>e.trim().replace(/\/+$/,"")).filter(e=>e).map(e=>e.includes("://")?e:`http://${e}`);
 const withoutPassword=e=>e.replace(/\/\/.*@/,"//");function connect(t){const f=platformOf(t);const{warn:u,inBackground:h
-}=f;const d=makePlaces();let e;let y;f.checkOptions("createTribe",t,"url browserUrl token waitUntil");f.onReset(()=>{
+}=f;const d=makePlaces();let e;let y;checkOptions("createTribe",t,"url browserUrl token waitUntil");f.onReset(()=>{
 e=undefined});function allNodes(){if(e)return e;y=(t.token??variable("TRIBE_TOKEN",t.url===undefined))?.trim();if(
 y&&/[^ -~]/.test(y)){u("TRIBE_TOKEN has a character that no token has, and is not sent");y=undefined}return e=urlsIn(
 t.url??variable("TRIBE_URL",true)).map(e=>({url:e,idle:[],distance:0,failingSince:0,askAgainAt:0,doubtedUntil:0}))}
@@ -240,59 +247,60 @@ return{put:(e,t,n)=>change(e,true,()=>i("PUT",`${e}?${t}`,{body:n,patience:store
 )),giveBack:y,giveBackLater(e,t){maybeBegin({path:e,leaseName:t,failed:0,dueAt:clock(),until:clock()+repairTime},
 leaseRepairsMax)}}}const loadTimeDefault="20s";const loadTimeMax=6e5;const loadWaitMax=6e4;const fullWaitShare=.9;
 const slowKeysMax=1e3;const recentLoadsMax=5;const memoryMax=8e6;const memoryTime=6e4;const batchValueMax=16e3;
-let loadCount=0;function cacheOver(e,a){const{tryToAsk:h,inBackground:p,handOverOrFinish:u,hasNodes:i,warn:c,
-checkOptions:o}=e;const t=readsOver(e);const d=cacheChangesOver(e);const r=new Map;let l=0;const f=new Map;
-const m=new Map;let w=0;e.onReset(hasChanged);function forget(e){l-=r.get(e)?.text.length??0;r.delete(e)}
-function remember(e,t,n){forget(e);r.set(e,{text:t,until:clock()+(i()?Math.min(n,memoryTime):n)});l+=t.length;for(
-const s of r.keys()){if(l<=memoryMax)break;forget(s)}}function recall(e){const t=r.get(e);return t&&t.until>clock(
-)?t.text:undefined}function rememberAnswer(e,{headers:t,text:n}){const s=/ttl=(-?\d+)/.exec(t.get("Cache-Status")??""
-)?.[1];remember(e,n,s===undefined?Infinity:Number(s)*1e3)}const y=e=>(r.get(e)?.text.length??0
-)>batchValueMax?undefined:t(e);function readOptions(t,e,n){o(t,n,t==="set"?"ttl stale tags":"ttl stale tags loadTime");
-try{const s=inMilliseconds(n.ttl??Infinity,"ttl");const r=inMilliseconds(n.stale??0,"stale");if(s<=0)throw new Error(
-`ttl: ${n.ttl} is over at once`);const a=inMilliseconds(n.loadTime??loadTimeDefault,"loadTime");if(a<=0||a>loadTimeMax){
-throw new Error(`loadTime: expected more than 0 and up to 10 minutes, got ${n.loadTime}`)}const i=[
-s<Infinity&&`ttl=${spanText(s)}`,s<Infinity&&r>0&&`stale=${spanText(Math.min(r,3650*864e5))}`,n.tags?.length&&`tags=${[
-n.tags].flat().map(segment)}`];return{ttl:s,loadTime:Math.max(a,...m.get(e)??[]),loadTimeMin:a,query:i.filter(e=>e
-).join("&")}}catch(e){c(`${t} caches nothing: ${describe(e).message}`);return undefined}}function textOf(e){try{
-return encode(e,true,c).text}catch(e){c(`cannot cache this value: ${describe(e).message}`);return undefined}}const g=(e,
-t)=>d.giveBack(`/v1/cache/${segment(e)}`,t);async function giveBackUnknown(e,t,n){const s=await Promise.all(n);if(
-s.every(e=>e&&e.status<500))return;d.giveBackLater(`/v1/cache/${segment(e)}`,t)}function learnLoadTime(e,t,{
-loadTimeMin:n}){const s=Math.min(Math.ceil(2*t),loadTimeMax);const r=[...m.get(e)??[],s].slice(-recentLoadsMax);
-m.delete(e);if(Math.max(...r)<=n)return;m.set(e,r);for(const a of m.keys()){if(m.size<=slowKeysMax)break;m.delete(a)}}
-async function store(e,t,n,s,r){const a=await h("PUT",`/v1/cache/${segment(e)}?${n.query}`,{body:t,patience:storeTime,
-headers:{[leaseField]:s}});if(!a)await g(e,s);if(a?.status===409&&r>=n.loadTime){const i=`its load took ${Math.round(r
+let loadCount=0;function cacheOver(e,a){const{tryToAsk:h,inBackground:p,handOverOrFinish:u,hasNodes:i,warn:c}=e;
+const t=readsOver(e);const o=cacheChangesOver(e);const r=new Map;let d=0;const l=new Map;const f=new Map;let m=0;
+e.onReset(hasChanged);function forget(e){d-=r.get(e)?.text.length??0;r.delete(e)}function remember(e,t,n){forget(e);
+r.set(e,{text:t,until:clock()+(i()?Math.min(n,memoryTime):n)});d+=t.length;for(const s of r.keys()){if(d<=memoryMax
+)break;forget(s)}}function recall(e){const t=r.get(e);return t&&t.until>clock()?t.text:undefined}
+function rememberAnswer(e,{headers:t,text:n}){const s=/ttl=(-?\d+)/.exec(t.get("Cache-Status")??"")?.[1];remember(e,n,
+s===undefined?Infinity:Number(s)*1e3)}const w=e=>(r.get(e)?.text.length??0)>batchValueMax?undefined:t(e);
+function warnOfOptions(e,t,n){try{checkOptions(e,t,n)}catch(e){c(describe(e).message)}}function readOptions(t,e,n){
+warnOfOptions(t,n,t==="set"?"ttl stale tags":"ttl stale tags loadTime");try{const s=inMilliseconds(n.ttl??Infinity,"ttl"
+);const r=inMilliseconds(n.stale??0,"stale");if(s<=0)throw new Error(`ttl: ${n.ttl} is over at once`);
+const a=inMilliseconds(n.loadTime??loadTimeDefault,"loadTime");if(a<=0||a>loadTimeMax){throw new Error(
+`loadTime: expected more than 0 and up to 10 minutes, got ${n.loadTime}`)}const i=[s<Infinity&&`ttl=${spanText(s)}`,
+s<Infinity&&r>0&&`stale=${spanText(Math.min(r,3650*864e5))}`,n.tags?.length&&`tags=${[n.tags].flat().map(segment)}`];
+return{ttl:s,loadTime:Math.max(a,...f.get(e)??[]),loadTimeMin:a,query:i.filter(e=>e).join("&")}}catch(e){c(
+`${t} caches nothing: ${describe(e).message}`);return undefined}}function textOf(e){try{return encode(e,true,c).text
+}catch(e){c(`cannot cache this value: ${describe(e).message}`);return undefined}}const y=(e,t)=>o.giveBack(
+`/v1/cache/${segment(e)}`,t);async function giveBackUnknown(e,t,n){const s=await Promise.all(n);if(s.every(
+e=>e&&e.status<500))return;o.giveBackLater(`/v1/cache/${segment(e)}`,t)}function learnLoadTime(e,t,{loadTimeMin:n}){
+const s=Math.min(Math.ceil(2*t),loadTimeMax);const r=[...f.get(e)??[],s].slice(-recentLoadsMax);f.delete(e);if(Math.max(
+...r)<=n)return;f.set(e,r);for(const a of f.keys()){if(f.size<=slowKeysMax)break;f.delete(a)}}async function store(e,t,n
+,s,r){const a=await h("PUT",`/v1/cache/${segment(e)}?${n.query}`,{body:t,patience:storeTime,headers:{[leaseField]:s}});
+if(!a)await y(e,s);if(a?.status===409&&r>=n.loadTime){const i=`its load took ${Math.round(r
 )} ms, and had ${n.loadTime} ms`;const o=r<loadTimeMax?"set loadTime":"compute it in a job, and store it with set";c(
-`the value of '${e}' was not cached: ${i}; ${o}`,"late value")}}async function loadAndStore(e,t,n,s){const r=w;
+`the value of '${e}' was not cached: ${i}; ${o}`,"late value")}}async function loadAndStore(e,t,n,s){const r=m;
 const a=clock();let i;try{const c=await t();if(returnedError(c))return()=>c;i=textOf(c);if(i===undefined)return()=>c
-}finally{if(s&&i===undefined)await u(g(e,s))}const o=clock()-a;learnLoadTime(e,o,n);if(w===r)remember(e,i,n.ttl);if(s
+}finally{if(s&&i===undefined)await u(y(e,s))}const o=clock()-a;learnLoadTime(e,o,n);if(m===r)remember(e,i,n.ttl);if(s
 )await u(store(e,i,n,s,o));return()=>decode(i)}async function replace(e,t,n,s){try{const r=(await loadAndStore(e,t,n,s)
 )();const a=returnedError(r);if(a)throw a;if(r!==undefined)return}catch(a){if(!isNotFound(a))throw a}forget(e);await h(
 "DELETE",`/v1/cache/${segment(e)}`,{patience:1e3})}async function refresh(e,t,n,s){const r=a.beginLoad(e);try{
 await replace(e,t,n,s);r.succeed()}catch(e){r.fail(e);throw e}}async function loadInForeground(e,t){const n=a.beginLoad(
 e);const s=await t();if(!returnedError(s))n.succeed();return s}async function findOrLoad(n,e,t){const s=[];
-function onGivenUp(e){s.push(e);p(e.then(async e=>{const t=e?.headers.get(leaseField);if(t)await g(n,t)}))}
+function onGivenUp(e){s.push(e);p(e.then(async e=>{const t=e?.headers.get(leaseField);if(t)await y(n,t)}))}
 const r=`/v1/cache/${segment(n)}?refresh=${spanText(t.loadTime)}`;const a=`${performance.timeOrigin}-${performance.now(
-)}-${++loadCount}`;const i={[leaseField]:a};let o=await y(n)??await h("GET",r,{headers:i,onGivenUp:onGivenUp});
+)}-${++loadCount}`;const i={[leaseField]:a};let o=await w(n)??await h("GET",r,{headers:i,onGivenUp:onGivenUp});
 let c=t.loadTime;while(c>0&&o?.status===404&&!o.headers.has(leaseField)&&!s.length){const[l,f]=[Math.min(c,loadWaitMax),
 clock()];o=await h("GET",`${r}&wait=${spanText(l)}`,{headers:i,wait:l,onGivenUp:onGivenUp});c=clock(
 )-f>=l*fullWaitShare?c-l:0}if(!o&&s.length)p(giveBackUnknown(n,a,s));const u=o?.headers.get(leaseField);if(
 o?.status===200){const{text:d}=o;rememberAnswer(n,o);if(u)p(refresh(n,e,t,u));return()=>decode(d)}
 const d=o?undefined:recall(n);if(d!==undefined)return()=>decode(d);return loadAndStore(n,()=>loadInForeground(n,e),t,u)}
-function share(e,t,n,s=false){const r=f.get(e);const a=(r?.until??0)-clock();if(r&&a>0&&!isBuilding()){
+function share(e,t,n,s=false){const r=l.get(e);const a=(r?.until??0)-clock();if(r&&a>0&&!isBuilding()){
 const o=r.found.catch(e=>isSignal(e)?n():Promise.reject(e));return s?o:within(a+10,o,()=>share(e,t,n,true))}const i=n(
-).finally(()=>{if(f.get(e)?.found===i)f.delete(e)});f.set(e,{found:i,until:clock()+t});p(i.catch(()=>undefined));
-return i}function hasChanged(e){w++;for(const t of e===undefined?[...r.keys()]:[e])forget(t);if(e===undefined)f.clear(
-);else f.delete(e)}async function remove(e,t){const n=await d.remove(e);hasChanged(t);return n||!i()}return{
+).finally(()=>{if(l.get(e)?.found===i)l.delete(e)});l.set(e,{found:i,until:clock()+t});p(i.catch(()=>undefined));
+return i}function hasChanged(e){m++;for(const t of e===undefined?[...r.keys()]:[e])forget(t);if(e===undefined)l.clear(
+);else l.delete(e)}async function remove(e,t){const n=await o.remove(e);hasChanged(t);return n||!i()}return{
 async cacheWithRefresh(e,t,n={}){if(isAmbiguousKey(e)){warnOfKeys("cacheWithRefresh caches nothing",[e],c);return t()}
 const s=readOptions("cacheWithRefresh",e,n);return s?(await share(e,s.loadTime,()=>findOrLoad(e,t,s)))():t()},async get(
-e){warnOfKeys("get",[e],c);const t=await y(e)??await h("GET",`/v1/cache/${segment(e)}`);if(t?.status===200
+e){warnOfKeys("get",[e],c);const t=await w(e)??await h("GET",`/v1/cache/${segment(e)}`);if(t?.status===200
 )rememberAnswer(e,t);else if(t)forget(e);const n=t?.status===200?t.text:recall(e);return n===undefined?null:decode(n)},
 async set(e,t,n={}){warnOfKeys("set",[e],c);const s=readOptions("set",e,n);const r=textOf(t);if(!s||r===undefined
-)return false;const a=await d.put(`/v1/cache/${segment(e)}`,s.query,r);hasChanged(e);remember(e,r,s.ttl);return a||!i()
-},del(e){warnOfKeys("del",[e],c);return remove(`/v1/cache/${segment(e)}`,e)},async invalidate(e){o("invalidate",e,
-"tag prefix");warnOfKeys("invalidate",[e.tag,e.prefix].flat(),c);const t=e.prefix===undefined?[]:[`prefix=${segment(
-e.prefix)}`];const n=e.tag===undefined?[t]:[...new Set([e.tag].flat())].map(e=>[`tag=${segment(e)}`,...t]);
-const s=await Promise.all(n.map(e=>remove(`/v1/cache?${e.join("&")}`)));return s.every(e=>e)}}}
+)return false;const a=await o.put(`/v1/cache/${segment(e)}`,s.query,r);hasChanged(e);remember(e,r,s.ttl);return a||!i()
+},del(e){warnOfKeys("del",[e],c);return remove(`/v1/cache/${segment(e)}`,e)},async invalidate(e){warnOfOptions(
+"invalidate",e,"tag prefix");warnOfKeys("invalidate",[e.tag,e.prefix].flat(),c);const t=e.prefix===undefined?[]:[
+`prefix=${segment(e.prefix)}`];const n=e.tag===undefined?[t]:[...new Set([e.tag].flat())].map(e=>[`tag=${segment(e)}`,
+...t]);const s=await Promise.all(n.map(e=>remove(`/v1/cache?${e.join("&")}`)));return s.every(e=>e)}}}
 const traceHeaderName="Tribe-Trace";const traceBytesMax=1e3;const tracerKey=Symbol.for("tribe.tracer");
 const tracerHome=globalThis;function traceJobs(e){tracerHome[tracerKey]=e}
 const fitsTraceHeader=e=>e.length<=traceBytesMax&&!/[^ -~]/.test(e);function traceHeader(){try{const e=tracerHome[
@@ -349,84 +357,88 @@ const resultMax=65536;const nameBytesMax=512;const stepsMax=1e3;const waitEvents
 const listFilters=["queue","type","state","tag","parent"];
 const isJobName=e=>typeof e==="string"&&/^[^\x00-\x1f\x7f-\x9f\ud800-\udfff]+$/u.test(e)&&(new TextEncoder).encode(e
 ).length<=nameBytesMax;const areEventsOf=(e,t)=>Array.isArray(t)&&t.every(isJobName
-)&&t.length>=1&&t.length<=waitEventsMax&&new Set([e,...t]).size===t.length+1;function stepResultOf(e,t){const{text:n
-}=encode(e,true,t);return n===undefined?undefined:JSON.parse(n)}
+)&&t.length>=1&&t.length<=waitEventsMax&&new Set([e,...t]).size===t.length+1;function stepResultOf(e,t,n=t){const{text:s
+}=encode(e,true,t,n);return s===undefined?undefined:JSON.parse(s)}
 const awaitsUpgrade=e=>e instanceof TribeError&&e.code==="upgrade_pending";function uniqueOf(e){if(
 typeof e!=="object"||!e)return{key:e,until:"finished"};const{until:t="finished",...n}=e;if(t==="finished"||t==="started"
 )return{...n,until:t};return{...n,until:"window",window:spanText(inMilliseconds(t,"unique.until"))}}function debounceOf(
 e){return{...e,for:spanText(inMilliseconds(e.for,"debounce.for")),...e.max!=null&&{max:spanText(inMilliseconds(e.max,
 "debounce.max"))}}}function jobOf(e,t,n,s){const{delay:r,unique:a,debounce:i,expiresIn:o,...c}=n;if(
 c.runAt instanceof Date&&Number.isNaN(+c.runAt))throw optionError("runAt is an invalid Date");const{text:u,hasTypes:d
-}=encode(t,false,s);const l=d||i!=null||c.replace!=null;warnOfLosses([c.onComplete,c.onDead],s);const f=[Object(a
-).key??a,i?.key,c.replace,c.limit?.key,c.tags];warnOfKeys(`the job '${e}'`,f,s);return{type:e,payload:t,...c,...l&&{
-payload:JSON.parse(u??"null"),tags:[...c.tags??[],typedTag]},...r!==undefined&&{delay:spanText(Math.max(inMilliseconds(r
-,"delay"),0))},...a!==undefined&&{unique:uniqueOf(a)},...i!=null&&{debounce:debounceOf(i)},...o!=null&&{
-expiresIn:spanText(inMilliseconds(o,"expiresIn"))}}}const idempotencyHeader=e=>({"Idempotency-Key":e?String(e).replace(
-/[^ -~]+/g,segment):newKey()});const enqueuedOf=({id:e,duplicate:t})=>({id:e,duplicate:t===true});const isDue=({state:e}
-)=>e==="ready"||e==="held";function jobRequestsOver({ask:i,onReset:e}){const o=new Set;e(()=>o.clear());
-async function insist(e,t,n,s={}){const r=t&&{body:JSON.stringify(t)};for(let t=100;;t=Math.min(t*2,2e3)){try{
-const a=await i(s.method??(r?"POST":"GET"),e,{patience:5e3,...s,...r,insist:true});if(a.status>=300)throw problemOf(a);
-return JSON.parse(a.text||"{}")}catch(e){if(!isPassing(e)||awaitsUpgrade(e)||s.isLasting?.(e))throw e;if(clock(
-)+t>n||s.signal?.aborted)throw e}await sleep(t*(.5+Math.random()/2))}}const c=e=>o.has(e);async function askQueue(t,e,n,
-s,r=false){try{const a=await insist(e,n,clock()+(c(t)&&!r?0:restartTime),s);o.delete(t);return a}catch(e){if(isPassing(e
-)&&!awaitsUpgrade(e))o.add(t);throw e}}return{insist:insist,askQueue:askQueue,hasOutage:c}}function jobsOver({warn:l,
-checkOptions:a,standIn:f},{insist:h,askQueue:u,hasOutage:o}){const r=(e,t,n)=>h(e,t,clock()+restartTime,n).catch(e=>{if(
-e instanceof TribeError&&[404,409].includes(e.status))return null;throw e});const i=(e,t,n,s=0)=>r(`/v1/jobs/${segment(e
-)}${t}`,n,{wait:s});const p=(e,t="default")=>`/v1/queues/${segment(t)}/schedules/${segment(e)}`;
-const c=new DebounceOrder;function post(e,t,n,s,r){const{idempotencyKey:a,trace:i}=s;const o=`${e}${a?"":"?keyFor=10m"}`
-const c={...idempotencyHeader(a),...i};return u(t,o,n,{headers:c},r)}async function add(e,t,n,s){return enqueuedOf(
-await post("/v1/jobs",e,t,n,s))}function prepare({type:e,payload:t,idempotencyKey:n,trace:s,...r},a){
-const i=JSON.stringify(jobOf(e,t,r,l));warnOfKeys(`the job '${e}'`,[n],l);return{index:a,type:e,
-queue:r.queue??"default",text:i,idempotencyKey:n,isTraced:s!==false}}function addBatch(e){const{type:t,queue:n,
-idempotencyKey:s,isTraced:r}=e[0];const a=e.map(e=>JSON.parse(e.text));return runInSpan(sendSpanOf(t,n),async()=>{
-const e={idempotencyKey:s,trace:r?traceHeader():{}};if(a.length===1)return[await add(n,a[0],e)];return(await post(
-"/v1/jobs/batch",n,{jobs:a},e)).results.map(enqueuedOf)})}function addDebounced(e,t,n){const s=JSON.parse(
-JSON.stringify(t));const r=JSON.stringify([e,s.type,s.debounce?.key??s.replace]);
+}=encode(t,false,s,refuse);const l=d||i!=null||c.replace!=null;reportLosses([c.onComplete,c.onDead],s,refuse);const f=[c
+,c.onComplete,c.onDead].map(e=>e?.limit?.key);checkKeys(`the job '${e}'`,[Object(a).key??a,i?.key,c.replace,f,c.tags]);
+return{type:e,payload:t,...c,...l&&{payload:JSON.parse(u??"null"),tags:[...c.tags??[],typedTag]},...r!==undefined&&{
+delay:spanText(Math.max(inMilliseconds(r,"delay"),0))},...a!==undefined&&{unique:uniqueOf(a)},...i!=null&&{
+debounce:debounceOf(i)},...o!=null&&{expiresIn:spanText(inMilliseconds(o,"expiresIn"))}}}const idempotencyHeader=e=>({
+"Idempotency-Key":e?String(e).replace(/[^ -~]+/g,segment):newKey()});const enqueuedOf=({id:e,duplicate:t})=>({id:e,
+duplicate:t===true});const isDue=({state:e})=>e==="ready"||e==="held";const isFinished=({state:e})=>["completed","dead",
+"cancelled"].includes(e);function optionsOf(e,t,n){if(typeof t==="number"||t==null)return{};checkOptions(e,t,n);return t
+}function jobRequestsOver({ask:i,onReset:e}){const o=new Set;e(()=>o.clear());async function insist(e,t,n,s={}){
+const r=t&&{body:JSON.stringify(t)};for(let t=100;;t=Math.min(t*2,2e3)){try{const a=await i(s.method??(r?"POST":"GET"),e
+,{patience:5e3,...s,...r,insist:true});if(a.status>=300)throw problemOf(a);return JSON.parse(a.text||"{}")}catch(e){if(
+!isPassing(e)||awaitsUpgrade(e)||s.isLasting?.(e))throw e;if(clock()+t>n||s.signal?.aborted)throw e}await sleep(t*(
+.5+Math.random()/2))}}const c=e=>o.has(e);async function askQueue(t,e,n,s,r=false){try{const a=await insist(e,n,clock(
+)+(c(t)&&!r?0:restartTime),s);o.delete(t);return a}catch(e){if(isPassing(e)&&!awaitsUpgrade(e))o.add(t);throw e}}return{
+insist:insist,askQueue:askQueue,hasOutage:c}}function jobsOver({warn:f,standIn:h},{insist:p,askQueue:u,hasOutage:o}){
+const r=(e,t,n)=>p(e,t,clock()+restartTime,n).catch(e=>{if(e instanceof TribeError&&[404,409].includes(e.status)
+)return null;throw e});const i=(e,t,n,s=0)=>r(`/v1/jobs/${segment(e)}${t}`,n,{wait:s});const s=async e=>e?i(e,""):null;
+const m=(e,t="default")=>`/v1/queues/${segment(t)}/schedules/${segment(e)}`;const c=new DebounceOrder;function post(e,t,
+n,s,r){const{idempotencyKey:a,trace:i}=s;const o=`${e}${a?"":"?keyFor=10m"}`;const c={...idempotencyHeader(a),...i};
+return u(t,o,n,{headers:c},r)}async function add(e,t,n,s){return enqueuedOf(await post("/v1/jobs",e,t,n,s))}
+function prepare({type:e,payload:t,idempotencyKey:n,trace:s,...r},a){const i=JSON.stringify(jobOf(e,t,r,f));checkKeys(
+`the job '${e}'`,[n]);return{index:a,type:e,queue:r.queue??"default",text:i,idempotencyKey:n,isTraced:s!==false}}
+function addBatch(e){const{type:t,queue:n,idempotencyKey:s,isTraced:r}=e[0];const a=e.map(e=>JSON.parse(e.text));
+return runInSpan(sendSpanOf(t,n),async()=>{const e={idempotencyKey:s,trace:r?traceHeader():{}};if(a.length===1)return[
+await add(n,a[0],e)];return(await post("/v1/jobs/batch",n,{jobs:a},e)).results.map(enqueuedOf)})}function addDebounced(e
+,t,n){const s=JSON.parse(JSON.stringify(t));const r=JSON.stringify([e,s.type,s.debounce?.key??s.replace]);
 const a=n.idempotencyKey?undefined:JSON.stringify({...s,payload:undefined});const i=!o(e);return c.send(r,a,()=>add(e,s,
-n,i))}async function listPage(e){const t=await h(`/v1/jobs?${e}`,undefined,clock()+restartTime);if(!t.missing?.length
+n,i))}async function listPage(e){const t=await p(`/v1/jobs?${e}`,undefined,clock()+restartTime);if(!t.missing?.length
 )return t;throw new TribeError("listJobs would miss some jobs, because their partition does not answer",503,"no_quorum")
 }async function cancelFamily(e){let t;const n=()=>clock()>(t??=clock())+familyRepeatTime;const s=`/v1/jobs/${segment(e
-)}/cancel?children=true`;const r=await h(s,{},Infinity,{wait:familyCancelTime,isLasting:n}).catch(e=>{if(e?.status===404
-)return null;throw e});return r!==null&&(r.state==="cancelled"||r.cancelledChildren>0)}async function hasEscapedExpiry(e
-){const t=await i(e,"");return t!==null&&!t.expired&&!(isDue(t)&&t.startBy)}async function notify(e,t){return(await i(e,
-"/notify",t))?.state==="notified"}async function visitTagged({tag:t,queue:n},s,r){let a=false;for(let e="";e!=null;){
-const i=`tag=${segment(t)}${n?`&queue=${segment(n)}`:""}${e&&`&cursor=${segment(e)}`}`;const o=await h(
-`/v1/jobs?${i}${s}`,undefined,clock()+restartTime);await Promise.all(o.items.map(r));a||=o.missing?.length>0;e=o.next}
-if(a)throw new TribeError(`Some queues could not be searched for the tag '${t}'`,503,"no_quorum")}
-async function notifyTagged(e,s){const r=[];await visitTagged(e,"",async({id:e,state:t})=>{const n=await notify(e,s);
-r.push({isFinished:["completed","dead","cancelled"].includes(t),isNotified:n})});const t=r.filter(e=>!e.isFinished);
-return(t.length?t:r).some(e=>e.isNotified)}return{async enqueue(e,t,{idempotencyKey:n,trace:s,...r}={}){const a=jobOf(e,
-t,r,l);warnOfKeys(`the job '${e}'`,[n],l);const i=r.queue??"default";const o=(r.debounce??r.replace)!=null&&!f(
-)?addDebounced:add;return runInSpan(sendSpanOf(e,i),async e=>{const t=await o(i,a,{idempotencyKey:n,
-trace:s===false?{}:traceHeader()});e.set("messaging.message.id",t.id);return t})},async enqueueMany(e){const t=[...e
-].map(prepare);const n=[];try{for(const s of splitIntoBatches(t)){const r=await addBatch(s);s.forEach(({index:e},t)=>{n[
-e]=r[t]})}}catch(e){if(e instanceof TribeError)e.ids=t.map(({index:e})=>n[e]?.id??null);throw e}return n},
-async schedule(e,t,n,s,r={}){const{queue:a,timeZone:i,misfire:o,...c}=r;const u={cron:t,timeZone:i,misfire:o,job:jobOf(n
-,s,c,l)};const{next:d}=await h(p(e,a),u,clock()+restartTime,{method:"PUT"});return f()?{get next(){throw notImitated(
-"the ticks of a schedule")}}:{next:d}},unschedule:async(e,t={})=>await r(p(e,t.queue),undefined,{method:"DELETE"}
-)!==null,async getJob(e,t={}){const n=Math.max(inMilliseconds(t.wait??0,"wait"),0);const s=e?await i(e,
-n?`?wait=${spanText(n)}`:"",undefined,n):null;return s&&{...s,payload:payloadOf(s)}},async*listJobs(e={}){if(
-typeof e!=="object"||!e||Object.keys(e).some(e=>!listFilters.includes(e))){throw optionError(
-`listJobs takes an object with any of ${listFilters.join(", ")}`)}const t=Object.entries(e).filter(([,e])=>e!==undefined
-);const n=[...t,["with","lastError,payload,result"],["limit",listPageSize]].map(([e,t])=>`${e}=${segment(t)}`).join("&")
-const s=e.state?new Set:undefined;for(let e="";e!=null;){const{items:r,next:a}=await listPage(n+(e&&`&cursor=${segment(e
-)}`));for(const i of r){if(s?.has(i.id))continue;s?.add(i.id);yield{...i,payload:payloadOf(i)}}e=a}},async cancelJob(e,t
-){if(typeof t!=="number")a("cancelJob",t??{},"children");return t?.children?cancelFamily(e):await i(e,"/cancel",{}
-)!==null},async cancelJobs(e){if(!isJobName(e?.tag)||Object.keys(e).some(e=>e!=="tag"&&e!=="queue")){throw optionError(
-"cancelJobs takes { tag } or { tag, queue }")}if(e.queue!==undefined&&!isJobName(e.queue)){throw optionError(
-"The queue of cancelJobs needs a name of 1 to 512 bytes without control characters")}warnOfKeys("cancelJobs",[e.tag],l);
-let t=0;await visitTagged(e,"&state=unfinished",async({id:e})=>{if(await i(e,"/cancel",{}))t++});return t},
-async retryJob(t,e){if(typeof e!=="number")a("retryJob",e??{},"safe");const n=t?await i(t,""):null;if(
-!n||n.state==="leased")return false;if(isDue(n)&&!n.startBy)return true;const s={if:{state:n.state,
-at:n.runAt??n.readyAt??n.finishedAt}};const r=`/v1/jobs/${segment(t)}/retry${e?.safe?"?safe=true":""}`;return h(r,s,
-clock()+restartTime).then(()=>true,e=>{if(!(e instanceof TribeError&&[404,409].includes(e.status)))throw e;if(
-e.status===404||e.code==="job_spared")return false;return!n.startBy||hasEscapedExpiry(t)})},async notifyJob(e,t,n){
-const s={name:t,result:stepResultOf(n,l)};if(typeof e==="string")return e!==""&&notify(e,s);if(!isJobName(e?.tag)
-)throw optionError("notifyJob needs a job's id, or { tag }");a("notifyJob",e,"tag queue");return notifyTagged(e,s)}}}
-const newKey=()=>`${Date.now().toString(36)}-${randomName()}`;const bytesOf=e=>Uint8Array.from(atob(e),e=>e.charCodeAt(0
-));function sha256(e,t){const n=e.length+t.length;const s=new Uint8Array(Math.ceil((n+9)/64)*64);s.set(e);s.set(t,
-e.length);s[n]=128;const d=new DataView(s.buffer);d.setUint32(s.length-8,n/2**29);d.setUint32(s.length-4,n*8);const r=[]
-for(let t=2;r.length<64;t++)if(r.every(e=>t%e))r.push(t);const l=Int32Array.from(r,e=>Math.cbrt(e)%1*2**32);
+)}/cancel?children=true`;const r=await p(s,{},Infinity,{wait:familyCancelTime,isLasting:n}).catch(e=>{if(e?.status===404
+)return null;throw e});return r!==null&&(r.state==="cancelled"||r.cancelledChildren>0)}async function cancel(e,t){if(
+t&&(await s(e))?.children)return cancelFamily(e);return await i(e,t?"/cancel":"/cancel?children=false",{})!==null}
+async function hasGoneOn(e){const t=await s(e);return t!==null&&!t.expired&&!t.replaced&&!(isDue(t)&&t.startBy)}
+async function notify(e,t){return(await i(e,"/notify",t))?.state==="notified"}async function visitTagged({tag:t,queue:n}
+,s,r){let a=false;for(let e="";e!=null;){const i=`tag=${segment(t)}${n?`&queue=${segment(n
+)}`:""}${e&&`&cursor=${segment(e)}`}`;const o=await p(`/v1/jobs?${i}${s}`,undefined,clock()+restartTime);
+await Promise.all(o.items.map(r));a||=o.missing?.length>0;e=o.next}if(a)throw new TribeError(
+`Some queues could not be searched for the tag '${t}'`,503,"no_quorum")}async function notifyTagged(e,n){const s=[];
+await visitTagged(e,"",async e=>{const t=await notify(e.id,n);s.push({isFinished:isFinished(e),isNotified:t})});
+const t=s.filter(e=>!e.isFinished);return(t.length?t:s).some(e=>e.isNotified)}return{async enqueue(e,t,{
+idempotencyKey:n,trace:s,...r}={}){const a=jobOf(e,t,r,f);checkKeys(`the job '${e}'`,[n]);const i=r.queue??"default";
+const o=(r.debounce??r.replace)!=null&&!h()?addDebounced:add;return runInSpan(sendSpanOf(e,i),async e=>{const t=await o(
+i,a,{idempotencyKey:n,trace:s===false?{}:traceHeader()});e.set("messaging.message.id",t.id);return t})},
+async enqueueMany(e){const t=[...e].map(prepare);const n=[];try{for(const s of splitIntoBatches(t)){
+const r=await addBatch(s);s.forEach(({index:e},t)=>{n[e]=r[t]})}}catch(e){if(e instanceof TribeError)e.ids=t.map(({
+index:e})=>n[e]?.id??null);throw e}return n},async schedule(e,t,n,s,r={}){const{queue:a,timeZone:i,misfire:o,overlap:c,
+...u}=r;checkKeys("schedule",[e]);const d={cron:t,timeZone:i,misfire:o,overlap:c,job:jobOf(n,s,u,f)};const{next:l
+}=await p(m(e,a),d,clock()+restartTime,{method:"PUT"});return h()?{get next(){throw notImitated(
+"the ticks of a schedule")}}:{next:l}},async unschedule(e,t){const{queue:n}=optionsOf("unschedule",t,"queue");
+return await r(m(e,n),undefined,{method:"DELETE"})!==null},async getJob(e,t){const n=Math.max(inMilliseconds(optionsOf(
+"getJob",t,"wait").wait??0,"wait"),0);const s=e?await i(e,n?`?wait=${spanText(n)}`:"",undefined,n):null;return s&&{...s,
+payload:payloadOf(s)}},async*listJobs(e={}){if(typeof e!=="object"||!e||Object.keys(e).some(e=>!listFilters.includes(e))
+){throw optionError(`listJobs takes an object with any of ${listFilters.join(", ")}`)}const t=Object.entries(e).filter((
+[,e])=>e!==undefined);const n=[...t,["with","lastError,payload,result"],["limit",listPageSize]].map(([e,t]
+)=>`${e}=${segment(t)}`).join("&");const s=e.state?new Set:undefined;for(let e="";e!=null;){const{items:r,next:a
+}=await listPage(n+(e&&`&cursor=${segment(e)}`));for(const i of r){if(s?.has(i.id))continue;s?.add(i.id);yield{...i,
+payload:payloadOf(i)}}e=a}},async cancelJob(e,t){return cancel(e,optionsOf("cancelJob",t,"children").children??true)},
+async cancelJobs(e){if(!isJobName(e?.tag))throw optionError("cancelJobs needs a tag");checkOptions("cancelJobs",e,
+"tag queue children");if(e.queue!==undefined&&!isJobName(e.queue)){throw optionError(
+"The queue of cancelJobs needs a name of 1 to 512 bytes without control characters")}checkKeys("cancelJobs",[e.tag]);
+const t=e.children??true;let n=0;await visitTagged(e,t?"":"&state=unfinished",async e=>{if(!isFinished(e)){if(
+await cancel(e.id,t))n++}else if((await s(e.id))?.children){await cancelFamily(e.id)}});return n},async retryJob(t,e){
+const{force:n}=optionsOf("retryJob",e,"force");const s=t?await i(t,""):null;if(!s||s.state==="leased")return false;
+const r={if:{state:s.state,at:s.runAt??s.readyAt??s.finishedAt}};const a=`/v1/jobs/${segment(t
+)}/retry?${n?"force":"safe"}=true`;return p(a,r,clock()+restartTime).then(()=>true,e=>{if(!(e instanceof TribeError&&[
+404,409].includes(e.status)))throw e;if(e.status===404||e.code==="job_spared")return false;return hasGoneOn(t)})},
+async notifyJob(e,t,n){const s={name:t,result:stepResultOf(n,f,refuse)};if(typeof e==="string")return e!==""&&notify(e,s
+);if(!isJobName(e?.tag))throw optionError("notifyJob needs a job's id, or { tag }");checkOptions("notifyJob",e,
+"tag queue");checkKeys("notifyJob",[e.tag]);return notifyTagged(e,s)}}}const newKey=()=>`${Date.now().toString(36
+)}-${randomName()}`;const bytesOf=e=>Uint8Array.from(atob(e),e=>e.charCodeAt(0));function sha256(e,t){
+const n=e.length+t.length;const s=new Uint8Array(Math.ceil((n+9)/64)*64);s.set(e);s.set(t,e.length);s[n]=128;
+const d=new DataView(s.buffer);d.setUint32(s.length-8,n/2**29);d.setUint32(s.length-4,n*8);const r=[];for(
+let t=2;r.length<64;t++)if(r.every(e=>t%e))r.push(t);const l=Int32Array.from(r,e=>Math.cbrt(e)%1*2**32);
 const f=Int32Array.from(r.slice(0,8),e=>Math.sqrt(e)%1*2**32);const h=(e,t)=>e>>>t|e<<32-t;const p=new Int32Array(64);
 for(let u=0;u<s.length;u+=64){for(let e=0;e<16;e++)p[e]=d.getInt32(u+4*e);for(let e=16;e<64;e++){const m=p[e-15],w=p[e-2
 ];p[e]=p[e-16]+(h(m,7)^h(m,18)^m>>>3)+p[e-7]+(h(w,17)^h(w,19)^w>>>10)}let[t=0,n=0,s=0,r=0,a=0,i=0,o=0,c=0]=Array.from(f)
@@ -457,44 +469,48 @@ const tryAttemptsDefault=3;const failureMark="$tribe.failure";const graceTime=2e
 const stepLabel=(e,t)=>`${e?"wait":"step"} '${t}'`;const resultOf=({result:e})=>e===undefined?undefined:decode(
 JSON.stringify(e));function deadlineOf(e){const t=e instanceof Date?+e:timeOf(e);if(!Number.isNaN(t))return{
 runAt:new Date(t).toISOString()};return{delay:spanText(Math.max(inMilliseconds(e,"until"),0))}}class Run{step={run:(t,n
-)=>this.begin(false,t,e=>this.runStep(t,e,n)),try:(t,n,s)=>this.begin(false,t,e=>this.tryStep(t,e,n,s?.attempts)),
-sleep:(t,n)=>this.begin(true,t,async e=>{await this.wait(t,e,n)}),waitFor:(t,n)=>this.begin(true,t,e=>this.waitFor(t,e,n
-)),waitForAny:(t,n,s)=>this.begin(true,t,e=>this.waitForAny(t,e,s,n)),spawn:(t,n)=>this.begin(false,t,e=>this.spawn(t,e,
-n)),join:(t,n)=>this.begin(true,t,e=>this.join(t,e,n))};settings;order=new StepOrder;end;stored;newCount=0;
-usedLabels=new Set;open=new Map;sources=new Map;maySaveFailures=true;hasLostTrack=false;wasSignalRead=false;stop;
-noteStall=()=>undefined;stalled=new Promise(e=>{this.noteStall=e});constructor(e){this.settings=e;this.end=new RunEnd(e)
-}get attempt(){return this.end.hasSaved?1:this.settings.attempt}async follow(e){const t=(async()=>e())().catch(e=>{
-this.fail(e,true)});const n=await Promise.race([t,this.stalled]);while(this.open.size){const s=Promise.allSettled(
-this.open.keys());if(!await Promise.race([s,this.stalled.then(()=>within(graceTime,s,()=>undefined))]))break}
-return this.stop??={word:"complete",result:n}}readSignal(){this.wasSignalRead=true;
-return this.settings.controller.signal}checkNotCutShort(){const{signal:e}=this.settings.controller;if(
-this.wasSignalRead&&e.aborted)throw e.reason}timeOut(e){const[t,...n]=this.end.workingLabels;if(t)this.sources.set(e,
-n.length?`${t} and ${n.length} more`:t);this.maySaveFailures=false;return this.fail(e)}describe(e){const t=describe(e);
-const n=this.sources.get(e);return!n||t.message.includes(n)?t:{...t,message:`${t.message} (in the ${n})`}}fail(e,t=false
-){const{stop:n}=this;const s=isDiscard(e)||t&&isRetry(e);if(n?.word==="wait"||n?.word==="fail"&&(isDiscard(n.error)||!s)
-)return n;return this.stop={word:"fail",error:e}}begin(t,n,e){const s=(async()=>e(this.admit(t,n)))();this.open.set(s,t)
-const r=s.then(e=>{this.open.delete(s);return e},e=>{this.open.delete(s);if(e!==stopped){if(isJobName(n
-)&&!this.sources.has(e))this.sources.set(e,stepLabel(t,n));this.fail(e);throw e}this.noteStall();return new Promise((
-)=>undefined)});r.catch(()=>undefined);return r}admit(t,e){this.checkGoesOn();const n=stepLabel(t,e);if(!isJobName(e)
-)this.discard(`The ${shortened(n,80)} needs a name of 1 to 512 bytes without control characters`);if(
-this.usedLabels.has(n))this.discard(`The ${n} is used twice; give each its own name`);if([...this.open.values()].some(
-e=>t||e)){this.discard(`The ${n} overlaps another; a wait cannot be beside or inside a step`)}this.usedLabels.add(n);
-return n}async runStep(e,t,n){const{value:s,failure:r}=await this.settle(e,t,n);if(r)this.discard(
-`The ${t} has a saved failure, which only step.try can return: ${r.message}`);return s}tryStep(e,t,n,
-s=tryAttemptsDefault){if(!(s>=1&&Math.floor(s)===s)){this.discard(
-`The ${t} needs a whole number of attempts, at least 1`)}return this.settle(e,t,n,s)}async settle(e,t,n,s){
-const r=await this.once(t,()=>this.perform(e,t,n,s));return r?.[failureMark]?{failure:r[failureMark]}:{value:r}}spawn(n,
-s,r){return this.once(s,async()=>{const e=typeof r==="function"?await this.listChildren(r):r;if(!Array.isArray(e
-)||e.length>spawnJobsMax){this.discard(`The ${s} needs a list of up to ${spawnJobsMax} jobs; spawn more in pages`)}
-const t=this.orDiscard(`The ${s} has an invalid job`,()=>e.map(({type:e,payload:t,...n})=>jobOf(e,t,n,this.settings.warn
-)));return this.store("children",s,{name:n,jobs:t})})}async listChildren(e){const t=await e();const n=returnedError(t);
-if(n)throw n;this.checkNotCutShort();return t}async once(e,t){const n=await this.find(e);const s=n??await this.start(e,t
-);await this.order.turnOf(n?.place);return resultOf(s)}async start(e,t){await this.order.afterReplay();
+)=>this.begin(false,t,e=>this.runStep(t,e,n)),try:(t,n,s)=>this.begin(false,t,e=>this.tryStep(t,e,n,s)),sleep:(t,n
+)=>this.begin(true,t,async e=>{await this.wait(t,e,n)}),waitFor:(t,n)=>this.begin(true,t,e=>this.waitFor(t,e,n)),
+waitForAny:(t,n,s)=>this.begin(true,t,e=>this.waitForAny(t,e,s,n)),spawn:(t,n)=>this.begin(false,t,e=>this.spawn(t,e,n)
+),join:(t,n)=>this.begin(true,t,e=>this.join(t,e,n))};settings;order=new StepOrder;end;stored;newCount=0;
+usedLabels=new Set;open=new Map;sources=new Map;maySaveFailures=true;hasLostTrack=false;wasSignalRead=false;
+isPostingWait=false;stop;noteStall=()=>undefined;stalled=new Promise(e=>{this.noteStall=e});constructor(e){
+this.settings=e;this.end=new RunEnd(e)}get attempt(){return this.end.hasSaved?1:this.settings.attempt}followInTime(e){
+const{timeout:t,controller:n}=this.settings;return limited(t,n,()=>this.follow(e)).catch(e=>this.timeOut(e))}
+async follow(e){const t=(async()=>e())().catch(e=>{this.fail(e,true)});const n=await Promise.race([t,this.stalled]);
+while(this.open.size){const s=Promise.allSettled(this.open.keys());if(!await Promise.race([s,this.stalled.then((
+)=>within(graceTime,s,()=>undefined))]))break}return this.stop??={word:"complete",result:n}}readSignal(){
+this.wasSignalRead=true;return this.settings.controller.signal}checkNotCutShort(){const{signal:e
+}=this.settings.controller;if(this.wasSignalRead&&e.aborted)throw e.reason}noteLeaseEnd(){if(
+!this.isPostingWait&&this.stop?.word!=="wait")this.settings.controller.abort()}timeOut(e){const[t,...n
+]=this.end.workingLabels;if(t)this.sources.set(e,n.length?`${t} and ${n.length} more`:t);this.maySaveFailures=false;
+return this.fail(e)}describe(e){const t=describe(e);const n=this.sources.get(e);return!n||t.message.includes(n)?t:{...t,
+message:`${t.message} (in the ${n})`}}fail(e,t=false){const{stop:n}=this;const s=isDiscard(e)||t&&isRetry(e);if(
+n?.word==="wait"||n?.word==="fail"&&(isDiscard(n.error)||!s))return n;return this.stop={word:"fail",error:e}}begin(t,n,e
+){const s=(async()=>e(this.admit(t,n)))();this.open.set(s,t);const r=s.then(e=>{this.open.delete(s);return e},e=>{
+this.open.delete(s);if(e!==stopped){if(isJobName(n)&&!this.sources.has(e))this.sources.set(e,stepLabel(t,n));this.fail(e
+);throw e}this.noteStall();return new Promise(()=>undefined)});r.catch(()=>undefined);return r}admit(t,e){
+this.checkGoesOn();const n=stepLabel(t,e);if(!isJobName(e))this.discard(`The ${shortened(n,80
+)} needs a name of 1 to 512 bytes without control characters`);if(this.usedLabels.has(n))this.discard(
+`The ${n} is used twice; give each its own name`);if([...this.open.values()].some(e=>t||e)){this.discard(
+`The ${n} overlaps another; a wait cannot be beside or inside a step`)}this.usedLabels.add(n);return n}async runStep(e,t
+,n){const{value:s,failure:r}=await this.settle(e,t,n);if(r)this.discard(
+`The ${t} has a saved failure, which only step.try can return: ${r.message}`);return s}tryStep(e,t,n,s){this.orDiscard(
+`The ${t} has an invalid option`,()=>checkOptions("step.try",s??{},"attempts"));const{attempts:r=tryAttemptsDefault
+}=s??{};if(!(r>=1&&Math.floor(r)===r)){this.discard(`The ${t} needs a whole number of attempts, at least 1`)}
+return this.settle(e,t,n,r)}async settle(e,t,n,s){const r=await this.once(t,()=>this.perform(e,t,n,s));return r?.[
+failureMark]?{failure:r[failureMark]}:{value:r}}spawn(n,s,r){return this.once(s,async()=>{
+const e=typeof r==="function"?await this.listChildren(r):r;if(!Array.isArray(e)||e.length>spawnJobsMax){this.discard(
+`The ${s} needs a list of up to ${spawnJobsMax} jobs; spawn more in pages`)}const t=this.orDiscard(
+`The ${s} has an invalid job`,()=>e.map(({type:e,payload:t,...n})=>jobOf(e,t,n,this.settings.warn)));return this.store(
+"children",s,{name:n,jobs:t})})}async listChildren(e){const t=await e();const n=jobErrorOf(t);if(n)throw n;
+this.checkNotCutShort();return t}async once(e,t){const n=await this.find(e);const s=n??await this.start(e,t);
+await this.order.turnOf(n?.place);return resultOf(s)}async start(e,t){await this.order.afterReplay();
 const n=this.end.maybePause();if(n)await n;this.checkGoesOn();if(!this.end.isReached)return this.end.track(e,t);
 this.stop={word:"release"};throw stopped}async perform(n,t,s,r){const a=r?this.settings.beginTry(n):undefined;let e;try{
-e=await this.settings.spans.runStep(n,async()=>{const e=await s(`${this.settings.id}:${segment(n)}`);
-const t=returnedError(e);if(t)throw t;return e})}catch(e){if(r&&this.isFinalFailure(e,r))return this.saveFailure(n,t,e,a
-);throw e}this.checkNotCutShort();a?.succeed();if(e?.[failureMark])this.discard(
+e=await this.settings.spans.runStep(n,async()=>{const e=await s(`${this.settings.id}:${segment(n)}`);const t=jobErrorOf(
+e);if(t)throw t;return e})}catch(e){if(r&&this.isFinalFailure(e,r))return this.saveFailure(n,t,e,a);throw e}
+this.checkNotCutShort();a?.succeed();if(e?.[failureMark])this.discard(
 `The result of the ${t} has the reserved member '${failureMark}'`);return this.save(n,t,e)}isFinalFailure(e,t){const{
 maxAttempts:n,controller:s,waitsForBreakers:r}=this.settings;if(!this.maySaveFailures||s.signal.aborted)return false;if(
 isSignal(e)||isNotImitated(e)||r&&isBreakerOpen(e))return false;return isDiscard(e)||this.attempt>=Math.min(t,n)}
@@ -513,118 +529,121 @@ const r=await this.wait(e,t,n,{on:s});if(r.state!=="notified")return null;if(!r.
 e,t,n){const s=await this.wait(e,t,n,{children:true});if(s.state!=="notified")return null;if(!s.children)this.discard(
 `The ${t} was notified, but only the job's children can end it`);return resultOf(s)}async wait(e,t,n,s){
 const r=this.orDiscard(`The ${t} needs a valid Date or time span`,()=>deadlineOf(n));const a=await this.find(t);
-this.checkGoesOn();if(a&&a.state!=="waiting")return a;await this.settings.beforeWait();this.checkGoesOn();
-const i=await this.ask("wait",t,{name:e,...s,...r});if(i.state!=="waiting")return i;this.stop={word:"wait"};
-throw stopped}async find(e){if(!this.settings.token){
-const n="This job came without a token, so it cannot save steps. In a unit test, use drain.";this.fail(new TribeError(n,
-0,"no_lease"));throw stopped}this.stored??=this.ask("steps",e).then(({steps:e})=>new Map(e.map((e,t)=>[stepLabel(
-e.state!=="done",e.name),{...e,place:t}])));const t=await this.stored;if(t.has(e))return t.get(e);this.newCount++;if(
-t.size+this.newCount>stepsMax)this.discard(`The ${e} cannot be kept; a job has up to ${stepsMax} steps`);
-return undefined}async ask(e,t,n){const{id:s,token:r,lease:a,controller:i,insist:o,warn:c}=this.settings;
-const u=this.hasLostTrack?0:clock()+a;const d={headers:e==="children"?traceHeader():{}};try{return await o(
-`/v1/jobs/${segment(s)}/${e}`,n&&{token:r,...n},u,d)}catch(e){if(awaitsUpgrade(e)){c(`a step is refused (${describe(e
-).message}); its job tries again each minute`);this.stop??={word:"release",report:{retryIn:"1m"}};throw stopped}const{
-status:l,code:f}=Object(e);if(n&&(f==="conflict"||[400,413,422].includes(l))){this.discard(`The ${t} cannot be kept`,{
-cause:e})}this.hasLostTrack=true;if(n)this.sources.set(e,t);this.fail(e);if([404,409].includes(l))i.abort(e);
-throw stopped}}checkGoesOn(){const{signal:e}=this.settings.controller;if(e.aborted)this.fail(e.reason);if(this.stop
-)throw stopped}orDiscard(t,e){try{return e()}catch(e){return this.discard(t,{cause:e})}}discard(e,t){
-const n=new Discard(e,t);this.maySaveFailures=false;this.fail(n);throw n}}const progressInterval=1e3;
-class ProgressReports{settings;unsent;sending;sentAt=-Infinity;timer;hasEnded=false;constructor(e){this.settings=e}
-report=e=>{if(this.hasEnded)return;try{const t=plainJSON(e)??"null";if((new TextEncoder).encode(t).length>resultMax
-)throw new Error("it has more than 64 KiB");this.unsent=t}catch(e){return this.warnOfLoss(e)}this.maybeSend()};flush(){
-if(this.sending)return this.sending.then(()=>this.sendNow());return this.sendNow()}end(){this.hasEnded=true;stopTimer(
-this.timer);return this.flush()}maybeSend(){if(this.hasEnded||this.sending||this.unsent===undefined)return;
-const e=this.sentAt+this.settings.interval-clock();if(e<=0)return void this.sendNow();this.timer??=after(e,()=>{
-this.timer=undefined;this.maybeSend()})}sendNow(){const e=this.unsent;if(this.sending||e===undefined)return this.sending
-this.unsent=undefined;this.sentAt=clock();this.sending=this.deliver(e).then(()=>{this.sending=undefined;this.maybeSend()
-});return this.sending}async deliver(t){try{await this.settings.send(JSON.parse(t))}catch(e){if(isPassing(e)
-)this.unsent??=t;else if(![404,409].includes(Object(e).status))this.warnOfLoss(e)}}warnOfLoss(e){this.settings.warn(
+this.checkGoesOn();const i=a?.state==="notified"&&!a.runAt&&!s&&"runAt"in r;if(a&&a.state!=="waiting"&&!i)return a;
+await this.settings.beforeWait();this.checkGoesOn();this.isPostingWait=true;const o=await this.ask("wait",t,{name:e,
+...s,...r});this.isPostingWait=false;if(o.state!=="waiting")return o;this.stop={word:"wait"};throw stopped}async find(e
+){if(!this.settings.token){const n="This job came without a token, so it cannot save steps. In a unit test, use drain.";
+this.fail(new TribeError(n,0,"no_lease"));throw stopped}this.stored??=this.ask("steps",e).then(({steps:e})=>new Map(
+e.map((e,t)=>[stepLabel(e.state!=="done",e.name),{...e,place:t}])));const t=await this.stored;if(t.has(e))return t.get(e
+);this.newCount++;if(t.size+this.newCount>stepsMax)this.discard(
+`The ${e} cannot be kept; a job has up to ${stepsMax} steps`);return undefined}async ask(e,t,n){const{id:s,token:r,
+controller:a,insist:i,newGiveUpRule:o,warn:c}=this.settings;const u=this.hasLostTrack?0:Infinity;const d={
+headers:e==="children"?traceHeader():{},isLasting:o()};try{return await i(`/v1/jobs/${segment(s)}/${e}`,n&&{token:r,...n
+},u,d)}catch(e){if(awaitsUpgrade(e)){c(`a step is refused (${describe(e).message}); its job tries again each minute`);
+this.stop??={word:"release",report:{retryIn:"1m"}};throw stopped}const{status:l,code:f}=Object(e);if(n&&(
+f==="conflict"||[400,413,422].includes(l))){this.discard(`The ${t} cannot be kept`,{cause:e})}this.hasLostTrack=true;if(
+n)this.sources.set(e,t);this.fail(e);if(isLeaseOver(e))a.abort(e);throw stopped}}checkGoesOn(){const{signal:e
+}=this.settings.controller;if(e.aborted)this.fail(e.reason);if(this.stop)throw stopped}orDiscard(t,e){try{return e()
+}catch(e){return this.discard(t,{cause:e})}}discard(e,t){const n=new Discard(e,t);this.maySaveFailures=false;this.fail(n
+);throw n}}const progressInterval=1e3;class ProgressReports{settings;unsent;sending;sentAt=-Infinity;timer;
+hasEnded=false;constructor(e){this.settings=e}report=e=>{if(this.hasEnded)return;try{const t=plainJSON(e)??"null";if((
+new TextEncoder).encode(t).length>resultMax)throw new Error("it has more than 64 KiB");this.unsent=t}catch(e){
+return this.warnOfLoss(e)}this.maybeSend()};flush(){if(this.sending)return this.sending.then(()=>this.sendNow());
+return this.sendNow()}end(){this.hasEnded=true;stopTimer(this.timer);return this.flush()}maybeSend(){if(
+this.hasEnded||this.sending||this.unsent===undefined)return;const e=this.sentAt+this.settings.interval-clock();if(e<=0
+)return void this.sendNow();this.timer??=after(e,()=>{this.timer=undefined;this.maybeSend()})}sendNow(){
+const e=this.unsent;if(this.sending||e===undefined)return this.sending;this.unsent=undefined;this.sentAt=clock();
+this.sending=this.deliver(e).then(()=>{this.sending=undefined;this.maybeSend()});return this.sending}async deliver(t){
+try{await this.settings.send(JSON.parse(t))}catch(e){if(isPassing(e))this.unsent??=t;else if(!isLeaseOver(e)
+)this.warnOfLoss(e);else if(!this.hasEnded)this.settings.onLeaseEnd()}}warnOfLoss(e){this.settings.warn(
 `the progress of a job is not kept: ${describe(e).message}`,"progress")}}const planOf=(e,t)=>({...t,handler:e,
 lease:inMilliseconds(t.lease??"30s","lease"),timeout:inMilliseconds(t.timeout??Infinity,"timeout")});
 const workOptions="queue concurrency lease timeout isFailure keepResult waitsForBreakers onError";const pushLease=15e3;
-const progressPatience=2e3;const pauseMax=1e4;const blockedTimeMax=5e3;const backoffBase=15e3;const backoffMax=36e5;
-function askedPauseOf({error:e,attempt:t}){if(isRetry(e)&&e.tribeRetry.after!==undefined)return{retryIn:spanText(
-e.tribeRetry.after)};const n=retryAfterOf(e);if(!n||!t||isDiscard(e))return{};return n<Math.min(backoffBase*2**(t-1),
-backoffMax)?{}:{retryIn:spanText(n)}}const isExpected=({error:e,attempt:t=0},n)=>isRetry(e)&&t<n.maxAttempts;
-function holdWatch(a,r,i,o){let c;async function firstJob(t){for(let e="";e!=null;){const n=new URLSearchParams({
-queue:a,...t,limit:"1",...e&&{cursor:e}});const s=await i(`/v1/jobs?${n}`,undefined,0);if(s.items.length)return s.items[
-0];e=s.next}return undefined}async function hasOwnJob(e){const t=e.rate||e.concurrency||e.breakerState==="half_open";
-for(const n of t?["held","ready"]:["held"]){if(e.counts?.[n]&&await firstJob({type:r,state:n}))return true}return false}
-async function blockingJob({ordered:e,counts:t,concurrency:n}){if(!e||t.leased||t.retrying>=n)return undefined;
-const s=await firstJob({state:"ready"});return s?.type===r?undefined:s}return async function isHeldBack(){const e=c;
-c=undefined;const t=await i(`/v1/queues/${segment(a)}`,undefined,0).catch(e=>{if(e.status!==404)throw e});if(
+const progressPatience=2e3;const pauseMax=1e4;const blockedTimeMax=5e3;function askedPauseOf({word:e,error:t}){if(
+e!=="fail"||isDiscard(t))return{};if(isRetry(t)&&t.tribeRetry.after!==undefined)return{retryIn:spanText(
+t.tribeRetry.after)};const n=retryAfterOf(t);return n?{retryAfter:spanText(n)}:{}}function giveUpRule({lease:e,
+isWorkerEnding:t}){const n=clock()+e;return e=>clock()>=n&&(!t||t()||!isOutage(e))}const isExpected=({error:e,
+attempt:t=0},n)=>isRetry(e)&&t<n.maxAttempts;function holdWatch(a,r,i,o){let c;async function firstJob(t){for(
+let e="";e!=null;){const n=new URLSearchParams({queue:a,...t,limit:"1",...e&&{cursor:e}});const s=await i(
+`/v1/jobs?${n}`,undefined,0);if(s.items.length)return s.items[0];e=s.next}return undefined}async function hasOwnJob(e){
+const t=e.rate||e.concurrency||e.breakerState==="half_open";for(const n of t?["held","ready"]:["held"]){if(e.counts?.[n
+]&&await firstJob({type:r,state:n}))return true}return false}async function blockingJob({ordered:e,counts:t,
+concurrency:n}){if(!e||t.leased||t.retrying>=n)return undefined;const s=await firstJob({state:"ready"});
+return s?.type===r?undefined:s}return async function isHeldBack(){const e=c;c=undefined;const t=await i(
+`/v1/queues/${segment(a)}`,undefined,0).catch(e=>{if(e.status!==404)throw e});if(
 !t||t.paused||t.breakerState==="open"||!await hasOwnJob(t))return false;const n=await blockingJob(t);if(!n)return true;
 c=e?.id===n.id?e:{id:n.id,since:clock()};const s=inMilliseconds(t.rate?.per??0,"rate");if(clock(
 )-c.since<s+blockedTimeMax)return true;const r=`they wait for job ${n.id}, and no worker takes '${n.type}'`;o(
 `jobs are left in the ordered queue '${a}': ${r}`,`blocked ${a} ${n.type}`);return false}}function workersOver(e,{
-insist:x,askQueue:v},k){const{warn:S,checkOptions:a,standIn:M,inBackground:O}=e;const i=e=>S(
+insist:T,askQueue:x},l){const{warn:v,standIn:S,inBackground:a}=e;const i=e=>v(
 `the result of a job is not kept: ${describe(e).message}`);function kept(e){try{const t=plainJSON(e)??"null";if((
-new TextEncoder).encode(t).length>resultMax)throw new Error("it has more than 64 KiB");warnOfLosses(e,S);return{
-result:JSON.parse(t)}}catch(e){i(e);return{}}}function progressOf({id:t,token:n}){const e=async e=>n&&x(
+new TextEncoder).encode(t).length>resultMax)throw new Error("it has more than 64 KiB");reportLosses(e,v);return{
+result:JSON.parse(t)}}catch(e){i(e);return{}}}function progressOf({id:t,token:n},e){const s=async e=>n&&T(
 `/v1/jobs/${segment(t)}/extend`,{token:n,progress:e},0,{patience:progressPatience});return new ProgressReports({
-interval:M()?0:progressInterval,send:e,warn:S})}function attempt(a,i,o){return runInSpan(processSpanOf(a),async e=>{
-const t=new StepSpans;const n=progressOf(a);const s=await runHandler(a,i,o,t,n);await n.end();
-const r=s.word==="fail"&&!isExpected(s,a)?{error:s.error}:undefined;await t.endAll(r);if(r)e.fail(r.error);return s})}
-async function runHandler(t,n,e,s,r){const{token:a,payload:i,...o}=t;const{lease:c,timeout:u,waitsForBreakers:d=false,
-isWorkerEnding:l=()=>false}=n;function callOnError(e){const{onError:t}=n;if(t)O((async()=>t(e,{...o}))())}
-const f=new Run({id:t.id,attempt:t.attempt,maxAttempts:t.maxAttempts,token:a,lease:c,timeout:u,waitsForBreakers:d,
-isWorkerEnding:l,endsAfterEachStep:M()?.replay??false,controller:e,spans:s,insist:x,warn:S,beginTry:e=>k.beginStep(
-t.type,e),onSavedFailure:callOnError,beforeWait:()=>r.flush()});const h=()=>n.handler(payloadOf(t),{...o,get signal(){
-return f.readSignal()},set signal(e){Object.defineProperty(this,"signal",{value:e,writable:true})},step:f.step,
-progress:r.report});try{const p=await limited(u,e,()=>f.follow(h)).catch(e=>f.timeOut(e));if(p.word==="fail"
-)throw p.error;if(p.word!=="complete")return p;const m=returnedError(p.result,n.isFailure);if(m)throw m;
-f.checkNotCutShort();return{word:"complete",report:n.keepResult?kept(p.result):{}}}catch(m){if(isSignal(m)){S(
-`the handler of '${t.type}' ended with a signal of Next.js, so its job stays in the queue`);return{word:"release",
-report:{retryIn:"1m"},error:m}}const{name:w,...y}=f.describe(m);if(isBreakerOpen(m)&&d&&!isRetry(m)){return{
-word:"release",report:{retryIn:"5s"}}}const g={error:{class:w,...y},...isDiscard(m)&&{retry:false}};const b={
-word:"fail",report:g,error:m,attempt:f.attempt};if(!isExpected(b,t))callOnError(m);return b}}async function perform(e,t
-){const{token:n}=e;const{lease:s}=t;const r=`/v1/jobs/${segment(e.id)}`;const a=new AbortController;let i=clock();
-const o=setInterval(()=>{x(`${r}/extend`,{token:n,lease:spanText(s)},clock()+s/3).then(()=>{i=clock()},e=>{if([404,409
-].includes(e.status)||clock()>i+s)a.abort()})},s/3);const c=await attempt(e,t,a).finally(()=>clearInterval(o));const u={
-...c.report,...askedPauseOf(c)};return{...c,isNoted:await tell(e,{...c,report:u},s)}}async function tell(t,{word:n,
-report:s={}},r){if(n==="wait")return true;try{await x(`/v1/jobs/${segment(t.id)}/${n}`,{token:t.token,...s},clock()+r);
-return true}catch(e){if(!("result"in s)||![400,413,422].includes(Object(e).status))return false;i(e);return tell(t,{
-word:n},r)}}async function work(t,e,n,s){const{queue:r="default",concurrency:a=1,max:i=Infinity}=n;
-const o=s?Infinity:clock()+inMilliseconds(n.time??"50s","time");const c={...planOf(e,n),isWorkerEnding:(
-)=>s?.aborted||clock()>=o};const{lease:u}=c;const d=`${variable("HOSTNAME")||"client"}-${randomName().slice(-6)}`;
-const l={done:0,failed:0};const f=new Set;const h=holdWatch(r,t,x,S);let[p,m,w]=[0,0,false];let y=false;let g;
-function start(e){const s=perform(e,c).then(({word:e,error:t,isNoted:n})=>{f.delete(s);if(e==="release"||e==="wait"
-)g??=t;else l[n&&e==="complete"?"done":"failed"]++;if(isRateLimit(t)&&!M())m=clock()+Math.min(retryAfterOf(t)??1e3,
-pauseMax)});f.add(s);p++}while(p<i&&Math.max(clock(),m)<o&&!s?.aborted){if(m>clock())await sleep(m-clock());if(
-s?.aborted)break;const b=f.size>0;const k=s&&!y;const O=k?2e4:w?Math.max(0,Math.min(1e3,Math.ceil(o-clock()))):0;let e=[
-];try{({jobs:e}=await v(r,`/v1/queues/${segment(r)}/lease`,{worker:d,types:[t],max:Math.min(a-f.size,i-p,1e3),
-lease:spanText(u),wait:spanText(O)},{wait:O,signal:k?s:undefined}));w=!e.length&&!s&&await h()}catch(e){if(
-!s&&!p||isNotImitated(e))throw e;if(isSignal(e))g=e;if(!s||s.aborted)break;if(!isPassing(e))S(
-`the worker for '${t}' gets no jobs: ${describe(e).message}`);await sleep(1e3)}e.forEach(start);y=e.length>0;
-const T=!e.length&&!s&&!w;if(T&&!b)break;if(f.size&&(T||f.size>=a))await Promise.race(f)}await Promise.all(f);if(g&&!s
-)throw g;return l}const t=(e,t,n)=>perform(e,planOf(t,n));return{runLeased:t,processQueue(e,t,n={}){a("processQueue",n,
-`${workOptions} max time`);return work(e,t,n)},receive:(w,y={})=>async e=>{const t=await e.text();const n=[
-y.key??variable("TRIBE_SIGNING_KEY",true),M()?.signingKey].filter(e=>e).join(" ");if(!n)S(
-"receive refuses all jobs: set TRIBE_SIGNING_KEY");if(!n||!await isSigned(e.headers,t,n))return new Response(
-"Wrong signature",{status:401});const s=JSON.parse(t);if(s.type==="tribe.test")return new Response("{}");if(
-!Object.keys(w).includes(s.type))return new Response(`No handler for '${s.type}'`,{status:501});const r={...y,handler:w[
-s.type],lease:pushLease};const a=inMilliseconds(y.timeout??Infinity,"timeout");const i=new AbortController;const o=(
-)=>i.abort(e.signal.reason);if(e.signal?.aborted)o();e.signal?.addEventListener("abort",o);const c=await attempt(s,{
-...r,timeout:a},i);const{word:u,report:d,error:l}=c;e.signal?.removeEventListener("abort",o);if(isSignal(l))throw l;if(
-u==="wait"||u==="release"){if(await tell(s,c,pushLease))return new Response("{}",{status:202});return new Response(
-"The job has steps left, and could not be released",{status:500})}if(isRetry(l)&&s.token){const m={word:u,report:{...d,
-...askedPauseOf(c)}};if(await tell(s,m,pushLease))return new Response("{}",{status:202})}const{result:f,retry:h}=Object(
-d);const p=retryAfterOf(l);return new Response(JSON.stringify(u==="complete"?f:d),{
-status:u==="complete"?200:h===false?410:500,headers:p?{"Retry-After":`${Math.ceil(p/1e3)}`}:{}})},worker(t,e,n={}){a(
-"worker",n,workOptions);const s=new AbortController;M()?.workers.push(s);const r=work(t,e,n,s.signal).catch(e=>S(
+interval:S()?0:progressInterval,send:s,onLeaseEnd:e,warn:v})}function callOnError(e,{token:t,payload:n,...s},{onError:r}
+){if(r)a((async()=>r(e,s))())}function attempt(c,u,d){return runInSpan(processSpanOf(c),async e=>{const{
+waitsForBreakers:t=false,isWorkerEnding:n=()=>false}=u;const s=new StepSpans;const r=progressOf(c,()=>a.noteLeaseEnd());
+const a=new Run({id:c.id,attempt:c.attempt,maxAttempts:c.maxAttempts,token:c.token,timeout:Math.min(u.timeout,
+inMilliseconds(c.timeout??Infinity,"timeout")),waitsForBreakers:t,isWorkerEnding:n,endsAfterEachStep:S()?.replay??false,
+controller:d,spans:s,insist:T,warn:v,newGiveUpRule:()=>giveUpRule(u),beginTry:e=>l.beginStep(c.type,e),
+onSavedFailure:e=>callOnError(e,c,u),beforeWait:()=>r.flush()});const i=await runHandler(c,u,a,r);await r.end();
+const o=i.word==="fail"&&!isExpected(i,c)?{error:i.error}:undefined;await s.endAll(o);if(o)e.fail(o.error);return i})}
+async function runHandler(e,t,n,s){const{token:r,payload:a,...i}=e;const o=()=>t.handler(payloadOf(e),{...i,get signal(
+){return n.readSignal()},set signal(e){Object.defineProperty(this,"signal",{value:e,writable:true})},step:n.step,
+progress:s.report});try{const c=await n.followInTime(o);if(c.word==="fail")throw c.error;if(c.word!=="complete")return c
+const u=jobErrorOf(c.result,t.isFailure);if(u)throw u;n.checkNotCutShort();return{word:"complete",
+report:t.keepResult?kept(c.result):{}}}catch(u){if(isSignal(u)){v(
+`the handler of '${e.type}' ended with a signal of Next.js, so its job stays in the queue`);return{word:"release",
+report:{retryIn:"1m"},error:u}}const{name:d,...l}=n.describe(u);if(isBreakerOpen(u)&&t.waitsForBreakers&&!isRetry(u)){
+return{word:"release",report:{retryIn:"5s"}}}const f={error:{class:d,...l},...isDiscard(u)&&{retry:false}};const h={
+word:"fail",report:f,error:u,attempt:n.attempt};if(!isExpected(h,e))callOnError(u,e,t);return h}}async function perform(
+e,t){const{token:n}=e;const{lease:s}=t;const r=`/v1/jobs/${segment(e.id)}`;const a=new AbortController;
+const i=setInterval(()=>{T(`${r}/extend`,{token:n,lease:spanText(s)},clock()+s/3).catch(e=>{if(isLeaseOver(e))a.abort()}
+)},s/3);const o=await attempt(e,t,a).finally(()=>clearInterval(i));return{...o,isNoted:await tell(e,o,t)}}
+async function tell(t,e,n){const{word:s,report:r={}}=e;if(s==="wait")return true;const a={token:t.token,...r,
+...askedPauseOf(e)};try{await T(`/v1/jobs/${segment(t.id)}/${s}`,a,Infinity,{isLasting:giveUpRule(n)});return true
+}catch(e){if(!("result"in r)||![400,413,422].includes(Object(e).status))return false;i(e);return tell(t,{word:s},n)}}
+async function work(t,e,n,s){const{queue:r="default",concurrency:a=1,max:i=Infinity}=n;const o=s?Infinity:clock(
+)+inMilliseconds(n.time??"50s","time");const c={...planOf(e,n),isWorkerEnding:()=>s?.aborted||clock()>=o};const{lease:u
+}=c;const d={done:0,failed:0};const l=new Set;const f=holdWatch(r,t,T,v);let[h,p,m]=[0,0,false];let w=false;let y;
+function start(s){const r=perform(s,c).then(({word:e,error:t,isNoted:n})=>{l.delete(r);if(e==="release"||e==="wait"
+)y??=t;else d[n&&e==="complete"?"done":"failed"]++;if(isRateLimit(t)&&s.limitKey===undefined&&!S()){p=clock()+Math.min(
+retryAfterOf(t)??1e3,pauseMax)}});l.add(r);h++}while(h<i&&Math.max(clock(),p)<o&&!s?.aborted){if(p>clock())await sleep(
+p-clock());if(s?.aborted)break;const g=l.size>0;const b=s&&!w;const k=b?2e4:m?Math.max(0,Math.min(1e3,Math.ceil(o-clock(
+)))):0;let e=[];try{({jobs:e}=await x(r,`/v1/queues/${segment(r)}/lease`,{worker:workerName(),types:[t],max:Math.min(
+a-l.size,i-h,1e3),lease:spanText(u),wait:spanText(k)},{wait:k,signal:b?s:undefined}));m=!e.length&&!s&&await f()}catch(e
+){if(!s&&!h||isNotImitated(e))throw e;if(isSignal(e))y=e;if(!s||s.aborted)break;if(!isPassing(e))v(
+`the worker for '${t}' gets no jobs: ${describe(e).message}`);await sleep(1e3)}e.forEach(start);w=e.length>0;
+const O=!e.length&&!s&&!m;if(O&&!g)break;if(l.size&&(O||l.size>=a))await Promise.race(l)}await Promise.all(l);if(y&&!s
+)throw y;return d}async function answerPush(e,t,n){const s=await e.text();const r=n.key??variable("TRIBE_SIGNING_KEY",
+true);const a=[r,S()?.signingKey].filter(e=>e).join(" ");if(!a)v("receive refuses all jobs: set TRIBE_SIGNING_KEY");if(
+!a||!await isSigned(e.headers,s,a))return new Response("Wrong signature",{status:401});const i=JSON.parse(s);if(
+i.type==="tribe.test")return new Response("{}");if(!Object.keys(t).includes(i.type))return new Response(
+`No handler for '${i.type}'`,{status:501});const o={...planOf(t[i.type],n),lease:pushLease};const c=new AbortController;
+const u=()=>c.abort(e.signal.reason);if(e.signal?.aborted)u();e.signal?.addEventListener("abort",u);
+const d=await attempt(i,o,c);const{word:l,report:f,error:h}=d;e.signal?.removeEventListener("abort",u);if(isSignal(h)
+)throw h;if(l==="wait"||l==="release"){if(await tell(i,d,o))return new Response("{}",{status:202});return new Response(
+"The job has steps left, and could not be released",{status:500})}if(isRetry(h)&&i.token&&await tell(i,d,o)
+)return new Response("{}",{status:202});const{result:p,retry:m}=Object(f);const w=retryAfterOf(h);return new Response(
+JSON.stringify(l==="complete"?p:f),{status:l==="complete"?200:m===false?410:500,headers:w?{"Retry-After":`${Math.ceil(
+w/1e3)}`}:{}})}const t=(e,t,n)=>perform(e,planOf(t,n));return{runLeased:t,async processQueue(e,t,n={}){checkOptions(
+"processQueue",n,`${workOptions} max time`);return work(e,t,n)},receive(t,n={}){checkOptions("receive",n,
+"key timeout isFailure keepResult onError");return e=>answerPush(e,t,n)},worker(t,e,n={}){checkOptions("worker",n,
+workOptions);const s=new AbortController;S()?.workers.push(s);const r=work(t,e,n,s.signal).catch(e=>v(
 `the worker for '${t}' cannot start: ${describe(e).message}`));return{async stop(){s.abort();await r}}}}}
 const channelBytesMax=128;function checkChannel(e){if(isJobName(e)&&utf8Of(e
 ).length<=channelBytesMax&&!/\*|^\.\.?$/.test(e))return;throw optionError(`'${shortened(e,200
 )}' cannot name a channel: a name has 1 to ${channelBytesMax} bytes, `+`has no * or control character, and is not '.' or '..'`
 )}function channelPath(e){checkChannel(e);return`/v1/channels/${segment(e)}`}const shuffled=e=>e.map(e=>({url:e,
-rank:Math.random()})).sort((e,t)=>e.rank-t.rank).map(({url:e})=>e);function channelsOver(e){const{warn:r,checkOptions:a,
-browserUrls:i}=e;const{askQueue:n}=jobRequestsOver(e);const o=(e,t={})=>n("channels",e,undefined,{...t,method:"POST"});
-return{async publish(e,t,n={}){a("publish",n,"idempotencyKey");warnOfLosses(t,r);const{id:s}=await o(`${channelPath(e
-)}/events`,{body:plainJSON(t)??"null",headers:idempotencyHeader(n.idempotencyKey)});return{id:s}},async grant(e,t={}){a(
-"grant",t,"ttl");if(!Array.isArray(e))throw optionError("grant takes a list of channels");e.forEach(checkChannel);
-const n=t.ttl===undefined?undefined:spanText(inMilliseconds(t.ttl,"ttl"));const{grant:s,expiresAt:r}=await o(
-"/v1/grants",{body:JSON.stringify({channels:e,ttl:n})});return{grant:s,expiresAt:r,urls:shuffled(i())}},
-async revokeGrants(e){const{id:t}=await o(`${channelPath(e)}/revoke`);return{id:t}}}}const verdictTime=5e3;
+rank:Math.random()})).sort((e,t)=>e.rank-t.rank).map(({url:e})=>e);function channelsOver(e){const{warn:r,browserUrls:a
+}=e;const{askQueue:n}=jobRequestsOver(e);const i=(e,t={})=>n("channels",e,undefined,{...t,method:"POST"});return{
+async publish(e,t,n={}){checkOptions("publish",n,"idempotencyKey");checkKeys("publish",[e,n.idempotencyKey]);
+reportLosses(t,r,refuse);const{id:s}=await i(`${channelPath(e)}/events`,{body:plainJSON(t)??"null",
+headers:idempotencyHeader(n.idempotencyKey)});return{id:s}},async grant(e,t={}){checkOptions("grant",t,"ttl");if(
+!Array.isArray(e))throw optionError("grant takes a list of channels");checkKeys("grant",e);e.forEach(checkChannel);
+const n=t.ttl===undefined?undefined:spanText(inMilliseconds(t.ttl,"ttl"));const{grant:s,expiresAt:r}=await i(
+"/v1/grants",{body:JSON.stringify({channels:e,ttl:n})});return{grant:s,expiresAt:r,urls:shuffled(a())}},
+async revokeGrants(e){const{id:t}=await i(`${channelPath(e)}/revoke`);return{id:t}}}}const verdictTime=5e3;
 const doubtTime=200;const ownRule={calls:20,window:3e4,inARow:5,openFor:5e3};const refusalsInterval=1e3;
 function ownBreaker(r=clock){let a=[];let i={since:0,count:0};let o=0;return{acquire(){if(r()<o)return{allow:false};if(o
 )o=r()+ownRule.openFor;return{allow:true,isProbe:o>0}},note(e){const t=r();if(!e&&o){o=0;a=[]}i={
@@ -635,93 +654,96 @@ const n=new Set;let s=false;return{letCallsPass:()=>s&&[...n].some(e=>clock()<e.
 };n.add(t);return e=>{n.delete(t);s||=e}},reset(){n.clear();s=false}}}function refusalCounter(t,{tryToAsk:n,batched:e,
 onReset:s}){let r=0;let a=0;s(()=>{r=0});const i=e(refusalsInterval,async()=>{if(!r)return;const e={
 "X-Tribe-Refused":`${r}`};r=0;await n("POST",`${t}/report`,{body:'{"reports":[]}',headers:e})});return()=>{r++;if(
-r>1&&clock()<a+refusalsInterval)return;a=clock();i({})}}function makeBreaker(m,r,f,h){const{tryToAsk:a,batched:e,
-checkOptions:w,inBackground:t,warn:n,warnOfError:y}=r;const i=`/v1/breakers/${segment(m)}`;let p=ownBreaker();
-const g=ownProbes();const s=refusalCounter(i,r);let o={state:"",heardAt:0,deniedUntil:0};let b;let k=0;r.onReset(()=>{
-p=ownBreaker();g.reset();o={state:"",heardAt:0,deniedUntil:0};b=undefined;k=0});function hear(e){if(
-e?.status!==200||!e.headers.get("Content-Type")?.includes("json"))return undefined;const t=JSON.parse(e.text);const{
-state:n,retryAfter:s="5s"}=t;const r=clock();const a=n==="open"||n==="forced_open"||t.allow===false;o={state:n,
-heardAt:r,deniedUntil:a?r+inMilliseconds(s,"retryAfter"):0};b=t.slowAfter&&inMilliseconds(t.slowAfter,"slowAfter");if(
-n==="closed")g.reset();return{...t,isProbe:n==="half_open"}}const O=e(200,async e=>{hear(await a("POST",`${i}/report`,{
+r>1&&clock()<a+refusalsInterval)return;a=clock();i({})}}function makeBreaker(w,r,f,h){const{tryToAsk:a,batched:e,
+inBackground:t,warn:n,warnOfError:y}=r;const i=`/v1/breakers/${segment(w)}`;let p=ownBreaker();const m=ownProbes();
+const s=refusalCounter(i,r);let o={state:"",heardAt:0,deniedUntil:0};let g;let b=0;r.onReset(()=>{p=ownBreaker();
+m.reset();o={state:"",heardAt:0,deniedUntil:0};g=undefined;b=0});function hear(e){if(e?.status!==200||!e.headers.get(
+"Content-Type")?.includes("json"))return undefined;const t=JSON.parse(e.text);const{state:n,retryAfter:s="5s"}=t;
+const r=clock();const a=n==="open"||n==="forced_open"||t.allow===false;o={state:n,heardAt:r,
+deniedUntil:a?r+inMilliseconds(s,"retryAfter"):0};g=t.slowAfter&&inMilliseconds(t.slowAfter,"slowAfter");if(n==="closed"
+)m.reset();return{...t,isProbe:n==="half_open"}}const k=e(200,async e=>{hear(await a("POST",`${i}/report`,{
 body:`{"reports":${e}}`}))});const c=e=>t(e.then(async e=>{const{state:t,token:n}=JSON.parse(e?.status===200?e.text:"{}"
 );if(t!=="half_open"||!n)return;const s=JSON.stringify({reports:[{token:n,outcome:"ignored",duration:spanText(0)}]});
 await a("POST",`${i}/report`,{body:s,insist:true})}));function decideLocally(e){if(!e.allow)s();return e}
 async function askDuringBuild(){const e=hear(await a("POST",`${i}/report`,{body:'{"reports":[]}'}));return e?{
 allow:!o.deniedUntil}:p.acquire()}async function askPermission(){if(isBuilding())return askDuringBuild();const e=clock()
-const t=r.standIn()?Infinity:e-o.heardAt;const n=t<verdictTime&&e<o.deniedUntil;if(g.letCallsPass()&&(
+const t=r.standIn()?Infinity:e-o.heardAt;const n=t<verdictTime&&e<o.deniedUntil;if(m.letCallsPass()&&(
 !n||o.state==="half_open"))return{allow:true};if(n)return decideLocally({allow:false});const s=t<(
-o.heardAt<k+1e3?doubtTime:verdictTime);if(s&&["closed","disabled","observe"].includes(o.state))return{allow:true};
+o.heardAt<b+1e3?doubtTime:verdictTime);if(s&&["closed","disabled","observe"].includes(o.state))return{allow:true};
 return hear(await a("POST",`${i}/acquire`,{onGivenUp:c}))??decideLocally(p.acquire())}function watch({token:r,isProbe:o}
-){const c=performance.now();const u=o?g.begin(b||ownRule.openFor):undefined;let d=false;function report(e,t){if(
-e==="failure"||e==="running")k=clock();const n=spanText(Math.min(performance.now()-c,864e5));const s=r?{token:r}:{
-local:true};O({outcome:e,duration:n,...t,...s,...d&&{wasRunning:d}})}function reportSlow(){report("running");d=true}
-const l=b?after(b,reportSlow):undefined;return(e,t,n=false)=>{stopTimer(l);const s=isBreakerOpen(e?.error);u?.(s);if(
-s||isSignal(e?.error)||isRetry(e?.error)){if(o||d)report("ignored");return}f.operation(m,!e&&!n,performance.now()-c);if(
-t)h.maybeReportError(m,t);if(!e){p.note(false);return report("success")}const{outcome:r,status:a}=outcomeOf(e);if(
+){const c=performance.now();const u=o?m.begin(g||ownRule.openFor):undefined;let d=false;function report(e,t){if(
+e==="failure"||e==="running")b=clock();const n=spanText(Math.min(performance.now()-c,864e5));const s=r?{token:r}:{
+local:true};k({outcome:e,duration:n,...t,...s,...d&&{wasRunning:d}})}function reportSlow(){report("running");d=true}
+const l=g?after(g,reportSlow):undefined;return(e,t,n=false)=>{stopTimer(l);const s=isBreakerOpen(e?.error);u?.(s);if(
+s||isSignal(e?.error)||isRetry(e?.error)){if(o||d)report("ignored");return}f.operation(w,!e&&!n,performance.now()-c);if(
+t)h.maybeReportError(w,t);if(!e){p.note(false);return report("success")}const{outcome:r,status:a}=outcomeOf(e);if(
 r==="failure"||a)p.note(!(e.isMistake??isCallerError(e.error)));const i=retryAfterOf(e.error);report(r,{class:describe(
 e.error).name,status:a,retryAfter:i&&spanText(i)})}}function classify(e,t){try{return t?.isCallerError?.(e)}catch(e){n(
-`isCallerError threw: ${describe(e).message}`,"isCallerError");return undefined}}const T=(e,t)=>t&&blameOf(e
+`isCallerError threw: ${describe(e).message}`,"isCallerError");return undefined}}const O=(e,t)=>t&&blameOf(e
 )==="application"||statusOf(e)===401;function warnOfReturned(e){if(!["service","application"].includes(blameOf(e))
-)return;const t=`a call through the breaker '${m}' returned a failure`;n(
-`${t} (${e.name}: ${e.message}); a job completes unless the caller checks, returns or throws it`,t)}async function call(
-e,t,n){w("a breaker",n??{},"timeout throwCallerErrors throwIfTried isCallerError isFailure");const s=inMilliseconds(
-n?.timeout??Infinity,"timeout");const r=await askPermission();if(!r.allow){if(t!==undefined)return t;
-throw new TribeError(`The circuit breaker '${m}' is open`,503,"breaker_open")}const a=watch(r);try{
-const i=new AbortController;const o=await limited(s,i,()=>n?e(i.signal):e());const c=returnedError(o,n?.isFailure);
-const u=c??deniedResponse(o);const d=T(u,c!==undefined)&&!classify(u,n);const l=c&&{error:c,...n?.isFailure&&{
-isMistake:false}};a(l,d?u:undefined,u!==undefined);if(c&&t===undefined&&!n?.isFailure)warnOfReturned(c);return o}catch(c
-){const f=classify(c,n);const h=t===undefined||isSignal(c)||isRetry(c)||n?.throwIfTried||n?.throwCallerErrors&&(
-f??isCallerError(c));const p=T(c,!h)||!h&&isSchemaMismatch(c);a({error:c,isMistake:f},p&&!f?c:undefined);if(h)throw c;y(
-`the breaker '${m}' gave its fallback`,c);return t}}return{call:call}}function breakersOver(n,s,r){const a=new Map;
-function breaker(e){const t=a.get(e)??makeBreaker(e,n,s,r);a.set(e,t);return t}return{breaker:breaker,
-safeStripeCall:breaker("stripe").call,safeEmailCall:breaker("email").call,safeDatabaseCall:breaker("database").call}}
-const bodyReaders=["json","formData","parseBody","text","arrayBuffer","blob","bytes"];const bodyErrors=new WeakSet;
-const isBrokenBody=e=>bodyErrors.has(Object(e));function watchBody(e){if(!["POST","PUT","PATCH","DELETE"].includes(
-e?.method))return;for(const t of bodyReaders)watchReader(e,t);watchClones(e)}function watchReader(r,e){const a=r[e];if(
-typeof a!=="function")return;Reflect.set(r,e,async(...e)=>{const t=r.raw??r;const n=t.bodyUsed===false;try{
-return await a.apply(r,e)}catch(e){const s=!t.bodyUsed&&t.body?.locked;if(n&&!s||e?.name==="SyntaxError")bodyErrors.add(
-Object(e));throw e}})}function watchClones(e){const t=Object.getPrototypeOf(e)?.clone;if(
+)return;const t=`a call through the breaker '${w}' returned a failure`;n(
+`${t} (${e.name}: ${e.message}); a job completes unless the caller checks, returns or throws it`,t)}
+async function guard(e,t,n,s){checkOptions("a breaker",s??{},
+"timeout throwCallerErrors throwIfTried isCallerError isFailure");const r=inMilliseconds(s?.timeout??Infinity,"timeout")
+const a=await askPermission();if(!a.allow){if(n!==undefined)return n;throw new TribeError(
+`The circuit breaker '${w}' is open`,503,"breaker_open")}const i=watch(a);try{const o=new AbortController;
+const c=await limited(r,o,()=>s?t(o.signal):t());const u=returnedError(c,s?.isFailure);const d=u??deniedResponse(c);
+const l=O(d,u!==undefined)&&!classify(d,s);const f=u&&{error:u,...s?.isFailure&&{isMistake:false}};i(f,l?d:undefined,
+d!==undefined);if(u&&n===undefined&&!s?.isFailure)warnOfReturned(u);return c}catch(u){const h=classify(u,s);
+const p=n===undefined||isSignal(u)||isRetry(u)||(s?.throwIfTried??e)||s?.throwCallerErrors&&(h??isCallerError(u));
+const m=O(u,!p)||!p&&isSchemaMismatch(u);i({error:u,isMistake:h},m&&!h?u:undefined);if(p)throw u;y(
+`the breaker '${w}' gave its fallback`,u);return n}}return{call:guard.bind(undefined,false),callForEffect:guard.bind(
+undefined,true)}}function breakersOver(n,s,r){const a=new Map;function breaker(e){const t=a.get(e)??makeBreaker(e,n,s,r)
+a.set(e,t);return t}return{breaker:breaker,safeStripeCall:breaker("stripe").callForEffect,safeEmailCall:breaker("email"
+).callForEffect,safeDatabaseCall:breaker("database").call}}const bodyReaders=["json","formData","parseBody","text",
+"arrayBuffer","blob","bytes"];const bodyErrors=new WeakSet;const isBrokenBody=e=>bodyErrors.has(Object(e));
+function watchBody(e){if(!["POST","PUT","PATCH","DELETE"].includes(e?.method))return;for(const t of bodyReaders
+)watchReader(e,t);watchClones(e)}function watchReader(r,e){const a=r[e];if(typeof a!=="function")return;Reflect.set(r,e,
+async(...e)=>{const t=r.raw??r;const n=t.bodyUsed===false;try{return await a.apply(r,e)}catch(e){
+const s=!t.bodyUsed&&t.body?.locked;if(n&&!s||e?.name==="SyntaxError")bodyErrors.add(Object(e));throw e}})}
+function watchClones(e){const t=Object.getPrototypeOf(e)?.clone;if(
 typeof t!=="function"||Object.getOwnPropertyDescriptor(e,"clone"))return;Reflect.set(e,"clone",function(){
 const e=t.call(this);watchBody(e);return e})}const labelsMax=10;const labelName=/^(?!__|metric$)[a-zA-Z_]\w{0,63}$/;
-const figureMax=1e15;const hangTime=5e3;const abandonedStatus=e=>e>=hangTime?504:499;function finalStatus(e,t,n,s){
-const r=t.headersSent===false;if(e.complete===false&&(r||e.aborted))return 499;if(n&&!t.headersSent)return 500;if(r
-)return abandonedStatus(s);return t.statusCode}const outgoingOf=e=>[e,e?.raw].find(
-e=>typeof e?.statusCode==="number"&&typeof e.once==="function");const honoContextOf=e=>e?.req?.raw?e:undefined;
-const isThrownAnswer=e=>(statusOf(e)??500)<500&&!e.headers&&!e.response;
+const figureMax=1e15;const hangTime=5e3;const requestMethods=["GET","HEAD","POST","PUT","PATCH","DELETE","OPTIONS"];
+const abandonedStatus=e=>e>=hangTime?504:499;function finalStatus(e,t,n,s){const r=t.headersSent===false;if(
+e.complete===false&&(r||e.aborted))return 499;if(n&&!t.headersSent)return 500;if(r)return abandonedStatus(s);
+return t.statusCode}const outgoingOf=e=>[e,e?.raw].find(e=>typeof e?.statusCode==="number"&&typeof e.once==="function");
+const honoContextOf=e=>e?.req?.raw?e:undefined;const isThrownAnswer=e=>(statusOf(e)??500)<500&&!e.headers&&!e.response;
 const returnedStatus=e=>typeof e?.status==="number"&&e.status>=100?e.status:200;function thrownStatus(e,t){const[,n,s
 ]=/^NEXT_(REDIRECT|NOT_FOUND|HTTP)[^]*?(?:;(\d{3});?)?$/.exec(e?.digest)??[];if(n)return Number(s??(
 n==="REDIRECT"?307:404));if(isSignal(e))return undefined;if(hasVisitorLeft(e))return abandonedStatus(t);if(isBrokenBody(
 e))return 400;return typeof e?.getResponse==="function"?statusOf(e)??500:500}function metricsOver({tryToAsk:t,batched:e,
 inBackground:d,warn:c}){const u=e(1e3,e=>t("POST","/v1/metrics/events",{body:`{"events":${e}}`,patience:1e3}));
-const l=e=>shortened(e,80)||"unknown";const s=e=>Math.min(Math.max(Number(e),0),864e5)/1e3||0;
-const r=e=>e>=100&&e<600?Math.floor(Number(e)):500;function reportOwn(e,t,n,s){const r=`the ${e} '${l(t)}'`;if(!(
+const l=e=>shortened(e,80)||"unknown";const r=e=>Math.min(Math.max(Number(e),0),864e5)/1e3||0;
+const a=e=>e>=100&&e<600?Math.floor(Number(e)):500;function reportOwn(e,t,n,s){const r=`the ${e} '${l(t)}'`;if(!(
 Math.abs(n)<=figureMax)||e==="counter"&&n<0){return c(`${r} ignores the value ${n}`,`${r} value`)}
 const a=Object.entries(s??{}).filter(([,e])=>e!==undefined);const i=a.filter(([e])=>labelName.test(e)).slice(0,labelsMax
 );for(const[o]of a.filter(e=>!i.includes(e))){c(
 `${r} ignores the label '${o}': it takes ${labelsMax} names of letters, digits and _, except 'metric'`)}u({kind:e,
-name:l(t),value:n,labels:Object.fromEntries(i.map(([e,t])=>[e,l(t)]))})}const f={request:(e,t,n)=>u({kind:"request",
-route:l(e),status:r(t),duration:s(n)}),query:e=>u({kind:"query",duration:s(e)}),user:e=>u({kind:"user",id:l(e)}),error(e
-,t){if(isSignal(e))return;const{name:n,message:s}=describe(e,500);u({kind:"error",class:l(n),message:s,...t&&{route:l(t)
-}})},operation:(e,t,n)=>u({kind:"operation",name:l(e),outcome:t?"success":"failure",duration:s(n)}),count:(e,t=1,n
-)=>reportOwn("counter",e,Number(t),n),gauge:(e,t,n)=>reportOwn("gauge",e,Number(t),n),timing:(e,t,n)=>reportOwn("timing"
-,e,s(t),n)};const i=new WeakMap;function reportOnce(e,t,n){if(!e.isErrorReported)f.error(t,n);e.isErrorReported=true}
-function maybeReportPassed(e){if(e.passedError&&(e.status??0)>=500)reportOnce(e,e.passedError,e.route)}function watch(t,
-n,e){const s=performance.now();const r={route:e,isErrorReported:false};i.set(n,r);const a=new Promise(e=>n.closed?e(
-):n.once("close",e));d(a.then(()=>{const e=performance.now()-s;r.status=finalStatus(t,n,r.isErrorReported||Boolean(
-r.passedError),e);maybeReportPassed(r);f.request(r.route,r.status,e)}));return r}const o=(n,s)=>(...e)=>{const[t]=e;if(
+name:l(t),value:n,labels:Object.fromEntries(i.map(([e,t])=>[e,l(t)]))})}const f={request:(e,t,n,s)=>u({kind:"request",
+route:l(e),status:a(t),duration:r(n),method:requestMethods.find(e=>e===String(s).toUpperCase())}),query:e=>u({
+kind:"query",duration:r(e)}),user:e=>u({kind:"user",id:l(e)}),error(e,t){if(isSignal(e))return;const{name:n,message:s
+}=describe(e,500);u({kind:"error",class:l(n),message:s,...t&&{route:l(t)}})},operation:(e,t,n)=>u({kind:"operation",
+name:l(e),outcome:t?"success":"failure",duration:r(n)}),count:(e,t=1,n)=>reportOwn("counter",e,Number(t),n),gauge:(e,t,n
+)=>reportOwn("gauge",e,Number(t),n),timing:(e,t,n)=>reportOwn("timing",e,r(t),n)};const i=new WeakMap;
+function reportOnce(e,t,n){if(!e.isErrorReported)f.error(t,n);e.isErrorReported=true}function maybeReportPassed(e){if(
+e.passedError&&(e.status??0)>=500)reportOnce(e,e.passedError,e.route)}function watch(t,n,e){const s=performance.now();
+const r={route:e,isErrorReported:false};i.set(n,r);const a=new Promise(e=>n.closed?e():n.once("close",e));d(a.then(()=>{
+const e=performance.now()-s;r.status=finalStatus(t,n,r.isErrorReported||Boolean(r.passedError),e);maybeReportPassed(r);
+f.request(r.route,r.status,e,t.method)}));return r}const o=(n,s)=>(...e)=>{const[t]=e;if(
 t&&t!=="route"&&t!=="router"&&!isSignal(t)){n.passedError=t;maybeReportPassed(n)}return s(...e)};function countAtClose(e
 ,t,n,s){const r=i.get(t)??watch(Object(e[0]?.raw??e[0]),t,n);r.route=n;function rethrow(e){if(isThrownAnswer(e
 )&&!r.status)r.passedError=e;else if(!isSignal(e))reportOnce(r,e,n);throw e}try{const a=s(e.map((e,t
 )=>t===2&&typeof e==="function"?o(r,e):e));return a instanceof Promise?a.catch(rethrow):a}catch(e){return rethrow(e)}}
 async function countAtReturn([a,i],o,e){const c=performance.now();const u=honoContextOf(a);for(const t of u?[u.req,
 u.req.raw]:[a])watchBody(t);function count(n,s){const r=performance.now()-c;const e=e=>{const t=o??routeOf(String(
-Object(u?.req??a).url),Object(e));if(s&&n>=500&&!hasVisitorLeft(s.error))f.error(s.error,t);f.request(t,n,r)};
-const t=o===undefined&&Object(i).params;d((async()=>e(t?.then?await within(100,t,()=>({})):t))())}try{const n=await e();
-const s=u&&(!n||n===u)?u.res:n;count(isBrokenBody(u?.error)?400:returnedStatus(s),u?.error?{error:u.error}:undefined);
-return n}catch(e){const r=thrownStatus(e,performance.now()-c);if(r)count(r,{error:e});throw e}}function withMetrics(a,i
-){return function(...t){const e=(e=t)=>a.apply(this,e);const n=outgoingOf(t[1]);if(!n)return countAtReturn(t,i,e);const{
-originalUrl:s,url:r}=Object(t[0]);return countAtClose(t,n,i??routeOf(String(s??r),{}),e)}}return{track:f,
-withMetrics:withMetrics}}
+Object(u?.req??a).url),Object(e));if(s&&n>=500&&!hasVisitorLeft(s.error))f.error(s.error,t);f.request(t,n,r,Object(
+u?.req??a).method)};const t=o===undefined&&Object(i).params;d((async()=>e(t?.then?await within(100,t,()=>({})):t))())}
+try{const n=await e();const s=u&&(!n||n===u)?u.res:n;count(isBrokenBody(u?.error)?400:returnedStatus(s),u?.error?{
+error:u.error}:undefined);return n}catch(e){const r=thrownStatus(e,performance.now()-c);if(r)count(r,{error:e});throw e}
+}function withMetrics(a,i){return function(...t){const e=(e=t)=>a.apply(this,e);const n=outgoingOf(t[1]);if(!n
+)return countAtReturn(t,i,e);const{originalUrl:s,url:r}=Object(t[0]);return countAtClose(t,n,i??routeOf(String(s??r),{})
+,e)}}return{track:f,withMetrics:withMetrics}}
 const idLike=/^(\d+|[\da-f]{8}-[\da-f-]{27}|[\da-f]{24,}|(?=.*\d)([a-z\d]{20,}|[a-z]+_[a-z\d]{14,}))$/i;
 function routeOf(e,t){const s=e.replace(/^\w+:\/\/[^/]+|[?#].*/g,"").split("/");let r=s.length;for(const[a,i
 ]of Object.entries(t).reverse()){const o=[i].flat().map(e=>unescaped(String(e)));let n=o.length?r-o.length:-1;while(
@@ -766,10 +788,10 @@ o.size>=imitatedValuesMax&&!o.has(t))throw notImitated(`more than ${imitatedValu
 const a of c.values())a.invalidatedTags.add(t)}else if(n&&t===null){for(const s of[...o.keys(),...c.keys()])if(
 s.startsWith(n))drop(s)}else{throw new Refusal(422,"invalid_parameter",
 "Give either a tag or a prefix that is not empty.")}return answerWith(200,{pending:[]})}}}const jobDefaults={
-queue:"default",priority:5,maxAttempts:20,base:backoffBase,max:backoffMax};const payloadBytesMax=1<<20;
-const planBytesMax=64<<10;const spawnBytesMax=5<<20;const jobTagsMax=10;const delayMax=inMilliseconds("3650d","delay");
-const spanBetween=(n,s)=>(e,t)=>/^\d+(\.\d+)?(ms|s|m|h|d)?$/.test(String(e))&&inMilliseconds(e,t)>=inMilliseconds(n,t
-)&&inMilliseconds(e,t)<=inMilliseconds(s,t);const tagsUpTo=t=>e=>Array.isArray(e)&&e.length<=t&&e.every(isJobName);
+queue:"default",priority:5,maxAttempts:20,base:15e3,max:36e5};const payloadBytesMax=1<<20;const planBytesMax=64<<10;
+const spawnBytesMax=5<<20;const jobTagsMax=10;const delayMax=inMilliseconds("3650d","delay");const spanBetween=(n,s)=>(e
+,t)=>/^\d+(\.\d+)?(ms|s|m|h|d)?$/.test(String(e))&&inMilliseconds(e,t)>=inMilliseconds(n,t)&&inMilliseconds(e,t
+)<=inMilliseconds(s,t);const tagsUpTo=t=>e=>Array.isArray(e)&&e.length<=t&&e.every(isJobName);
 const isQueueName=e=>isJobName(e)&&e!=="."&&e!=="..";const integerIn=(t,n)=>e=>Number.isInteger(e)&&e>=t&&e<=n;
 const oneOf=(...t)=>e=>t.includes(e);const objectOf=(i,...o)=>(e,t)=>{if(typeof e!=="object")return false;for(
 const n of[...o,...Object.keys(e)]){const[s,r]=[e[n],`${t}/${n}`];if(!Object.keys(i).includes(n))throw new Refusal(422,
@@ -796,9 +818,9 @@ JSON.stringify(e)).length>spawnBytesMax){throw new Refusal(413,"payload_too_larg
 debounce:isForbidden,replace:isForbidden});e.forEach((e,t)=>{const{queue:n,tags:s,unique:r,debounce:a,replace:i}=e;
 checkJob(e,c,`/jobs/${t}`);u({tags:s,unique:r,debounce:a,replace:i},`/jobs/${t}`);if(n&&n!==o)throw new Refusal(409,
 "conflict","A child belongs in its parent's queue.")})}function checkSchedule(e,t,n){checkJob(e,n);objectOf({
-misfire:oneOf("fire_once","skip")})({misfire:t},"");const s={tags:tagsUpTo(jobTagsMax-2),runAt:isForbidden,
-debounce:isForbidden,replace:isForbidden};objectOf(s)({tags:e.tags,runAt:e.runAt,debounce:e.debounce,replace:e.replace},
-"/job");if(payloadBytesOf(e)>planBytesMax){throw new Refusal(422,"invalid_body",
+misfire:oneOf("fire_once","skip"),overlap:e=>typeof e==="boolean"})(t,"");const s={tags:tagsUpTo(jobTagsMax-2),
+runAt:isForbidden,debounce:isForbidden,replace:isForbidden};objectOf(s)({tags:e.tags,runAt:e.runAt,debounce:e.debounce,
+replace:e.replace},"/job");if(payloadBytesOf(e)>planBytesMax){throw new Refusal(422,"invalid_body",
 `/job/payload has more than ${planBytesMax} bytes`)}}function checkLease({types:e,max:t,lease:n}){const s={
 types:e=>e.every(isJobName),max:integerIn(1,1e3),lease:spanBetween("100ms","1d")};objectOf(s)({types:e,max:t,lease:n},""
 )}function debounceTimesOf(e){const t=inMilliseconds(e.for,"for");return{quiet:t,max:e.max?inMilliseconds(e.max,"max"
@@ -818,132 +840,144 @@ tags:t.slice(1),trace:n}:{tags:t}}function withoutTrace(e){const{tags:t,trace:n}
 return{...n?{...r,...t.length&&{tags:t}}:e,...e.onComplete&&{onComplete:withoutTrace(e.onComplete)},...e.onDead&&{
 onDead:withoutTrace(e.onDead)}}}const stepBytesMax=1<<20;const resultBytesOf=e=>utf8Of(JSON.stringify(e)??"").length;
 const tooManySteps=()=>new Refusal(409,"conflict","A job keeps up to 1,000 steps, and 1 MiB of names and results.");
-function endWaitWith(e,t){t.state="notified";t.event=e.name;t.result=e.result}function endJoinWith(e,t){
-t.state="notified";t.result=e}class ImitatedSteps{steps=new Map;bytes=0;list(){return[...this.steps.values()]}save(e,t){
-const n=this.steps.get(stepLabel(false,e));return{step:n??this.put({name:e,state:"done",result:t}),isNew:!n}}wait(e,t,n,
-{on:s,children:r}){if(t>n+delayMax)throw new Refusal(422,"invalid_body","A wait may last up to 3650 days.");
-const a=this.findWait(e,n);if(a&&a.children!==r)throw new Refusal(409,"conflict","Another kind of wait has this name.");
-if(s&&a?.state==="notified"&&!a.on)throw new Refusal(409,"conflict","This name was notified.");if(a)return a;const[i
-]=this.list().filter(e=>e.notifiedAt!==undefined&&s?.includes(e.name)).sort((e,t)=>e.notifiedAt-t.notifiedAt);if(
-i&&this.list().reduce((e,t)=>e+(t.event?resultBytesOf(t.result):0),0)>=stepBytesMax){throw tooManySteps()}
-const o=t>n?"waiting":"elapsed";const c=this.put({name:e,state:o,until:t,...s&&{on:s},...r&&{children:r}});if(i
-)endWaitWith(i,c);return c}join(e,t,n,s){const r=!this.findWait(e,n);const a=this.wait(e,t,n,{children:true});if(s&&(
-r||a.state==="waiting"))endJoinWith(s,a);return a}endJoins(e,t){const n=this.list().filter(e=>e.children&&this.findWait(
-e.name,t).state==="waiting");for(const s of n)endJoinWith(e,s);return n.length>0}notify(t,e,n,s){if(!isJobName(t)
-)throw new Refusal(422,"invalid_body",`/name cannot be ${JSON.stringify(t)}`);if(resultBytesOf(e)>resultMax
-)throw new Refusal(422,"invalid_body","/result has more than 64 KiB");const r=this.findWait(t,n);if(r?.on
+const waitEndAt=e=>({until:e,runAt:new Date(e).toISOString()});function endWaitWith(e,t){t.state="notified";
+t.event=e.name;t.result=e.result}function endJoinWith(e,t){t.state="notified";t.result=e}class ImitatedSteps{
+steps=new Map;bytes=0;list(){return[...this.steps.values()]}save(e,t){const n=this.steps.get(stepLabel(false,e));return{
+step:n??this.put({name:e,state:"done",result:t}),isNew:!n}}wait(e,n,t,{on:s,children:r},a=false){if(n>t+delayMax
+)throw new Refusal(422,"invalid_body","A wait may last up to 3650 days.");const i=this.findWait(e,t);if(
+i&&i.children!==r)throw new Refusal(409,"conflict","Another kind of wait has this name.");if(
+s&&i?.state==="notified"&&!i.on)throw new Refusal(409,"conflict","This name was notified.");const o=({state:e,
+notifiedAt:t})=>e==="notified"&&t!==undefined&&(!a||t<=n);if(i&&a&&i.until===undefined){if(!o(i))this.dropNotification(i
+);return Object.assign(i,waitEndAt(n))}if(i)return i;const[c]=this.list().filter(e=>o(e)&&s?.includes(e.name)).sort((e,t
+)=>e.notifiedAt-t.notifiedAt);if(c&&this.list().reduce((e,t)=>e+(t.event?resultBytesOf(t.result):0),0)>=stepBytesMax){
+throw tooManySteps()}const u=n>t?"waiting":"elapsed";const d=this.put({name:e,state:u,...waitEndAt(n),...s&&{on:s},
+...r&&{children:r}});if(c)endWaitWith(c,d);return d}join(e,t,n,s){const r=!this.findWait(e,n);const a=this.wait(e,t,n,{
+children:true});if(s&&(r||a.state==="waiting"))endJoinWith(s,a);return a}endJoins(e,t){const n=this.list().filter(
+e=>e.children&&this.findWait(e.name,t).state==="waiting");for(const s of n)endJoinWith(e,s);return n.length>0}notify(t,e
+,n,s){if(!isJobName(t))throw new Refusal(422,"invalid_body",`/name cannot be ${JSON.stringify(t)}`);if(resultBytesOf(e
+)>resultMax)throw new Refusal(422,"invalid_body","/result has more than 64 KiB");const r=this.findWait(t,n);if(r?.on
 )throw new Refusal(409,"conflict","This wait ends with one of its events.");if(r?.children)throw new Refusal(409,
 "conflict","This wait ends with the job's children.");if(r&&r.state!=="waiting")return{step:r,endsWait:false};if(s
-)throw new Refusal(409,"conflict","The job has ended.");const a=this.put({name:t,state:"notified",result:e,notifiedAt:n}
-);const i=this.list().filter(e=>e.on?.includes(t)&&this.findWait(e.name,n).state==="waiting");for(const o of i
-)endWaitWith(a,o);return{step:a,endsWait:r!==undefined||i.length>0}}hasOpenWait(t){return this.list().some(
+)throw new Refusal(409,"conflict","The job has ended.");const a=this.put({...r,name:t,state:"notified",result:e,
+notifiedAt:n});const i=this.list().filter(e=>e.on?.includes(t)&&this.findWait(e.name,n).state==="waiting");for(
+const o of i)endWaitWith(a,o);return{step:a,endsWait:r!==undefined||i.length>0}}hasOpenWait(t){return this.list().some(
 e=>e.state==="waiting"&&e.until>t)}endOpenWaits(){for(const e of this.steps.values())if(e.state==="waiting"
-)e.state="elapsed"}findWait(e,t){const n=this.steps.get(stepLabel(true,e));if(n?.state==="waiting"&&n.until<=t
-)n.state="elapsed";return n}put(e){const t=stepLabel(e.state!=="done",e.name);const n=!this.steps.has(t);
-const s=this.bytes+resultBytesOf(e.result)+(n?utf8Of(e.name+(e.on?.join("\n")??"")).length:0);if(
-s>stepBytesMax||n&&this.steps.size>=stepsMax)throw tooManySteps();this.bytes=s;this.steps.set(t,e);return e}}
-const byId=(e,t)=>e.id<t.id?-1:1;const byTime=(e,t)=>e.runAt-t.runAt||byId(e,t);const byTurn=(e,t
-)=>e.keepsPlace||t.keepsPlace?Number(t.keepsPlace)-Number(e.keepsPlace)||byId(e,t):t.priority-e.priority||byTime(e,t);
-class TurnHeap{order;turns=[];indexes=new Map;constructor(e){this.order=e}get first(){return this.turns[0]}add(e){
-this.settle(e,this.turns.push(e)-1)}remove(e){const t=this.indexes.get(e);if(t===undefined)return false;
-this.indexes.delete(e);const n=this.turns.pop();if(n!==e)this.settle(n,t);return true}settle(e,t){const{turns:n,order:s
-}=this;for(;;){const r=t-1>>1;const a=2*t+1;const i=a+1<n.length&&s(n[a+1],n[a])<0?a+1:a;const o=t>0&&s(e,n[r])<0;
-const c=i<n.length&&s(n[i],e)<0;if(!o&&!c)return this.place(e,t);const u=o?r:i;this.place(n[u],t);t=u}}place(e,t){
-this.turns[t]=e;this.indexes.set(e,t)}}class ImitatedTurns{turns=new Map;later=new TurnHeap(byTime);due=new Map;put(e){
-this.remove(e.id);this.turns.set(e.id,e);this.later.add(e)}remove(e){const t=this.turns.get(e);this.turns.delete(e);if(
-!t||this.later.remove(t))return;const n=this.due.get(t.type);const s=n.get(t.queue);s.remove(t);if(!s.first)n.delete(
-t.queue)}next(e,t,n){while(this.later.first&&this.later.first.runAt<=e)this.makeDue(this.later.first);for(;;){const[s
-]=t.flatMap(e=>this.heapsOf(e,n)).map(e=>e.first).sort(byTurn);if(!s||s.runAt<=e)return s?.id;this.put(s)}}
-nextOfEachQueue(t,n){this.next(t,[]);const e=new Set(n.flatMap(e=>[...this.due.get(e)?.keys()??[]]));return[...e
-].flatMap(e=>this.next(t,n,e)??[])}heapsOf(e,t){const n=this.due.get(e);if(t===undefined)return[...n?.values()??[]];
-const s=n?.get(t);return s?[s]:[]}makeDue(e){const t=this.due.get(e.type)??new Map;const n=t.get(e.queue)??new TurnHeap(
-byTurn);this.due.set(e.type,t.set(e.queue,n));this.later.remove(e);n.add(e)}}const keyIn=(e,...t)=>JSON.stringify([e,
-...t]);const priorityOf=e=>e.given.priority??jobDefaults.priority;
+)e.state="elapsed"}dropNotification(e){this.bytes-=resultBytesOf(e.result);e.state="elapsed";e.result=undefined}
+findWait(e,t){const n=this.steps.get(stepLabel(true,e));if(n?.state==="waiting"&&n.until<=t)n.state="elapsed";return n}
+put(e){const t=stepLabel(e.state!=="done",e.name);const n=!this.steps.has(t);const s=this.bytes+resultBytesOf(e.result
+)+(n?utf8Of(e.name+(e.on?.join("\n")??"")).length:0);if(s>stepBytesMax||n&&this.steps.size>=stepsMax)throw tooManySteps(
+);this.bytes=s;this.steps.set(t,e);return e}}const byId=(e,t)=>e.id<t.id?-1:1;const byTime=(e,t)=>e.runAt-t.runAt||byId(
+e,t);const byTurn=(e,t)=>e.keepsPlace||t.keepsPlace?Number(t.keepsPlace)-Number(e.keepsPlace)||byId(e,t
+):t.priority-e.priority||byTime(e,t);class TurnHeap{order;turns=[];indexes=new Map;constructor(e){this.order=e}
+get first(){return this.turns[0]}add(e){this.settle(e,this.turns.push(e)-1)}remove(e){const t=this.indexes.get(e);if(
+t===undefined)return false;this.indexes.delete(e);const n=this.turns.pop();if(n!==e)this.settle(n,t);return true}settle(
+e,t){const{turns:n,order:s}=this;for(;;){const r=t-1>>1;const a=2*t+1;const i=a+1<n.length&&s(n[a+1],n[a])<0?a+1:a;
+const o=t>0&&s(e,n[r])<0;const c=i<n.length&&s(n[i],e)<0;if(!o&&!c)return this.place(e,t);const u=o?r:i;this.place(n[u],
+t);t=u}}place(e,t){this.turns[t]=e;this.indexes.set(e,t)}}class ImitatedTurns{turns=new Map;later=new TurnHeap(byTime);
+due=new Map;put(e){this.remove(e.id);this.turns.set(e.id,e);this.later.add(e)}remove(e){const t=this.turns.get(e);
+this.turns.delete(e);if(!t||this.later.remove(t))return;const n=this.due.get(t.type);const s=n.get(t.queue);s.remove(t);
+if(!s.first)n.delete(t.queue)}next(e,t,n){while(this.later.first&&this.later.first.runAt<=e)this.makeDue(
+this.later.first);for(;;){const[s]=t.flatMap(e=>this.heapsOf(e,n)).map(e=>e.first).sort(byTurn);if(!s||s.runAt<=e
+)return s?.id;this.put(s)}}nextOfEachQueue(t,n){this.next(t,[]);const e=new Set(n.flatMap(e=>[...this.due.get(e)?.keys(
+)??[]]));return[...e].flatMap(e=>this.next(t,n,e)??[])}heapsOf(e,t){const n=this.due.get(e);if(t===undefined)return[
+...n?.values()??[]];const s=n?.get(t);return s?[s]:[]}makeDue(e){const t=this.due.get(e.type)??new Map;const n=t.get(
+e.queue)??new TurnHeap(byTurn);this.due.set(e.type,t.set(e.queue,n));this.later.remove(e);n.add(e)}}const keyIn=(e,...t
+)=>JSON.stringify([e,...t]);function replaceKeyOf(e,{type:t,debounce:n,replace:s}){const r=n?.key??s;return r?keyIn(e,t,
+r):undefined}const isOneAtATime=({given:e})=>!e.limit&&Boolean(e.debounce??e.replace);
+const priorityOf=e=>e.given.priority??jobDefaults.priority;
 const attemptsMaxOf=e=>e.given.maxAttempts??jobDefaults.maxAttempts;const turnOf=e=>({id:e.id,queue:e.queue,
 type:e.given.type,priority:priorityOf(e),runAt:e.runAt,keepsPlace:e.keepsPlace??false});
-const deadlineToStart=e=>e.attempts.length&&e.steps.list().length?undefined:e.startBy;
-const isUnfinished=e=>e.state==="waiting"||e.state==="leased";function childCountsOf({childStates:e}){const{waiting:t=0,
-leased:n=0,completed:s=0,dead:r=0,cancelled:a=0}=e??{};return{unfinished:t+n,completed:s,dead:r,cancelled:a}}
-function joinResultOf(e){const{unfinished:t,...n}=childCountsOf(e);return t?undefined:n}function descendantsOf(e){
-const t=[e];for(const{children:n=[]}of t){for(const s of n)t.push(s)}return t.slice(1)}function shownParts(e){const{
-type:t,payload:n=null,queue:s,tags:r=[],...a}=JSON.parse(JSON.stringify(e));const i=r?.filter(e=>e!==typedTag);const o={
-...a,...i?.length&&{tags:i}};return{type:t,payload:payloadOf({payload:n,tags:r}),options:o}}function shownJob({id:e,
-queue:t,given:n,idempotencyKey:s,runAt:r,attempt:a}){const{type:i,payload:o,options:c}=shownParts(withoutTrace(n));
-const{trace:u}=splitTrace(n);const d={...c,...s&&{idempotencyKey:s}};return{id:e,type:i,payload:o,queue:t,options:d,
-runAt:new Date(r),attempt:a,...u&&{trace:u}}}function replaceKeyOf(e,{type:t,debounce:n,replace:s}){const r=n?.key??s;
-return r?keyIn(e,t,r):undefined}class ImitatedKeys{now;uniqueKeys=new Map;replaceKeys=new Map;constructor(e){this.now=e}
-uniqueHolder(e,{unique:t}){const n=t&&this.uniqueKeys.get(keyIn(e,t.key));return n&&this.now()<n.until?n.job:undefined}
-replaceable(e,t){const n=this.replaceKeys.get(replaceKeyOf(e,t)??"");return n?.attempts.length?undefined:n}noteNew(e){
-this.takeUniqueKey(e);const t=replaceKeyOf(e.queue,e.given);if(!t)return;const n=this.replaceKeys.get(t);if(n
-)n.isSuperseded=true;this.replaceKeys.set(t,e)}noteStart(e){if(e.given.unique?.until==="started")this.freeUniqueKey(e)}
-noteEnd(e){if(e.given.unique?.until!=="window")this.freeUniqueKey(e);const t=replaceKeyOf(e.queue,e.given);if(
-t&&this.replaceKeys.get(t)===e)this.replaceKeys.delete(t)}noteRetry(e){e.isSuperseded=false;if(!isUnfinished(e)
-)this.takeUniqueKey(e)}takeUniqueKey(e){const{unique:t}=e.given;if(!t||this.uniqueHolder(e.queue,e.given))return;
-const n=e.enqueuedAt+inMilliseconds(t.window??Infinity,"window");this.uniqueKeys.set(keyIn(e.queue,t.key),{job:e,until:n
-})}freeUniqueKey(e){if(this.uniqueHolder(e.queue,e.given)===e)this.uniqueKeys.delete(keyIn(e.queue,e.given.unique.key))}
-}const byMoment=(e,t)=>e[0]-t[0]||e[1]-t[1];class ImitatedLimits{now;keys=new Map;lines=new ImitatedTurns;
-waiting=new Map;changeCount=0;constructor(e){this.now=e}noteChange(e){const{limit:t}=e.given;if(!t)return;
-const n=this.keyOf(e);const s=++this.changeCount;const r=e.state!=="leased"&&n.running.delete(e);if(r&&t.concurrency
-)n.freed.push([this.now(),s]);if(e.state==="waiting"){this.waiting.set(e.id,{job:e,due:[e.runAt,s],wasPassed:false});
-this.lines.put({...turnOf(e),queue:keyIn(e.queue,t.key)})}else{this.waiting.delete(e.id);this.lines.remove(e.id)}}
-takeSlot(e){const{limit:t}=e.given;if(!t)return;if(!this.hasRoomFor(e))throw notImitated(
-`a job that waits for its limit '${t.key}'`);const n=this.keyOf(e);if(this.slotFreedFor(e))n.freed.shift();n.starts=[
-...this.recentStartsOf(e),this.now()];n.running.add(e)}passerOf(t,e){const n=this.waiting.get(t.id);if(
+const deadlineToStart=e=>e.attempts.length&&e.steps.list().length?undefined:e.startBy;const isOutdated=e=>Boolean(
+e.isSuperseded)&&!e.steps.list().length;const isUnfinished=e=>e.state==="waiting"||e.state==="leased";
+function childCountsOf({childStates:e}){const{waiting:t=0,leased:n=0,completed:s=0,dead:r=0,cancelled:a=0}=e??{};return{
+unfinished:t+n,completed:s,dead:r,cancelled:a}}function joinResultOf(e){const{unfinished:t,...n}=childCountsOf(e);
+return t?undefined:n}function descendantsOf(e){const t=[e];for(const{children:n=[]}of t){for(const s of n)t.push(s)}
+return t.slice(1)}function shownParts(e){const{type:t,payload:n=null,queue:s,tags:r=[],...a}=JSON.parse(JSON.stringify(e
+));const i=r?.filter(e=>e!==typedTag);const o={...a,...i?.length&&{tags:i}};return{type:t,payload:payloadOf({payload:n,
+tags:r}),options:o}}function shownJob({id:e,queue:t,given:n,idempotencyKey:s,runAt:r,attempt:a}){const{type:i,payload:o,
+options:c}=shownParts(withoutTrace(n));const{trace:u}=splitTrace(n);const d={...c,...s&&{idempotencyKey:s}};return{id:e,
+type:i,payload:o,queue:t,options:d,runAt:new Date(r),attempt:a,...u&&{trace:u}}}const uniqueKeyOf=({queue:e,given:t}
+)=>keyIn(e,t.type,t.unique.key);class ImitatedKeys{now;uniqueKeys=new Map;replaceKeys=new Map;constructor(e){this.now=e}
+uniqueHolder(e,{type:t,unique:n}){const s=n&&this.uniqueKeys.get(keyIn(e,t,n.key));return s&&this.now(
+)<s.until?s.job:undefined}replaceable(e,t){const n=this.replaceKeys.get(replaceKeyOf(e,t)??"");
+return n?.state==="waiting"&&!n.attempts.length?n:undefined}isTakenOver(e){if(isUnfinished(e))return isOutdated(e);
+return Boolean(e.isSuperseded)||(this.uniqueHolder(e.queue,e.given)??e)!==e}noteNew(e){this.takeUniqueKey(e);
+const t=replaceKeyOf(e.queue,e.given);if(!t)return;const n=this.replaceKeys.get(t);if(n)n.isSuperseded=true;
+this.replaceKeys.set(t,e)}noteStart(e){if(e.given.unique?.until==="started")this.freeUniqueKey(e)}noteEnd(e){if(
+e.given.unique?.until!=="window")this.freeUniqueKey(e);const t=replaceKeyOf(e.queue,e.given);if(
+t&&e.state==="completed"&&this.replaceKeys.get(t)===e)this.replaceKeys.delete(t)}noteRetry(e){e.isSuperseded=false;if(
+!isUnfinished(e))this.takeUniqueKey(e)}takeUniqueKey(e){const{unique:t}=e.given;if(!t||this.uniqueHolder(e.queue,e.given
+))return;const n=e.enqueuedAt+inMilliseconds(t.window??Infinity,"window");this.uniqueKeys.set(uniqueKeyOf(e),{job:e,
+until:n})}freeUniqueKey(e){if(this.uniqueHolder(e.queue,e.given)===e)this.uniqueKeys.delete(uniqueKeyOf(e))}}
+const byMoment=(e,t)=>e[0]-t[0]||e[1]-t[1];function limitOf(e){const{queue:t,given:n}=e;if(isOneAtATime(e))return{
+key:replaceKeyOf(t,n),concurrency:1};return n.limit&&{...n.limit,key:keyIn(t,n.limit.key)}}class ImitatedLimits{now;
+turns;keys=new Map;lines=new ImitatedTurns;waiting=new Map;changeCount=0;constructor(e,t){this.now=e;this.turns=t}
+noteChange(e){const t=limitOf(e);if(!t)return;const n=this.keyOf(e);const s=++this.changeCount;
+const r=e.state!=="leased"&&n.running.delete(e);if(r&&t.concurrency)n.freed.push([this.now(),s]);if(r)this.unpark(n);if(
+e.state==="waiting"){this.waiting.set(e.id,{job:e,due:[e.runAt,s],wasPassed:false});this.lines.put({...turnOf(e),
+queue:t.key})}else{this.waiting.delete(e.id);this.lines.remove(e.id)}}isHeld(e){if(!isOneAtATime(e))return false;
+return!this.hasRoomFor(e)||this.lines.next(this.now(),[e.given.type],limitOf(e).key)!==e.id}maybePark(e){if(
+!isOneAtATime(e)||this.hasRoomFor(e))return false;this.keyOf(e).parked.add(e);this.turns.remove(e.id);return true}
+takeSlot(e){if(!limitOf(e))return;if(!this.hasRoomFor(e))throw notImitated(
+`a job that waits for its limit '${e.given.limit.key}'`);const t=this.keyOf(e);if(this.slotFreedFor(e))t.freed.shift();
+t.starts=[...this.recentStartsOf(e),this.now()];t.running.add(e)}passerOf(t,e){const n=this.waiting.get(t.id);if(
 !n||n.wasPassed||t.keepsPlace||this.turnMomentOf(t)===n.due)return undefined;const s=this.lines.nextOfEachQueue(
 this.now(),e).map(e=>this.waiting.get(e).job).filter(e=>e.queue===t.queue&&priorityOf(e)===priorityOf(t
 )&&this.hasRoomFor(e)).reduce((e,t)=>byMoment(this.turnMomentOf(t),this.turnMomentOf(e))<0?t:e,t);n.wasPassed=s!==t;
-return n.wasPassed?s:undefined}turnMomentOf(e){const{due:t}=this.waiting.get(e.id);const n=this.slotFreedFor(e);
-return n&&byMoment(n,t)>0?n:t}slotFreedFor(e){const{running:t,freed:n}=this.keyOf(e);return t.size+n.length>=(
-e.given.limit.concurrency??Infinity)?n[0]:undefined}hasRoomFor(e){const{rate:t,concurrency:n}=e.given.limit;
-return this.recentStartsOf(e).length<(t?.count??Infinity)&&this.keyOf(e).running.size<(n??Infinity)}recentStartsOf(e){
-const t=this.now()-inMilliseconds(e.given.limit.rate?.per??0,"per");return this.keyOf(e).starts.filter(e=>e>t)}keyOf({
-queue:e,given:t}){const n=keyIn(e,t.limit.key);if(!this.keys.has(n))this.keys.set(n,{running:new Set,starts:[],freed:[]}
-);return this.keys.get(n)}}const imitatedJobsMax=1e5;const attemptsShownMax=10;const jobWaitMax=6e4;let lastSerial=0;
-const nextSerial=()=>(++lastSerial).toString(16).padStart(16,"0");const jobStates=["scheduled","ready","held","leased",
-"retrying","completed","dead","cancelled"];function retryConditionOf(e){const{if:t,...n}=JSON.parse(e);const[s
-]=Object.keys(n);if(s!==undefined)throw new Refusal(422,"invalid_body",`/${s} is an unknown member`);return t}
-function imitatedJobs({now:l,waitFor:c}){const u=new Map;const a=new ImitatedTurns;const i=new ImitatedKeys(l);
-const o=new ImitatedLimits(l);const d=new Map;const f=new Map;function setState(e,t){const{parent:n}=e;if(n){
-n.childStates[e.state]--;n.childStates[t]++}e.state=t;if(t==="waiting")a.put(turnOf(e));else a.remove(e.id);
-o.noteChange(e)}function waitUntilDue(e,t){e.runAt=t;setState(e,"waiting")}function maybeReplace(e,t){
-const n=i.replaceable(e,t);if(!n)return undefined;n.given.payload=t.payload;const s=dueTimeOf(t,l());
-const r=t.debounce?n.enqueuedAt+debounceTimesOf(t.debounce).max:Infinity;if(stateOf(n)==="scheduled"||t.replace&&s>l()
-)waitUntilDue(n,Math.min(s,r));n.startBy=startByOf(t,Math.max(n.runAt,l()));return n}const s=e=>l()>=(deadlineToStart(e
-)??Infinity);function checkRoomFor(e){if(u.size+e>imitatedJobsMax)throw notImitated(`more than ${imitatedJobsMax} jobs`)
-}function add(e,t,n){checkRoomFor(1);const s=l();const r=dueTimeOf(t,s);const a={id:nextSerial(),queue:e,given:t,
-idempotencyKey:n,state:"waiting",enqueuedAt:s,runAt:r,startBy:startByOf(t,r),attempt:0,attempts:[],
-steps:new ImitatedSteps};u.set(a.id,a);setState(a,"waiting");i.noteNew(a);return a}function maybeCancelExpiredHolder(e,t
-){const n=i.uniqueHolder(e,t);if(n?.state==="waiting"&&n.given.unique?.until!=="window"&&s(n))cancel(n)}
-function enqueue(e,t,n){const s=e.queue??jobDefaults.queue;maybeCancelExpiredHolder(s,e);const r=i.uniqueHolder(s,e
-)??maybeReplace(s,e);return r?{id:r.id,duplicate:true}:{id:add(s,withTrace(e,t),n).id}}function enqueueOnce({body:e,
-headers:t,query:n}){const s=JSON.parse(e);checkJob(s,l());const r=s.queue??jobDefaults.queue;const a=t["Idempotency-Key"
-];if(!isJobName(a))throw new Refusal(422,"invalid_parameter","An Idempotency-Key has 1 to 512 bytes.");const i=f.get(
-keyIn(r,a));if(i&&l()<i.until){if(i.body===e)return i.answer;throw new Refusal(422,"idempotency_key_reused",
+return n.wasPassed?s:undefined}unpark({parked:e}){for(const t of e)if(t.state==="waiting")this.turns.put(turnOf(t));
+e.clear()}turnMomentOf(e){const{due:t}=this.waiting.get(e.id);const n=this.slotFreedFor(e);return n&&byMoment(n,t)>0?n:t
+}slotFreedFor(e){const{running:t,freed:n}=this.keyOf(e);return t.size+n.length>=(limitOf(e).concurrency??Infinity)?n[0
+]:undefined}hasRoomFor(e){const{rate:t,concurrency:n}=limitOf(e);return this.recentStartsOf(e).length<(
+t?.count??Infinity)&&this.keyOf(e).running.size<(n??Infinity)}recentStartsOf(e){const t=this.now()-inMilliseconds(
+limitOf(e).rate?.per??0,"per");return this.keyOf(e).starts.filter(e=>e>t)}keyOf(e){const t=limitOf(e).key;if(
+!this.keys.has(t))this.keys.set(t,{running:new Set,parked:new Set,starts:[],freed:[]});return this.keys.get(t)}}
+const imitatedJobsMax=1e5;const attemptsShownMax=10;const jobWaitMax=6e4;let lastSerial=0;const nextSerial=()=>(
+++lastSerial).toString(16).padStart(16,"0");const jobStates=["scheduled","ready","held","leased","retrying","completed",
+"dead","cancelled"];function retryConditionOf(e){const{if:t,...n}=JSON.parse(e);const[s]=Object.keys(n);if(s!==undefined
+)throw new Refusal(422,"invalid_body",`/${s} is an unknown member`);return t}function imitatedJobs({now:l,waitFor:c}){
+const u=new Map;const a=new ImitatedTurns;const i=new ImitatedKeys(l);const o=new ImitatedLimits(l,a);const d=new Map;
+const f=new Map;function setState(e,t){const{parent:n}=e;if(n){n.childStates[e.state]--;n.childStates[t]++}e.state=t;if(
+t==="waiting")a.put(turnOf(e));else a.remove(e.id);o.noteChange(e)}function waitUntilDue(e,t){e.runAt=t;setState(e,
+"waiting")}function maybeReplace(e,t){const n=i.replaceable(e,t);if(!n)return undefined;const s=dueTimeOf(t,l());
+const r=t.debounce?n.enqueuedAt+debounceTimesOf(t.debounce).max:Infinity;const a=n.runAt>l()||t.replace&&s>l();n.given=t
+waitUntilDue(n,a?Math.min(s,r):n.runAt);n.startBy=startByOf(t,Math.max(n.runAt,l()));return n}const s=(e,t=l())=>t>=(
+deadlineToStart(e)??Infinity);function checkRoomFor(e){if(u.size+e>imitatedJobsMax)throw notImitated(
+`more than ${imitatedJobsMax} jobs`)}function add(e,t,n){checkRoomFor(1);const s=l();const r=dueTimeOf(t,s);const a={
+id:nextSerial(),queue:e,given:t,idempotencyKey:n,state:"waiting",enqueuedAt:s,runAt:r,startBy:startByOf(t,r),attempt:0,
+attempts:[],steps:new ImitatedSteps};u.set(a.id,a);setState(a,"waiting");i.noteNew(a);return a}function maybeAbsorb(e,t
+){const n=i.uniqueHolder(e,t);if(!n||n.given.unique.until==="window")return n;if(n.state==="waiting"&&s(n)){cancel(n,
+"expired");return undefined}n.startBy=startByOf(t,dueTimeOf(t,l()));return n}function enqueue(e,t,n){
+const s=e.queue??jobDefaults.queue;const r=withTrace(e,t);const a=maybeAbsorb(s,r)??maybeReplace(s,r);return a?{id:a.id,
+duplicate:true}:{id:add(s,r,n).id}}function enqueueOnce({body:e,headers:t,query:n}){const s=JSON.parse(e);checkJob(s,l()
+);const r=s.queue??jobDefaults.queue;const a=t["Idempotency-Key"];if(!isJobName(a))throw new Refusal(422,
+"invalid_parameter","An Idempotency-Key has 1 to 512 bytes.");const i=f.get(keyIn(r,a));if(i&&l()<i.until){if(i.body===e
+)return i.answer;throw new Refusal(422,"idempotency_key_reused",
 "This Idempotency-Key was already used with a different body.")}const o=n.get("keyFor");const c=enqueue(s,t,
 o?undefined:a);const u=answerWith(c.duplicate?200:202,c);f.set(keyIn(r,a),{body:e,answer:u,until:l()+inMilliseconds(
 o??"24h","keyFor")});return u}function enqueueBatch({body:e,headers:t}){const n=JSON.parse(e).jobs;n.forEach((e,t
 )=>checkJob(e,l(),`/jobs/${t}`));checkRoomFor(n.length);return answerWith(202,{results:n.map(e=>enqueue(e,t))})}
-function maybeCancelOutdated(e){const t=e.isSuperseded&&!e.steps.list().length;if(!s(e)&&!t)return false;cancel(e);
-return true}function nextDue(t,n){for(let e;e=a.next(l(),t,n);){const s=u.get(e);const r=o.passerOf(s,t)??s;if(
-!maybeCancelOutdated(r))return r}return undefined}function lease(e){o.takeSlot(e);i.noteStart(e);setState(e,"leased");
+function maybeDiscard(e){const t=isOutdated(e)?"replaced":s(e)?"expired":undefined;if(t)cancel(e,t);return t!==undefined
+}function nextDue(t,n){for(let e;e=a.next(l(),t,n);){const s=u.get(e);if(o.maybePark(s))continue;const r=o.passerOf(s,t
+)??s;if(!maybeDiscard(r))return r}return undefined}function lease(e){o.takeSlot(e);i.noteStart(e);setState(e,"leased");
 e.keepsPlace=false;e.token=nextSerial();e.attempts=[...e.attempts,{number:++e.attempt,outcome:"running"}].slice(
--attemptsShownMax);return JSON.parse(JSON.stringify({...r(e),token:e.token}))}const r=e=>({id:e.id,queue:e.queue,
+-attemptsShownMax);const{limit:t,timeout:n}=e.given;return JSON.parse(JSON.stringify({...r(e),token:e.token,
+limitKey:t?.key,...n&&{timeout:spanText(inMilliseconds(n,"timeout"))}}))}const r=e=>({id:e.id,queue:e.queue,
 type:e.given.type,payload:e.given.payload??null,...splitTrace(e.given),attempt:e.attempt,maxAttempts:attemptsMaxOf(e),
-priority:priorityOf(e),enqueuedAt:new Date(e.enqueuedAt)});function stateOf(e){if(e.state!=="waiting")return e.state;
-return e.runAt<=l()?"ready":e.attempts.at(-1)?.outcome==="failed"?"retrying":"scheduled"}function stateTimeOf(e){if([
-"ready","leased"].includes(stateOf(e)))return{};return e.state==="waiting"?{runAt:new Date(e.runAt)}:{
-finishedAt:new Date(e.finishedAt)}}function isAsSeen(e,t){const{runAt:n,finishedAt:s}=stateTimeOf(e);
-return t.state===stateOf(e)&&t.at===(n??s)?.toISOString()}function known(e){const t=u.get(e);if(!t)throw new Refusal(404
-,"not_found","There is no such job.");return t}function end(e,t,n){setState(e,t);e.finishedAt=l();e.keepsPlace=false;
-i.noteEnd(e);if(e.parent)maybeWake(e.parent);const s={completed:e.given.onComplete,dead:e.given.onDead,
-cancelled:undefined}[t];if(!s)return;const r={payload:s.payload??null,parent:{id:e.id,state:t,attempt:e.attempt,...n}};
-add(e.queue,{...s,payload:r,tags:[...s.tags??[],`parent:${e.id}`]})}function cancel(e){if(e.state==="leased"
-)e.attempts.at(-1).outcome="cancelled";if(e.state==="waiting")e.hasExpired=s(e);end(e,"cancelled")}function maybeWake(e
-){if(e.state==="completed"||e.state==="cancelled")return;const t=joinResultOf(e);if(t&&e.steps.endJoins(t,l())&&p(e))h(e
-,0)}function addChildren(e,t){e.children??=[];e.childStates??={waiting:0,leased:0,completed:0,dead:0,cancelled:0};for(
-const n of t){const s=add(e.queue,{...n,tags:[...n.tags??[],`parent:${e.id}`]});s.parent=e;e.children.push(s);
-e.childStates.waiting++}}function matching(t){const[n,s,r,a,e]=listFilters.map(e=>t.get(e)??undefined);
-const i=r==="unfinished"&&Boolean(a||e);const o=[n,s,a].every(e=>e===undefined||isJobName(e))&&(
+priority:priorityOf(e),enqueuedAt:new Date(e.enqueuedAt),...e.cancelReason&&{[e.cancelReason]:true}});function stateOf(e
+){if(e.state!=="waiting")return e.state;if(e.runAt<=l())return o.isHeld(e)?"held":"ready";return e.attempts.at(-1
+)?.outcome==="failed"?"retrying":"scheduled"}function stateTimeOf(e){if(["ready","held","leased"].includes(stateOf(e))
+)return{};return e.state==="waiting"?{runAt:new Date(e.runAt)}:{finishedAt:new Date(e.finishedAt)}}function isAsSeen(e,t
+){const{runAt:n,finishedAt:s}=stateTimeOf(e);return t.state===stateOf(e)&&t.at===(n??s)?.toISOString()}function known(e
+){const t=u.get(e);if(!t)throw new Refusal(404,"not_found","There is no such job.");return t}function end(e,t,n){
+setState(e,t);e.finishedAt=l();e.keepsPlace=false;i.noteEnd(e);if(e.parent)maybeWake(e.parent);const s={
+completed:e.given.onComplete,dead:e.given.onDead,cancelled:undefined}[t];if(!s)return;const r={payload:s.payload??null,
+parent:{id:e.id,state:t,attempt:e.attempt,...n}};add(e.queue,{...s,payload:r,tags:[...s.tags??[],`parent:${e.id}`]})}
+function cancel(e,t){if(e.state==="leased")e.attempts.at(-1).outcome="cancelled";e.cancelReason=t;end(e,"cancelled")}
+function maybeWake(e){if(e.state==="completed"||e.state==="cancelled")return;const t=joinResultOf(e);if(
+t&&e.steps.endJoins(t,l())&&p(e))h(e,0)}function addChildren(e,t){e.children??=[];e.childStates??={waiting:0,leased:0,
+completed:0,dead:0,cancelled:0};for(const n of t){const s=add(e.queue,{...n,tags:[...n.tags??[],`parent:${e.id}`]});
+s.parent=e;e.children.push(s);e.childStates.waiting++}}function matching(t){const[n,s,r,a,e]=listFilters.map(e=>t.get(e
+)??undefined);const i=r==="unfinished"&&Boolean(a||e);const o=[n,s,a].every(e=>e===undefined||isJobName(e))&&(
 r===undefined||i||jobStates.includes(r))&&(e===undefined||/^[0-9a-f]{16}$/.test(e));if(!o)throw new Refusal(422,
 "invalid_parameter","A filter needs a valid name, state or id.");const c=e?u.get(e)?.children??[]:[...u.values()];
 return c.filter(e=>e.queue===(n??e.queue)&&e.given.type===(s??e.given.type)&&(i?isUnfinished(e):!r||stateOf(e)===r)&&(
@@ -953,49 +987,53 @@ result:e.result,lastError:s,trace:undefined}}function saveStep(e,t,n){const s=e.
 e.attempts.at(-1).number=1;e.savedWith=e.token}return s}function heldWith(e,t){const n=known(t);if(
 n.state!=="leased"||n.token!==e)throw new Refusal(409,"lease_lost","The lease has ended.");return n}const e=(r,a)=>({
 body:e},t)=>{const n=JSON.parse(e);const s=heldWith(n.token,t);Object.assign(s.attempts.at(-1),{outcome:r},n.error&&{
-error:n.error});a(s,n);return answerWith(200)};const h=(e,t)=>waitUntilDue(e,l()+t);
-const p=e=>e.state==="waiting"&&e.attempts.at(-1)?.outcome==="released";const w=e=>stateOf(e
-)==="scheduled"&&e.steps.hasOpenWait(l());const m=()=>new Refusal(409,"conflict",
-"The job's current state does not allow this.");const t={"POST /v1/jobs":enqueueOnce,"POST /v1/jobs/batch":enqueueBatch,
+error:n.error});a(s,n);return answerWith(200,{state:stateOf(s)})};const h=(e,t)=>waitUntilDue(e,l()+t);
+function putBackOrExpire(e,t){if(s(e,l()+t))cancel(e,"expired");else h(e,t)}
+const p=e=>e.state==="waiting"&&e.attempts.at(-1)?.outcome==="released";const t=e=>stateOf(e
+)==="scheduled"&&e.steps.hasOpenWait(l());function reasonToSpare(e){if(e.state==="completed"
+)return"The job has completed.";if(t(e))return"The job is in one of its waits.";return i.isTakenOver(e
+)?"A newer job has taken its key.":undefined}const m=()=>new Refusal(409,"conflict",
+"The job's current state does not allow this.");const n={"POST /v1/jobs":enqueueOnce,"POST /v1/jobs/batch":enqueueBatch,
 async"POST /v1/queues/*/lease"({body:e,signal:t},n){const s=JSON.parse(e);checkLease(s);const{types:r,max:a,wait:i}=s;
 const o=await c(()=>{const t=[];for(let e;t.length<a&&(e=nextDue(r,n));)t.push(lease(e));return t.length?t:undefined},
 inMilliseconds(i,"wait"),t);return answerWith(200,{jobs:o??[]})},"GET /v1/queues/*":(e,t)=>answerWith(200,{name:t,
 paused:false}),"POST /v1/jobs/*/extend":e("running",(e,{progress:t})=>{e.progress=t??e.progress}),
 "POST /v1/jobs/*/complete":e("completed",(e,{result:t})=>{e.result=t;end(e,"completed",{result:t??null})}),
-"POST /v1/jobs/*/fail":e("failed",(e,{error:t,retry:n,retryIn:s})=>{if(n===false||e.attempt>=attemptsMaxOf(e))end(e,
-"dead",{error:t});else h(e,s?inMilliseconds(s,"retryIn"):pauseAfter(e.attempt,e.given))}),"POST /v1/jobs/*/release":e(
+"POST /v1/jobs/*/fail":e("failed",(e,{error:t,retry:n,retryIn:s,retryAfter:r=0})=>{if(
+n===false||e.attempt>=attemptsMaxOf(e))return end(e,"dead",{error:t});const a=Math.max(pauseAfter(e.attempt,e.given),
+inMilliseconds(r,"retryAfter"));putBackOrExpire(e,s?inMilliseconds(s,"retryIn"):a)}),"POST /v1/jobs/*/release":e(
 "released",(e,{retryIn:t=0})=>{e.attempt--;const n=inMilliseconds(t,"retryIn");e.keepsPlace=n===0&&e.savedWith===e.token
-h(e,n)}),"GET /v1/jobs/*/steps":(e,t)=>answerWith(200,{steps:known(t).steps.list()}),"POST /v1/jobs/*/step"({body:e},t){
-const{token:n,name:s,result:r}=JSON.parse(e);return answerWith(200,saveStep(heldWith(n,t),s,r).step)},
-"POST /v1/jobs/*/children"({body:e,headers:t},n){const{token:s,name:r,jobs:a}=JSON.parse(e);const i=heldWith(s,n);
-checkChildren(a,i.queue,l());checkRoomFor(a.length);const{step:o,isNew:c}=saveStep(i,r,{count:a.length});if(c
-)addChildren(i,a.map(e=>withTrace(e,t,true)));return answerWith(200,o)},"POST /v1/jobs/*/wait"({body:e},t){const{
-token:n,name:s,delay:r,runAt:a,on:i,children:o}=JSON.parse(e);const c=heldWith(n,t);const u=a?Date.parse(a):l(
-)+inMilliseconds(r,"delay");const d=o?c.steps.join(s,u,l(),joinResultOf(c)):c.steps.wait(s,u,l(),{on:i});if(
-d.state==="waiting"){c.attempts.at(-1).outcome="released";c.attempt--;waitUntilDue(c,d.until)}return answerWith(200,d)},
-"POST /v1/jobs/*/notify"({body:e},t){const[n,{name:s,result:r}]=[known(t),JSON.parse(e)];const{step:a,endsWait:i
-}=n.steps.notify(s,r,l(),["completed","cancelled"].includes(n.state));if(i&&p(n))h(n,0);return answerWith(200,a)},
-"GET /v1/jobs"({query:e}){const t=matching(e).map(listed);return answerWith(200,{items:e.has("with")?t.reverse():t,
-next:null})},"GET /v1/jobs/*"({query:e},t){if(inMilliseconds(e.get("wait")??0,"wait")>jobWaitMax){throw new Refusal(422,
-"invalid_parameter","wait may be up to a minute")}const n=known(t);if(e.has("wait")&&isUnfinished(n))throw notImitated(
-"waiting for a job to end");const s=deadlineToStart(n);return answerWith(200,{...r(n),...stateTimeOf(n),state:stateOf(n
-),result:n.result,attempts:n.attempts,progress:n.progress,...s&&{startBy:new Date(s)},...n.hasExpired&&{expired:true},
-...n.children&&{children:childCountsOf(n)}})},"POST /v1/jobs/*/cancel"({query:e},t){const n=known(t);const s=e.get(
-"children")==="true";if(n.state!=="completed"&&n.state!=="dead")cancel(n);else if(!s)throw m();const r=s?descendantsOf(n
-).filter(isUnfinished):[];r.forEach(cancel);return answerWith(200,{state:n.state,...s&&{cancelledChildren:r.length}})},
-"POST /v1/jobs/*/retry"({body:e,query:t},n){const s=retryConditionOf(e);const r=known(n);if(
-r.state==="leased"||s&&!isAsSeen(r,s))throw m();if(t.get("safe")==="true"&&(r.state==="completed"||w(r))){
-throw new Refusal(409,"job_spared","The job has completed, or is in one of its waits.")}if(p(r))r.steps.endOpenWaits();
-if(r.state!=="waiting"){r.attempt=0;r.result=undefined}r.startBy=undefined;r.hasExpired=false;i.noteRetry(r);if(stateOf(
-r)!=="ready")h(r,0);return answerWith(200)},"PUT /v1/queues/*/schedules/*"({body:e},t,n){const{cron:s,timeZone:r="UTC",
-misfire:a,job:i}=JSON.parse(e);checkSchedule(i,a,l());const{type:o,payload:c,options:u}=shownParts(i);d.set(keyIn(t,n),{
-id:n,cron:s,timeZone:r,type:o,payload:c,queue:t,options:{...u,...a&&{misfire:a}}});return answerWith(200)},
-"DELETE /v1/queues/*/schedules/*":(e,t,n)=>answerWith(d.delete(keyIn(t,n))?204:404)};return{routes:t,waiting:()=>[
-...u.values()].filter(e=>e.state==="waiting").map(shownJob),schedules:()=>[...d.values()],leaseNext(e){const t=nextDue(e
-);return t&&{leased:lease(t),shown:shownJob(t),isDead:()=>t.state==="dead"}}}}const eventBytesMax=16<<10;
-const eventKeyBytesMax=512;const eventKeyTime=864e5;const grantChannelsMax=32;const grantTimeMax=36e5;
-const imitatedRecordsMax=1e5;function imitatedChannels({now:o}){const c=[];const a=[];const s=[];const u=new Map;
-function record(e,t){const n=c.length+a.length+s.length;if(n>=imitatedRecordsMax)throw notImitated(
+putBackOrExpire(e,n)}),"GET /v1/jobs/*/steps":(e,t)=>answerWith(200,{steps:known(t).steps.list()}),
+"POST /v1/jobs/*/step"({body:e},t){const{token:n,name:s,result:r}=JSON.parse(e);return answerWith(200,saveStep(heldWith(
+n,t),s,r).step)},"POST /v1/jobs/*/children"({body:e,headers:t},n){const{token:s,name:r,jobs:a}=JSON.parse(e);
+const i=heldWith(s,n);checkChildren(a,i.queue,l());checkRoomFor(a.length);const{step:o,isNew:c}=saveStep(i,r,{
+count:a.length});if(c)addChildren(i,a.map(e=>withTrace(e,t,true)));return answerWith(200,o)},"POST /v1/jobs/*/wait"({
+body:e},t){const{token:n,name:s,delay:r,runAt:a,on:i,children:o}=JSON.parse(e);const c=heldWith(n,t);
+const u=a?Date.parse(a):l()+inMilliseconds(r,"delay");const d=o?c.steps.join(s,u,l(),joinResultOf(c)):c.steps.wait(s,u,
+l(),{on:i},Boolean(a));if(d.state==="waiting"){c.attempts.at(-1).outcome="released";c.attempt--;waitUntilDue(c,d.until)}
+return answerWith(200,d)},"POST /v1/jobs/*/notify"({body:e},t){const[n,{name:s,result:r}]=[known(t),JSON.parse(e)];
+const{step:a,endsWait:i}=n.steps.notify(s,r,l(),["completed","cancelled"].includes(n.state));if(i&&p(n))h(n,0);
+return answerWith(200,a)},"GET /v1/jobs"({query:e}){const t=matching(e).map(listed);return answerWith(200,{items:e.has(
+"with")?t.reverse():t,next:null})},"GET /v1/jobs/*"({query:e},t){if(inMilliseconds(e.get("wait")??0,"wait")>jobWaitMax){
+throw new Refusal(422,"invalid_parameter","wait may be up to a minute")}const n=known(t);if(e.has("wait")&&isUnfinished(
+n))throw notImitated("waiting for a job to end");const s=deadlineToStart(n);return answerWith(200,{...r(n),
+...stateTimeOf(n),state:stateOf(n),result:n.result,attempts:n.attempts,progress:n.progress,...s&&{startBy:new Date(s)},
+...isOneAtATime(n)&&{oneAtATime:true},...n.children&&{children:childCountsOf(n)}})},"POST /v1/jobs/*/cancel"({query:e},t
+){const n=known(t);const s=e.get("children");const r=s==="false"?[]:descendantsOf(n).filter(isUnfinished);if(
+isUnfinished(n))cancel(n);if(n.state!=="cancelled"&&!r.length&&s!=="true")throw m();for(const a of r)cancel(a);
+return answerWith(200,{state:n.state,...s!=="false"&&{cancelledChildren:r.length}})},"POST /v1/jobs/*/retry"({body:e,
+query:t},n){const s=retryConditionOf(e);const r=known(n);if(r.state==="leased"||s&&!isAsSeen(r,s))throw m();
+const a=t.get("force")==="true"?undefined:reasonToSpare(r);if(a)throw new Refusal(409,"job_spared",a);if(p(r)
+)r.steps.endOpenWaits();if(r.state!=="waiting"){r.attempt=0;r.result=undefined}r.startBy=undefined;
+r.cancelReason=undefined;i.noteRetry(r);if(stateOf(r)!=="ready")h(r,0);return answerWith(200)},
+"PUT /v1/queues/*/schedules/*"({body:e},t,n){const{cron:s,timeZone:r="UTC",job:a,...i}=JSON.parse(e);checkSchedule(a,i,
+l());const{type:o,payload:c,options:u}=shownParts(a);d.set(keyIn(t,n),{id:n,cron:s,timeZone:r,type:o,payload:c,queue:t,
+options:{...u,...i}});return answerWith(200)},"DELETE /v1/queues/*/schedules/*":(e,t,n)=>answerWith(d.delete(keyIn(t,n)
+)?204:404)};return{routes:n,waiting:()=>[...u.values()].filter(e=>e.state==="waiting").map(shownJob),schedules:()=>[
+...d.values()],leaseNext(e){const t=nextDue(e);return t&&{leased:lease(t),shown:shownJob(t),isDead:()=>t.state==="dead"}
+}}}const eventBytesMax=16<<10;const eventKeyBytesMax=512;const eventKeyTime=864e5;const grantChannelsMax=32;
+const grantTimeMax=36e5;const imitatedRecordsMax=1e5;function imitatedChannels({now:o}){const c=[];const a=[];const s=[]
+const u=new Map;function record(e,t){const n=c.length+a.length+s.length;if(n>=imitatedRecordsMax)throw notImitated(
 `more than ${imitatedRecordsMax} events, grants and revocations`);e.push(t);return`${Math.floor(o())}-${n}`}const e={
 "POST /v1/channels/*/events"({body:e,headers:t},n){const s=t["Idempotency-Key"];if(utf8Of(e).length>eventBytesMax){
 throw new Refusal(413,"payload_too_large",`The event has more than ${eventBytesMax} bytes.`)}if(

@@ -44,7 +44,7 @@ export interface WorkOptions {
   concurrency?: number
   /** If this process dies, its jobs go to others after this time. A job may run for longer. Default: `'30s'`. */
   lease?: TimeSpan
-  /** An attempt fails after this time, and `job.signal` is aborted. Default: no limit. */
+  /** An attempt fails after this time or the job's own, and `job.signal` is aborted. Default: no limit. */
   timeout?: TimeSpan
   /** Whether a value that the handler returned is a failed attempt. Default: see `Handler`. */
   isFailure?: (result: any) => boolean
@@ -70,6 +70,8 @@ export interface ScheduleOptions
   timeZone?: string
   /** Ticks that were missed by over a minute get one job together (the default), or none. */
   misfire?: 'fire_once' | 'skip'
+  /** Lets a tick's job start while an earlier one runs. Default: one at a time, unless the job has a `limit`. */
+  overlap?: boolean
 }
 
 export interface ProcessOptions extends WorkOptions {
@@ -89,15 +91,15 @@ export interface Job {
   /** The context in which it was enqueued; see `traceJobs`. */
   trace?: TraceContext
   /**
-   * Aborted when the job is cancelled, its `timeout` is over, or its lease is lost. Under `receive` it is aborted with
-   * the request's signal. Once the handler has read this property, a step or handler that returns after the abort
-   * fails with the abort's reason, because its work may be incomplete.
+   * Aborted when the job is cancelled, its `timeout` is over, or a node says that its lease is lost. Under `receive`
+   * it is also aborted with the request's signal. Once the handler has read this property, a step or handler that
+   * returns after the abort fails with the abort's reason, because its work may be incomplete.
    */
   signal: AbortSignal
   step: Steps
   /**
    * Shows up to 64 KiB of plain JSON in `getJob` and the dashboard. It never waits or throws. The newest value is sent at
-   * most once a second, and the last one before the job ends.
+   * most once a second, and the last one before the job ends. If the job is cancelled, the answer aborts `signal`.
    *
    * @example job.progress({ done: 40, of: 100 })
    */
@@ -105,8 +107,8 @@ export interface Job {
 }
 
 /**
- * Does a job. To throw is a failed attempt, and so is returning `{ data: null, error }` or a `Response` with 5xx or 429.
- * An array fails if it holds such an `error` for an outage or a 401.
+ * Does a job. To throw is a failed attempt, and so is returning `{ data: null, error }` or a `Response` with 4xx or
+ * 5xx. An array fails if it holds such an `error` for an outage or a 401.
  * `throw new Discard()` makes the attempt the last one, and `throw new Retry({ after })` times the next.
  */
 export type Handler<Payload> = (payload: Payload, job: Job) => unknown
@@ -118,12 +120,12 @@ export interface CallOptions<Result = unknown> {
   throwCallerErrors?: boolean
   /**
    * Gives the fallback only if the call was not made, and throws every error. For payments and the like: a call that
-   * failed or timed out may still have taken effect.
+   * failed or timed out may still have taken effect. Default: on for `safeStripeCall` and `safeEmailCall`.
    */
   throwIfTried?: boolean
   /** Whether a thrown error is the caller's mistake, and so no outage. `undefined` leaves it to the built-in rule. */
   isCallerError?: (error: any) => boolean | undefined
-  /** Whether a returned value counts as a failure. Default: the values that fail a job's `Handler`. */
+  /** Whether a returned value counts as a failure. Default: as for a `Handler`, but of the 4xx only 429. */
   isFailure?: (result: Result) => boolean
 }
 
@@ -147,7 +149,7 @@ export type Labels = Record<string, string | number | boolean | undefined>
 
 export interface Tracker {
   /** A request that was answered. `route` is a pattern like `/products/:id`, so that there are not too many. */
-  request(route: string, status: number, milliseconds: number): void
+  request(route: string, status: number, milliseconds: number, method?: string): void
   /** A database query. */
   query(milliseconds: number): void
   /** A user who is active now. Nodes keep a hash of the id. */
@@ -203,7 +205,8 @@ export interface Tribe {
    * Adds a job and resolves once it is on disk. Rejects with a `TribeError` if it may not be. `duplicate`: a job with
    * the same `unique`, `debounce` or `replace` key was there, and `id` is that one's.
    *
-   * The handler gets a `bigint`, `Map` or `Set` in the payload as such, and a `Date` as text.
+   * The handler gets a `bigint`, `Map` or `Set` in the payload as such, and a `Date` as text. It rejects a
+   * value of which JSON keeps nothing, such as an `ArrayBuffer` or a promise.
    *
    * @example await enqueue('send_email', { to: 'user@example.com', subject: 'Welcome!' }, { delay: '10m' })
    */
@@ -253,32 +256,37 @@ export interface Tribe {
    */
   listJobs<Payload = unknown>(filter?: JobFilter): AsyncIterableIterator<ListedJob<Payload>>
   /**
-   * With `children`, cancels the job and then its unfinished descendants, even if the job itself has ended. Follow-ups
-   * are spared. If it rejects, repeat it. False: the job is unknown, or is completed or dead and had none to cancel.
+   * With `children: false`, cancels only the job itself.
    *
-   * @example await cancelJob(id, { children: true })
+   * @example await cancelJob(id, { children: false })
    */
   cancelJob(id: string, options: { children?: boolean } | undefined): Promise<boolean>
-  /** Cancels a job, and leaves its children alone. False: it has already ended, or is unknown. It fits `ids.map`. */
+  /**
+   * Cancels a job and then its unfinished descendants, even if the job itself has ended. Follow-ups are spared. If it
+   * rejects, repeat it. False: the job is unknown, or is completed or dead and had none to cancel. It fits `ids.map`.
+   */
   cancelJob(id: string): Promise<boolean>
   /**
-   * Cancels the unfinished jobs with a tag, and resolves with their number. If it rejects, repeat it.
+   * Does `cancelJob` for each job with a tag, and resolves with the number of those that were unfinished. If it
+   * rejects, repeat it.
    *
    * @example await cancelJobs({ tag: `booking:${id}` })
    */
-  cancelJobs(jobs: { tag: string; queue?: string }): Promise<number>
+  cancelJobs(jobs: { tag: string; queue?: string; children?: boolean }): Promise<number>
   /**
-   * With `safe`, leaves a job alone if it has completed or is in a wait. Without it, a retry also reruns a completed
-   * job, and ends a wait as if its time were up. Use `safe` for a job that has failed: it may have recovered since.
+   * With `force`, also reruns a completed job, ends a wait as if its time were up, and runs a job that a newer one has
+   * taken over.
    *
-   * Any other job that has ended or is delayed runs now. False: it was spared, is running, or is unknown. A job that is
-   * ready or held only loses its deadline, one that changes during the call is left alone, and the result is true.
-   * It is false if that change has left the job expired, or due with its deadline.
-   *
-   * @example await retryJob(id, { safe: true })
+   * @example await retryJob(id, { force: true })
    */
-  retryJob(id: string, options: { safe?: boolean } | undefined): Promise<boolean>
-  /** Unlike `retryJob(id, { safe: true })`, this also ends a wait and reruns a completed job. It fits `ids.map`. */
+  retryJob(id: string, options: { force?: boolean } | undefined): Promise<boolean>
+  /**
+   * Runs a dead, cancelled or delayed job now. A job that is ready or held only loses its deadline. False: the job has
+   * completed, is in a wait, is running or is unknown, or a newer job has taken its key. It fits `ids.map`.
+   *
+   * A job that changes during the call is left alone. The result is then true, unless the job has expired, was
+   * replaced, or is due with its deadline.
+   */
   retryJob(id: string): Promise<boolean>
   /**
    * Ends the wait for this name, in the job with an id or in all jobs with a tag. A job that is not waiting yet
@@ -311,9 +319,9 @@ export interface Tribe {
    * @example const rates = await breaker('exchange-rates').call(() => fetchRates(), lastKnownRates)
    */
   breaker(name: string): Breaker
-  /** `breaker('stripe').call` */
+  /** `breaker('stripe').call` with `throwIfTried`: the fallback means that the call was not made. */
   safeStripeCall: Breaker['call']
-  /** `breaker('email').call` */
+  /** `breaker('email').call` with `throwIfTried`. */
   safeEmailCall: Breaker['call']
   /** `breaker('database').call` */
   safeDatabaseCall: Breaker['call']
@@ -403,23 +411,25 @@ export interface EnqueueOptions {
   /** Up to 9, to search by. */
   tags?: string[]
   /**
-   * While a job has this key, its queue takes no other with it: `enqueue` gives the id of the first. `until` frees the
-   * key when the job has `'finished'` (the default), when it has `'started'`, or a time span after it was enqueued.
+   * While a job has this key, its queue takes no other of its type with it: `enqueue` gives the id of the first.
+   * `until` frees the key when the job has `'finished'` (the default), when it has `'started'`, or a time span after it
+   * was enqueued.
    */
   unique?: string | { key: string; until?: 'finished' | 'started' | TimeSpan }
   /**
-   * Runs the job once no other of its type has come with this key `for` some time, and with the newest payload. It is
-   * due at most `max` after the first (default: ten times `for`). Not with `unique`, `delay` or `runAt`.
+   * Runs the job once no other of its type has come with this key `for` some time, with the newest payload and
+   * options. It is due at most `max` after the first (default: ten times `for`). Without a `limit`, the jobs of one key
+   * run one at a time. Not with `unique`, `delay` or `runAt`.
    */
   debounce?: { key: string; for: TimeSpan; max?: TimeSpan }
   /**
-   * If a job of this type has this key and has not started, it gets this payload and time, and no job is added. Its other
-   * options stay, except `expiresIn`. Not with `unique` or `debounce`.
+   * If a job of this type has this key and has not started, it gets this call's payload, time and options, and no job
+   * is added. Without a `limit`, the jobs of one key run one at a time. Not with `unique` or `debounce`.
    */
   replace?: string
   /** No attempt starts later than this after the job was first due. The job is cancelled instead. */
   expiresIn?: TimeSpan
-  /** How long a pushed call may take. Default: `'60s'`. */
+  /** How long an attempt may take. Default: `'60s'` for a pushed call, and no limit at a worker. */
   timeout?: TimeSpan
   /** Limits all jobs of the queue with this key together. */
   limit?: { key: string; concurrency?: number; rate?: { count: number; per: TimeSpan } }
@@ -478,8 +488,12 @@ export interface JobDetails<Payload = unknown> {
   enqueuedAt: string
   /** With the option `expiresIn`: no attempt starts after this time. */
   startBy?: string
-  /** The job was cancelled because that time had passed. */
+  /** The job was cancelled because it could not start by its deadline. */
   expired?: boolean
+  /** The job was cancelled because a newer one has taken its key. */
+  replaced?: boolean
+  /** The job never runs beside another of its schedule, or of its `debounce` or `replace` key. */
+  oneAtATime?: boolean
   /** The context in which it was enqueued; see `traceJobs`. */
   trace?: TraceContext
   /** For a job that has spawned some. */
@@ -501,7 +515,7 @@ export interface JobFilter {
 
 /** A job as `listJobs` finds it. A payload that QStash has redacted is the text `'REDACTED'`. */
 export interface ListedJob<Payload = unknown>
-  extends Omit<JobDetails<Payload>, 'children' | 'attempts' | 'trace' | 'progress' | 'startBy' | 'expired'> {
+  extends Omit<JobDetails<Payload>, 'children' | 'attempts' | 'trace' | 'progress' | 'startBy' | 'oneAtATime'> {
   tags: string[]
   /** Null unless the job is dead or retrying. */
   lastError: { class: string; message: string } | null
@@ -543,14 +557,14 @@ export interface Steps {
   sleep(name: string, until: Deadline): Promise<void>
   /**
    * Like `sleep`, but ends early with the data of a `notifyJob` for this name. `null`: the wait has run out.
-   * A notification that came before the wait began counts, even if it came after `until`.
+   * A notification that came before the wait began counts, unless `until` is a date and it came after that.
    *
    * @example const review = await step.waitFor<Review>('review', '3d')
    */
   waitFor<Data = unknown>(name: string, until: Deadline): Promise<{ data: Data } | null>
   /**
-   * Waits for the earliest notification of 1 to 16 `events`, which may have come before. `null`: the wait ran out.
-   * `name` names the wait, and is not one of the events.
+   * Waits for the earliest notification of 1 to 16 `events`, which may have come before the wait began, but not after
+   * its date. `null`: the wait ran out. `name` names the wait, and is not one of the events.
    *
    * @example const decision = await step.waitForAny('decision', ['approved', 'rejected'], '3d')
    */
@@ -598,7 +612,7 @@ export interface TestSchedule extends Pick<TestJob, 'id' | 'type' | 'payload' | 
 
 export type DrainOptions = Pick<WorkOptions, 'timeout' | 'isFailure' | 'keepResult' | 'waitsForBreakers' | 'onError'>
 
-/** The attempts of one `drain`, in order. `isDead`: the job is not tried again. */
+/** The attempts of one `drain`, in order. `isDead`: that attempt has made the job dead. */
 export interface Drained {
   completed: TestJob[]
   failed: (TestJob & { error: any; isDead: boolean })[]
@@ -682,6 +696,7 @@ function inMilliseconds(span: TimeSpan, name: string): number {
 /** The milliseconds of a `Retry`. A node would refuse the whole report of a failure with a pause that is out of range. */
 function retryPauseOf(options: { after?: TimeSpan }): number | undefined {
   if (typeof options !== 'object') throw optionError(`Retry takes options, such as { after: '10m' }`)
+  checkOptions('Retry', options, 'after message cause')
   if (options.after === undefined) return undefined
   const pause = inMilliseconds(options.after, 'after')
   if (pause > 3650 * units.d!) throw optionError(`after: '${options.after}' is more than 3,650 days`)
@@ -696,6 +711,14 @@ function timeOf(text: unknown): number {
 }
 
 const optionError = (message: string) => new TribeError(message, 422, 'invalid_option')
+
+/** `known`: names with spaces between. A call that went on without an option could act on another queue, or twice. */
+function checkOptions(call: string, options: unknown, known: string): void {
+  const names = known.split(' ')
+  const given = typeof options === 'object' ? Object.keys(options ?? {}) : [String(options)]
+  const unknown = given.find(name => !names.includes(name))
+  if (unknown !== undefined) throw optionError(`${call} has no option '${unknown}'; it knows ${names.join(', ')}`)
+}
 
 const spanText = (milliseconds: number) => `${Math.ceil(milliseconds)}ms`
 
@@ -752,13 +775,21 @@ const objectText = /\[object (?:Object|Promise)\]/
 /** `cart:${user}` is the same key for every user, and so is one with a forgotten `await`. */
 const isAmbiguousKey = (key: unknown): boolean => objectText.test(String(key))
 
+/** Takes the place of `warn` where the call must not go on. */
+function refuse(text: string): never {
+  throw optionError(text)
+}
+
 /** Warns once for each `subject`, and names no key, because a visitor's text may be in it. */
 function warnOfKeys(subject: string, keys: unknown[], warn: (text: string) => void): void {
   const [text] = objectText.exec(keys.join()) ?? []
   if (!text) return
   const advice = text === '[object Promise]' ? 'await it first' : 'use its id'
-  warn(`${subject}: a key or tag contains ${text}, which is the same for every object; ${advice}`)
+  warn(`${subject}: a name, key or tag contains ${text}, which is the same for every object; ${advice}`)
 }
+
+/** Such a name would mix up the jobs or events of different customers. */
+const checkKeys = (subject: string, keys: unknown[]): void => warnOfKeys(subject, keys, refuse)
 
 /**
  * Marks what JSON cannot say: `"$date:2026-01-31T00:00:00.000Z"`, `"$bigint:5"`, `["$set:", 1, 2]`. Text that looks
@@ -775,9 +806,9 @@ const isHollow = (value: unknown): value is object => typeof value === 'object' 
 
 /**
  * JSON with marks; undefined if there is no value. `hasTypes`: it has a bigint, Map or Set. Outside the cache a Date
- * stays text, and `toJSON` is obeyed also for a bigint.
+ * stays text, and `toJSON` is obeyed also for a bigint. `onEmptied` hears of each value of which JSON keeps nothing.
  */
-function encode(value: unknown, isCached: boolean, warn: (text: string) => void) {
+function encode(value: unknown, isCached: boolean, warn: (text: string) => void, onEmptied = warn) {
   let hasTypes = false
   const marks = new WeakSet<object>()
   const text: string | undefined = JSON.stringify(value, function (this: any, name: string, json: unknown) {
@@ -796,12 +827,13 @@ function encode(value: unknown, isCached: boolean, warn: (text: string) => void)
     }
     // A Buffer has `toJSON`, so `json` is a plain object by now.
     const bytes = typeof json === 'object' && [this[name], json].find(isBytes)
-    if (bytes) warn(`the bytes of this ${bytes.constructor.name} will not come back as such; pass them as base64 text`)
+    const tell = isHollow(json) ? onEmptied : warn
+    if (bytes) tell(`the bytes of this ${bytes.constructor.name} will not come back as such; pass them as base64 text`)
     // Prisma's queries have `then`, but are no instances of Promise.
     if (typeof (json as PromiseLike<unknown> | null)?.then === 'function') {
-      warn('a Promise travels as JSON, and will not come back as such; await it first')
+      onEmptied('a Promise travels as JSON, and will not come back as such; await it first')
     } else if (json instanceof RegExp || json instanceof Error || !bytes && isHollow(json)) {
-      warn(`a ${json.constructor.name} travels as JSON, and will not come back as such`)
+      tell(`a ${json.constructor.name} travels as JSON, and will not come back as such`)
     }
     if (typeof json === 'string' && typeof this[name]?.toFixed === 'function') {
       warn('a Decimal comes back as text, whatever its type says; convert it first')
@@ -811,12 +843,12 @@ function encode(value: unknown, isCached: boolean, warn: (text: string) => void)
   return { text, hasTypes }
 }
 
-/** For a value that is sent as plain JSON: gives the warnings of `encode`, and warns of each Map and Set too. */
-function warnOfLosses(value: unknown, warn: (text: string) => void) {
-  if (!encode(value, false, warn).hasTypes) return
+/** For a value that is sent as plain JSON: reports what `encode` does, and each Map and Set as emptied. */
+function reportLosses(value: unknown, warn: (text: string) => void, onEmptied = warn): void {
+  if (!encode(value, false, warn, onEmptied).hasTypes) return
   JSON.stringify(value, (_, each) => {
     if (each instanceof Map || each instanceof Set) {
-      warn(`a ${each.constructor.name} becomes {} in an event, a job's result or a follow-up job; pass an array`)
+      onEmptied(`a ${each.constructor.name} becomes {} in an event, a job's result or a follow-up job; pass an array`)
     }
     return typeof each === 'bigint' ? null : each
   })
@@ -1046,6 +1078,14 @@ function returnedError(result: any, isFailure?: (result: any) => boolean): Error
   })
 }
 
+/**
+ * The same for the result of a handler or a step. To a breaker or a load, a 4xx is an answer, but a job whose call was
+ * refused has not done its work.
+ */
+function jobErrorOf(result: any, isFailure?: (result: any) => boolean): Error | undefined {
+  return returnedError(result, isFailure ?? (looksLikeResponse(result) ? ({ status }) => status >= 400 : undefined))
+}
+
 /** The error for a returned `Response` with 401 or 403, which is otherwise no failure. */
 const deniedResponse = (result: any): Error | undefined =>
   looksLikeResponse(result) && isAccessDenied(result) ? returnedError(result, () => true) : undefined
@@ -1091,6 +1131,13 @@ function describe(error: unknown, length = 1000): { name: string; message: strin
 const isPassing = (error: unknown) => error instanceof TribeError
   && (error.status >= 500 || error.status === 429 || ['unreachable', 'idempotency_key_in_flight'].includes(error.code))
 
+/** No node could take the request. A 500 may come back at every try, and a full store drains only if workers go on. */
+const isOutage = (error: unknown): boolean =>
+  error instanceof TribeError && [0, 502, 503, 504].includes(error.status) && error.code !== 'storage_full'
+
+/** For a request with a lease's token: the job is gone, cancelled, or leased again. */
+const isLeaseOver = (error: unknown): boolean => [404, 409].includes(Object(error).status)
+
 // ---- The runtime ----
 
 declare const process: { env: Record<string, string | undefined> }
@@ -1117,6 +1164,12 @@ const isCloudflare = () => globals.navigator?.userAgent === 'Cloudflare-Workers'
 
 const randomName = () => globals.crypto?.randomUUID?.()
   ?? [Date.now(), Math.random(), Math.random()].map(number => number.toString(36).replace('0.', '')).join('-')
+
+/** A node keeps crash suspects apart by worker, and a crash ends a whole process. A bundle may load this file twice. */
+function workerName(): string {
+  const shared = globalThis as unknown as Record<symbol, string | undefined>
+  return shared[Symbol.for('tribe.workerName')] ??= `${variable('HOSTNAME') || 'client'}-${randomName().slice(-6)}`
+}
 
 /** The request that the caller serves, where Next.js or Vercel tells. */
 function currentRequest(): Pick<Settings, 'waitUntil'> | undefined {
@@ -1177,14 +1230,6 @@ function platformOf(settings: Settings) {
     const { name, message } = describe(error)
     const { code } = Object(error)
     warn(`${context}: ${name}: ${message}`, [context, name, typeof code === 'string' && code, statusOf(error)].join())
-  }
-
-  /** `known`: names with spaces between. */
-  function checkOptions(call: string, options: unknown, known: string) {
-    const names = known.split(' ')
-    for (const name of typeof options === 'object' ? Object.keys(options ?? {}) : [String(options)]) {
-      if (!names.includes(name)) warn(`${call} ignores the option '${name}'; it knows ${names.join(', ')}`)
-    }
   }
 
   const quietly = (work: Promise<unknown>): Promise<unknown> =>
@@ -1419,7 +1464,7 @@ function connect(settings: Settings) {
   const places = makePlaces<Node>()
   let nodes: Node[] | undefined
   let token: string | undefined
-  platform.checkOptions('createTribe', settings, 'url browserUrl token waitUntil')
+  checkOptions('createTribe', settings, 'url browserUrl token waitUntil')
   platform.onReset(() => { nodes = undefined })
 
   /** Variables are read when they are first needed: frameworks load `.env` files after they import this one. */
@@ -2073,7 +2118,7 @@ interface Storing {
 type Found = Promise<() => unknown>
 
 function cacheOver(connection: Connection, hidden: HiddenWork) {
-  const { tryToAsk, inBackground, handOverOrFinish, hasNodes, warn, checkOptions } = connection
+  const { tryToAsk, inBackground, handOverOrFinish, hasNodes, warn } = connection
   const readTogether = readsOver(connection)
   const cacheChanges = cacheChangesOver(connection)
   const memory = new Map<string, { text: string; until: number }>()
@@ -2114,9 +2159,18 @@ function cacheOver(connection: Connection, hidden: HiddenWork) {
   const freshHit = (key: string) =>
     (memory.get(key)?.text.length ?? 0) > batchValueMax ? undefined : readTogether(key)
 
+  /** The cache never throws because of Tribe. */
+  function warnOfOptions(call: string, options: unknown, known: string): void {
+    try {
+      checkOptions(call, options, known)
+    } catch (error) {
+      warn(describe(error).message)
+    }
+  }
+
   /** Undefined, after a warning: nothing can be stored with these options. */
   function readOptions(call: string, key: string, options: RefreshOptions): Storing | undefined {
-    checkOptions(call, options, call === 'set' ? 'ttl stale tags' : 'ttl stale tags loadTime')
+    warnOfOptions(call, options, call === 'set' ? 'ttl stale tags' : 'ttl stale tags loadTime')
     try {
       const ttl = inMilliseconds(options.ttl ?? Infinity, 'ttl')
       const stale = inMilliseconds(options.stale ?? 0, 'stale')
@@ -2344,7 +2398,7 @@ function cacheOver(connection: Connection, hidden: HiddenWork) {
     },
 
     async invalidate(values: { tag?: string | readonly string[]; prefix?: string }): Promise<boolean> {
-      checkOptions('invalidate', values, 'tag prefix')
+      warnOfOptions('invalidate', values, 'tag prefix')
       warnOfKeys('invalidate', [values.tag, values.prefix].flat(), warn)
       const prefix = values.prefix === undefined ? [] : [`prefix=${segment(values.prefix)}`]
       // A node takes one tag in a request.
@@ -2734,6 +2788,8 @@ interface StoredStep {
   name: string
   state: 'done' | 'waiting' | 'notified' | 'elapsed'
   result?: unknown
+  /** The deadline of a wait. A notification that came before its wait has none. */
+  runAt?: string
   /** The events of a `waitForAny`, and the one that ended it. */
   on?: readonly string[]
   event?: string
@@ -2742,8 +2798,8 @@ interface StoredStep {
 }
 
 /** A step's result or a notification's data as a node takes it: with the marks of a cached value. */
-function stepResultOf(value: unknown, warn: (text: string) => void): unknown {
-  const { text } = encode(value, true, warn)
+function stepResultOf(value: unknown, warn: (text: string) => void, onEmptied = warn): unknown {
+  const { text } = encode(value, true, warn, onEmptied)
   return text === undefined ? undefined : JSON.parse(text)
 }
 
@@ -2771,12 +2827,12 @@ function jobOf(type: string, payload: unknown, options: EnqueueOptions, warn: (t
   const { delay, unique, debounce, expiresIn, ...rest } = options
   // JSON would turn it into null, which means now.
   if (rest.runAt instanceof Date && Number.isNaN(+rest.runAt)) throw optionError('runAt is an invalid Date')
-  const { text, hasTypes } = encode(payload, false, warn)
-  // A debounced or replaced job keeps its first tags, and may get a payload with marks later.
+  const { text, hasTypes } = encode(payload, false, warn, refuse)
+  // Until an upgrade is finished, a debounced or replaced job keeps its first tags, and may get a payload with marks.
   const isTyped = hasTypes || debounce != null || rest.replace != null
-  warnOfLosses([rest.onComplete, rest.onDead], warn)
-  const keys = [Object(unique).key ?? unique, debounce?.key, rest.replace, rest.limit?.key, rest.tags]
-  warnOfKeys(`the job '${type}'`, keys, warn)
+  reportLosses([rest.onComplete, rest.onDead], warn, refuse)
+  const limitKeys = [rest, rest.onComplete, rest.onDead].map(job => job?.limit?.key)
+  checkKeys(`the job '${type}'`, [Object(unique).key ?? unique, debounce?.key, rest.replace, limitKeys, rest.tags])
   return {
     type, payload, ...rest,
     ...isTyped && { payload: JSON.parse(text ?? 'null'), tags: [...rest.tags ?? [], typedTag] },
@@ -2813,6 +2869,15 @@ interface Tagged {
 const enqueuedOf = ({ id, duplicate }: Enqueued): Enqueued => ({ id, duplicate: duplicate === true })
 
 const isDue = ({ state }: JobDetails): boolean => state === 'ready' || state === 'held'
+
+const isFinished = ({ state }: JobDetails): boolean => ['completed', 'dead', 'cancelled'].includes(state)
+
+/** For a call that takes an id first: `ids.map(cancelJob)` passes an index in place of the options. */
+function optionsOf<Given extends object>(call: string, options: Given | undefined, known: string): Partial<Given> {
+  if (typeof options === 'number' || options == null) return {}
+  checkOptions(call, options, known)
+  return options
+}
 
 type JobRequests = ReturnType<typeof jobRequestsOver>
 
@@ -2858,7 +2923,7 @@ function jobRequestsOver({ ask, onReset }: Connection) {
   return { insist, askQueue, hasOutage }
 }
 
-function jobsOver({ warn, checkOptions, standIn }: Connection, { insist, askQueue, hasOutage }: JobRequests) {
+function jobsOver({ warn, standIn }: Connection, { insist, askQueue, hasOutage }: JobRequests) {
   /** Null: it is unknown, or not in a state for this. */
   const askIfThere = (path: string, content?: object, question?: Asking) =>
     insist(path, content, clock() + restartTime, question).catch(error => {
@@ -2867,6 +2932,7 @@ function jobsOver({ warn, checkOptions, standIn }: Connection, { insist, askQueu
     })
   const askAbout = (id: string, rest: string, content?: object, wait = 0) =>
     askIfThere(`/v1/jobs/${segment(id)}${rest}`, content, { wait })
+  const findJob = async (id: string): Promise<JobDetails | null> => id ? askAbout(id, '') : null
   const schedulePath = (id: string, queue = 'default') => `/v1/queues/${segment(queue)}/schedules/${segment(id)}`
 
   const debounceOrder = new DebounceOrder()
@@ -2884,7 +2950,7 @@ function jobsOver({ warn, checkOptions, standIn }: Connection, { insist, askQueu
 
   function prepare({ type, payload, idempotencyKey, trace, ...options }: JobToEnqueue, index: number): PreparedJob {
     const text = JSON.stringify(jobOf(type, payload, options, warn))
-    warnOfKeys(`the job '${type}'`, [idempotencyKey], warn)
+    checkKeys(`the job '${type}'`, [idempotencyKey])
     return { index, type, queue: options.queue ?? 'default', text, idempotencyKey, isTraced: trace !== false }
   }
 
@@ -2925,10 +2991,16 @@ function jobsOver({ warn, checkOptions, standIn }: Connection, { insist, askQueu
     return job !== null && (job.state === 'cancelled' || job.cancelledChildren > 0)
   }
 
-  /** For a job that had a deadline, and has changed during a retry. */
-  async function hasEscapedExpiry(id: string): Promise<boolean> {
-    const job: JobDetails | null = await askAbout(id, '')
-    return job !== null && !job.expired && !(isDue(job) && job.startBy)
+  /** Only a job with children gets the long time limit, or a silent node would hold up every call for minutes. */
+  async function cancel(id: string, withChildren: boolean): Promise<boolean> {
+    if (withChildren && (await findJob(id))?.children) return cancelFamily(id)
+    return await askAbout(id, withChildren ? '/cancel' : '/cancel?children=false', {}) !== null
+  }
+
+  /** For a job that has changed during a retry: whether it has run, or is going to. */
+  async function hasGoneOn(id: string): Promise<boolean> {
+    const job = await findJob(id)
+    return job !== null && !job.expired && !job.replaced && !(isDue(job) && job.startBy)
   }
 
   async function notify(id: string, content: object): Promise<boolean> {
@@ -2951,9 +3023,9 @@ function jobsOver({ warn, checkOptions, standIn }: Connection, { insist, askQueu
 
   async function notifyTagged(jobs: Tagged, content: object): Promise<boolean> {
     const answers: { isFinished: boolean; isNotified: boolean }[] = []
-    await visitTagged(jobs, '', async ({ id, state }) => {
-      const isNotified = await notify(id, content)
-      answers.push({ isFinished: ['completed', 'dead', 'cancelled'].includes(state), isNotified })
+    await visitTagged(jobs, '', async job => {
+      const isNotified = await notify(job.id, content)
+      answers.push({ isFinished: isFinished(job), isNotified })
     })
 
     // A job that ended long ago may have had the same tag and the same notification.
@@ -2964,7 +3036,7 @@ function jobsOver({ warn, checkOptions, standIn }: Connection, { insist, askQueu
   return {
     async enqueue(type: string, payload: unknown, { idempotencyKey, trace, ...options }: EnqueueOptions = {}) {
       const job = jobOf(type, payload, options, warn)
-      warnOfKeys(`the job '${type}'`, [idempotencyKey], warn)
+      checkKeys(`the job '${type}'`, [idempotencyKey])
       const queue = options.queue ?? 'default'
       // An imitated node takes each call at once, so none can overtake another.
       const send = (options.debounce ?? options.replace) != null && !standIn() ? addDebounced : add
@@ -2991,17 +3063,20 @@ function jobsOver({ warn, checkOptions, standIn }: Connection, { insist, askQueu
     },
 
     async schedule(id: string, cron: string, type: string, payload?: unknown, options: ScheduleOptions = {}) {
-      const { queue, timeZone, misfire, ...rest } = options
-      const content = { cron, timeZone, misfire, job: jobOf(type, payload, rest, warn) }
+      const { queue, timeZone, misfire, overlap, ...rest } = options
+      checkKeys('schedule', [id])
+      const content = { cron, timeZone, misfire, overlap, job: jobOf(type, payload, rest, warn) }
       const { next } = await insist(schedulePath(id, queue), content, clock() + restartTime, { method: 'PUT' })
       return standIn() ? { get next(): string[] { throw notImitated('the ticks of a schedule') } } : { next }
     },
 
-    unschedule: async (id: string, options: { queue?: string } = {}) =>
-      await askIfThere(schedulePath(id, options.queue), undefined, { method: 'DELETE' }) !== null,
+    async unschedule(id: string, options?: { queue?: string }): Promise<boolean> {
+      const { queue } = optionsOf('unschedule', options, 'queue')
+      return await askIfThere(schedulePath(id, queue), undefined, { method: 'DELETE' }) !== null
+    },
 
-    async getJob<Payload>(id: string, options: { wait?: TimeSpan } = {}): Promise<JobDetails<Payload> | null> {
-      const wait = Math.max(inMilliseconds(options.wait ?? 0, 'wait'), 0)
+    async getJob<Payload>(id: string, options?: { wait?: TimeSpan }): Promise<JobDetails<Payload> | null> {
+      const wait = Math.max(inMilliseconds(optionsOf('getJob', options, 'wait').wait ?? 0, 'wait'), 0)
       const job = id ? await askAbout(id, wait ? `?wait=${spanText(wait)}` : '', undefined, wait) : null
       return job && { ...job, payload: payloadOf(job) }
     },
@@ -3031,51 +3106,52 @@ function jobsOver({ warn, checkOptions, standIn }: Connection, { insist, askQueu
     },
 
     async cancelJob(id: string, options?: { children?: boolean }): Promise<boolean> {
-      // `ids.map(cancelJob)` passes an index.
-      if (typeof options !== 'number') checkOptions('cancelJob', options ?? {}, 'children')
-      return options?.children ? cancelFamily(id) : await askAbout(id, '/cancel', {}) !== null
+      return cancel(id, optionsOf('cancelJob', options, 'children').children ?? true)
     },
 
-    async cancelJobs(jobs: Tagged): Promise<number> {
-      // A filter that was ignored would cancel too many.
-      if (!isJobName(jobs?.tag) || Object.keys(jobs).some(name => name !== 'tag' && name !== 'queue')) {
-        throw optionError('cancelJobs takes { tag } or { tag, queue }')
-      }
+    async cancelJobs(jobs: Tagged & { children?: boolean }): Promise<number> {
+      if (!isJobName(jobs?.tag)) throw optionError('cancelJobs needs a tag')
+      checkOptions('cancelJobs', jobs, 'tag queue children')
       if (jobs.queue !== undefined && !isJobName(jobs.queue)) {
         throw optionError('The queue of cancelJobs needs a name of 1 to 512 bytes without control characters')
       }
-      warnOfKeys('cancelJobs', [jobs.tag], warn)
+      checkKeys('cancelJobs', [jobs.tag])
+
+      const withChildren = jobs.children ?? true
       let count = 0
-      await visitTagged(jobs, '&state=unfinished', async ({ id }) => {
-        if (await askAbout(id, '/cancel', {})) count++
+      // A finished job may have unfinished descendants, as when an earlier call broke off after cancelling it.
+      await visitTagged(jobs, withChildren ? '' : '&state=unfinished', async job => {
+        if (!isFinished(job)) {
+          if (await cancel(job.id, withChildren)) count++
+        } else if ((await findJob(job.id))?.children) {
+          await cancelFamily(job.id)
+        }
       })
       return count
     },
 
-    async retryJob(id: string, options?: { safe?: boolean }): Promise<boolean> {
-      // `ids.map(retryJob)` passes an index.
-      if (typeof options !== 'number') checkOptions('retryJob', options ?? {}, 'safe')
+    async retryJob(id: string, options?: { force?: boolean }): Promise<boolean> {
+      const { force } = optionsOf('retryJob', options, 'force')
       const job = id ? await askAbout(id, '') : null
       if (!job || job.state === 'leased') return false
-      // Only a retry that reaches the node removes a deadline.
-      if (isDue(job) && !job.startBy) return true
 
       // Without the condition, a request that is sent again would also end the job's next wait.
       const content = { if: { state: job.state, at: job.runAt ?? job.readyAt ?? job.finishedAt } }
-      const path = `/v1/jobs/${segment(id)}/retry${options?.safe ? '?safe=true' : ''}`
+      const path = `/v1/jobs/${segment(id)}/retry?${force ? 'force' : 'safe'}=true`
       return insist(path, content, clock() + restartTime).then(() => true, error => {
         if (!(error instanceof TribeError && [404, 409].includes(error.status))) throw error
         if (error.status === 404 || error.code === 'job_spared') return false
         // A conflict may come from this call's own first try, whose answer was lost.
-        return !job.startBy || hasEscapedExpiry(id)
+        return hasGoneOn(id)
       })
     },
 
     async notifyJob(job: string | Tagged, name: string, data?: unknown) {
-      const content = { name, result: stepResultOf(data, warn) }
+      const content = { name, result: stepResultOf(data, warn, refuse) }
       if (typeof job === 'string') return job !== '' && notify(job, content)
       if (!isJobName(job?.tag)) throw optionError("notifyJob needs a job's id, or { tag }")
       checkOptions('notifyJob', job, 'tag queue')
+      checkKeys('notifyJob', [job.tag])
       // Unlike in `cancelJobs`, an empty or null `queue` means all queues.
       return notifyTagged(job, content)
     },
@@ -3315,7 +3391,8 @@ interface RunSettings extends RunLimits {
   maxAttempts: number
   /** Nodes that cannot keep steps push jobs without one. */
   token: string | undefined
-  lease: number
+  /** Makes the rule by which one request is given up. */
+  newGiveUpRule(): (error: unknown) => boolean
   waitsForBreakers: boolean
   controller: AbortController
   spans: StepSpans
@@ -3343,7 +3420,7 @@ const stepLabel = (isWait: boolean, name: string): string => `${isWait ? 'wait' 
 const resultOf = ({ result }: StoredStep): any => result === undefined ? undefined : decode(JSON.stringify(result))
 
 /** A wait's deadline as a node takes it. Throws if it is invalid. */
-function deadlineOf(until: Deadline): object {
+function deadlineOf(until: Deadline): { runAt: string } | { delay: string } {
   const time = until instanceof Date ? +until : timeOf(until)
   if (!Number.isNaN(time)) return { runAt: new Date(time).toISOString() }
   return { delay: spanText(Math.max(inMilliseconds(until as TimeSpan, 'until'), 0)) }
@@ -3352,7 +3429,7 @@ function deadlineOf(until: Deadline): object {
 class Run {
   readonly step: Steps = {
     run: (name, work) => this.begin(false, name, label => this.runStep(name, label, work)),
-    try: (name, work, options) => this.begin(false, name, label => this.tryStep(name, label, work, options?.attempts)),
+    try: (name, work, options) => this.begin(false, name, label => this.tryStep(name, label, work, options)),
     sleep: (name, until) => this.begin(true, name, async label => { await this.wait(name, label, until) }),
     waitFor: (name, until) => this.begin(true, name, label => this.waitFor(name, label, until)),
     waitForAny: (name, events, until) => this.begin(true, name, label => this.waitForAny(name, label, until, events)),
@@ -3377,6 +3454,8 @@ class Run {
   /** A request was given up, so the node may have a step that this run does not know of. */
   private hasLostTrack = false
   private wasSignalRead = false
+  /** A wait is on its way to a node, which may have ended the lease for it. */
+  private isPostingWait = false
   private stop: Stop | undefined
   private noteStall = (): void => undefined
   /** Resolves once a step's promise is left pending. */
@@ -3392,8 +3471,14 @@ class Run {
     return this.end.hasSaved ? 1 : this.settings.attempt
   }
 
-  /** Calls the handler. Resolves when it has ended or is stopped, and its open steps have finished. */
-  async follow(handler: () => unknown): Promise<Stop> {
+  /** Calls the handler, and fails the run if its `timeout` passes. */
+  followInTime(handler: () => unknown): Promise<Stop> {
+    const { timeout, controller } = this.settings
+    return limited(timeout, controller, () => this.follow(handler)).catch(error => this.timeOut(error))
+  }
+
+  /** Resolves when the handler has ended or is stopped, and its open steps have finished. */
+  private async follow(handler: () => unknown): Promise<Stop> {
     const handled = (async () => handler())().catch(error => { this.fail(error, true) })
     const result = await Promise.race([handled, this.stalled])
     while (this.open.size) {
@@ -3418,8 +3503,13 @@ class Run {
     if (this.wasSignalRead && signal.aborted) throw signal.reason
   }
 
+  /** Aborts the handler's signal, unless the run's own wait may have ended the lease. */
+  noteLeaseEnd(): void {
+    if (!this.isPostingWait && this.stop?.word !== 'wait') this.settings.controller.abort()
+  }
+
   /** Fails the run, and blames the step that has been working longest. */
-  timeOut(error: unknown): Stop {
+  private timeOut(error: unknown): Stop {
     const [oldest, ...others] = this.end.workingLabels
     if (oldest) this.sources.set(error, others.length ? `${oldest} and ${others.length} more` : oldest)
     this.maySaveFailures = false
@@ -3485,7 +3575,9 @@ class Run {
     return value
   }
 
-  private tryStep(name: string, label: string, work: StepWork, attempts = tryAttemptsDefault): Promise<Tried<any>> {
+  private tryStep(name: string, label: string, work: StepWork, options?: { attempts?: number }): Promise<Tried<any>> {
+    this.orDiscard(`The ${label} has an invalid option`, () => checkOptions('step.try', options ?? {}, 'attempts'))
+    const { attempts = tryAttemptsDefault } = options ?? {}
     if (!(attempts >= 1 && Math.floor(attempts) === attempts)) {
       this.discard(`The ${label} needs a whole number of attempts, at least 1`)
     }
@@ -3512,7 +3604,7 @@ class Run {
 
   private async listChildren(list: Extract<ChildList, () => unknown>): Promise<readonly ChildJob[]> {
     const children = await list()
-    const error = returnedError(children)
+    const error = jobErrorOf(children)
     if (error) throw error
     this.checkNotCutShort()
     return children
@@ -3543,7 +3635,7 @@ class Run {
     try {
       value = await this.settings.spans.runStep(name, async () => {
         const returned = await work(`${this.settings.id}:${segment(name)}`)
-        const error = returnedError(returned)
+        const error = jobErrorOf(returned)
         if (error) throw error
         return returned
       })
@@ -3622,11 +3714,15 @@ class Run {
     const deadline = this.orDiscard(`The ${label} needs a valid Date or time span`, () => deadlineOf(until))
     const found = await this.find(label)
     this.checkGoesOn()
-    if (found && found.state !== 'waiting') return found
+    // Only a node can tell whether a notification came before the date. It then stores the date with its verdict.
+    const needsVerdict = found?.state === 'notified' && !found.runAt && !cause && 'runAt' in deadline
+    if (found && found.state !== 'waiting' && !needsVerdict) return found
 
     await this.settings.beforeWait()
     this.checkGoesOn()
+    this.isPostingWait = true
     const step: StoredStep = await this.ask('wait', label, { name, ...cause, ...deadline })
+    this.isPostingWait = false
     if (step.state !== 'waiting') return step
     this.stop = { word: 'wait' }
     throw stopped
@@ -3649,11 +3745,11 @@ class Run {
     return undefined
   }
 
-  /** Tries for as long as a lease lasts, because a step that is not saved runs again. After that, requests get one try. */
+  /** Keeps trying, because a step that is not saved runs again. Once a request is given up, later ones get one try. */
   private async ask(route: StepRoute, label: string, content?: object): Promise<any> {
-    const { id, token, lease, controller, insist, warn } = this.settings
-    const deadline = this.hasLostTrack ? 0 : clock() + lease
-    const question = { headers: route === 'children' ? traceHeader() : {} }
+    const { id, token, controller, insist, newGiveUpRule, warn } = this.settings
+    const deadline = this.hasLostTrack ? 0 : Infinity
+    const question = { headers: route === 'children' ? traceHeader() : {}, isLasting: newGiveUpRule() }
     try {
       return await insist(`/v1/jobs/${segment(id)}/${route}`, content && { token, ...content }, deadline, question)
     } catch (error) {
@@ -3670,7 +3766,7 @@ class Run {
       this.hasLostTrack = true
       if (content) this.sources.set(error, label)
       this.fail(error)
-      if ([404, 409].includes(status)) controller.abort(error)
+      if (isLeaseOver(error)) controller.abort(error)
       throw stopped
     }
   }
@@ -3702,7 +3798,7 @@ class Run {
 // ---- The progress of a run ----
 //
 // Only the newest value counts, so a handler may report as often as it likes. One request is under way at a time, or an
-// older value could overtake a newer one. No report ever fails a job.
+// older value could overtake a newer one. A report that is not kept never fails a job.
 
 /** Milliseconds from the start of one request to that of the next. */
 const progressInterval = 1000
@@ -3711,6 +3807,8 @@ interface ProgressSettings {
   /** Without an interval, no timer is set. */
   interval: number
   send(value: unknown): Promise<unknown>
+  /** A node has answered that the job is cancelled, or is no longer this run's. */
+  onLeaseEnd(): void
   warn(text: string, topic: string): void
 }
 
@@ -3780,8 +3878,8 @@ class ProgressReports {
       await this.settings.send(JSON.parse(text))
     } catch (error) {
       if (isPassing(error)) this.unsent ??= text
-      // A lease that has ended is no fault of the value.
-      else if (![404, 409].includes(Object(error).status)) this.warnOfLoss(error)
+      else if (!isLeaseOver(error)) this.warnOfLoss(error)
+      else if (!this.hasEnded) this.settings.onLeaseEnd()
     }
   }
 
@@ -3797,6 +3895,9 @@ interface LeasedJob extends Omit<Job, 'signal' | 'step' | 'progress'> {
   token: string
   maxAttempts: number
   payload: unknown
+  /** These two are there only if the job's caller gave them. */
+  limitKey?: string
+  timeout?: TimeSpan
 }
 
 /** Options with times in milliseconds. */
@@ -3804,6 +3905,7 @@ interface Plan extends Omit<ProcessOptions, 'lease' | 'timeout'> {
   handler: Handler<never>
   lease: number
   timeout: number
+  /** Only `worker` and `processQueue` have it. */
   isWorkerEnding?(): boolean
 }
 
@@ -3833,19 +3935,22 @@ const progressPatience = 2000
 const pauseMax = 10_000
 /** A job that blocks an idle queue for this many milliseconds probably has no worker. */
 const blockedTimeMax = 5000
-/** A node's default backoff doubles between these two. */
-const backoffBase = 15_000
-const backoffMax = 3_600_000
 
-/**
- * The pause of a `Retry`. Or else the one that the service has asked for, unless the default backoff is longer: `retryIn`
- * replaces the job's backoff, so a short one would use up all attempts within seconds.
- */
-function askedPauseOf({ error, attempt }: Ending): { retryIn?: string } {
+/** The pause of a `Retry` replaces the job's backoff. The one that a service has asked for can only lengthen it. */
+function askedPauseOf({ word, error }: Ending): { retryIn?: string; retryAfter?: string } {
+  if (word !== 'fail' || isDiscard(error)) return {}
   if (isRetry(error) && error.tribeRetry.after !== undefined) return { retryIn: spanText(error.tribeRetry.after) }
   const asked = retryAfterOf(error)
-  if (!asked || !attempt || isDiscard(error)) return {}
-  return asked < Math.min(backoffBase * 2 ** (attempt - 1), backoffMax) ? {} : { retryIn: spanText(asked) }
+  return asked ? { retryAfter: spanText(asked) } : {}
+}
+
+/**
+ * When to give up the report of an ending or a step, whose work would then be done again. It is tried for one lease.
+ * A worker that is not ending also waits out an outage of any length, since nodes take late reports.
+ */
+function giveUpRule({ lease, isWorkerEnding }: Plan): (error: unknown) => boolean {
+  const deadline = clock() + lease
+  return error => clock() >= deadline && (!isWorkerEnding || isWorkerEnding() || !isOutage(error))
 }
 
 /** A `Retry` is no error, except in the last attempt: a job must not die without a word. */
@@ -3906,7 +4011,7 @@ function holdWatch(queue: string, type: string, insist: JobRequests['insist'], w
 }
 
 function workersOver(connection: Connection, { insist, askQueue }: JobRequests, hidden: HiddenWork) {
-  const { warn, checkOptions, standIn, inBackground } = connection
+  const { warn, standIn, inBackground } = connection
 
   /** A result that cannot be kept is no reason to do the job again. */
   const warnOfLostResult = (error: unknown): void => warn(`the result of a job is not kept: ${describe(error).message}`)
@@ -3915,7 +4020,7 @@ function workersOver(connection: Connection, { insist, askQueue }: JobRequests, 
     try {
       const text = plainJSON(value) ?? 'null'
       if (new TextEncoder().encode(text).length > resultMax) throw new Error('it has more than 64 KiB')
-      warnOfLosses(value, warn)
+      reportLosses(value, warn)
       return { result: JSON.parse(text) }
     } catch (error) {
       warnOfLostResult(error)
@@ -3924,18 +4029,34 @@ function workersOver(connection: Connection, { insist, askQueue }: JobRequests, 
   }
 
   /** The job of a test's `request` is in no queue, and has no token. */
-  function progressOf({ id, token }: LeasedJob): ProgressReports {
+  function progressOf({ id, token }: LeasedJob, onLeaseEnd: () => void): ProgressReports {
     const send = async (progress: unknown): Promise<unknown> =>
       token && insist(`/v1/jobs/${segment(id)}/extend`, { token, progress }, 0, { patience: progressPatience })
-    return new ProgressReports({ interval: standIn() ? 0 : progressInterval, send, warn })
+    return new ProgressReports({ interval: standIn() ? 0 : progressInterval, send, onLeaseEnd, warn })
+  }
+
+  function callOnError(error: unknown, { token, payload, ...details }: LeasedJob, { onError }: Plan): void {
+    if (onError) inBackground((async () => onError(error, details))())
   }
 
   /** The span covers the run rather than the handler, whose promise stays pending for ever at a wait. */
   function attempt(job: LeasedJob, plan: Plan, controller: AbortController): Promise<Ending> {
     return runInSpan(processSpanOf(job), async span => {
+      const { waitsForBreakers = false, isWorkerEnding = () => false } = plan
       const spans = new StepSpans()
-      const progress = progressOf(job)
-      const ending = await runHandler(job, plan, controller, spans, progress)
+      const progress = progressOf(job, () => run.noteLeaseEnd())
+      const run: Run = new Run({
+        id: job.id, attempt: job.attempt, maxAttempts: job.maxAttempts, token: job.token,
+        timeout: Math.min(plan.timeout, inMilliseconds(job.timeout ?? Infinity, 'timeout')),
+        waitsForBreakers, isWorkerEnding, endsAfterEachStep: standIn()?.replay ?? false,
+        controller, spans, insist, warn,
+        newGiveUpRule: () => giveUpRule(plan),
+        beginTry: name => hidden.beginStep(job.type, name),
+        onSavedFailure: error => callOnError(error, job, plan),
+        beforeWait: () => progress.flush(),
+      })
+
+      const ending = await runHandler(job, plan, run, progress)
       await progress.end()
       const failure = ending.word === 'fail' && !isExpected(ending, job) ? { error: ending.error } : undefined
       await spans.endAll(failure)
@@ -3944,22 +4065,8 @@ function workersOver(connection: Connection, { insist, askQueue }: JobRequests, 
     })
   }
 
-  async function runHandler(
-    job: LeasedJob, plan: Plan, controller: AbortController, spans: StepSpans, progress: ProgressReports,
-  ): Promise<Ending> {
+  async function runHandler(job: LeasedJob, plan: Plan, run: Run, progress: ProgressReports): Promise<Ending> {
     const { token, payload, ...details } = job
-    const { lease, timeout, waitsForBreakers = false, isWorkerEnding = () => false } = plan
-
-    function callOnError(error: unknown): void {
-      const { onError } = plan
-      if (onError) inBackground((async () => onError(error, { ...details }))())
-    }
-
-    const run = new Run({
-      id: job.id, attempt: job.attempt, maxAttempts: job.maxAttempts, token, lease, timeout, waitsForBreakers,
-      isWorkerEnding, endsAfterEachStep: standIn()?.replay ?? false, controller, spans, insist, warn,
-      beginTry: name => hidden.beginStep(job.type, name), onSavedFailure: callOnError, beforeWait: () => progress.flush(),
-    })
     const handle = () => plan.handler(payloadOf(job) as never, {
       ...details,
       get signal() { return run.readSignal() },
@@ -3969,10 +4076,10 @@ function workersOver(connection: Connection, { insist, askQueue }: JobRequests, 
       progress: progress.report,
     })
     try {
-      const stop = await limited(timeout, controller, () => run.follow(handle)).catch(error => run.timeOut(error))
+      const stop = await run.followInTime(handle)
       if (stop.word === 'fail') throw stop.error
       if (stop.word !== 'complete') return stop
-      const error = returnedError(stop.result, plan.isFailure)
+      const error = jobErrorOf(stop.result, plan.isFailure)
       if (error) throw error
       run.checkNotCutShort()
       return { word: 'complete', report: plan.keepResult ? kept(stop.result) : {} }
@@ -3983,12 +4090,12 @@ function workersOver(connection: Connection, { insist, askQueue }: JobRequests, 
       }
       const { name, ...words } = run.describe(error)
       // The service is known to be down, which is no fault of the job.
-      if (isBreakerOpen(error) && waitsForBreakers && !isRetry(error)) {
+      if (isBreakerOpen(error) && plan.waitsForBreakers && !isRetry(error)) {
         return { word: 'release', report: { retryIn: '5s' } }
       }
       const report = { error: { class: name, ...words }, ...isDiscard(error) && { retry: false } }
       const ending: Ending = { word: 'fail', report, error, attempt: run.attempt }
-      if (!isExpected(ending, job)) callOnError(error)
+      if (!isExpected(ending, job)) callOnError(error, job, plan)
       return ending
     }
   }
@@ -3999,27 +4106,27 @@ function workersOver(connection: Connection, { insist, askQueue }: JobRequests, 
     const { lease } = plan
     const path = `/v1/jobs/${segment(job.id)}`
     const controller = new AbortController()
-    let extendedAt = clock()
+    // Silence aborts nothing: a node that returns keeps the lease, and the job would only have to start over.
     const heartbeat = setInterval(() => {
-      insist(`${path}/extend`, { token, lease: spanText(lease) }, clock() + lease / 3).then(
-        () => { extendedAt = clock() },
-        error => { if ([404, 409].includes(error.status) || clock() > extendedAt + lease) controller.abort() })
+      insist(`${path}/extend`, { token, lease: spanText(lease) }, clock() + lease / 3)
+        .catch(error => { if (isLeaseOver(error)) controller.abort() })
     }, lease / 3)
     const ending = await attempt(job, plan, controller).finally(() => clearInterval(heartbeat))
-    const report = { ...ending.report, ...askedPauseOf(ending) }
-    return { ...ending, isNoted: await tell(job, { ...ending, report }, lease) }
+    return { ...ending, isNoted: await tell(job, ending, plan) }
   }
 
-  /** Whether a node knows the ending. Tries as long as the lease lasts: what is done but not noted would be done again. */
-  async function tell(job: LeasedJob, { word, report = {} }: Ending, lease: number): Promise<boolean> {
+  /** Whether a node knows the ending. */
+  async function tell(job: LeasedJob, ending: Ending, plan: Plan): Promise<boolean> {
+    const { word, report = {} } = ending
     if (word === 'wait') return true
+    const content = { token: job.token, ...report, ...askedPauseOf(ending) }
     try {
-      await insist(`/v1/jobs/${segment(job.id)}/${word}`, { token: job.token, ...report }, clock() + lease)
+      await insist(`/v1/jobs/${segment(job.id)}/${word}`, content, Infinity, { isLasting: giveUpRule(plan) })
       return true
     } catch (error) {
       if (!('result' in report) || ![400, 413, 422].includes(Object(error).status)) return false
       warnOfLostResult(error)
-      return tell(job, { word }, lease)
+      return tell(job, { word }, plan)
     }
   }
 
@@ -4029,7 +4136,6 @@ function workersOver(connection: Connection, { insist, askQueue }: JobRequests, 
     const ends = stopping ? Infinity : clock() + inMilliseconds(options.time ?? '50s', 'time')
     const plan = { ...planOf(handler, options), isWorkerEnding: () => stopping?.aborted || clock() >= ends }
     const { lease } = plan
-    const worker = `${variable('HOSTNAME') || 'client'}-${randomName().slice(-6)}`
     const counts = { done: 0, failed: 0 }
     const running = new Set<Promise<unknown>>()
     const isHeldBack = holdWatch(queue, type, insist, warn)
@@ -4043,8 +4149,11 @@ function workersOver(connection: Connection, { insist, askQueue }: JobRequests, 
         running.delete(run)
         if (word === 'release' || word === 'wait') signal ??= error
         else counts[isNoted && word === 'complete' ? 'done' : 'failed']++
-        // Otherwise every waiting job would spend an attempt on the same rate limit.
-        if (isRateLimit(error) && !standIn()) pausedUntil = clock() + Math.min(retryAfterOf(error) ?? 1000, pauseMax)
+        // Otherwise every waiting job would spend an attempt on the same rate limit. With a limit key, it may be one
+        // customer's, who must not stop the others.
+        if (isRateLimit(error) && job.limitKey === undefined && !standIn()) {
+          pausedUntil = clock() + Math.min(retryAfterOf(error) ?? 1000, pauseMax)
+        }
       })
       running.add(run)
       started++
@@ -4059,7 +4168,7 @@ function workersOver(connection: Connection, { insist, askQueue }: JobRequests, 
       let jobs: LeasedJob[] = []
       try {
         ({ jobs } = await askQueue(queue, `/v1/queues/${segment(queue)}/lease`, {
-          worker, types: [type], max: Math.min(concurrency - running.size, max - started, 1000),
+          worker: workerName(), types: [type], max: Math.min(concurrency - running.size, max - started, 1000),
           lease: spanText(lease), wait: spanText(wait),
         }, { wait, signal: isIdlePoll ? stopping : undefined }))
         isHeld = !jobs.length && !stopping && await isHeldBack()
@@ -4082,51 +4191,55 @@ function workersOver(connection: Connection, { insist, askQueue }: JobRequests, 
     return counts
   }
 
+  async function answerPush(
+    request: Request, handlers: Record<string, Handler<never>>, options: ReceiveOptions,
+  ): Promise<Response> {
+    const body = await request.text()
+    const ownKeys = options.key ?? variable('TRIBE_SIGNING_KEY', true)
+    const keys = [ownKeys, standIn()?.signingKey].filter(key => key).join(' ')
+    if (!keys) warn('receive refuses all jobs: set TRIBE_SIGNING_KEY')
+    if (!keys || !await isSigned(request.headers, body, keys)) return new Response('Wrong signature', { status: 401 })
+    const job: LeasedJob = JSON.parse(body)
+    if (job.type === 'tribe.test') return new Response('{}')
+    if (!Object.keys(handlers).includes(job.type)) return new Response(`No handler for '${job.type}'`, { status: 501 })
+    const plan = { ...planOf(handlers[job.type]!, options), lease: pushLease }
+    // A node ends its call when the job is cancelled or has timed out.
+    const controller = new AbortController()
+    const abort = (): void => controller.abort(request.signal.reason)
+    if (request.signal?.aborted) abort()
+    request.signal?.addEventListener('abort', abort)
+    const ending = await attempt(job, plan, controller)
+    const { word, report, error } = ending
+    request.signal?.removeEventListener('abort', abort)
+    if (isSignal(error)) throw error
+    if (word === 'wait' || word === 'release') {
+      // While the lease holds, any 2xx would complete the job.
+      if (await tell(job, ending, plan)) return new Response('{}', { status: 202 })
+      return new Response('The job has steps left, and could not be released', { status: 500 })
+    }
+    // A 500 would count against the queue's breaker, and its `Retry-After` cannot shorten the backoff.
+    if (isRetry(error) && job.token && await tell(job, ending, plan)) return new Response('{}', { status: 202 })
+    const { result, retry } = Object(report)
+    const wait = retryAfterOf(error)
+    return new Response(JSON.stringify(word === 'complete' ? result : report), {
+      status: word === 'complete' ? 200 : retry === false ? 410 : 500,
+      headers: wait ? { 'Retry-After': `${Math.ceil(wait / 1000)}` } : {},
+    })
+  }
+
   const runLeased: RunLeased = (job, handler, options) => perform(job, planOf(handler, options))
 
   return {
     runLeased,
 
-    processQueue(type: string, handler: Handler<never>, options: ProcessOptions = {}) {
+    async processQueue(type: string, handler: Handler<never>, options: ProcessOptions = {}) {
       checkOptions('processQueue', options, `${workOptions} max time`)
       return work(type, handler, options)
     },
 
-    receive: (handlers: Record<string, Handler<never>>, options: ReceiveOptions = {}) => async (request: Request) => {
-      const body = await request.text()
-      const keys = [options.key ?? variable('TRIBE_SIGNING_KEY', true), standIn()?.signingKey].filter(key => key).join(' ')
-      if (!keys) warn('receive refuses all jobs: set TRIBE_SIGNING_KEY')
-      if (!keys || !await isSigned(request.headers, body, keys)) return new Response('Wrong signature', { status: 401 })
-      const job: LeasedJob = JSON.parse(body)
-      if (job.type === 'tribe.test') return new Response('{}')
-      if (!Object.keys(handlers).includes(job.type)) return new Response(`No handler for '${job.type}'`, { status: 501 })
-      const plan = { ...options, handler: handlers[job.type]!, lease: pushLease }
-      const timeout = inMilliseconds(options.timeout ?? Infinity, 'timeout')
-      // A node ends its call when the job is cancelled or has timed out.
-      const controller = new AbortController()
-      const abort = (): void => controller.abort(request.signal.reason)
-      if (request.signal?.aborted) abort()
-      request.signal?.addEventListener('abort', abort)
-      const ending = await attempt(job, { ...plan, timeout }, controller)
-      const { word, report, error } = ending
-      request.signal?.removeEventListener('abort', abort)
-      if (isSignal(error)) throw error
-      if (word === 'wait' || word === 'release') {
-        // While the lease holds, any 2xx would complete the job.
-        if (await tell(job, ending, pushLease)) return new Response('{}', { status: 202 })
-        return new Response('The job has steps left, and could not be released', { status: 500 })
-      }
-      // A 500 would count against the queue's breaker, and its `Retry-After` cannot shorten the backoff.
-      if (isRetry(error) && job.token) {
-        const failure = { word, report: { ...report, ...askedPauseOf(ending) } }
-        if (await tell(job, failure, pushLease)) return new Response('{}', { status: 202 })
-      }
-      const { result, retry } = Object(report)
-      const wait = retryAfterOf(error)
-      return new Response(JSON.stringify(word === 'complete' ? result : report), {
-        status: word === 'complete' ? 200 : retry === false ? 410 : 500,
-        headers: wait ? { 'Retry-After': `${Math.ceil(wait / 1000)}` } : {},
-      })
+    receive(handlers: Record<string, Handler<never>>, options: ReceiveOptions = {}) {
+      checkOptions('receive', options, 'key timeout isFailure keepResult onError')
+      return (request: Request) => answerPush(request, handlers, options)
     },
 
     worker(type: string, handler: Handler<never>, options: WorkOptions = {}) {
@@ -4165,7 +4278,7 @@ const shuffled = (urls: string[]): string[] =>
   urls.map(url => ({ url, rank: Math.random() })).sort((a, b) => a.rank - b.rank).map(({ url }) => url)
 
 function channelsOver(connection: Connection): Pick<Tribe, 'publish' | 'grant' | 'revokeGrants'> {
-  const { warn, checkOptions, browserUrls } = connection
+  const { warn, browserUrls } = connection
   // All channels share one log, so they share their outages as the jobs of one queue do.
   const { askQueue } = jobRequestsOver(connection)
   const post = (path: string, question: Question = {}) =>
@@ -4174,7 +4287,8 @@ function channelsOver(connection: Connection): Pick<Tribe, 'publish' | 'grant' |
   return {
     async publish(channel, data, options = {}) {
       checkOptions('publish', options, 'idempotencyKey')
-      warnOfLosses(data, warn)
+      checkKeys('publish', [channel, options.idempotencyKey])
+      reportLosses(data, warn, refuse)
       const { id } = await post(`${channelPath(channel)}/events`, {
         body: plainJSON(data) ?? 'null', headers: idempotencyHeader(options.idempotencyKey),
       })
@@ -4184,6 +4298,7 @@ function channelsOver(connection: Connection): Pick<Tribe, 'publish' | 'grant' |
     async grant(channels, options = {}) {
       checkOptions('grant', options, 'ttl')
       if (!Array.isArray(channels)) throw optionError('grant takes a list of channels')
+      checkKeys('grant', channels)
       channels.forEach(checkChannel)
       const ttl = options.ttl === undefined ? undefined : spanText(inMilliseconds(options.ttl, 'ttl'))
 
@@ -4191,6 +4306,7 @@ function channelsOver(connection: Connection): Pick<Tribe, 'publish' | 'grant' |
       return { grant, expiresAt, urls: shuffled(browserUrls()) }
     },
 
+    // It takes a name that was made from an object, so that grants for such a name can be ended.
     async revokeGrants(channel) {
       const { id } = await post(`${channelPath(channel)}/revoke`)
       return { id }
@@ -4296,8 +4412,11 @@ function refusalCounter(path: string, { tryToAsk, batched, onReset }: Connection
   }
 }
 
-function makeBreaker(name: string, connection: Connection, track: Tracker, hidden: HiddenWork): Breaker {
-  const { tryToAsk, batched, checkOptions, inBackground, warn, warnOfError } = connection
+/** `callForEffect` is for calls that change something, so its `throwIfTried` is on by default. */
+type Guard = Record<'call' | 'callForEffect', Breaker['call']>
+
+function makeBreaker(name: string, connection: Connection, track: Tracker, hidden: HiddenWork): Guard {
+  const { tryToAsk, batched, inBackground, warn, warnOfError } = connection
   const path = `/v1/breakers/${segment(name)}`
   let own = ownBreaker()
   const probes = ownProbes()
@@ -4431,7 +4550,9 @@ function makeBreaker(name: string, connection: Connection, track: Tracker, hidde
       subject)
   }
 
-  async function call(work: (signal?: AbortSignal) => unknown, fallback?: unknown, options?: CallOptions) {
+  async function guard(
+    hasEffect: boolean, work: (signal?: AbortSignal) => unknown, fallback?: unknown, options?: CallOptions,
+  ): Promise<unknown> {
     checkOptions('a breaker', options ?? {}, 'timeout throwCallerErrors throwIfTried isCallerError isFailure')
     const timeout = inMilliseconds(options?.timeout ?? Infinity, 'timeout')
     const permission = await askPermission()
@@ -4453,7 +4574,8 @@ function makeBreaker(name: string, connection: Connection, track: Tracker, hidde
       return result
     } catch (error) {
       const isMistake = classify(error, options)
-      const isThrown = fallback === undefined || isSignal(error) || isRetry(error) || options?.throwIfTried
+      const isThrown = fallback === undefined || isSignal(error) || isRetry(error)
+        || (options?.throwIfTried ?? hasEffect)
         || options?.throwCallerErrors && (isMistake ?? isCallerError(error))
       // A schema mismatch that reaches the caller is usually a bad form. Behind a fallback, it may be an outage.
       const needsReport = isReported(error, !isThrown) || !isThrown && isSchemaMismatch(error)
@@ -4465,13 +4587,13 @@ function makeBreaker(name: string, connection: Connection, track: Tracker, hidde
     }
   }
 
-  return { call } as Breaker
+  return { call: guard.bind(undefined, false), callForEffect: guard.bind(undefined, true) } as Guard
 }
 
 function breakersOver(connection: Connection, track: Tracker, hidden: HiddenWork) {
-  const breakers = new Map<string, Breaker>()
+  const breakers = new Map<string, Guard>()
 
-  function breaker(name: string): Breaker {
+  function breaker(name: string): Guard {
     const known = breakers.get(name) ?? makeBreaker(name, connection, track, hidden)
     breakers.set(name, known)
     return known
@@ -4479,8 +4601,8 @@ function breakersOver(connection: Connection, track: Tracker, hidden: HiddenWork
 
   return {
     breaker,
-    safeStripeCall: breaker('stripe').call,
-    safeEmailCall: breaker('email').call,
+    safeStripeCall: breaker('stripe').callForEffect,
+    safeEmailCall: breaker('email').callForEffect,
     safeDatabaseCall: breaker('database').call,
   }
 }
@@ -4544,9 +4666,12 @@ const labelName = /^(?!__|metric$)[a-zA-Z_]\w{0,63}$/
 const figureMax = 1e15
 /** A visitor who leaves without an answer after this many milliseconds has met a handler that hangs. */
 const hangTime = 5000
+/** Visitors can make up other methods, and each would be counted by itself. */
+const requestMethods = ['GET', 'HEAD', 'POST', 'PUT', 'PATCH', 'DELETE', 'OPTIONS']
 
 /** The request of Node.js. `complete`: its whole body has arrived. */
 interface Incoming {
+  method?: string
   complete?: boolean
   aborted?: boolean
 }
@@ -4637,8 +4762,10 @@ function metricsOver({ tryToAsk, batched, inBackground, warn }: Connection) {
   }
 
   const track: Tracker = {
-    request: (route, status, milliseconds) =>
-      report({ kind: 'request', route: name(route), status: statusCode(status), duration: duration(milliseconds) }),
+    request: (route, status, milliseconds, method) => report({
+      kind: 'request', route: name(route), status: statusCode(status), duration: duration(milliseconds),
+      method: requestMethods.find(each => each === String(method).toUpperCase()),
+    }),
     query: milliseconds => report({ kind: 'query', duration: duration(milliseconds) }),
     user: id => report({ kind: 'user', id: name(id) }),
     error(error, route) {
@@ -4677,7 +4804,7 @@ function metricsOver({ tryToAsk, batched, inBackground, warn }: Connection) {
       const took = performance.now() - began
       request.status = finalStatus(incoming, outgoing, request.isErrorReported || Boolean(request.passedError), took)
       maybeReportPassed(request)
-      track.request(request.route, request.status, took)
+      track.request(request.route, request.status, took, incoming.method)
     }))
     return request
   }
@@ -4726,7 +4853,7 @@ function metricsOver({ tryToAsk, batched, inBackground, warn }: Connection) {
       const send = (params: unknown) => {
         const pattern = route ?? routeOf(String(Object(hono?.req ?? request).url), Object(params))
         if (failure && status >= 500 && !hasVisitorLeft(failure.error)) track.error(failure.error, pattern)
-        track.request(pattern, status, took)
+        track.request(pattern, status, took, Object(hono?.req ?? request).method)
       }
       // From Next.js 15 they are a promise, which a prerender never settles.
       const params = route === undefined && Object(context).params
@@ -4978,12 +5105,13 @@ interface NewJob extends Pick<EnqueueOptions, 'queue' | 'delay' | 'priority' | '
   debounce?: Debounce
   replace?: string
   expiresIn?: TimeSpan
+  timeout?: TimeSpan
   onComplete?: NewJob
   onDead?: NewJob
 }
 
 /** A node's defaults and limits. */
-const jobDefaults = { queue: 'default', priority: 5, maxAttempts: 20, base: backoffBase, max: backoffMax }
+const jobDefaults = { queue: 'default', priority: 5, maxAttempts: 20, base: 15_000, max: 3_600_000 }
 const payloadBytesMax = 1 << 20
 /** For the payload of a schedule, and for those of a job's follow-ups together. */
 const planBytesMax = 64 << 10
@@ -5076,9 +5204,9 @@ function checkChildren(jobs: NewJob[], parentQueue: string, now: number): void {
 }
 
 /** A node adds two tags to the jobs of a schedule. */
-function checkSchedule(job: NewJob, misfire: unknown, now: number): void {
+function checkSchedule(job: NewJob, options: object, now: number): void {
   checkJob(job, now)
-  objectOf({ misfire: oneOf('fire_once', 'skip') })({ misfire }, '')
+  objectOf({ misfire: oneOf('fire_once', 'skip'), overlap: value => typeof value === 'boolean' })(options, '')
   const rules = { tags: tagsUpTo(jobTagsMax - 2), runAt: isForbidden, debounce: isForbidden, replace: isForbidden }
   objectOf(rules)({ tags: job.tags, runAt: job.runAt, debounce: job.debounce, replace: job.replace }, '/job')
   if (payloadBytesOf(job) > planBytesMax) {
@@ -5184,6 +5312,8 @@ const stepBytesMax = 1 << 20
 interface ImitatedStep extends StoredStep {
   /** The deadline of a wait. */
   until?: number
+  /** The same as a node shows it. */
+  runAt?: string
   /** When a notification came. */
   notifiedAt?: number
 }
@@ -5191,6 +5321,9 @@ interface ImitatedStep extends StoredStep {
 const resultBytesOf = (result: unknown): number => utf8Of(JSON.stringify(result) ?? '').length
 
 const tooManySteps = (): Refusal => new Refusal(409, 'conflict', 'A job keeps up to 1,000 steps, and 1 MiB of names and results.')
+
+const waitEndAt = (until: number): Pick<ImitatedStep, 'until' | 'runAt'> =>
+  ({ until, runAt: new Date(until).toISOString() })
 
 function endWaitWith(event: ImitatedStep, wait: ImitatedStep): void {
   wait.state = 'notified'
@@ -5217,15 +5350,21 @@ class ImitatedSteps {
     return { step: found ?? this.put({ name, state: 'done', result }), isNew: !found }
   }
 
-  /** The client has checked the names in `on`. */
-  wait(name: string, until: number, now: number, { on, children }: WaitCause): ImitatedStep {
+  /** The client has checked the names in `on`. `isDate`: notifications from after `until` do not count. */
+  wait(name: string, until: number, now: number, { on, children }: WaitCause, isDate = false): ImitatedStep {
     if (until > now + delayMax) throw new Refusal(422, 'invalid_body', 'A wait may last up to 3650 days.')
     const found = this.findWait(name, now)
     if (found && found.children !== children) throw new Refusal(409, 'conflict', 'Another kind of wait has this name.')
     if (on && found?.state === 'notified' && !found.on) throw new Refusal(409, 'conflict', 'This name was notified.')
+    const isInTime = ({ state, notifiedAt }: ImitatedStep): boolean =>
+      state === 'notified' && notifiedAt !== undefined && (!isDate || notifiedAt <= until)
+    if (found && isDate && found.until === undefined) {
+      if (!isInTime(found)) this.dropNotification(found)
+      return Object.assign(found, waitEndAt(until))
+    }
     if (found) return found
 
-    const [earliest] = this.list().filter(event => event.notifiedAt !== undefined && on?.includes(event.name))
+    const [earliest] = this.list().filter(event => isInTime(event) && on?.includes(event.name))
       .sort((a, b) => a.notifiedAt! - b.notifiedAt!)
     // The list repeats an event's data for each wait that it has ended.
     if (earliest && this.list().reduce((sum, wait) => sum + (wait.event ? resultBytesOf(wait.result) : 0), 0) >= stepBytesMax) {
@@ -5233,7 +5372,7 @@ class ImitatedSteps {
     }
 
     const state = until > now ? 'waiting' : 'elapsed'
-    const step = this.put({ name, state, until, ...on && { on }, ...children && { children } })
+    const step = this.put({ name, state, ...waitEndAt(until), ...on && { on }, ...children && { children } })
     if (earliest) endWaitWith(earliest, step)
     return step
   }
@@ -5263,7 +5402,7 @@ class ImitatedSteps {
     if (found && found.state !== 'waiting') return { step: found, endsWait: false }
     if (isOver) throw new Refusal(409, 'conflict', 'The job has ended.')
 
-    const step = this.put({ name, state: 'notified', result, notifiedAt: now })
+    const step = this.put({ ...found, name, state: 'notified', result, notifiedAt: now })
     const waits = this.list().filter(wait => wait.on?.includes(name) && this.findWait(wait.name, now)!.state === 'waiting')
     for (const wait of waits) endWaitWith(step, wait)
     return { step, endsWait: found !== undefined || waits.length > 0 }
@@ -5275,6 +5414,12 @@ class ImitatedSteps {
 
   endOpenWaits(): void {
     for (const step of this.steps.values()) if (step.state === 'waiting') step.state = 'elapsed'
+  }
+
+  private dropNotification(step: ImitatedStep): void {
+    this.bytes -= resultBytesOf(step.result)
+    step.state = 'elapsed'
+    step.result = undefined
   }
 
   private findWait(name: string, now: number): ImitatedStep | undefined {
@@ -5431,15 +5576,15 @@ interface StoredJob {
   queue: string
   given: NewJob
   idempotencyKey?: string | undefined
-  /** `waiting` is shown as `scheduled`, `retrying` or `ready`, by the clock. */
+  /** `waiting` is shown as `scheduled`, `retrying`, `ready` or `held`, by the clock and its limit. */
   state: 'waiting' | 'leased' | 'completed' | 'dead' | 'cancelled'
   enqueuedAt: number
   runAt: number
   /** No attempt starts after this time. */
   startBy?: number | undefined
-  /** It was cancelled after that time, while it was waiting. */
-  hasExpired?: boolean
-  /** It had started when a newer job took its `debounce` or `replace` key. */
+  /** Why it is cancelled, unless that was done by hand. */
+  cancelReason?: 'expired' | 'replaced' | undefined
+  /** A newer job has taken its `debounce` or `replace` key. */
   isSuperseded?: boolean
   /** When it last ended. */
   finishedAt?: number
@@ -5463,6 +5608,15 @@ interface StoredJob {
 /** Keys of all kinds apply within one queue. */
 const keyIn = (queue: string, ...parts: string[]): string => JSON.stringify([queue, ...parts])
 
+/** `debounce` and `replace` share their keys, which apply to one type. */
+function replaceKeyOf(queue: string, { type, debounce, replace }: NewJob): string | undefined {
+  const key = debounce?.key ?? replace
+  return key ? keyIn(queue, type, key) : undefined
+}
+
+/** Whether it has the hidden limit that keeps the jobs of one such key from overlapping. */
+const isOneAtATime = ({ given }: StoredJob): boolean => !given.limit && Boolean(given.debounce ?? given.replace)
+
 const priorityOf = (job: StoredJob): number => job.given.priority ?? jobDefaults.priority
 const attemptsMaxOf = (job: StoredJob): number => job.given.maxAttempts ?? jobDefaults.maxAttempts
 
@@ -5474,6 +5628,9 @@ const turnOf = (job: StoredJob): Turn => ({
 /** A job that has run and has steps never expires. */
 const deadlineToStart = (job: StoredJob): number | undefined =>
   job.attempts.length && job.steps.list().length ? undefined : job.startBy
+
+/** A job with steps or notifications goes on, because it may have done half of its work. */
+const isOutdated = (job: StoredJob): boolean => Boolean(job.isSuperseded) && !job.steps.list().length
 
 const isUnfinished = (job: StoredJob): boolean => job.state === 'waiting' || job.state === 'leased'
 
@@ -5514,32 +5671,34 @@ function shownJob({ id, queue, given, idempotencyKey, runAt, attempt }: StoredJo
 
 // ---- The keys of `unique`, `debounce` and `replace` in the imitated node (docs/jobs.md) ----
 
-/** `debounce` and `replace` share their keys, which apply to one type. */
-function replaceKeyOf(queue: string, { type, debounce, replace }: NewJob): string | undefined {
-  const key = debounce?.key ?? replace
-  return key ? keyIn(queue, type, key) : undefined
-}
+const uniqueKeyOf = ({ queue, given }: StoredJob): string => keyIn(queue, given.type, given.unique!.key)
 
 class ImitatedKeys {
   private readonly now: () => number
   /** `until`: the end of a window, and else infinite. */
   private readonly uniqueKeys = new Map<string, { job: StoredJob; until: number }>()
-  /** The newest job of each key, until it ends. */
+  /** The newest job of each key, unless it has completed. */
   private readonly replaceKeys = new Map<string, StoredJob>()
 
   constructor(now: () => number) {
     this.now = now
   }
 
-  uniqueHolder(queue: string, { unique }: NewJob): StoredJob | undefined {
-    const held = unique && this.uniqueKeys.get(keyIn(queue, unique.key))
+  uniqueHolder(queue: string, { type, unique }: NewJob): StoredJob | undefined {
+    const held = unique && this.uniqueKeys.get(keyIn(queue, type, unique.key))
     return held && this.now() < held.until ? held.job : undefined
   }
 
-  /** The job that gets the payload of this one, because it has the key and has never started. */
+  /** The job that gets the payload and options of this one, because it waits with the key and has never started. */
   replaceable(queue: string, given: NewJob): StoredJob | undefined {
     const job = this.replaceKeys.get(replaceKeyOf(queue, given) ?? '')
-    return job?.attempts.length ? undefined : job
+    return job?.state === 'waiting' && !job.attempts.length ? job : undefined
+  }
+
+  /** Whether a newer job does this one's work, so that only a forced retry may run it. */
+  isTakenOver(job: StoredJob): boolean {
+    if (isUnfinished(job)) return isOutdated(job)
+    return Boolean(job.isSuperseded) || (this.uniqueHolder(job.queue, job.given) ?? job) !== job
   }
 
   noteNew(job: StoredJob): void {
@@ -5558,10 +5717,10 @@ class ImitatedKeys {
   noteEnd(job: StoredJob): void {
     if (job.given.unique?.until !== 'window') this.freeUniqueKey(job)
     const key = replaceKeyOf(job.queue, job.given)
-    if (key && this.replaceKeys.get(key) === job) this.replaceKeys.delete(key)
+    if (key && job.state === 'completed' && this.replaceKeys.get(key) === job) this.replaceKeys.delete(key)
   }
 
-  /** Call it before the job waits again. A retry by hand runs even an outdated payload. */
+  /** Call it before the job waits again. A forced retry runs even an outdated payload. */
   noteRetry(job: StoredJob): void {
     job.isSuperseded = false
     if (!isUnfinished(job)) this.takeUniqueKey(job)
@@ -5571,26 +5730,36 @@ class ImitatedKeys {
     const { unique } = job.given
     if (!unique || this.uniqueHolder(job.queue, job.given)) return
     const until = job.enqueuedAt + inMilliseconds(unique.window ?? Infinity, 'window')
-    this.uniqueKeys.set(keyIn(job.queue, unique.key), { job, until })
+    this.uniqueKeys.set(uniqueKeyOf(job), { job, until })
   }
 
   private freeUniqueKey(job: StoredJob): void {
-    if (this.uniqueHolder(job.queue, job.given) === job) this.uniqueKeys.delete(keyIn(job.queue, job.given.unique!.key))
+    if (this.uniqueHolder(job.queue, job.given) === job) this.uniqueKeys.delete(uniqueKeyOf(job))
   }
 }
 
 // ---- The limit keys of the imitated node (docs/queues.md) ----
 //
-// No job is ever held here, but keys take turns as on a node. There, a job's turn is the moment at which it was both due
-// and within its key's concurrency. So it is enough to remember when each of a key's slots became free.
+// Only the hidden limits of `debounce` and `replace` hold a job back here, but all keys take turns as on a node. There,
+// a job's turn is the moment at which it was both due and within its key's concurrency. So it is enough to remember
+// when each of a key's slots became free.
 
 /** A time, and a number that orders the changes within one millisecond. */
 type Moment = [time: number, change: number]
 
 const byMoment = (a: Moment, b: Moment): number => a[0] - b[0] || a[1] - b[1]
 
+/** The job's own limit or its hidden one, with a key that is distinct across queues. */
+function limitOf(job: StoredJob): NewJob['limit'] {
+  const { queue, given } = job
+  if (isOneAtATime(job)) return { key: replaceKeyOf(queue, given)!, concurrency: 1 }
+  return given.limit && { ...given.limit, key: keyIn(queue, given.limit.key) }
+}
+
 interface LimitKey {
   running: Set<StoredJob>
+  /** Due jobs that were taken out of the turns until the running one stops. */
+  parked: Set<StoredJob>
   /** When its jobs have started, within the period of its rate. */
   starts: number[]
   /** When the slots that have been used and are now free became so, oldest first. */
@@ -5599,39 +5768,56 @@ interface LimitKey {
 
 class ImitatedLimits {
   private readonly now: () => number
+  /** Those of all waiting jobs. */
+  private readonly turns: ImitatedTurns
   private readonly keys = new Map<string, LimitKey>()
   /** The waiting jobs with a key, in one line for each key. */
   private readonly lines = new ImitatedTurns()
   private readonly waiting = new Map<string, { job: StoredJob; due: Moment; wasPassed: boolean }>()
   private changeCount = 0
 
-  constructor(now: () => number) {
+  constructor(now: () => number, turns: ImitatedTurns) {
     this.now = now
+    this.turns = turns
   }
 
-  /** Call it after each change of a job's state or `runAt`. */
+  /** Call it after each change of a job's state, options or `runAt`. */
   noteChange(job: StoredJob): void {
-    const { limit } = job.given
+    const limit = limitOf(job)
     if (!limit) return
     const key = this.keyOf(job)
     const change = ++this.changeCount
     const hasStopped = job.state !== 'leased' && key.running.delete(job)
     if (hasStopped && limit.concurrency) key.freed.push([this.now(), change])
+    if (hasStopped) this.unpark(key)
 
     if (job.state === 'waiting') {
       this.waiting.set(job.id, { job, due: [job.runAt, change], wasPassed: false })
-      this.lines.put({ ...turnOf(job), queue: keyIn(job.queue, limit.key) })
+      this.lines.put({ ...turnOf(job), queue: limit.key })
     } else {
       this.waiting.delete(job.id)
       this.lines.remove(job.id)
     }
   }
 
+  /** Whether a due job has to wait for another one with its hidden limit. */
+  isHeld(job: StoredJob): boolean {
+    if (!isOneAtATime(job)) return false
+    return !this.hasRoomFor(job) || this.lines.next(this.now(), [job.given.type], limitOf(job)!.key) !== job.id
+  }
+
+  /** Takes a due job out of the turns while another one with its hidden limit runs. */
+  maybePark(job: StoredJob): boolean {
+    if (!isOneAtATime(job) || this.hasRoomFor(job)) return false
+    this.keyOf(job).parked.add(job)
+    this.turns.remove(job.id)
+    return true
+  }
+
   /** Counts a job that starts. Throws if its `limit` would hold it back. */
   takeSlot(job: StoredJob): void {
-    const { limit } = job.given
-    if (!limit) return
-    if (!this.hasRoomFor(job)) throw notImitated(`a job that waits for its limit '${limit.key}'`)
+    if (!limitOf(job)) return
+    if (!this.hasRoomFor(job)) throw notImitated(`a job that waits for its limit '${job.given.limit!.key}'`)
 
     const key = this.keyOf(job)
     if (this.slotFreedFor(job)) key.freed.shift()
@@ -5652,6 +5838,11 @@ class ImitatedLimits {
     return waiting.wasPassed ? first : undefined
   }
 
+  private unpark({ parked }: LimitKey): void {
+    for (const job of parked) if (job.state === 'waiting') this.turns.put(turnOf(job))
+    parked.clear()
+  }
+
   private turnMomentOf(job: StoredJob): Moment {
     const { due } = this.waiting.get(job.id)!
     const freed = this.slotFreedFor(job)
@@ -5661,23 +5852,23 @@ class ImitatedLimits {
   /** Undefined if the key has a slot that was never used. */
   private slotFreedFor(job: StoredJob): Moment | undefined {
     const { running, freed } = this.keyOf(job)
-    return running.size + freed.length >= (job.given.limit!.concurrency ?? Infinity) ? freed[0] : undefined
+    return running.size + freed.length >= (limitOf(job)!.concurrency ?? Infinity) ? freed[0] : undefined
   }
 
   private hasRoomFor(job: StoredJob): boolean {
-    const { rate, concurrency } = job.given.limit!
+    const { rate, concurrency } = limitOf(job)!
     return this.recentStartsOf(job).length < (rate?.count ?? Infinity)
       && this.keyOf(job).running.size < (concurrency ?? Infinity)
   }
 
   private recentStartsOf(job: StoredJob): number[] {
-    const since = this.now() - inMilliseconds(job.given.limit!.rate?.per ?? 0, 'per')
+    const since = this.now() - inMilliseconds(limitOf(job)!.rate?.per ?? 0, 'per')
     return this.keyOf(job).starts.filter(time => time > since)
   }
 
-  private keyOf({ queue, given }: StoredJob): LimitKey {
-    const name = keyIn(queue, given.limit!.key)
-    if (!this.keys.has(name)) this.keys.set(name, { running: new Set(), starts: [], freed: [] })
+  private keyOf(job: StoredJob): LimitKey {
+    const name = limitOf(job)!.key
+    if (!this.keys.has(name)) this.keys.set(name, { running: new Set(), parked: new Set(), starts: [], freed: [] })
     return this.keys.get(name)!
   }
 }
@@ -5717,11 +5908,11 @@ function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
   const jobs = new Map<string, StoredJob>()
   const turns = new ImitatedTurns()
   const keys = new ImitatedKeys(now)
-  const limits = new ImitatedLimits(now)
+  const limits = new ImitatedLimits(now, turns)
   const schedules = new Map<string, TestSchedule>()
   const idempotencyKeys = new Map<string, { body: string; answer: Answer; until: number }>()
 
-  /** Every change of a job's state or `runAt` ends here, so that the indexes and its parent's counts follow. */
+  /** Every change of a job's state, options or `runAt` ends here, so that indexes and its parent's counts follow. */
   function setState(job: StoredJob, state: StoredJob['state']): void {
     const { parent } = job
     if (parent) {
@@ -5740,21 +5931,22 @@ function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
     setState(job, 'waiting')
   }
 
-  /** Gives the payload to the job that has the same `debounce` or `replace` key, and returns that job. */
+  /** Gives the payload and options to the job that has the same `debounce` or `replace` key, and returns that job. */
   function maybeReplace(queue: string, given: NewJob): StoredJob | undefined {
     const job = keys.replaceable(queue, given)
     if (!job) return undefined
 
-    job.given.payload = given.payload
     const dueAt = dueTimeOf(given, now())
     const latest = given.debounce ? job.enqueuedAt + debounceTimesOf(given.debounce).max : Infinity
     // A job that is due keeps its place, unless a replacement puts it off.
-    if (stateOf(job) === 'scheduled' || given.replace && dueAt > now()) waitUntilDue(job, Math.min(dueAt, latest))
+    const moves = job.runAt > now() || given.replace && dueAt > now()
+    job.given = given
+    waitUntilDue(job, moves ? Math.min(dueAt, latest) : job.runAt)
     job.startBy = startByOf(given, Math.max(job.runAt, now()))
     return job
   }
 
-  const isPastDeadline = (job: StoredJob): boolean => now() >= (deadlineToStart(job) ?? Infinity)
+  const isTooLate = (job: StoredJob, start = now()): boolean => start >= (deadlineToStart(job) ?? Infinity)
 
   function checkRoomFor(count: number): void {
     if (jobs.size + count > imitatedJobsMax) throw notImitated(`more than ${imitatedJobsMax} jobs`)
@@ -5774,17 +5966,24 @@ function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
     return job
   }
 
-  /** A waiting job that will never run must not keep a fresh one out. A window outlasts its job anyway. */
-  function maybeCancelExpiredHolder(queue: string, given: NewJob): void {
+  /** Returns the job that has the same unique key. Its deadline must not drop the new request unrun. */
+  function maybeAbsorb(queue: string, given: NewJob): StoredJob | undefined {
     const holder = keys.uniqueHolder(queue, given)
-    if (holder?.state === 'waiting' && holder.given.unique?.until !== 'window' && isPastDeadline(holder)) cancel(holder)
+    // A window outlasts its job anyway.
+    if (!holder || holder.given.unique!.until === 'window') return holder
+    if (holder.state === 'waiting' && isTooLate(holder)) {
+      cancel(holder, 'expired')
+      return undefined
+    }
+    holder.startBy = startByOf(given, dueTimeOf(given, now()))
+    return holder
   }
 
   function enqueue(given: NewJob, headers: Asked['headers'], idempotencyKey?: string): { id: string; duplicate?: true } {
     const queue = given.queue ?? jobDefaults.queue
-    maybeCancelExpiredHolder(queue, given)
-    const holder = keys.uniqueHolder(queue, given) ?? maybeReplace(queue, given)
-    return holder ? { id: holder.id, duplicate: true } : { id: add(queue, withTrace(given, headers), idempotencyKey).id }
+    const traced = withTrace(given, headers)
+    const holder = maybeAbsorb(queue, traced) ?? maybeReplace(queue, traced)
+    return holder ? { id: holder.id, duplicate: true } : { id: add(queue, traced, idempotencyKey).id }
   }
 
   function enqueueOnce({ body, headers, query }: Asked): Answer {
@@ -5814,19 +6013,19 @@ function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
     return answerWith(202, { results: batch.map(given => enqueue(given, headers)) })
   }
 
-  /** Cancels a job that has expired, or that is superseded and has no steps or notifications. */
-  function maybeCancelOutdated(job: StoredJob): boolean {
-    const isOutdated = job.isSuperseded && !job.steps.list().length
-    if (!isPastDeadline(job) && !isOutdated) return false
-    cancel(job)
-    return true
+  /** Cancels a job that must not run any more. */
+  function maybeDiscard(job: StoredJob): boolean {
+    const reason = isOutdated(job) ? 'replaced' : isTooLate(job) ? 'expired' : undefined
+    if (reason) cancel(job, reason)
+    return reason !== undefined
   }
 
   function nextDue(types: string[], queue?: string): StoredJob | undefined {
     for (let id; (id = turns.next(now(), types, queue));) {
       const head = jobs.get(id)!
+      if (limits.maybePark(head)) continue
       const job = limits.passerOf(head, types) ?? head
-      if (!maybeCancelOutdated(job)) return job
+      if (!maybeDiscard(job)) return job
     }
     return undefined
   }
@@ -5838,22 +6037,28 @@ function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
     job.keepsPlace = false
     job.token = nextSerial()
     job.attempts = [...job.attempts, { number: ++job.attempt, outcome: 'running' }].slice(-attemptsShownMax)
-    return JSON.parse(JSON.stringify({ ...fieldsOf(job), token: job.token }))
+    const { limit, timeout } = job.given
+    return JSON.parse(JSON.stringify({
+      ...fieldsOf(job), token: job.token, limitKey: limit?.key,
+      ...timeout && { timeout: spanText(inMilliseconds(timeout, 'timeout')) },
+    }))
   }
 
   const fieldsOf = (job: StoredJob): object => ({
     id: job.id, queue: job.queue, type: job.given.type, payload: job.given.payload ?? null, ...splitTrace(job.given),
     attempt: job.attempt, maxAttempts: attemptsMaxOf(job), priority: priorityOf(job), enqueuedAt: new Date(job.enqueuedAt),
+    ...job.cancelReason && { [job.cancelReason]: true },
   })
 
   function stateOf(job: StoredJob): JobDetails['state'] {
     if (job.state !== 'waiting') return job.state
-    return job.runAt <= now() ? 'ready' : job.attempts.at(-1)?.outcome === 'failed' ? 'retrying' : 'scheduled'
+    if (job.runAt <= now()) return limits.isHeld(job) ? 'held' : 'ready'
+    return job.attempts.at(-1)?.outcome === 'failed' ? 'retrying' : 'scheduled'
   }
 
   /** The time that a node shows for a delayed or finished job. */
   function stateTimeOf(job: StoredJob): { runAt?: Date; finishedAt?: Date } {
-    if (['ready', 'leased'].includes(stateOf(job))) return {}
+    if (['ready', 'held', 'leased'].includes(stateOf(job))) return {}
     return job.state === 'waiting' ? { runAt: new Date(job.runAt) } : { finishedAt: new Date(job.finishedAt!) }
   }
 
@@ -5880,9 +6085,9 @@ function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
     add(job.queue, { ...next, payload, tags: [...next.tags ?? [], `parent:${job.id}`] })
   }
 
-  function cancel(job: StoredJob): void {
+  function cancel(job: StoredJob, reason?: StoredJob['cancelReason']): void {
     if (job.state === 'leased') job.attempts.at(-1)!.outcome = 'cancelled'
-    if (job.state === 'waiting') job.hasExpired = isPastDeadline(job)
+    job.cancelReason = reason
     end(job, 'cancelled')
   }
 
@@ -5946,14 +6151,27 @@ function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
     const job = heldWith(report.token, id)
     Object.assign(job.attempts.at(-1)!, { outcome }, report.error && { error: report.error })
     change(job, report)
-    return answerWith(200)
+    return answerWith(200, { state: stateOf(job) })
   }
 
   const putBack = (job: StoredJob, milliseconds: number): void => waitUntilDue(job, now() + milliseconds)
 
+  /** A job that can never start again must not keep its key, or its parent waiting. */
+  function putBackOrExpire(job: StoredJob, milliseconds: number): void {
+    if (isTooLate(job, now() + milliseconds)) cancel(job, 'expired')
+    else putBack(job, milliseconds)
+  }
+
   const isReleased = (job: StoredJob): boolean => job.state === 'waiting' && job.attempts.at(-1)?.outcome === 'released'
 
   const isParkedOnWait = (job: StoredJob): boolean => stateOf(job) === 'scheduled' && job.steps.hasOpenWait(now())
+
+  /** Why only a forced retry may run the job, if that is so. */
+  function reasonToSpare(job: StoredJob): string | undefined {
+    if (job.state === 'completed') return 'The job has completed.'
+    if (isParkedOnWait(job)) return 'The job is in one of its waits.'
+    return keys.isTakenOver(job) ? 'A newer job has taken its key.' : undefined
+  }
 
   const wrongState = (): Refusal => new Refusal(409, 'conflict', "The job's current state does not allow this.")
 
@@ -5984,16 +6202,17 @@ function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
       end(job, 'completed', { result: result ?? null })
     }),
 
-    'POST /v1/jobs/*/fail': forHolder('failed', (job, { error, retry, retryIn }) => {
-      if (retry === false || job.attempt >= attemptsMaxOf(job)) end(job, 'dead', { error })
-      else putBack(job, retryIn ? inMilliseconds(retryIn, 'retryIn') : pauseAfter(job.attempt, job.given))
+    'POST /v1/jobs/*/fail': forHolder('failed', (job, { error, retry, retryIn, retryAfter = 0 }) => {
+      if (retry === false || job.attempt >= attemptsMaxOf(job)) return end(job, 'dead', { error })
+      const pause = Math.max(pauseAfter(job.attempt, job.given), inMilliseconds(retryAfter, 'retryAfter'))
+      putBackOrExpire(job, retryIn ? inMilliseconds(retryIn, 'retryIn') : pause)
     }),
 
     'POST /v1/jobs/*/release': forHolder('released', (job, { retryIn = 0 }) => {
       job.attempt--
       const delay = inMilliseconds(retryIn, 'retryIn')
       job.keepsPlace = delay === 0 && job.savedWith === job.token
-      putBack(job, delay)
+      putBackOrExpire(job, delay)
     }),
 
     'GET /v1/jobs/*/steps': (_, id) => answerWith(200, { steps: known(id).steps.list() }),
@@ -6018,7 +6237,7 @@ function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
       const job = heldWith(token, id)
       const until = runAt ? Date.parse(runAt) : now() + inMilliseconds(delay, 'delay')
       const step = children ? job.steps.join(name, until, now(), joinResultOf(job))
-        : job.steps.wait(name, until, now(), { on })
+        : job.steps.wait(name, until, now(), { on }, Boolean(runAt))
       if (step.state === 'waiting') {
         job.attempts.at(-1)!.outcome = 'released'
         job.attempt--
@@ -6049,29 +6268,28 @@ function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
       const startBy = deadlineToStart(job)
       return answerWith(200, {
         ...fieldsOf(job), ...stateTimeOf(job), state: stateOf(job), result: job.result, attempts: job.attempts,
-        progress: job.progress, ...startBy && { startBy: new Date(startBy) }, ...job.hasExpired && { expired: true },
-        ...job.children && { children: childCountsOf(job) },
+        progress: job.progress, ...startBy && { startBy: new Date(startBy) },
+        ...isOneAtATime(job) && { oneAtATime: true }, ...job.children && { children: childCountsOf(job) },
       })
     },
 
     'POST /v1/jobs/*/cancel'({ query }, id) {
       const job = known(id)
-      const withChildren = query.get('children') === 'true'
-      if (job.state !== 'completed' && job.state !== 'dead') cancel(job)
-      else if (!withChildren) throw wrongState()
+      const children = query.get('children')
+      const unfinished = children === 'false' ? [] : descendantsOf(job).filter(isUnfinished)
+      if (isUnfinished(job)) cancel(job)
+      if (job.state !== 'cancelled' && !unfinished.length && children !== 'true') throw wrongState()
 
-      const unfinished = withChildren ? descendantsOf(job).filter(isUnfinished) : []
-      unfinished.forEach(cancel)
-      return answerWith(200, { state: job.state, ...withChildren && { cancelledChildren: unfinished.length } })
+      for (const descendant of unfinished) cancel(descendant)
+      return answerWith(200, { state: job.state, ...children !== 'false' && { cancelledChildren: unfinished.length } })
     },
 
     'POST /v1/jobs/*/retry'({ body, query }, id) {
       const seen = retryConditionOf(body)
       const job = known(id)
       if (job.state === 'leased' || seen && !isAsSeen(job, seen)) throw wrongState()
-      if (query.get('safe') === 'true' && (job.state === 'completed' || isParkedOnWait(job))) {
-        throw new Refusal(409, 'job_spared', 'The job has completed, or is in one of its waits.')
-      }
+      const reason = query.get('force') === 'true' ? undefined : reasonToSpare(job)
+      if (reason) throw new Refusal(409, 'job_spared', reason)
 
       if (isReleased(job)) job.steps.endOpenWaits()
       if (job.state !== 'waiting') {
@@ -6079,17 +6297,17 @@ function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
         job.result = undefined
       }
       job.startBy = undefined
-      job.hasExpired = false
+      job.cancelReason = undefined
       keys.noteRetry(job)
       if (stateOf(job) !== 'ready') putBack(job, 0)
       return answerWith(200)
     },
 
     'PUT /v1/queues/*/schedules/*'({ body }, queue, id) {
-      const { cron, timeZone = 'UTC', misfire, job } = JSON.parse(body)
-      checkSchedule(job, misfire, now())
+      const { cron, timeZone = 'UTC', job, ...own } = JSON.parse(body)
+      checkSchedule(job, own, now())
       const { type, payload, options } = shownParts(job)
-      schedules.set(keyIn(queue, id), { id, cron, timeZone, type, payload, queue, options: { ...options, ...misfire && { misfire } } })
+      schedules.set(keyIn(queue, id), { id, cron, timeZone, type, payload, queue, options: { ...options, ...own } })
       return answerWith(200)
     },
 

@@ -17,23 +17,25 @@ export interface EnqueueOptions {
   /** Up to 9, to search by. */
   tags?: string[]
   /**
-   * While a job has this key, its queue takes no other with it: `enqueue` gives the id of the first. `until` frees the
-   * key when the job has `'finished'` (the default), when it has `'started'`, or a time span after it was enqueued.
+   * While a job has this key, its queue takes no other of its type with it: `enqueue` gives the id of the first.
+   * `until` frees the key when the job has `'finished'` (the default), when it has `'started'`, or a time span after it
+   * was enqueued.
    */
   unique?: string | { key: string; until?: 'finished' | 'started' | TimeSpan }
   /**
-   * Runs the job once no other of its type has come with this key `for` some time, and with the newest payload. It is
-   * due at most `max` after the first (default: ten times `for`). Not with `unique`, `delay` or `runAt`.
+   * Runs the job once no other of its type has come with this key `for` some time, with the newest payload and
+   * options. It is due at most `max` after the first (default: ten times `for`). Without a `limit`, the jobs of one key
+   * run one at a time. Not with `unique`, `delay` or `runAt`.
    */
   debounce?: { key: string; for: TimeSpan; max?: TimeSpan }
   /**
-   * If a job of this type has this key and has not started, it gets this payload and time, and no job is added. Its other
-   * options stay, except `expiresIn`. Not with `unique` or `debounce`.
+   * If a job of this type has this key and has not started, it gets this call's payload, time and options, and no job
+   * is added. Without a `limit`, the jobs of one key run one at a time. Not with `unique` or `debounce`.
    */
   replace?: string
   /** No attempt starts later than this after the job was first due. The job is cancelled instead. */
   expiresIn?: TimeSpan
-  /** How long a pushed call may take. Default: `'60s'`. */
+  /** How long an attempt may take. Default: `'60s'` for a pushed call, and no limit at a worker. */
   timeout?: TimeSpan
   /** Limits all jobs of the queue with this key together. */
   limit?: { key: string; concurrency?: number; rate?: { count: number; per: TimeSpan } }
@@ -92,8 +94,12 @@ export interface JobDetails<Payload = unknown> {
   enqueuedAt: string
   /** With the option `expiresIn`: no attempt starts after this time. */
   startBy?: string
-  /** The job was cancelled because that time had passed. */
+  /** The job was cancelled because it could not start by its deadline. */
   expired?: boolean
+  /** The job was cancelled because a newer one has taken its key. */
+  replaced?: boolean
+  /** The job never runs beside another of its schedule, or of its `debounce` or `replace` key. */
+  oneAtATime?: boolean
   /** The context in which it was enqueued; see `traceJobs`. */
   trace?: TraceContext
   /** For a job that has spawned some. */

@@ -37,14 +37,14 @@ export interface Steps {
   sleep(name: string, until: Deadline): Promise<void>
   /**
    * Like `sleep`, but ends early with the data of a `notifyJob` for this name. `null`: the wait has run out.
-   * A notification that came before the wait began counts, even if it came after `until`.
+   * A notification that came before the wait began counts, unless `until` is a date and it came after that.
    *
    * @example const review = await step.waitFor<Review>('review', '3d')
    */
   waitFor<Data = unknown>(name: string, until: Deadline): Promise<{ data: Data } | null>
   /**
-   * Waits for the earliest notification of 1 to 16 `events`, which may have come before. `null`: the wait ran out.
-   * `name` names the wait, and is not one of the events.
+   * Waits for the earliest notification of 1 to 16 `events`, which may have come before the wait began, but not after
+   * its date. `null`: the wait ran out. `name` names the wait, and is not one of the events.
    *
    * @example const decision = await step.waitForAny('decision', ['approved', 'rejected'], '3d')
    */

@@ -2,8 +2,8 @@ import type { Tribe } from './api.js'
 import type { Connection, Question } from './connection.js'
 import { utf8Of } from './imitation.js'
 import { idempotencyHeader, isJobName, jobRequestsOver } from './jobs.js'
-import { inMilliseconds, optionError, spanText } from './time.js'
-import { plainJSON, segment, shortened, warnOfLosses } from './values.js'
+import { checkOptions, inMilliseconds, optionError, spanText } from './time.js'
+import { checkKeys, plainJSON, refuse, reportLosses, segment, shortened } from './values.js'
 
 // ---- Events for browsers ----
 
@@ -25,7 +25,7 @@ const shuffled = (urls: string[]): string[] =>
   urls.map(url => ({ url, rank: Math.random() })).sort((a, b) => a.rank - b.rank).map(({ url }) => url)
 
 export function channelsOver(connection: Connection): Pick<Tribe, 'publish' | 'grant' | 'revokeGrants'> {
-  const { warn, checkOptions, browserUrls } = connection
+  const { warn, browserUrls } = connection
   // All channels share one log, so they share their outages as the jobs of one queue do.
   const { askQueue } = jobRequestsOver(connection)
   const post = (path: string, question: Question = {}) =>
@@ -34,7 +34,8 @@ export function channelsOver(connection: Connection): Pick<Tribe, 'publish' | 'g
   return {
     async publish(channel, data, options = {}) {
       checkOptions('publish', options, 'idempotencyKey')
-      warnOfLosses(data, warn)
+      checkKeys('publish', [channel, options.idempotencyKey])
+      reportLosses(data, warn, refuse)
       const { id } = await post(`${channelPath(channel)}/events`, {
         body: plainJSON(data) ?? 'null', headers: idempotencyHeader(options.idempotencyKey),
       })
@@ -44,6 +45,7 @@ export function channelsOver(connection: Connection): Pick<Tribe, 'publish' | 'g
     async grant(channels, options = {}) {
       checkOptions('grant', options, 'ttl')
       if (!Array.isArray(channels)) throw optionError('grant takes a list of channels')
+      checkKeys('grant', channels)
       channels.forEach(checkChannel)
       const ttl = options.ttl === undefined ? undefined : spanText(inMilliseconds(options.ttl, 'ttl'))
 
@@ -51,6 +53,7 @@ export function channelsOver(connection: Connection): Pick<Tribe, 'publish' | 'g
       return { grant, expiresAt, urls: shuffled(browserUrls()) }
     },
 
+    // It takes a name that was made from an object, so that grants for such a name can be ended.
     async revokeGrants(channel) {
       const { id } = await post(`${channelPath(channel)}/revoke`)
       return { id }

@@ -9,9 +9,9 @@ import { isPassing } from './failures.js'
 import { notImitated } from './imitation.js'
 import { splitIntoBatches, type PreparedJob } from './job-batches.js'
 import { randomName } from './platform.js'
-import { clock, inMilliseconds, optionError, sleep, spanText } from './time.js'
+import { checkOptions, clock, inMilliseconds, optionError, sleep, spanText } from './time.js'
 import { runInSpan, sendSpanOf, traceHeader } from './tracing.js'
-import { decode, encode, segment, warnOfKeys, warnOfLosses } from './values.js'
+import { checkKeys, decode, encode, refuse, reportLosses, segment } from './values.js'
 
 // ---- Jobs ----
 
@@ -55,6 +55,8 @@ export interface StoredStep {
   name: string
   state: 'done' | 'waiting' | 'notified' | 'elapsed'
   result?: unknown
+  /** The deadline of a wait. A notification that came before its wait has none. */
+  runAt?: string
   /** The events of a `waitForAny`, and the one that ended it. */
   on?: readonly string[]
   event?: string
@@ -63,8 +65,8 @@ export interface StoredStep {
 }
 
 /** A step's result or a notification's data as a node takes it: with the marks of a cached value. */
-export function stepResultOf(value: unknown, warn: (text: string) => void): unknown {
-  const { text } = encode(value, true, warn)
+export function stepResultOf(value: unknown, warn: (text: string) => void, onEmptied = warn): unknown {
+  const { text } = encode(value, true, warn, onEmptied)
   return text === undefined ? undefined : JSON.parse(text)
 }
 
@@ -92,12 +94,12 @@ export function jobOf(type: string, payload: unknown, options: EnqueueOptions, w
   const { delay, unique, debounce, expiresIn, ...rest } = options
   // JSON would turn it into null, which means now.
   if (rest.runAt instanceof Date && Number.isNaN(+rest.runAt)) throw optionError('runAt is an invalid Date')
-  const { text, hasTypes } = encode(payload, false, warn)
-  // A debounced or replaced job keeps its first tags, and may get a payload with marks later.
+  const { text, hasTypes } = encode(payload, false, warn, refuse)
+  // Until an upgrade is finished, a debounced or replaced job keeps its first tags, and may get a payload with marks.
   const isTyped = hasTypes || debounce != null || rest.replace != null
-  warnOfLosses([rest.onComplete, rest.onDead], warn)
-  const keys = [Object(unique).key ?? unique, debounce?.key, rest.replace, rest.limit?.key, rest.tags]
-  warnOfKeys(`the job '${type}'`, keys, warn)
+  reportLosses([rest.onComplete, rest.onDead], warn, refuse)
+  const limitKeys = [rest, rest.onComplete, rest.onDead].map(job => job?.limit?.key)
+  checkKeys(`the job '${type}'`, [Object(unique).key ?? unique, debounce?.key, rest.replace, limitKeys, rest.tags])
   return {
     type, payload, ...rest,
     ...isTyped && { payload: JSON.parse(text ?? 'null'), tags: [...rest.tags ?? [], typedTag] },
@@ -134,6 +136,15 @@ interface Tagged {
 const enqueuedOf = ({ id, duplicate }: Enqueued): Enqueued => ({ id, duplicate: duplicate === true })
 
 const isDue = ({ state }: JobDetails): boolean => state === 'ready' || state === 'held'
+
+const isFinished = ({ state }: JobDetails): boolean => ['completed', 'dead', 'cancelled'].includes(state)
+
+/** For a call that takes an id first: `ids.map(cancelJob)` passes an index in place of the options. */
+function optionsOf<Given extends object>(call: string, options: Given | undefined, known: string): Partial<Given> {
+  if (typeof options === 'number' || options == null) return {}
+  checkOptions(call, options, known)
+  return options
+}
 
 export type JobRequests = ReturnType<typeof jobRequestsOver>
 
@@ -179,7 +190,7 @@ export function jobRequestsOver({ ask, onReset }: Connection) {
   return { insist, askQueue, hasOutage }
 }
 
-export function jobsOver({ warn, checkOptions, standIn }: Connection, { insist, askQueue, hasOutage }: JobRequests) {
+export function jobsOver({ warn, standIn }: Connection, { insist, askQueue, hasOutage }: JobRequests) {
   /** Null: it is unknown, or not in a state for this. */
   const askIfThere = (path: string, content?: object, question?: Asking) =>
     insist(path, content, clock() + restartTime, question).catch(error => {
@@ -188,6 +199,7 @@ export function jobsOver({ warn, checkOptions, standIn }: Connection, { insist, 
     })
   const askAbout = (id: string, rest: string, content?: object, wait = 0) =>
     askIfThere(`/v1/jobs/${segment(id)}${rest}`, content, { wait })
+  const findJob = async (id: string): Promise<JobDetails | null> => id ? askAbout(id, '') : null
   const schedulePath = (id: string, queue = 'default') => `/v1/queues/${segment(queue)}/schedules/${segment(id)}`
 
   const debounceOrder = new DebounceOrder()
@@ -205,7 +217,7 @@ export function jobsOver({ warn, checkOptions, standIn }: Connection, { insist, 
 
   function prepare({ type, payload, idempotencyKey, trace, ...options }: JobToEnqueue, index: number): PreparedJob {
     const text = JSON.stringify(jobOf(type, payload, options, warn))
-    warnOfKeys(`the job '${type}'`, [idempotencyKey], warn)
+    checkKeys(`the job '${type}'`, [idempotencyKey])
     return { index, type, queue: options.queue ?? 'default', text, idempotencyKey, isTraced: trace !== false }
   }
 
@@ -246,10 +258,16 @@ export function jobsOver({ warn, checkOptions, standIn }: Connection, { insist, 
     return job !== null && (job.state === 'cancelled' || job.cancelledChildren > 0)
   }
 
-  /** For a job that had a deadline, and has changed during a retry. */
-  async function hasEscapedExpiry(id: string): Promise<boolean> {
-    const job: JobDetails | null = await askAbout(id, '')
-    return job !== null && !job.expired && !(isDue(job) && job.startBy)
+  /** Only a job with children gets the long time limit, or a silent node would hold up every call for minutes. */
+  async function cancel(id: string, withChildren: boolean): Promise<boolean> {
+    if (withChildren && (await findJob(id))?.children) return cancelFamily(id)
+    return await askAbout(id, withChildren ? '/cancel' : '/cancel?children=false', {}) !== null
+  }
+
+  /** For a job that has changed during a retry: whether it has run, or is going to. */
+  async function hasGoneOn(id: string): Promise<boolean> {
+    const job = await findJob(id)
+    return job !== null && !job.expired && !job.replaced && !(isDue(job) && job.startBy)
   }
 
   async function notify(id: string, content: object): Promise<boolean> {
@@ -272,9 +290,9 @@ export function jobsOver({ warn, checkOptions, standIn }: Connection, { insist, 
 
   async function notifyTagged(jobs: Tagged, content: object): Promise<boolean> {
     const answers: { isFinished: boolean; isNotified: boolean }[] = []
-    await visitTagged(jobs, '', async ({ id, state }) => {
-      const isNotified = await notify(id, content)
-      answers.push({ isFinished: ['completed', 'dead', 'cancelled'].includes(state), isNotified })
+    await visitTagged(jobs, '', async job => {
+      const isNotified = await notify(job.id, content)
+      answers.push({ isFinished: isFinished(job), isNotified })
     })
 
     // A job that ended long ago may have had the same tag and the same notification.
@@ -285,7 +303,7 @@ export function jobsOver({ warn, checkOptions, standIn }: Connection, { insist, 
   return {
     async enqueue(type: string, payload: unknown, { idempotencyKey, trace, ...options }: EnqueueOptions = {}) {
       const job = jobOf(type, payload, options, warn)
-      warnOfKeys(`the job '${type}'`, [idempotencyKey], warn)
+      checkKeys(`the job '${type}'`, [idempotencyKey])
       const queue = options.queue ?? 'default'
       // An imitated node takes each call at once, so none can overtake another.
       const send = (options.debounce ?? options.replace) != null && !standIn() ? addDebounced : add
@@ -312,17 +330,20 @@ export function jobsOver({ warn, checkOptions, standIn }: Connection, { insist, 
     },
 
     async schedule(id: string, cron: string, type: string, payload?: unknown, options: ScheduleOptions = {}) {
-      const { queue, timeZone, misfire, ...rest } = options
-      const content = { cron, timeZone, misfire, job: jobOf(type, payload, rest, warn) }
+      const { queue, timeZone, misfire, overlap, ...rest } = options
+      checkKeys('schedule', [id])
+      const content = { cron, timeZone, misfire, overlap, job: jobOf(type, payload, rest, warn) }
       const { next } = await insist(schedulePath(id, queue), content, clock() + restartTime, { method: 'PUT' })
       return standIn() ? { get next(): string[] { throw notImitated('the ticks of a schedule') } } : { next }
     },
 
-    unschedule: async (id: string, options: { queue?: string } = {}) =>
-      await askIfThere(schedulePath(id, options.queue), undefined, { method: 'DELETE' }) !== null,
+    async unschedule(id: string, options?: { queue?: string }): Promise<boolean> {
+      const { queue } = optionsOf('unschedule', options, 'queue')
+      return await askIfThere(schedulePath(id, queue), undefined, { method: 'DELETE' }) !== null
+    },
 
-    async getJob<Payload>(id: string, options: { wait?: TimeSpan } = {}): Promise<JobDetails<Payload> | null> {
-      const wait = Math.max(inMilliseconds(options.wait ?? 0, 'wait'), 0)
+    async getJob<Payload>(id: string, options?: { wait?: TimeSpan }): Promise<JobDetails<Payload> | null> {
+      const wait = Math.max(inMilliseconds(optionsOf('getJob', options, 'wait').wait ?? 0, 'wait'), 0)
       const job = id ? await askAbout(id, wait ? `?wait=${spanText(wait)}` : '', undefined, wait) : null
       return job && { ...job, payload: payloadOf(job) }
     },
@@ -352,51 +373,52 @@ export function jobsOver({ warn, checkOptions, standIn }: Connection, { insist, 
     },
 
     async cancelJob(id: string, options?: { children?: boolean }): Promise<boolean> {
-      // `ids.map(cancelJob)` passes an index.
-      if (typeof options !== 'number') checkOptions('cancelJob', options ?? {}, 'children')
-      return options?.children ? cancelFamily(id) : await askAbout(id, '/cancel', {}) !== null
+      return cancel(id, optionsOf('cancelJob', options, 'children').children ?? true)
     },
 
-    async cancelJobs(jobs: Tagged): Promise<number> {
-      // A filter that was ignored would cancel too many.
-      if (!isJobName(jobs?.tag) || Object.keys(jobs).some(name => name !== 'tag' && name !== 'queue')) {
-        throw optionError('cancelJobs takes { tag } or { tag, queue }')
-      }
+    async cancelJobs(jobs: Tagged & { children?: boolean }): Promise<number> {
+      if (!isJobName(jobs?.tag)) throw optionError('cancelJobs needs a tag')
+      checkOptions('cancelJobs', jobs, 'tag queue children')
       if (jobs.queue !== undefined && !isJobName(jobs.queue)) {
         throw optionError('The queue of cancelJobs needs a name of 1 to 512 bytes without control characters')
       }
-      warnOfKeys('cancelJobs', [jobs.tag], warn)
+      checkKeys('cancelJobs', [jobs.tag])
+
+      const withChildren = jobs.children ?? true
       let count = 0
-      await visitTagged(jobs, '&state=unfinished', async ({ id }) => {
-        if (await askAbout(id, '/cancel', {})) count++
+      // A finished job may have unfinished descendants, as when an earlier call broke off after cancelling it.
+      await visitTagged(jobs, withChildren ? '' : '&state=unfinished', async job => {
+        if (!isFinished(job)) {
+          if (await cancel(job.id, withChildren)) count++
+        } else if ((await findJob(job.id))?.children) {
+          await cancelFamily(job.id)
+        }
       })
       return count
     },
 
-    async retryJob(id: string, options?: { safe?: boolean }): Promise<boolean> {
-      // `ids.map(retryJob)` passes an index.
-      if (typeof options !== 'number') checkOptions('retryJob', options ?? {}, 'safe')
+    async retryJob(id: string, options?: { force?: boolean }): Promise<boolean> {
+      const { force } = optionsOf('retryJob', options, 'force')
       const job = id ? await askAbout(id, '') : null
       if (!job || job.state === 'leased') return false
-      // Only a retry that reaches the node removes a deadline.
-      if (isDue(job) && !job.startBy) return true
 
       // Without the condition, a request that is sent again would also end the job's next wait.
       const content = { if: { state: job.state, at: job.runAt ?? job.readyAt ?? job.finishedAt } }
-      const path = `/v1/jobs/${segment(id)}/retry${options?.safe ? '?safe=true' : ''}`
+      const path = `/v1/jobs/${segment(id)}/retry?${force ? 'force' : 'safe'}=true`
       return insist(path, content, clock() + restartTime).then(() => true, error => {
         if (!(error instanceof TribeError && [404, 409].includes(error.status))) throw error
         if (error.status === 404 || error.code === 'job_spared') return false
         // A conflict may come from this call's own first try, whose answer was lost.
-        return !job.startBy || hasEscapedExpiry(id)
+        return hasGoneOn(id)
       })
     },
 
     async notifyJob(job: string | Tagged, name: string, data?: unknown) {
-      const content = { name, result: stepResultOf(data, warn) }
+      const content = { name, result: stepResultOf(data, warn, refuse) }
       if (typeof job === 'string') return job !== '' && notify(job, content)
       if (!isJobName(job?.tag)) throw optionError("notifyJob needs a job's id, or { tag }")
       checkOptions('notifyJob', job, 'tag queue')
+      checkKeys('notifyJob', [job.tag])
       // Unlike in `cancelJobs`, an empty or null `queue` means all queues.
       return notifyTagged(job, content)
     },

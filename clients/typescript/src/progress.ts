@@ -1,4 +1,4 @@
-import { describe, isPassing } from './failures.js'
+import { describe, isLeaseOver, isPassing } from './failures.js'
 import { resultMax } from './jobs.js'
 import { after, clock, stopTimer, type Timer } from './time.js'
 import { plainJSON } from './values.js'
@@ -6,7 +6,7 @@ import { plainJSON } from './values.js'
 // ---- The progress of a run ----
 //
 // Only the newest value counts, so a handler may report as often as it likes. One request is under way at a time, or an
-// older value could overtake a newer one. No report ever fails a job.
+// older value could overtake a newer one. A report that is not kept never fails a job.
 
 /** Milliseconds from the start of one request to that of the next. */
 export const progressInterval = 1000
@@ -15,6 +15,8 @@ interface ProgressSettings {
   /** Without an interval, no timer is set. */
   interval: number
   send(value: unknown): Promise<unknown>
+  /** A node has answered that the job is cancelled, or is no longer this run's. */
+  onLeaseEnd(): void
   warn(text: string, topic: string): void
 }
 
@@ -84,8 +86,8 @@ export class ProgressReports {
       await this.settings.send(JSON.parse(text))
     } catch (error) {
       if (isPassing(error)) this.unsent ??= text
-      // A lease that has ended is no fault of the value.
-      else if (![404, 409].includes(Object(error).status)) this.warnOfLoss(error)
+      else if (!isLeaseOver(error)) this.warnOfLoss(error)
+      else if (!this.hasEnded) this.settings.onLeaseEnd()
     }
   }
 

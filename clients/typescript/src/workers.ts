@@ -1,17 +1,18 @@
 import type { JobDetails } from './api-jobs.js'
+import type { TimeSpan } from './api-time.js'
 import type { Handler, Job, ProcessOptions, ReceiveOptions, WorkOptions } from './api.js'
 import type { Connection } from './connection.js'
-import { describe, isBreakerOpen, isDiscard, isNotImitated, isPassing, isRateLimit } from './failures.js'
-import { isRetry, isSignal, retryAfterOf, returnedError } from './failures.js'
+import { describe, isBreakerOpen, isDiscard, isLeaseOver, isNotImitated, isOutage, isPassing } from './failures.js'
+import { isRateLimit, isRetry, isSignal, jobErrorOf, retryAfterOf } from './failures.js'
 import type { HiddenWork } from './hidden-work.js'
 import { payloadOf, resultMax, type JobRequests } from './jobs.js'
-import { randomName, variable } from './platform.js'
+import { variable, workerName } from './platform.js'
 import { progressInterval, ProgressReports } from './progress.js'
 import { isSigned } from './signatures.js'
 import { Run } from './steps.js'
-import { clock, inMilliseconds, limited, sleep, spanText } from './time.js'
+import { checkOptions, clock, inMilliseconds, sleep, spanText } from './time.js'
 import { processSpanOf, runInSpan, StepSpans } from './tracing.js'
-import { plainJSON, segment, warnOfLosses } from './values.js'
+import { plainJSON, reportLosses, segment } from './values.js'
 
 // ---- Workers ----
 
@@ -20,6 +21,9 @@ export interface LeasedJob extends Omit<Job, 'signal' | 'step' | 'progress'> {
   token: string
   maxAttempts: number
   payload: unknown
+  /** These two are there only if the job's caller gave them. */
+  limitKey?: string
+  timeout?: TimeSpan
 }
 
 /** Options with times in milliseconds. */
@@ -27,6 +31,7 @@ interface Plan extends Omit<ProcessOptions, 'lease' | 'timeout'> {
   handler: Handler<never>
   lease: number
   timeout: number
+  /** Only `worker` and `processQueue` have it. */
   isWorkerEnding?(): boolean
 }
 
@@ -56,19 +61,22 @@ const progressPatience = 2000
 const pauseMax = 10_000
 /** A job that blocks an idle queue for this many milliseconds probably has no worker. */
 const blockedTimeMax = 5000
-/** A node's default backoff doubles between these two. */
-export const backoffBase = 15_000
-export const backoffMax = 3_600_000
 
-/**
- * The pause of a `Retry`. Or else the one that the service has asked for, unless the default backoff is longer: `retryIn`
- * replaces the job's backoff, so a short one would use up all attempts within seconds.
- */
-function askedPauseOf({ error, attempt }: Ending): { retryIn?: string } {
+/** The pause of a `Retry` replaces the job's backoff. The one that a service has asked for can only lengthen it. */
+function askedPauseOf({ word, error }: Ending): { retryIn?: string; retryAfter?: string } {
+  if (word !== 'fail' || isDiscard(error)) return {}
   if (isRetry(error) && error.tribeRetry.after !== undefined) return { retryIn: spanText(error.tribeRetry.after) }
   const asked = retryAfterOf(error)
-  if (!asked || !attempt || isDiscard(error)) return {}
-  return asked < Math.min(backoffBase * 2 ** (attempt - 1), backoffMax) ? {} : { retryIn: spanText(asked) }
+  return asked ? { retryAfter: spanText(asked) } : {}
+}
+
+/**
+ * When to give up the report of an ending or a step, whose work would then be done again. It is tried for one lease.
+ * A worker that is not ending also waits out an outage of any length, since nodes take late reports.
+ */
+function giveUpRule({ lease, isWorkerEnding }: Plan): (error: unknown) => boolean {
+  const deadline = clock() + lease
+  return error => clock() >= deadline && (!isWorkerEnding || isWorkerEnding() || !isOutage(error))
 }
 
 /** A `Retry` is no error, except in the last attempt: a job must not die without a word. */
@@ -129,7 +137,7 @@ function holdWatch(queue: string, type: string, insist: JobRequests['insist'], w
 }
 
 export function workersOver(connection: Connection, { insist, askQueue }: JobRequests, hidden: HiddenWork) {
-  const { warn, checkOptions, standIn, inBackground } = connection
+  const { warn, standIn, inBackground } = connection
 
   /** A result that cannot be kept is no reason to do the job again. */
   const warnOfLostResult = (error: unknown): void => warn(`the result of a job is not kept: ${describe(error).message}`)
@@ -138,7 +146,7 @@ export function workersOver(connection: Connection, { insist, askQueue }: JobReq
     try {
       const text = plainJSON(value) ?? 'null'
       if (new TextEncoder().encode(text).length > resultMax) throw new Error('it has more than 64 KiB')
-      warnOfLosses(value, warn)
+      reportLosses(value, warn)
       return { result: JSON.parse(text) }
     } catch (error) {
       warnOfLostResult(error)
@@ -147,18 +155,34 @@ export function workersOver(connection: Connection, { insist, askQueue }: JobReq
   }
 
   /** The job of a test's `request` is in no queue, and has no token. */
-  function progressOf({ id, token }: LeasedJob): ProgressReports {
+  function progressOf({ id, token }: LeasedJob, onLeaseEnd: () => void): ProgressReports {
     const send = async (progress: unknown): Promise<unknown> =>
       token && insist(`/v1/jobs/${segment(id)}/extend`, { token, progress }, 0, { patience: progressPatience })
-    return new ProgressReports({ interval: standIn() ? 0 : progressInterval, send, warn })
+    return new ProgressReports({ interval: standIn() ? 0 : progressInterval, send, onLeaseEnd, warn })
+  }
+
+  function callOnError(error: unknown, { token, payload, ...details }: LeasedJob, { onError }: Plan): void {
+    if (onError) inBackground((async () => onError(error, details))())
   }
 
   /** The span covers the run rather than the handler, whose promise stays pending for ever at a wait. */
   function attempt(job: LeasedJob, plan: Plan, controller: AbortController): Promise<Ending> {
     return runInSpan(processSpanOf(job), async span => {
+      const { waitsForBreakers = false, isWorkerEnding = () => false } = plan
       const spans = new StepSpans()
-      const progress = progressOf(job)
-      const ending = await runHandler(job, plan, controller, spans, progress)
+      const progress = progressOf(job, () => run.noteLeaseEnd())
+      const run: Run = new Run({
+        id: job.id, attempt: job.attempt, maxAttempts: job.maxAttempts, token: job.token,
+        timeout: Math.min(plan.timeout, inMilliseconds(job.timeout ?? Infinity, 'timeout')),
+        waitsForBreakers, isWorkerEnding, endsAfterEachStep: standIn()?.replay ?? false,
+        controller, spans, insist, warn,
+        newGiveUpRule: () => giveUpRule(plan),
+        beginTry: name => hidden.beginStep(job.type, name),
+        onSavedFailure: error => callOnError(error, job, plan),
+        beforeWait: () => progress.flush(),
+      })
+
+      const ending = await runHandler(job, plan, run, progress)
       await progress.end()
       const failure = ending.word === 'fail' && !isExpected(ending, job) ? { error: ending.error } : undefined
       await spans.endAll(failure)
@@ -167,22 +191,8 @@ export function workersOver(connection: Connection, { insist, askQueue }: JobReq
     })
   }
 
-  async function runHandler(
-    job: LeasedJob, plan: Plan, controller: AbortController, spans: StepSpans, progress: ProgressReports,
-  ): Promise<Ending> {
+  async function runHandler(job: LeasedJob, plan: Plan, run: Run, progress: ProgressReports): Promise<Ending> {
     const { token, payload, ...details } = job
-    const { lease, timeout, waitsForBreakers = false, isWorkerEnding = () => false } = plan
-
-    function callOnError(error: unknown): void {
-      const { onError } = plan
-      if (onError) inBackground((async () => onError(error, { ...details }))())
-    }
-
-    const run = new Run({
-      id: job.id, attempt: job.attempt, maxAttempts: job.maxAttempts, token, lease, timeout, waitsForBreakers,
-      isWorkerEnding, endsAfterEachStep: standIn()?.replay ?? false, controller, spans, insist, warn,
-      beginTry: name => hidden.beginStep(job.type, name), onSavedFailure: callOnError, beforeWait: () => progress.flush(),
-    })
     const handle = () => plan.handler(payloadOf(job) as never, {
       ...details,
       get signal() { return run.readSignal() },
@@ -192,10 +202,10 @@ export function workersOver(connection: Connection, { insist, askQueue }: JobReq
       progress: progress.report,
     })
     try {
-      const stop = await limited(timeout, controller, () => run.follow(handle)).catch(error => run.timeOut(error))
+      const stop = await run.followInTime(handle)
       if (stop.word === 'fail') throw stop.error
       if (stop.word !== 'complete') return stop
-      const error = returnedError(stop.result, plan.isFailure)
+      const error = jobErrorOf(stop.result, plan.isFailure)
       if (error) throw error
       run.checkNotCutShort()
       return { word: 'complete', report: plan.keepResult ? kept(stop.result) : {} }
@@ -206,12 +216,12 @@ export function workersOver(connection: Connection, { insist, askQueue }: JobReq
       }
       const { name, ...words } = run.describe(error)
       // The service is known to be down, which is no fault of the job.
-      if (isBreakerOpen(error) && waitsForBreakers && !isRetry(error)) {
+      if (isBreakerOpen(error) && plan.waitsForBreakers && !isRetry(error)) {
         return { word: 'release', report: { retryIn: '5s' } }
       }
       const report = { error: { class: name, ...words }, ...isDiscard(error) && { retry: false } }
       const ending: Ending = { word: 'fail', report, error, attempt: run.attempt }
-      if (!isExpected(ending, job)) callOnError(error)
+      if (!isExpected(ending, job)) callOnError(error, job, plan)
       return ending
     }
   }
@@ -222,27 +232,27 @@ export function workersOver(connection: Connection, { insist, askQueue }: JobReq
     const { lease } = plan
     const path = `/v1/jobs/${segment(job.id)}`
     const controller = new AbortController()
-    let extendedAt = clock()
+    // Silence aborts nothing: a node that returns keeps the lease, and the job would only have to start over.
     const heartbeat = setInterval(() => {
-      insist(`${path}/extend`, { token, lease: spanText(lease) }, clock() + lease / 3).then(
-        () => { extendedAt = clock() },
-        error => { if ([404, 409].includes(error.status) || clock() > extendedAt + lease) controller.abort() })
+      insist(`${path}/extend`, { token, lease: spanText(lease) }, clock() + lease / 3)
+        .catch(error => { if (isLeaseOver(error)) controller.abort() })
     }, lease / 3)
     const ending = await attempt(job, plan, controller).finally(() => clearInterval(heartbeat))
-    const report = { ...ending.report, ...askedPauseOf(ending) }
-    return { ...ending, isNoted: await tell(job, { ...ending, report }, lease) }
+    return { ...ending, isNoted: await tell(job, ending, plan) }
   }
 
-  /** Whether a node knows the ending. Tries as long as the lease lasts: what is done but not noted would be done again. */
-  async function tell(job: LeasedJob, { word, report = {} }: Ending, lease: number): Promise<boolean> {
+  /** Whether a node knows the ending. */
+  async function tell(job: LeasedJob, ending: Ending, plan: Plan): Promise<boolean> {
+    const { word, report = {} } = ending
     if (word === 'wait') return true
+    const content = { token: job.token, ...report, ...askedPauseOf(ending) }
     try {
-      await insist(`/v1/jobs/${segment(job.id)}/${word}`, { token: job.token, ...report }, clock() + lease)
+      await insist(`/v1/jobs/${segment(job.id)}/${word}`, content, Infinity, { isLasting: giveUpRule(plan) })
       return true
     } catch (error) {
       if (!('result' in report) || ![400, 413, 422].includes(Object(error).status)) return false
       warnOfLostResult(error)
-      return tell(job, { word }, lease)
+      return tell(job, { word }, plan)
     }
   }
 
@@ -252,7 +262,6 @@ export function workersOver(connection: Connection, { insist, askQueue }: JobReq
     const ends = stopping ? Infinity : clock() + inMilliseconds(options.time ?? '50s', 'time')
     const plan = { ...planOf(handler, options), isWorkerEnding: () => stopping?.aborted || clock() >= ends }
     const { lease } = plan
-    const worker = `${variable('HOSTNAME') || 'client'}-${randomName().slice(-6)}`
     const counts = { done: 0, failed: 0 }
     const running = new Set<Promise<unknown>>()
     const isHeldBack = holdWatch(queue, type, insist, warn)
@@ -266,8 +275,11 @@ export function workersOver(connection: Connection, { insist, askQueue }: JobReq
         running.delete(run)
         if (word === 'release' || word === 'wait') signal ??= error
         else counts[isNoted && word === 'complete' ? 'done' : 'failed']++
-        // Otherwise every waiting job would spend an attempt on the same rate limit.
-        if (isRateLimit(error) && !standIn()) pausedUntil = clock() + Math.min(retryAfterOf(error) ?? 1000, pauseMax)
+        // Otherwise every waiting job would spend an attempt on the same rate limit. With a limit key, it may be one
+        // customer's, who must not stop the others.
+        if (isRateLimit(error) && job.limitKey === undefined && !standIn()) {
+          pausedUntil = clock() + Math.min(retryAfterOf(error) ?? 1000, pauseMax)
+        }
       })
       running.add(run)
       started++
@@ -282,7 +294,7 @@ export function workersOver(connection: Connection, { insist, askQueue }: JobReq
       let jobs: LeasedJob[] = []
       try {
         ({ jobs } = await askQueue(queue, `/v1/queues/${segment(queue)}/lease`, {
-          worker, types: [type], max: Math.min(concurrency - running.size, max - started, 1000),
+          worker: workerName(), types: [type], max: Math.min(concurrency - running.size, max - started, 1000),
           lease: spanText(lease), wait: spanText(wait),
         }, { wait, signal: isIdlePoll ? stopping : undefined }))
         isHeld = !jobs.length && !stopping && await isHeldBack()
@@ -305,51 +317,55 @@ export function workersOver(connection: Connection, { insist, askQueue }: JobReq
     return counts
   }
 
+  async function answerPush(
+    request: Request, handlers: Record<string, Handler<never>>, options: ReceiveOptions,
+  ): Promise<Response> {
+    const body = await request.text()
+    const ownKeys = options.key ?? variable('TRIBE_SIGNING_KEY', true)
+    const keys = [ownKeys, standIn()?.signingKey].filter(key => key).join(' ')
+    if (!keys) warn('receive refuses all jobs: set TRIBE_SIGNING_KEY')
+    if (!keys || !await isSigned(request.headers, body, keys)) return new Response('Wrong signature', { status: 401 })
+    const job: LeasedJob = JSON.parse(body)
+    if (job.type === 'tribe.test') return new Response('{}')
+    if (!Object.keys(handlers).includes(job.type)) return new Response(`No handler for '${job.type}'`, { status: 501 })
+    const plan = { ...planOf(handlers[job.type]!, options), lease: pushLease }
+    // A node ends its call when the job is cancelled or has timed out.
+    const controller = new AbortController()
+    const abort = (): void => controller.abort(request.signal.reason)
+    if (request.signal?.aborted) abort()
+    request.signal?.addEventListener('abort', abort)
+    const ending = await attempt(job, plan, controller)
+    const { word, report, error } = ending
+    request.signal?.removeEventListener('abort', abort)
+    if (isSignal(error)) throw error
+    if (word === 'wait' || word === 'release') {
+      // While the lease holds, any 2xx would complete the job.
+      if (await tell(job, ending, plan)) return new Response('{}', { status: 202 })
+      return new Response('The job has steps left, and could not be released', { status: 500 })
+    }
+    // A 500 would count against the queue's breaker, and its `Retry-After` cannot shorten the backoff.
+    if (isRetry(error) && job.token && await tell(job, ending, plan)) return new Response('{}', { status: 202 })
+    const { result, retry } = Object(report)
+    const wait = retryAfterOf(error)
+    return new Response(JSON.stringify(word === 'complete' ? result : report), {
+      status: word === 'complete' ? 200 : retry === false ? 410 : 500,
+      headers: wait ? { 'Retry-After': `${Math.ceil(wait / 1000)}` } : {},
+    })
+  }
+
   const runLeased: RunLeased = (job, handler, options) => perform(job, planOf(handler, options))
 
   return {
     runLeased,
 
-    processQueue(type: string, handler: Handler<never>, options: ProcessOptions = {}) {
+    async processQueue(type: string, handler: Handler<never>, options: ProcessOptions = {}) {
       checkOptions('processQueue', options, `${workOptions} max time`)
       return work(type, handler, options)
     },
 
-    receive: (handlers: Record<string, Handler<never>>, options: ReceiveOptions = {}) => async (request: Request) => {
-      const body = await request.text()
-      const keys = [options.key ?? variable('TRIBE_SIGNING_KEY', true), standIn()?.signingKey].filter(key => key).join(' ')
-      if (!keys) warn('receive refuses all jobs: set TRIBE_SIGNING_KEY')
-      if (!keys || !await isSigned(request.headers, body, keys)) return new Response('Wrong signature', { status: 401 })
-      const job: LeasedJob = JSON.parse(body)
-      if (job.type === 'tribe.test') return new Response('{}')
-      if (!Object.keys(handlers).includes(job.type)) return new Response(`No handler for '${job.type}'`, { status: 501 })
-      const plan = { ...options, handler: handlers[job.type]!, lease: pushLease }
-      const timeout = inMilliseconds(options.timeout ?? Infinity, 'timeout')
-      // A node ends its call when the job is cancelled or has timed out.
-      const controller = new AbortController()
-      const abort = (): void => controller.abort(request.signal.reason)
-      if (request.signal?.aborted) abort()
-      request.signal?.addEventListener('abort', abort)
-      const ending = await attempt(job, { ...plan, timeout }, controller)
-      const { word, report, error } = ending
-      request.signal?.removeEventListener('abort', abort)
-      if (isSignal(error)) throw error
-      if (word === 'wait' || word === 'release') {
-        // While the lease holds, any 2xx would complete the job.
-        if (await tell(job, ending, pushLease)) return new Response('{}', { status: 202 })
-        return new Response('The job has steps left, and could not be released', { status: 500 })
-      }
-      // A 500 would count against the queue's breaker, and its `Retry-After` cannot shorten the backoff.
-      if (isRetry(error) && job.token) {
-        const failure = { word, report: { ...report, ...askedPauseOf(ending) } }
-        if (await tell(job, failure, pushLease)) return new Response('{}', { status: 202 })
-      }
-      const { result, retry } = Object(report)
-      const wait = retryAfterOf(error)
-      return new Response(JSON.stringify(word === 'complete' ? result : report), {
-        status: word === 'complete' ? 200 : retry === false ? 410 : 500,
-        headers: wait ? { 'Retry-After': `${Math.ceil(wait / 1000)}` } : {},
-      })
+    receive(handlers: Record<string, Handler<never>>, options: ReceiveOptions = {}) {
+      checkOptions('receive', options, 'key timeout isFailure keepResult onError')
+      return (request: Request) => answerPush(request, handlers, options)
     },
 
     worker(type: string, handler: Handler<never>, options: WorkOptions = {}) {

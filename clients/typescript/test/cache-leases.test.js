@@ -65,18 +65,11 @@ test('a key with the text of an object is not cached, and is told once', async t
   assert.deepEqual(said().match(/caches nothing.*?\]/g).map(text => text.split('[')[1]), ['object Object]', 'object Promise]'])
 })
 
-test('other calls only warn of such a key', async test => {
+test("the cache's other calls only warn of such a key", async test => {
   const said = warnings(test)
   const key = `cart:${{}}`
   const { set, get, del, invalidate } = connect()
   assert.deepEqual([await set(key, 1), await get(key), await del(key), await invalidate({ tag: key })], [true, 1, true, true])
-
-  const { enqueue } = connect(stubNode(() => ({ body: { id: '1' } })))
-  const options = {
-    unique: key, debounce: { key, for: 1 }, limit: { key, concurrency: 1 }, idempotencyKey: key, tags: [key],
-  }
-  for (const name in options) await enqueue(name, null, { [name]: options[name] })
-  await enqueue('sound', null, { unique: { key: 'cart:1' }, limit: { key: 'cart:1', concurrency: 1 } })
   const subjects = said().split('\n').map(line => line.split(': ')[1])
-  assert.deepEqual(subjects, ['set', 'get', 'del', 'invalidate', ...Object.keys(options).map(name => `the job '${name}'`)])
+  assert.deepEqual(subjects, ['set', 'get', 'del', 'invalidate'])
 })

@@ -19,8 +19,8 @@ async function settle(test, handler, options) {
 /** Makes one call, and returns what came of it and what was reported. */
 async function guard(test, ...parameters) {
   const node = await startNode(test, () => ({ body: { allow: true, state: 'closed' } }))
-  const { safeStripeCall, settled } = connect(node)
-  const result = await safeStripeCall(...parameters).catch(error => ({ error }))
+  const { safeDatabaseCall, settled } = connect(node)
+  const result = await safeDatabaseCall(...parameters).catch(error => ({ error }))
   await settled()
   return { result, reports: node.requests.flatMap(({ body }) => body.reports ?? []) }
 }
@@ -33,7 +33,7 @@ test('a returned value is a failure only if it looks like a refusal', async test
   ]
   const successes = [
     undefined, null, 'error', { data: { id: 1 }, error: null }, { data: [1], error }, { error: 'a column' },
-    { status: 500 }, new Response('', { status: 404 }),
+    { status: 500 }, new Response('', { status: 302 }),
   ]
   for (const value of [...failures, ...successes]) {
     const isFailure = failures.includes(value)
@@ -42,6 +42,19 @@ test('a returned value is a failure only if it looks like a refusal', async test
     assert.equal(result, value)
     assert.equal(reports[0].outcome, isFailure ? 'failure' : 'success')
   }
+})
+
+test('a returned 4xx fails a job, but is an answer to a breaker and to the cache', async test => {
+  for (const status of [400, 401, 404]) {
+    const refused = () => new Response('', { status })
+    assert.match((await settle(test, refused)).error.message, new RegExp(`answer was ${status}`))
+    assert.equal((await settle(test, refused, { isFailure: () => false })).ending, 'complete')
+    assert.equal((await guard(test, refused, null)).reports[0].outcome, 'success')
+  }
+  const { cacheWithRefresh } = connect()
+  const missing = { ok: false, status: 404, headers: {} }
+  await cacheWithRefresh('page', () => missing)
+  assert.deepEqual(await cacheWithRefresh('page', assert.fail), missing)
 })
 
 test('isFailure overrides the rule', async test => {
@@ -92,8 +105,8 @@ test('a signal that fetch throws reaches the caller, and the node stays in use',
   const tribe = connect(node)
   const error = thrown({ digest: 'DYNAMIC_SERVER_USAGE' })
   const { mock } = test.mock.method(globalThis, 'fetch', async () => { throw error })
-  for (const name of ['get', 'del', 'enqueue', 'cacheWithRefresh', 'safeStripeCall', 'processQueue']) {
-    await assert.rejects(tribe[name]('key', name === 'safeStripeCall' ? null : () => 1), error)
+  for (const name of ['get', 'del', 'enqueue', 'cacheWithRefresh', 'safeDatabaseCall', 'processQueue']) {
+    await assert.rejects(tribe[name]('key', name === 'safeDatabaseCall' ? null : () => 1), error)
   }
   mock.restore()
   assert.equal(await tribe.get('key'), 'value')
@@ -138,9 +151,9 @@ test('after a 429 the next job waits for as long as the service asks', async tes
 
 test('without a node, five failures in a row open the breaker of a quiet service', async test => {
   test.mock.method(console, 'warn', () => {})
-  const { safeStripeCall } = connect({ url: 'http://127.0.0.1:1' })
-  for (let call = 0; call < 4; call++) await safeStripeCall(throwing('down'), null)
+  const { safeDatabaseCall } = connect({ url: 'http://127.0.0.1:1' })
+  for (let call = 0; call < 4; call++) await safeDatabaseCall(throwing('down'), null)
   passTime(test, 31_000)
-  await safeStripeCall(throwing('down'), null)
-  assert.equal(await safeStripeCall(() => 'called', null), null)
+  await safeDatabaseCall(throwing('down'), null)
+  assert.equal(await safeDatabaseCall(() => 'called', null), null)
 })

@@ -31,17 +31,28 @@ test('the cancellation of a family may take minutes, and is repeated for a limit
   const slow = gate()
   const outage = { status: 503, body: { code: 'no_quorum' } }
   const answers = [slow, outage, { body: { state: 'completed', cancelledChildren: 2 } }]
-  const { cancelJob } = connect(stubNode(() => answers.shift() ?? outage))
-  const first = cancelJob('a', { children: true })
+  const parent = { body: { children: { unfinished: 2 } } }
+  const { cancelJob } = connect(stubNode(({ method }) => method === 'GET' ? parent : answers.shift() ?? outage))
+  const first = cancelJob('a')
   await time.pass(120_000)
   assert.equal(answers.length, 2)
   slow.open(outage)
   await time.pass(1000)
   assert.equal(await first, true)
 
-  const second = assert.rejects(cancelJob('a', { children: true }), { code: 'no_quorum' })
+  const second = assert.rejects(cancelJob('a'), { code: 'no_quorum' })
   await time.pass(20_000)
   await second
+})
+
+test('a silent node holds up the cancellation of a job without children only for seconds', async ({ mock }) => {
+  const time = useVirtualTime(mock)
+  const silent = stubNode(({ method }) => method === 'GET' ? {} : never())
+  const sound = stubNode(() => ({}))
+  const cancelled = connect(silent, sound).cancelJob('a')
+  await time.pass(7000)
+  assert.deepEqual(sound.requests.map(({ path, query }) => [path, query]), [['/v1/jobs/a/cancel', {}]])
+  assert.equal(await cancelled, true)
 })
 
 test('a debounced call that is resent does not overtake later ones', async ({ mock }) => {

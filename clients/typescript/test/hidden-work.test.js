@@ -109,7 +109,7 @@ test('a process reports 50 names, and keys crowd out neither steps nor breakers'
 })
 
 test('onError hears of each failed attempt and saved failure once, and may throw or hang', async test => {
-  const logged = warnings(test)
+  warnings(test)
   for (const ending of [throws(), async () => throws()(), gate]) {
     const tribe = useTestTribe({ replay: true })
     test.after(() => tribe.restore())
@@ -132,7 +132,6 @@ test('onError hears of each failed attempt and saved failure once, and may throw
     assert.equal((await receive({ mail: discards }, { onError })(tribe.request('mail'))).status, 410)
     assert.deepEqual(heard, ['order refused', 'order refused', 'order sold out', 'mail sold out'])
   }
-  assert.doesNotMatch(logged(), /ignores the option/)
 })
 
 test("a worker's onError hears of a time-out", async test => {

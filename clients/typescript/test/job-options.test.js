@@ -13,7 +13,7 @@ test("a call that needs an upgrade fails at once, with the node's message", asyn
     tribe => tribe.enqueue('a', 1, { replace: 'key' }),
     tribe => tribe.enqueueMany(jobsOf(2, { expiresIn: 60 })),
     tribe => tribe.schedule('id', '* * * * *', 'a', 1, { expiresIn: 60 }),
-    tribe => tribe.cancelJob('1', { children: true }),
+    tribe => tribe.cancelJob('1'),
   ]) {
     const node = stubNode(() => pending)
     await assert.rejects(call(connect(node)), { code: 'upgrade_pending', message: /Any words/ })
@@ -41,10 +41,10 @@ test('cancelJobs refuses a queue that is no name, while notifyJob takes an empty
   assert.deepEqual(node.requests.map(({ query }) => query.queue), [undefined, undefined, undefined])
 })
 
-test('retryJob returns false if the deadline of a job that changes during the call still counts', async () => {
+test('retryJob returns false if a job that changes during the call is not going to run', async () => {
   for (const [after, result] of [
     [{ state: 'cancelled', startBy: 'then', expired: true }, false], [{ state: 'held', startBy: 'then' }, false],
-    [{ state: 'leased', startBy: 'then' }, true], [{ state: 'ready' }, true],
+    [{ state: 'cancelled', replaced: true }, false], [{ state: 'leased', startBy: 'then' }, true], [{ state: 'ready' }, true],
   ]) {
     const answers = [{ body: { state: 'ready', readyAt: 'first', startBy: 'then' } }, { status: 409 }, { body: after }]
     const node = stubNode(() => answers.shift())

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { Discard } from '../dist/tribe.js'
+import { Discard, Retry } from '../dist/tribe.js'
 import { connect, gate, shopNode, silence, startNode, stubNode, timed, warnings } from './scripted-node.js'
 
 /** A node with these jobs in its queue. `settle` answers what comes later. */
@@ -107,17 +107,22 @@ test('a long job keeps its lease, and hears that it was cancelled', async test =
 test('retryJob repeats the condition that it first read, and takes a conflict as done', async () => {
   for (const [state, time] of [['dead', 'finishedAt'], ['scheduled', 'runAt']]) {
     const answers = [{ body: { state, [time]: 'then' } }, { status: 503, body: { code: 'deadline' } }, { status: 409 }]
-    const node = stubNode(() => answers.shift())
+    const node = stubNode(() => answers.shift() ?? { body: { state: 'ready' } })
     const content = { if: { state, at: 'then' } }
     assert.equal(await connect(node).retryJob('1'), true)
-    assert.deepEqual(node.requests.map(({ body }) => body), ['', content, content])
+    assert.deepEqual(node.requests.map(({ body }) => body), ['', content, content, ''])
   }
 })
 
-test('retryJob only reads a job that is running or due', async () => {
-  for (const state of ['leased', 'ready', 'held']) {
-    const node = stubNode(() => ({ body: { state } }))
-    assert.deepEqual([await connect(node).retryJob('1'), node.requests.length], [state !== 'leased', 1])
+test('retryJob leaves the verdict on a due job to the node, and forces only when told to', async () => {
+  for (const [state, options, queries] of [
+    ['leased', { force: true }, []], ['ready', undefined, [{ safe: 'true' }]],
+    ['held', { force: false }, [{ safe: 'true' }]], ['ready', { force: true }, [{ force: 'true' }]],
+  ]) {
+    const spared = { status: 409, body: { code: 'job_spared' } }
+    const node = stubNode(({ method }) => method === 'GET' ? { body: { state } } : spared)
+    assert.equal(await connect(node).retryJob('1', options), false)
+    assert.deepEqual(node.requests.slice(1).map(({ query }) => query), queries)
   }
 })
 
@@ -127,15 +132,6 @@ test('retryJob returns false for a job that is gone, and throws other refusals',
   assert.equal(await retry({ status: 404 }), false)
   assert.equal(await retry(dead, { status: 404 }), false)
   await assert.rejects(retry(dead, { status: 422 }), { status: 422 })
-})
-
-test('a safe retry takes a conflict as done, but not a spared job', async () => {
-  for (const [code, isRetried] of [['conflict', true], ['job_spared', false]]) {
-    const answers = [{ body: { state: 'retrying', runAt: 'then' } }, { status: 409, body: { code } }]
-    const node = stubNode(() => answers.shift())
-    assert.equal(await connect(node).retryJob('1', { safe: true }), isRetried)
-    assert.deepEqual(node.requests[1].query, { safe: 'true' })
-  }
 })
 
 for (const [status, keepResult, results] of [
@@ -232,23 +228,27 @@ test('a busy worker that is stopped runs the job that is on its way, and asks fo
     ['20000ms', '/v1/jobs/1/complete', '0ms', '/v1/jobs/2/complete'])
 })
 
-test('a worker obeys Retry-After, unless the default backoff is longer', async () => {
-  async function retryInAfter(attempt, seconds, error = new Error('busy'), before = () => {}) {
-    const node = shopNode({ attempt })
-    await connect(node).processQueue('order', async (_, job) => {
-      await before(job)
-      throw Object.assign(error, { headers: { 'retry-after': `${seconds}` } })
-    }, { max: 1 })
-    return node.requests.find(({ path }) => path.endsWith('/fail')).body.retryIn
+test('a worker passes Retry-After on, so that it can only lengthen the backoff', async () => {
+  const headers = { 'retry-after': '2' }
+  for (const [error, retryAfter, retryIn] of [
+    [new Error('busy'), '2000ms'], [new Discard('never')], [new Retry({ after: 1 }), undefined, '1000ms'],
+  ]) {
+    const node = shopNode()
+    await connect(node).processQueue('order', () => { throw Object.assign(error, { headers }) }, { max: 1 })
+    const { body } = node.requests.at(-1)
+    assert.deepEqual([body.retryAfter, body.retryIn], [retryAfter, retryIn])
   }
-  assert.equal(await retryInAfter(1, 3600), '3600000ms')
-  assert.equal(await retryInAfter(1, 1), undefined)
-  assert.equal(await retryInAfter(3, 59), undefined)
-  assert.equal(await retryInAfter(3, 61), '61000ms')
-  assert.equal(await retryInAfter(19, 7200), '7200000ms')
-  assert.equal(await retryInAfter(1, 3600, new Discard('never')), undefined)
-  // A saved step starts the count of attempts again.
-  assert.equal(await retryInAfter(9, 60, undefined, job => job.step.run('first', () => 1)), '60000ms')
+})
+
+test('all workers of a process have one name, even from two copies of the client', async () => {
+  const node = stubNode(() => ({ body: { jobs: [] } }))
+  const copy = await import('../dist/tribe.js?copy')
+  for (const tribe of [connect(node), copy.createTribe({ url: node.url })]) {
+    for (const type of ['resize', 'send']) await tribe.processQueue(type, assert.fail)
+  }
+  const names = node.requests.filter(({ path }) => path.endsWith('/lease')).map(({ body }) => body.worker)
+  assert.match(names[0], /^.+-.{6}$/)
+  assert.deepEqual(names, Array(4).fill(names[0]))
 })
 
 test('a list by state yields each job once', async () => {

@@ -49,6 +49,19 @@ test('each request is counted with its route and status', async test => {
     [['/', 200], ['/users/:id/orders/:id', 404], ['/files/:id', 200], ['/v2/about', 200], ['/named', 200]])
 })
 
+test('a request is counted with its method, if that is a usual one', async () => {
+  const node = stubNode(() => ({ status: 202 }))
+  const { withMetrics, track, settled } = connect(node)
+  const handler = withMetrics(() => new Response(''), '/a')
+  for (const method of ['GET', 'POST', 'BREW']) await handler(new Request('http://shop/a', { method }))
+  await handler({ req: { raw: {}, method: 'PUT' } })
+  const response = Object.assign(new EventEmitter(), { statusCode: 200, closed: true })
+  await handler({ method: 'DELETE' }, response)
+  track.request('/a', 200, 1, 'patch')
+  await settled()
+  assert.deepEqual(events(node).map(({ method }) => method), ['GET', 'POST', undefined, 'PUT', 'DELETE', 'PATCH'])
+})
+
 test('a handler that throws has failed, unless that is how Next.js redirects', async test => {
   const node = await startNode(test, () => ({ status: 202 }))
   const { withMetrics, settled } = connect(node)

@@ -9,8 +9,8 @@ const closedNode = () => stubNode(() => ({ body: { allow: true, state: 'closed' 
 /** Makes a call that throws. Returns 'thrown' or 'fallback', and the reported outcome and status. */
 async function guard(error, options = { throwCallerErrors: true }) {
   const node = closedNode()
-  const { safeStripeCall, settled } = connect(node)
-  const result = await safeStripeCall(() => { throw error }, 'fallback', options).catch(() => 'thrown')
+  const { safeDatabaseCall, settled } = connect(node)
+  const result = await safeDatabaseCall(() => { throw error }, 'fallback', options).catch(() => 'thrown')
   await settled()
   const [{ outcome, status }] = node.requests.flatMap(({ body }) => body.reports ?? [])
   return [result, outcome, status]
@@ -19,10 +19,27 @@ async function guard(error, options = { throwCallerErrors: true }) {
 test('with throwIfTried the fallback means that the call was not made', async () => {
   const options = { timeout: '1ms', throwIfTried: true }
   assert.deepEqual(await guard(thrown({ statusCode: 500 }), options), ['thrown', 'failure', 500])
-  const hanging = connect(closedNode()).safeStripeCall(() => new Promise(() => {}), null, options)
+  const hanging = connect(closedNode()).safeDatabaseCall(() => new Promise(() => {}), null, options)
   await assert.rejects(hanging, { name: 'TimeoutError' })
   const open = stubNode(() => ({ body: { allow: false, state: 'open' } }))
-  assert.equal(await connect(open).safeStripeCall(assert.fail, null, options), null)
+  assert.equal(await connect(open).safeDatabaseCall(assert.fail, null, options), null)
+})
+
+test('a payment or a mail gives its fallback only if it was not tried, unless throwIfTried is false', async test => {
+  warnings(test)
+  const open = connect(stubNode(() => ({ body: { allow: false, state: 'open' } })))
+  const broken = () => { throw thrown({ statusCode: 500 }) }
+  for (const name of ['safeStripeCall', 'safeEmailCall']) {
+    const call = connect(closedNode())[name]
+    for (const options of [undefined, { throwIfTried: undefined }, { throwCallerErrors: true }]) {
+      await assert.rejects(call(broken, null, options), { statusCode: 500 })
+    }
+    await assert.rejects(call(() => new Promise(() => {}), null, { timeout: '1ms' }), { name: 'TimeoutError' })
+    assert.equal(await call(broken, null, { throwIfTried: false }), null)
+    assert.equal(await open[name](assert.fail, null), null)
+    assert.deepEqual(await call((...given) => given), [])
+  }
+  assert.equal(await connect(closedNode()).breaker('stripe').call(broken, null), null)
 })
 
 test('424, and 400 for a rate limit, are outages whose status the node must not see', async () => {
@@ -38,11 +55,18 @@ test('a rate limit with status 400 pauses a worker', async () => {
   assert.deepEqual(await connect(node).processQueue('pay', limited, { time: '9s', max: 2 }), { done: 0, failed: 1 })
 })
 
+test('the rate limit of a job with a limit key pauses no other job', async () => {
+  const jobs = [{ id: '1', type: 'pay', attempt: 1, token: 't', limitKey: 'shop' }]
+  const node = stubNode(() => ({ body: { jobs } }))
+  const limited = () => new Response('', { status: 429, headers: { 'Retry-After': '10' } })
+  assert.deepEqual(await connect(node).processQueue('pay', limited, { time: '9s', max: 2 }), { done: 0, failed: 2 })
+})
+
 test('a probe that is granted too late is given back', async () => {
   const pause = gate()
   const node = stubNode(({ path }) => path.endsWith('/acquire') ? pause : {})
-  const { safeStripeCall, settled } = connect(node)
-  await safeStripeCall(() => 1)
+  const { safeDatabaseCall, settled } = connect(node)
+  await safeDatabaseCall(() => 1)
   pause.open({ body: { allow: true, state: 'half_open', token: 'probe' } })
   await settled()
   assert.equal(node.requests.flatMap(({ body }) => body.reports ?? []).find(({ token }) => token).outcome, 'ignored')
@@ -114,10 +138,10 @@ test("the error of a request or a job shows why a query failed, and not the quer
 
 test('an error behind a fallback is logged once for each class', async test => {
   const said = warnings(test)
-  const { safeStripeCall } = connect(closedNode())
+  const { safeDatabaseCall } = connect(closedNode())
   for (const [number, statusCode] of [401, 401, 500].entries()) {
-    await safeStripeCall(() => { throw thrown({ message: `reason ${number}`, statusCode }) }, null)
+    await safeDatabaseCall(() => { throw thrown({ message: `reason ${number}`, statusCode }) }, null)
   }
-  await assert.rejects(safeStripeCall(() => { throw new RangeError('reason 3') }))
+  await assert.rejects(safeDatabaseCall(() => { throw new RangeError('reason 3') }))
   assert.deepEqual(said().match(/reason \d/g), ['reason 0', 'reason 2'])
 })

@@ -39,7 +39,7 @@ test('wrong options are said once, and cost no request', async test => {
   assert.deepEqual([node.requests.length, said().split('\n').length], [0, 3])
   for (const options of [{ ttl: '300' }, { ttl: Infinity }, { ex: 60 }]) await set('key', 1, options)
   assert.deepEqual(node.requests.map(({ query }) => query), [{ ttl: '300000ms' }, {}, {}])
-  assert.match(said(), /'5min'.*ignores the option 'ex'/s)
+  assert.match(said(), /'5min'.*has no option 'ex'/s)
 })
 
 test('a load that never settles holds up later callers for 20 s at most', async test => {
@@ -144,10 +144,15 @@ test('the calls of a page use neither the date nor a random number, which would 
 test('bytes bring a warning that names base64, and are sent as JSON has them', async test => {
   const { mock } = test.mock.method(console, 'warn', () => {})
   for (const content of [Buffer.from('%PDF'), new Uint8Array(1), new ArrayBuffer(1), new Blob(['%PDF'])]) {
-    for (const call of [
-      tribe => tribe.set('key', { content }), tribe => tribe.enqueue('mail', { content }),
+    const enqueues = [
+      tribe => tribe.enqueue('mail', { content }),
       tribe => tribe.enqueue('mail', 1, { onDead: { type: 'mail', payload: { content } } }),
+    ]
+    for (const call of [
+      tribe => tribe.set('key', { content }),
       tribe => tribe.processQueue('mail', () => ({ content }), { keepResult: true, max: 1 }),
+      // An enqueue refuses the bytes that JSON drops.
+      ...content instanceof Uint8Array ? enqueues : [],
     ]) {
       mock.resetCalls()
       const node = stubNode(() => ({ body: { jobs: [{ id: '1' }] } }))

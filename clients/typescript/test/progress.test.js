@@ -1,4 +1,5 @@
 import assert from 'node:assert/strict'
+import { once } from 'node:events'
 import { test } from 'node:test'
 import { connect, gate, stubNode, warnings } from './scripted-node.js'
 import { useVirtualTime } from './virtual-time.js'
@@ -62,6 +63,38 @@ test('a value that is too long does not displace the last good one', async test 
   await counts
   assert.deepEqual(sent(), [1, 2, 'complete'])
   assert.match(said(), /more than 64 KiB/)
+})
+
+test('a report that finds its job cancelled or its lease lost aborts the signal, and no step starts', async test => {
+  for (const code of ['job_cancelled', 'lease_lost']) {
+    const commit = test.mock.fn()
+    const { counts, sent } = runJob(async job => {
+      job.progress(1)
+      await once(job.signal, 'abort')
+      await job.step.run('commit', commit)
+    }, () => ({ status: 409, body: { code } }))
+    assert.deepEqual(await counts, { done: 0, failed: 1 })
+    assert.deepEqual([sent(), commit.mock.callCount()], [[1, 'fail'], 0])
+  }
+})
+
+test("a report that is refused because of the job's own wait aborts nothing", async test => {
+  const time = useVirtualTime(test.mock)
+  const [started, waited] = [gate(), gate()]
+  const answers = {
+    lease: { body: { jobs: [{ id: '1', token: 't' }] } }, steps: { body: { steps: [] } }, wait: waited,
+    extend: { status: 409, body: { code: 'lease_lost' } },
+  }
+  const node = stubNode(({ path }) => answers[path.split('/').at(-1)])
+  const handler = (_, job) => started.open(job) ?? job.step.sleep('pause', '1h')
+  const counts = connect(node).processQueue('import', handler, { max: 1 })
+  const { progress, signal } = await started
+  await time.pass(10)
+  progress(1)
+  await time.pass(10)
+  progress(2)
+  waited.open({ body: { state: 'waiting' } })
+  assert.deepEqual([await counts, node.requests.length, signal.aborted], [{ done: 0, failed: 0 }, 5, false])
 })
 
 test('no report fails a job', async test => {

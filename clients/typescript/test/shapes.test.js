@@ -31,15 +31,15 @@ const runJob = handler => observe(tribe => tribe.processQueue('order', handler, 
 
 /** Without a node, the client's own breaker decides. test_typescript_shapes.py asks that of a real node. */
 async function opensBreaker(call) {
-  const { safeStripeCall } = connect()
-  for (let count = 0; count < 20; count++) await safeStripeCall(call, null)
-  return safeStripeCall(() => false, true)
+  const { safeDatabaseCall } = connect()
+  for (let count = 0; count < 20; count++) await safeDatabaseCall(call, null)
+  return safeDatabaseCall(() => false, true)
 }
 
 for (const { name, blame, failure, isThrown, call } of shapes) {
   test(`${name}: ${blame}`, async test => {
     warnings(test)
-    const guarded = await observe(tribe => tribe.safeStripeCall(call, 'fallback'))
+    const guarded = await observe(tribe => tribe.safeDatabaseCall(call, 'fallback'))
     const job = await runJob(call)
     const tried = await runJob(async (_, { step }) => assert((await step.try('charge', call)).failure))
     const miss = await observe(tribe => tribe.cacheWithRefresh('new', call))

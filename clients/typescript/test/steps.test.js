@@ -71,6 +71,42 @@ test("a job's signal can be copied and replaced", async () => {
   }), '200')
 })
 
+test('a returned 4xx fails a pushed job, and saves no step', async () => {
+  const refused = () => new Response('', { status: 401 })
+  assert.equal(await push(refused), '500')
+  assert.equal(await push(step => step.run('a', refused)), '500 steps')
+  assert.equal(await push(step => step.try('a', refused)), '500 steps')
+  assert.equal(await push(step => step.spawn('a', refused)), '500 steps')
+})
+
+test("an attempt ends at the shorter of the job's timeout and the handler's", async () => {
+  for (const [ofJob, ofHandler] of [['1ms', undefined], ['1ms', '1h'], ['1h', '1ms']]) {
+    const errors = []
+    const options = { timeout: ofHandler, onError: error => errors.push(error.message) }
+    assert.equal(await push(gate, { job: { timeout: ofJob }, options }), '500')
+    assert.deepEqual(errors, ['No result within 1 ms'])
+  }
+})
+
+test('a wait until a date asks the node about an early notification, unless it has a verdict', async () => {
+  const early = { name: 'a', state: 'notified' }
+  for (const [stored, until, routes, expected] of [
+    [early, new Date(0), 'steps wait', null], [early, '1h', 'steps', { data: undefined }],
+    [{ ...early, runAt: 'then' }, new Date(0), 'steps', { data: undefined }],
+  ]) {
+    const answers = { steps: () => ({ body: { steps: [stored] } }), wait: () => ({ body: { state: 'elapsed' } }) }
+    const handler = async step => assert.deepEqual(await step.waitFor('a', until), expected)
+    assert.equal(await push(handler, { answers }), `200 ${routes}`)
+  }
+})
+
+test('a wrong option of a step or a child ends the job', async () => {
+  assert.equal(await push(step => step.try('a', assert.fail, { maxAttempts: 1 })), '410')
+  for (const mistake of [{ tags: [`user:${{}}`] }, { payload: new ArrayBuffer(1) }]) {
+    assert.equal(await push(step => step.spawn('a', [{ type: 'b', ...mistake }])), '410 steps')
+  }
+})
+
 test('a push that waits is answered with 202, unless the wait was refused', async () => {
   const handler = step => step.run('a', () => 1).then(() => step.sleep('b', '1h'))
   assert.equal(await push(handler), '202 steps step wait')

@@ -6,33 +6,15 @@ import { warnings } from './scripted-node.js'
 const value = { seats: new Set([1]), prices: [new Map([['a', 1]])] }
 const emptied = { seats: {}, prices: [{}] }
 
-/** Each sends `value` as plain JSON, and returns what arrives. */
-const ways = {
-  async 'an event'(tribe) {
-    await publish('a', value)
-    return tribe.events[0].data
-  },
-  async 'a result'(tribe) {
-    const { id } = await enqueue('first', null)
-    await tribe.drain({ first: () => value }, { keepResult: true })
-    return (await getJob(id)).result
-  },
-  async 'a follow-up job'(tribe) {
-    await enqueue('first', null, { onComplete: { type: 'second', payload: value } })
-    await tribe.drain({ first() {} })
-    return tribe.jobs[0].payload.payload
-  },
-}
-
-for (const [name, send] of Object.entries(ways)) {
-  test(`a Map or Set in ${name} is emptied with a warning`, async test => {
-    const said = warnings(test)
-    const tribe = useTestTribe()
-    test.after(() => tribe.restore())
-    assert.deepEqual(await send(tribe), emptied)
-    assert.match(said(), /a Set becomes \{\}.*\n.*a Map becomes \{\}/)
-  })
-}
+test("a Map or Set in a job's result is emptied with a warning", async test => {
+  const said = warnings(test)
+  const tribe = useTestTribe()
+  test.after(() => tribe.restore())
+  const { id } = await enqueue('first', null)
+  await tribe.drain({ first: () => value }, { keepResult: true })
+  assert.deepEqual((await getJob(id)).result, emptied)
+  assert.match(said(), /a Set becomes \{\}.*\n.*a Map becomes \{\}/)
+})
 
 test('there is no warning where the items survive', async test => {
   const said = warnings(test)
