@@ -170,7 +170,7 @@ def test_the_function_of_a_spawn_may_fail_and_is_not_called_once_it_is_saved(run
             await step.waitFor('pause', '1h')
           })
           states.push(await stateOf(id))
-          if (run < 3) await tribe.retryJob(id)
+          if (run < 3) await tribe.retryJob(id, { force: true })
         }
         return [states, (await list({ parent: id })).length]
         """) == [["retrying", "retrying", "scheduled", "completed"], 1]

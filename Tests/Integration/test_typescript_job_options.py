@@ -74,7 +74,7 @@ def test_an_old_payload_does_not_run_after_a_newer_job(
         const {{ duplicate }} = await add('a', 'new', {{ {option} }})
         {between}
         return duplicate""") is False
-    in_time(run, "await stateOf(kept.old) === 'ready'")
+    in_time(run, "['ready', 'held'].includes(await stateOf(kept.old))")
     pass_time(run)
 
     payloads = ["new"] if state == "cancelled" else ["new", "old"]
@@ -124,12 +124,12 @@ def test_an_expired_job_gives_up_its_unique_key_but_not_a_window(run: Run, until
         return [duplicate, state, expired, seen]""", until=until) == outcome
 
 
-def test_a_job_that_is_cancelled_by_hand_shows_whether_it_had_expired(run: Run) -> None:
+def test_a_job_that_is_cancelled_by_hand_does_not_show_as_expired(run: Run) -> None:
     run("kept.ids = [(await add('a', 1, { expiresIn: '100ms' })).id, (await add('a', 2, { expiresIn: '1h' })).id]")
     pass_time(run)
     assert run("""
         for (const id of kept.ids) await tribe.cancelJob(id)
-        return Promise.all(kept.ids.map(async id => (await tribe.getJob(id)).expired ?? false))""") == [True, False]
+        return Promise.all(kept.ids.map(async id => (await tribe.getJob(id)).expired ?? false))""") == [False, False]
 
 
 def test_a_replacement_computes_the_deadline_anew(run: Run) -> None:

@@ -250,7 +250,7 @@ def test_try_saves_the_failure_of_its_last_attempt(run: Run, work: str, options:
           seen.push(tried)
         }}
         while (!['completed', 'dead'].includes(await stateOf(job.id))) {{
-          await tribe.retryJob(job.id, { force: true })
+          await tribe.retryJob(job.id, {{ force: true }})
           await work('b', handler)
         }}
         return [calls, ...seen]

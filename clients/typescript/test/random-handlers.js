@@ -50,7 +50,7 @@ class Trial {
       if (state === 'completed') return assert.equal(this.notes.at(-1), 'end')
 
       if (random(2)) await tribe.notifyJob(id, ['a', 'b', 'c', 'yes', 'no'][random(5)], random(1000))
-      await tribe.retryJob(id)
+      await tribe.retryJob(id, { force: true })
     }
     assert.fail('the job does not end')
   }
