@@ -78,7 +78,7 @@ def visit(app, *urls):
 def counted(monkeypatch):
     """The route and status of each request that is counted."""
     requests = []
-    monkeypatch.setattr(track, "request", lambda route, status, seconds: requests.append((route, status)))
+    monkeypatch.setattr(track, "request", lambda route, status, *_: requests.append((route, status)))
     return requests
 
 

@@ -68,11 +68,12 @@ def test_streams_and_visitors_who_leave_are_counted(tmp_path, python):
             await application(scope, receive, None)
 
         with mock.patch("tribe_sdk.track.request") as counted:
-            Client().get("/stream")
+            Client().post("/stream")
             with mock.patch("tribe_sdk._request_timer.HANG_SECONDS", 600):
                 asyncio.run(leave_early())
             with mock.patch("tribe_sdk._request_timer.HANG_SECONDS", 0):
                 asyncio.run(leave_early())
         calls = [call.args[:2] for call in counted.call_args_list]
         assert calls == [("/stream", 200), ("/hang", 499), ("/hang", 504)], calls
+        assert [call.args[3] for call in counted.call_args_list] == ["POST", "GET", "GET"]
     """)

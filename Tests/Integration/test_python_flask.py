@@ -36,14 +36,14 @@ def test_a_node_gets_patterns_one_series_for_unknown_paths_and_errors(dev):
 
 def test_an_exception_that_is_left_to_the_server_counts_as_500(monkeypatch):
     counted = []
-    monkeypatch.setattr(track, "request", lambda route, status, seconds: counted.append((route, status)))
+    monkeypatch.setattr(track, "request", lambda route, status, _, method: counted.append((method, route, status)))
     app = create_app()
     app.debug = True
     with pytest.raises(KeyError):
         app.test_client().get("/broken/1")
     with app.test_request_context("/refused"):
         pass
-    assert counted == [("/broken/<int:id>", 500)]
+    assert counted == [("GET", "/broken/<int:id>", 500)]
 
 
 def test_each_run_has_a_new_context_of_the_last_application():

@@ -11,7 +11,7 @@ import pytest
 import tribe_sdk as tribe
 from python_client import *
 from python_client import Received, environment_for, problem, reply
-from tribe_sdk import step, testing
+from tribe_sdk import testing
 from waiting import wait_until
 
 
@@ -45,20 +45,11 @@ def test_leases_that_cannot_be_given_back_do_not_hold_up_a_deletion(scripted, ca
     assert "dropped" not in caplog.text
 
 
-def test_a_key_with_a_memory_address_is_told_once_for_each_call(dev, key, caplog) -> None:
+def test_a_cache_key_with_a_memory_address_is_told_once_for_each_call(dev, key, caplog) -> None:
     text = f"{key}:{object()}"
-    options = {
-        "unique": text, "debounce": {"key": text, "for": 1}, "limit": {"key": text, "concurrency": 1}, "tags": [text],
-        "idempotency_key": object()}
     for _ in range(2):
         assert [tribe.set(text, 1), tribe.get(text), tribe.delete(text), tribe.invalidate(tag=text)] == [True, 1] * 2
-        with testing.capture():
-            for name, value in options.items():
-                tribe.enqueue(name, **{name: value})
-            tribe.enqueue("sound", unique="found at 0x10")
-
-    subjects = [message.partition(":")[0] for message in caplog.messages]
-    assert subjects == ["set", "get", "delete", "invalidate", *(f"the job '{name}'" for name in options)]
+    assert [message.partition(":")[0] for message in caplog.messages] == ["set", "get", "delete", "invalidate"]
 
 
 class Busy(Exception):
@@ -66,8 +57,8 @@ class Busy(Exception):
         self.headers = {"Retry-After": str(seconds)}
 
 
-@pytest.mark.parametrize("asked, waited", [(3600, 3600), (16, 16), (1, 600)])
-def test_retry_after_is_obeyed_unless_the_default_backoff_is_longer(dev, key, asked: int, waited: int) -> None:
+@pytest.mark.parametrize("asked, waited", [(3600, 3600), (16, 600)])
+def test_retry_after_is_obeyed_unless_the_jobs_own_backoff_is_longer(dev, key, asked: int, waited: int) -> None:
     @tribe.job(name=key, backoff={"base": "10m", "jitter": 0})
     def send() -> None:
         raise Busy(asked)
@@ -76,22 +67,6 @@ def test_retry_after_is_obeyed_unless_the_default_backoff_is_longer(dev, key, as
     began = time.time()
     assert len(testing.drain().errors) == 1
     assert datetime.fromisoformat(tribe.get_job(id)["runAt"]).timestamp() - began == pytest.approx(waited, abs=10)
-
-
-@pytest.mark.parametrize("saves_a_step, retry_in", [(False, None), (True, "60000ms")])
-def test_the_default_backoff_grows_from_the_last_saved_step(scripted, saves_a_step: bool, retry_in: str | None) -> None:
-    @tribe.job
-    def send() -> None:
-        if saves_a_step:
-            step.run("first", int)
-        raise Busy(60)
-
-    jobs = [{"id": "1", "token": "t", "type": "send", "queue": "q", "attempt": 9, "maxAttempts": 20}]
-    node = scripted(lambda request: reply(200, {
-        "items": [{"name": "q"}], "steps": [], "state": "done", "result": 0,
-        "jobs": [jobs.pop()] if jobs and request.path == "/v1/lease" else []}))
-    testing.drain()
-    assert [each.json().get("retryIn") for each in node.requests if each.path.endswith("/fail")] == [retry_in]
 
 
 def test_a_busy_worker_that_is_stopped_strands_no_job_that_is_on_its_way(scripted, start_worker) -> None:

@@ -69,19 +69,20 @@ def test_expired_jobs_children_and_follow_ups_do_not_run(dev, key) -> None:
     assert len(tribe.schedule(key, "0 3 * * *", late)) == 5
 
 
-@pytest.mark.parametrize("safe", [False, True])
-def test_a_retry_saves_a_ready_job_whose_deadline_has_passed(dev, key, safe: bool) -> None:
+@pytest.mark.parametrize("force", [False, True])
+def test_a_retry_saves_a_ready_job_whose_deadline_has_passed(dev, key, force: bool) -> None:
     id = tribe.job(name=key, expires_in="1ms")(lambda: None).enqueue()
     deadline = datetime.fromisoformat(tribe.get_job(id)["startBy"])
     wait_until(lambda: time.time() > deadline.timestamp() + 0.1, "it expires", 10)
-    assert tribe.retry_job(id, safe=safe)
+    assert tribe.retry_job(id, force=force)
     assert testing.drain().completed == 1
 
 
 @pytest.mark.parametrize("after, result", [
     ({"state": "cancelled", "startBy": "then", "expired": True}, False), ({"state": "held", "startBy": "then"}, False),
-    ({"state": "leased", "startBy": "then"}, True), ({"state": "ready"}, True)])
-def test_a_retry_is_false_if_the_job_changes_and_its_deadline_still_counts(scripted, after, result: bool) -> None:
+    ({"state": "cancelled", "replaced": True}, False), ({"state": "leased", "startBy": "then"}, True),
+    ({"state": "ready"}, True)])
+def test_a_retry_is_false_if_the_job_changes_and_is_cancelled_or_may_expire(scripted, after, result: bool) -> None:
     seen = {"state": "ready", "readyAt": "first", "startBy": "then"}
     answers = [reply(200, seen), problem(409, "conflict"), reply(200, after)]
     node = scripted(lambda _: answers.pop(0))
@@ -93,7 +94,7 @@ def test_a_retry_is_false_if_the_job_changes_and_its_deadline_still_counts(scrip
     lambda: tribe.enqueue("a", replace="k"),
     lambda: tribe.enqueue_many([tribe.Prepared("a", 1, {"expires_in": 60})] * 2),
     lambda: tribe.schedule("id", "0 3 * * *", tribe.Prepared("a", 1, {"expires_in": 60})),
-    lambda: tribe.cancel_job("1", children=True)])
+    lambda: tribe.cancel_job("1")])
 def test_a_call_that_needs_an_upgrade_fails_at_once_with_the_nodes_message(scripted, call) -> None:
     node = scripted(problem(503, "upgrade_pending"))
     with pytest.raises(tribe.Unavailable, match="as the test wants") as caught:

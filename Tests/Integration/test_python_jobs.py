@@ -20,7 +20,7 @@ def test_a_job_is_enqueued_found_and_cancelled(dev):
 @pytest.mark.parametrize("id", ["", "0" * 16, "no/such?job"])
 def test_an_unknown_job_is_no_error(dev, id):
     assert tribe.get_job(id) is None
-    assert [tribe.cancel_job(id), tribe.cancel_job(id, children=True)] == [False, False]
+    assert [tribe.cancel_job(id), tribe.cancel_job(id, children=False)] == [False, False]
     assert [tribe.retry_job(id), tribe.notify(id, "a")] == [False, False]
 
 
@@ -94,7 +94,7 @@ def test_a_family_is_cancelled(dev):
     family = tribe.job(name="family")(lambda: step.spawn("all", [tribe.Prepared("orphan", None)] * 2))
     id = family.enqueue()
     testing.drain()
-    assert [tribe.cancel_job(id), tribe.cancel_job(id, children=True)] == [False, True]
+    assert [tribe.cancel_job(id, children=False), tribe.cancel_job(id), tribe.cancel_job(id)] == [False, True, False]
     assert [job["state"] for job in tribe.list_jobs(parent=id)] == ["cancelled"] * 2
 
 
@@ -113,8 +113,8 @@ def test_a_dead_job_triggers_its_follow_up_and_can_be_retried(dev):
     id = fragile.enqueue()
     asyncio.run(testing.adrain())
     assert told == [(7, "no such order")]
-    assert [tribe.retry_job(id, safe=True), tribe.retry_job(id), testing.drain().completed] == [True, True, 1]
-    assert [tribe.retry_job(id, safe=True), tribe.retry_job(id), testing.drain().completed] == [False, True, 1]
+    assert [tribe.retry_job(id), tribe.retry_job(id), testing.drain().completed] == [True, True, 1]
+    assert [tribe.retry_job(id), tribe.retry_job(id, force=True), testing.drain().completed] == [False, True, 1]
 
 
 def test_an_idempotency_key_cannot_serve_another_job(dev, key):

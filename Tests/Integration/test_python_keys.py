@@ -96,7 +96,7 @@ def test_a_visitors_text_is_sound_at_any_depth(scripted, caplog, wrap, text):
     @tribe.job(unique="search:{query}")
     def search(query: list[str] | dict[str, tuple[str, int]] | Search | Box): ...
 
-    assert search.prepare(wrap(text)).body()["unique"]["key"] == f"search:{wrap(text)}"
+    assert search.prepare(wrap(text)).options["unique"] == f"search:{wrap(text)}"
 
 
 def test_what_a_field_does_not_print_does_no_harm(scripted):

@@ -35,8 +35,7 @@ def test_it_spends_an_attempt_sets_the_pause_and_is_no_error(dev, caplog):
 
     job = attempt(later)
     assert (job["pause"], [each["outcome"] for each in job["attempts"]]) == (10, ["failed"])
-    assert (job["attempts"][0]["error"]["class"], job["attempts"][0]["error"]["message"]) == (
-        "tribe_sdk.Retry", "not ready")
+    assert (job["attempts"][0]["error"]["class"], job["attempts"][0]["error"]["message"]) == ("Retry", "not ready")
     assert attempt(with_backoff, backoff={"kind": "fixed", "base": "7m", "jitter": 0})["pause"] == 7
     assert errors_in(caplog) == []
 
@@ -57,8 +56,10 @@ def test_it_may_come_from_a_step_or_answer_one_but_does_not_undo_a_discard(dev):
         step.run("a", fail, tribe.Retry(after="2m"))
 
     def after_error():
+        busy = OSError()
+        busy.headers = {"Retry-After": "3600"}
         with contextlib.suppress(OSError):
-            step.run("a", fail, OSError())
+            step.run("a", fail, busy)
         raise tribe.Retry(after="3m")
 
     def after_discard():
@@ -76,7 +77,10 @@ def test_a_group_counts_only_if_all_of_it_is_retries(dev, caplog):
     def mixed():
         raise ExceptionGroup("", [tribe.Retry(after="5m"), OSError()])
 
-    assert (attempt(pure)["pause"], attempt(mixed)["pause"], errors_in(caplog)) == (5, 0, ["ExceptionGroup"])
+    jobs = [attempt(pure), attempt(mixed)]
+    assert [job["pause"] for job in jobs] == [5, 0]
+    assert [job["attempts"][0]["error"]["class"] for job in jobs] == ["Retry", "ExceptionGroup"]
+    assert errors_in(caplog) == ["ExceptionGroup"]
 
 
 def test_it_says_nothing_to_a_breaker(scripted):

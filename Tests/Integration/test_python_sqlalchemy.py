@@ -25,6 +25,7 @@ from sqlalchemy.orm import (
     scoped_session,
     sessionmaker,
 )
+from tribe_sdk import step, testing
 from tribe_sdk.sqlalchemy import enqueue_on_commit
 
 pytestmark = pytest.mark.full
@@ -148,6 +149,22 @@ def test_an_async_session_does_the_same(dev, async_sessions, notes):
     assert notes.queued() == ["outer", "released", "scoped"]
 
 
+def test_an_async_step_has_to_commit(async_sessions):
+    @tribe.job
+    async def book(commits: bool):
+        async with async_sessions() as session:
+            async def save() -> None:
+                await session.execute(text("INSERT INTO seats (name) VALUES ('step')"))
+                if commits:
+                    await session.commit()
+
+            await step.arun("save", save)
+
+    with pytest.raises(tribe.Discard, match="uncommitted"):
+        testing.run(book.prepare(False))
+    assert testing.run(book.prepare(True)) == ["save"]
+
+
 def test_a_cancellation_after_the_commit_loses_no_job(scripted, async_sessions, notes):
     has_first = threading.Event()
     may_answer = threading.Event()
@@ -191,6 +208,8 @@ def test_an_outage_does_not_fail_the_commit(session, notes, caplog):
     assert "a job 'note' may be lost" in caplog.text
 
 
-def test_only_a_prepared_job_is_taken(session):
+def test_only_a_job_that_can_be_enqueued_is_taken(session):
+    with pytest.raises(TypeError, match="memory address"):
+        enqueue_on_commit(session, tribe.Prepared("a", 1, {"unique": object()}))
     with pytest.raises(TypeError, match="takes a prepared job"):
         enqueue_on_commit(session, "019b4c2f8a100003")

@@ -114,6 +114,25 @@ def test_a_cancelled_job_is_interrupted(enqueue, work):
     assert "The job was cancelled" in worker.log()
 
 
+def test_a_cancelled_job_that_reports_progress_is_stopped_before_any_renewal(enqueue, work):
+    id = enqueue("report_for_ever")
+    worker = work("--lease", "1h")
+    worker.wait_for_note("reporting")
+    tribe.cancel_job(id)
+    worker.wait_for_note("unwound")
+    assert f"shop[{worker.notes()[0].split()[1]}] report_for_ever {id} #1: odd row" in worker.log()
+
+
+def test_the_shorter_time_limit_of_a_job_and_its_handler_counts(dev, queue, work):
+    limits = {"wait_for_go": "500ms", "hang_async": "1h", "hang": "500ms"}
+    ids = [tribe.enqueue(type, queue=queue, max_attempts=1, timeout=limit) for type, limit in limits.items()]
+    work("--processes", "3")
+    assert [error_of(id)["message"].partition(" (")[0] for id in ids] == [
+        f"No result within {seconds} s" for seconds in (0.5, 1, 0.5)]
+    # A crash of the supervisor loses the leases of all its processes, so nodes must see them as one worker.
+    assert len({tribe.get_job(id)["attempts"][0]["worker"] for id in ids}) == 1
+
+
 def test_handlers_can_fork_and_a_result_that_a_node_refuses_spoils_no_other(enqueue, work):
     ids = [enqueue("nest", depth=100), enqueue("nest", depth=1), enqueue("use_forks")]
     work("--concurrency", "2")
@@ -175,6 +194,15 @@ def test_after_a_429_only_that_type_pauses(enqueue, work):
     assert float(second[1]) - float(first[1]) >= 2
 
 
+def test_a_429_of_a_job_with_a_limit_key_pauses_nothing(dev, queue, enqueue, work):
+    for shop in "ab":
+        tribe.enqueue("meet_a_rate_limit", queue=queue, max_attempts=1, limit={"key": shop, "concurrency": 1})
+    last = tribe.enqueue("identify", queue=queue, priority=0)
+    worker = work()
+    result_of(last)
+    assert [each.split()[0] for each in worker.notes()] == ["limited", "limited", "ran"]
+
+
 def test_declared_queues_take_turns_and_named_ones_have_a_strict_order(dev, start_worker):
     for flags in ([], ["--queue", "turns", "--queue", "default"]):
         ids = [tribe.enqueue("identify", {"label": "default"}) for _ in range(2)]
@@ -186,25 +214,29 @@ def test_declared_queues_take_turns_and_named_ones_have_a_strict_order(dev, star
     assert "".join(each.split()[1][0] for each in worker.notes()) == "dtdt" + "ttdd"
 
 
-def test_with_over_100_types_unknown_jobs_are_released_and_configure_is_followed(dev, queue, enqueue, start_worker,
-                                                                                 tmp_path):
+@pytest.mark.parametrize("elsewhere", [0, 1])
+def test_up_to_1000_types_are_leased_and_configure_is_followed(dev, queue, enqueue, start_worker, tmp_path, elsewhere):
     (tmp_path / "many.py").write_text(f"""import tribe_sdk as tribe
 tribe.configure(url="{dev.url}")
-for number in range(101):
-    tribe.job(name=f"type{{number}}", queue="{queue}")(lambda: None)""")
-    unknown, known = enqueue("unknown"), enqueue("type100")
-    start_worker("", "many", "--processes", "1")
+for number in range(1000 + {elsewhere}):
+    tribe.job(name=f"type{{number}}", queue="{queue}" if number < 1000 else "other")(lambda: None)""")
+    unknown, known = enqueue("type1000"), enqueue("type999")
+    worker = start_worker("", "many", "--processes", "1", "--queue", queue)
     result_of(known)
-    wait_until(lambda: outcomes_of(unknown)[:1] == ["released"], "the unknown job is released")
+    assert outcomes_of(unknown) == []
+    assert ("only those declared in these queues" in worker.log()) == bool(elsewhere)
 
 
 @pytest.mark.parametrize(("url", "arguments", "code", "words"), [
     (True, ["nowhere.jobs"], 1, "There is no module 'nowhere.jobs'"), (True, ["broken"], 1, "ZeroDivisionError"),
     (True, ["json"], 1, "there is no job in json"), (False, ["python_handlers"], 1, "TRIBE_URL is not set"),
     (True, ["python_handlers", "--queue", "no\nname"], 1, "a node refuses"),
+    (True, ["too_many"], 1, "1001 job types are declared"),
     (True, ["json", "--lease", "soon"], 2, "expected a time span"), (True, ["json", "--processes", "0"], 2, "from 1")])
 def test_a_worker_that_cannot_work_says_why_and_exits(dev, start_worker, tmp_path, url, arguments, code, words):
     (tmp_path / "broken.py").write_text("1 / 0")
+    (tmp_path / "too_many.py").write_text(
+        "import tribe_sdk\nfor n in range(1001): tribe_sdk.job(name=str(n))(lambda: 0)")
     worker = start_worker(dev.url if url else "", "--processes", "1", *arguments)
     assert worker.process.wait(60) == code
     assert words in worker.log()

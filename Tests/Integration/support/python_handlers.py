@@ -2,6 +2,7 @@
 import asyncio
 import contextlib
 import ctypes
+import logging
 import multiprocessing
 import os
 import signal
@@ -48,6 +49,18 @@ def report_progress():
     for done in range(41, 101):
         job.progress({"done": done})
     return job.enqueued_at
+
+
+@tribe.job
+def report_for_ever():
+    logging.getLogger("shop").warning("odd row")
+    note("reporting", os.getpid())
+    try:
+        while True:
+            tribe.current_job().progress(time.monotonic())
+            threading.Event().wait(0.05)
+    finally:
+        note("unwound")
 
 
 @tribe.job(keep_result=True)
@@ -135,6 +148,11 @@ class TooManyRequests(Exception):
 def meet_a_rate_limit():
     note("limited", time.monotonic())
     raise TooManyRequests
+
+
+@tribe.job
+def one_step():
+    step.run("only", note, "only")
 
 
 @tribe.job

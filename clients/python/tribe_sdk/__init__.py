@@ -34,16 +34,16 @@ from ._job_requests import (
     unschedule,
 )
 from ._jobs import Job, Prepared, aenqueue, aenqueue_many, enqueue, enqueue_many, job
-from ._runs import Run, around_job, current_job
+from ._runs import LogFilter, Run, around_job, current_job
 from ._settings import configure
 from ._worker_hooks import on_worker_start, on_worker_stop
 
 __version__ = "0.11.0"
 
 __all__ = [
-    "Breaker", "BreakerOpen", "CachedFunction", "Discard", "Job", "Options", "Prepared", "Retry", "Run", "StepFailed",
-    "TribeError", "Unavailable", "acancel_job", "acancel_jobs", "adelete", "aenqueue", "aenqueue_many", "aget",
-    "aget_job", "agrant", "ainvalidate", "alist_jobs", "anotify", "anotify_tagged", "apublish", "aretry_job",
+    "Breaker", "BreakerOpen", "CachedFunction", "Discard", "Job", "LogFilter", "Options", "Prepared", "Retry", "Run",
+    "StepFailed", "TribeError", "Unavailable", "acancel_job", "acancel_jobs", "adelete", "aenqueue", "aenqueue_many",
+    "aget", "aget_job", "agrant", "ainvalidate", "alist_jobs", "anotify", "anotify_tagged", "apublish", "aretry_job",
     "arevoke_grants", "around_job", "aschedule", "aset", "aunschedule", "breaker", "cached", "cancel_job",
     "cancel_jobs", "configure", "current_job", "delete", "enqueue", "enqueue_many", "flush", "get", "get_job", "grant",
     "invalidate", "job", "list_jobs", "notify", "notify_tagged", "on_worker_start", "on_worker_stop", "publish",

@@ -7,9 +7,10 @@ from ._log import log
 
 
 def check_prepared(job: object) -> None:
-    """Raises TypeError for anything but a prepared job, while the transaction can still be rolled back."""
+    """Raises TypeError for what could not be enqueued, while the transaction can still be rolled back."""
     if not isinstance(job, Prepared):
         raise TypeError(f"enqueue_on_commit takes a prepared job, such as send_mail.prepare(to), not {job!r:.80}")
+    job.body()
 
 
 async def send_after_commit(io: IO, jobs: Iterable[Prepared]) -> None:

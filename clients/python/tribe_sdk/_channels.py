@@ -6,7 +6,7 @@ from typing import Any
 from ._connection import all_nodes, insist_unless_down
 from ._io import IO, both
 from ._jobs import new_idempotency_key
-from ._key_templates import warn_of_addresses
+from ._key_templates import refuse_addresses
 from ._settings import read_settings, split_urls
 from ._text import header_text, is_name, segment
 from ._time import Span, span_text
@@ -29,7 +29,7 @@ async def _publish(io: IO, channel: str, data: Any, *, idempotency_key: object =
     """
     path = _path_of(channel)
     key = "" if idempotency_key is None else str(idempotency_key)
-    warn_of_addresses("publish", [channel, key])
+    refuse_addresses("publish", [channel, key])
     headers = {"Idempotency-Key": header_text(key) or new_idempotency_key()}
     answer = await insist_unless_down(io, _LOG, f"{path}/events", encode_plain(data), headers)
     return str(answer["id"])
@@ -47,7 +47,7 @@ async def _grant(io: IO, channels: Iterable[str], *, ttl: Span | None = None) ->
     names = list(channels)
     for name in names:
         _check_channel(name)
-    warn_of_addresses("grant", names)
+    refuse_addresses("grant", names)
 
     lifetime = {} if ttl is None else {"ttl": span_text(ttl)}
     answer = await insist_unless_down(io, _LOG, "/v1/grants", {"channels": names, **lifetime})

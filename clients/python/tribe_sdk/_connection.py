@@ -268,6 +268,11 @@ async def insist_unless_down(
     return answer
 
 
+def is_outage(error: TribeError) -> bool:
+    """Whether no node was in a state to judge a request."""
+    return error.status in (0, 503) and error.code != "no_url" and not awaits_upgrade(error)
+
+
 def awaits_upgrade(error: TribeError) -> bool:
     """Whether a request has to wait for an upgrade of the cluster, so that another try soon is no use."""
     return error.code == "upgrade_pending"

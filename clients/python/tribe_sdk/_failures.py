@@ -153,12 +153,17 @@ def retry_after_of(error: BaseException) -> float | None:
 
 
 def returned_error(value: object) -> FailedResponse | None:
-    """The error for a returned 5xx or 429. requests and httpx raise nothing for an outage unless they are asked to."""
+    """The error for a returned outage: a 5xx or 429. requests and httpx raise nothing unless they are asked to."""
     return _failed_response(value, lambda status: status >= 500 or status == 429)
 
 
+def returned_failure(value: object) -> FailedResponse | None:
+    """The error for any returned status from 400 up. A job or a step whose call was refused has not done its work."""
+    return _failed_response(value, lambda status: status >= 400)
+
+
 def returned_denial(value: object) -> FailedResponse | None:
-    """The error for a returned 401 or 403, which is otherwise no failure."""
+    """The error for a returned 401 or 403, which is no outage."""
     return _failed_response(value, lambda status: status in (401, 403))
 
 

@@ -60,11 +60,11 @@ class Options(TypedDict, total=False):
     backoff: Backoff | None
     tags: Sequence[str] | None
     unique: str | Unique | None
-    """While a job has this key, its queue takes no other with it, and `enqueue` returns the first one's id."""
+    """While a job has this key, its queue takes no other of its type with it; `enqueue` returns the first id."""
     debounce: Debounce | None
-    """Runs the job once no other of its type has come with this key `for` some time, and with the newest payload."""
+    """Runs the job once no other of its type has come with this key `for` some time, and as the newest call says."""
     replace: str | None
-    """If a job of this type has this key and has not started, it gets this payload and time, and no job is added."""
+    """If a job of this type has this key and has not started, it gets this payload and these options instead."""
     expires_in: Span | None
     """No attempt starts later than this after the job was first due. The job is cancelled instead."""
     limit: Limit | None
@@ -79,7 +79,7 @@ class Options(TypedDict, total=False):
 
 class EnqueueOptions(Options, total=False):
     timeout: Span | None
-    """How long a node waits for the answer when it pushes the job."""
+    """Ends an attempt that takes longer, at a worker or in a push."""
 
 
 _CLIENT_OPTIONS = ("idempotency_key", "trace")

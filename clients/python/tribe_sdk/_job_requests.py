@@ -7,7 +7,7 @@ from ._connection import insist
 from ._errors import TribeError, Unavailable
 from ._io import ASYNC, BLOCKING, IO, both, finish
 from ._jobs import Prepared, payload_of
-from ._key_templates import warn_of_addresses
+from ._key_templates import refuse_addresses
 from ._text import is_name, segment
 from ._time import Span, seconds_of, span_text
 from ._values import encode
@@ -109,31 +109,30 @@ def _listed_jobs(jobs: list[dict[str, Any]], pages: Pages) -> list[dict[str, Any
     return [job | {"payload": payload_of(job)} for job in jobs]
 
 
-async def _cancel_job(io: IO, id: str, *, children: bool = False) -> bool:
-    """Cancels a job. False: it has already ended, or is unknown.
+async def _cancel_job(io: IO, id: str, *, children: bool = True) -> bool:
+    """Cancels a job and its unfinished descendants. False: they have all ended already, or the job is unknown.
 
-        tribe.cancel_job(id, children=True)
+        tribe.cancel_job(id)
 
-    With `children`, it also cancels the job's unfinished descendants, even if the job itself has ended. If that
-    raises, repeat it.
+    If it raises, repeat it. `children=False` lets the descendants run.
     """
     if not children:
-        return await _ask_about_job(io, "POST", id, "/cancel", {}) is not None
+        return await _ask_about_job(io, "POST", id, "/cancel?children=false", {}) is not None
     if not id:
         return False
 
-    path = f"/v1/jobs/{segment(id)}/cancel?children=true"
+    path = f"/v1/jobs/{segment(id)}/cancel"
     try:
-        job = await insist(io, "POST", path, {}, seconds=FAMILY_REPEAT_SECONDS, wait=FAMILY_CANCEL_SECONDS)
+        await insist(io, "POST", path, {}, seconds=FAMILY_REPEAT_SECONDS, wait=FAMILY_CANCEL_SECONDS)
     except TribeError as error:
-        if error.status == 404:
+        if error.status in (404, 409):
             return False
         raise
-    return bool(job["state"] == "cancelled" or job["cancelledChildren"])
+    return True
 
 
-async def _cancel_jobs(io: IO, *, tag: str, queue: str | None = None) -> int:
-    """Cancels the unfinished jobs with a tag, and returns their number.
+async def _cancel_jobs(io: IO, *, tag: str, queue: str | None = None, children: bool = True) -> int:
+    """Cancels the unfinished jobs with a tag like `cancel_job`, and returns their number, without their descendants.
 
         tribe.cancel_jobs(tag=f"booking:{booking.id}")
 
@@ -141,51 +140,50 @@ async def _cancel_jobs(io: IO, *, tag: str, queue: str | None = None) -> int:
     """
     if not is_name(tag):
         raise ValueError(f"{tag!r} is not a tag")
-    warn_of_addresses("cancel_jobs", [tag])
+    refuse_addresses("cancel_jobs", [tag])
     pages = Pages("/v1/jobs", {"tag": tag, "queue": queue, "state": "unfinished"})
     count = 0
     while pages.has_more:
         for job in await pages.fetch_next(io):
-            count += await _cancel_job(io, job["id"])
+            count += await _cancel_job(io, job["id"], children=children)
 
     if pages.is_partial:
         raise Unavailable(f"Some queues could not be searched for the tag '{tag}'", 503, "no_quorum")
     return count
 
 
-async def _retry_job(io: IO, id: str, *, safe: bool = False) -> bool:
-    """Runs a job now that has ended or is delayed. False: it is running, is unknown, or was spared.
+async def _retry_job(io: IO, id: str, *, force: bool = False) -> bool:
+    """Runs a job now that is dead, cancelled or delayed. False: it is running, is unknown, or was spared.
 
-        tribe.retry_job(id, safe=True)
+        tribe.retry_job(id)
 
-    This also reruns a completed job, and ends a wait as if its time were up. `safe` spares both.
-    It removes the deadline of `expires_in`, also from a job that is due. False, too: the job has expired meanwhile.
+    It spares a job that has completed, is in a wait, or whose key a newer job has taken. `force` runs those too, and
+    ends a wait as if its time were up. A retry removes the deadline of `expires_in`, also from a job that is due.
     """
     job = await _ask_about_job(io, "GET", id, "")
     if job is None or job["state"] == "leased":
         return False
-    # Only a retry that reaches the node removes a deadline.
-    if job["state"] in _DUE_STATES and "startBy" not in job:
-        return True
 
     # Without the condition, a request that is sent again would also end the job's next wait.
-    condition = {"state": job["state"], "at": job.get("runAt") or job.get("readyAt") or job.get("finishedAt")}
+    condition = {"state": job["state"]}
+    if since := job.get("runAt") or job.get("readyAt") or job.get("finishedAt"):
+        condition["at"] = since
     try:
-        await insist(io, "POST", f"/v1/jobs/{segment(id)}/retry{'?safe=true' if safe else ''}", {"if": condition})
+        await insist(io, "POST", f"/v1/jobs/{segment(id)}/retry?{'force' if force else 'safe'}=true", {"if": condition})
     except TribeError as error:
         if error.status not in (404, 409):
             raise
         if error.status == 404 or error.code == "job_spared":
             return False
         # A conflict may come from this call's own first try, whose answer was lost.
-        return "startBy" not in job or await _has_escaped_expiry(io, id)
+        return await _has_gone_ahead(io, id)
     return True
 
 
-async def _has_escaped_expiry(io: IO, id: str) -> bool:
-    """For a job that had a deadline, and has changed during a retry."""
+async def _has_gone_ahead(io: IO, id: str) -> bool:
+    """For a job that has changed during a retry. False: it was cancelled, as expired or replaced, or may yet expire."""
     job = await _ask_about_job(io, "GET", id, "")
-    return job is not None and not job.get("expired") and not (job["state"] in _DUE_STATES and "startBy" in job)
+    return job is not None and job["state"] != "cancelled" and not (job["state"] in _DUE_STATES and "startBy" in job)
 
 
 async def _notify(io: IO, id: str, name: str, data: Any = None) -> bool:
@@ -195,6 +193,7 @@ async def _notify(io: IO, id: str, name: str, data: Any = None) -> bool:
 
     A job that is not waiting yet keeps the notification, and the first one stands.
     """
+    refuse_addresses("notify", [name])
     return await _send_notification(io, id, {"name": name, "result": encode(data, is_exact=False)})
 
 
@@ -207,6 +206,7 @@ async def _notify_tagged(io: IO, tag: str, name: str, data: Any = None, *, queue
     """
     if not is_name(tag):
         raise ValueError(f"{tag!r} is not a tag")
+    refuse_addresses("notify_tagged", [tag, name])
     content = {"name": name, "result": encode(data, is_exact=False)}
     pages = Pages("/v1/jobs", {"tag": tag, "queue": queue})
     finished: list[bool] = []
@@ -229,7 +229,7 @@ async def _send_notification(io: IO, id: str, content: object) -> bool:
 
 async def _schedule(
     io: IO, id: str, cron: str, job: Prepared, *, time_zone: str | None = None,
-    misfire: Literal["fire_once", "skip"] | None = None,
+    misfire: Literal["fire_once", "skip"] | None = None, overlap: bool = False,
 ) -> list[datetime]:
     """Has Tribe enqueue a prepared job at each tick of `cron`, and returns the next five ticks.
 
@@ -237,24 +237,28 @@ async def _schedule(
 
     Calling it again with the same `id` replaces the schedule and loses no tick. `time_zone` is a name such as
     "Europe/Brussels"; the default is UTC. `misfire` says whether ticks that were missed get one job, or none.
+    The jobs run one at a time, unless they have a `limit` or you pass `overlap`.
     """
     if not isinstance(job, Prepared):
         raise TypeError("schedule takes a prepared job, such as report.prepare()")
-    content = schedule_content(cron, job, time_zone)
+    refuse_addresses("schedule", [id])
+    content = schedule_content(cron, job, time_zone, overlap)
     if misfire is not None:
         content["misfire"] = misfire
     answer = await insist(io, "PUT", schedule_path(id, job.queue), content)
     return [datetime.fromisoformat(tick) for tick in answer["next"]]
 
 
-def schedule_content(cron: str, job: Prepared, time_zone: str | None) -> dict[str, Any]:
+def schedule_content(cron: str, job: Prepared, time_zone: str | None, overlap: bool) -> dict[str, Any]:
     """A schedule as a node takes it. It has no member `paused`, so an operator's pause stays."""
     if job.idempotency_key:
         raise ValueError("A scheduled job cannot have an idempotency_key")
     body = job.body()
     body.pop("queue", None)
 
-    content = {"cron": cron, "job": body}
+    content: dict[str, Any] = {"cron": cron, "job": body}
+    if overlap:
+        content["overlap"] = True
     if time_zone is not None:
         content["timeZone"] = str(time_zone)
     return content

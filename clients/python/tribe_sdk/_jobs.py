@@ -15,7 +15,7 @@ from ._errors import TribeError
 from ._hints import hint_of, signature_of
 from ._io import ASYNC, BLOCKING, IO, P, T, both, finish
 from ._job_options import EnqueueOptions, Options, check_options, members_of
-from ._key_templates import warn_of_addresses
+from ._key_templates import refuse_addresses
 from ._option_templates import fill_templates, find_templates
 from ._text import header_text, is_name, to_json
 from ._time import Span, seconds_of
@@ -29,6 +29,7 @@ SCHEDULE_PREFIX = "job-"
 SCHEDULE_ID_BYTES_MAX = 256
 PAGE_JOBS_MAX = 1000
 PAGE_BYTES_MAX = 3 << 20
+_FOLLOW_UPS = ("onComplete", "onDead")
 
 registry: dict[str, "Job[..., Any]"] = {}
 """The declared jobs, by type."""
@@ -62,11 +63,13 @@ class Prepared:
         return self.options.get("trace") is not False
 
     def body(self) -> dict[str, Any]:
-        """The job as a node takes it."""
+        """The job as a node takes it. Raises TypeError if a key or tag contains a memory address."""
         members = members_of(self.options)
         keys = [members.get(name) for name in ("unique", "debounce", "replace", "limit", "tags")]
-        warn_of_addresses(f"the job '{self.type}'", [*keys, self.idempotency_key])
-        # A debounced or replaced job keeps its first tags, and may get a payload with marks later.
+        for name in members.keys() & _FOLLOW_UPS:
+            keys.append(members[name].get("limit"))
+        refuse_addresses(f"The job '{self.type}'", [*keys, self.idempotency_key])
+        # Until a cluster's upgrade is finished, a duplicate brings its payload to the first job, but not its tags.
         if "debounce" in members or "replace" in members or has_marks(self.payload):
             members["tags"] = [*members.get("tags", []), TYPED_TAG]
         return {"type": self.type, "payload": self.payload, **members}
@@ -86,7 +89,7 @@ class Job(Generic[P, T]):
     def __init__(
         self, function: Callable[P, T], name: str, options: Mapping[str, Any], timeout: float | None = None,
         keep_result: bool = False, waits_for_breakers: bool = False, cron: str | None = None,
-        time_zone: str | None = None,
+        time_zone: str | None = None, overlap: bool = False,
     ) -> None:
         functools.update_wrapper(self, function, ("__module__", "__name__", "__qualname__", "__doc__"), ())
         self.function = function
@@ -97,6 +100,7 @@ class Job(Generic[P, T]):
         self.waits_for_breakers = waits_for_breakers
         self.cron = cron
         self.time_zone = time_zone
+        self.overlap = overlap
         self.is_async = inspect.iscoroutinefunction(function)
         self.module_spec = getattr(sys.modules.get(self.__module__), "__spec__", None)
         """Each loading of a module makes a new one. A script or a notebook has none."""
@@ -199,14 +203,15 @@ def job(function: Callable[P, T], /) -> Job[P, T]: ...
 @overload
 def job(
     *, name: str | None = None, timeout: Span | None = None, keep_result: bool = False,
-    waits_for_breakers: bool = False, cron: str | None = None, time_zone: str | None = None, **options: Unpack[Options],
+    waits_for_breakers: bool = False, cron: str | None = None, time_zone: str | None = None, overlap: bool = False,
+    **options: Unpack[Options],
 ) -> Callable[[Callable[P, T]], Job[P, T]]: ...
 
 
 def job(
     function: Callable[..., Any] | None = None, /, *, name: str | None = None, timeout: Span | None = None,
     keep_result: bool = False, waits_for_breakers: bool = False, cron: str | None = None, time_zone: str | None = None,
-    **options: Unpack[Options],
+    overlap: bool = False, **options: Unpack[Options],
 ) -> Any:
     """Declares a function, blocking or async, as the handler of a job.
 
@@ -221,6 +226,7 @@ def job(
     - `waits_for_breakers` lets a job that meets an open breaker wait 5 s, without spending an attempt.
     - `cron`, such as "0 3 * * *", runs the job on a schedule, which a worker stores when it starts.
     - `time_zone` is that of `cron`, such as "Europe/Brussels". Default: UTC.
+    - `overlap` lets a tick's job start while an earlier one is still running.
 
     Keys and tags may name the function's parameters, as in `unique="tour:{id}"`.
     """
@@ -232,6 +238,8 @@ def job(
         raise TypeError(f'cron: expected text such as "0 3 * * *", got {type(cron).__name__}')
     if cron is None and time_zone is not None:
         raise TypeError("time_zone= needs cron=")
+    if cron is None and overlap:
+        raise TypeError("overlap= needs cron=")
 
     def declare(handler: Callable[P, T]) -> Job[P, T]:
         if not callable(handler):
@@ -239,7 +247,7 @@ def job(
         if inspect.isgeneratorfunction(handler) or inspect.isasyncgenfunction(handler):
             raise TypeError(f"{handler.__qualname__} is a generator, whose code a worker would never run")
         job_type = handler.__name__ if name is None else name
-        declared = Job(handler, job_type, options, seconds, keep_result, waits_for_breakers, cron, time_zone)
+        declared = Job(handler, job_type, options, seconds, keep_result, waits_for_breakers, cron, time_zone, overlap)
         _register(declared)
         return declared
 

@@ -21,10 +21,20 @@ class AmbiguousField(TypeError):
     """Different values of a field would give the same text."""
 
 
+def has_address(key: object) -> bool:
+    return bool(key and _MEMORY_ADDRESS.search(str(key)))
+
+
 def warn_of_addresses(subject: str, keys: Iterable[object]) -> None:
-    """For keys that are text already. The warning names none of them, because a visitor's text may be in it."""
-    if any(key and _MEMORY_ADDRESS.search(str(key)) for key in keys):
+    """For the cache, which never raises. The warning names no key, because a visitor's text may be in it."""
+    if any(map(has_address, keys)):
         warn_once(f"{subject}: a key or tag contains a memory address, which other objects reuse; use an id")
+
+
+def refuse_addresses(subject: str, names: Iterable[object]) -> None:
+    """Raises TypeError for a key, tag or channel that the next object at the same address would share."""
+    if any(map(has_address, names)):
+        raise TypeError(f"{subject}: a key, tag or name has a memory address, which other objects reuse; use an id")
 
 
 @dataclasses.dataclass(frozen=True)

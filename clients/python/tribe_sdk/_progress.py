@@ -7,7 +7,7 @@ import json
 import math
 import threading
 import time
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from concurrent import futures
 from typing import Any
 
@@ -27,10 +27,11 @@ PATIENCE = 2
 
 
 class ProgressReports:
-    """Those of one run. No report ever fails the job."""
+    """Those of one run. No report ever fails the job, but its answer may tell that the lease has ended."""
 
-    def __init__(self, leased: Mapping[str, Any]) -> None:
+    def __init__(self, leased: Mapping[str, Any], on_lease_end: Callable[[TribeError], None]) -> None:
         self._leased = leased
+        self._on_lease_end = on_lease_end
         self._lock = threading.Lock()
         """Guards `_unsent`, `_sending` and `_sent_at`."""
         self._unsent: str | None = None
@@ -114,8 +115,9 @@ class ProgressReports:
         except Unavailable:
             return False
         except TribeError as error:
-            # A lease that has ended is no fault of the value.
-            if error.status not in (404, 409):
+            if error.status in (404, 409):
+                self._on_lease_end(error)
+            else:
                 self._warn_of_loss(error)
         return True
 

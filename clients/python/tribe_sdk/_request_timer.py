@@ -15,7 +15,8 @@ HANG_SECONDS = 5
 class RequestTimer:
     """Starts when it is made. `find_route` is called at the end, because routing comes after middleware."""
 
-    def __init__(self, find_route: Callable[[], str]) -> None:
+    def __init__(self, method: str | None, find_route: Callable[[], str]) -> None:
+        self._method = method
         self._find_route = find_route
         self._began = time.monotonic()
         self._is_counted = False
@@ -24,7 +25,7 @@ class RequestTimer:
         """Only the first call counts."""
         if not self._is_counted:
             self._is_counted = True
-            track.request(self._find_route(), status, time.monotonic() - self._began)
+            track.request(self._find_route(), status, time.monotonic() - self._began, self._method)
 
     def count_if_unanswered(self) -> None:
         """For the very end of a request, which may have been cancelled before it had a response."""

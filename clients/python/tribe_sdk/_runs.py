@@ -8,21 +8,22 @@ import contextlib
 import contextvars
 import dataclasses
 import inspect
+import logging
 import time
 import types
 from collections.abc import AsyncIterator, Callable, Iterator, Mapping
 from datetime import datetime
 from typing import Any, NoReturn, TypeVar
 
-from ._connection import insist
-from ._errors import Discard, Stopped, TribeError
+from ._connection import insist, is_outage
+from ._errors import Discard, Stopped, TribeError, Unavailable
 from ._failures import (
     describe,
     is_breaker_open,
     is_discard,
     retry_after_of,
     retry_of,
-    returned_error,
+    returned_failure,
 )
 from ._io import ASYNC, IO
 from ._jobs import payload_of, registry
@@ -30,7 +31,7 @@ from ._log import log, warn_once
 from ._progress import ProgressReports
 from ._sentry import job_scope, report_failure
 from ._text import segment, to_json
-from ._time import span_text
+from ._time import seconds_of, span_text
 from ._tracing import process_span
 from ._values import encode_plain
 
@@ -38,10 +39,13 @@ RESULT_BYTES_MAX = 65_536
 """Of a job's result or a step's."""
 RUN_SECONDS_MAX = 20
 """After this time, or a third of its time limit, a run that has saved a step leaves the next one to a new run."""
+UNSUPERVISED_SECONDS = 30
+"""How long a run in a test repeats a request."""
 BREAKER_WAIT = "5s"
-BACKOFF_BASE_SECONDS = 15
-BACKOFF_SECONDS_MAX = 3600
-"""A node's default backoff doubles between these two."""
+LEASE_TYPES_MAX = 1000
+"""In one request for jobs."""
+RETRY_CLASS = "Retry"
+"""Nodes know this class of error, and raise no alert for it."""
 FAILURE_LINE = "job %s (%s) failed in attempt %d"
 
 Ending = dict[str, Any]
@@ -53,6 +57,8 @@ hooks: list[Callable[["Run"], contextlib.AbstractContextManager[None]]] = []
 async_hooks: list[Callable[["Run"], contextlib.AbstractAsyncContextManager[None]]] = []
 step_checks: list[Callable[[str], None]] = []
 """Each is called with a step's name before the step, and may raise `Discard`."""
+work_watches: list[Callable[["Run", str], contextlib.AbstractContextManager[None]]] = []
+"""Each surrounds the work of a step, whose label it gets, and may discard the job before that step is saved."""
 current_run: contextvars.ContextVar["Run"] = contextvars.ContextVar("tribe.run")
 
 
@@ -65,6 +71,27 @@ def current_job() -> "Run":
         return current_run.get()
     except LookupError:
         raise LookupError("No job is running here. In a test, call the handler with tribe_sdk.testing.run") from None
+
+
+class LogFilter(logging.Filter):
+    """For a log's handler: gives its records `job_id`, `job_type` and `attempt`, which are "-" outside a job.
+
+        handler.addFilter(tribe.LogFilter())
+    """
+
+    def filter(self, record: logging.LogRecord) -> bool:
+        run = current_run.get(None)
+        for name, value in zip(("job_id", "job_type", "attempt"), (run.id, run.type, run.attempt) if run else "---"):
+            vars(record).setdefault(name, value)
+        return True
+
+
+def time_limit_of(leased: Mapping[str, Any], handler_limit: float | None) -> float | None:
+    """In seconds: the shorter of the handler's limit and the one that the job was enqueued with."""
+    if "timeout" not in leased:
+        return handler_limit
+    job_limit = seconds_of(leased["timeout"])
+    return min(job_limit, handler_limit or job_limit)
 
 
 def around_job(hook: Hook) -> Hook:
@@ -101,10 +128,18 @@ class StepState:
     has_saved: bool = False
 
 
+@dataclasses.dataclass(frozen=True)
+class Supervision:
+    """What a worker offers to a run: it renews the lease, and can stop the handler."""
+
+    lease_seconds: float
+    note_lease_end: Callable[["Run", TribeError], None]
+
+
 class Run:
     """A running job. Handlers read `id`, `type`, `queue`, `attempt`, `max_attempts`, `enqueued_at` and `key`."""
 
-    def __init__(self, leased: Mapping[str, Any], lease_seconds: float = 30) -> None:
+    def __init__(self, leased: Mapping[str, Any], supervision: Supervision | None = None) -> None:
         self.id: str = leased["id"]
         self.type: str = leased["type"]
         self.queue: str = leased["queue"]
@@ -116,15 +151,16 @@ class Run:
 
         self.leased = leased
         self.job = registry[self.type]
-        run_seconds = min(self.job.timeout / 3, RUN_SECONDS_MAX) if self.job.timeout else RUN_SECONDS_MAX
+        limit = time_limit_of(leased, self.job.timeout)
+        run_seconds = min(limit / 3, RUN_SECONDS_MAX) if limit else RUN_SECONDS_MAX
         self.step_state = StepState(late_at=time.monotonic() + run_seconds)
         self.ending: Ending | None = None
         self.error: BaseException | None = None
         self.is_in_handler = False
         self.is_worker_ending = False
         self.was_interrupted = False
-        self._lease_seconds = lease_seconds
-        self._reports = ProgressReports(leased)
+        self._supervision = supervision
+        self._reports = ProgressReports(leased, self._handle_lease_end)
         self._refusal: BaseException | None = None
         """The open breaker that the job waits for. That fails no attempt, but the handler's work is unfinished."""
         self._timeout: TimeoutError | None = None
@@ -138,7 +174,8 @@ class Run:
 
             tribe.current_job().progress({"done": 40, "of": 100})
 
-        The newest value is sent at most once a second, and the last one before the job ends.
+        The newest value is sent at most once a second, and the last one before the job ends. If the answer shows
+        that the job was cancelled, its worker stops the handler.
         """
         self._reports.report(value)
 
@@ -177,7 +214,9 @@ class Run:
             if self.ending["outcome"] != "fail" or "retry" in self.ending:
                 return
             if not is_final:
-                self.ending |= pause
+                if pause:
+                    self.ending.pop("retryAfter", None)
+                    self.ending |= pause
                 return
         if self.job.waits_for_breakers and is_breaker_open(error) and not is_final and not retry:
             self.ending = {"outcome": "release", "retryIn": BREAKER_WAIT}
@@ -186,15 +225,16 @@ class Run:
 
         words = describe(error)
         words["message"] = self._with_open_step(words["message"])
+        if retry:
+            words["class"] = RETRY_CLASS
         self.error = error
         self.ending = {"outcome": "fail", "error": words}
         if is_final:
             self.ending["retry"] = False
         elif pause:
             self.ending |= pause
-        elif (asked := retry_after_of(error)) and asked >= self._default_backoff_seconds():
-            # This replaces the job's backoff, so a short time would use up all attempts within seconds.
-            self.ending["retryIn"] = span_text(asked)
+        elif asked := retry_after_of(error):
+            self.ending["retryAfter"] = span_text(asked)
 
         if self._is_expected(error):
             log.info("job %s (%s) is retried after attempt %d: %s", self.id, self.type, self.attempt, words["message"])
@@ -236,13 +276,24 @@ class Run:
     async def ask_node(
         self, io: IO, route: str, content: Mapping[str, Any] | None = None, headers: Mapping[str, str] | None = None,
     ) -> dict[str, Any]:
-        """Tries for as long as a lease lasts, because a step that is not saved runs again."""
+        """Waits out an outage until its worker is stopped, because a step that is not saved runs again."""
         if route == "wait":  # It may end the lease.
             await self._reports.flush(io)
         method = "GET" if content is None else "POST"
         body = content and {"token": self.leased["token"], **content}
         path = f"/v1/jobs/{segment(self.id)}/{route}"
-        return await insist(io, method, path, body, headers=headers, seconds=self._lease_seconds)
+        seconds = self._supervision.lease_seconds if self._supervision else UNSUPERVISED_SECONDS
+        while True:
+            try:
+                return await insist(io, method, path, body, headers=headers, seconds=seconds)
+            except Unavailable as error:
+                if not (self._supervision and is_outage(error)) or self.ending or self.is_worker_ending:
+                    raise
+
+    def _handle_lease_end(self, refusal: TribeError) -> None:
+        """A run with an ending needs no stopping, and its own wait may be what has ended the lease."""
+        if self._supervision and not self.ending:
+            self._supervision.note_lease_end(self, refusal)
 
     async def _call_handler(self, io: IO) -> Any:
         """Raises the run's failure, even one that the handler has caught, so that the hooks see it."""
@@ -258,7 +309,7 @@ class Run:
                 raise Discard(f"The handler has returned during the {self.step_state.open_label}; await each step")
             if isinstance(value, types.GeneratorType | types.AsyncGeneratorType):
                 raise Discard("The handler has returned a generator, whose code a worker never runs")
-            if failure := returned_error(value):
+            if failure := returned_failure(value):
                 raise failure
         except BaseException as error:  # noqa: BLE001
             if self.ending and self.was_interrupted:
@@ -277,9 +328,6 @@ class Run:
     def _is_expected(self, error: BaseException) -> bool:
         """A `Retry` is no error, except in the last attempt: a job must not die without a word."""
         return retry_of(error) is not None and self.counted_attempt < self.max_attempts
-
-    def _default_backoff_seconds(self) -> int:
-        return min(BACKOFF_BASE_SECONDS << max(self.counted_attempt - 1, 0), BACKOFF_SECONDS_MAX)
 
     def _kept_result(self, value: Any) -> dict[str, Any]:
         """A result that cannot be kept is no reason to do the job again."""

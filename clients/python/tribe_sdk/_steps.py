@@ -8,12 +8,13 @@ from typing import Any
 
 from ._connection import awaits_upgrade
 from ._errors import StepFailed, Stopped, TribeError
-from ._failures import blame_of, describe, is_breaker_open, is_discard, returned_error
+from ._failures import blame_of, describe, is_breaker_open, is_discard, returned_failure
 from ._hidden_work import begin_step
 from ._hints import hint_of
 from ._io import IO
+from ._key_templates import has_address
 from ._log import warn_once
-from ._runs import RESULT_BYTES_MAX, Run, step_checks
+from ._runs import RESULT_BYTES_MAX, Run, step_checks, work_watches
 from ._sentry import report_failure
 from ._text import is_name, segment, to_json
 from ._tracing import step_span
@@ -43,6 +44,8 @@ def open_step(run: Run, name: str, is_wait: bool = False) -> Iterator[str]:
     if not is_name(name):
         run.discard(f"{name!r:.80} is no name for a step: it needs 1 to 512 bytes without control characters")
     label = label_of(is_wait, name)
+    if has_address(name):
+        run.discard(f"The {label} has a memory address in its name, so no later run would find it; use an id")
     if state.open_label:
         run.discard(f"The {label} overlaps the {state.open_label}; steps cannot be nested or run side by side")
     if label in state.used_labels:
@@ -61,6 +64,15 @@ def open_step(run: Run, name: str, is_wait: bool = False) -> Iterator[str]:
     finally:
         state.open_label = None
         run.key = run.id
+
+
+@contextlib.contextmanager
+def watch_work(run: Run, label: str) -> Iterator[None]:
+    """Surrounds the application's code in a step."""
+    with contextlib.ExitStack() as stack:
+        for watch in work_watches:
+            stack.enter_context(watch(run, label))
+        yield
 
 
 async def find_saved(io: IO, run: Run, label: str) -> SavedStep | None:
@@ -169,9 +181,9 @@ class WorkStep:
         return await self._save_result(io, self._encode_result(value))
 
     async def _call_work(self, io: IO) -> Any:
-        with step_span(self._name):
+        with step_span(self._name), watch_work(self._run, self._label):
             value = await io.call(self._work, *self._args, **self._kwargs)
-            if error := returned_error(value):
+            if error := returned_failure(value):
                 raise error
         return value
 

@@ -45,7 +45,7 @@ class Metrics:
             await self.app(scope, receive, _flushing(send) if scope["type"] == "lifespan" else send)
 
     async def _measure_request(self, scope: Scope, receive: Receive, send: Send) -> None:
-        timer = RequestTimer(lambda: _find_route(scope))
+        timer = RequestTimer(scope.get("method"), lambda: _find_route(scope))
         is_left_to_watcher = False
 
         async def count_and_send(message: Message) -> None:

@@ -40,7 +40,7 @@ def _find_route() -> str:
 
 
 def _start_timer(app: flask.Flask, **_: object) -> None:
-    flask.request.environ[_TIMER] = RequestTimer(_find_route)
+    flask.request.environ[_TIMER] = RequestTimer(flask.request.method, _find_route)
 
 
 def _count_response(app: flask.Flask, response: flask.Response, **_: object) -> None:

@@ -1,4 +1,4 @@
-"""Enqueues jobs once a transaction of SQLAlchemy 2 has committed.
+"""Enqueues jobs once a transaction of SQLAlchemy 2 has committed. Importing it also checks that steps commit.
 
 Each transaction and savepoint has a list of jobs. A savepoint that is released hands its list to the transaction
 around it, and one that is rolled back drops it. The jobs are sent once the session has given back its connection.
@@ -13,6 +13,8 @@ from sqlalchemy.util import await_only
 from ._after_commit import check_prepared, send_after_commit
 from ._io import ASYNC, BLOCKING, finish
 from ._jobs import Prepared
+from ._runs import work_watches
+from ._uncommitted_writes import note_waiting_job, watch_writes
 
 if TYPE_CHECKING:  # These need greenlet, which blocking applications may lack.
     from sqlalchemy.ext.asyncio import AsyncSession, async_scoped_session
@@ -22,6 +24,8 @@ __all__ = ["enqueue_on_commit"]
 # Keys of `Session.info`.
 _WAITING = "tribe_sdk.waiting"
 _COMMITTED = "tribe_sdk.committed"
+
+work_watches.append(watch_writes)
 
 
 class _WaitingJob(NamedTuple):
@@ -44,6 +48,7 @@ def enqueue_on_commit(
     blocking = unscoped if isinstance(unscoped, Session) else unscoped.sync_session
     transaction = _innermost_transaction(blocking) or blocking.begin()
     _jobs_of(blocking, transaction).append(_WaitingJob(job, is_async=blocking is not unscoped))
+    note_waiting_job(transaction)
 
 
 def _innermost_transaction(session: Session) -> SessionTransaction | None:

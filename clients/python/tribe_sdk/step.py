@@ -18,6 +18,7 @@ from ._steps import (
     find_saved,
     open_step,
     save_step,
+    watch_work,
 )
 from ._text import is_name
 from ._time import Span, span_text, time_text
@@ -115,7 +116,8 @@ async def _wait_for(io: IO, name: str, until: Deadline, type: Any = Any) -> Noti
         if paid := step.wait_for("paid", "1h", Payment):
             step.run("receipt", send_receipt, paid.data.total)
 
-    A notification that came before the wait began counts too. Its data is converted to `type`.
+    A notification that came before the wait began counts too, unless it came after the `datetime` in `until`. Its
+    data is converted to `type`.
     """
     job = current_job()
     with open_step(job, name, is_wait=True) as label:
@@ -156,7 +158,8 @@ async def _spawn(io: IO, name: str, jobs: Children) -> int:
     job = current_job()
 
     async def perform() -> SavedStep:
-        children = list(await io.call(jobs) if callable(jobs) else jobs)
+        with watch_work(job, label):
+            children = list(await io.call(jobs) if callable(jobs) else jobs)
         if len(children) > _CHILDREN_MAX:
             job.discard(f"The {label} has more than {_CHILDREN_MAX} jobs; spawn them in pages")
         bodies = [_child_body(job, label, child) for child in children]
@@ -194,7 +197,9 @@ async def _wait(io: IO, job: Run, name: str, label: str, until: Deadline, cause:
         job.discard(f"The {label} needs a time span, or a datetime with a time zone", error)
 
     saved = await find_saved(io, job, label)
-    if saved is None or saved["state"] == "waiting":
+    # A notification that was there first has not been compared with the date. Only the node's verdict stands.
+    may_be_late = saved is not None and "runAt" in deadline and "runAt" not in saved and not cause
+    if saved is None or saved["state"] == "waiting" or may_be_late:
         saved = await save_step(io, job, label, "wait", {"name": name, **cause, **deadline})
     if saved["state"] == "waiting":
         job.stop({"outcome": "wait"})
@@ -211,7 +216,10 @@ def _notification_of(job: Run, label: str, event: str, saved: SavedStep, hint: A
 def _child_body(job: Run, label: str, child: Prepared) -> dict[str, Any]:
     if not isinstance(child, Prepared):
         job.discard(f"The {label} needs prepared jobs, such as send_mail.prepare(to)")
-    body = child.body()
+    try:
+        body = child.body()
+    except TypeError as error:
+        job.discard(f"The {label} has a job that cannot be enqueued", error)
     if body.pop("queue", job.queue) != job.queue:
         job.discard(f"The {label} has a job for the queue '{child.queue}', but children go into their parent's")
     if child.idempotency_key or body.keys() & {"unique", "debounce", "replace"}:

@@ -17,7 +17,7 @@ from ._errors import BreakerOpen
 from ._io import ASYNC, BLOCKING, IO, both, finish
 from ._job_requests import Pages
 from ._jobs import Prepared, captures, registry
-from ._runs import Ending, Run
+from ._runs import LEASE_TYPES_MAX, Ending, Run
 from ._text import to_json
 from ._values import encode
 
@@ -25,7 +25,6 @@ __all__ = ["Drained", "Rehearsed", "adrain", "arun", "capture", "drain", "run"]
 
 _DRAIN_RUNS_MAX = 10_000
 _LEASE_QUEUES_MAX = 100
-_LEASE_TYPES_MAX = 100
 
 _job_numbers = itertools.count(1)
 
@@ -212,7 +211,7 @@ async def _run_due_jobs(io: IO, loop: asyncio.Runner, skip_waits: bool) -> Drain
 async def _lease_job(io: IO) -> dict[str, Any] | None:
     queues = [queue["name"] for queue in await Pages("/v1/queues", {}).fetch_all(io)]
     for some_queues in _split(queues, _LEASE_QUEUES_MAX):
-        for some_types in _split(list(registry), _LEASE_TYPES_MAX):
+        for some_types in _split(list(registry), LEASE_TYPES_MAX):
             wanted = {"queues": some_queues, "types": some_types, "lease": "1h", "worker": "drain"}
             if jobs := (await insist(io, "POST", "/v1/lease", wanted))["jobs"]:
                 return dict(jobs[0])
@@ -228,7 +227,8 @@ async def _end_earliest_wait(io: IO) -> bool:
     scheduled = await Pages("/v1/jobs", {"state": "scheduled"}).fetch_all(io)
     waiting = [job for job in scheduled if job["type"] in registry]
     if waiting:
-        await insist(io, "POST", f"/v1/jobs/{min(waiting, key=lambda job: job['runAt'])['id']}/retry", {})
+        earliest = min(waiting, key=lambda job: job["runAt"])
+        await insist(io, "POST", f"/v1/jobs/{earliest['id']}/retry?force=true", {})
     return bool(waiting)
 
 

@@ -21,20 +21,27 @@ __all__ = ["count", "error", "gauge", "operation", "query", "request", "timing",
 _NAME_BYTES_MAX = 256
 _LABELS_MAX = 10
 _LABEL_NAME = re.compile(r"(?!__|metric$)[a-zA-Z_][a-zA-Z0-9_]{0,63}")
+_METHODS = {"GET", "HEAD", "POST", "PUT", "PATCH", "DELETE", "OPTIONS"}
+"""A visitor can make up any number of others."""
 _FIGURE_MAX = 1e15
 _SECONDS_MAX = 86_400
 
 _events = per_process(lambda: Batches("/v1/metrics/events", "events", interval=1))
 
 
-def request(route: str, status: int, seconds: float | timedelta) -> None:
+def request(route: str, status: int, seconds: float | timedelta, method: str | None = None) -> None:
     """A request that was answered. `route` is a pattern, such as `/tours/{id}`.
 
-        track.request("/tours/{id}", 200, seconds)
+        track.request("/tours/{id}", 200, seconds, "GET")
+
+    With `method`, an alert notices a POST that always fails, even while the route's GET works.
     """
     number = _number(status)
     status = int(number) if 100 <= number < 600 else 500
-    _events().add({"kind": "request", "route": _name(route), "status": status, "duration": _duration(seconds)})
+    event = {"kind": "request", "route": _name(route), "status": status, "duration": _duration(seconds)}
+    if (name := str(method).upper()) in _METHODS:
+        event["method"] = name
+    _events().add(event)
 
 
 def query(seconds: float | timedelta) -> None:

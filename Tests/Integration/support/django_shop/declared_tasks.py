@@ -6,7 +6,7 @@ from pathlib import Path
 from django.contrib.auth.models import Group
 from django.dispatch import receiver
 from django.tasks import signals, task
-from tribe_sdk import Discard, step
+from tribe_sdk import Discard, Retry, step
 
 
 class SoldOut(Exception):
@@ -36,6 +36,22 @@ async def fail_async():
 @task
 def return_object():
     return object()
+
+
+class Refusal:
+    status_code = 401
+
+    def raise_for_status(self): ...
+
+
+@task
+def return_refusal():
+    return Refusal()
+
+
+@task
+def ask_for_retry():
+    raise Retry
 
 
 @task

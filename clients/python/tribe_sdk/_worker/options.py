@@ -7,11 +7,12 @@ import os
 import sys
 from collections.abc import Callable, Sequence
 
+from .._runs import current_run
 from .._time import seconds_of
 
 QUEUES_MAX = 100
 """In one request for jobs."""
-LOG_FORMAT = "%(asctime)s %(levelname)s %(name)s[%(process)d]: %(message)s"
+LOG_FORMAT = "%(asctime)s %(levelname)s %(name)s[%(process)d]%(tribe_job)s: %(message)s"
 START_FAILED_CODE = os.EX_TEMPFAIL
 """The exit code of a runner in which a hook of `on_worker_start` has failed."""
 RUNNER_VARIABLE = "PYTHON_TRIBE_RUNNER"
@@ -85,7 +86,14 @@ def set_up_logging(level: str) -> None:
     if not log.hasHandlers():
         handler = logging.StreamHandler()
         handler.addFilter(lambda record: not _is_printed_elsewhere(record))
+        handler.addFilter(_name_job)
         logging.basicConfig(level=level.upper(), format=LOG_FORMAT, handlers=[handler])
+
+
+def _name_job(record: logging.LogRecord) -> bool:
+    run = current_run.get(None)
+    record.tribe_job = f" {run.type} {run.id} #{run.attempt}" if run else ""
+    return True
 
 
 def _is_printed_elsewhere(record: logging.LogRecord) -> bool:

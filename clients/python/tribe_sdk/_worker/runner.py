@@ -25,12 +25,12 @@ from collections.abc import Awaitable
 from types import FrameType
 from typing import Any
 
-from .._errors import Interrupted, WorkerLost
+from .._errors import Interrupted, TribeError, WorkerLost
 from .._failures import DETAIL_BYTES_MAX, is_rate_limit, retry_after_of
 from .._io import ASYNC, BLOCKING, IO, finish
 from .._jobs import further_queues, registry
 from .._log import log
-from .._runs import FAILURE_LINE, Ending, Run, current_run
+from .._runs import FAILURE_LINE, Ending, Run, Supervision, current_run
 from .._sentry import BriefFlush, error_scope, flush_events, job_scope, report_failure
 from .._settings import read_settings
 from .._text import tail_of
@@ -75,6 +75,7 @@ class Runner:
         self._context: RunContext
         """Made after the start hooks, so that runs begin with what those have set."""
         self._flush = BriefFlush()
+        self._supervision = Supervision(options.lease, self._note_lease_end)
         self._runs: dict[int, Run] = {}
         self._blocking_numbers: queue.SimpleQueue[int | None] = queue.SimpleQueue()
         """The runs that wait for a thread. None ends a thread."""
@@ -98,10 +99,13 @@ class Runner:
         for target in targets:
             threading.Thread(target=target, name="tribe-runner", daemon=True).start()
 
+        types: dict[str, dict[str, Any]] = {
+            name: {"timeout": job.timeout, "queue": job.options.get("queue") or "default"}
+            for name, job in registry.items()}
         self._link.send({
             "kind": "hello",
-            "types": {name: {"timeout": job.timeout} for name, job in registry.items()},
-            "queues": sorted({job.options.get("queue") or "default" for job in registry.values()} | further_queues),
+            "types": types,
+            "queues": sorted({each["queue"] for each in types.values()} | further_queues),
             "schedules": declared_schedules(),
             "settings": dataclasses.asdict(read_settings()),
         })
@@ -156,7 +160,7 @@ class Runner:
     def _handle_message(self, message: dict[str, Any]) -> None:
         match message["kind"]:
             case "run":
-                self._start_run(message["number"], Run(message["job"], self._options.lease))
+                self._start_run(message["number"], Run(message["job"], self._supervision))
             case "abort":
                 self._abort_run(message["number"], message["ending"])
             case "log":
@@ -189,6 +193,11 @@ class Runner:
             self._loop.call_soon_threadsafe(self._cancel_task, number)
         elif self._options.concurrency == 1:
             signal.pthread_kill(threading.main_thread().ident or 0, INTERRUPT_SIGNAL)
+
+    def _note_lease_end(self, run: Run, refusal: TribeError) -> None:
+        for number, each in list(self._runs.items()):
+            if each is run:
+                self._link.send({"kind": "lost", "number": number, "is_cancelled": refusal.code == "job_cancelled"})
 
     def _log_lost_run(self, message: dict[str, Any]) -> None:
         """For a run whose own runner has died."""
@@ -236,7 +245,7 @@ class Runner:
         del self._runs[number]
         self._tasks.pop(number, None)
         log.debug("job %s (%s): %s after %.3f s", run.id, run.type, ending["outcome"], time.monotonic() - began)
-        message = {"kind": "ended", "number": number, "ending": ending, "pause": _pause_after(run.error)}
+        message = {"kind": "ended", "number": number, "ending": ending, "pause": _pause_after(run)}
         if run.error is None or not self._flush.is_wanted():
             self._link.send(message)
         elif io is BLOCKING:
@@ -274,9 +283,13 @@ def _interrupt_handler(_: int, frame: FrameType | None) -> None:
         raise Interrupted
 
 
-def _pause_after(error: BaseException | None) -> float:
-    """Without a pause, every waiting job would spend an attempt on the same rate limit."""
-    if error is None or not is_rate_limit(error):
+def _pause_after(run: Run) -> float:
+    """Without a pause, every waiting job would spend an attempt on the same rate limit.
+
+    A job with a limit key is taken to have met that key's own limit, which must not hold up the other keys.
+    """
+    error = run.error
+    if error is None or "limitKey" in run.leased or not is_rate_limit(error):
         return 0
     return min(retry_after_of(error) or PAUSE_SECONDS_DEFAULT, PAUSE_SECONDS_MAX)
 

@@ -31,7 +31,7 @@ def declared_schedules() -> list[Declared]:
     for job in registry.values():
         if job.cron is not None:
             prepared = job.prepare()
-            content = schedule_content(job.cron, prepared, job.time_zone)
+            content = schedule_content(job.cron, prepared, job.time_zone, job.overlap)
             schedules.append({"id": SCHEDULE_PREFIX + job.name, "queue": prepared.queue, "content": content})
     return schedules
 

@@ -25,6 +25,7 @@ Settlement = dict[str, Any]
 class _Pending:
     settlement: Settlement
     deadline: float
+    """It counts only while the worker is stopping."""
 
 
 class Settler:
@@ -33,6 +34,7 @@ class Settler:
         # A node that hangs must not use up a short lease.
         self._patience = min(max(lease_seconds / 3, PATIENCE_MIN), JOB_PATIENCE)
         self._pending: collections.deque[_Pending] = collections.deque()
+        self.is_worker_ending = False
         self._has_work = asyncio.Event()
         self.is_idle = asyncio.Event()
         self.is_idle.set()
@@ -42,7 +44,7 @@ class Settler:
         return len(self._pending) >= BACKLOG_MAX
 
     def add(self, settlement: Settlement) -> None:
-        """It is tried for a whole lease, because what is done but not noted would be done again."""
+        """It is kept until a node answers, because what is done but not noted would be done again."""
         self._pending.append(_Pending(settlement, time.monotonic() + self._lease_seconds))
         self.is_idle.clear()
         self._has_work.set()
@@ -54,7 +56,7 @@ class Settler:
             statuses = await self._send([each.settlement for each in batch])
 
             for each, status in zip(batch, statuses):
-                if _is_passing(status) and time.monotonic() < each.deadline:
+                if _is_passing(status) and not (self.is_worker_ending and time.monotonic() >= each.deadline):
                     self._pending.append(each)
                 elif status >= 300 and status not in (404, 409):
                     log.warning("job %s may run again: its ending was not noted (%d)", each.settlement["id"], status)

@@ -14,7 +14,7 @@ from .._connection import all_nodes, insist
 from .._errors import TribeError
 from .._io import ASYNC
 from .._log import log
-from .._runs import Ending
+from .._runs import LEASE_TYPES_MAX, Ending, time_limit_of
 from .._settings import configure
 from .._time import span_text
 from .failure_relay import FailureRelay
@@ -26,9 +26,6 @@ from .source_files import SourceWatch
 
 POLL_SECONDS = 5
 LEASE_JOBS_MAX = 1000
-LEASE_TYPES_MAX = 100
-UNKNOWN_TYPE_SECONDS = 5
-"""A job that this worker has no handler for is left to others for this long."""
 REPEAT_PAUSE = 1
 HOLD_SECONDS = 0.05
 """While all types are paused or reports are backed up, the worker checks this often whether that is over."""
@@ -62,7 +59,7 @@ class Supervisor:
         """Each edit sets it, and puts a new one in its place."""
         self._runners: list[RunnerProcess] = []
         self._exits: set[asyncio.Task[int]] = set()
-        self._types: dict[str, dict[str, Any]] = {}
+        self._types: list[str] = []
         self._declared_queues: list[str] = []
         """These two are those of the newest runner."""
         self._paused_until: dict[str, float] = {}
@@ -129,6 +126,7 @@ class Supervisor:
     def _begin_ending(self) -> None:
         self._ending.set()
         self._ending_since = time.monotonic()
+        self._settler.is_worker_ending = True
         self._has_news.set()
         for runner in self._runners:
             runner.send({"kind": "wind_down"})
@@ -173,9 +171,16 @@ class Supervisor:
 
         hello = runner.hello.result()
         queues = self._options.queues or hello["queues"]
-        if runner.types.keys() != self._types.keys():
-            log.info("taking jobs from %s: %s", ", ".join(queues), ", ".join(runner.types))
-        self._types = runner.types
+        types = _types_to_lease(runner.types, queues)
+        if not 0 < len(types) <= LEASE_TYPES_MAX:
+            counts = f"{len(runner.types)} job types are declared, {len(types)} of them in this worker's queues"
+            self._give_up(f"{counts}; a worker takes 1 to {LEASE_TYPES_MAX}, so choose its queues with --queue")
+            return False
+        if set(types) != set(self._types):
+            log.info("taking jobs from %s: %s", ", ".join(queues), ", ".join(types))
+            if len(types) < len(runner.types):
+                log.warning("with over %d job types, only those declared in these queues are taken", LEASE_TYPES_MAX)
+        self._types = types
         self._declared_queues = hello["queues"]
         self._schedules.declare(hello["schedules"], queues)
         self._runners.append(runner)
@@ -267,8 +272,7 @@ class Supervisor:
     def _start_run(self, job: dict[str, Any]) -> None:
         assignment = Assignment(job["id"], job["token"], job["type"], job)
         able = [runner for runner in self._runners if assignment.type in runner.types and self._room_in(runner)]
-        is_known = assignment.type in self._types
-        pause = self._paused_until.get(assignment.type, 0) - time.monotonic() if is_known else UNKNOWN_TYPE_SECONDS
+        pause = self._paused_until.get(assignment.type, 0) - time.monotonic()
         if pause > 0 or not able:
             self._report(assignment, _RELEASE | {"retryIn": span_text(pause)} if pause > 0 else _RELEASE)
             return
@@ -278,7 +282,7 @@ class Supervisor:
         runner.assignments[number] = assignment
         runner.run_count += 1
         runner.send({"kind": "run", "number": number, "job": job})
-        if limit := runner.types[assignment.type]["timeout"]:
+        if limit := time_limit_of(job, runner.types[assignment.type]["timeout"]):
             ending = _failure("TimeoutError", f"No result within {limit:g} s")
             assignment.timer = self._loop.call_later(limit, self._abort_run, runner, number, ending)
         if runner.run_count == self._options.max_jobs:
@@ -306,6 +310,9 @@ class Supervisor:
         elif message["kind"] == "files":
             assert self._sources
             self._sources.add_files(message["paths"], runner.started_at)
+        elif message["kind"] == "lost":
+            pause = 0 if message["is_cancelled"] else UNWIND_SECONDS
+            self._loop.call_later(pause, self._abort_run, runner, message["number"], _LEASE_LOST)
         elif message["kind"] == "failed":
             # Another thread of the runner may have ended the run in the meantime.
             if assignment := runner.assignments.get(message["number"]):
@@ -340,6 +347,7 @@ class Supervisor:
 
     async def _lease_jobs(self) -> None:
         """Leases no more jobs than can start at once: a job that waits here could be done elsewhere."""
+        # Leases are lost only with this process, so all runners share its name.
         name = f"{socket.gethostname()}-{os.getpid()}"
         last_problem = None
         turn = 0
@@ -391,7 +399,7 @@ class Supervisor:
         wait = min([POLL_SECONDS, *(until - now for until in self._paused_until.values())])
         return {
             "queues": queues,
-            "types": types if len(types) <= LEASE_TYPES_MAX else [],
+            "types": types,
             "max": min(self._count_room(), LEASE_JOBS_MAX),
             "lease": self._options.lease,
             "wait": 0 if self._expects_jobs else round(wait, 3),
@@ -409,6 +417,13 @@ class Supervisor:
             }
             for lease in await self._settler.renew(list(runs)):
                 self._loop.call_later(UNWIND_SECONDS, self._abort_run, *runs[lease], _LEASE_LOST)
+
+
+def _types_to_lease(declared: dict[str, dict[str, Any]], queues: list[str]) -> list[str]:
+    """All of them if they fit into a request, because `using` can send a job to any queue."""
+    if len(declared) <= LEASE_TYPES_MAX:
+        return list(declared)
+    return [name for name, each in declared.items() if each["queue"] in queues]
 
 
 def _failure(kind: str, message: str) -> Ending:

@@ -20,7 +20,7 @@ def metrics(get_response: Callable[[HttpRequest], Any]) -> Callable[[HttpRequest
     got_request_exception.connect(_report_exception)
 
     async def measure(io: IO, request: HttpRequest) -> HttpResponseBase:
-        timer = RequestTimer(lambda: _find_route(request))
+        timer = RequestTimer(request.method, lambda: _find_route(request))
         try:
             response: HttpResponseBase = await io.call(get_response, request)
             timer.count(response.status_code)

@@ -14,6 +14,7 @@ from django.tasks.base import TaskError
 from django.utils import timezone
 
 from .._io import P, T
+from .._runs import RETRY_CLASS
 
 _STATUS_BY_STATE = {
     "leased": TaskResultStatus.RUNNING,
@@ -56,7 +57,9 @@ def result_of(declared: Task[P, T], job: Mapping[str, Any]) -> TaskResult[P, T]:
 def _error_of(error: Mapping[str, str]) -> TaskError:
     """Django imports the class when it is asked for, so each needs a whole path."""
     path = error["class"]
-    if "." not in path:
+    if path == RETRY_CLASS:
+        path = "tribe_sdk.Retry"
+    elif "." not in path:
         path = f"builtins.{path}" if hasattr(builtins, path) else "tribe_sdk.django.backend.WorkerLost"
     return TaskError(exception_class_path=path, traceback=error.get("detail") or error["message"])
 

@@ -24,7 +24,7 @@ from django.utils.json import normalize_json
 from django.utils.module_loading import autodiscover_modules
 
 from .._errors import WorkerLost
-from .._failures import describe
+from .._failures import describe, returned_failure
 from .._io import ASYNC, BLOCKING, IO, P, T, finish
 from .._job_options import EnqueueOptions, check_options
 from .._job_requests import get_job
@@ -130,7 +130,10 @@ class Backend(BaseTaskBackend):
 
         try:
             context = [TaskContext(task_result=started)] if task.takes_context else []
-            value = normalize_json(await io.call(task.func, *context, *started.args, **started.kwargs))
+            returned = await io.call(task.func, *context, *started.args, **started.kwargs)
+            if failure := returned_failure(returned):
+                raise failure
+            value = normalize_json(returned)
         except BaseException as error:
             run.fail(error)
             if _has_failed_for_good(run):
