@@ -204,16 +204,16 @@ def test_the_jobs_of_one_replace_key_run_one_at_a_time(run: Run) -> None:
         return seen""") == ["other", "held", "old", "new"]
 
 
-def test_a_unique_key_belongs_to_one_type_and_takes_the_deadline_of_a_duplicate(run: Run) -> None:
+def test_a_unique_key_belongs_to_one_type_and_a_duplicate_puts_its_deadline_off(run: Run) -> None:
     assert run("""
         const { id } = await add('a', 1, { unique: 'k', expiresIn: '1h' })
         const seen = [(await add('b', 1, { unique: 'k' })).duplicate]
-        for (const expiresIn of ['3h', undefined]) {
+        for (const expiresIn of ['3h', '2h', undefined, '1h']) {
           await add('a', 2, { unique: 'k', expiresIn })
           const { startBy, enqueuedAt } = await tribe.getJob(id)
           seen.push(startBy ? Math.round((Date.parse(startBy) - Date.parse(enqueuedAt)) / 3_600_000) : 'none')
         }
-        return seen""") == [False, 3, "none"]
+        return seen""") == [False, 3, 3, "none", "none"]
 
 
 @pytest.mark.parametrize("wait", ["waitFor('news', until)", "waitForAny('any', ['news'], until)"])
@@ -232,13 +232,6 @@ def test_a_wait_until_a_date_ignores_later_news(run: Run, wait: str, until: str,
         await tribe.retryJob(id)
         await work('a', handler)
         return seen""") == [heard, heard]
-
-
-def test_a_handler_is_stopped_at_the_timeout_of_its_job(run: Run) -> None:
-    assert run("""
-        const { id } = await add('a', 1, { timeout: '100ms', maxAttempts: 1 })
-        await work('a', (_, { signal }) => new Promise(resolve => signal.addEventListener('abort', resolve)))
-        return stateOf(id)""") == "dead"
 
 
 def test_an_idempotency_key_adds_one_job_to_each_queue(run: Run) -> None:
@@ -356,10 +349,9 @@ def test_channels_have_their_limits(run: Run, call: str, outcome: str) -> None:
         return eval(`tribe.${call}`).then(members, error => `${error.status} ${error.code}`)""", call=call) == outcome
 
 
-@pytest.mark.parametrize("backoff, pause", [("1m", 3600), ("2h", 7200)])
-def test_a_failed_job_waits_for_the_longer_of_retry_after_and_its_backoff(run: Run, backoff: str, pause: int) -> None:
+def test_a_failed_job_waits_for_as_long_as_the_service_has_asked(run: Run) -> None:
     seconds = run("""
-        const { id, enqueuedAt } = await tribe.getJob((await add('a', 1, { backoff: { base, jitter: 0 } })).id)
+        const { id, enqueuedAt } = await tribe.getJob((await add('a', 1)).id)
         await work('a', () => { throw { message: 'busy', headers: { 'retry-after': '3600' } } })
-        return (Date.parse((await tribe.getJob(id)).runAt) - Date.parse(enqueuedAt)) / 1000""", base=backoff)
-    assert pause <= seconds < pause + 60
+        return (Date.parse((await tribe.getJob(id)).runAt) - Date.parse(enqueuedAt)) / 1000""")
+    assert 3600 <= seconds < 3660

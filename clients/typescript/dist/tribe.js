@@ -843,21 +843,22 @@ const tooManySteps=()=>new Refusal(409,"conflict","A job keeps up to 1,000 steps
 const waitEndAt=e=>({until:e,runAt:new Date(e).toISOString()});function endWaitWith(e,t){t.state="notified";
 t.event=e.name;t.result=e.result}function endJoinWith(e,t){t.state="notified";t.result=e}class ImitatedSteps{
 steps=new Map;bytes=0;list(){return[...this.steps.values()]}save(e,t){const n=this.steps.get(stepLabel(false,e));return{
-step:n??this.put({name:e,state:"done",result:t}),isNew:!n}}wait(e,n,t,{on:s,children:r},a=false){if(n>t+delayMax
-)throw new Refusal(422,"invalid_body","A wait may last up to 3650 days.");const i=this.findWait(e,t);if(
-i&&i.children!==r)throw new Refusal(409,"conflict","Another kind of wait has this name.");if(
-s&&i?.state==="notified"&&!i.on)throw new Refusal(409,"conflict","This name was notified.");const o=({state:e,
-notifiedAt:t})=>e==="notified"&&t!==undefined&&(!a||t<=n);if(i&&a&&i.until===undefined){if(!o(i))this.dropNotification(i
-);return Object.assign(i,waitEndAt(n))}if(i)return i;const[c]=this.list().filter(e=>o(e)&&s?.includes(e.name)).sort((e,t
-)=>e.notifiedAt-t.notifiedAt);if(c&&this.list().reduce((e,t)=>e+(t.event?resultBytesOf(t.result):0),0)>=stepBytesMax){
-throw tooManySteps()}const u=n>t?"waiting":"elapsed";const d=this.put({name:e,state:u,...waitEndAt(n),...s&&{on:s},
-...r&&{children:r}});if(c)endWaitWith(c,d);return d}join(e,t,n,s){const r=!this.findWait(e,n);const a=this.wait(e,t,n,{
-children:true});if(s&&(r||a.state==="waiting"))endJoinWith(s,a);return a}endJoins(e,t){const n=this.list().filter(
-e=>e.children&&this.findWait(e.name,t).state==="waiting");for(const s of n)endJoinWith(e,s);return n.length>0}notify(t,e
-,n,s){if(!isJobName(t))throw new Refusal(422,"invalid_body",`/name cannot be ${JSON.stringify(t)}`);if(resultBytesOf(e
-)>resultMax)throw new Refusal(422,"invalid_body","/result has more than 64 KiB");const r=this.findWait(t,n);if(r?.on
-)throw new Refusal(409,"conflict","This wait ends with one of its events.");if(r?.children)throw new Refusal(409,
-"conflict","This wait ends with the job's children.");if(r&&r.state!=="waiting")return{step:r,endsWait:false};if(s
+step:n??this.put({name:e,state:"done",result:t}),isNew:!n}}wait(e,n,s,{on:t,children:r}){if(n>s+delayMax
+)throw new Refusal(422,"invalid_body","A wait may last up to 3650 days.");const a=this.findWait(e,s);if(
+a&&a.children!==r)throw new Refusal(409,"conflict","Another kind of wait has this name.");if(
+t&&a?.state==="notified"&&!a.on)throw new Refusal(409,"conflict","This name was notified.");const i=({state:e,
+notifiedAt:t})=>e==="notified"&&t!==undefined&&Math.min(t,s)<=n;if(a&&a.until===undefined){if(!i(a)
+)this.dropNotification(a);return Object.assign(a,waitEndAt(n))}if(a)return a;const[o]=this.list().filter(e=>i(e
+)&&t?.includes(e.name)).sort((e,t)=>e.notifiedAt-t.notifiedAt);if(o&&this.list().reduce((e,t)=>e+(t.event?resultBytesOf(
+t.result):0),0)>=stepBytesMax){throw tooManySteps()}const c=n>s?"waiting":"elapsed";const u=this.put({name:e,state:c,
+...waitEndAt(n),...t&&{on:t},...r&&{children:r}});if(o)endWaitWith(o,u);return u}join(e,t,n,s){const r=!this.findWait(e,
+n);const a=this.wait(e,t,n,{children:true});if(s&&(r||a.state==="waiting"))endJoinWith(s,a);return a}endJoins(e,t){
+const n=this.list().filter(e=>e.children&&this.findWait(e.name,t).state==="waiting");for(const s of n)endJoinWith(e,s);
+return n.length>0}notify(t,e,n,s){if(!isJobName(t))throw new Refusal(422,"invalid_body",
+`/name cannot be ${JSON.stringify(t)}`);if(resultBytesOf(e)>resultMax)throw new Refusal(422,"invalid_body",
+"/result has more than 64 KiB");const r=this.findWait(t,n);if(r?.on)throw new Refusal(409,"conflict",
+"This wait ends with one of its events.");if(r?.children)throw new Refusal(409,"conflict",
+"This wait ends with the job's children.");if(r&&r.state!=="waiting")return{step:r,endsWait:false};if(s
 )throw new Refusal(409,"conflict","The job has ended.");const a=this.put({...r,name:t,state:"notified",result:e,
 notifiedAt:n});const i=this.list().filter(e=>e.on?.includes(t)&&this.findWait(e.name,n).state==="waiting");for(
 const o of i)endWaitWith(a,o);return{step:a,endsWait:r!==undefined||i.length>0}}hasOpenWait(t){return this.list().some(
@@ -906,13 +907,14 @@ const t=replaceKeyOf(e.queue,e.given);if(!t)return;const n=this.replaceKeys.get(
 this.replaceKeys.set(t,e)}noteStart(e){if(e.given.unique?.until==="started")this.freeUniqueKey(e)}noteEnd(e){if(
 e.given.unique?.until!=="window")this.freeUniqueKey(e);const t=replaceKeyOf(e.queue,e.given);if(
 t&&e.state==="completed"&&this.replaceKeys.get(t)===e)this.replaceKeys.delete(t)}noteRetry(e){e.isSuperseded=false;if(
-!isUnfinished(e))this.takeUniqueKey(e)}takeUniqueKey(e){const{unique:t}=e.given;if(!t||this.uniqueHolder(e.queue,e.given
-))return;const n=e.enqueuedAt+inMilliseconds(t.window??Infinity,"window");this.uniqueKeys.set(uniqueKeyOf(e),{job:e,
-until:n})}freeUniqueKey(e){if(this.uniqueHolder(e.queue,e.given)===e)this.uniqueKeys.delete(uniqueKeyOf(e))}}
-const byMoment=(e,t)=>e[0]-t[0]||e[1]-t[1];function limitOf(e){const{queue:t,given:n}=e;if(isOneAtATime(e))return{
-key:replaceKeyOf(t,n),concurrency:1};return n.limit&&{...n.limit,key:keyIn(t,n.limit.key)}}class ImitatedLimits{now;
-turns;keys=new Map;lines=new ImitatedTurns;waiting=new Map;changeCount=0;constructor(e,t){this.now=e;this.turns=t}
-noteChange(e){const t=limitOf(e);if(!t)return;const n=this.keyOf(e);const s=++this.changeCount;
+isUnfinished(e))return;this.takeUniqueKey(e);const t=replaceKeyOf(e.queue,e.given);if(t&&!this.replaceKeys.has(t)
+)this.replaceKeys.set(t,e)}takeUniqueKey(e){const{unique:t}=e.given;if(!t||this.uniqueHolder(e.queue,e.given))return;
+const n=e.enqueuedAt+inMilliseconds(t.window??Infinity,"window");this.uniqueKeys.set(uniqueKeyOf(e),{job:e,until:n})}
+freeUniqueKey(e){if(this.uniqueHolder(e.queue,e.given)===e)this.uniqueKeys.delete(uniqueKeyOf(e))}}const byMoment=(e,t
+)=>e[0]-t[0]||e[1]-t[1];function limitOf(e){const{queue:t,given:n}=e;if(isOneAtATime(e))return{key:replaceKeyOf(t,n),
+concurrency:1};return n.limit&&{...n.limit,key:keyIn(t,n.limit.key)}}class ImitatedLimits{now;turns;keys=new Map;
+lines=new ImitatedTurns;waiting=new Map;changeCount=0;constructor(e,t){this.now=e;this.turns=t}noteChange(e){
+const t=limitOf(e);if(!t)return;const n=this.keyOf(e);const s=++this.changeCount;
 const r=e.state!=="leased"&&n.running.delete(e);if(r&&t.concurrency)n.freed.push([this.now(),s]);if(r)this.unpark(n);if(
 e.state==="waiting"){this.waiting.set(e.id,{job:e,due:[e.runAt,s],wasPassed:false});this.lines.put({...turnOf(e),
 queue:t.key})}else{this.waiting.delete(e.id);this.lines.remove(e.id)}}isHeld(e){if(!isOneAtATime(e))return false;
@@ -940,28 +942,28 @@ const f=new Map;function setState(e,t){const{parent:n}=e;if(n){n.childStates[e.s
 t==="waiting")a.put(turnOf(e));else a.remove(e.id);o.noteChange(e)}function waitUntilDue(e,t){e.runAt=t;setState(e,
 "waiting")}function maybeReplace(e,t){const n=i.replaceable(e,t);if(!n)return undefined;const s=dueTimeOf(t,l());
 const r=t.debounce?n.enqueuedAt+debounceTimesOf(t.debounce).max:Infinity;const a=n.runAt>l()||t.replace&&s>l();n.given=t
-waitUntilDue(n,a?Math.min(s,r):n.runAt);n.startBy=startByOf(t,Math.max(n.runAt,l()));return n}const s=(e,t=l())=>t>=(
+waitUntilDue(n,a?Math.min(s,r):n.runAt);n.startBy=startByOf(t,Math.max(n.runAt,l()));return n}const r=(e,t=l())=>t>=(
 deadlineToStart(e)??Infinity);function checkRoomFor(e){if(u.size+e>imitatedJobsMax)throw notImitated(
 `more than ${imitatedJobsMax} jobs`)}function add(e,t,n){checkRoomFor(1);const s=l();const r=dueTimeOf(t,s);const a={
 id:nextSerial(),queue:e,given:t,idempotencyKey:n,state:"waiting",enqueuedAt:s,runAt:r,startBy:startByOf(t,r),attempt:0,
 attempts:[],steps:new ImitatedSteps};u.set(a.id,a);setState(a,"waiting");i.noteNew(a);return a}function maybeAbsorb(e,t
-){const n=i.uniqueHolder(e,t);if(!n||n.given.unique.until==="window")return n;if(n.state==="waiting"&&s(n)){cancel(n,
-"expired");return undefined}n.startBy=startByOf(t,dueTimeOf(t,l()));return n}function enqueue(e,t,n){
-const s=e.queue??jobDefaults.queue;const r=withTrace(e,t);const a=maybeAbsorb(s,r)??maybeReplace(s,r);return a?{id:a.id,
-duplicate:true}:{id:add(s,r,n).id}}function enqueueOnce({body:e,headers:t,query:n}){const s=JSON.parse(e);checkJob(s,l()
-);const r=s.queue??jobDefaults.queue;const a=t["Idempotency-Key"];if(!isJobName(a))throw new Refusal(422,
-"invalid_parameter","An Idempotency-Key has 1 to 512 bytes.");const i=f.get(keyIn(r,a));if(i&&l()<i.until){if(i.body===e
-)return i.answer;throw new Refusal(422,"idempotency_key_reused",
+){const n=i.uniqueHolder(e,t);if(!n||n.given.unique.until==="window")return n;if(n.state==="waiting"&&r(n)){cancel(n,
+"expired");return undefined}const s=startByOf(t,dueTimeOf(t,l()));n.startBy&&=s&&Math.max(s,n.startBy);return n}
+function enqueue(e,t,n){const s=e.queue??jobDefaults.queue;const r=withTrace(e,t);const a=maybeAbsorb(s,r
+)??maybeReplace(s,r);return a?{id:a.id,duplicate:true}:{id:add(s,r,n).id}}function enqueueOnce({body:e,headers:t,query:n
+}){const s=JSON.parse(e);checkJob(s,l());const r=s.queue??jobDefaults.queue;const a=t["Idempotency-Key"];if(!isJobName(a
+))throw new Refusal(422,"invalid_parameter","An Idempotency-Key has 1 to 512 bytes.");const i=f.get(keyIn(r,a));if(i&&l(
+)<i.until){if(i.body===e)return i.answer;throw new Refusal(422,"idempotency_key_reused",
 "This Idempotency-Key was already used with a different body.")}const o=n.get("keyFor");const c=enqueue(s,t,
 o?undefined:a);const u=answerWith(c.duplicate?200:202,c);f.set(keyIn(r,a),{body:e,answer:u,until:l()+inMilliseconds(
 o??"24h","keyFor")});return u}function enqueueBatch({body:e,headers:t}){const n=JSON.parse(e).jobs;n.forEach((e,t
 )=>checkJob(e,l(),`/jobs/${t}`));checkRoomFor(n.length);return answerWith(202,{results:n.map(e=>enqueue(e,t))})}
-function maybeDiscard(e){const t=isOutdated(e)?"replaced":s(e)?"expired":undefined;if(t)cancel(e,t);return t!==undefined
+function maybeDiscard(e){const t=isOutdated(e)?"replaced":r(e)?"expired":undefined;if(t)cancel(e,t);return t!==undefined
 }function nextDue(t,n){for(let e;e=a.next(l(),t,n);){const s=u.get(e);if(o.maybePark(s))continue;const r=o.passerOf(s,t
 )??s;if(!maybeDiscard(r))return r}return undefined}function lease(e){o.takeSlot(e);i.noteStart(e);setState(e,"leased");
 e.keepsPlace=false;e.token=nextSerial();e.attempts=[...e.attempts,{number:++e.attempt,outcome:"running"}].slice(
--attemptsShownMax);const{limit:t,timeout:n}=e.given;return JSON.parse(JSON.stringify({...r(e),token:e.token,
-limitKey:t?.key,...n&&{timeout:spanText(inMilliseconds(n,"timeout"))}}))}const r=e=>({id:e.id,queue:e.queue,
+-attemptsShownMax);const{limit:t,timeout:n}=e.given;return JSON.parse(JSON.stringify({...h(e),token:e.token,
+limitKey:t?.key,...n&&{timeout:spanText(inMilliseconds(n,"timeout"))}}))}const h=e=>({id:e.id,queue:e.queue,
 type:e.given.type,payload:e.given.payload??null,...splitTrace(e.given),attempt:e.attempt,maxAttempts:attemptsMaxOf(e),
 priority:priorityOf(e),enqueuedAt:new Date(e.enqueuedAt),...e.cancelReason&&{[e.cancelReason]:true}});function stateOf(e
 ){if(e.state!=="waiting")return e.state;if(e.runAt<=l())return o.isHeld(e)?"held":"ready";return e.attempts.at(-1
@@ -974,7 +976,7 @@ completed:e.given.onComplete,dead:e.given.onDead,cancelled:undefined}[t];if(!s)r
 parent:{id:e.id,state:t,attempt:e.attempt,...n}};add(e.queue,{...s,payload:r,tags:[...s.tags??[],`parent:${e.id}`]})}
 function cancel(e,t){if(e.state==="leased")e.attempts.at(-1).outcome="cancelled";e.cancelReason=t;end(e,"cancelled")}
 function maybeWake(e){if(e.state==="completed"||e.state==="cancelled")return;const t=joinResultOf(e);if(
-t&&e.steps.endJoins(t,l())&&p(e))h(e,0)}function addChildren(e,t){e.children??=[];e.childStates??={waiting:0,leased:0,
+t&&e.steps.endJoins(t,l())&&m(e))p(e,0)}function addChildren(e,t){e.children??=[];e.childStates??={waiting:0,leased:0,
 completed:0,dead:0,cancelled:0};for(const n of t){const s=add(e.queue,{...n,tags:[...n.tags??[],`parent:${e.id}`]});
 s.parent=e;e.children.push(s);e.childStates.waiting++}}function matching(t){const[n,s,r,a,e]=listFilters.map(e=>t.get(e
 )??undefined);const i=r==="unfinished"&&Boolean(a||e);const o=[n,s,a].every(e=>e===undefined||isJobName(e))&&(
@@ -982,17 +984,17 @@ r===undefined||i||jobStates.includes(r))&&(e===undefined||/^[0-9a-f]{16}$/.test(
 "invalid_parameter","A filter needs a valid name, state or id.");const c=e?u.get(e)?.children??[]:[...u.values()];
 return c.filter(e=>e.queue===(n??e.queue)&&e.given.type===(s??e.given.type)&&(i?isUnfinished(e):!r||stateOf(e)===r)&&(
 !a||e.given.tags?.includes(a)))}function listed(e){const t=stateOf(e);const n=t==="dead"||t==="retrying"?e.attempts.at(
--1)?.error:undefined;const s=n?{class:n.class,message:n.message}:null;return{...r(e),...stateTimeOf(e),state:t,
+-1)?.error:undefined;const s=n?{class:n.class,message:n.message}:null;return{...h(e),...stateTimeOf(e),state:t,
 result:e.result,lastError:s,trace:undefined}}function saveStep(e,t,n){const s=e.steps.save(t,n);if(s.isNew){e.attempt=1;
 e.attempts.at(-1).number=1;e.savedWith=e.token}return s}function heldWith(e,t){const n=known(t);if(
 n.state!=="leased"||n.token!==e)throw new Refusal(409,"lease_lost","The lease has ended.");return n}const e=(r,a)=>({
 body:e},t)=>{const n=JSON.parse(e);const s=heldWith(n.token,t);Object.assign(s.attempts.at(-1),{outcome:r},n.error&&{
-error:n.error});a(s,n);return answerWith(200,{state:stateOf(s)})};const h=(e,t)=>waitUntilDue(e,l()+t);
-function putBackOrExpire(e,t){if(s(e,l()+t))cancel(e,"expired");else h(e,t)}
-const p=e=>e.state==="waiting"&&e.attempts.at(-1)?.outcome==="released";const t=e=>stateOf(e
+error:n.error});a(s,n);return answerWith(200,{state:stateOf(s)})};const p=(e,t)=>waitUntilDue(e,l()+t);
+function putBackOrExpire(e,t){if(r(e,l()+t))cancel(e,"expired");else p(e,t)}
+const m=e=>e.state==="waiting"&&e.attempts.at(-1)?.outcome==="released";const t=e=>stateOf(e
 )==="scheduled"&&e.steps.hasOpenWait(l());function reasonToSpare(e){if(e.state==="completed"
 )return"The job has completed.";if(t(e))return"The job is in one of its waits.";return i.isTakenOver(e
-)?"A newer job has taken its key.":undefined}const m=()=>new Refusal(409,"conflict",
+)?"A newer job has taken its key.":undefined}const w=()=>new Refusal(409,"conflict",
 "The job's current state does not allow this.");const n={"POST /v1/jobs":enqueueOnce,"POST /v1/jobs/batch":enqueueBatch,
 async"POST /v1/queues/*/lease"({body:e,signal:t},n){const s=JSON.parse(e);checkLease(s);const{types:r,max:a,wait:i}=s;
 const o=await c(()=>{const t=[];for(let e;t.length<a&&(e=nextDue(r,n));)t.push(lease(e));return t.length?t:undefined},
@@ -1010,22 +1012,22 @@ const i=heldWith(s,n);checkChildren(a,i.queue,l());checkRoomFor(a.length);const{
 count:a.length});if(c)addChildren(i,a.map(e=>withTrace(e,t,true)));return answerWith(200,o)},"POST /v1/jobs/*/wait"({
 body:e},t){const{token:n,name:s,delay:r,runAt:a,on:i,children:o}=JSON.parse(e);const c=heldWith(n,t);
 const u=a?Date.parse(a):l()+inMilliseconds(r,"delay");const d=o?c.steps.join(s,u,l(),joinResultOf(c)):c.steps.wait(s,u,
-l(),{on:i},Boolean(a));if(d.state==="waiting"){c.attempts.at(-1).outcome="released";c.attempt--;waitUntilDue(c,d.until)}
+l(),{on:i});if(d.state==="waiting"){c.attempts.at(-1).outcome="released";c.attempt--;waitUntilDue(c,d.until)}
 return answerWith(200,d)},"POST /v1/jobs/*/notify"({body:e},t){const[n,{name:s,result:r}]=[known(t),JSON.parse(e)];
-const{step:a,endsWait:i}=n.steps.notify(s,r,l(),["completed","cancelled"].includes(n.state));if(i&&p(n))h(n,0);
+const{step:a,endsWait:i}=n.steps.notify(s,r,l(),["completed","cancelled"].includes(n.state));if(i&&m(n))p(n,0);
 return answerWith(200,a)},"GET /v1/jobs"({query:e}){const t=matching(e).map(listed);return answerWith(200,{items:e.has(
 "with")?t.reverse():t,next:null})},"GET /v1/jobs/*"({query:e},t){if(inMilliseconds(e.get("wait")??0,"wait")>jobWaitMax){
 throw new Refusal(422,"invalid_parameter","wait may be up to a minute")}const n=known(t);if(e.has("wait")&&isUnfinished(
-n))throw notImitated("waiting for a job to end");const s=deadlineToStart(n);return answerWith(200,{...r(n),
+n))throw notImitated("waiting for a job to end");const s=deadlineToStart(n);return answerWith(200,{...h(n),
 ...stateTimeOf(n),state:stateOf(n),result:n.result,attempts:n.attempts,progress:n.progress,...s&&{startBy:new Date(s)},
 ...isOneAtATime(n)&&{oneAtATime:true},...n.children&&{children:childCountsOf(n)}})},"POST /v1/jobs/*/cancel"({query:e},t
 ){const n=known(t);const s=e.get("children");const r=s==="false"?[]:descendantsOf(n).filter(isUnfinished);if(
-isUnfinished(n))cancel(n);if(n.state!=="cancelled"&&!r.length&&s!=="true")throw m();for(const a of r)cancel(a);
+isUnfinished(n))cancel(n);if(n.state!=="cancelled"&&!r.length&&s!=="true")throw w();for(const a of r)cancel(a);
 return answerWith(200,{state:n.state,...s!=="false"&&{cancelledChildren:r.length}})},"POST /v1/jobs/*/retry"({body:e,
-query:t},n){const s=retryConditionOf(e);const r=known(n);if(r.state==="leased"||s&&!isAsSeen(r,s))throw m();
-const a=t.get("force")==="true"?undefined:reasonToSpare(r);if(a)throw new Refusal(409,"job_spared",a);if(p(r)
+query:t},n){const s=retryConditionOf(e);const r=known(n);if(r.state==="leased"||s&&!isAsSeen(r,s))throw w();
+const a=t.get("force")==="true"?undefined:reasonToSpare(r);if(a)throw new Refusal(409,"job_spared",a);if(m(r)
 )r.steps.endOpenWaits();if(r.state!=="waiting"){r.attempt=0;r.result=undefined}r.startBy=undefined;
-r.cancelReason=undefined;i.noteRetry(r);if(stateOf(r)!=="ready")h(r,0);return answerWith(200)},
+r.cancelReason=undefined;i.noteRetry(r);if(stateOf(r)!=="ready")p(r,0);return answerWith(200)},
 "PUT /v1/queues/*/schedules/*"({body:e},t,n){const{cron:s,timeZone:r="UTC",job:a,...i}=JSON.parse(e);checkSchedule(a,i,
 l());const{type:o,payload:c,options:u}=shownParts(a);d.set(keyIn(t,n),{id:n,cron:s,timeZone:r,type:o,payload:c,queue:t,
 options:{...u,...i}});return answerWith(200)},"DELETE /v1/queues/*/schedules/*":(e,t,n)=>answerWith(d.delete(keyIn(t,n)

@@ -5350,15 +5350,15 @@ class ImitatedSteps {
     return { step: found ?? this.put({ name, state: 'done', result }), isNew: !found }
   }
 
-  /** The client has checked the names in `on`. `isDate`: notifications from after `until` do not count. */
-  wait(name: string, until: number, now: number, { on, children }: WaitCause, isDate = false): ImitatedStep {
+  /** The client has checked the names in `on`. Notifications from after `until` do not count. */
+  wait(name: string, until: number, now: number, { on, children }: WaitCause): ImitatedStep {
     if (until > now + delayMax) throw new Refusal(422, 'invalid_body', 'A wait may last up to 3650 days.')
     const found = this.findWait(name, now)
     if (found && found.children !== children) throw new Refusal(409, 'conflict', 'Another kind of wait has this name.')
     if (on && found?.state === 'notified' && !found.on) throw new Refusal(409, 'conflict', 'This name was notified.')
     const isInTime = ({ state, notifiedAt }: ImitatedStep): boolean =>
-      state === 'notified' && notifiedAt !== undefined && (!isDate || notifiedAt <= until)
-    if (found && isDate && found.until === undefined) {
+      state === 'notified' && notifiedAt !== undefined && Math.min(notifiedAt, now) <= until
+    if (found && found.until === undefined) {
       if (!isInTime(found)) this.dropNotification(found)
       return Object.assign(found, waitEndAt(until))
     }
@@ -5723,7 +5723,10 @@ class ImitatedKeys {
   /** Call it before the job waits again. A forced retry runs even an outdated payload. */
   noteRetry(job: StoredJob): void {
     job.isSuperseded = false
-    if (!isUnfinished(job)) this.takeUniqueKey(job)
+    if (isUnfinished(job)) return
+    this.takeUniqueKey(job)
+    const key = replaceKeyOf(job.queue, job.given)
+    if (key && !this.replaceKeys.has(key)) this.replaceKeys.set(key, job)
   }
 
   private takeUniqueKey(job: StoredJob): void {
@@ -5975,7 +5978,8 @@ function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
       cancel(holder, 'expired')
       return undefined
     }
-    holder.startBy = startByOf(given, dueTimeOf(given, now()))
+    const startBy = startByOf(given, dueTimeOf(given, now()))
+    holder.startBy &&= startBy && Math.max(startBy, holder.startBy)
     return holder
   }
 
@@ -6237,7 +6241,7 @@ function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
       const job = heldWith(token, id)
       const until = runAt ? Date.parse(runAt) : now() + inMilliseconds(delay, 'delay')
       const step = children ? job.steps.join(name, until, now(), joinResultOf(job))
-        : job.steps.wait(name, until, now(), { on }, Boolean(runAt))
+        : job.steps.wait(name, until, now(), { on })
       if (step.state === 'waiting') {
         job.attempts.at(-1)!.outcome = 'released'
         job.attempt--

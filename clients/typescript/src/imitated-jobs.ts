@@ -119,7 +119,8 @@ export function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
       cancel(holder, 'expired')
       return undefined
     }
-    holder.startBy = startByOf(given, dueTimeOf(given, now()))
+    const startBy = startByOf(given, dueTimeOf(given, now()))
+    holder.startBy &&= startBy && Math.max(startBy, holder.startBy)
     return holder
   }
 
@@ -381,7 +382,7 @@ export function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
       const job = heldWith(token, id)
       const until = runAt ? Date.parse(runAt) : now() + inMilliseconds(delay, 'delay')
       const step = children ? job.steps.join(name, until, now(), joinResultOf(job))
-        : job.steps.wait(name, until, now(), { on }, Boolean(runAt))
+        : job.steps.wait(name, until, now(), { on })
       if (step.state === 'waiting') {
         job.attempts.at(-1)!.outcome = 'released'
         job.attempt--

@@ -56,7 +56,10 @@ export class ImitatedKeys {
   /** Call it before the job waits again. A forced retry runs even an outdated payload. */
   noteRetry(job: StoredJob): void {
     job.isSuperseded = false
-    if (!isUnfinished(job)) this.takeUniqueKey(job)
+    if (isUnfinished(job)) return
+    this.takeUniqueKey(job)
+    const key = replaceKeyOf(job.queue, job.given)
+    if (key && !this.replaceKeys.has(key)) this.replaceKeys.set(key, job)
   }
 
   private takeUniqueKey(job: StoredJob): void {

@@ -50,15 +50,15 @@ export class ImitatedSteps {
     return { step: found ?? this.put({ name, state: 'done', result }), isNew: !found }
   }
 
-  /** The client has checked the names in `on`. `isDate`: notifications from after `until` do not count. */
-  wait(name: string, until: number, now: number, { on, children }: WaitCause, isDate = false): ImitatedStep {
+  /** The client has checked the names in `on`. Notifications from after `until` do not count. */
+  wait(name: string, until: number, now: number, { on, children }: WaitCause): ImitatedStep {
     if (until > now + delayMax) throw new Refusal(422, 'invalid_body', 'A wait may last up to 3650 days.')
     const found = this.findWait(name, now)
     if (found && found.children !== children) throw new Refusal(409, 'conflict', 'Another kind of wait has this name.')
     if (on && found?.state === 'notified' && !found.on) throw new Refusal(409, 'conflict', 'This name was notified.')
     const isInTime = ({ state, notifiedAt }: ImitatedStep): boolean =>
-      state === 'notified' && notifiedAt !== undefined && (!isDate || notifiedAt <= until)
-    if (found && isDate && found.until === undefined) {
+      state === 'notified' && notifiedAt !== undefined && Math.min(notifiedAt, now) <= until
+    if (found && found.until === undefined) {
       if (!isInTime(found)) this.dropNotification(found)
       return Object.assign(found, waitEndAt(until))
     }
