@@ -100,7 +100,7 @@ def test_retry_after_never_shortens_the_backoff(client, queue, asked, hours):
 
 def test_a_lease_has_the_limit_key_and_the_timeout_that_the_caller_gave(client, queue):
     job = start(client, queue, limit={"key": "shop:7", "concurrency": 1}, timeout="90s")
-    assert (job["limitKey"], job["timeout"]) == ("shop:7", look(client, job["id"])["timeout"])
+    assert (job["limitKey"], job["timeout"]) == ("shop:7", "90s")
     assert not start(client, queue).keys() & {"limitKey", "timeout"}
 
 

@@ -7,7 +7,15 @@ import pytest
 from cluster import Cluster
 from expectations import expect_problem, post_json
 from http_client import Connection, Response
-from job_client import enqueue, lease, look, new_queue, settle, state
+from job_client import (
+    enqueue,
+    lease,
+    look,
+    new_queue,
+    pause_after_failure,
+    settle,
+    state,
+)
 from job_clusters import running
 from job_commands import tribe
 from receiver import send
@@ -144,18 +152,20 @@ def test_a_unique_key_applies_to_one_type(client, queue, until):
     assert {kind: duplicate(client, queue, type=kind, unique=unique)["id"] for kind in jobs} == jobs
 
 
-def test_a_duplicate_gives_the_holder_of_a_unique_key_its_deadline(client, queue):
+def test_a_duplicate_only_puts_off_the_deadline_of_a_unique_job(client, queue):
     first = look(client, enqueue(client, queue, payload=1, expiresIn="1m", **UNIQUE))
     moved = duplicate(client, queue, payload=2, expiresIn="1h", **UNIQUE)
     assert datetime.fromisoformat(moved["startBy"]) - datetime.fromisoformat(first["startBy"]) >= timedelta(minutes=59)
-    assert moved["payload"] == 1 and "startBy" not in duplicate(client, queue, **UNIQUE)
+    assert moved["payload"] == 1 and duplicate(client, queue, expiresIn="1m", **UNIQUE) == moved
+    for members in {}, {"expiresIn": "1m"}:
+        assert "startBy" not in duplicate(client, queue, **members, **UNIQUE)
 
 
 @pytest.mark.parametrize("key", ["replace", "debounce"])
 def test_a_duplicate_replaces_every_option(client, queue, key):
     options = {
-        "payload": 1, "tags": ["a"], "priority": 8, "maxAttempts": 2, "timeout": "2m", "onComplete": {"type": "tell"},
-        "onDead": {"type": "mourn"}, "limit": {"key": "shop", "concurrency": 2}, "backoff": {"kind": "linear"}}
+        "payload": 1, "tags": ["a"], "priority": 8, "maxAttempts": 2, "onComplete": {"type": "tell"},
+        "onDead": {"type": "mourn"}, "limit": {"key": "shop", "concurrency": 2}}
 
     def shown(job: Members) -> Members:
         return {name: job.get(name) for name in (*options, "oneAtATime")} | {"expires": "startBy" in job}
@@ -168,6 +178,14 @@ def test_a_duplicate_replaces_every_option(client, queue, key):
     assert client.request("GET", f"/v1/jobs?queue={queue}&tag=a").json()["items"] == []
     settle(client, lease(client, queue, wait="10s")[0])
     assert lease(client, queue) == []
+
+
+def test_a_duplicate_replaces_the_options_that_only_a_run_shows(client, queue):
+    enqueue(client, queue, timeout="10s", **REPLACE)
+    duplicate(client, queue, timeout="90s", backoff={"base": "1h", "max": "1h", "jitter": 0}, **REPLACE)
+    (job,) = lease(client, queue)
+    settle(client, job, "fail")
+    assert (job["timeout"], pause_after_failure(client, job["id"])) == ("90s", timedelta(hours=1))
 
 
 @pytest.mark.parametrize("key", ["replace", "debounce"])

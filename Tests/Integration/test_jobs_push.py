@@ -41,13 +41,14 @@ def node():
 def test_a_job_is_posted_with_a_signature_of_each_key_and_the_answer_is_its_result(node):
     with Receiver(lambda _: Reply(body=b'{"sent": 1}')) as target:
         queue = configure(node, new_queue(), push={"url": target.url + "/a?b=c", "headers": {"X-Key": "k"}})["name"]
-        job = job_in(node, enqueue(node, queue, payload={"to": "Zoë"}), "completed")
+        limit = {"key": "shop", "concurrency": 1}
+        job = job_in(node, enqueue(node, queue, payload={"to": "Zoë"}, limit=limit, timeout="90s"), "completed")
     (call,) = target.calls
     assert (call.method, call.target, call.headers["x-key"], job["result"]) == ("POST", "/a?b=c", "k", {"sent": 1})
     for key in (KEY, NEXT_KEY):
         body = Webhook(key).verify(call.body, call.headers)
     assert (body["id"], call.headers["webhook-id"], body["payload"]) == (job["id"], job["id"], {"to": "Zoë"})
-    assert body["token"] and "expiresAt" not in body
+    assert body["token"] and "expiresAt" not in body and (body["limitKey"], body["timeout"]) == ("shop", "90s")
     with Connection(node.port) as client:
         assert total(metrics(client), "tribe_push_calls_total", "completed") >= 1
 

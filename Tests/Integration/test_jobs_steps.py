@@ -143,7 +143,7 @@ def behind_shut_gates():
         with closing(sqlite3.connect(data(first) / "jobs-00.sqlite")) as database:
             database.executescript("DROP INDEX keyed_by_turn; DROP INDEX keyed_by_type;")
             database.executescript("ALTER TABLE keyed DROP COLUMN turn; ALTER TABLE keyed DROP COLUMN type;")
-            database.executescript("DROP TABLE children; DROP TABLE families;")
+            database.executescript("DROP TABLE spared; DROP TABLE children; DROP TABLE families;")
             database.executescript("DROP TABLE steps; PRAGMA user_version = 4;")
         first.start()
         yield cluster

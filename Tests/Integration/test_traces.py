@@ -90,13 +90,14 @@ def test_one_idempotency_key_with_two_traces_gives_one_job_with_the_first(node, 
     assert (ids, job.get("trace")) == ([job["id"]] * 2, first)
 
 
-@pytest.mark.parametrize("members, payload", [
-    ({"debounce": {"key": "k", "for": "1h"}}, 2), ({"unique": {"key": "k"}}, 1)], ids=["debounce", "unique"])
-def test_a_debounced_or_unique_job_keeps_its_first_context(node, queue, members, payload):
+@pytest.mark.parametrize("members, kept", [
+    ({"debounce": {"key": "k", "for": "1h"}}, (OTHER, 2)), ({"unique": {"key": "k"}}, (TRACE, 1))],
+    ids=["debounce", "unique"])
+def test_a_debounced_or_unique_job_has_the_context_of_its_payload(node, queue, members, kept):
     job_id = enqueue(node, queue, TRACE, payload=1, **members)
     assert enqueue(node, queue, OTHER, payload=2, **members) == job_id
     job = node.get(f"/v1/jobs/{job_id}")
-    assert (job["trace"], job["payload"]) == (TRACE, payload)
+    assert (job["trace"], job["payload"]) == kept
 
 
 BAD_HEADERS = {
@@ -288,8 +289,8 @@ def test_one_trace_holds_a_whole_order_through_a_failover(queue):
         job_in(cluster["n1"], job_id, "scheduled", 30)
 
         leader_of(cluster, job_id).kill()
-        # A retry ends the sleep.
-        wait_until(lambda: shop.run("return tribe.retryJob(id).catch(() => false)", id=job_id), "a new leader", 60)
+        end_sleep = "return tribe.retryJob(id, { force: true }).catch(() => false)"
+        wait_until(lambda: shop.run(end_sleep, id=job_id), "a new leader", 60)
         wait_until(lambda: shop.run("""
             const { spans, ended } = kept.tracer
             return ended.length === spans.length
