@@ -47,9 +47,11 @@ def test_a_retry_asks_the_node_about_a_job_that_is_due(dev, key) -> None:
     new = tribe.enqueue(key, 2, queue="due", replace="tour")
     assert [state_of(new), tribe.retry_job(new)] == ["held", True]
     dev.request("POST", f"/v1/jobs/{old}/release", {"token": leased["token"]})
+    assert state_of(old) in ("ready", "held")
     assert tribe.retry_job(old) is False
 
-    dev.request("POST", "/v1/queues/due/lease", {})
+    tribe.job(name=key)(lambda payload, /: None)
+    assert testing.drain().completed == 1
     assert [job["id"] for job in tribe.list_jobs(queue="due") if job.get("replaced")] == [old]
 
 
@@ -78,13 +80,14 @@ def test_a_schedule_overlaps_only_if_it_says_so(dev) -> None:
 
 def test_a_wait_until_a_date_ignores_a_later_notification_that_it_finds(dev, key) -> None:
     @tribe.job(name=key, keep_result=True)
-    def booking(until: datetime | str) -> list[bool]:
+    def booking(date: datetime | None) -> list[bool]:
+        until = date or 0
         verdicts = [step.wait_for("cancelled", until), step.wait_for_any("answer", ["declined"], until)]
         step.sleep("replay", "1h")
         return [verdict is not None for verdict in verdicts]
 
     now = datetime.now(UTC)
-    ids = [tribe.enqueue(key, {"until": until}) for until in (now - timedelta(hours=1), now + timedelta(hours=1), "0s")]
+    ids = [booking.enqueue(date) for date in (now - timedelta(hours=1), now + timedelta(hours=1), None)]
     for id in ids:
         assert tribe.notify(id, "cancelled") and tribe.notify(id, "declined")
     assert testing.drain(skip_waits=True).errors == []
