@@ -136,7 +136,35 @@ enum JobSamples {
         ]
     }
 
-    static let entries: [(String, JobEntry)] = (commands + raisedCommands).map {
+    /// The kinds and fields that wait for gate 14.
+    static var gatedCommands: [(String, JobCommand)] {
+        var (timed, skipping) = (reminder, lease)
+        (timed.hasOwnTimeout, skipping.skipsSuspects) = (true, true)
+        let outcomes: [Settlement.Outcome] = [.postpone(error, atLeast: 5_000), .giveBack]
+        return [
+            ("entry-own-timeout", .enqueue(EnqueueRequest(queue: "mail", jobs: [timed]))),
+            ("entry-lease-skipping", .lease(skipping)),
+            ("entry-postpone", .settle(outcomes.map { Settlement(id: id, token: JobToken(rawValue: 7), outcome: $0) })),
+            ("entry-retry-sparing", .retry(id, if: SeenState(.dead, at: time), spares: true)),
+            ("entry-redrive-sparing", .redrive(queue: "mail", type: nil, max: 500, spares: true)),
+        ]
+    }
+
+    private static var gatedAnswers: [(String, JobAnswer)] {
+        var leased = LeasedJob(
+            id: id, queue: "mail", type: "t", payload: [], attempt: 1, attemptsMax: 20, token: JobToken(rawValue: 77),
+            expiresAt: time, enqueuedAt: time, priority: 5, tags: [])
+        leased.terms = LeasedJob.Terms(isSuspect: true, limitKey: "shop:7", timeout: 90_000)
+        var replaced = summary
+        (replaced.state, replaced.cause) = (.cancelled, .replaced)
+        return [
+            ("answer-leased-terms", .leased([leased])), ("answer-cause", .jobs([replaced], next: nil)),
+            ("answer-redriven", .redriven(count: 3, superseded: 2, hasMore: true)),
+            ("answer-superseded", .refused(.superseded)),
+        ]
+    }
+
+    static let entries: [(String, JobEntry)] = (commands + raisedCommands + gatedCommands).map {
         ($0, JobEntry($1, id: WriteID(high: 1 << 63, low: 42), time: time))
     }
 
@@ -214,7 +242,7 @@ enum JobSamples {
             ("answer-queues", .queues([figures])),
             ("answer-changed", .changed(count: 1_000, hasMore: true)),
             ("answer-refused", .refused(.storageFull)),
-        ] + raisedAnswers
+        ] + raisedAnswers + gatedAnswers
 
     private static var filter: JobFilter {
         var filter = JobFilter()
@@ -236,6 +264,7 @@ enum JobSamples {
         ("query-group-check", .durable(DurableLogCall(database: 8, .check(epoch: 1, last: 2)))),
         ("query-group-page", .durable(DurableLogCall(database: 8, .page(epoch: 1, lane: .tail, from: 2)))),
         ("query-key", .key("k", queue: "mail")),
+        ("query-suspect", .suspect(worker: "web-1")),
     ]
 
     /// By the names of their files.

@@ -53,6 +53,7 @@ extension NaiveJobs {
             jobs[jobIndex].lost = 0
             (jobs[jobIndex].state, jobs[jobIndex].at) = (delay ?? 0 > 0 ? .scheduled : .ready, time + (delay ?? 0))
             return .done(jobs[jobIndex].state, expiresAt: nil)
+        case .postpone, .giveBack: preconditionFailure("the twin has the rules of version 9")
         }
     }
 

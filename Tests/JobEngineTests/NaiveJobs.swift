@@ -61,7 +61,7 @@ struct NaiveJobs {
         case .lease(let request): return .leased(lease(request, token))
         case .settle(let all): return .settled(all.map { settle($0) })
         case .cancel(let id): return cancel(id)
-        case .retry(let id, _): return retry(id)
+        case .retry(let id, _, _): return retry(id)
         case .configure(let name, let change):
             var queue = queues[name] ?? Queue()
             queue.isPaused = change.isPaused ?? queue.isPaused
@@ -73,7 +73,7 @@ struct NaiveJobs {
             let goes = jobs.filter { $0.queue == name && $0.state != .leased && states.contains($0.state) }
             for job in goes { remove(job.id) }
             return .changed(count: goes.count, hasMore: false)
-        case .redrive(let name, let type, let max):
+        case .redrive(let name, let type, let max, _):
             guard queues[name] != nil else { return .refused(.notFound) }
             let dead = jobs.filter { $0.queue == name && $0.state == .dead && (type == nil || type == $0.new.type) }
                 .sorted { ($0.at, $0.id) < ($1.at, $1.id) }

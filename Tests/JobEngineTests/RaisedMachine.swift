@@ -100,6 +100,11 @@ final class RaisedMachine {
         try apply(.settle([Settlement(id: job.id, token: job.token, outcome: outcome)]))
     }
 
+    /// The leader's retention step.
+    func dropOld() throws { try transact { try machine.dropOld(at: time) } }
+
+    func cause(of id: JobID) throws -> CancelCause? { try details(of: id)?.summary.cause }
+
     func count(_ state: JobState) -> Int { machine.queues.rows.reduce(0) { $0 + $1[state] } }
 
     func rows(in table: String) throws -> Int {
@@ -128,4 +133,6 @@ extension Settlement.Outcome {
     static func failure(retryIn: Interval? = nil) -> Self {
         .fail(JobError(kind: "E"), retryIn: retryIn, isFinal: false)
     }
+
+    static let death = fail(JobError(kind: "E"), retryIn: nil, isFinal: true)
 }

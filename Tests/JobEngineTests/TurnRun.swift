@@ -231,7 +231,7 @@ final class TurnRun {
             guard let best, leases.count > before, rules != QueueRules() else { continue }
             // A job whose key has no room is held when its turn comes.
             let state = try jobs.machine.findJob(best.id)?.state
-            // Since version 10, a suspect may be put off, and a job with a key may let another one pass.
+            // Since version 10, a suspect may have to wait, and a job with a key may let another one pass.
             let mayYield = best.isSuspect || (best.extras.contains(.limit) && !rules.isOrdered)
             let wasEligible = state != .held && !(jobs.machine.rules >= .fairTurns && mayYield)
             try require(leases[before].id == best.id || !wasEligible, "the best job gets the first slot")

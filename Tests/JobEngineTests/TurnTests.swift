@@ -23,7 +23,8 @@ struct TurnTests {
         return found
     }
 
-    @Test(.optimisedOnly, arguments: [9, 10]) func allFeaturesOfAQueueTogetherKeepTheirPromises(version: Int) throws {
+    @Test(.optimisedOnly, arguments: [9, 10, 11]) func allFeaturesOfAQueueTogetherKeepTheirPromises(version: Int) throws
+    {
         let found = try broken(1...Self.seeds, version: version)
         #expect(found == [:])
     }
@@ -45,7 +46,7 @@ struct TurnTests {
         #expect(try machine.database.number(of: "user_version") == 58 && machine.last.number == 0)
         try machine.undo()
         #expect(machine.rules < .strictOrder)
-        #expect(try machine.retry(.lowest, if: SeenState(.dead, at: 1)) == .refused(.upgradePending))
+        #expect(try machine.retry(.lowest, if: SeenState(.dead, at: 1), spares: false) == .refused(.upgradePending))
     }
 
     @Test func aJobThatIsHeldAtTheFrontDuringTheRaiseGoesOn() throws {

@@ -29,6 +29,7 @@ import Testing
         (job.start, job.priority, job.attemptsMax, job.timeout, job.tags) = (.after(10_000), 9, 3, 90_000, ["x"])
         (job.backoff.kind, job.backoff.base, job.backoff.max, job.backoff.jitter) = (.fixed, 1_000, 2_000, 0)
         job.unique = UniqueKey(key: "k", until: .window(3_600_000))
+        job.hasOwnTimeout = true
         #expect(body.queue == "mail")
         #expect(body.job == job)
     }

@@ -7,7 +7,7 @@ import Web
 @testable import MetricsAPI
 
 final class JobRatesTests {
-    private var rates = JobRates()
+    private var rates = JobRates.totals
     private var wall: WallTime = 1_000_000
 
     /// Returns the jobs that the plot shows for this step of five seconds.

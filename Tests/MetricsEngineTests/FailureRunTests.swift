@@ -8,6 +8,7 @@ import Testing
 struct FailureRunTests {
     /// A word is an event, its node and its second: `e1@180` is an error at node 1. `d` is a declined card,
     /// `s` a success, `r` a restart and `-` nothing; `5`, `4` and `2` are requests with 500, 499 and 200.
+    /// `P` is a POST that fails, `p` one that works, and `g` a GET that works.
     @Test(arguments: [
         ("e0@0 e1@180", false), ("e0@0 e1@180 e2@360", true), ("50@0 50@15 50@30", true),
         ("e0@0 e1@1 e2@2 e0@16 e1@17 e2@29", false), ("d0@0 d1@60 d2@120 d0@180", false),
@@ -24,6 +25,8 @@ struct FailureRunTests {
         ("50@0 50@30 50@86400 50@86430 -0@172000", true), ("50@0 50@300000 50@300020 50@300040", true),
         ("50@0 51@30 50@60 50@86400 51@86430 50@86460 51@86490 -0@172000", true),
         ("50@0 50@3600 50@7200 50@10800 50@14400 -0@36000", false),
+        ("P0@0 g0@10 P1@20 g2@30 P2@40 g0@41", true), ("P0@0 P1@20 P2@40 p1@41", false),
+        ("P0@0 P0@20 P0@40 g1@41 r0@50", true), ("50@0 50@20 50@40 g1@41", false),
     ])
     func threeFailuresApartWithoutASuccessAnywhereAreARun(story: String, isFailing: Bool) {
         var nodes = Array(repeating: ApplicationMetrics(seriesMax: 10), count: 3)
@@ -35,12 +38,12 @@ struct FailureRunTests {
             if word.first == "r" { nodes[node] = ApplicationMetrics(seriesMax: 10) }
             for event in Self.events[word.first!] ?? [] { nodes[node].record(event, at: now) }
             let all = SeriesFigures.merged(nodes.map(\.sharedSeries))
-            let isFiring = all.contains { $0.run.isFailing(at: now.wall) }
+            let isFiring = all.contains { $0.runs.isFailing(at: now.wall) }
             for index in nodes.indices where isFiring || nodes[index].dependsOnOthers(at: now) {
                 nodes[index].adoptMerged(all, at: now)
             }
         }
-        #expect(SeriesFigures.merged(nodes.map(\.sharedSeries)).map { $0.run.isFailing(at: now.wall) } == [isFailing])
+        #expect(SeriesFigures.merged(nodes.map(\.sharedSeries)).map { $0.runs.isFailing(at: now.wall) } == [isFailing])
     }
 
     @Test(arguments: [([0], 2, true), ([0], 13, false), ([0, 24, 48], 121, true), ([0, 24, 48], 123, false)])
@@ -73,7 +76,7 @@ struct FailureRunTests {
                     event, at: Moment(monotonic: MonotonicTime(milliseconds: time), wall: WallTime(milliseconds: time)))
             }
         }
-        #expect(store.sharedSeries.map(\.key) == [.other(.request)] && store.sharedSeries[0].run == FailureRun())
+        #expect(store.sharedSeries.map(\.key) == [.other(.request)] && store.sharedSeries[0].runs == FailureRuns())
     }
 
     private static let error = ApplicationEvent.error(kind: "Error", message: "bad key", route: "pay")
@@ -81,6 +84,9 @@ struct FailureRunTests {
         "e": [.operation(name: "pay", isError: true, duration: 1), error],
         "d": [.operation(name: "pay", isError: true, duration: 1)],
         "s": [.operation(name: "pay", isError: false, duration: 1)],
+        "P": [.request(route: "/", isError: true, duration: 1, method: .post)],
+        "p": [.request(route: "/", isError: false, duration: 1, method: .post)],
+        "g": [.request(route: "/", isError: false, duration: 1, method: .get)],
         "5": [.request(route: "/", isError: true, duration: 1)],
         "4": [.request(route: "/", isError: false, duration: 1, isNeutral: true)],
         "2": [.request(route: "/", isError: false, duration: 1)],

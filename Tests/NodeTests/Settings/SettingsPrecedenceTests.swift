@@ -40,6 +40,7 @@ import Testing
         Sample("cache.memory", "17MiB", "18MiB", "19MiB"), Sample("cache.eviction", "refuse", "evict", "refuse"),
         Sample("cache.valueMax", "1KiB", "2KiB", "3KiB"), Sample("cache.snapshot.every", "1m", "2m", "3m"),
         Sample("cache.keyspaceEvents", "KA", "Ex", "Kg"),
+        Sample("alerts.errorText", "true", "false", "true", quoted: false),
         Sample("jobs.awaitRestore", "true", "false", "true", quoted: false),
         Sample("listen", "127.0.0.2", "127.0.0.3", "::1"),
         Sample("limits.connections", numbers: 1, 2, 3), Sample("limits.headerMax", "9KiB", "10KiB", "11KiB"),

@@ -220,7 +220,11 @@ final class JobWatch {
     private func stepped(_ request: StepRequest, _ step: JobStep, _ world: JobWorld) {
         let id = request.id
         if step.state != .waiting, let first = outcomes[id, default: [:]].updateValue(step, forKey: step.name) {
-            check(first == step, step.state == .done ? .keptResults : .waitsEndOnce, world, "\(first) became \(step)")
+            // A notification that came first gets the deadline of its wait later.
+            var expected = first
+            if first.until == nil || step.until == nil { expected.until = step.until }
+            check(
+                expected == step, step.state == .done ? .keptResults : .waitsEndOnce, world, "\(first) became \(step)")
         }
         if let event = step.event, let notification = outcomes[id]?[event] {
             check(step.result == notification.result, .waitsEndOnce, world, "\(step) is not \(notification)")

@@ -177,7 +177,8 @@ final class JobWorker: @unchecked Sendable {
         settle(run, outcome, until: loop.monotonicNow + plan.lease)
     }
 
-    /// Insists for as long as the lease lasts: a job that is done but not noted as such would be done again.
+    /// Insists until a node answers: a job that is done but not noted as such would be done again, and nodes take late
+    /// reports. Only a worker that is to end gives up at `deadline`.
     private func settle(_ run: JobRun, _ outcome: JobOutcome, until deadline: MonotonicTime) {
         let plan = plan
         let job = run.job
@@ -187,7 +188,9 @@ final class JobWorker: @unchecked Sendable {
             guard status == 0 || status >= 500 || status == 429 else {
                 return finish(run, status == 200 ? outcome.name : "lost")
             }
-            guard loop.monotonicNow < deadline else { return finish(run, "lost") }
+            guard loop.monotonicNow < deadline || !(isStopping || plan.endsWhenEmpty) else {
+                return finish(run, "lost")
+            }
             after(.seconds(1)) { [self] in settle(run, outcome, until: deadline) }
         }
     }

@@ -9,11 +9,11 @@ extension JobMachine {
             return try list(filter, after: position, limit: min(max(limit, 1), JobLimits.rowsPerPageMax))
         case .queues:
             var all: [QueueFigures] = []
-            for queueIndex in queues.rows.indices { all.append(try figures(queueIndex)) }
+            for queueIndex in queues.rows.indices { all.append(try figuresWithHeld(queueIndex)) }
             return .queues(all.sorted { $0.name < $1.name })
         case .queue(let name):
             guard let queueIndex = queues.index(of: name) else { return .refused(.notFound) }
-            return .queues([try figures(queueIndex)])
+            return .queues([try figuresWithHeld(queueIndex)])
         // `JobStore` reads the file, once this answer shows that the copy has all that was acknowledged.
         case .filePart: return .filePart(JobFilePart())
         case .schedules(let filter): return .schedules(try automation.schedules.page(filter))
@@ -28,6 +28,16 @@ extension JobMachine {
         }
     }
 
+    /// Only for queries. The answers to commands are stored, and must equal those of the previous release's copies.
+    private func figuresWithHeld(_ queueIndex: Int) throws(DatabaseFault) -> QueueFigures {
+        var figures = try figures(queueIndex)
+        let row = queues.rows[queueIndex]
+        if row[.held] > 0, let since = try automation.keys.oldestSerial(in: row.id) {
+            figures.oldestReadyAt = min(since, figures.oldestReadyAt ?? .never)
+        }
+        return figures
+    }
+
     func figures(_ queueIndex: Int) throws(DatabaseFault) -> QueueFigures {
         let row = queues.rows[queueIndex]
         // A copy, because the figures go to another thread and ThreadSanitizer cannot see copy-on-write at work.
@@ -35,9 +45,6 @@ extension JobMachine {
         var figures = QueueFigures(name: row.name, retention: row.retention ?? defaultRetention, counts: counts)
         figures.isPaused = row.isPaused
         if row[.ready] > 0 { figures.oldestReadyAt = try tables.oldestReady(in: row.id) }
-        if row[.held] > 0, let since = try automation.keys.oldestSerial(in: row.id) {
-            figures.oldestReadyAt = min(since, figures.oldestReadyAt ?? .never)
-        }
         if row[.dead] > 0 {
             figures.deadRecently = try tables.count(
                 .dead, in: row.id, since: time - JobLimits.recentTime, max: JobLimits.rowsPerPageMax)
