@@ -82,11 +82,9 @@ def test_a_job_shows_the_events_of_its_wait_and_the_steps_that_failed(browser, n
 
 def test_a_worker_that_varies_the_order_of_its_queues_has_one_row(browser, node, client):
     page = open_page(browser, node.port)
-    request = {"worker": "shop", "queues": ["reports", "mail"]}
-    post_json(client, "/v1/lease", request)
-    # The browser stands in for the worker's second connection.
-    other = json.dumps(request | {"queues": ["mail", "reports"]})
-    assert page.evaluate(f"fetch('/v1/lease', {{ method: 'POST', body: {other!r} }}).then(({{ ok }}) => ok)")
+    with Connection(node.port) as second:
+        for connection, queues in (client, ["reports", "mail"]), (second, ["mail", "reports"]):
+            assert post_json(connection, "/v1/lease", {"worker": "shop", "queues": queues}).status == 200
     assert len(client.request("GET", "/v1/workers").json()["items"]) == 2
 
     show(page, "jobs?tab=workers")

@@ -209,7 +209,7 @@ def test_cancelled_jobs_say_why_and_retry_all_leaves_out_the_replaced(browser, n
     wait_for_text(page, "Expired", HEADLINE)
     show(page, "jobs?state=cancelled")
     page.wait(f"{rows('Jobs')}.length === 4", "the jobs are listed")
-    assert sorted(texts(page, "tbody .state")) == ["Cancelled", "Expired", *["Replaced by a newer job"] * 2]
+    assert sorted(texts(page, "td:has(.state)")) == ["Cancelled", "Expired", *["Replaced by a newer job"] * 2]
     judge(page, "jobs-cancelled")
     confirm(page, "Retry all")
     wait_for_text(page, "2 jobs will run again; 2 left alone (replaced by a newer job).", ".news")

@@ -26,7 +26,7 @@ export const canRetry = (name) => isOver(name) || isDelayed(name)
 
 /** A job's state. If Tribe itself has cancelled the job, it says why. */
 export function stateOfJob({ state: name, expired, replaced }) {
-  if (replaced) return h.span({ class: 'replaced' }, state('idle', 'Replaced by a newer job'))
+  if (replaced) return h.span({ class: 'replaced' }, state('idle', 'Replaced'), h.span(' by a newer job'))
   return expired ? state('warn', 'Expired') : stateIn(jobStates, name)
 }
 
