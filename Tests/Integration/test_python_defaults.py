@@ -9,7 +9,6 @@ import tribe_sdk as tribe
 from python_client import *
 from python_client import Received, problem, reply
 from tribe_sdk import step, testing
-from tribe_sdk._failures import FailedResponse
 from tribe_sdk._worker.schedules import declared_schedules
 from tribe_sdk.asgi import Metrics
 from waiting import wait_until
@@ -119,7 +118,7 @@ def test_a_returned_4xx_fails_a_handler_and_a_step(respond) -> None:
     testing.run(send.prepare(302))
     for job in (send, send_in_step):
         for status in (400, 401, 404, 503):
-            with pytest.raises(FailedResponse, match=f"The answer was {status}"):
+            with pytest.raises(tribe.FailedResponse, match=f"The answer was {status}"):
                 testing.run(job.prepare(status))
 
 

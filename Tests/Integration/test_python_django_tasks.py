@@ -74,11 +74,11 @@ def test_a_task_runs_and_its_result_comes_back(shop):
 
 def test_a_failure_has_an_exception_class(shop):
     shop.shell(PREAMBLE + """
-        from tribe_sdk._failures import FailedResponse
         from tribe_sdk.django.backend import WorkerLost
 
         kinds = {sell_out: SoldOut, fail_async: KeyError, return_object: TypeError, hang: TimeoutError,
-                 give_up: tribe.Discard, crash: WorkerLost, return_refusal: FailedResponse, ask_for_retry: tribe.Retry}
+                 give_up: tribe.Discard, crash: WorkerLost, return_refusal: tribe.FailedResponse,
+                 ask_for_retry: tribe.Retry}
         for each, kind in kinds.items():
             result = ended(each.enqueue())
             assert (result.status, result.attempts) == ("FAILED", 1), result

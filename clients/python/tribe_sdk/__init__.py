@@ -12,6 +12,7 @@ from ._cache import adelete, aget, ainvalidate, aset, delete, get, invalidate, s
 from ._cached import CachedFunction, cached
 from ._channels import agrant, apublish, arevoke_grants, grant, publish, revoke_grants
 from ._errors import BreakerOpen, Discard, Retry, StepFailed, TribeError, Unavailable
+from ._failures import FailedResponse
 from ._job_options import Options
 from ._job_requests import (
     acancel_job,
@@ -41,10 +42,10 @@ from ._worker_hooks import on_worker_start, on_worker_stop
 __version__ = "0.11.0"
 
 __all__ = [
-    "Breaker", "BreakerOpen", "CachedFunction", "Discard", "Job", "LogFilter", "Options", "Prepared", "Retry", "Run",
-    "StepFailed", "TribeError", "Unavailable", "acancel_job", "acancel_jobs", "adelete", "aenqueue", "aenqueue_many",
-    "aget", "aget_job", "agrant", "ainvalidate", "alist_jobs", "anotify", "anotify_tagged", "apublish", "aretry_job",
-    "arevoke_grants", "around_job", "aschedule", "aset", "aunschedule", "breaker", "cached", "cancel_job",
+    "Breaker", "BreakerOpen", "CachedFunction", "Discard", "FailedResponse", "Job", "LogFilter", "Options", "Prepared",
+    "Retry", "Run", "StepFailed", "TribeError", "Unavailable", "acancel_job", "acancel_jobs", "adelete", "aenqueue",
+    "aenqueue_many", "aget", "aget_job", "agrant", "ainvalidate", "alist_jobs", "anotify", "anotify_tagged", "apublish",
+    "aretry_job", "arevoke_grants", "around_job", "aschedule", "aset", "aunschedule", "breaker", "cached", "cancel_job",
     "cancel_jobs", "configure", "current_job", "delete", "enqueue", "enqueue_many", "flush", "get", "get_job", "grant",
     "invalidate", "job", "list_jobs", "notify", "notify_tagged", "on_worker_start", "on_worker_stop", "publish",
     "retry_job", "revoke_grants", "schedule", "set", "step", "track", "unschedule",
