@@ -44,7 +44,8 @@ test('cancelJobs refuses a queue that is no name, while notifyJob takes an empty
 test('retryJob returns false if a job that changes during the call is not going to run', async () => {
   for (const [after, result] of [
     [{ state: 'cancelled', startBy: 'then', expired: true }, false], [{ state: 'held', startBy: 'then' }, false],
-    [{ state: 'cancelled', replaced: true }, false], [{ state: 'leased', startBy: 'then' }, true], [{ state: 'ready' }, true],
+    [{ state: 'cancelled', replaced: true }, false],
+    [{ state: 'leased', startBy: 'then' }, true], [{ state: 'ready' }, true],
   ]) {
     const answers = [{ body: { state: 'ready', readyAt: 'first', startBy: 'then' } }, { status: 409 }, { body: after }]
     const node = stubNode(() => answers.shift())
