@@ -88,7 +88,8 @@ import Testing
             let security = try #require(operation["security"] as? [[String: [String]]])
             let responses = try #require(operation["responses"] as? [String: Any])
             let role = try #require(roles[id] ?? roles[String(id.dropLast(4))])
-            let names = role == .authenticated ? [[]] : role.names.map { [$0] }
+            let names =
+                role == .authenticated ? [[]] : role.names.map { id == "incrementCacheEntry" ? ["read", $0] : [$0] }
             #expect(security == names.map { ["token": $0] })
             let needsGrant = ["listen", "listenHead"].contains(id)
             #expect((responses["401"] != nil) == (needsGrant || !role.contains(.open)))

@@ -55,4 +55,16 @@ import Testing
         #expect(throws: fault) { try SocketAddress(parsing: text) }
         #expect(!fault.description.isEmpty)
     }
+
+    @Test(arguments: [
+        (true, "1.1.1.1 9.255.255.255 11.0.0.0 100.63.255.255 100.128.0.0 172.15.0.1 172.32.0.1 192.169.0.1"),
+        (true, "2a01:4f8::1 ::ffff:8.8.8.8 fe00::1 fec0::1"),
+        (false, "0.0.0.0 10.1.2.3 100.64.0.0 100.127.255.255 127.0.1.1 169.254.1.1 172.16.0.1 172.31.9.9 192.168.1.1"),
+        (false, ":: ::1 ::ffff:10.0.0.1 fc00::1 fd12::1 fe80::1 febf::1"),
+    ])
+    func onlyAddressesThatTheInternetMayReachArePublic(isPublic: Bool, hosts: String) throws {
+        for host in hosts.split(separator: " ") {
+            #expect(try SocketAddress(host: String(host), port: 1).isPublic == isPublic, "\(host)")
+        }
+    }
 }

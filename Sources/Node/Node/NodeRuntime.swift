@@ -66,6 +66,8 @@ final class NodeRuntime: Sendable {
         self.logger = logger
         self.respAddress = respClaim.address
         let nodeCluster = NodeCluster(context, dataDirectory, logger: logger)
+        let isAlone = settings.roster.count <= 1 && (saved?.roster?.nodes.count ?? 1) == 1
+        if isAlone, files?.tokens != nil, nodeCluster.registry.isLost { throw DataDirectory.Fault.registryLost }
         if let change = saved?.copied { try nodeCluster.registry.noteCopied(change, logger) }
         for loop in loopSet.loops {
             loop.wait {
@@ -85,7 +87,6 @@ final class NodeRuntime: Sendable {
             try Self.start(nodeCluster, peerClaim, saved: saved?.roster, saved?.formerPeers ?? [], files?.secrets)
         }
         // Until it knows that it is alone, a node refuses commands over several partitions, as a cluster does.
-        let isAlone = settings.roster.count <= 1 && (saved?.roster?.nodes.count ?? 1) == 1
         if isAlone {
             try join()
             Self.waitUntilAlone(context)

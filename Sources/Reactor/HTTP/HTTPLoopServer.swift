@@ -69,7 +69,8 @@ extension HTTPLoopServer {
 
 extension HTTPLoopServer {
     private func accept(_ connection: TCPConnection) {
-        if connections.add(max: limits.connections) {
+        let isExposed = tls == nil && listener?.needsTLS(connection) == true
+        if !isExposed, connections.add(max: limits.connections) {
             servedCount += 1
             secure(connection)
             connection.handler = HTTPConnection(connection: connection, server: self, isCounted: true)
@@ -79,7 +80,7 @@ extension HTTPLoopServer {
             secure(connection)
             let handler = HTTPConnection(connection: connection, server: self, isCounted: false)
             connection.handler = handler
-            handler.refuse(.tooManyConnections(max: limits.connections))
+            handler.refuse(isExposed ? .publicAddress : .tooManyConnections(max: limits.connections))
         } else {
             connection.close()
         }

@@ -39,6 +39,10 @@ package enum HTTPRefusal: Error {
     case tooManyConnections(max: Int)
     /// The client sent plaintext to a TLS port.
     case plainText
+    /// The connection has arrived at a public address, and the port has no TLS.
+    case publicAddress
     case headerTooSlow
     case bodyTooSlow
+
+    package static let publicAddressText = "This is a public address of the node, so it needs tls.cert in its settings."
 }

@@ -17,6 +17,9 @@ package enum HostProcess {
         _ = unsafe setenv("UV_THREADPOOL_SIZE", "12", 0)
     }
 
+    /// Gives other users no access to the files that this process creates, including those of libraries such as SQLite.
+    package static func keepNewFilesPrivate() { umask(0o077) }
+
     /// Keeps the process alive if its terminal closes, or if a reload signal arrives before it can be handled.
     package static func ignoreHangups() {
         _ = signal(SIGHUP, SIG_IGN)

@@ -33,6 +33,8 @@ package final class PortClaim: Sendable {
     let isIPv6Only: Bool
     /// Why `::` was not claimed, although `alsoIPv6` asked for it.
     package let ipv6Fault: (any Error)?
+    /// Whether connections that arrive at a public address need TLS.
+    package let guardsPublic: Bool
     /// The abstract Unix socket that holds the name.
     private let descriptor: Int32
 
@@ -44,7 +46,10 @@ package final class PortClaim: Sendable {
     /// Claims `address` for this process. Throws `Taken`, or the error that prevented it.
     ///
     /// - Parameter alsoIPv6: also claim the port at every IPv6 address, if that is possible.
-    package init(_ address: SocketAddress, alsoAt hosts: [String] = [], alsoIPv6: Bool = false) throws {
+    package init(
+        _ address: SocketAddress, alsoAt hosts: [String] = [], alsoIPv6: Bool = false, guardsPublic: Bool = false
+    ) throws {
+        self.guardsPublic = guardsPublic
         var others = try hosts.map { try PortClaim(SocketAddress(host: $0, port: address.port)) }
         do {
             if alsoIPv6 { others.append(try PortClaim(ipv6Port: address.port)) }
@@ -59,6 +64,7 @@ package final class PortClaim: Sendable {
 
     private init(ipv6Port: UInt16) throws {
         others = []
+        guardsPublic = false
         isIPv6Only = true
         ipv6Fault = nil
         (address, descriptor) = try Self.claimAddress(

@@ -141,12 +141,19 @@ package final class TCPConnection: @unchecked Sendable {
     }
 
     /// The peer's address, or nil once it has disconnected.
-    package var peerAddress: SocketAddress? {
+    package var peerAddress: SocketAddress? { unsafe address(from: uv_tcp_getpeername) }
+
+    /// The address of this machine at which the connection has arrived.
+    package var localAddress: SocketAddress? { unsafe address(from: uv_tcp_getsockname) }
+
+    private func address(
+        from query: (UnsafePointer<uv_tcp_t>?, UnsafeMutablePointer<sockaddr>?, UnsafeMutablePointer<Int32>?) -> Int32
+    ) -> SocketAddress? {
         var storage = sockaddr_storage()
         let status = unsafe withUnsafeMutablePointer(to: &storage) { pointer in
             var length = Int32(MemoryLayout<sockaddr_storage>.size)
             let raw = UnsafeMutableRawPointer(pointer)
-            return unsafe uv_tcp_getpeername(handle, raw.assumingMemoryBound(to: sockaddr.self), &length)
+            return unsafe query(handle, raw.assumingMemoryBound(to: sockaddr.self), &length)
         }
         return status == 0 ? SocketAddress(storage: storage) : nil
     }

@@ -101,6 +101,11 @@ package final class TCPListener {
         }
     }
 
+    /// Whether a connection that this listener has accepted must not go on without TLS.
+    package func needsTLS(_ connection: TCPConnection) -> Bool {
+        claim?.guardsPublic == true && connection.localAddress?.isPublic == true
+    }
+
     /// Stops listening. Connections in the accept queue are reset.
     package func close() {
         endRest()

@@ -11,7 +11,7 @@ struct FuzzGrants: FuzzSubject {
         channels: ["a", "user:é"].compactMap { ChannelName(Array($0.utf8)) }, deadline: WallTime(milliseconds: 9),
         position: "1-0", by: nil)
 
-    var seeds: [[UInt8]] { [Array(grant.text(signedBy: nil, secrets: Self.secrets).utf8), grant.content] }
+    var seeds: [[UInt8]] { [Array(grant.text(signedBy: nil, secret: Self.secrets[0]).utf8), grant.content] }
 
     func run(_ input: [UInt8]) -> Bool {
         if let bytes = Base64.decodeFromURL(input) { check(Base64.encodeForURL(bytes.span).utf8.elementsEqual(input)) }

@@ -16,7 +16,7 @@ struct ChannelGrantTests {
         let token = tokens?.tokens[0]
         let grant = ChannelGrant(
             channels: [ChannelName(Array("user:7".utf8))!], deadline: 9, position: "1-0", by: token)
-        return Array(grant.text(signedBy: token, secrets: secrets).utf8)
+        return Array(grant.text(signedBy: token, secret: secrets.first ?? []).utf8)
     }
 
     private func holds(_ text: [UInt8], _ tokens: TokenTable?, _ secrets: [[UInt8]]) -> Bool {
@@ -45,7 +45,8 @@ struct ChannelGrantTests {
     }
 
     @Test func aGrantWithoutATokenHoldsOnlyWithoutATokensFile() {
-        #expect([nil, table()].map { holds(text(by: nil, []), $0, []) } == [true, false])
+        #expect([nil, table()].map { holds(text(by: nil, [old]), $0, [old]) } == [true, false])
+        #expect(!holds(text(by: nil, []), nil, []))
     }
 
     @Test func noCharacterCanBeChangedOrCut() {

@@ -25,11 +25,39 @@ import Testing
     }()
 
     private static func mayBeCalled(_ command: Command, by role: RoleName) -> Bool {
-        !command.roles.isDisjoint(with: [.open, .authenticated, role.role])
+        guard command.roles != .write || !command.flags.contains(.write) else {
+            return role == .write && blindWrites.contains(command.name)
+        }
+        return !command.roles.isDisjoint(with: [.open, .authenticated, role.role])
             || command.name == "client|list" && role == .read
     }
 
-    private static func refusal(of command: Command) -> String {
+    /// All writes that need no `read`, by what their replies tell. None shows a value, or copies one to another key.
+    private static let blindWrites = Set(
+        [
+            // Nothing but success. SET with GET, and ZADD with INCR, are tested by themselves.
+            "set setex psetex mset hmset lset ltrim xsetid xgroup|create xgroup|setid json.mset function|flush",
+            // Whether a key, field or member existed, or how many did. With a condition, as in DELEX or a JSON filter,
+            // the caller can so confirm a value that it has guessed.
+            """
+            setnx msetnx del unlink delex expire expireat pexpire pexpireat persist hset hsetnx hsetex hdel hexpire \
+            hexpireat hpexpire hpexpireat hpersist lrem sadd srem zadd zrem zremrangebylex zremrangebyrank \
+            zremrangebyscore geoadd pfadd xack xdel xtrim xgroup|createconsumer xgroup|delconsumer xgroup|destroy \
+            json.set json.merge json.del json.forget json.clear
+            """,
+            // The new length.
+            """
+            append setrange linsert lpush lpushx rpush rpushx json.arrappend json.arrinsert json.arrtrim json.strappend
+            """,
+            // The id of the caller's own entry.
+            "xadd",
+        ].flatMap { $0.split(separator: " ").map(String.init) })
+
+    private static func refusal(of command: Command, as role: RoleName) -> String {
+        guard role != .write || command.roles != .write else {
+            return "NOPERM this user has no permissions to run the '\(command.name)' command: it reads stored data, so "
+                + "its token also needs the role read"
+        }
         let alternatives = [
             "flushdb": ", or the roles read and write without a limit on keys",
             "client|list": ", or the role read without a limit on keys",
@@ -68,13 +96,36 @@ import Testing
                 let refusal = Caller.token(token).refusal(of: command, list.arguments, in: .zero)
                 #expect((refusal == nil) == Self.mayBeCalled(command, by: role), "\(command.name) as \(role)")
                 guard !Self.mayBeCalled(command, by: role) else { continue }
-                #expect(try client.ask(words) == "-" + Self.refusal(of: command), "as \(role)")
+                #expect(try client.ask(words) == "-" + Self.refusal(of: command, as: role), "as \(role)")
                 refused += 1
             }
         }
         print(
             "\(Self.calls.count) commands x \(RoleName.allCases.count) roles: \(calls) calls, \(refused) of them NOPERM"
         )
+    }
+
+    @Test(arguments: [
+        ("SET k v GET", false), ("set k v nx get EX 9", false), ("SET k get", true), ("ZADD z NX INCR 1 m", false),
+        ("ZADD z 1 incr", true),
+    ])
+    func anOptionThatReadsNeedsTheRole(call: String, isAllowed: Bool) throws {
+        let client = try RESPLineClient(Self.node, token: "write")
+        #expect(try client.ask(call.split(separator: " ").map(String.init)).hasPrefix("-NOPERM") == !isAllowed)
+    }
+
+    @Test func aWriteThatReadsIsRefusedInTransactionsAndScripts() throws {
+        let node = TestNode.start(loops: 1, tokens: [TestTokens.entry("writer", [.write, .scripts])])
+        let client = try RESPLineClient(node, token: "writer")
+        let reading = Self.calls.filter { $0.command.roles == .write && !Self.mayBeCalled($0.command, by: .write) }
+        #expect(reading.count > 50)
+        for (command, words) in reading {
+            #expect(try client.ask("MULTI") == "+OK" && client.ask(words).hasPrefix("-NOPERM"), "\(command.name)")
+            #expect(try client.ask("EXEC").hasPrefix("-EXECABORT"))
+            guard !command.flags.contains(.noScript) else { continue }
+            let reply = try client.ask(["EVAL", "return redis.pcall(unpack(ARGV))", "1", "x"] + words)
+            #expect(reply.contains("also needs the role read"), "\(command.name): \(reply)")
+        }
     }
 
     /// The table itself: roles that the flags do not say.
@@ -104,7 +155,7 @@ import Testing
                 guard !isAllowed else { continue }
                 refused += 1
                 let list = "[" + words.map { "\"\($0)\"" }.joined(separator: ",") + "]"
-                let refusal = Self.refusal(of: command)
+                let refusal = Self.refusal(of: command, as: role)
                 for (path, body, status) in [
                     ("/", list, 403), ("/" + words.joined(separator: "/"), "", 403), ("/pipeline", "[\(list)]", 200),
                     ("/multi-exec", "[\(list)]", 403),

@@ -89,7 +89,8 @@ import Testing
                     let answer = try status(method, path, token: role.rawValue)
                     requests += 1
                     let isAllowed = demanded.map {
-                        $0.contains(.open) || $0.contains(.authenticated) || $0.contains(role.role)
+                        guard !path.hasSuffix("/increment") else { return false }
+                        return $0.contains(.open) || $0.contains(.authenticated) || $0.contains(role.role)
                     }
                     #expect((answer.status == 401) == needsGrant(method, path), "\(method.name) \(path) as \(role)")
                     if path == "/get/key" {
@@ -108,8 +109,8 @@ import Testing
     }
 
     @Test(arguments: [
-        ("GET", "/v1/cache/k?refresh=1s", [RoleName.write]), ("GET", "/v1/cache/k?%72efresh=1s", [.write]),
-        ("HEAD", "/v1/cache/k?refresh=1s", [.write]), ("GET", "/v1/cache/k?consistency=local", [.read]),
+        ("GET", "/v1/cache/k?refresh=1s", [RoleName]()), ("GET", "/v1/cache/k?%72efresh=1s", []),
+        ("HEAD", "/v1/cache/k?refresh=1s", []), ("GET", "/v1/cache/k?consistency=local", [.read]),
         ("DELETE", "/v1/cache?all=true", [.admin]), ("DELETE", "/v1/cache?tag=t", [.write]),
         ("DELETE", "/v1/cache?tag=t&al%6c=true", [.admin]),
     ])
@@ -123,10 +124,10 @@ import Testing
     }
 
     @Test(arguments: [
-        (#"{"op":"get","key":"k"}"#, RoleName.read), (#"{"op":"delete","key":"k"}"#, .write),
-        (#"{"op":"put","key":"k","value":""}"#, .write), (#"{"op":"increment","key":"n"}"#, .write),
+        (#"{"op":"get","key":"k"}"#, RoleName?.some(.read)), (#"{"op":"delete","key":"k"}"#, .write),
+        (#"{"op":"put","key":"k","value":""}"#, .write), (#"{"op":"increment","key":"n"}"#, nil),
     ])
-    func anOperationOfABatchHasItsRole(operation: String, needed: RoleName) throws {
+    func anOperationOfABatchHasItsRole(operation: String, needed: RoleName?) throws {
         for role in RoleName.allCases {
             let client = try Self.node.client()
             let fields = TestTokens.field(role.rawValue)

@@ -23,6 +23,7 @@ import Testing
         let plan = try #require(DemoPlan(count: count, http: 8_080, resp: 6_380, peer: 7_400))
         let file = try fixture.write(String(decoding: plan.settings(loops: 2), as: UTF8.self))
         try fixture.write("x", to: DemoPlan.keysFile)
+        try fixture.write("x", to: DemoPlan.secretFile)
         for node in plan.nodes {
             let reading = SettingsReader(sources: SettingsSources(file: file, nodeID: node.id)).read()
             #expect(reading.faults.isEmpty)

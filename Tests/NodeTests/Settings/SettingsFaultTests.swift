@@ -243,7 +243,31 @@ import Testing
         }
     }
 
-    @Test(arguments: ["127.0.0.1:0", "[::1]:0", "localhost:0", "0.0.0.0:0", "[::]:0", "192.0.2.1:80"], [false, true])
+    @Test(arguments: [
+        ("192.0.2.1", "", true), ("10.0.0.1", #", "listen": "2001:db8::1""#, true),
+        ("192.0.2.1", #", "listen": "0.0.0.0""#, false), ("192.0.2.1", #", "insecure": true"#, false),
+        ("192.0.2.1", #", "tls": {"cert": "file", "key": "file"}"#, false),
+    ])
+    func aPublicAddressNeedsTLS(host: String, more: String, isRefused: Bool) throws {
+        let fixture = try SettingsFixture()
+        try fixture.write("x", to: "file")
+        let node = SettingsFixture.loopbackNode.replacing("127.0.0.1", with: host)
+        let text = SettingsFixture.text(#""tokensFile": "file", "secretFile": "file""# + more, node: node)
+        #expect(
+            try fixture.read(text).faults.map { $0.message.prefix(20) } == (isRefused ? ["tls.cert is required"] : []))
+    }
+
+    @Test(arguments: [("", true), (#", "secretFile": "file""#, false), (#", "insecure": true"#, false)])
+    func severalNodesWithTokensNeedASecretOnLoopbackToo(more: String, isRefused: Bool) throws {
+        let fixture = try SettingsFixture()
+        try fixture.write("x", to: "file")
+        let second = #"{"id": "n2", "host": "127.0.0.1", "peer": 7401, "http": 8081, "resp": 6381}"#
+        let text = SettingsFixture.text(
+            #""tokensFile": "file""# + more, node: SettingsFixture.loopbackNode + "," + second)
+        #expect(try fixture.read(text).faults.map { $0.message.prefix(10) } == (isRefused ? ["secretFile"] : []))
+    }
+
+    @Test(arguments: ["127.0.0.1:0", "[::1]:0", "localhost:0", "0.0.0.0:0", "[::]:0", "10.0.0.1:80"], [false, true])
     func aNodeWithoutAFileNeedsTokens(address: String, isInsecure: Bool) throws {
         let isLoopback = ["127.0.0.1:0", "[::1]:0", "localhost:0"].contains(address)
         let fixture = try SettingsFixture()

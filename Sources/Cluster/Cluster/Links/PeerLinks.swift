@@ -39,6 +39,8 @@ package final class PeerLinks: @unchecked Sendable {
     /// Connections that the core has forgotten and that are still flushing.
     private var ending: [PeerConnection] = []
     private var lastAccepted: UInt64 = 0
+    /// Whether the port takes connections although there is no secret by which to know them.
+    package var admitsWithoutSecret: () -> Bool = { true }
     package private(set) var statistics = PeerPortStatistics()
 
     /// The limit on `strangers`.
@@ -133,6 +135,7 @@ package final class PeerLinks: @unchecked Sendable {
     // MARK: Connections
 
     private func accepted(_ connection: TCPConnection) {
+        guard keys != nil || admitsWithoutSecret() else { return connection.close() }
         statistics.accepted += 1
         lastAccepted += 2
         let stranger = PeerConnection(

@@ -19,9 +19,9 @@ struct ConfigCommand: ParsableCommand {
         static let configuration = CommandConfiguration(
             abstract: "Report every mistake in a settings file.",
             discussion: """
-                Opens no socket and no data directory. Exits with 0 if the file is correct and with 2 otherwise; each \
-                mistake is one line with its position, what is wrong, and what to write instead. With --node, the \
-                check includes the TRIBE_ environment variables and the files that the node would read (tokens, \
+                Starts and changes nothing. Exits with 0 if the file is correct and with 2 otherwise; each mistake is \
+                one line with its position, what is wrong, and what to write instead. With --node, the check includes \
+                the TRIBE_ environment variables, the node's addresses, and the files that it would read (tokens, \
                 secret, certificate).
 
                 EXAMPLES
@@ -56,6 +56,9 @@ struct ConfigCommand: ParsableCommand {
             if node != nil, reading.faults.isEmpty {
                 do throws(SettingFaults) {
                     _ = try NamedFiles(of: reading, sources)
+                    let refusals = StartRefusals(reading: reading, sources: sources)
+                    try refusals.checkAddresses()
+                    if refusals.hasLostRegistry { reading.faults = [refusals.lostRegistry] }
                 } catch {
                     reading.faults = error.all
                 }

@@ -17,6 +17,7 @@ enum NodeProcess {
     ) throws -> Never {
         CrashReport.install(version: TribeVersion.text)
         HostProcess.makeThreadsForFiles()
+        HostProcess.keepNewFilesPrivate()
         let style = log ?? .standard
         let writer = try LogWriter { dropped in
             style.line(.warning, "log lines were dropped: nobody read them", [("lines", "\(dropped)")])
@@ -31,7 +32,9 @@ enum NodeProcess {
             throw error
         }
         if reading.settings.insecure {
-            logger.warning("insecure is set: anyone who can connect has full access")
+            let isOpen = reading.settings.tokensFile == nil || reading.settings.secretFile == nil
+            let effect = isOpen ? "anyone who can connect has full access" : "public addresses need no TLS"
+            logger.warning("insecure is set: \(effect)")
         }
         runtime.announce()
         HostProcess.writeToStandardOutput(welcome(runtime))
@@ -55,8 +58,10 @@ enum NodeProcess {
     private static func start(
         _ reading: SettingsReading, _ reader: SettingsReader, _ logger: Logger
     ) throws -> NodeRuntime {
+        let refusals = StartRefusals(reading: reading, sources: reader.sources)
         do {
             let files = try NamedFiles(of: reading, reader.sources)
+            try refusals.checkAddresses()
             let runtime = try NodeRuntime(settings: reading.settings, files: files, logger: logger)
             if reader.sources.file != nil || files.tokens != nil || files.tls != nil {
                 runtime.watchSettings(reading, reader)
@@ -72,6 +77,8 @@ enum NodeProcess {
                         "\(setting.key) was fixed at \(recorded) when the node first started",
                         hint: "Write \(recorded) again, or start with another dataDir")
                 })
+        } catch DataDirectory.Fault.registryLost {
+            throw refuse([refusals.lostRegistry])
         } catch DataDirectory.Fault.ofAnotherNode(let id) {
             let place = reading.place(of: reading.table["dataDir"], reader.sources)
             throw refuse([SettingFault(place, "the folder belongs to node \(id)", hint: "Give each node its own: {id}")]

@@ -41,12 +41,20 @@ extension JobService.Parts {
         guard let shut = partitions.shutGates else { return }
         if !shut.contains(.finish), hasSharedJobs { cluster.enforceUpgrade() }
         // Deferred, because changing the registry sends messages to peers, and calls this again.
-        if shut.contains(.fairTurns), cluster.mayOpen(.fairTurns) { partitions.loop.atEndOfTurn(openFairTurns) }
+        if shut.contains(.fairTurns), cluster.mayOpen(.fairTurns) { open(.fairTurns) }
+        // A single node that has lost its registry must not offer a way back that its files no longer allow.
+        if shut.contains(.finish), partitions.isAlone,
+            partitions.statuses.contains(where: { $0.copy?.provesFinish == true })
+        {
+            open(.finish)
+        }
     }
 
-    private func openFairTurns() {
-        guard let manifestID, !cluster.registry.view.isOpen(.fairTurns, manifestID: manifestID) else { return }
-        cluster.open([.fairTurns], manifestID: manifestID, by: "upgrade") { _ in }
+    private func open(_ gate: UpgradeGate) {
+        partitions.loop.atEndOfTurn { [id = manifestID] in
+            guard let id, id == manifestID, !cluster.registry.view.isOpen(gate, manifestID: id) else { return }
+            cluster.open([gate], manifestID: id, by: "upgrade") { _ in }
+        }
     }
 
     func openGates(ofNewManifest id: UInt64, completion: @escaping () -> Void) {

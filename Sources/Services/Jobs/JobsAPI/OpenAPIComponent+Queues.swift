@@ -78,7 +78,7 @@ extension OpenAPIComponent {
         .required("name", .string, "The worker's name."),
         .required("address", .string, "The address it connects from."),
         .required("node", .string, "The node it is connected to."),
-        .required("queues", .array(.string), "What it asked for last."),
+        .required("queues", .array(.string), "Those that it has asked for in the last minute."),
         .required("jobs", .integer, "Jobs it has leased since it was first seen."),
         .required("seenAt", .formatted("date-time"), "When it was last seen."),
     ]

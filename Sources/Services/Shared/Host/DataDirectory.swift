@@ -25,6 +25,8 @@ package final class DataDirectory: Sendable {
         case moved(from: String, generation: Int)
         /// Fixed settings that were changed, each with its value from the first start.
         case changed([(setting: Setting, recorded: Int)])
+        /// A single node cannot tell which tokens were revoked. See `lossMarker(in:)`.
+        case registryLost
     }
 
     private static let recordBytesMax = 64 << 10
@@ -93,6 +95,20 @@ package final class DataDirectory: Sendable {
 
     /// The file that holds the operators' runtime changes.
     var registryFile: String { "\(folder)/registry" }
+
+    /// The file that exists from the loss of the registry until other nodes or an operator have made up for it.
+    package static func lossMarker(in folder: String) -> String { RegistryStore.lossMarker(of: "\(folder)/registry") }
+
+    /// The secret of a single node without `secretFile`, made on first use. A damaged one is replaced, which only ends
+    /// the grants that it has signed. Blocks, so call it only at startup.
+    package func ownSecret() -> PeerSecrets {
+        let file = "\(folder)/grants.secret"
+        if let kept = try? PeerSecrets.read(file) { return kept }
+        let secret = PeerSecrets.random()
+        // On a full disk, it lasts until the node stops.
+        try? HostFile.replace(file, with: secret.fileBytes)
+        return secret
+    }
 
     /// The file that holds the cache snapshot.
     package var snapshotFile: String { "\(folder)/snapshot" }

@@ -23,6 +23,7 @@ package struct ListeningAddresses {
     package let ownName: (host: String, address: String)?
     /// The roster's host, if it is a name or the node listens elsewhere.
     private let name: String?
+    private let isInsecure: Bool
 
     /// The address that Debian's installer assigns to the machine's hostname.
     private static let ownAddress = "127.0.1.1"
@@ -30,6 +31,7 @@ package struct ListeningAddresses {
 
     /// Calls the system's resolver, which may block for seconds, so never call it on a loop.
     package init(of settings: NodeSettings) throws {
+        isInsecure = settings.insecure
         if let listen = settings.listen, let own = settings.ownNode {
             self.http = try SocketAddress(host: listen, port: UInt16(own.http))
             self.resp = try SocketAddress(host: listen, port: UInt16(own.resp))
@@ -75,8 +77,13 @@ package struct ListeningAddresses {
 
     /// Claims the port of `address` at every address that the node listens on.
     package func claim(_ address: SocketAddress) throws -> PortClaim {
-        try PortClaim(address, alsoAt: otherHosts, alsoIPv6: includesIPv6)
+        let mayBePublic = !address.isLoopback || !otherHosts.isEmpty
+        return try PortClaim(
+            address, alsoAt: otherHosts, alsoIPv6: includesIPv6, guardsPublic: mayBePublic && !isInsecure)
     }
+
+    /// The hosts of `http`, `resp` and `otherHosts`.
+    package var hosts: [String] { [http.host, resp.host] + otherHosts }
 
     package var all: [SocketAddress] { [http, resp, peer].compactMap(\.self) }
 

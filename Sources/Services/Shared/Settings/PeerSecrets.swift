@@ -46,6 +46,17 @@ package struct PeerSecrets: Equatable, Sendable {
         return try PeerSecrets(text, path: path)
     }
 
+    package static func random() -> PeerSecrets {
+        var random = SystemRandom()
+        let bytes: [UInt8] = (0..<32).map { _ in random.next() }
+        return PeerSecrets(secrets: [Hex.encode(bytes.span)])
+    }
+
+    /// The contents of a file that `read` takes.
+    package var fileBytes: [UInt8] { secrets.flatMap { $0 + [UInt8(ascii: "\n")] } }
+
+    private init(secrets: [[UInt8]]) { self.secrets = secrets }
+
     init(_ text: [UInt8], path: String) throws(Fault) {
         var secrets: [[UInt8]] = []
         let lines = text.split(separator: UInt8(ascii: "\n"), omittingEmptySubsequences: false)

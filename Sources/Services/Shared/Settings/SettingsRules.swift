@@ -31,6 +31,7 @@ struct SettingsRules {
         }
         checkTogether(root)
         checkOpenness(root)
+        checkPublicAddresses(root)
         checkFiles(root)
     }
 
@@ -147,7 +148,9 @@ struct SettingsRules {
         guard !settings.insecure else { return }
         guard root != nil else { return checkOpenAddresses() }
         let inRoster = settings.roster.first { !$0.isLoopback }.map { "node \($0.id) listens on \($0.host)" }
-        guard let open = settings.openListenAddress.map({ "listen is \($0)" }) ?? inRoster else { return }
+        guard let open = settings.openListenAddress.map({ "listen is \($0)" }) ?? inRoster else {
+            return checkLocalPeers(root)
+        }
         let reason = "\(open), which is not loopback"
         if settings.tokensFile == nil {
             add(
@@ -159,6 +162,25 @@ struct SettingsRules {
                 "secretFile", root, "secretFile is required: \(reason)",
                 hint: "Name a file with a secret for the peers, or set \"insecure\": true", code: .missingMember)
         }
+    }
+
+    /// Peers need no token, so without a secret any local program could join and read all data.
+    private mutating func checkLocalPeers(_ root: JSONValue?) {
+        guard settings.tokensFile != nil, settings.secretFile == nil, settings.roster.count > 1 else { return }
+        add(
+            "secretFile", root, "secretFile is required: there is a tokensFile, and more than one node",
+            hint: "Name a file with a secret for the peers, or set \"insecure\": true", code: .missingMember)
+    }
+
+    /// Judges only IP addresses. A name is resolved at the start, and a wildcard is judged for each connection.
+    private mutating func checkPublicAddresses(_ root: JSONValue?) {
+        let roster = settings.ownNode.map { [$0] } ?? settings.roster
+        let given = [settings.http, settings.resp].compactMap { try? SocketAddress(parsing: $0).host }
+        guard
+            let reason = settings.objection(
+                toHosts: root == nil ? given : settings.listen.map { [$0] } ?? roster.map(\.host))
+        else { return }
+        add("tls.cert", root, reason, hint: NodeSettings.publicAddressHint, code: .missingMember)
     }
 
     private mutating func checkOpenAddresses() {
@@ -191,5 +213,18 @@ struct SettingsRules {
                     hint: "chmod \(status.privateMode) \(path)")
             }
         }
+    }
+}
+
+extension NodeSettings {
+    package static let publicAddressHint =
+        "Set tls.cert and tls.key, listen on a private address, or set \"insecure\": true to send tokens and data unencrypted"
+
+    /// Why the node may not listen on these hosts, if so. Names are left out.
+    package func objection(toHosts hosts: [String]) -> String? {
+        guard !insecure, tls.certificate == nil,
+            let host = hosts.first(where: { (try? SocketAddress(host: $0, port: 0))?.isPublic == true })
+        else { return nil }
+        return "tls.cert is required: \(host) is a public address"
     }
 }

@@ -70,7 +70,7 @@ package struct SettingsTable: Sendable {
             "secretFile", \.secretFile, .optionalPath, .live, is: .privateFile,
             """
             File with the secret that nodes share: 32 to 256 characters per line, the newest first. Required unless \
-            all nodes are on loopback.
+            all nodes are on loopback. Several nodes need it there too, for tokens and for grants.
             """),
         Setting(
             "tokensFile", \.tokensFile, .optionalPath, .live, is: .privateFile,
@@ -81,8 +81,8 @@ package struct SettingsTable: Sendable {
         Setting(
             "insecure", \.insecure, .boolean, .restart,
             """
-            Allow other addresses than loopback without tokens or a secret. Anyone who can connect then has full \
-            access.
+            Allow other addresses than loopback without tokens or a secret, and public addresses without TLS. Without \
+            tokens, anyone who can connect has full access.
             """
         ),
         Setting(

@@ -149,6 +149,8 @@ struct DemoCommand: ParsableCommand {
         do {
             let key = PushKeys.random().texts[0] + "\n"
             try HostFile.replace(HostFile.folder(of: file) + "/" + DemoPlan.keysFile, with: Array(key.utf8))
+            try HostFile.replace(
+                HostFile.folder(of: file) + "/" + DemoPlan.secretFile, with: PeerSecrets.random().fileBytes)
             let loops = NodeSettings.defaultLoops(cores: HostProcess.coreCount / plan.nodes.count)
             try HostFile.replace(file, with: plan.settings(loops: loops))
         } catch {

@@ -17,6 +17,7 @@ struct DemoPlan: Equatable {
     /// The cache size per node. Several nodes share one machine, which may be a laptop.
     static let memory = "256MiB"
     /// Beside the settings.
+    static let secretFile = "secret"
     static let keysFile = "push.keys"
 
     /// `http`, `resp`, `peer`: ports of the first node, those of the others follow. Nil: some port would be none, or
@@ -56,6 +57,7 @@ struct DemoPlan: Equatable {
                 "nodes": [
             \(lines.joined(separator: ",\n"))
                 ],
+                "secretFile": "\(Self.secretFile)",
                 "loops": \(loops),
                 "cache": {"memory": "\(Self.memory)", "snapshot": {"every": "15m"}},
                 "jobs": {"push": {"keysFile": "\(Self.keysFile)", "allow": ["127.0.0.0/8", "::1"]}}

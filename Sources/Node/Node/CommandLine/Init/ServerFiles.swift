@@ -51,11 +51,10 @@ struct ServerFiles {
             Self.entry("app", app, roles), Self.entry("admin", admin, roles + [.admin]),
             Self.entry("redis", redis, [.read, .write, .scripts]),
         ]
-        let secret: [UInt8] = (0..<32).map { _ in random.next() }
         let key = PushKeys.random().texts[0]
         let names = hosts.map { $0.contains(":") ? "[\($0)]" : $0 }
         let urls = names.map { "https://\($0):\(Self.httpPort)" }
-        texts[.secret] = String(decoding: Hex.encode(secret.span), as: UTF8.self) + "\n"
+        texts[.secret] = String(decoding: PeerSecrets.random().fileBytes, as: UTF8.self)
         texts[.slack] = slackURL.map { $0 + "\n" }
         texts[.pushKeys] = key + "\n"
         texts[.tokens] = "[\n\(entries.joined(separator: ",\n"))\n]\n"

@@ -30,11 +30,12 @@ struct BatchOperation: Sendable {
     let key: [UInt8]
     let action: Action
 
-    /// The role that the operation requires.
-    var role: Roles {
+    /// The operation requires all of these.
+    var roles: Roles {
         switch action {
         case .get: .read
-        case .put, .delete, .increment: .write
+        case .put, .delete: .write
+        case .increment: [.read, .write]
         }
     }
 

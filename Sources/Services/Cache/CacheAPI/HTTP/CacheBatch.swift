@@ -31,8 +31,8 @@ enum CacheBatch {
         _ operations: [BatchOperation], _ exchange: HTTPExchange, _ service: APIService
     ) -> Bool {
         guard !service.access.isUnguarded, let token = exchange.caller as? Token else { return true }
-        guard let refused = operations.first(where: { !token.roles.satisfy($0.role) }) else { return true }
-        exchange.respond(.forbidden, APIService.lacks(token, refused.role))
+        guard let refused = operations.first(where: { !token.roles.contains($0.roles) }) else { return true }
+        exchange.respond(.forbidden, APIService.lacks(token, refused.roles.subtracting(token.roles)))
         return false
     }
 

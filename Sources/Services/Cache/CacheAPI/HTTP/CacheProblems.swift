@@ -21,6 +21,8 @@ extension Problem {
             self.init(.notAnInteger, "The value is not the decimal text of a 64-bit integer.")
         case .wrongKind:
             self.init(.wrongType, "The key holds a hash, list, set, sorted set or stream. Use Redis commands for it.")
+        case .hashTaken:
+            self.init(.invalidKey, "Another key has the same hash as this one. Use another name.")
         case .overflow:
             self.init(.integerOverflow, "The result does not fit into 64 bits. The value was not changed.")
         }

@@ -37,11 +37,11 @@ extension Operation {
     static let getCacheEntry = Operation(
         "getCacheEntry", "Read a value",
         detail: """
-            refresh provides stampede control and needs the role write. If the value is missing or stale, one caller \
-            gets X-Tribe-Refresh and should load the value and store it. The others get the stale value, wait for the \
-            new one, or get 404.
+            refresh provides stampede control and also needs the role write. If the value is missing or stale, one \
+            caller gets X-Tribe-Refresh and should load the value and store it. The others get the stale value, wait \
+            for the new one, or get 404.
             """,
-        tag: .cache, role: .read,
+        tag: .cache, role: .read, showsValue: true,
         parameters: [
             key,
             .query("consistency", .words(["local"]), "local: accept this node's own copy, which may be slightly old."),
@@ -106,7 +106,7 @@ extension Operation {
     static let incrementCacheEntry = Operation(
         "incrementCacheEntry", "Add to an integer",
         detail: "A key that does not exist counts from 0. The value is stored as decimal text.",
-        tag: .cache, role: .write,
+        tag: .cache, role: .write, showsValue: true,
         parameters: [
             key, ttlInURL, .header("If-Match", .string, "Add only if this ETag is the stored version."),
             .header("If-None-Match", .string, "Add only if the stored version is none of these ETags."),
@@ -128,8 +128,8 @@ extension Operation {
     static let runCacheBatch = Operation(
         "runCacheBatch", "Run several operations",
         detail: """
-            get needs the role read, all other operations write. Operations on keys that the token may not use fail \
-            with 403.
+            get needs the role read, put and delete need write, and increment needs both. Operations on keys that \
+            the token may not use fail with 403.
             """,
         tag: .cache, role: [.read, .write],
         body: .json(.component(.batch), "The operations."),

@@ -59,4 +59,6 @@ package enum CacheFault: Error, Equatable, Sendable {
     case overflow
     /// The key holds a value of another type.
     case wrongKind
+    /// Another key has this key's `sharedHash`, by which copies know it. Only a name that was chosen for it has one.
+    case hashTaken
 }

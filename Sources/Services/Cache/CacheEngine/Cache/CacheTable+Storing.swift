@@ -34,6 +34,7 @@ extension CacheTable {
             ref = locate(key)
         }
         if ref == 0 {
+            try claimHash(of: key, now: now)
             try insert(key, value, metadata, shape, sizeClass, version)
         } else if arena.sizeClass(of: ref) == sizeClass {
             overwrite(key, ref, value, metadata, shape, version)

@@ -41,11 +41,13 @@ extension CacheTable {
         let metadata = CacheMetadata(
             kind: parts.kind, deadlines: parts.deadlines, contentType: parts.contentType,
             contentEncoding: parts.contentEncoding, tags: parts.tags.span)
+        let ref = locate(key)
+        if ref == 0 { removeTwin(of: key) }
         do {
             if let elements {
-                try write(key, elements, metadata, over: locate(key), now: now, version: entry.version)
+                try write(key, elements, metadata, over: ref, now: now, version: entry.version)
             } else {
-                try write(key, .bytes(parts.value), metadata, over: locate(key), now: now, version: entry.version)
+                try write(key, .bytes(parts.value), metadata, over: ref, now: now, version: entry.version)
             }
         } catch {
             roles.noteOverfull(localPartition)

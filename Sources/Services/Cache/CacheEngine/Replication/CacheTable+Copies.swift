@@ -7,8 +7,8 @@ import Cluster
 /// node removes the partition's entries. Such entries are *foreign*, and eviction keeps requeuing them in the main
 /// queue.
 ///
-/// For each key hash, the table keeps only the newest entry or tombstone, so the order of arrival does not matter. If
-/// two keys share a hash, writing one removes the other.
+/// For each key hash, the table keeps only the newest entry or tombstone, so the order of arrival does not matter. So
+/// while a key exists, a client cannot write another with the same hash.
 extension CacheTable {
     /// Whether this node is the primary of `localPartition`, and so decides which entries to remove.
     @inline(__always)
@@ -51,10 +51,22 @@ extension CacheTable {
 
     // MARK: Adding and removing entries
 
-    /// Adds a new entry to the index that replication uses (`byKeyHash`), and removes any other entry or tombstone with
-    /// its key hash.
+    /// Call it before inserting `key`. Throws if a live key has its hash: the seed is no secret, so a client could
+    /// otherwise remove keys that its token may not touch.
+    mutating func claimHash(of key: borrowing CacheKey, now: UInt64) throws(CacheFault) {
+        let twin = ref(of: key.sharedHash, at: partitions.localPartition(of: key.partition))
+        guard twin != 0 else { return }
+        guard arena.record(twin).isGone(now) || isVoid(arena.record(twin)) else { throw .hashTaken }
+        removeTwin(of: key)
+    }
+
+    /// Removes the entry that has the hash of a key that is absent. For a copy's write, which a primary has accepted.
+    mutating func removeTwin(of key: borrowing CacheKey) {
+        _ = removeUnlessNewer(key.sharedHash, through: .latest, at: partitions.localPartition(of: key.partition))
+    }
+
+    /// Adds a new entry to the index that replication uses (`byKeyHash`), and removes any tombstone with its key hash.
     mutating func addToHashIndex(_ ref: UInt32, _ keyHash: UInt64, at localPartition: Int) {
-        _ = removeUnlessNewer(keyHash, through: .latest, at: localPartition)
         changeCopy(localPartition) { $0.byKeyHash.insert(PartitionCopy.indexHash(keyHash), ref) }
         removeTombstone(keyHash, at: localPartition)
         if !copies[localPartition].isPrimary, !arena.record(ref).flags.isKept { roles.noteForeignEntries(1) }

@@ -99,6 +99,7 @@ extension CacheTable {
         guard ref == 0 || arena.record(ref).version < version else { return .outdone }
         let bytes = CacheArena.pageCost + (elements?.footprint ?? entry.count)
         guard account.hasRoomToLoad(bytes, isKept: parts.isKept) else { return .full }
+        if ref == 0 { removeTwin(of: key) }
         hasReservedRoom = true
         defer { hasReservedRoom = false }
         let metadata = CacheMetadata(

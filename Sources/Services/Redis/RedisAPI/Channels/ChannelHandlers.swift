@@ -52,13 +52,16 @@ enum ChannelHandlers {
             return
         }
         let token = exchange.caller as? Token
-        let secrets = secrets(of: service.node)
+        guard let secret = ChannelService.of(service.node).policy.secrets.first else {
+            return exchange.respond(
+                .conflict, "Several nodes need a secret to sign grants: set secretFile on all of them.")
+        }
         exchange.perform {
             let position = try await ChannelStore(on: exchange.loop).append(.start)
             let grant = ChannelGrant(
                 channels: channels, deadline: exchange.loop.now + time, position: position, by: token)
             exchange.answer { json in
-                json.member("grant", grant.text(signedBy: token, secrets: secrets))
+                json.member("grant", grant.text(signedBy: token, secret: secret))
                 json.member("expiresAt", time: grant.deadline)
             }
         }
@@ -70,18 +73,15 @@ enum ChannelHandlers {
         var start = exchange[after].map { String(decoding: $0, as: UTF8.self) }
         if let id = head[.lastEventID], !id.isEmpty { start = String(copying: id) }
 
-        let verified = ChannelGrant.verify(text, tokens: service.access.tokens, secrets: secrets(of: service.node))
+        guard service.access.isUnguarded || !service.access.mayLackRevocations else {
+            return ChannelListener.refuse(exchange, Problem(.noQuorum, LoopAccess.unsureText))
+        }
+        let secrets = ChannelService.of(service.node).policy.secrets
+        let verified = ChannelGrant.verify(text, tokens: service.access.tokens, secrets: secrets)
         guard let (grant, maker) = verified, grant.deadline > exchange.loop.now else {
             return ChannelListener.refuse(exchange)
         }
         LoopChannels.of(exchange.loop).add(exchange, grant, by: maker, start: start)
-    }
-
-    private static func secrets(of node: NodeContext) -> [[UInt8]] {
-        let service = ChannelService.of(node)
-        let secrets = service.policy.secrets
-        if secrets.isEmpty { service.tell { $0.warnOfForgery() } }
-        return secrets
     }
 
     private static func readGrant(_ fields: inout JSONFields) -> ([ChannelName], Interval)? {

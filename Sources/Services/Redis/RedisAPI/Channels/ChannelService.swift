@@ -1,4 +1,5 @@
 import CacheEngine
+import Cluster
 package import Host
 import Logging
 package import Reactor
@@ -13,7 +14,12 @@ package actor ChannelService: NodeService {
     struct Policy: Sendable {
         var historyBytes = 0
         var listenersMax = 0
-        var secrets: [[UInt8]] = []
+        fileprivate var shared: [[UInt8]] = []
+        fileprivate var own: [[UInt8]] = []
+        fileprivate var isAlone = false
+
+        /// The first signs grants, and all verify them. Empty if there are other nodes, and no secret that they share.
+        var secrets: [[UInt8]] { shared.isEmpty && isAlone ? own : shared }
     }
 
     /// Present from the first listener on. Stopping would make the next page wait for the whole history.
@@ -48,7 +54,6 @@ package actor ChannelService: NodeService {
     private var isReading = false
     private var isReadDue = false
     private var isStopped = false
-    private var hasWarnedOfForgery = false
     /// When a listener was last turned away.
     private var fullAt: MonotonicTime?
 
@@ -67,6 +72,9 @@ package actor ChannelService: NodeService {
     package init(_ start: ServiceStart) {
         loop = start.loopSet.loops[0]
         logger = start.logger
+        let hasUse = start.settings.secretFile == nil && start.settings.roster.count <= 1
+        let own = (hasUse ? start.dataDirectory?.ownSecret() : nil) ?? .random()
+        sharedPolicy.withLock { $0.own = own.secrets }
     }
 
     private var node: NodeContext { LoopParts.of(loop).node }
@@ -76,7 +84,14 @@ package actor ChannelService: NodeService {
 
     package nonisolated func attach(to parts: LoopParts) -> (any LoopPart)? { LoopChannels(self, parts) }
 
-    package func start(_ node: NodeContext, _ cluster: NodeCluster) { adopt(node.settings) }
+    package func start(_ node: NodeContext, _ cluster: NodeCluster) {
+        adopt(node.settings)
+        clusterChanged(node.clusterAtStart)
+    }
+
+    package func clusterChanged(_ view: ClusterView) {
+        sharedPolicy.withLock { $0.isAlone = view.snapshot.roster.nodes.count <= 1 }
+    }
 
     package func adopt(_ settings: NodeSettings) {
         let connections = min(settings.limits.connections, node.descriptors.connections)
@@ -86,20 +101,13 @@ package actor ChannelService: NodeService {
         }
     }
 
-    /// The first secret signs grants, and all verify them.
     package nonisolated func adopt(secrets: PeerSecrets?) {
-        sharedPolicy.withLock { $0.secrets = secrets?.secrets ?? [] }
+        sharedPolicy.withLock { $0.shared = secrets?.secrets ?? [] }
     }
 
     package func drain() {
         isStopped = true
         stopFollowing()
-    }
-
-    func warnOfForgery() {
-        guard !hasWarnedOfForgery, !node.settings.isDevelopment else { return }
-        hasWarnedOfForgery = true
-        logger.warning("grants for channels can be forged", metadata: ["fix": "set secretFile"])
     }
 }
 

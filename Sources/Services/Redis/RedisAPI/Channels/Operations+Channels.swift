@@ -39,7 +39,7 @@ extension Operation {
                             .required("expiresAt", .formatted("date-time"), "When it ends."),
                         ]))
                 ])
-        ], problems: logProblems)
+        ], problems: [.conflict] + logProblems)
 
     static let listen = Operation(
         "listen", "Hear the events of a grant's channels",

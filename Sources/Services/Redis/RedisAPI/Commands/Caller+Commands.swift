@@ -27,8 +27,10 @@ extension Caller {
         case .stranger: return command.roles.contains(.open) ? nil : .noAuth
         case .token(let token):
             if command.concession?.permits(self, arguments, in: database) == true { return nil }
-            guard token.roles.satisfy(command.roles) else {
-                return .missingRole(for: command, advice: command.concession?.advice(arguments, in: database) ?? "")
+            if let refusal = token.roles.refusal(
+                of: command, arguments, advice: command.concession?.advice(arguments, in: database) ?? "")
+            {
+                return refusal
             }
             guard let patterns, !command.roles.contains(.open) else { return nil }
             return Self.refusal(of: command, arguments, to: patterns)

@@ -37,6 +37,20 @@ extension UpstashFront {
         return false
     }
 
+    /// Call it for a request that may change something. Link checkers and previews fetch any address that somebody
+    /// pastes, but send no token. Responds and returns true if the request could be theirs.
+    func refusesAsLink(_ exchange: HTTPExchange) -> Bool {
+        let head = exchange.head
+        guard head.method.isSafe else { return false }
+        // With a tokens file, the request has shown a valid token. Without one, `_token` proves nothing.
+        if head.method == .get, !access.isUnguarded || LoopAccess.namesBearer(head) { return false }
+        let advice = "use POST, or GET with the header Authorization: Bearer TOKEN"
+        answerError(exchange, HTTPStatus(405), "ERR fetching a link changes nothing: \(advice)") {
+            $0.headers("Allow: POST, PUT\r\n")
+        }
+        return true
+    }
+
     private func answerLimited(_ exchange: HTTPExchange, _ error: CommandError, seconds: Int) {
         answerError(exchange, HTTPStatus(429), error.text) { $0.header("Retry-After", "\(seconds)") }
     }

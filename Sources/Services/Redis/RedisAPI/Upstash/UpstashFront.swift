@@ -135,6 +135,12 @@ extension UpstashFront {
         return false
     }
 
+    /// Whether the command that was read may change anything. One that is unknown gets its own error.
+    private var isChange: Bool {
+        let list = reader.words
+        return (try? executor.table.resolve(list.arguments))?.mayChangeNode ?? false
+    }
+
     /// Whether the path's command is read-only. Scripts never count, because they may run for long.
     private func isReadOnly(_ head: HTTPRequestHead) -> Bool {
         guard let index = executor.table.index(of: head.firstSegment) else { return false }
@@ -149,7 +155,9 @@ extension UpstashFront {
         do throws(CommandError) {
             let format = try UpstashFormat(exchange.head)
             let database = try database(of: exchange)
-            switch form(of: exchange.head) {
+            let form = form(of: exchange.head)
+            if form != .path, refusesAsLink(exchange) { return }
+            switch form {
             case .command:
                 try reader.readCommand(body)
                 run(exchange, format, in: database)
@@ -157,6 +165,7 @@ extension UpstashFront {
                 if try openEvents(exchange) { return }
                 let head = exchange.head
                 try reader.readPath(head.commandPath, query: head.query, body: body, blob: exchange.body)
+                if exchange.head.method.isSafe, !isReadOnly(exchange.head), isChange, refusesAsLink(exchange) { return }
                 run(exchange, format, in: database)
             case .pipeline:
                 guard !executor.cache.account.owesTooMuch else { throw .outOfMemory }
@@ -282,6 +291,8 @@ extension UpstashFront {
             answerError(exchange, HTTPStatus(503), CommandError.outOfMemory.text) { $0.headers("Retry-After: 1\r\n") }
         case .plainText:
             answerError(exchange, HTTPStatus(400), "ERR TLS is required on this port: use https://")
+        case .publicAddress:
+            answerError(exchange, HTTPStatus(400), "ERR " + HTTPRefusal.publicAddressText)
         case .headerTooSlow, .bodyTooSlow:
             answerError(exchange, HTTPStatus(408), "ERR the request arrived too slowly")
         case .fault(let fault):

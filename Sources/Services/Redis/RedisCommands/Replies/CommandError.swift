@@ -99,6 +99,7 @@ package struct CommandError: Error, Equatable, Sendable {
         case .diskShort:
             self = CommandError("OOM the disk of this durable database is nearly full: delete keys, or free disk space")
         case .tooLarge: self = CommandError("OOM the entry alone is larger than the memory for the cache")
+        case .hashTaken: self = CommandError("ERR another key has the same hash as this one: use another name")
         case .noAddressSpace: preconditionFailure("only a start asks for addresses")
         }
     }

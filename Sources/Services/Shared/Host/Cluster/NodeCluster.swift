@@ -2,6 +2,7 @@ package import Cluster
 package import Logging
 package import Reactor
 package import Settings
+import Web
 
 /// This node's part in the cluster, on its first loop. Publishes the cluster view to the other loops, sends questions
 /// to other nodes and answers theirs.
@@ -58,6 +59,10 @@ package final class NodeCluster: @unchecked Sendable {
         let links = try PeerLinks(
             loop: loop, claim: claim, secrets: secrets?.texts, own: node.identity.peer.id
         ) { [unowned shell] in shell.linkInput($0) }
+        // A peer needs no token, so any local program could otherwise join a single node and read its data.
+        links.admitsWithoutSecret = { [unowned self] in
+            LoopParts.of(loop).access.isUnguarded || node.settings.insecure || view.snapshot.roster.nodes.count > 1
+        }
         self.shell = shell
         self.links = links
         if (dataDirectory?.durableMode ?? .off) >= .switched { shell.protocolFloor = Hello.versionWithDurableDatabases }

@@ -4,11 +4,16 @@ package import Web
 /// The permissions that a route requires, taken from the route table.
 struct RouteAccess: Sendable {
     let roles: Roles
+    private let showsValue: Bool
+    /// The demands of a request without a query.
+    private let plain: [Roles]
     /// Parameters that demand other roles, in place of `roles`.
     private let parameters: [(name: [UInt8], roles: Roles)]
 
     init(_ operation: Operation) {
         roles = operation.role
+        showsValue = operation.showsValue
+        plain = showsValue && roles != .read ? [roles, .read] : [roles]
         parameters = operation.parameters.compactMap { parameter in
             guard let role = parameter.role, parameter.place == .query else { return nil }
             return (Array(parameter.name.utf8), role)
@@ -17,7 +22,7 @@ struct RouteAccess: Sendable {
 
     /// The roles required for a request with `query`. The caller needs one role from each element.
     func demands(_ query: Span<UInt8>) -> [Roles] {
-        guard !parameters.isEmpty, !query.isEmpty else { return [roles] }
+        guard !parameters.isEmpty, !query.isEmpty else { return plain }
         var found: [Roles] = []
         var pairs = QueryPairs(query)
         while let pair = pairs.nextPair() {
@@ -26,7 +31,7 @@ struct RouteAccess: Sendable {
                 found.append(parameter.roles)
             }
         }
-        return found.isEmpty ? [roles] : found
+        return found.isEmpty ? plain : showsValue ? found + [.read] : found
     }
 }
 

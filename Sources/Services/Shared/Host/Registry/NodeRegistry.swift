@@ -1,6 +1,7 @@
 package import Cluster
 package import Logging
 package import Reactor
+import Web
 
 /// The state that operators change at run time: breaker settings, alert rules, silences. Keeps it on disk, agrees on it
 /// with the other nodes, and publishes it to all loops, which read their copy (`LoopParts.of(loop).registry`) without
@@ -65,11 +66,25 @@ package final class NodeRegistry: @unchecked Sendable {
     package func start(_ cluster: NodeCluster) {
         endTimer = LoopTimer(loop: loop) { [unowned self] in removeExpired() }
         peers = RegistryPeers(cluster, self)
+        if isLost { distrustTokens(true) }
         publish()
     }
 
-    /// Whether the file was unreadable at startup, and this node has not yet caught up from its peers.
-    package var isLost: Bool { file?.wasUnreadable == true && peers?.hasCaughtUp != true }
+    /// Whether the file was damaged or deleted, and this node has not caught up from its peers since.
+    package var isLost: Bool { file?.isLost == true }
+
+    func noteCaughtUp() {
+        guard isLost else { return }
+        file?.noteRecovery(on: loop) { [unowned self] in (registry, changes) }
+        distrustTokens(false)
+    }
+
+    /// Each loop has got the tokens of the last `publish` before it gets this.
+    private func distrustTokens(_ mayLackRevocations: Bool) {
+        for loop in node.loopSet.loops {
+            loop.executeHereOrThere { LoopParts.of(loop).access.mayLackRevocations = mayLackRevocations }
+        }
+    }
 
     // MARK: Changes
 

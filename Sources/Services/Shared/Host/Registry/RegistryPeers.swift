@@ -12,8 +12,6 @@ package final class RegistryPeers {
     private var comparing: Set<NodeID> = []
     private var finished = RegistryComparisons()
     private var timer: LoopTimer?
-    /// Whether `isCaughtUp` was ever true thanks to a peer.
-    private(set) var hasCaughtUp = false
     /// Called once, when a comparison has finished or no other node is left to compare with.
     package var whenInformed: (() -> Void)?
 
@@ -128,7 +126,7 @@ package final class RegistryPeers {
     }
 
     private func noteCatchingUp() {
-        if !hasCaughtUp, finished.hasAny { hasCaughtUp = isCaughtUp }
+        if registry.isLost, finished.hasAny, isCaughtUp { registry.noteCaughtUp() }
         if finished.hasAny || cluster.view.snapshot.members.count <= 1 { whenInformed.take()?() }
     }
 }

@@ -8,8 +8,8 @@ final class RegistryStore {
     private var isWriting = false
     /// Completions that wait for the next write.
     private var waiting: [(String?) -> Void] = []
-    /// Whether `load` has found the file damaged or deleted.
-    private(set) var wasUnreadable = false
+    /// Whether this start or an earlier one has found the file damaged or deleted, and nothing has made up for it.
+    private(set) var isLost = false
 
     init(path: String) {
         self.path = path
@@ -18,9 +18,15 @@ final class RegistryStore {
     /// An empty file that tells a deleted registry from one that was never written.
     private var marker: String { path + ".expected" }
 
+    /// `marker` gets this name with the loss, since a new registry would hide the loss from the next start.
+    private var lossMarker: String { Self.lossMarker(of: path) }
+
+    static func lossMarker(of path: String) -> String { path + ".lost" }
+
     /// Returns nil if the file is missing or unreadable, and sets an unreadable one aside. Blocks, so call it only at
     /// startup.
     func load(_ logger: Logger) -> (Registry, ChangeLog)? {
+        isLost = !HostFile.isMissing(lossMarker)
         guard HostFile.status(of: path) != nil || HostFile.status(of: marker) != nil else { return nil }
         let now = WallClock.now
         if let bytes = try? HostFile.contents(of: path, bytesMax: RegistryFile.bytesMax),
@@ -30,19 +36,24 @@ final class RegistryStore {
             return kept
         }
 
-        wasUnreadable = true
-        HostFile.remove(marker)
-        guard !HostFile.isMissing(path) else {
-            logger.error(
-                "the registry is missing: settings of breakers and alerts come from other nodes",
-                metadata: ["file": "\(path)", "fix": "on a single node, add and revoke tokens again"])
-            return nil
-        }
-        HostFile.rename(path, to: path + ".unreadable")
+        isLost = true
+        let isMissing = HostFile.isMissing(path)
         logger.error(
-            "the registry cannot be read and was set aside: settings of breakers and alerts come from other nodes",
-            metadata: ["file": "\(path).unreadable", "fix": "on a single node, add and revoke tokens again"])
+            "the registry \(isMissing ? "is missing" : "cannot be read"): no token works until other nodes have replaced it",
+            metadata: ["file": "\(path)"])
+        // Without the marker, the damaged file has to stay as the evidence.
+        Self.create(marker)
+        guard (try? HostFile.move(marker, to: lossMarker)) != nil else { return nil }
+        if !isMissing { HostFile.rename(path, to: path + ".unreadable") }
         return nil
+    }
+
+    /// Other nodes have replaced the registry. The marker goes once their records are on disk.
+    func noteRecovery(on loop: EventLoop, _ current: @escaping () -> (Registry, ChangeLog)) {
+        isLost = false
+        save(on: loop, current) { [lossMarker] failure in
+            if failure == nil { loop.offload({ HostFile.remove(lossMarker) }, completion: {}) }
+        }
     }
 
     /// Writes the result of `current` once any write in progress has ended. `completion` is called on `loop` when the

@@ -31,10 +31,10 @@ extension Trouble {
             + "lifetime")
     package static let registryLost = Trouble(
         .degradesNode,
-        "could not read its registry, so it may accept revoked tokens and lack alert rules: it fetches them "
-            + "from the other nodes; on a single node, repeat those changes and restart it",
-        remedy: "in a cluster, wait. On a single node, revoke those tokens and set those rules again, then "
-            + "restart it")
+        "has lost its registry, so it accepts no token and may lack alert rules: it fetches them from the other "
+            + "nodes; on a single node, set them again, delete registry.lost in its data directory and restart it",
+        remedy: "in a cluster, wait. On a single node, set the rules again, delete `registry.lost` in its data "
+            + "directory, and restart it")
     package static let revokedTokenListed = Trouble(
         .warns,
         "still lists the revoked token … in its tokens file: remove it there, or a replaced server accepts "

@@ -25,10 +25,9 @@ package struct ChannelGrant: Equatable, Sendable {
         tokenName = token?.name ?? ""
     }
 
-    /// - Parameter secrets: the cluster's, newest first. There may be none.
-    package func text(signedBy token: Token?, secrets: [[UInt8]]) -> String {
+    package func text(signedBy token: Token?, secret: [UInt8]) -> String {
         let content = content
-        let signed = content + Self.signature(of: content, token, secret: secrets.first ?? [])
+        let signed = content + Self.signature(of: content, token, secret: secret)
         return Base64.encodeForURL(signed.span)
     }
 
@@ -40,7 +39,7 @@ package struct ChannelGrant: Equatable, Sendable {
 
         let shown = Array(signed.suffix(SHA256Digest.count))
         func isSigned(by token: Token?) -> Bool {
-            (secrets.isEmpty ? [[]] : secrets).contains { secret in
+            secrets.contains { secret in
                 let expected = signature(of: content, token, secret: secret)
                 return expected.span.isEqualInConstantTime(to: shown.span)
             }

@@ -9,6 +9,8 @@ package final class LoopAccess {
     package private(set) var tokens: TokenTable?
     /// Whether the cluster may have tokens that this node has never heard of, as on a server that was replaced.
     package var mayLackTokens = false
+    /// Whether this node has lost its registry, and so cannot tell which tokens are revoked.
+    package var mayLackRevocations = false
     /// Hears the digest of each token that is used although it is not valid.
     package var onInvalidToken: (SHA256Digest) -> Void = { _ in }
     private let failures: FailedLogins
@@ -37,7 +39,7 @@ package final class LoopAccess {
     package enum Login {
         case token(Token)
         case wrong
-        /// The token is unknown here, but see `mayLackTokens`. The client should try another node.
+        /// See `mayLackTokens` and `mayLackRevocations`. The client should try another node.
         case unsure
         /// Too many logins from this address have failed. Carries the seconds to wait.
         case tooMany(UInt64)
@@ -45,10 +47,12 @@ package final class LoopAccess {
 
     /// Authenticates a token. Requires a tokens file.
     package func login(_ presented: Span<UInt8>, from address: @autoclosure () -> SocketAddress?) -> Login {
-        if let token = tokens?.token(presented: presented), !token.isRevoked { return .token(token) }
+        if let token = tokens?.token(presented: presented), !token.isRevoked {
+            return mayLackRevocations ? .unsure : .token(token)
+        }
         if presented.count <= TokenTable.lengthMax { onInvalidToken(SHA256Digest(of: presented)) }
         let failure = failed(from: address())
-        return mayLackTokens ? .unsure : failure
+        return mayLackTokens || mayLackRevocations ? .unsure : failure
     }
 
     /// Counts a failed login.
@@ -101,6 +105,12 @@ extension LoopAccess {
         case .unsure: return .unsure
         case .tooMany(let seconds): return .tooMany(seconds)
         }
+    }
+
+    /// Whether the request has a bearer token, valid or not. A URL's user and password make another scheme.
+    package static func namesBearer(_ head: HTTPRequestHead) -> Bool {
+        guard let field = head[.authorization] else { return false }
+        return field.extracting(first: "bearer".utf8.count).isEqualIgnoringCase(to: "bearer")
     }
 
     /// Returns the offset of the token after `Bearer` (RFC 6750 §2.1, case-insensitive).

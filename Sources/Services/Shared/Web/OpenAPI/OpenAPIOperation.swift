@@ -51,7 +51,8 @@ struct OpenAPIOperation {
             guard !operation.role.contains(.open) else { return }
             guard operation.role != .authenticated else { return writer.object { $0.array("token") { _ in } } }
             for name in operation.role.names {
-                writer.object { writer in writer.array("token") { $0.string(name) } }
+                let needsRead = operation.showsValue && operation.role != .read
+                writer.object { $0.member("token", texts: needsRead ? ["read", name] : [name]) }
             }
         }
     }

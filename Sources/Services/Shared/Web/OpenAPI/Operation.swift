@@ -7,6 +7,8 @@ package struct Operation: Sendable {
     let tag: Tag
     /// The caller needs one of these roles.
     package let role: Roles
+    /// It answers with a stored value, so the caller needs the role `read` besides any other.
+    package let showsValue: Bool
     package let parameters: [Parameter]
     let body: Body?
     /// The successful responses, and any extra fields of a problem with the same status.
@@ -39,14 +41,16 @@ package struct Operation: Sendable {
     }
 
     package init(
-        _ id: String, _ summary: String, detail: String = "", tag: Tag, role: Roles, parameters: [Parameter] = [],
-        body: Body? = nil, answers: [Answer], problems: [ProblemCode] = [], hasProblems: Bool = true
+        _ id: String, _ summary: String, detail: String = "", tag: Tag, role: Roles, showsValue: Bool = false,
+        parameters: [Parameter] = [], body: Body? = nil, answers: [Answer], problems: [ProblemCode] = [],
+        hasProblems: Bool = true
     ) {
         self.id = id
         self.summary = summary
         self.detail = detail
         self.tag = tag
         self.role = role
+        self.showsValue = showsValue
         self.parameters = parameters
         self.body = body
         self.answers = answers

@@ -78,6 +78,8 @@ extension Problem {
             self.init(.tooManyConnections, "This node accepts \(max) connections at a time (limits.connections).")
         case .plainText:
             self.init(.tlsRequired, "This port accepts TLS only: use https:// instead of http://.")
+        case .publicAddress:
+            self.init(.tlsRequired, HTTPRefusal.publicAddressText)
         case .headerTooSlow:
             self.init(.requestTimeout, "The head of the request did not arrive in time (limits.headerTimeout).")
         case .bodyTooSlow:

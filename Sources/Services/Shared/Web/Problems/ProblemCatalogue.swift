@@ -191,8 +191,8 @@ extension ProblemEntry {
                 """),
         ProblemEntry(
             .tlsRequired, 400, "TLS is required",
-            meaning: "This port accepts TLS only, because tls.cert is set, but the request was plain HTTP.",
-            remedy: "Use https:// instead of http://."),
+            meaning: "The request was plain HTTP, but tls.cert is set, or the request arrived at a public address.",
+            remedy: "Use https:// instead of http://. A node needs tls.cert before it serves a public address."),
     ]
 
     private static let accessFaults = [

@@ -2,8 +2,8 @@ import Web
 
 /// How much of the access check a Redis connection's next command may skip.
 ///
-/// Invariant: `sufficientRoles` is empty unless the caller's roles alone decide. So a bound token, a rate limit and
-/// stale input all send every command through the full check.
+/// Invariant: `sufficientRoles` is empty unless the caller's roles alone decide. So a token that is not
+/// `isPlain`, and stale input, send every command through the full check.
 struct Admission {
     private(set) var sufficientRoles = Roles.everything
     /// The postponed command has already been charged to the token's rate limit.

@@ -1,0 +1,37 @@
+import Host
+import Reactor
+import Settings
+
+/// The reasons against a start that the settings alone do not show. `tribe config check --node` gives them too.
+struct StartRefusals {
+    let reading: SettingsReading
+    let sources: SettingsSources
+
+    /// Asks the system's resolver, so call it on a thread that is no loop.
+    func checkAddresses() throws(SettingFaults) {
+        let settings = reading.settings
+        // The start reports a name that has no address.
+        guard !settings.insecure, settings.tls.files == nil,
+            let addresses = try? ListeningAddresses(of: settings),
+            let reason = settings.objection(toHosts: addresses.hosts)
+        else { return }
+        throw SettingFaults(all: [fault(at: "tls.cert", reason, hint: NodeSettings.publicAddressHint)])
+    }
+
+    /// Whether an earlier start has found what `lostRegistry` says. A single node has nobody to ask.
+    var hasLostRegistry: Bool {
+        guard let folder = reading.settings.dataDir, reading.settings.tokensFile != nil else { return false }
+        return reading.settings.roster.count <= 1 && !HostFile.isMissing(DataDirectory.lossMarker(in: folder))
+    }
+
+    var lostRegistry: SettingFault {
+        let marker = DataDirectory.lossMarker(in: reading.settings.dataDir ?? "")
+        return fault(
+            at: "tokensFile", "the registry is lost, so the node cannot tell which tokens of tokensFile were revoked",
+            hint: "Remove each revoked token from that file, and delete \(marker). Then repeat each `tribe token add`")
+    }
+
+    private func fault(at key: String, _ message: String, hint: String) -> SettingFault {
+        SettingFault(reading.place(of: reading.table[key], sources), message, hint: hint)
+    }
+}
