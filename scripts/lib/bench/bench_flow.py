@@ -58,14 +58,16 @@ def measure(arguments: argparse.Namespace) -> Part:
 
 
 def measure_suspects(arguments: argparse.Namespace) -> Part:
-    rows = {f"suspects, {SLOTS} slots": (2, SLOTS), "suspects, 1 slot": (2, 1), "never lost, 1 slot": (0, 1)}
+    rows = {f"suspects, {SLOTS} slots": (2, SLOTS), "suspects, 1 slot": (2, 1),
+            f"never lost, {SLOTS} slots": (0, SLOTS), "never lost, 1 slot": (0, 1)}
     rounds = [[drain(arguments.suspects, *row) for row in rows.values()] for _ in range(arguments.runs)]
-    many, one, sound = (
+    medians = [
         Drain(median(run.seconds for run in runs), int(median(run.written_bytes for run in runs)))
-        for runs in zip(*rounds, strict=True))
+        for runs in zip(*rounds, strict=True)]
+    many, one, _, sound = medians
 
     cells = [[name, f"{run.seconds:.1f}", f"{run.written_bytes / 1e6:,.1f}"]
-             for name, run in zip(rows, (many, one, sound), strict=True)]
+             for name, run in zip(rows, medians, strict=True)]
     return f"A worker drains {arguments.suspects:,} jobs:\n\n{report.table(['', 'seconds', 'MB written'], cells)}", [
         Target(f"time for suspects, {SLOTS} slots / 1 slot", many.seconds / one.seconds, SLOTS_TIME_MAX, True),
         Target("bytes written, suspects / never lost", many.written_bytes / sound.written_bytes, WRITTEN_MAX, True)]
