@@ -19,7 +19,7 @@ def slack():
 @pytest.fixture
 def cluster(slack):
     cluster = Cluster(2, settings={"loops": 2, "jobPartitions": 1, "breakers": {"max": 16},
-                                   "alerts": {"slackWebhookFile": "slack"}})
+                                   "alerts": {"slackWebhookFile": "slack"}}, secret=True)
     for node in cluster.nodes:
         write_secret(node.folder / "slack", f"\ufeff{slack.url('/slack')} \r")
     try:

@@ -11,6 +11,7 @@ import pytest
 from expectations import post_json, put
 from http_client import Response
 from resp_client import RESPConnection
+from upstash import BEARER
 
 PAYLOADS = [
     b"<script>alert(1)</script>",
@@ -70,7 +71,7 @@ def test_keys_tags_and_cursors_are_quoted_harmlessly(client, node, payload):
     assert client.request("PUT", f"/v1/cache/{key}?tags={quote('<script>')}", {}, payload).status < 500
     for path in paths:
         for accept in ("*/*", "text/html"):
-            response = client.request("GET", path, {"Accept": accept, "X-Request-Id": "plain"})
+            response = client.request("GET", path, BEARER | {"Accept": accept, "X-Request-Id": "plain"})
             assert response.status < 500
             expect_harmless(response, payload)
     expect_harmless(client.request("DELETE", f"/v1/cache?tag={key}"), payload)

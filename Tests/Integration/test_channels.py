@@ -16,7 +16,7 @@ LARGE = "x" * 16_000
 
 @pytest.fixture(scope="module")
 def cluster():
-    with running(**SETTINGS, channels={"history": "2MiB"}, limits={"idleTimeout": "10m"}) as cluster:
+    with running(**SETTINGS, secret=True, channels={"history": "2MiB"}, limits={"idleTimeout": "10m"}) as cluster:
         yield cluster
 
 

@@ -14,7 +14,7 @@ pytestmark = pytest.mark.full
 
 
 def test_a_listener_resumes_through_each_death_and_is_told_when_the_majority_is_gone():
-    with running(**SETTINGS) as cluster:
+    with running(**SETTINGS, secret=True) as cluster:
         granted = grant(cluster["n1"], "a")
         position = None
         for node in cluster.nodes:
@@ -41,7 +41,7 @@ def test_listeners_leave_a_quarter_of_the_connections_and_end_at_a_stop():
         assert [each.opening for each in listeners] == ["position"] * 30 + ["full"]
         wait_until(lambda: "listeners" in str(node.get("/v1/cluster/status").get("warnings")), "status warns")
         assert node.stop() == 0 and {each.next() for each in listeners[:30]} == {"unavailable"}
-        assert node.output().count("can be forged") == 1 and granted not in node.output()
+        assert granted not in node.output()
 
 
 def test_channels_wait_for_durable_databases():
@@ -82,7 +82,10 @@ def test_a_grant_outlasts_a_new_secret_and_ends_with_the_rights_of_its_token():
 @pytest.mark.parametrize("count, awaits", [(1, False), (3, False), (3, True)])
 def test_a_restore_voids_grants_and_positions(tmp_path, count, awaits):
     file = str(tmp_path / "backup")
-    with running(1, **SETTINGS) as cluster:
+    # Both clusters have one secret, so that only the restore can void the grant.
+    settings = SETTINGS | {"secretFile": str(tmp_path / "secret")}
+    write_secret(tmp_path / "secret", "1" * 32)
+    with running(1, **settings) as cluster:
         node = cluster["n1"]
         old = grant(node, "a")
         position = publish(node, "a", 1)
@@ -90,7 +93,7 @@ def test_a_restore_voids_grants_and_positions(tmp_path, count, awaits):
         assert tribe("backup", file, "--url", node.url).returncode == 0
         assert LOG in tribe("restore", file, "--url", node.url).stderr
 
-    with planned(count, **SETTINGS, jobs={"awaitRestore": awaits}) as cluster:
+    with planned(count, **settings, jobs={"awaitRestore": awaits}) as cluster:
         cluster.start(settled=not awaits)
         node = cluster.nodes[-1]
         assert Listener(node, old).opening == ("unavailable" if awaits else 401)

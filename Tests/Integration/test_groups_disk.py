@@ -40,7 +40,7 @@ def test_a_short_disk_refuses_overwrites_but_no_work_that_has_begun(count, loops
             assert names_the_disk(redis.pipeline([["MULTI"], OVERWRITES[0], ["EXEC"]])[2][0])
             assert cache.call("SET", "text", "b") == OK
             assert names_the_disk(cache.call("COPY", "text", "text", "DB", 8, "REPLACE"))
-            assert b"OOM the disk" in request(node, "GET", "/db/8/set/text/b").body
+            assert b"OOM the disk" in request(node, "POST", "/db/8/set/text/b").body
             assert redis.call("MGET", "text", "count") == [b"aaaa", b"1"]
             assert redis.pipeline([*MOVES, ("LPOP", "queue"), ("DEL", "set")]) == [b"0", b"1", b"8", b"7", b"2", 1]
             for first in ("'LPOP', 'queue'", "'EXPIRE', 'text', 100"):

@@ -55,12 +55,13 @@ def test_files_that_are_deleted_under_a_running_node_lose_no_job():
         assert set(all_jobs(node)) == ids and doctor_finds(node) == ["warning"]
 
 
-def test_a_deleted_registry_is_reported_until_the_next_start():
+def test_a_deleted_registry_is_reported_until_its_marker_is_deleted():
     with running(1, **SETTINGS) as cluster:
         (node,) = cluster.nodes
         assert send(node, "PUT", "/v1/breakers/mail", {"minimumCalls": 7}).status == 200
         node.kill()
         (data(node) / "registry").unlink()
-        status_says(node.start(), "could not read its registry")
+        status_says(node.start(), "has lost its registry")
         node.stop()
+        (data(node) / "registry.lost").unlink()
         cluster.start()

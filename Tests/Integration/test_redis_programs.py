@@ -105,7 +105,7 @@ def cluster(etc, start_cluster, monkeypatch):
         return response.json()
 
     monkeypatch.setattr(ClusterMember, "get", get)
-    cluster = start_cluster(3, settings=durable(loops=2, replicas=3, tokensFile=str(etc / "tokens.json")))
+    cluster = start_cluster(3, settings=durable(loops=2, replicas=3, tokensFile=str(etc / "tokens.json")), secret=True)
     cluster.wait_until_copied(copies=3)
     return cluster
 

@@ -68,7 +68,7 @@ def started(expected, clock_library, tmp_path):
               absent: str | None = None):
         offset = at - int(time.time())
         # The stored roster names other ports, and a higher generation replaces it.
-        cluster = Cluster(count, settings | {"generation": 10})
+        cluster = Cluster(count, settings | {"generation": 10}, secret=True)
         try:
             if archive:
                 unpack(archive, cluster, tmp_path)

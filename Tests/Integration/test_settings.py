@@ -121,10 +121,10 @@ def test_secrets_are_not_shown(tmp_path):
 @pytest.mark.parametrize("has_tokens", [True, False])
 @pytest.mark.parametrize("is_insecure", [True, False])
 def test_who_listens_beyond_loopback_has_tokens_or_is_insecure(tmp_path, is_loopback, has_tokens, is_insecure):
-    """SECURITY S1, the matrix of `tribe start`: 192.0.2.1 is nobody's, so what is allowed fails to bind."""
+    """SECURITY S1, the matrix of `tribe start`: what is allowed is only checked, not started."""
     (tmp_path / "file").write_text("[]")
     (tmp_path / "file").chmod(0o600)
-    settings = GOOD | {"nodes": [NODE | {"host": "127.0.0.1" if is_loopback else "192.0.2.1"}]}
+    settings = GOOD | {"nodes": [NODE | {"host": "127.0.0.1" if is_loopback else "10.0.0.1"}]}
     settings |= {"tokensFile": "file", "secretFile": "file"} if has_tokens else {}
     settings |= {"insecure": True} if is_insecure else {}
     file = write(tmp_path, settings)
@@ -213,7 +213,7 @@ def test_an_empty_variable_is_none():
 
 def test_a_check_for_a_node_knows_its_variables(tmp_path):
     """As the unit checks a node that has its tokens and secret as credentials."""
-    file = write(tmp_path, GOOD | {"nodes": [NODE | {"host": "192.0.2.1"}]})
+    file = write(tmp_path, GOOD | {"nodes": [NODE | {"host": "10.0.0.1"}]})
     variables = {}
     token = {"name": "web", "sha256": "0123456789abcdef" * 4, "roles": ["read"]}
     for name, text in [("tokensFile", json.dumps([token])), ("secretFile", "0123456789abcdef" * 4)]:

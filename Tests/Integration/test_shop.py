@@ -199,7 +199,7 @@ def test_no_page_fails_and_no_mail_is_lost_when_a_node_is_killed(cluster, shop):
 
 
 def test_a_page_shows_the_progress_of_a_booking_while_its_node_is_killed(start_cluster):
-    cluster = start_cluster(settings={"replicas": 3})
+    cluster = start_cluster(settings={"replicas": 3}, secret=True)
     lines = ["Your booking is paid.", "Your seat is confirmed.", "How was your tour?",
              "Your guide has been paid. Thank you!"]
     with Shop(cluster) as shop, Browser() as browser:

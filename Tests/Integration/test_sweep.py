@@ -19,6 +19,7 @@ from http_client import BrokenAnswer, Connection, render_request
 from job_client import enqueue
 from resp_client import OK, QUEUED, BrokenReply, Error, NullArray, RESPConnection
 from sweep_commands import Call, every_call
+from upstash import BASE64, BEARER
 from waiting import wait_until
 
 ROLES = ["primary", "standby"]
@@ -171,7 +172,7 @@ def behind_a_write_inside_multi(node, redis, database: int, words: list[str]):
 def as_a_get_route(node, redis, database: int, words: list[str]):
     with Connection(node.port, timeout=60) as client:
         path = "/".join(quote(word, safe="") for word in words)
-        answer = client.request("GET", f"/db/{database}/{path}", {"Upstash-Encoding": "base64"}).json()
+        answer = client.request("GET", f"/db/{database}/{path}", BASE64 | BEARER).json()
     return Error(answer["error"].encode()) if "error" in answer else answer["result"]
 
 
@@ -219,7 +220,8 @@ def targets(path: str, operation: dict, known: dict) -> list[str]:
 
 @pytest.fixture(scope="module")
 def cluster():
-    cluster = Cluster(3, settings=durable(loops=3, replicas=3, cache={"memory": "128MiB"}) | receiver.SETTINGS)
+    settings = durable(loops=3, replicas=3, cache={"memory": "128MiB"}) | receiver.SETTINGS
+    cluster = Cluster(3, settings, secret=True)
     try:
         receiver.give_keys(cluster, receiver.new_key())
         yield cluster.start()

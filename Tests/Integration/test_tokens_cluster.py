@@ -24,7 +24,7 @@ def status(node, token: str) -> int:
 
 @pytest.fixture
 def cluster():
-    with planned(3, tokensFile="tokens.json", loops=2) as cluster:
+    with planned(3, secret=True, tokensFile="tokens.json", loops=2) as cluster:
         for node in cluster.nodes:
             tokens.write(node.folder / "tokens.json", ENTRIES)
             node.start()
@@ -150,26 +150,38 @@ def test_a_node_that_has_lost_its_majority_changes_no_token(cluster):
     assert changes(first, "root") == [503] * 3
 
 
-def test_an_unreadable_registry_fails_status_until_other_nodes_have_filled_it(cluster):
+def test_a_node_with_an_unreadable_registry_takes_no_token_until_other_nodes_have_filled_it(cluster):
     first, second, third = cluster.nodes
     assert run(first, "token", "revoke", "app").returncode == 0
     for node in cluster.nodes:
         node.kill()
     (data(first) / "registry").write_text("damaged")
-    first.start()
-    wait_until(lambda: "n1 could not read its registry" in run(first, "status").stdout, "the issue")
+    for _ in range(2):
+        first.kill()
+        first.start()
+        assert [status(first, tokens.text(name)) for name in ("app", "root", "unknown")] == [503] * 3
+        assert send(first, "GET", "/v1/listen?grant=any").status == 503
+        with RESPConnection(first.resp_port) as redis:
+            assert redis.call("AUTH", tokens.text("app")).code == "LOADING"
+
     second.start()
     third.start()
     assert run(first, "status", "--wait", "all").returncode == 0 and status(first, tokens.text("app")) == 401
+    wait_until(lambda: not (data(first) / "registry.lost").exists(), "the recovery is on disk")
+    for node in cluster.nodes:
+        node.kill()
+    assert [status(first.start(), tokens.text("app")), status(first, tokens.text("root"))] == [401, 200]
 
 
-def test_an_unreadable_registry_fails_the_status_of_a_single_node_until_its_next_start():
+def test_an_unreadable_registry_fails_the_status_of_a_node_without_tokens_until_its_marker_is_deleted():
     with planned(1) as cluster:
         node = cluster["n1"].start()
         node.kill()
         (data(node) / "registry").write_text("damaged")
-        assert "could not read its registry" in run(node.start(), "status").stdout
-        node.kill()
+        for _ in range(2):
+            assert "has lost its registry" in run(node.start(), "status").stdout
+            node.kill()
+        (data(node) / "registry.lost").unlink()
         assert run(node.start(), "status", "--wait", "all").returncode == 0
 
 

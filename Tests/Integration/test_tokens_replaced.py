@@ -18,7 +18,7 @@ def answer(node, token, path="/v1/cache/price"):
 
 
 def test_unknown_tokens_are_sent_to_other_nodes_and_status_names_a_revoked_one():
-    with planned(3, tokensFile="tokens.json") as cluster:
+    with planned(3, secret=True, tokensFile="tokens.json") as cluster:
         first, second, replaced = cluster.nodes
         old = tokens.text("owner")
         for node in cluster.nodes:

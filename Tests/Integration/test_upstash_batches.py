@@ -3,7 +3,7 @@ import json
 import threading
 
 import pytest
-from upstash import BASE64, RESP2, command, encoded, error, expect_fields, post, run
+from upstash import BASE64, BEARER, RESP2, command, encoded, error, expect_fields, post, run
 from upstash_database import DatabaseConnection
 
 pytestmark = [pytest.mark.clustered, pytest.mark.grouped]
@@ -134,7 +134,7 @@ def test_other_methods_are_405_in_this_fronts_form(client, path, method):
 
 def test_put_is_taken_as_post(client, key):
     assert results(client.request("PUT", "/pipeline", None, f'[["SET","{key}","v"]]'.encode())) == [{"result": "OK"}]
-    assert error(client.request("GET", "/pipeline")) == "ERR empty pipeline request"
+    assert error(client.request("GET", "/pipeline", BEARER)) == "ERR empty pipeline request"
 
 
 def test_requests_behind_a_pipeline_on_its_connection_keep_their_order(node, key):

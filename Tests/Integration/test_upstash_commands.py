@@ -5,7 +5,7 @@ import pytest
 from expectations import expect_problem
 from http_client import Connection
 from resp_client import OK, RESPConnection
-from upstash import BASE64, RESP2, command, encoded, error, expect_fields, post, result, run
+from upstash import BASE64, BEARER, RESP2, command, encoded, error, expect_fields, post, result, run
 from upstash_database import DatabaseConnection
 
 pytestmark = [pytest.mark.clustered, pytest.mark.grouped]
@@ -111,12 +111,12 @@ def test_resp2_with_base64_or_another_format_is_400(client, key):
 
 @pytest.mark.parametrize("method", ["GET", "POST", "PUT"])
 def test_a_command_may_be_a_path(client, key, method):
-    assert result(client.request(method, f"/set/{key}/bar")) == "OK"
+    assert result(client.request(method, f"/set/{key}/bar", BEARER)) == "OK"
     assert result(client.request(method, f"/GET/{key}")) == "bar"
 
 
 def test_a_path_is_split_and_then_decoded(client, key):
-    assert result(client.request("GET", f"/set/{key}/a%2Fb%20+%C3%A9")) == "OK"
+    assert result(client.request("GET", f"/set/{key}/a%2Fb%20+%C3%A9", BEARER)) == "OK"
     assert run(client, "GET", key) == "a/b +é"
     assert error(client.request("GET", f"/set/{key}/%zz")) == "ERR failed to parse command"
 
@@ -177,7 +177,7 @@ def test_a_page_of_another_origin_changes_nothing(client, key, headers):
 
 def test_what_a_page_of_another_origin_may_ask_changes_nothing(client, key):
     assert result(client.request("GET", f"/get/{key}", {"Sec-Fetch-Site": "cross-site"})) is None
-    assert result(client.request("GET", f"/set/{key}/v", {"Sec-Fetch-Site": "same-origin"})) == "OK"
+    assert result(client.request("GET", f"/set/{key}/v", BEARER | {"Sec-Fetch-Site": "same-origin"})) == "OK"
 
 
 def test_a_foreign_host_name_is_refused_in_this_fronts_form(client, key):

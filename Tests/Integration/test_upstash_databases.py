@@ -7,7 +7,7 @@ import tokens
 import upstash_redis
 from http_client import Connection
 from resp_client import OK, RESPConnection
-from upstash import Events, error, post, result, run
+from upstash import BEARER, Events, error, post, result, run
 from upstash_ratelimit import Ratelimit, SlidingWindow
 
 pytestmark = pytest.mark.clustered
@@ -24,7 +24,7 @@ def test_every_form_of_request_uses_the_database_of_its_base_url(node, client, k
     base = f"/db/{number}"
     assert result(post(client, base, ["SET", key, 1])) == "OK"
     assert result(post(client, base + "/", ["INCR", key])) == 2
-    assert result(client.request("GET", f"{base}/incr/{key}")) == 3
+    assert result(client.request("GET", f"{base}/incr/{key}", BEARER)) == 3
     assert post(client, base + "/pipeline", [["INCR", key], ["GET", key]]).json() == [{"result": 4}, {"result": "4"}]
     assert post(client, base + "/multi-exec", [["INCR", key], ["GET", key]]).json() == [{"result": 5}, {"result": "5"}]
     assert post(client, base + "/multi-exec", [["GET", key], ["KEYS", key]]).json() == [

@@ -7,6 +7,8 @@ from http_client import Connection, Response
 
 BASE64 = {"Upstash-Encoding": "base64"}
 RESP2 = {"Upstash-Response-Format": "resp2"}
+# A GET that writes needs it, even at a node without tokens.
+BEARER = {"Authorization": "Bearer any"}
 EVENTS = {"Accept": "text/event-stream"}
 
 

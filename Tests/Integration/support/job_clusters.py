@@ -17,9 +17,9 @@ REPORT_SECONDS = 1.2
 
 
 @contextmanager
-def planned(count: int = 3, **settings):
+def planned(count: int = 3, secret: bool = False, **settings):
     """A cluster whose nodes have not started."""
-    cluster = Cluster(count, settings=SETTINGS | settings)
+    cluster = Cluster(count, settings=SETTINGS | settings, secret=secret)
     everybody = list(cluster.nodes)
     try:
         yield cluster
