@@ -1,5 +1,6 @@
 """The plain form of each call of the Python client is the harmless one, and no failure passes for a success."""
 import asyncio
+import contextlib
 import logging
 from datetime import UTC, datetime, timedelta
 
@@ -8,7 +9,9 @@ import pytest
 import tribe_sdk as tribe
 from python_client import *
 from python_client import Received, problem, reply
-from tribe_sdk import step, testing
+from tribe_sdk import _http, step, testing
+from tribe_sdk._io import BLOCKING, finish
+from tribe_sdk._runs import Supervision
 from tribe_sdk._worker.schedules import declared_schedules
 from tribe_sdk.asgi import Metrics
 from waiting import wait_until
@@ -40,6 +43,14 @@ def test_only_a_forced_retry_runs_a_job_that_a_newer_one_has_taken_over(dev, key
     assert [tribe.retry_job(old, force=True), testing.drain().completed, seen] == [True, 1, [1, 2, 1]]
 
 
+def test_a_retry_takes_safe_as_the_opposite_of_force(scripted) -> None:
+    node = scripted(reply(200, {"state": "dead"}))
+    assert tribe.retry_job("1", safe=True) and tribe.retry_job("1", safe=False)
+    with pytest.raises(ValueError, match="leave out safe"):
+        tribe.retry_job("1", safe=True, force=True)
+    assert node.lines("retry") == ["POST /v1/jobs/1/retry?safe=true", "POST /v1/jobs/1/retry?force=true"]
+
+
 def test_a_retry_asks_the_node_about_a_job_that_is_due(dev, key) -> None:
     old = tribe.enqueue(key, 1, queue="due", replace="tour")
     (leased,) = dev.request("POST", "/v1/queues/due/lease", {}).json()["jobs"]
@@ -57,14 +68,25 @@ def test_a_retry_asks_the_node_about_a_job_that_is_due(dev, key) -> None:
 @pytest.mark.parametrize("options, state", [({}, "cancelled"), ({"children": False}, "ready")])
 def test_cancelling_by_id_or_tag_includes_children_unless_they_are_kept(dev, key, options, state: str) -> None:
     @tribe.job(name=key)
-    def booking() -> None:
+    def booking(waits: bool) -> None:
         step.spawn("payouts", [tribe.Prepared("payout", None)])
-        step.join("paid", "1d")
+        if waits:
+            step.join("paid", "1d")
 
-    ids = [booking.enqueue(), booking.using(tags=[key]).enqueue()]
+    ids = [booking.enqueue(True), *(booking.using(tags=[key]).enqueue(waits) for waits in (True, False, True))]
     testing.drain()
+    tribe.cancel_job(ids[3], children=False)
     assert [tribe.cancel_job(ids[0], **options), tribe.cancel_jobs(tag=key, **options)] == [True, 1]
-    assert [job["state"] for id in ids for job in tribe.list_jobs(parent=id)] == [state] * 2
+    assert [job["state"] for id in ids for job in tribe.list_jobs(parent=id)] == [state] * 4
+
+
+@pytest.mark.parametrize("job, is_long", [({}, False), ({"children": {"unfinished": 1}}, True)])
+def test_only_a_family_gives_a_silent_node_minutes_to_cancel_it(scripted, monkeypatch, job, is_long: bool) -> None:
+    scripted(reply(200, {"state": "ready", **job}))
+    exchange, limits = _http.Pool.exchange, []
+    monkeypatch.setattr(_http.Pool, "exchange", lambda *args: limits.append(args[-1]) or exchange(*args))
+    assert tribe.cancel_job("1")
+    assert (max(limits) > 60) is is_long
 
 
 def test_a_schedule_overlaps_only_if_it_says_so(dev) -> None:
@@ -190,6 +212,18 @@ def test_a_finished_step_and_an_ending_outlast_their_lease_in_an_outage(scripted
     wait_until(lambda: refusals_left["ending"] < 10**6, "the next ending meets the outage", 60)
     assert worker.stop() == 0
     assert "job 2 may run again" in worker.log()
+
+
+@pytest.mark.parametrize("status, code, is_waited_out", [(504, "deadline", True), (503, "storage_full", False)])
+def test_a_step_waits_out_a_time_out_but_frees_its_place_on_a_full_disk(scripted, status, code, is_waited_out) -> None:
+    answers = [problem(status, code), reply(200, {"state": "done"})]
+    scripted(lambda _: answers.pop(0))
+    tribe.job(name="family")(lambda: None)
+    leased = {"id": "1", "token": "t", "type": "family", "queue": "q", "attempt": 1, "maxAttempts": 1}
+    run = tribe.Run(leased, Supervision(0, lambda *_: None))
+    with contextlib.suppress(tribe.Unavailable):
+        finish(run.ask_node(BLOCKING, "children", {"name": "all"}))
+    assert (not answers) is is_waited_out
 
 
 def test_the_log_filter_names_the_job_and_leaves_the_applications_own_fields(caplog, monkeypatch) -> None:

@@ -269,8 +269,9 @@ async def insist_unless_down(
 
 
 def is_outage(error: TribeError) -> bool:
-    """Whether no node was in a state to judge a request."""
-    return error.status in (0, 503) and error.code != "no_url" and not awaits_upgrade(error)
+    """Whether no node was in a state to judge a request. A full store is no outage: it drains only if workers go on."""
+    is_lasting = error.code in ("no_url", "storage_full") or awaits_upgrade(error)
+    return error.status in (0, 502, 503, 504) and not is_lasting
 
 
 def awaits_upgrade(error: TribeError) -> bool:

@@ -116,11 +116,17 @@ async def _cancel_job(io: IO, id: str, *, children: bool = True) -> bool:
 
     If it raises, repeat it. `children=False` lets the descendants run.
     """
-    if not children:
-        return await _ask_about_job(io, "POST", id, "/cancel?children=false", {}) is not None
-    if not id:
-        return False
+    if children and await _has_children(io, id):
+        return await _cancel_family(io, id)
+    return await _ask_about_job(io, "POST", id, "/cancel" if children else "/cancel?children=false", {}) is not None
 
+
+async def _has_children(io: IO, id: str) -> bool:
+    return "children" in (await _ask_about_job(io, "GET", id, "") or {})
+
+
+async def _cancel_family(io: IO, id: str) -> bool:
+    """Only a job with children gets this time limit, or a silent node would hold up every call for minutes."""
     path = f"/v1/jobs/{segment(id)}/cancel"
     try:
         await insist(io, "POST", path, {}, seconds=FAMILY_REPEAT_SECONDS, wait=FAMILY_CANCEL_SECONDS)
@@ -132,7 +138,7 @@ async def _cancel_job(io: IO, id: str, *, children: bool = True) -> bool:
 
 
 async def _cancel_jobs(io: IO, *, tag: str, queue: str | None = None, children: bool = True) -> int:
-    """Cancels the unfinished jobs with a tag like `cancel_job`, and returns their number, without their descendants.
+    """Does `cancel_job` for each job with a tag, and returns the number of those that were unfinished.
 
         tribe.cancel_jobs(tag=f"booking:{booking.id}")
 
@@ -141,18 +147,22 @@ async def _cancel_jobs(io: IO, *, tag: str, queue: str | None = None, children: 
     if not is_name(tag):
         raise ValueError(f"{tag!r} is not a tag")
     refuse_addresses("cancel_jobs", [tag])
-    pages = Pages("/v1/jobs", {"tag": tag, "queue": queue, "state": "unfinished"})
+    pages = Pages("/v1/jobs", {"tag": tag, "queue": queue, "state": None if children else "unfinished"})
     count = 0
     while pages.has_more:
         for job in await pages.fetch_next(io):
-            count += await _cancel_job(io, job["id"], children=children)
+            if job["state"] not in _FINISHED_STATES:
+                count += await _cancel_job(io, job["id"], children=children)
+            # A finished job may have unfinished descendants, as when an earlier call broke off after cancelling it.
+            elif await _has_children(io, job["id"]):
+                await _cancel_family(io, job["id"])
 
     if pages.is_partial:
         raise Unavailable(f"Some queues could not be searched for the tag '{tag}'", 503, "no_quorum")
     return count
 
 
-async def _retry_job(io: IO, id: str, *, force: bool = False) -> bool:
+async def _retry_job(io: IO, id: str, *, force: bool = False, safe: bool | None = None) -> bool:
     """Runs a job now that is dead, cancelled or delayed. False: it is running, is unknown, or was spared.
 
         tribe.retry_job(id)
@@ -160,6 +170,10 @@ async def _retry_job(io: IO, id: str, *, force: bool = False) -> bool:
     It spares a job that has completed, is in a wait, or whose key a newer job has taken. `force` runs those too, and
     ends a wait as if its time were up. A retry removes the deadline of `expires_in`, also from a job that is due.
     """
+    if safe and force:
+        raise ValueError("safe is the opposite of force; leave out safe")
+    force = force or safe is False
+
     job = await _ask_about_job(io, "GET", id, "")
     if job is None or job["state"] == "leased":
         return False

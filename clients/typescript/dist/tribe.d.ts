@@ -284,9 +284,7 @@ export interface Tribe {
      *
      * @example await retryJob(id, { force: true })
      */
-    retryJob(id: string, options: {
-        force?: boolean;
-    } | undefined): Promise<boolean>;
+    retryJob(id: string, options: RetryOptions | undefined): Promise<boolean>;
     /**
      * Runs a dead, cancelled or delayed job now. A job that is ready or held only loses its deadline. False: the job has
      * completed, is in a wait, is running or is unknown, or a newer job has taken its key. It fits `ids.map`.
@@ -479,6 +477,11 @@ export interface ChildJob extends Omit<EnqueueOptions, 'queue' | 'unique' | 'deb
     payload?: unknown;
     /** Up to 8. The node adds `parent:ID`. */
     tags?: string[];
+}
+export interface RetryOptions {
+    force?: boolean;
+    /** @deprecated The opposite of `force`. */
+    safe?: boolean;
 }
 /** How many of a job's children have ended in each state. */
 export interface ChildCounts {

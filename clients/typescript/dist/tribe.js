@@ -24,13 +24,14 @@ const isAmbiguousKey=e=>objectText.test(String(e));function refuse(e){throw opti
 const[s]=objectText.exec(t.join())??[];if(!s)return;const r=s==="[object Promise]"?"await it first":"use its id";n(
 `${e}: a name, key or tag contains ${s}, which is the same for every object; ${r}`)}const checkKeys=(e,t)=>warnOfKeys(e,
 t,refuse);const marked=/^\$+(date|bigint|map|set):/;const isBytes=e=>ArrayBuffer.isView(e
-)||e instanceof ArrayBuffer||typeof Blob!=="undefined"&&e instanceof Blob;
-const isHollow=e=>typeof e==="object"&&e!==null&&!Array.isArray(e)&&(e.constructor?.name??"Object"
-)!=="Object"&&!Object.keys(e).length;function encode(e,i,o,c=o){let u=false;const d=new WeakSet;const t=JSON.stringify(e
-,function(e,t){if(e==="0"&&d.has(this))return t;const n=i?this[e]:t;if(n instanceof Date&&t)return`$date:${t}`;if(
-typeof n==="bigint"){u=true;return`$bigint:${n}`}if(t instanceof Map||t instanceof Set){u=true;const a=[
-t instanceof Map?"$map:":"$set:",...t];d.add(a);return a}const s=typeof t==="object"&&[this[e],t].find(isBytes);
-const r=isHollow(t)?c:o;if(s)r(
+)||e instanceof ArrayBuffer||typeof Blob!=="undefined"&&e instanceof Blob;function hasMembers(e){
+const t=Object.getPrototypeOf(e);return t!==null&&(Reflect.ownKeys(e).some(e=>e!=="constructor")||hasMembers(t))}
+const isHollow=e=>typeof e==="object"&&e!==null&&!Array.isArray(e)&&!["Object","Number","Boolean","String"].includes(
+e.constructor?.name??"Object")&&!Object.keys(e).length&&hasMembers(e);function encode(e,i,o,c=o){let u=false;
+const d=new WeakSet;const t=JSON.stringify(e,function(e,t){if(e==="0"&&d.has(this))return t;const n=i?this[e]:t;if(
+n instanceof Date&&t)return`$date:${t}`;if(typeof n==="bigint"){u=true;return`$bigint:${n}`}if(
+t instanceof Map||t instanceof Set){u=true;const a=[t instanceof Map?"$map:":"$set:",...t];d.add(a);return a}
+const s=typeof t==="object"&&[this[e],t].find(isBytes);const r=isHollow(t)?c:o;if(s)r(
 `the bytes of this ${s.constructor.name} will not come back as such; pass them as base64 text`);if(
 typeof t?.then==="function"){c("a Promise travels as JSON, and will not come back as such; await it first")}else if(
 t instanceof RegExp||t instanceof Error||!s&&isHollow(t)){r(
@@ -373,24 +374,27 @@ debounce:debounceOf(i)},...o!=null&&{expiresIn:spanText(inMilliseconds(o,"expire
 "Idempotency-Key":e?String(e).replace(/[^ -~]+/g,segment):newKey()});const enqueuedOf=({id:e,duplicate:t})=>({id:e,
 duplicate:t===true});const isDue=({state:e})=>e==="ready"||e==="held";const isFinished=({state:e})=>["completed","dead",
 "cancelled"].includes(e);function optionsOf(e,t,n){if(typeof t==="number"||t==null)return{};checkOptions(e,t,n);return t
-}function jobRequestsOver({ask:i,onReset:e}){const o=new Set;e(()=>o.clear());async function insist(e,t,n,s={}){
-const r=t&&{body:JSON.stringify(t)};for(let t=100;;t=Math.min(t*2,2e3)){try{const a=await i(s.method??(r?"POST":"GET"),e
-,{patience:5e3,...s,...r,insist:true});if(a.status>=300)throw problemOf(a);return JSON.parse(a.text||"{}")}catch(e){if(
-!isPassing(e)||awaitsUpgrade(e)||s.isLasting?.(e))throw e;if(clock()+t>n||s.signal?.aborted)throw e}await sleep(t*(
-.5+Math.random()/2))}}const c=e=>o.has(e);async function askQueue(t,e,n,s,r=false){try{const a=await insist(e,n,clock(
-)+(c(t)&&!r?0:restartTime),s);o.delete(t);return a}catch(e){if(isPassing(e)&&!awaitsUpgrade(e))o.add(t);throw e}}return{
-insist:insist,askQueue:askQueue,hasOutage:c}}function jobsOver({warn:f,standIn:h},{insist:p,askQueue:u,hasOutage:o}){
-const r=(e,t,n)=>p(e,t,clock()+restartTime,n).catch(e=>{if(e instanceof TribeError&&[404,409].includes(e.status)
-)return null;throw e});const i=(e,t,n,s=0)=>r(`/v1/jobs/${segment(e)}${t}`,n,{wait:s});const s=async e=>e?i(e,""):null;
-const m=(e,t="default")=>`/v1/queues/${segment(t)}/schedules/${segment(e)}`;const c=new DebounceOrder;function post(e,t,
-n,s,r){const{idempotencyKey:a,trace:i}=s;const o=`${e}${a?"":"?keyFor=10m"}`;const c={...idempotencyHeader(a),...i};
-return u(t,o,n,{headers:c},r)}async function add(e,t,n,s){return enqueuedOf(await post("/v1/jobs",e,t,n,s))}
-function prepare({type:e,payload:t,idempotencyKey:n,trace:s,...r},a){const i=JSON.stringify(jobOf(e,t,r,f));checkKeys(
-`the job '${e}'`,[n]);return{index:a,type:e,queue:r.queue??"default",text:i,idempotencyKey:n,isTraced:s!==false}}
-function addBatch(e){const{type:t,queue:n,idempotencyKey:s,isTraced:r}=e[0];const a=e.map(e=>JSON.parse(e.text));
-return runInSpan(sendSpanOf(t,n),async()=>{const e={idempotencyKey:s,trace:r?traceHeader():{}};if(a.length===1)return[
-await add(n,a[0],e)];return(await post("/v1/jobs/batch",n,{jobs:a},e)).results.map(enqueuedOf)})}function addDebounced(e
-,t,n){const s=JSON.parse(JSON.stringify(t));const r=JSON.stringify([e,s.type,s.debounce?.key??s.replace]);
+}function isForced(e){const{safe:t,...n}=typeof e==="object"?e??{}:{};const{force:s}=optionsOf("retryJob",
+typeof e==="object"?n:e,"force");if(t&&s)throw optionError("safe is the opposite of force; leave out safe");
+return s??t===false}function jobRequestsOver({ask:i,onReset:e}){const o=new Set;e(()=>o.clear());async function insist(e
+,t,n,s={}){const r=t&&{body:JSON.stringify(t)};for(let t=100;;t=Math.min(t*2,2e3)){try{const a=await i(s.method??(
+r?"POST":"GET"),e,{patience:5e3,...s,...r,insist:true});if(a.status>=300)throw problemOf(a);return JSON.parse(
+a.text||"{}")}catch(e){if(!isPassing(e)||awaitsUpgrade(e)||s.isLasting?.(e))throw e;if(clock()+t>n||s.signal?.aborted
+)throw e}await sleep(t*(.5+Math.random()/2))}}const c=e=>o.has(e);async function askQueue(t,e,n,s,r=false){try{
+const a=await insist(e,n,clock()+(c(t)&&!r?0:restartTime),s);o.delete(t);return a}catch(e){if(isPassing(e
+)&&!awaitsUpgrade(e))o.add(t);throw e}}return{insist:insist,askQueue:askQueue,hasOutage:c}}function jobsOver({warn:f,
+standIn:h},{insist:p,askQueue:u,hasOutage:o}){const r=(e,t,n)=>p(e,t,clock()+restartTime,n).catch(e=>{if(
+e instanceof TribeError&&[404,409].includes(e.status))return null;throw e});const i=(e,t,n,s=0)=>r(`/v1/jobs/${segment(e
+)}${t}`,n,{wait:s});const s=async e=>e?i(e,""):null;const m=(e,t="default")=>`/v1/queues/${segment(t
+)}/schedules/${segment(e)}`;const c=new DebounceOrder;function post(e,t,n,s,r){const{idempotencyKey:a,trace:i}=s;
+const o=`${e}${a?"":"?keyFor=10m"}`;const c={...idempotencyHeader(a),...i};return u(t,o,n,{headers:c},r)}
+async function add(e,t,n,s){return enqueuedOf(await post("/v1/jobs",e,t,n,s))}function prepare({type:e,payload:t,
+idempotencyKey:n,trace:s,...r},a){const i=JSON.stringify(jobOf(e,t,r,f));checkKeys(`the job '${e}'`,[n]);return{index:a,
+type:e,queue:r.queue??"default",text:i,idempotencyKey:n,isTraced:s!==false}}function addBatch(e){const{type:t,queue:n,
+idempotencyKey:s,isTraced:r}=e[0];const a=e.map(e=>JSON.parse(e.text));return runInSpan(sendSpanOf(t,n),async()=>{
+const e={idempotencyKey:s,trace:r?traceHeader():{}};if(a.length===1)return[await add(n,a[0],e)];return(await post(
+"/v1/jobs/batch",n,{jobs:a},e)).results.map(enqueuedOf)})}function addDebounced(e,t,n){const s=JSON.parse(
+JSON.stringify(t));const r=JSON.stringify([e,s.type,s.debounce?.key??s.replace]);
 const a=n.idempotencyKey?undefined:JSON.stringify({...s,payload:undefined});const i=!o(e);return c.send(r,a,()=>add(e,s,
 n,i))}async function listPage(e){const t=await p(`/v1/jobs?${e}`,undefined,clock()+restartTime);if(!t.missing?.length
 )return t;throw new TribeError("listJobs would miss some jobs, because their partition does not answer",503,"no_quorum")
@@ -428,30 +432,30 @@ async cancelJobs(e){if(!isJobName(e?.tag))throw optionError("cancelJobs needs a 
 "The queue of cancelJobs needs a name of 1 to 512 bytes without control characters")}checkKeys("cancelJobs",[e.tag]);
 const t=e.children??true;let n=0;await visitTagged(e,t?"":"&state=unfinished",async e=>{if(!isFinished(e)){if(
 await cancel(e.id,t))n++}else if((await s(e.id))?.children){await cancelFamily(e.id)}});return n},async retryJob(t,e){
-const{force:n}=optionsOf("retryJob",e,"force");const s=t?await i(t,""):null;if(!s||s.state==="leased")return false;
-const r={if:{state:s.state,at:s.runAt??s.readyAt??s.finishedAt}};const a=`/v1/jobs/${segment(t
-)}/retry?${n?"force":"safe"}=true`;return p(a,r,clock()+restartTime).then(()=>true,e=>{if(!(e instanceof TribeError&&[
-404,409].includes(e.status)))throw e;if(e.status===404||e.code==="job_spared")return false;return hasGoneOn(t)})},
-async notifyJob(e,t,n){const s={name:t,result:stepResultOf(n,f,refuse)};if(typeof e==="string")return e!==""&&notify(e,s
-);if(!isJobName(e?.tag))throw optionError("notifyJob needs a job's id, or { tag }");checkOptions("notifyJob",e,
-"tag queue");checkKeys("notifyJob",[e.tag]);return notifyTagged(e,s)}}}const newKey=()=>`${Date.now().toString(36
-)}-${randomName()}`;const bytesOf=e=>Uint8Array.from(atob(e),e=>e.charCodeAt(0));function sha256(e,t){
-const n=e.length+t.length;const s=new Uint8Array(Math.ceil((n+9)/64)*64);s.set(e);s.set(t,e.length);s[n]=128;
-const d=new DataView(s.buffer);d.setUint32(s.length-8,n/2**29);d.setUint32(s.length-4,n*8);const r=[];for(
-let t=2;r.length<64;t++)if(r.every(e=>t%e))r.push(t);const l=Int32Array.from(r,e=>Math.cbrt(e)%1*2**32);
-const f=Int32Array.from(r.slice(0,8),e=>Math.sqrt(e)%1*2**32);const h=(e,t)=>e>>>t|e<<32-t;const p=new Int32Array(64);
-for(let u=0;u<s.length;u+=64){for(let e=0;e<16;e++)p[e]=d.getInt32(u+4*e);for(let e=16;e<64;e++){const m=p[e-15],w=p[e-2
-];p[e]=p[e-16]+(h(m,7)^h(m,18)^m>>>3)+p[e-7]+(h(w,17)^h(w,19)^w>>>10)}let[t=0,n=0,s=0,r=0,a=0,i=0,o=0,c=0]=Array.from(f)
-for(let e=0;e<64;e++){const y=c+(h(a,6)^h(a,11)^h(a,25))+(a&i^~a&o)+l[e]+p[e];const g=(h(t,2)^h(t,13)^h(t,22))+(
-t&n^t&s^n&s);c=o;o=i;i=a;a=r+y|0;r=s;s=n;n=t;t=y+g|0}f.set([t,n,s,r,a,i,o,c].map((e,t)=>e+f[t]))}return new Uint8Array(
-32).map((e,t)=>f[t>>2]>>>24-t%4*8)}function hmacOf(e,t){const n=new Uint8Array(64);n.set(e.length>64?sha256(e.subarray(0
-,64),e.subarray(64)):e);return sha256(n.map(e=>e^92),sha256(n.map(e=>e^54),t))}function isHMAC(s,e,t){const n=hmacOf(e,t
-);return e.length>0&&!n.reduce((e,t,n)=>e|t^s[n],0)}async function isSigned(t,e,n){const[s,r,a]=["id","timestamp",
-"signature"].map(e=>t.get(`webhook-${e}`)??"");if(!(Math.abs(Date.now()/1e3-+r)<300))return false;const i=(
-new TextEncoder).encode(`${s}.${r}.${e}`);const o=globals.crypto?.subtle;for(const[,c]of n.matchAll(/whsec_([\w+/=]+)/g)
-){const u=bytesOf(c);const d=await o?.importKey("raw",u,{name:"HMAC",hash:"SHA-256"},false,["verify"]);for(const[,l
-]of a.matchAll(/v1,([a-z\d+/]{43}=)/gi)){const f=bytesOf(l);if(d?await o.verify("HMAC",d,f,i):isHMAC(f,u,i))return true}
-}return false}const reactionTicks=200;class StepOrder{lastSave=Promise.resolve();turns=[];replayEnd;afterOtherSaves(e){
+const n=isForced(e);const s=t?await i(t,""):null;if(!s||s.state==="leased")return false;const r={if:{state:s.state,
+at:s.runAt??s.readyAt??s.finishedAt}};const a=`/v1/jobs/${segment(t)}/retry?${n?"force":"safe"}=true`;return p(a,r,
+clock()+restartTime).then(()=>true,e=>{if(!(e instanceof TribeError&&[404,409].includes(e.status)))throw e;if(
+e.status===404||e.code==="job_spared")return false;return hasGoneOn(t)})},async notifyJob(e,t,n){const s={name:t,
+result:stepResultOf(n,f,refuse)};if(typeof e==="string")return e!==""&&notify(e,s);if(!isJobName(e?.tag)
+)throw optionError("notifyJob needs a job's id, or { tag }");checkOptions("notifyJob",e,"tag queue");checkKeys(
+"notifyJob",[e.tag]);return notifyTagged(e,s)}}}const newKey=()=>`${Date.now().toString(36)}-${randomName()}`;
+const bytesOf=e=>Uint8Array.from(atob(e),e=>e.charCodeAt(0));function sha256(e,t){const n=e.length+t.length;
+const s=new Uint8Array(Math.ceil((n+9)/64)*64);s.set(e);s.set(t,e.length);s[n]=128;const d=new DataView(s.buffer);
+d.setUint32(s.length-8,n/2**29);d.setUint32(s.length-4,n*8);const r=[];for(let t=2;r.length<64;t++)if(r.every(e=>t%e)
+)r.push(t);const l=Int32Array.from(r,e=>Math.cbrt(e)%1*2**32);const f=Int32Array.from(r.slice(0,8),e=>Math.sqrt(e
+)%1*2**32);const h=(e,t)=>e>>>t|e<<32-t;const p=new Int32Array(64);for(let u=0;u<s.length;u+=64){for(let e=0;e<16;e++)p[
+e]=d.getInt32(u+4*e);for(let e=16;e<64;e++){const m=p[e-15],w=p[e-2];p[e]=p[e-16]+(h(m,7)^h(m,18)^m>>>3)+p[e-7]+(h(w,17
+)^h(w,19)^w>>>10)}let[t=0,n=0,s=0,r=0,a=0,i=0,o=0,c=0]=Array.from(f);for(let e=0;e<64;e++){const y=c+(h(a,6)^h(a,11)^h(a
+,25))+(a&i^~a&o)+l[e]+p[e];const g=(h(t,2)^h(t,13)^h(t,22))+(t&n^t&s^n&s);c=o;o=i;i=a;a=r+y|0;r=s;s=n;n=t;t=y+g|0}f.set(
+[t,n,s,r,a,i,o,c].map((e,t)=>e+f[t]))}return new Uint8Array(32).map((e,t)=>f[t>>2]>>>24-t%4*8)}function hmacOf(e,t){
+const n=new Uint8Array(64);n.set(e.length>64?sha256(e.subarray(0,64),e.subarray(64)):e);return sha256(n.map(e=>e^92),
+sha256(n.map(e=>e^54),t))}function isHMAC(s,e,t){const n=hmacOf(e,t);return e.length>0&&!n.reduce((e,t,n)=>e|t^s[n],0)}
+async function isSigned(t,e,n){const[s,r,a]=["id","timestamp","signature"].map(e=>t.get(`webhook-${e}`)??"");if(!(
+Math.abs(Date.now()/1e3-+r)<300))return false;const i=(new TextEncoder).encode(`${s}.${r}.${e}`);
+const o=globals.crypto?.subtle;for(const[,c]of n.matchAll(/whsec_([\w+/=]+)/g)){const u=bytesOf(c);
+const d=await o?.importKey("raw",u,{name:"HMAC",hash:"SHA-256"},false,["verify"]);for(const[,l]of a.matchAll(
+/v1,([a-z\d+/]{43}=)/gi)){const f=bytesOf(l);if(d?await o.verify("HMAC",d,f,i):isHMAC(f,u,i))return true}}return false}
+const reactionTicks=200;class StepOrder{lastSave=Promise.resolve();turns=[];replayEnd;afterOtherSaves(e){
 const t=this.lastSave.then(e,e);this.lastSave=t;return t}turnOf(n=Infinity){return new Promise(e=>{
 const t=this.turns.findIndex(e=>e.place>n);this.turns.splice(t<0?this.turns.length:t,0,{place:n,resolve:e});if(
 this.turns.length===1)void this.handOut()})}afterReplay(){this.replayEnd??=this.turnOf(stepsMax).then(()=>{
@@ -575,10 +579,10 @@ return s?.type===r?undefined:s}return async function isHeldBack(){const e=c;c=un
 c=e?.id===n.id?e:{id:n.id,since:clock()};const s=inMilliseconds(t.rate?.per??0,"rate");if(clock(
 )-c.since<s+blockedTimeMax)return true;const r=`they wait for job ${n.id}, and no worker takes '${n.type}'`;o(
 `jobs are left in the ordered queue '${a}': ${r}`,`blocked ${a} ${n.type}`);return false}}function workersOver(e,{
-insist:T,askQueue:x},l){const{warn:v,standIn:S,inBackground:a}=e;const i=e=>v(
+insist:T,askQueue:x},l){const{warn:v,standIn:S,inBackground:a}=e;const o=e=>v(
 `the result of a job is not kept: ${describe(e).message}`);function kept(e){try{const t=plainJSON(e)??"null";if((
 new TextEncoder).encode(t).length>resultMax)throw new Error("it has more than 64 KiB");reportLosses(e,v);return{
-result:JSON.parse(t)}}catch(e){i(e);return{}}}function progressOf({id:t,token:n},e){const s=async e=>n&&T(
+result:JSON.parse(t)}}catch(e){o(e);return{}}}function progressOf({id:t,token:n},e){const s=async e=>n&&T(
 `/v1/jobs/${segment(t)}/extend`,{token:n,progress:e},0,{patience:progressPatience});return new ProgressReports({
 interval:S()?0:progressInterval,send:s,onLeaseEnd:e,warn:v})}function callOnError(e,{token:t,payload:n,...s},{onError:r}
 ){if(r)a((async()=>r(e,s))())}function attempt(c,u,d){return runInSpan(processSpanOf(c),async e=>{const{
@@ -602,32 +606,34 @@ const i=setInterval(()=>{T(`${r}/extend`,{token:n,lease:spanText(s)},clock()+s/3
 )},s/3);const o=await attempt(e,t,a).finally(()=>clearInterval(i));return{...o,isNoted:await tell(e,o,t)}}
 async function tell(t,e,n){const{word:s,report:r={}}=e;if(s==="wait")return true;const a={token:t.token,...r,
 ...askedPauseOf(e)};try{await T(`/v1/jobs/${segment(t.id)}/${s}`,a,Infinity,{isLasting:giveUpRule(n)});return true
-}catch(e){if(!("result"in r)||![400,413,422].includes(Object(e).status))return false;i(e);return tell(t,{word:s},n)}}
-async function work(t,e,n,s){const{queue:r="default",concurrency:a=1,max:i=Infinity}=n;const o=s?Infinity:clock(
-)+inMilliseconds(n.time??"50s","time");const c={...planOf(e,n),isWorkerEnding:()=>s?.aborted||clock()>=o};const{lease:u
-}=c;const d={done:0,failed:0};const l=new Set;const f=holdWatch(r,t,T,v);let[h,p,m]=[0,0,false];let w=false;let y;
-function start(s){const r=perform(s,c).then(({word:e,error:t,isNoted:n})=>{l.delete(r);if(e==="release"||e==="wait"
-)y??=t;else d[n&&e==="complete"?"done":"failed"]++;if(isRateLimit(t)&&s.limitKey===undefined&&!S()){p=clock()+Math.min(
-retryAfterOf(t)??1e3,pauseMax)}});l.add(r);h++}while(h<i&&Math.max(clock(),p)<o&&!s?.aborted){if(p>clock())await sleep(
-p-clock());if(s?.aborted)break;const g=l.size>0;const b=s&&!w;const k=b?2e4:m?Math.max(0,Math.min(1e3,Math.ceil(o-clock(
-)))):0;let e=[];try{({jobs:e}=await x(r,`/v1/queues/${segment(r)}/lease`,{worker:workerName(),types:[t],max:Math.min(
-a-l.size,i-h,1e3),lease:spanText(u),wait:spanText(k)},{wait:k,signal:b?s:undefined}));m=!e.length&&!s&&await f()}catch(e
-){if(!s&&!h||isNotImitated(e))throw e;if(isSignal(e))y=e;if(!s||s.aborted)break;if(!isPassing(e))v(
-`the worker for '${t}' gets no jobs: ${describe(e).message}`);await sleep(1e3)}e.forEach(start);w=e.length>0;
-const O=!e.length&&!s&&!m;if(O&&!g)break;if(l.size&&(O||l.size>=a))await Promise.race(l)}await Promise.all(l);if(y&&!s
-)throw y;return d}async function answerPush(e,t,n){const s=await e.text();const r=n.key??variable("TRIBE_SIGNING_KEY",
-true);const a=[r,S()?.signingKey].filter(e=>e).join(" ");if(!a)v("receive refuses all jobs: set TRIBE_SIGNING_KEY");if(
-!a||!await isSigned(e.headers,s,a))return new Response("Wrong signature",{status:401});const i=JSON.parse(s);if(
-i.type==="tribe.test")return new Response("{}");if(!Object.keys(t).includes(i.type))return new Response(
-`No handler for '${i.type}'`,{status:501});const o={...planOf(t[i.type],n),lease:pushLease};const c=new AbortController;
-const u=()=>c.abort(e.signal.reason);if(e.signal?.aborted)u();e.signal?.addEventListener("abort",u);
-const d=await attempt(i,o,c);const{word:l,report:f,error:h}=d;e.signal?.removeEventListener("abort",u);if(isSignal(h)
-)throw h;if(l==="wait"||l==="release"){if(await tell(i,d,o))return new Response("{}",{status:202});return new Response(
-"The job has steps left, and could not be released",{status:500})}if(isRetry(h)&&i.token&&await tell(i,d,o)
-)return new Response("{}",{status:202});const{result:p,retry:m}=Object(f);const w=retryAfterOf(h);return new Response(
-JSON.stringify(l==="complete"?p:f),{status:l==="complete"?200:m===false?410:500,headers:w?{"Retry-After":`${Math.ceil(
-w/1e3)}`}:{}})}const t=(e,t,n)=>perform(e,planOf(t,n));return{runLeased:t,async processQueue(e,t,n={}){checkOptions(
-"processQueue",n,`${workOptions} max time`);return work(e,t,n)},receive(t,n={}){checkOptions("receive",n,
+}catch(e){if("result"in r&&[400,413,422].includes(Object(e).status)){o(e);return tell(t,{word:s},n)}if(!isLeaseOver(e)){
+const i=`its ending was not noted: ${describe(e).message}`;v(`job ${t.id} (${t.type}) may run again: ${i}`,
+`unnoted ${t.type}`)}return false}}async function work(t,e,n,s){const{queue:r="default",concurrency:a=1,max:i=Infinity
+}=n;const o=s?Infinity:clock()+inMilliseconds(n.time??"50s","time");const c={...planOf(e,n),isWorkerEnding:(
+)=>s?.aborted||clock()>=o};const{lease:u}=c;const d={done:0,failed:0};const l=new Set;const f=holdWatch(r,t,T,v);let[h,p
+,m]=[0,0,false];let w=false;let y;function start(s){const r=perform(s,c).then(({word:e,error:t,isNoted:n})=>{l.delete(r)
+if(e==="release"||e==="wait")y??=t;else d[n&&e==="complete"?"done":"failed"]++;if(isRateLimit(t
+)&&s.limitKey===undefined&&!S()){p=clock()+Math.min(retryAfterOf(t)??1e3,pauseMax)}});l.add(r);h++}while(h<i&&Math.max(
+clock(),p)<o&&!s?.aborted){if(p>clock())await sleep(p-clock());if(s?.aborted)break;const g=l.size>0;const b=s&&!w;
+const k=b?2e4:m?Math.max(0,Math.min(1e3,Math.ceil(o-clock()))):0;let e=[];try{({jobs:e}=await x(r,`/v1/queues/${segment(
+r)}/lease`,{worker:workerName(),types:[t],max:Math.min(a-l.size,i-h,1e3),lease:spanText(u),wait:spanText(k)},{wait:k,
+signal:b?s:undefined}));m=!e.length&&!s&&await f()}catch(e){if(!s&&!h||isNotImitated(e))throw e;if(isSignal(e))y=e;if(
+!s||s.aborted)break;if(!isPassing(e))v(`the worker for '${t}' gets no jobs: ${describe(e).message}`);await sleep(1e3)}
+e.forEach(start);w=e.length>0;const O=!e.length&&!s&&!m;if(O&&!g)break;if(l.size&&(O||l.size>=a))await Promise.race(l)}
+await Promise.all(l);if(y&&!s)throw y;return d}async function answerPush(e,t,n){const s=await e.text();
+const r=n.key??variable("TRIBE_SIGNING_KEY",true);const a=[r,S()?.signingKey].filter(e=>e).join(" ");if(!a)v(
+"receive refuses all jobs: set TRIBE_SIGNING_KEY");if(!a||!await isSigned(e.headers,s,a))return new Response(
+"Wrong signature",{status:401});const i=JSON.parse(s);if(i.type==="tribe.test")return new Response("{}");if(
+!Object.keys(t).includes(i.type))return new Response(`No handler for '${i.type}'`,{status:501});const o={...planOf(t[
+i.type],n),lease:pushLease};const c=new AbortController;const u=()=>c.abort(e.signal.reason);if(e.signal?.aborted)u();
+e.signal?.addEventListener("abort",u);const d=await attempt(i,o,c);const{word:l,report:f,error:h}=d;
+e.signal?.removeEventListener("abort",u);if(isSignal(h))throw h;if(l==="wait"||l==="release"){if(await tell(i,d,o)
+)return new Response("{}",{status:202});return new Response("The job has steps left, and could not be released",{
+status:500})}if(isRetry(h)&&i.token&&await tell(i,d,o))return new Response("{}",{status:202});const{result:p,retry:m
+}=Object(f);const w=retryAfterOf(h);return new Response(JSON.stringify(l==="complete"?p:f),{
+status:l==="complete"?200:m===false?410:500,headers:w?{"Retry-After":`${Math.ceil(w/1e3)}`}:{}})}const t=(e,t,n
+)=>perform(e,planOf(t,n));return{runLeased:t,async processQueue(e,t,n={}){checkOptions("processQueue",n,
+`${workOptions} max time`);return work(e,t,n)},receive(t,n={}){checkOptions("receive",n,
 "key timeout isFailure keepResult onError");return e=>answerPush(e,t,n)},worker(t,e,n={}){checkOptions("worker",n,
 workOptions);const s=new AbortController;S()?.workers.push(s);const r=work(t,e,n,s.signal).catch(e=>v(
 `the worker for '${t}' cannot start: ${describe(e).message}`));return{async stop(){s.abort();await r}}}}}

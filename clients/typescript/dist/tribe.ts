@@ -279,7 +279,7 @@ export interface Tribe {
    *
    * @example await retryJob(id, { force: true })
    */
-  retryJob(id: string, options: { force?: boolean } | undefined): Promise<boolean>
+  retryJob(id: string, options: RetryOptions | undefined): Promise<boolean>
   /**
    * Runs a dead, cancelled or delayed job now. A job that is ready or held only loses its deadline. False: the job has
    * completed, is in a wait, is running or is unknown, or a newer job has taken its key. It fits `ids.map`.
@@ -463,6 +463,12 @@ export interface ChildJob
   payload?: unknown
   /** Up to 8. The node adds `parent:ID`. */
   tags?: string[]
+}
+
+export interface RetryOptions {
+  force?: boolean
+  /** @deprecated The opposite of `force`. */
+  safe?: boolean
 }
 
 /** How many of a job's children have ended in each state. */
@@ -800,9 +806,19 @@ const marked = /^\$+(date|bigint|map|set):/
 const isBytes = (value: unknown) =>
   ArrayBuffer.isView(value) || value instanceof ArrayBuffer || typeof Blob !== 'undefined' && value instanceof Blob
 
-/** An instance of a class that shows JSON none of its state, such as a `Response`. */
-const isHollow = (value: unknown): value is object => typeof value === 'object' && value !== null && !Array.isArray(value)
-  && (value.constructor?.name ?? 'Object') !== 'Object' && !Object.keys(value).length
+/** Whether an object or one of its classes has a member of any kind. `Object` itself does not count. */
+function hasMembers(value: object): boolean {
+  const inherited = Object.getPrototypeOf(value)
+  return inherited !== null && (Reflect.ownKeys(value).some(name => name !== 'constructor') || hasMembers(inherited))
+}
+
+/**
+ * An instance of a class that shows JSON none of its state, such as a `Response`. One without any members has no state
+ * to lose: a form that was left empty, say.
+ */
+const isHollow = (value: unknown): value is object => typeof value === 'object' && value !== null
+  && !Array.isArray(value) && !['Object', 'Number', 'Boolean', 'String'].includes(value.constructor?.name ?? 'Object')
+  && !Object.keys(value).length && hasMembers(value)
 
 /**
  * JSON with marks; undefined if there is no value. `hasTypes`: it has a bigint, Map or Set. Outside the cache a Date
@@ -2879,6 +2895,14 @@ function optionsOf<Given extends object>(call: string, options: Given | undefine
   return options
 }
 
+/** Like a node, it takes `safe` as the opposite of `force`. */
+function isForced(options: RetryOptions | undefined): boolean {
+  const { safe, ...rest }: RetryOptions = typeof options === 'object' ? options ?? {} : {}
+  const { force } = optionsOf('retryJob', typeof options === 'object' ? rest : options, 'force')
+  if (safe && force) throw optionError('safe is the opposite of force; leave out safe')
+  return force ?? safe === false
+}
+
 type JobRequests = ReturnType<typeof jobRequestsOver>
 
 function jobRequestsOver({ ask, onReset }: Connection) {
@@ -3130,8 +3154,8 @@ function jobsOver({ warn, standIn }: Connection, { insist, askQueue, hasOutage }
       return count
     },
 
-    async retryJob(id: string, options?: { force?: boolean }): Promise<boolean> {
-      const { force } = optionsOf('retryJob', options, 'force')
+    async retryJob(id: string, options?: RetryOptions): Promise<boolean> {
+      const force = isForced(options)
       const job = id ? await askAbout(id, '') : null
       if (!job || job.state === 'leased') return false
 
@@ -4124,9 +4148,15 @@ function workersOver(connection: Connection, { insist, askQueue }: JobRequests, 
       await insist(`/v1/jobs/${segment(job.id)}/${word}`, content, Infinity, { isLasting: giveUpRule(plan) })
       return true
     } catch (error) {
-      if (!('result' in report) || ![400, 413, 422].includes(Object(error).status)) return false
-      warnOfLostResult(error)
-      return tell(job, { word }, plan)
+      if ('result' in report && [400, 413, 422].includes(Object(error).status)) {
+        warnOfLostResult(error)
+        return tell(job, { word }, plan)
+      }
+      if (!isLeaseOver(error)) {
+        const reason = `its ending was not noted: ${describe(error).message}`
+        warn(`job ${job.id} (${job.type}) may run again: ${reason}`, `unnoted ${job.type}`)
+      }
+      return false
     }
   }
 

@@ -71,6 +71,12 @@ export interface ChildJob
   tags?: string[]
 }
 
+export interface RetryOptions {
+  force?: boolean
+  /** @deprecated The opposite of `force`. */
+  safe?: boolean
+}
+
 /** How many of a job's children have ended in each state. */
 export interface ChildCounts {
   completed: number

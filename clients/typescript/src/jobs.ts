@@ -1,4 +1,4 @@
-import type { EnqueueOptions, JobDetails, JobToEnqueue } from './api-jobs.js'
+import type { EnqueueOptions, JobDetails, JobToEnqueue, RetryOptions } from './api-jobs.js'
 import type { JobFilter, ListedJob } from './api-lists.js'
 import type { TimeSpan } from './api-time.js'
 import { TribeError } from './api.js'
@@ -144,6 +144,14 @@ function optionsOf<Given extends object>(call: string, options: Given | undefine
   if (typeof options === 'number' || options == null) return {}
   checkOptions(call, options, known)
   return options
+}
+
+/** Like a node, it takes `safe` as the opposite of `force`. */
+function isForced(options: RetryOptions | undefined): boolean {
+  const { safe, ...rest }: RetryOptions = typeof options === 'object' ? options ?? {} : {}
+  const { force } = optionsOf('retryJob', typeof options === 'object' ? rest : options, 'force')
+  if (safe && force) throw optionError('safe is the opposite of force; leave out safe')
+  return force ?? safe === false
 }
 
 export type JobRequests = ReturnType<typeof jobRequestsOver>
@@ -397,8 +405,8 @@ export function jobsOver({ warn, standIn }: Connection, { insist, askQueue, hasO
       return count
     },
 
-    async retryJob(id: string, options?: { force?: boolean }): Promise<boolean> {
-      const { force } = optionsOf('retryJob', options, 'force')
+    async retryJob(id: string, options?: RetryOptions): Promise<boolean> {
+      const force = isForced(options)
       const job = id ? await askAbout(id, '') : null
       if (!job || job.state === 'leased') return false
 

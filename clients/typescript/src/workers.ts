@@ -250,9 +250,15 @@ export function workersOver(connection: Connection, { insist, askQueue }: JobReq
       await insist(`/v1/jobs/${segment(job.id)}/${word}`, content, Infinity, { isLasting: giveUpRule(plan) })
       return true
     } catch (error) {
-      if (!('result' in report) || ![400, 413, 422].includes(Object(error).status)) return false
-      warnOfLostResult(error)
-      return tell(job, { word }, plan)
+      if ('result' in report && [400, 413, 422].includes(Object(error).status)) {
+        warnOfLostResult(error)
+        return tell(job, { word }, plan)
+      }
+      if (!isLeaseOver(error)) {
+        const reason = `its ending was not noted: ${describe(error).message}`
+        warn(`job ${job.id} (${job.type}) may run again: ${reason}`, `unnoted ${job.type}`)
+      }
+      return false
     }
   }
 

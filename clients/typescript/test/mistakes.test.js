@@ -54,6 +54,10 @@ test('an unknown option is refused', async () => {
   ])
 })
 
+test('a retry cannot be both safe and forced', async () => {
+  await expectRefusals(/leave out safe/, [tribe => tribe.retryJob('1', { safe: true, force: true })])
+})
+
 test('the index that map passes is no option', async () => {
   const tribe = connect(stubNode(() => ({ status: 404 })))
   for (const [name, answer] of [['getJob', null], ['cancelJob', false], ['retryJob', false], ['unschedule', false]]) {
@@ -68,7 +72,12 @@ const plainSenders = value => [
 
 test('a value of which JSON keeps nothing is refused', async () => {
   const query = { then() {}, model: 'Tour' }
-  for (const value of [new ArrayBuffer(1), new Blob(['a']), Promise.resolve(1), query, new Error('a'), new Headers()]) {
+  class Money {
+    #cents = 1
+    inCents() { return this.#cents }
+  }
+  const instances = [new ArrayBuffer(1), new Blob(['a']), new Error('a'), new Headers(), new class extends Money {}()]
+  for (const value of [...instances, Promise.resolve(1), query]) {
     await expectRefusals(/will not come back as such/, [
       ...plainSenders(value),
       tribe => tribe.enqueue('a', value),
@@ -78,4 +87,12 @@ test('a value of which JSON keeps nothing is refused', async () => {
     ])
   }
   for (const value of [new Set([1]), new Map([[1, 2]])]) await expectRefusals(/becomes \{\}/, plainSenders(value))
+})
+
+test('a form that was left empty, and a boxed value, lose nothing and are taken', async () => {
+  class Form {}
+  class SearchForm extends Form {}
+  const node = stubNode(() => ({ body: { id: '1' } }))
+  await connect(node).enqueue('a', [new SearchForm(), {}, Object.create(null), Object(1), Object(true), Object('')])
+  assert.deepEqual(node.requests[0].body.payload, [{}, {}, {}, 1, true, ''])
 })

@@ -1,7 +1,7 @@
 // What a worker does with finished work while no node answers.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { connect, gate, stubNode } from './scripted-node.js'
+import { connect, gate, stubNode, warnings } from './scripted-node.js'
 import { useVirtualTime } from './virtual-time.js'
 
 const down = { status: 503, body: { code: 'no_quorum' } }
@@ -53,7 +53,8 @@ for (const [name, wrap, taken] of [
   })
 }
 
-test('a worker that is stopped in a long outage does not wait for its end', async ({ mock }) => {
+test('a worker that is stopped in a long outage does not wait for its end, and says so', async ({ mock }) => {
+  const said = warnings({ mock })
   const time = useVirtualTime(mock)
   const node = failingNode()
   const worker = connect(node).worker('export', () => { node.refusal = down })
@@ -62,6 +63,7 @@ test('a worker that is stopped in a long outage does not wait for its end', asyn
   worker.stop().then(stopped)
   await time.pass(3000)
   assert.equal(stopped.mock.callCount(), 1)
+  assert.match(said(), /job 1 \(export\) may run again: its ending was not noted/)
 })
 
 test('an outage does not abort a running job', async ({ mock }) => {
