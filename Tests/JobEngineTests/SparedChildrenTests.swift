@@ -63,6 +63,33 @@ struct SparedChildrenTests {
         #expect(try jobs.rows(in: "jobs") == 1 && jobs.rows(in: "spared") == 0)
     }
 
+    @Test(arguments: [false, true]) func aFinishedJobStaysUntilItsDescendantsAreGone(rereads: Bool) throws {
+        try keep(JobRetention(count: 0), in: jobs)
+        var line = [try beginFamily(of: 1)]
+        for _ in 0..<2 {
+            let job = try lease("child")[0]
+            try jobs.apply(
+                .step(StepRequest(id: job.id, name: "s", .spawn(job.token, jobs: [.make("child")], queue: nil))))
+            try jobs.settle(job)
+            line.append(job)
+        }
+        func retire() throws -> Int {
+            try jobs.pass(1)
+            if rereads { try jobs.machine.undo() }
+            try jobs.dropOld()
+            try #require(try jobs.machine.spared?.isSound() == true)
+            return try jobs.rows(in: "jobs")
+        }
+
+        #expect(try retire() == 4)
+        try jobs.apply(.cancel(line[0].id))
+        #expect(
+            try retire() == 4 && retire() == 4
+                && line.map(\.id).map(jobs.state) == [.cancelled, .completed, .completed])
+        try jobs.settle(try lease("child")[0])
+        #expect(try retire() == 0 && jobs.rows(in: "spared") == 0)
+    }
+
     @Test func aWrongRowIsDamage() throws {
         try keep(JobRetention(count: 0), in: jobs)
         _ = try beginFamily(of: 1)
@@ -103,7 +130,8 @@ struct SparedChildrenTests {
         try jobs.pass(.days(31))
         try jobs.dropOld()
         let rows = try select.all { JobRow($0)! }
-        #expect(Set(rows.filter(\.state.isSettled).map(\.id)).isSubset(of: needed(among: rows)))
+        let childless = rows.filter { row in !rows.contains { $0.head.tags.contains(row.id.parentTag) } }
+        #expect(Set(childless.filter(\.state.isSettled).map(\.id)).isSubset(of: needed(among: rows)))
         return checksum
     }
 

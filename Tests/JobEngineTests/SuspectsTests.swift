@@ -65,6 +65,22 @@ struct SuspectsTests {
         #expect(try jobs.state(of: job.id) == .dead)
     }
 
+    @Test func aSuspectThatIsGivenBackSpendsNoRate() throws {
+        let limit = JobLimit(rate: JobRate(count: 3, per: .days(1)))
+        try jobs.setRules { $0.limit = limit }
+        try jobs.enqueue([.keyed("k", limit)])
+        for _ in 0..<2 {
+            _ = try lease(by: "gone")
+            try jobs.pass(1_000)
+        }
+
+        try jobs.settle(try #require(try lease(by: "a").first), .giveBack)
+        let again = try #require(try lease(by: "b").first)
+        try jobs.settle(again)
+        try jobs.enqueue([.make()])
+        #expect(try again.terms.isSuspect && lease(by: "b").isEmpty)
+    }
+
     /// The twin reads all rows for each lease.
     @Test(arguments: 1...20 as ClosedRange<UInt64>) func readingPastSuspectsMissesNoJob(seed: UInt64) throws {
         var random = SeededRandom(seed: seed)

@@ -55,6 +55,32 @@ struct TakenOverTests {
         #expect(try jobs.apply(.retry(dead[1], spares: true)) == .refused(.superseded))
     }
 
+    @Test(arguments: [.finished, .started] as [UniqueKey.Until], [1, 10])
+    func ofSeveralDeadJobsWithOneKeyARedriveRunsTheNewest(until: UniqueKey.Until, step: Int) throws {
+        let dead = try (0..<3).map { _ in try run(Self.unique(until: until), .death) }
+        while jobs.count(.dead) > 0 { try jobs.apply(.redrive(queue: "q", type: nil, max: step, spares: true)) }
+        #expect(try dead.map(jobs.cause) == [.replaced, .replaced, nil] && jobs.enqueue([Self.unique()]) == [dead[2]])
+    }
+
+    @Test func aRedriveNeverDropsTheNewerJobForOneThatIsRunning() throws {
+        let dead = try (0..<2).map { _ in try run(Self.unique(), .death) }
+        for id in dead {
+            try jobs.apply(.redrive(queue: "q", type: nil, max: 1, spares: true))
+            #expect(try jobs.lease().map(\.id) == [id])
+        }
+    }
+
+    @Test func aForcedJobGivesWayToLaterOnesAgain() throws {
+        let old = try run(.debounced("1"), .death)
+        let second = try jobs.enqueue([.debounced("2")])[0]
+        try jobs.apply(.retry(old))
+        try jobs.apply(.cancel(second))
+        try jobs.apply(.purge(queue: "q", states: [.cancelled]))
+        try jobs.settle(try jobs.lease()[0], .failure(retryIn: 60_000))
+        _ = try run(.debounced("3"), .complete(result: nil))
+        #expect(try jobs.apply(.retry(old, spares: true)) == .refused(.superseded))
+    }
+
     @Test func aRestartedJobKeepsItsPayloadAndGivesWayToANewerOne() throws {
         let old = try run(.debounced("old"), .death)
         try jobs.apply(.retry(old, spares: true))
@@ -120,7 +146,7 @@ struct TakenOverTests {
     @Test func aJobThatWaitsForAnEarlierRunCountsAsLateAndShowsNoKey() throws {
         let tick = NewJob.make {
             $0.plan = JobPlan()
-            $0.plan?.limit = .serial(schedule: "nightly")
+            $0.plan?.limit = .serial(schedule: "nightly", type: "send")
         }
         try jobs.enqueue([tick, .keyed("own", JobLimit(concurrency: 1)), .keyed("own", JobLimit(concurrency: 1))])
         #expect(try jobs.lease().map(\.terms.limitKey) == [nil, "own"])

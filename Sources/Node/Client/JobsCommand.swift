@@ -239,8 +239,10 @@ extension JobsCommand {
         private static let familyTime = 30 * 60_000
 
         private func cancel(_ path: String, _ client: NodeClient) throws {
-            let mayTakeLong = keepChildren || options.timeout != nil ? false : try mayHaveChildren(path, client)
-            let query = children || keepChildren ? "?children=\(children)" : ""
+            let hasFamily = keepChildren ? false : try mayHaveChildren(path, client)
+            let mayTakeLong = hasFamily && options.timeout == nil
+            // A node of the previous release leaves the children unless it is asked.
+            let query = hasFamily || keepChildren ? "?children=\(hasFamily)" : ""
             let answer = try client.request(
                 "POST", path + "/cancel" + query, waitingFor: mayTakeLong ? Self.familyTime : 0)
             guard !options.json else { return Terminal.print(json: answer.body) }

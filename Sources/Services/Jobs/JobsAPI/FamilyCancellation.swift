@@ -32,7 +32,7 @@ struct FamilyCancellation {
             try await walk.cancelChildren(of: parent, after: position, in: root?.summary.queue)
         }
 
-        // Retention may have removed the job since an earlier request was interrupted.
+        // The job may have been removed since an earlier request was interrupted.
         guard let root else {
             let rest = walk.cancelledCount > 0 ? " \(walk.cancelledCount) of its descendants were cancelled." : ""
             throw Problem(.notFound, "There is no such job.\(rest)")

@@ -218,7 +218,7 @@ struct SettingsRules {
 
 extension NodeSettings {
     package static let publicAddressHint =
-        "Set tls.cert and tls.key, listen on a private address, or set \"insecure\": true to send tokens and data unencrypted"
+        "Set tls.cert and tls.key, listen on a private address, or set \"insecure\": true to do without encryption"
 
     /// Why the node may not listen on these hosts, if so. Names are left out.
     package func objection(toHosts hosts: [String]) -> String? {

@@ -47,8 +47,9 @@ package struct KeyLimit: Hashable, Sendable {
     /// Begins the keys that Tribe gives to jobs of the same work, so that they run one at a time (Job rule 96).
     static let serialPrefix = "tribe:serial:"
 
-    /// Schedules' keys sort first, so a bounded look at these keys sees them.
-    package static func serial(schedule id: String) -> KeyLimit { serial("cron", id) }
+    /// Schedules' keys sort first, so a bounded look at these keys sees them. With the type in it, a tick of an earlier
+    /// type, which no worker may take any more, holds up no later one.
+    package static func serial(schedule id: String, type: String) -> KeyLimit { serial("cron", "\(type)\n\(id)") }
 
     package static func serial(type: String, key: String) -> KeyLimit { serial("key", "\(type)\n\(key)") }
 

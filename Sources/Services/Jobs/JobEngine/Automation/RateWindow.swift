@@ -34,6 +34,13 @@ struct RateWindow: Hashable, Sendable {
         }
     }
 
+    /// Takes back a lease of that time. The window may have forgotten it, if the rate has changed since.
+    mutating func refund(leaseAt start: WallTime, of rate: JobRate) {
+        guard let index = grants.firstIndex(where: { $0.end > start + rate.per }) else { return }
+        grants[index].count -= 1
+        if grants[index].count <= 0 { grants.remove(at: index) }
+    }
+
     var bytes: [UInt8] {
         var writer = WireWriter(capacity: 16 * grants.count)
         for grant in grants {

@@ -5,6 +5,9 @@ import Reactor
 /// Retention takes the jobs of a queue and state in order, and either drops each or lists it here. So these rows are
 /// always the first of their range, and retention goes on after the last of them. Once their parent has ended they are
 /// *released*, and go first. Memory holds only what follows from the tables.
+///
+/// A finished job also stays for its own children, because a cancellation reaches them through it. Its row then has
+/// `ownChildren` in place of a parent, and `nobody` once the last of them is gone.
 final class SparedChildren {
     /// The part of a queue's completed and cancelled jobs that is spared.
     struct Share {
@@ -25,6 +28,13 @@ final class SparedChildren {
     private let selectChild: Statement
     private let selectLast: Statement
     private let selectNextJob: Statement
+    private let selectAnyChild: Statement
+    private let updateParent: Statement
+
+    /// Ids hold a time, so no job has one of these.
+    static let ownChildren = JobID(rawValue: 1)
+    /// It differs by queue, because all rows of one parent are in one queue.
+    private static func nobody(in queue: QueueID) -> JobID { JobID(rawValue: 2 + UInt64(queue.rawValue)) }
 
     private static let isDone = "IN (\(JobState.completed.rawValue), \(JobState.cancelled.rawValue))"
 
@@ -44,6 +54,9 @@ final class SparedChildren {
             """)
         selectNextJob = try database.prepare(
             JobPosition.query(for: "rank, id", after: "jobs INDEXED BY jobs_by_state WHERE queue = ?3 AND state = ?4"))
+        selectAnyChild = try database.prepare(
+            "SELECT 1 FROM tags CROSS JOIN children USING (job) WHERE hash = ? AND parent = ? LIMIT 1")
+        updateParent = try database.prepare("UPDATE spared SET parent = ? WHERE job = ?")
         try readFamilies()
     }
 
@@ -51,8 +64,8 @@ final class SparedChildren {
         let select = try database.prepare(
             """
             SELECT parent, queue, count(*), total(state \(Self.isDone)), total(iif(state \(Self.isDone), size, 0)),
-                ifnull((SELECT state \(Self.isDone) FROM jobs WHERE id = parent), 1)
-            FROM spared GROUP BY parent
+                ifnull((SELECT state \(Self.isDone) FROM jobs WHERE id = parent), parent <> \(Self.ownChildren.rawValue))
+            FROM spared GROUP BY parent, queue
             """)
         let _: [Void] = try select.all { row in
             let queue = QueueID(rawValue: row.int(1))
@@ -83,6 +96,15 @@ final class SparedChildren {
         return try firstChild(of: parent)
     }
 
+    /// Whether any child of the job still exists, in whatever state.
+    func hasChildren(_ id: JobID) throws(DatabaseFault) -> Bool {
+        try selectAnyChild.bind(JobNotes.hash(of: id.parentTag)).bind(id.rawValue).first { _ in true } != nil
+    }
+
+    private func listedParent(of id: JobID) throws(DatabaseFault) -> JobID? {
+        count == 0 ? nil : try selectParent.bind(id.rawValue).first { JobID(rawValue: $0.uint(0)) }
+    }
+
     private func firstChild(of parent: JobID) throws(DatabaseFault) -> JobID? {
         try selectChild.bind(parent.rawValue).first { JobID(rawValue: $0.uint(0)) }
     }
@@ -92,6 +114,7 @@ final class SparedChildren {
 
 extension SparedChildren {
     func add(_ child: JobRow, of parent: JobID) throws(DatabaseFault) {
+        try unlist(child)
         insert.bind(child.id.rawValue).bind(parent.rawValue).bind(child.queue.rawValue)
         try insert.bind(Int(child.state.rawValue)).bind(child.rank).bind(child.state == .dead ? 0 : child.size).run()
         adjustCounts(by: 1, for: child)
@@ -107,10 +130,18 @@ extension SparedChildren {
                 released[job.queue, default: []].insert(job.id)
             }
         }
+        if job.state.isSettled { try unlist(job) }
+    }
 
-        guard job.state.isSettled,
-            let parent = try selectParent.bind(job.id.rawValue).first({ JobID(rawValue: $0.uint(0)) })
-        else { return }
+    /// Call it after a child of this parent has been removed.
+    func noteRemovedChild(of parent: JobID, in queue: QueueID) throws(DatabaseFault) {
+        guard try listedParent(of: parent) == Self.ownChildren, try !hasChildren(parent) else { return }
+        try updateParent.bind(Self.nobody(in: queue).rawValue).bind(parent.rawValue).run()
+        released[queue, default: []].insert(Self.nobody(in: queue))
+    }
+
+    private func unlist(_ job: JobRow) throws(DatabaseFault) {
+        guard let parent = try listedParent(of: job.id) else { return }
         try delete.bind(job.id.rawValue).run()
         adjustCounts(by: -1, for: job)
         if try firstChild(of: parent) == nil { released[job.queue]?.remove(parent) }
@@ -137,7 +168,8 @@ extension SparedChildren {
             """
             SELECT 1 FROM spared LEFT JOIN jobs ON id = job LEFT JOIN children USING (job)
             WHERE (spared.parent, spared.queue, spared.state, spared.rank, spared.size) IS NOT
-                (children.parent, jobs.queue, jobs.state, jobs.rank, iif(jobs.state \(Self.isDone), jobs.size, 0))
+                (iif(spared.parent IN (\(Self.ownChildren.rawValue), 2 + jobs.queue), spared.parent, children.parent),
+                jobs.queue, jobs.state, jobs.rank, iif(jobs.state \(Self.isDone), jobs.size, 0))
             """)
         return try unfit.first { _ in true } == nil
     }

@@ -93,4 +93,23 @@ extension JobMachine {
         if try job.extras.contains(.replaced) ? true : isSuperseded(job) { return true }
         return try keys.holder(of: key, type: job.type, in: job.queue, at: time) ?? job.id != job.id
     }
+
+    /// The job that a redrive cancels: this dead one, or an older one with its key that the redrive has just restarted.
+    /// If that one has had a lease since, both run, because the newer payload must not be lost.
+    func loser(against job: JobRow) throws(DatabaseFault) -> JobRow? {
+        guard try isTakenOver(job) else { return nil }
+        guard let key = job.head.unique, let id = try keys.holder(of: key, type: job.type, in: job.queue, at: time),
+            id < job.id, try !isSuperseded(job), let holder = try findJob(id)
+        else { return job }
+        return holder.token.rawValue == 0 && !holder.state.isSettled ? holder : nil
+    }
+
+    /// A forced retry has let go of the job's debounce key. With that key, the job gives way to later ones again.
+    func retakeDebounceKey(of job: inout JobRow) throws(DatabaseFault) {
+        guard let key = job.head.unique, key.isDebounce, rules >= .safeDefaults, !job.extras.contains(.key),
+            try keys.holder(of: key, type: job.type, in: job.queue, at: time) == nil
+        else { return }
+        try keys.hold(key, for: job, at: time)
+        job.extras.insert(.key)
+    }
 }

@@ -172,6 +172,7 @@ extension JobMachine {
         if job.extras.contains(.key), let key = job.head.unique {
             if key.until == .started || (key.isDebounce && rules < .fairTurns) { try releaseKey(of: &job) }
         }
+        try retakeDebounceKey(of: &job)
         if job.isSuspect { grant.suspectSince = time }
         try move(&job, to: .leased, at: time + job.leaseTime)
         try tables.update(job)

@@ -73,6 +73,18 @@ extension JobMachine {
         return true
     }
 
+    /// For a lease that no worker has seen: it counts against neither the queue's rate nor the key's.
+    func refundLease(of job: JobRow) throws(DatabaseFault) {
+        if let rate = automation.rules[job.queue]?.limit.rate {
+            try automation.rules.changeWindow(of: job.queue) { $0.refund(leaseAt: job.startedAt, of: rate) }
+        }
+        guard job.extras.contains(.limit), case let key = try automation.keys.key(of: job),
+            var row = try automation.keys.row(of: key), let rate = row.limit.rate
+        else { return }
+        row.window.refund(leaseAt: job.startedAt, of: rate)
+        try automation.keys.set(row, of: key)
+    }
+
     /// Reopens the queues and keys whose rate limits have room again. Returns whether there may be more.
     func reopenRates() throws(DatabaseFault) -> Bool {
         let open = automation.rules.throttled.filter { $0.value <= time }.keys

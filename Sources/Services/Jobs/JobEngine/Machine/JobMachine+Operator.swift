@@ -123,13 +123,15 @@ extension JobMachine {
         for position in dead {
             var job = try namedJob(position.id)
             guard job.state == .dead else { throw JobTables.damaged(job.id) }
-            // If it stayed dead, every further step of the redrive would meet it again.
-            if spares, try isTakenOver(job) {
-                try discard(&job, as: .replaced)
+            // If the loser stayed dead, every further step of the redrive would meet it again.
+            if spares, var loser = try loser(against: job) {
+                try discard(&loser, as: .replaced)
                 superseded += 1
-            } else {
-                try restart(&job)
+                if loser.id == job.id { continue }
+                try releaseKey(of: &loser)
+                try tables.update(loser)
             }
+            try restart(&job)
         }
 
         let hasMore = try !firstDead(1, type, in: queue).isEmpty

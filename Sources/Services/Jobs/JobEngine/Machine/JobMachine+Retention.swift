@@ -81,17 +81,15 @@ extension JobMachine {
         return try spared.firstJob(state, in: queue, after: floor)
     }
 
-    /// Drops a job, or spares it for its parent. Returns false if it can do neither yet.
+    /// Drops a job, or spares it for its family. Returns false if it can do neither yet.
     @discardableResult
     private func retire(_ id: JobID) throws(DatabaseFault) -> Bool {
         let job = try namedJob(id)
-        if let spared, job.extras.contains(.child), let parent = try findJob(try families.parent(of: id)),
-            SparedChildren.areNeeded(byParentIn: parent.state)
-        {
+        if let spared, let keeper = try keeper(of: job, spared) {
             // A job that finishes later in this millisecond could sort before it, where retention no longer looks.
             guard job.rank < time.milliseconds else { return false }
             beginChange()
-            try spared.add(job, of: parent.id)
+            try spared.add(job, of: keeper)
             return true
         }
 
@@ -99,6 +97,17 @@ extension JobMachine {
         beginChange()
         try remove(job)
         return true
+    }
+
+    /// For whom the job has to stay. A dead job never stays for its children, because they stay for it.
+    private func keeper(of job: JobRow, _ spared: SparedChildren) throws(DatabaseFault) -> JobID? {
+        if job.extras.contains(.child), let parent = try findJob(try families.parent(of: job.id)),
+            SparedChildren.areNeeded(byParentIn: parent.state)
+        {
+            return parent.id
+        }
+        guard job.extras.contains(.parent), job.state != .dead else { return nil }
+        return try spared.hasChildren(job.id) ? SparedChildren.ownChildren : nil
     }
 
     func drop(_ id: JobID) throws(DatabaseFault) {

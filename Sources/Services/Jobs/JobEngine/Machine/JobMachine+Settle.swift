@@ -158,6 +158,7 @@ extension JobMachine {
     private func giveBack(_ job: inout JobRow) throws(DatabaseFault) -> Settled {
         job.ending = .released
         job.attempt -= 1
+        try refundLease(of: job)
         try makeReady(&job, at: time)
         try tables.update(job)
         return .done(job.state, expiresAt: nil)

@@ -124,7 +124,7 @@ extension JobNotes {
 // MARK: - Tags
 
 extension JobNotes {
-    private static func hash(of tag: String) -> UInt64 { XXH3.hash(tag.utf8.span, seed: 0) }
+    static func hash(of tag: String) -> UInt64 { XXH3.hash(tag.utf8.span, seed: 0) }
 
     func add(_ tags: [String], of id: JobID) throws(DatabaseFault) {
         for tag in tags { try insertTag.bind(Self.hash(of: tag)).bind(id.rawValue).run() }

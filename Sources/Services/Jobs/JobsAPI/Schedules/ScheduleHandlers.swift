@@ -143,7 +143,7 @@ enum ScheduleHandlers {
         guard let job, let spelling else { return nil }
         var schedule = Schedule(cron: spelling.text, zone: spelling.zone, job: job)
         schedule.skipsMissed = misfire == .skip
-        if !mayOverlap { schedule.job.limitByDefault(.serial(schedule: id)) }
+        if !mayOverlap { schedule.job.limitByDefault(.serial(schedule: id, type: job.type)) }
         return (schedule, isPaused)
     }
 

@@ -39,7 +39,7 @@ final class RegistryStore {
         isLost = true
         let isMissing = HostFile.isMissing(path)
         logger.error(
-            "the registry \(isMissing ? "is missing" : "cannot be read"): no token works until other nodes have replaced it",
+            "the registry \(isMissing ? "is missing" : "cannot be read"): no token works until it is replaced",
             metadata: ["file": "\(path)"])
         // Without the marker, the damaged file has to stay as the evidence.
         Self.create(marker)

@@ -50,8 +50,8 @@ package final class Token: Sendable {
 
     package func permits(queue: Span<UInt8>) -> Bool { queues?.contain(queue) ?? true }
 
-    /// Whether checking a command's role is enough. That is not so with key restrictions or a rate limit, nor for a token
-    /// that may only write, since some writes also read.
+    /// Whether checking a command's role is enough. That is not so with key restrictions or a rate limit, nor for a
+    /// token that may only write, since some writes also read.
     package var isPlain: Bool { hasAllKeys && limiter == nil && (roles.contains(.read) || !roles.contains(.write)) }
 
     /// Whether the token's entry has been removed or changed. Readable from any thread.
