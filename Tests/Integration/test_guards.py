@@ -178,6 +178,12 @@ def test_the_files_of_a_node_are_its_owners_alone(open_node: ClusterMember) -> N
         assert [file.name for file in data(open_node).iterdir() if file.stat().st_mode & 0o077] == []
 
 
+def test_init_takes_public_addresses_because_it_sets_tls(tmp_path: Path) -> None:
+    for words in ("init", "shop", PUBLIC, "192.0.2.2"), ("join-file",):
+        result = tribe(*words, "--dir", str(tmp_path))
+        assert result.returncode == 0, result.stderr
+
+
 @pytest.fixture
 def namespace() -> Iterator[tuple[str, ...]]:
     """What to put before a command that is to run in a network of its own, which has PUBLIC and 10.0.0.1."""
