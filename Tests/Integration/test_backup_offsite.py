@@ -48,6 +48,20 @@ class Store:
         """Without those that restic is still writing."""
         return {file.name for file in (self.path / kind).rglob("*") if len(file.name) == 64}
 
+    def damage(self, snapshot: str, name: str):
+        """Flips a bit in the last piece of that file. A missing object would keep restic trying for a minute."""
+        files = json.loads(self.restic("cat", "blob", json.loads(self.restic("cat", "snapshot", snapshot))["tree"]))
+        [piece] = [file["content"][-1] for file in files["nodes"] if file["name"] == name]
+        [index] = self.files("index")
+        [(pack, offset)] = [(pack["id"], blob["offset"])
+                            for pack in json.loads(self.restic("cat", "index", index))["packs"]
+                            for blob in pack["blobs"] if blob["id"] == piece]
+        path = self.path / "data" / pack[:2] / pack
+        content = bytearray(path.read_bytes())
+        content[offset] ^= 1
+        path.chmod(0o600)
+        path.write_bytes(content)
+
     @contextmanager
     def locked_by(self, *words: str | Path) -> Iterator[None]:
         """The command has to wait for input. It is killed at the end, and so leaves its lock behind."""
@@ -201,6 +215,26 @@ def test_a_full_disk_raises_the_alert(server, store, place):
     with full_disk(server.temporary if place == "server" else store.path):
         assert_fails_and_raises_the_alert(server, "no space left")
         assert store.files("snapshots") == set()
+
+
+@pytest.mark.parametrize("name", ["join.json", "tribe.backup"])
+def test_an_upload_that_shares_damaged_data_does_not_count(server, store, name):
+    # Both uploads get the same backup, so that they share all of their data.
+    saved = server.folder / "saved.backup"
+    assert server.tribe("backup", "--unconfirmed", saved).returncode == 0
+    program = server.folder / "tribe"
+    copy = f'[ "$2" != --unconfirmed ] || exec cp {saved} "$3"'
+    program.write_text(program.read_text().replace("exec ", f"{copy}\nexec "))
+    assert "uploaded" in server.run()
+    [first] = store.files("snapshots")
+    store.damage(first, name)
+    (store.path / "snapshots" / first).unlink()
+    # A sound snapshot, which `latest` would pick.
+    store.add_snapshot(ago(days=-1))
+
+    before = server.last_backup()
+    assert re.search(f"cannot read {name} back.*start a new repository", server.run(status=1))
+    assert server.last_backup() == before
 
 
 def test_an_unconfirmed_backup_counts_once_a_node_has_taken_the_confirmation(server):
