@@ -269,9 +269,9 @@ def test_variables_that_others_can_reach_are_refused(server, mode):
     assert "other users have access" in server.run(status=1)
 
 
-@pytest.mark.parametrize("value", ["correct horse", "correct;horse", '"$battery"', "'horse", "horse\r"])
-def test_a_value_that_the_shell_would_change_is_refused_by_its_line(server, value):
-    server.variables.write_text(f"RESTIC_REPOSITORY=/none\nRESTIC_PASSWORD={value}\n")
+def test_a_value_that_the_shell_would_change_stops_the_upload(server):
+    """test_variable_files.py has the other forms."""
+    server.variables.write_text("RESTIC_REPOSITORY=/none\nRESTIC_PASSWORD=correct horse\n")
     assert "line 2 of" in server.run(status=1)
 
 

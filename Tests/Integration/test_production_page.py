@@ -13,7 +13,9 @@ from servers import REPOSITORY, TRIBE
 
 PAGE = (REPOSITORY / "docs/production.md").read_text()
 OPERATIONS = (REPOSITORY / "docs/operations.md").read_text()
-UPLOADS = (REPOSITORY / "docs/backup.md").read_text().partition("\n## What a backup holds\n")[0]
+OFFSITE = "$WORLD/package/tribe/offsite"
+BACKUP = (REPOSITORY / "docs/backup.md").read_text().replace("/usr/lib/tribe/offsite", OFFSITE)
+UPLOADS = BACKUP.partition("\n## What a backup holds\n")[0]
 WORLD = REPOSITORY / "Tests/Integration/support/production_world.sh"
 REDIS = (REPOSITORY / "docs/redis-reference.md").read_text()
 CLUSTER_MODE = REDIS.split("## Failover in cluster mode")[1].partition("\n## ")[0]
@@ -81,9 +83,9 @@ tribe token revoke admin
 """
 
 # With one of the three nodes running, once that listens.
-TOO_EARLY = """
+TOO_EARLY = f"""
 timeout 60 sh -c 'until grep -q 503 $WORLD/enqueues; do sleep 0.1; done'
-restic dump latest /tribe.backup | tribe restore - 2>&1 | grep 'not_caught_up.*`nodes`'
+{OFFSITE} restic dump latest /tribe.backup | tribe restore - 2>&1 | grep 'not_caught_up.*`nodes`'
 """
 
 REDIS_CLI = 'redis-cli --no-auth-warning --cacert $WORLD/authority.pem -u "$REDIS_URL"'
@@ -146,7 +148,6 @@ def recovery_steps() -> list[str]:
     first, other = (text for _, _, text in FENCE.findall(PAGE) if "tribe init" in text)
     variables, upload, copy, enable, prepare, restore, timers = (text for _, _, text in FENCE.findall(UPLOADS))
     variables = re.sub(r"s3:[^']*", "$WORLD/repository", variables)
-    [exports] = re.findall(r"^set -a.*\n", prepare, re.MULTILINE)
     application = "set -a; . $WORLD/app.env; set +a"
     return [
         f"cat > $WORLD/saved.env <<FILE\n{variables}FILE\n",
@@ -158,11 +159,11 @@ def recovery_steps() -> list[str]:
         *on_each("tribe config show | grep 'alerts.backupEvery *2h'"), "echo @LOSS",
         "for pid in $(cat $WORLD/n?.pid); do kill -9 $pid; tail --pid $pid -s 0.1 -f /dev/null; done",
         "rm -r $WORLD/server? $WORLD/n?.pid; : > $WORLD/enqueues; : > $WORLD/increments",
-        *on_each(prepare, (1,)), on(1, exports + TOO_EARLY), *on_each(prepare, (2, 3)),
+        *on_each(prepare, (1,)), on(1, TOO_EARLY), *on_each(prepare, (2, 3)),
         "timeout 60 sh -c 'until grep -q 503 $WORLD/increments; do sleep 0.1; done'",
         "cat $WORLD/enqueues $WORLD/increments > $WORLD/before-restore",
         on(3, "tribe backup $WORLD/empty.backup 2>&1 | grep 'no backup was written.*restore'"),
-        on(2, exports + restore), *on_each(timers),
+        on(2, restore), *on_each(timers),
         "timeout 60 sh -c 'until grep -q 202 $WORLD/enqueues && grep -q 200 $WORLD/increments; do sleep 0.1; done'",
         "touch $WORLD/stop; wait $writer; echo @RECOVERED", on(3, "tribe schedules; tribe token list"),
         on(3, "tribe token list | grep second-admin"),
