@@ -155,7 +155,7 @@ def recovery_steps() -> list[str]:
         on(1, first), *on_each(other, (2, 3)), on(1, "tribe status --wait all --timeout 1m"),
         "cp $WORLD/server1/etc/{app,admin}.env $WORLD", on(1, FILL),
         f"({application}; {REDIS_CLI} set basket apples)", f"({application}; {WRITER}) & writer=$!",
-        on(1, upload), *on_each(copy, (2, 3)), *on_each(enable), *on_each("systemctl start tribe-offsite"),
+        on(1, upload), *on_each(copy, (2, 3)), *on_each(enable),
         *on_each("tribe config show | grep 'alerts.backupEvery *2h'"), "echo @LOSS",
         "for pid in $(cat $WORLD/n?.pid); do kill -9 $pid; tail --pid $pid -s 0.1 -f /dev/null; done",
         "rm -r $WORLD/server? $WORLD/n?.pid; : > $WORLD/enqueues; : > $WORLD/increments",
@@ -203,8 +203,20 @@ def test_the_saved_variables_bring_a_cluster_back_after_the_loss_of_all_servers(
     set_up, recovery, recovered = re.split("@LOSS|@RECOVERED", result.stdout)
     assert set_up.count("offsite: uploaded") == 1 and set_up.count("offsite: nothing to do") == 3, output
     assert not {"200", "202"} & set((tmp_path / "before-restore").read_text().split())
-    assert "pushes and schedules are running" in recovery, output
+    assert "pushes and schedules are running" in recovery and recovery.count("offsite: nothing to do") == 3, output
 
     assert "nightly" in recovered and "mailer" in recovered and "\napples\n" in recovered, output
     jobs = [json.loads(line) for line in recovered.splitlines()[-3:]]
     assert [(job["payload"], job["state"]) for job in jobs] == [(1, "ready"), (2, "ready"), (3, "ready")]
+
+
+def test_every_server_gets_the_files_of_credentials_and_tries_the_repository():
+    """The first server's uploads would hide that the turns of another one fail."""
+    set_up, recovery = UPLOADS.split("## After the loss of all servers")
+    assert "SSH key" in set_up and "known_hosts" in set_up
+    added, replaced = (PAGE.partition(f"\n## {title}\n")[2].partition("\n## ")[0]
+                       for title in ("Add a server", "Replace a dead server"))
+    for text in (set_up, recovery, added):
+        assert "files of credentials" in text
+        assert re.search(r"tribe-offsite.timer\n *systemctl start tribe-offsite\n", text)
+    assert "(#add-a-server)" in replaced and "systemctl start tribe-offsite" in replaced
