@@ -220,3 +220,8 @@ def test_every_server_gets_the_files_of_credentials_and_tries_the_repository():
         assert "files of credentials" in text
         assert re.search(r"tribe-offsite.timer\n *systemctl start tribe-offsite\n", text)
     assert "(#add-a-server)" in replaced and "systemctl start tribe-offsite" in replaced
+
+
+def test_removing_a_node_disables_every_timer_of_the_package():
+    units = re.search(r"`systemctl disable --now ([^`]*)`", OPERATIONS.partition("### Remove a node")[2])[1].split()
+    assert set(units) == {"tribe@n4", *(timer.name for timer in REPOSITORY.glob("scripts/deploy/*.timer"))}
