@@ -221,7 +221,8 @@ struct JobPartitionViewTests {
         var part = SnapshotPart()
         (part.members, part.offset, part.bytes) = (RaftMembers(voters: [a], learners: [b]), 5, [1, 2, 3])
         let raft = RaftMessage(logID: 7, term: .zero, .timeoutNow)
-        for message in [CopyMessage.raft(raft), .noCopy(logID: 7), .part(part), .receipt(transfer: 3, .damaged)] {
+        let receipts: [CopyMessage] = [.receipt(transfer: 3, .damaged), .repeated(transfer: 3, offset: 9)]
+        for message in [CopyMessage.raft(raft), .noCopy(logID: 7), .part(part)] + receipts {
             var writer = WireWriter()
             message.write(partition, to: &writer)
             let (once, twice) = (writer.bytes, writer.bytes + writer.bytes)

@@ -64,7 +64,8 @@ final class SparedChildren {
         let select = try database.prepare(
             """
             SELECT parent, queue, count(*), total(state \(Self.isDone)), total(iif(state \(Self.isDone), size, 0)),
-                ifnull((SELECT state \(Self.isDone) FROM jobs WHERE id = parent), parent <> \(Self.ownChildren.rawValue))
+                ifnull((SELECT state \(Self.isDone) FROM jobs WHERE id = parent),
+                    parent <> \(Self.ownChildren.rawValue))
             FROM spared GROUP BY parent, queue
             """)
         let _: [Void] = try select.all { row in

@@ -11,6 +11,9 @@ package enum CopyMessage: Hashable, Sendable {
     case noCopy(logID: UInt64)
     case part(SnapshotPart)
     case receipt(transfer: UInt64, SnapshotReceipt)
+    /// The receipt for a part that had been stored before. It names the part, because the first receipt may arrive too.
+    /// The previous release repeats no part, and so never gets it.
+    case repeated(transfer: UInt64, offset: UInt64)
     /// A leader asks for a checksum. This and the next two need version 4 of the peer protocol.
     case probe(StateProbe)
     case checksum(StateChecksum)
@@ -22,7 +25,7 @@ package enum CopyMessage: Hashable, Sendable {
         switch self {
         case .raft(let message): message.size
         case .part(let part): 1_024 + part.bytes.count
-        case .noCopy, .receipt, .probe, .checksum, .differs: 40
+        case .noCopy, .receipt, .repeated, .probe, .checksum, .differs: 40
         }
     }
 
@@ -31,7 +34,7 @@ package enum CopyMessage: Hashable, Sendable {
         switch self {
         case .raft(let message): if case .append(let append) = message.body { !append.entries.isEmpty } else { false }
         case .part: true
-        case .noCopy, .receipt, .probe, .checksum, .differs: false
+        case .noCopy, .receipt, .repeated, .probe, .checksum, .differs: false
         }
     }
 }
@@ -87,6 +90,7 @@ extension CopyMessage {
         case checksum = 6
         case differs = 7
         case sparsePart = 8
+        case repeated = 9
     }
 
     package func write(_ partition: JobPartitionID, to writer: inout WireWriter) {
@@ -109,6 +113,10 @@ extension CopyMessage {
             writer.append(Kind.receipt.rawValue)
             writer.append(transfer)
             writer.append(receipt.rawValue)
+        case .repeated(let transfer, let offset):
+            writer.append(Kind.repeated.rawValue)
+            writer.append(transfer)
+            writer.append(offset)
         case .probe(let probe):
             writer.append(Kind.probe.rawValue)
             writer.append(probe)
@@ -147,6 +155,7 @@ extension CopyMessage {
             part.bytes = kind == .sparsePart ? try reader.sparse(length) : try reader.raw(length)
             self = .part(part)
         case .receipt: self = .receipt(transfer: try reader.number(), try reader.word())
+        case .repeated: self = .repeated(transfer: try reader.number(), offset: try reader.number())
         case .probe: self = .probe(try reader.stateProbe())
         case .checksum: self = .checksum(StateChecksum(try reader.stateProbe(), value: try reader.number()))
         case .differs: self = .differs(StateChecksum(try reader.stateProbe(), value: try reader.number()))

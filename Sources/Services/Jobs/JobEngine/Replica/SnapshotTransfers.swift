@@ -6,8 +6,10 @@ import Reactor
 struct SnapshotTransfers: Sendable {
     struct Transfer: Sendable {
         let member: RaftMember
-        /// The offset of the next part. Nil once the last part has been sent.
-        var offset: UInt64? = 0
+        /// The offset of the part that is being read or has been sent.
+        var offset: UInt64 = 0
+        /// Nil until that part has been sent.
+        var sent: (count: Int, isLast: Bool)?
         var last = LogIndex.zero
         var deadline: MonotonicTime
     }
@@ -37,12 +39,33 @@ struct SnapshotTransfers: Sendable {
         return latest
     }
 
-    /// Notes that a part is about to be sent. Returns its receiver, or nil if the transfer has ended.
+    /// Notes that a part is about to be sent. Returns its receiver, or nil if the part is no longer wanted.
     mutating func sending(_ part: SnapshotPart, at now: MonotonicTime) -> RaftMember? {
-        all[part.transfer]?.offset = part.isLast ? nil : part.offset + UInt64(part.bytes.count)
-        all[part.transfer]?.last = part.last.index
-        all[part.transfer]?.deadline = now + (part.isLast ? Self.checkTime : Self.partTime)
-        return all[part.transfer]?.member
+        guard var transfer = all[part.transfer], transfer.offset == part.offset else { return nil }
+        // A repeat gets no more time, or a link that never carries a whole part would keep the file frozen.
+        if transfer.sent == nil { transfer.deadline = now + (part.isLast ? Self.checkTime : Self.partTime) }
+        transfer.sent = (part.bytes.count, part.isLast)
+        transfer.last = part.last.index
+        all[part.transfer] = transfer
+        return transfer.member
+    }
+
+    /// The receiver has stored the part that was sent, or else the one at `offset`. Returns the offset to read next.
+    mutating func advance(_ number: UInt64, past offset: UInt64?) -> UInt64? {
+        guard let transfer = all[number], let sent = transfer.sent, !sent.isLast,
+            offset ?? transfer.offset == transfer.offset
+        else { return nil }
+        all[number]?.offset += UInt64(sent.count)
+        all[number]?.sent = nil
+        return all[number]?.offset
+    }
+
+    /// Returns the parts to send again, since they or their receipts may have been lost.
+    mutating func handleLinkLost(_ node: NodeID, at now: MonotonicTime) -> [(number: UInt64, offset: UInt64)] {
+        all.filter { $0.value.member.id == node && $0.value.sent != nil }.map { number, transfer in
+            all[number]?.deadline = min(transfer.deadline, now + Self.partTime)
+            return (number, transfer.offset)
+        }
     }
 
     mutating func end(_ number: UInt64, _ receipt: SnapshotReceipt, at now: MonotonicTime) -> Transfer? {

@@ -42,6 +42,13 @@ extension QueuePartition {
     private func receiveSnapshotPart(_ part: SnapshotPart, from sender: RaftMember) {
         let answer = { [self] in host.send(.receipt(transfer: part.transfer, $0), of: id, to: sender) }
         if let refusal = refusal(of: part, from: sender) { return answer(refusal) }
+        if let download, (download.sender, download.transfer) == (sender, part.transfer) {
+            // A part comes again after a link was lost. One that is still being stored will get its receipt.
+            if part.offset < download.offset {
+                return host.send(.repeated(transfer: part.transfer, offset: part.offset), of: id, to: sender)
+            }
+            if part.offset == download.offset, download.deadline == nil { return }
+        }
         guard let file, download == nil || download?.deadline != nil else { return answer(.declined) }
         if part.offset == 0 {
             let snapshot = download?.snapshot ?? IncomingSnapshot(of: file, id)
