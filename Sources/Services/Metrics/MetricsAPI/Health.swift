@@ -110,10 +110,16 @@ struct Health: Equatable, Sendable {
         let text = values.isEmpty ? alert.summary : "\(alert.summary): \(values.joined(separator: ", "))"
         var issue = Issue(
             text, rule: alert.key.rule, subject: values.first, topic: Self.topic(of: alert),
-            remedy: "the alert ends with its cause. `tribe alerts silence \(alert.key.rule)` mutes it for an hour")
+            remedy: Self.remedy(forRule: alert.key.rule))
         issue.severity = alert.severity
         // After a split, both sides have the same alert for a while.
         if !isListed, !alerts.issues.contains(issue) { alerts.issues.append(issue) }
+    }
+
+    private static func remedy(forRule rule: String) -> String {
+        rule == "backup-overdue"
+            ? "on each server, `journalctl -u tribe-offsite -u tribe-backup` shows why backups fail"
+            : "the alert ends with its cause. `tribe alerts silence \(rule)` mutes it for an hour"
     }
 
     /// Some of the default rules report what the status says in more detail.

@@ -14,15 +14,23 @@ package final class JobBackup: BackupSource {
     private var offset: UInt64 = 0
     /// When the current partition first failed.
     private var troubleSince: MonotonicTime?
+    /// When the current partition's file was first found in use by another reader.
+    private var busySince: MonotonicTime?
+    private var deliveredAt: MonotonicTime
 
     /// The timeout for one piece, the pause between attempts, and how long to retry a partition.
     private static let pieceTime = Interval.seconds(15)
     private static let pause = Interval.milliseconds(250)
     private static let patience = Interval.minutes(1)
+    /// How long to wait for a copy or another backup to finish reading. The leader ends one that makes no progress.
+    private static let busyPatience = Interval.hours(6)
+    /// Clients and proxies give up on a silent answer.
+    private static let silenceMax = Interval.seconds(15)
 
     package init(_ node: NodeContext) throws(Problem) {
         parts = try JobService.of(node).partsForBackup()
         left = JobService.of(node).partitions[...]
+        deliveredAt = parts.partitions.loop.monotonicNow
         if let restoreRefusal { throw restoreRefusal }
     }
 
@@ -52,27 +60,44 @@ package final class JobBackup: BackupSource {
                 left = left.dropFirst()
                 offset = 0
                 troubleSince = nil
+                busySince = nil
             }
-            completion(.success(.jobs(piece)))
+            deliver(.jobs(piece), completion)
+        }
+    }
+
+    private func deliver(_ block: BackupBlock, _ completion: (Result<BackupBlock?, Problem>) -> Void) {
+        deliveredAt = parts.partitions.loop.monotonicNow
+        completion(.success(block))
+    }
+
+    /// Nil while it is worth trying again.
+    private func problem(with reply: JobReply, at now: MonotonicTime) -> Problem? {
+        switch reply {
+        case .answer(.refused(.busy)):
+            let since = busySince ?? now
+            busySince = since
+            troubleSince = nil
+            return now < since + Self.busyPatience
+                ? nil : Problem(.deadline, "A job partition has been copied to a node, or read by backups, for hours.")
+        case .answer(.refused(.notFound)), .late, .full:
+            let since = troubleSince ?? now
+            troubleSince = since
+            return now < since + Self.patience ? nil : Problem(.deadline, "A job partition keeps changing its leader.")
+        case .answer(.refused(.storageFull)):
+            return Problem(
+                .storageFull, "A node's disk is full, and a backup needs a little room there: free some first.")
+        default: return Problem(reply) ?? Problem(.internalError, "A node gave an unexpected answer.")
         }
     }
 
     private func tryAgain(after reply: JobReply, _ completion: @escaping (Result<BackupBlock?, Problem>) -> Void) {
         let loop = parts.partitions.loop
-        let since = troubleSince ?? loop.monotonicNow
-        troubleSince = since
-        let problem: Problem? =
-            switch reply {
-            case .answer(.refused(.notFound)), .answer(.refused(.busy)), .late, .full:
-                loop.monotonicNow < since + Self.patience
-                    ? nil : Problem(.deadline, "A job partition keeps changing its leader, or is being copied.")
-            case .answer(.refused(.storageFull)):
-                Problem(.storageFull, "A node's disk is full, and a backup needs a little room there: free some first.")
-            default: Problem(reply) ?? Problem(.internalError, "A node gave an unexpected answer.")
-            }
-        if let problem { return completion(.failure(problem)) }
+        if let problem = problem(with: reply, at: loop.monotonicNow) { return completion(.failure(problem)) }
 
         if case .answer = reply { offset = 0 }
+        // Every release reads an empty block as nothing.
+        guard loop.monotonicNow < deliveredAt + Self.silenceMax else { return deliver(.cache([]), completion) }
         var timer: LoopTimer?
         timer = LoopTimer(loop: loop) { [self] in
             timer.take()?.close()
