@@ -156,9 +156,10 @@ def test_a_single_node_with_tokens_does_not_start_without_its_registry(guarded: 
     if harm == "damaged":
         registry.write_text("damaged")
 
+    said = refusal(guarded)
     with pytest.raises(RuntimeError, match="ended with 2"):
         guarded.start()
-    said = refusal(guarded)
+    assert said == refusal(guarded)
     assert "tokensFile" in said and f"delete {marker}" in said and said in guarded.output()
 
     tokens.write(Path(tokens_file), [entry for entry in ENTRIES if entry["name"] != "leaked"])

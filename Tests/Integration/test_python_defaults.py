@@ -22,7 +22,7 @@ def state_of(id: str) -> str:
 
 
 def test_only_a_forced_retry_ends_a_wait(dev, key) -> None:
-    id = tribe.job(name=key)(lambda: step.sleep("night", "8h")).enqueue()
+    id = tribe.job(name=key)(lambda: step.wait_for("night", "8h")).enqueue()
     testing.drain()
     assert [tribe.retry_job(id), testing.drain().completed] == [False, 0]
     assert [tribe.retry_job(id, force=True), testing.drain().completed] == [True, 1]
@@ -104,7 +104,7 @@ def test_a_wait_until_a_date_ignores_a_later_notification_that_it_finds(dev, key
     def booking(date: datetime | None) -> list[bool]:
         until = date or 0
         verdicts = [step.wait_for("cancelled", until), step.wait_for_any("answer", ["declined"], until)]
-        step.sleep("replay", "1h")
+        step.wait_for("replay", "1h")
         return [verdict is not None for verdict in verdicts]
 
     now = datetime.now(UTC)
@@ -246,8 +246,11 @@ def test_a_request_is_reported_with_its_method_unless_a_visitor_has_made_that_up
     async def app(scope, receive, send) -> None:
         await send({"type": "http.response.start", "status": 500})
 
+    async def discard(_) -> None:
+        pass
+
     node = scripted(reply(202, {}))
     for method in ("POST", "BREW"):
-        asyncio.run(Metrics(app)({"type": "http", "method": method, "path": "/"}, None, lambda _: asyncio.sleep(0)))
+        asyncio.run(Metrics(app)({"type": "http", "method": method, "path": "/"}, None, discard))
     tribe.flush()
     assert [event.get("method") for request in node.requests for event in request.json()["events"]] == ["POST", None]

@@ -160,7 +160,7 @@ def test_a_node_with_an_unreadable_registry_takes_no_token_until_other_nodes_hav
         first.kill()
         first.start()
         assert [status(first, tokens.text(name)) for name in ("app", "root", "unknown")] == [503] * 3
-        assert send(first, "GET", "/v1/listen?grant=any").status == 503
+        assert [send(first, "GET", path).status for path in ("/v1/listen?grant=any", "/readyz")] == [503, 503]
         with RESPConnection(first.resp_port) as redis:
             assert redis.call("AUTH", tokens.text("app")).code == "LOADING"
 

@@ -107,7 +107,7 @@ def test_jobs_are_cancelled_and_retried(run: Run) -> None:
 
 
 @pytest.mark.parametrize("handler, state", [
-    ("() => {}", "completed"), ("(_, { step }) => step.sleep('rest', '1h')", "scheduled")])
+    ("() => {}", "completed"), ("(_, { step }) => step.waitFor('rest', '1h')", "scheduled")])
 def test_only_a_forced_retry_reruns_a_job_or_ends_its_wait(run: Run, handler: str, state: str) -> None:
     assert run(f"""
         const {{ id }} = await add('a', 1)
@@ -141,7 +141,7 @@ def test_a_cancel_takes_the_children_along_unless_they_are_kept(run: Run) -> Non
           const { id } = await add('a', 1)
           await work('a', async (_, { step }) => {
             await step.spawn('child', [{ type: 'b' }])
-            await step.sleep('rest', delay)
+            await step.waitFor('rest', delay)
           })
           const isCancelled = await tribe.cancelJob(id, options)
           const { state, children } = await tribe.getJob(id)

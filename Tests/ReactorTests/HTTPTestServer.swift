@@ -58,6 +58,7 @@ private final class ScriptedService: HTTPService {
         case .overloaded: (503, "overloaded")
         case .tooManyConnections: (503, "too_many_connections")
         case .plainText: (400, "plain_text")
+        case .publicAddress: (400, "public_address")
         case .headerTooSlow: (408, "header_too_slow")
         case .bodyTooSlow: (408, "body_too_slow")
         }

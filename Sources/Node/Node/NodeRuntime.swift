@@ -41,6 +41,7 @@ final class NodeRuntime: Sendable {
         }
         let identity = dataDirectory?.identity ?? .random(id: settings.nodeID)
         let saved = try dataDirectory?.savedMembers(file: Roster(of: settings, own: identity.peer.id))
+        let isAlone = try Self.checkPeers(settings, saved: saved?.roster, files)
         // Before anything runs that would have to be taken apart again: a port may be taken.
         let claim = try addresses.claim(addresses.http)
         let respClaim = try addresses.claim(addresses.resp)
@@ -66,7 +67,6 @@ final class NodeRuntime: Sendable {
         self.logger = logger
         self.respAddress = respClaim.address
         let nodeCluster = NodeCluster(context, dataDirectory, logger: logger)
-        let isAlone = settings.roster.count <= 1 && (saved?.roster?.nodes.count ?? 1) == 1
         if isAlone, files?.tokens != nil, nodeCluster.registry.isLost { throw DataDirectory.Fault.registryLost }
         if let change = saved?.copied { try nodeCluster.registry.noteCopied(change, logger) }
         for loop in loopSet.loops {
@@ -96,6 +96,15 @@ final class NodeRuntime: Sendable {
         server = try Self.listen(context, on: claim, tls: files?.tls)
         tls = NodeTLS(loopSet: loopSet, server: server, context: files?.tls, logger: logger)
         if !isAlone { try join() }
+    }
+
+    /// Returns whether the node has no peers. The file's rule for a secret does not see those of the saved roster.
+    private static func checkPeers(_ settings: NodeSettings, saved: Roster?, _ files: NamedFiles?) throws -> Bool {
+        let isAlone = settings.roster.count <= 1 && (saved?.nodes.count ?? 1) == 1
+        guard isAlone || files?.tokens == nil || files?.secrets != nil || settings.insecure else {
+            throw DataDirectory.Fault.peersWithoutSecret
+        }
+        return isAlone
     }
 
     private static func warn(of addresses: ListeningAddresses, _ logger: Logger) {

@@ -18,10 +18,10 @@ struct StartRefusals {
         throw SettingFaults(all: [fault(at: "tls.cert", reason, hint: NodeSettings.publicAddressHint)])
     }
 
-    /// Whether an earlier start has found what `lostRegistry` says. A single node has nobody to ask.
+    /// Whether a start would find what `lostRegistry` says. A single node has nobody to ask.
     var hasLostRegistry: Bool {
         guard let folder = reading.settings.dataDir, reading.settings.tokensFile != nil else { return false }
-        return reading.settings.roster.count <= 1 && !HostFile.isMissing(DataDirectory.lossMarker(in: folder))
+        return reading.settings.roster.count <= 1 && DataDirectory.hasLostRegistry(in: folder)
     }
 
     var lostRegistry: SettingFault {
@@ -29,6 +29,12 @@ struct StartRefusals {
         return fault(
             at: "tokensFile", "the registry is lost, so the node cannot tell which tokens of tokensFile were revoked",
             hint: "Remove each revoked token from that file, and delete \(marker). Then repeat each `tribe token add`")
+    }
+
+    var peersWithoutSecret: SettingFault {
+        fault(
+            at: "tokensFile", "secretFile is required: there is a tokensFile, and other nodes have joined this one",
+            hint: "Name a file with a secret for the peers, or set \"insecure\": true")
     }
 
     private func fault(at key: String, _ message: String, hint: String) -> SettingFault {

@@ -107,7 +107,7 @@ import Testing
 
     @Test(arguments: [
         ("SET k v GET", false), ("set k v nx get EX 9", false), ("SET k get", true), ("ZADD z NX INCR 1 m", false),
-        ("ZADD z 1 incr", true),
+        ("ZADD z 1 incr", true), ("ZADD z 1 incr 2 m", true), ("ZADD z CH CH CH CH CH CH CH INCR 0 m", false),
     ])
     func anOptionThatReadsNeedsTheRole(call: String, isAllowed: Bool) throws {
         let client = try RESPLineClient(Self.node, token: "write")

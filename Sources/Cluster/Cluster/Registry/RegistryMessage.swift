@@ -3,7 +3,7 @@
 package enum RegistryMessage: Hashable, Sendable {
     /// Pushes changed records. Answered with `RegistryNews` that holds any newer records of the receiver.
     case take([RegistryRecord])
-    /// Asks for the receiver's digest. Answered with `encode(digest:)`.
+    /// Asks for the receiver's digest and standing. Answered with `encode(digest:_:)`.
     case digest
     /// Asks for the records in this range that the sender lacks. Answered with `RegistryNews`.
     case compare(RegistryRange)
@@ -93,15 +93,18 @@ package enum RegistryMessage: Hashable, Sendable {
         try reader.finish()
     }
 
-    package static func encode(digest: UInt64) -> [UInt8] {
+    package static func encode(digest: UInt64, _ standing: RegistryStanding) -> [UInt8] {
         var writer = WireWriter()
         writer.append(digest)
+        writer.append(standing.rawValue)
         return writer.bytes
     }
 
-    package static func decode(digest bytes: [UInt8]) -> UInt64? {
+    /// A node of the previous release sends no standing.
+    package static func decode(digest bytes: [UInt8]) -> (digest: UInt64, standing: RegistryStanding)? {
         var reader = WireReader(bytes.span)
-        return try? reader.number()
+        guard let digest = try? reader.number(UInt64.self) else { return nil }
+        return RegistryStanding(rawValue: (try? reader.number(UInt8.self)) ?? 0).map { (digest, $0) }
     }
 }
 

@@ -79,6 +79,8 @@ enum NodeProcess {
                 })
         } catch DataDirectory.Fault.registryLost {
             throw refuse([refusals.lostRegistry])
+        } catch DataDirectory.Fault.peersWithoutSecret {
+            throw refuse([refusals.peersWithoutSecret])
         } catch DataDirectory.Fault.ofAnotherNode(let id) {
             let place = reading.place(of: reading.table["dataDir"], reader.sources)
             throw refuse([SettingFault(place, "the folder belongs to node \(id)", hint: "Give each node its own: {id}")]

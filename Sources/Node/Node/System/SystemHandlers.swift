@@ -18,6 +18,7 @@ enum SystemHandlers {
     static let readyz: APIRoute.Handler = { service, exchange, _ in
         let view = LoopParts.of(service.loop).cluster.view
         var readiness = NodeReadiness(service.node, view)
+        if service.access.mayLackRevocations, !service.access.isUnguarded { readiness.noteThatNoTokenWorks() }
         if exchange[majority] == true { readiness.demandMajority(of: view.snapshot.members) }
         let text = exchange[verbose] == true ? readiness.lines : readiness.word + "\n"
         answer(exchange, readiness.isReady ? .ok : HTTPStatus(503), text: text)

@@ -27,6 +27,8 @@ package final class DataDirectory: Sendable {
         case changed([(setting: Setting, recorded: Int)])
         /// A single node cannot tell which tokens were revoked. See `lossMarker(in:)`.
         case registryLost
+        /// The stored roster has other nodes, which would need no token, and no secret guards them.
+        case peersWithoutSecret
     }
 
     private static let recordBytesMax = 64 << 10
@@ -98,6 +100,11 @@ package final class DataDirectory: Sendable {
 
     /// The file that exists from the loss of the registry until other nodes or an operator have made up for it.
     package static func lossMarker(in folder: String) -> String { RegistryStore.lossMarker(of: "\(folder)/registry") }
+
+    /// Reads the registry, and changes nothing.
+    package static func hasLostRegistry(in folder: String) -> Bool {
+        RegistryStore(path: "\(folder)/registry").wouldBeLost
+    }
 
     /// The secret of a single node without `secretFile`, made on first use. A damaged one is replaced, which only ends
     /// the grants that it has signed. Blocks, so call it only at startup.

@@ -67,9 +67,10 @@ package struct ListeningAddresses {
         foreignHosts = all.map(\.host).filter { !local.contains($0) }
     }
 
-    /// An insecure node relies on a firewall, which may cover only IPv4. So it opens IPv6 only if the roster uses that.
+    /// A node without tokens or a secret relies on a firewall, which may cover only IPv4. So it opens IPv6 only if the
+    /// roster uses that.
     private static func mayOpenIPv6(_ settings: NodeSettings) -> Bool {
-        guard settings.insecure else { return true }
+        guard settings.insecure, settings.tokensFile == nil || settings.secretFile == nil else { return true }
         return settings.roster.contains { node in
             (try? SocketAddress.resolve(node.peerAddress))?.contains { $0.host.contains(":") } ?? false
         }

@@ -27,11 +27,10 @@ struct ServerFolder {
         let copies = ServerFiles.Name.allCases.compactMap { name in
             paths[name] == nil ? nil : name.setting.map { ($0.key, scratch[name]) }
         }
-        let flags = ([("tls.cert", ""), ("tls.key", "")] + copies).map {
-            SettingsSources.Flag(name: $0, key: $0, text: $1)
-        }
+        let flags = copies.map { SettingsSources.Flag(name: $0, key: $0, text: $1) }
         let sources = SettingsSources(file: scratch[.settings], nodeID: node, flags: flags)
-        let reading = SettingsReader(sources: sources).read()
+        var reading = SettingsReader(sources: sources).read()
+        reading.settings.tls = TLSSettings()
         do throws(SettingFaults) {
             guard reading.faults.isEmpty else { throw SettingFaults(all: reading.faults) }
             _ = try NamedFiles(of: reading, sources)

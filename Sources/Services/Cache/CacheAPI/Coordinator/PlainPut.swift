@@ -60,7 +60,7 @@ struct PlainPut {
 //
 //     zero 2 | `Outcome` 1 | version: time 8, node 2
 extension PlainPut {
-    private enum Outcome: UInt8 { case created, replaced, tooLarge, full }
+    private enum Outcome: UInt8 { case created, replaced, tooLarge, full, hashTaken }
 
     func run(_ key: Span<UInt8>, in bytes: Span<UInt8>, on shard: isolated CacheShard) -> [UInt8] {
         let metadata = CacheMetadata(
@@ -70,7 +70,7 @@ extension PlainPut {
             guard case .stored(let version, let isNew) = outcome else { preconditionFailure("there was no condition") }
             return Self.bytes(isNew ? .created : .replaced, version)
         } catch {
-            return Self.bytes(error == .tooLarge ? .tooLarge : .full, .zero)
+            return Self.bytes(error == .tooLarge ? .tooLarge : error == .hashTaken ? .hashTaken : .full, .zero)
         }
     }
 
@@ -96,6 +96,7 @@ extension PlainPut {
         switch outcome {
         case .tooLarge: exchange.respond(CacheFault.tooLarge)
         case .full: exchange.respond(CacheFault.full)
+        case .hashTaken: exchange.respond(CacheFault.hashTaken)
         case .created, .replaced:
             let response = exchange.respond(outcome == .created ? .created : .noContent)
             response.header("ETag") { CacheHandlers.writeTag(version, to: $0) }

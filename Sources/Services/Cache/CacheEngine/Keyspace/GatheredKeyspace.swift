@@ -24,6 +24,7 @@ package final class GatheredKeyspace: Keyspace {
     package let valueMax: Int
     package let budget: Int
     private let account: MemoryAccount
+    private let seed: PlacementSeed
     private var slots: [[UInt8]: Slot] = [:]
     private var charged = 0
     private var keptBytesAtStart = 0
@@ -32,6 +33,8 @@ package final class GatheredKeyspace: Keyspace {
     package let batch = WriteBatch()
     /// Whether a transaction was stopped halfway for lack of memory, so that none of its changes may be stored.
     package var isCut = false
+    /// The absent keys whose hash another key has. See `ShardKeyspace.isHashTaken`.
+    package var blockedKeys: [[UInt8]] = []
     /// Whether any change adds data, instead of only moving or removing it.
     private var hasAdded = false
     /// Whether data was added while the memory limits still applied to the batch (see `WriteBatch.isLifted`).
@@ -49,6 +52,7 @@ package final class GatheredKeyspace: Keyspace {
         valueMax = cache.account.valueMax
         budget = cache.account.budget
         account = cache.account
+        seed = cache.seed
         for (key, entry) in entries { slots[key] = Slot(entry: entry) }
         keptBytesAtStart = keptBytes
     }
@@ -69,11 +73,24 @@ package final class GatheredKeyspace: Keyspace {
 
     fileprivate var changes: [(key: [UInt8], change: Change)] { slots.map { ($0.key, $0.value.change) } }
 
+    /// Why `reserveRoom` has returned nil.
+    package var refusal: CacheFault { hasEqualHashes ? .hashTaken : .full }
+
+    private var hasEqualHashes: Bool {
+        var hashes: Set<UInt64> = []
+        for (key, slot) in slots {
+            guard case .store = slot.change else { continue }
+            let hash = CacheKey.unreserved(XXH3.hash(key.span, seed: seed.rawValue))
+            if blockedKeys.contains(key) || !hashes.insert(hash).inserted { return true }
+        }
+        return false
+    }
+
     /// Checks that all changes fit when they are spread over `tables` tables, and reserves memory for them unless
     /// `evicts` is set. Returns nil if they do not fit. Otherwise returns the bytes reserved, which the caller must
     /// release once the changes are stored.
     package func reserveRoom(tables: Int, evicts: Bool) -> Int? {
-        guard !isCut else { return nil }
+        guard !isCut, !hasEqualHashes else { return nil }
         guard hasAdded else { return 0 }
         let growth = keptGrowth
         let keptMax = hasAddedUnderLimits ? account.limits.keptMax : account.limits.ceiling
@@ -124,6 +141,7 @@ package final class GatheredKeyspace: Keyspace {
         guard let source else { preconditionFailure("a key that was not gathered") }
         let entry = source.copy(of: key, isCounted: false)
         slots[[UInt8](span: key)] = Slot(entry: entry)
+        if entry == nil, source.isHashTaken(key) { blockedKeys.append([UInt8](span: key)) }
         if let entry, entry.isKept(under: key) {
             keptBytesAtStart += Self.keptBytes(of: entry, keyLength: key.count)
         }
@@ -310,6 +328,11 @@ extension GatheredKeyspace {
 }
 
 extension ShardKeyspace {
+    /// Whether a live key has the hash of this absent one, so that it cannot be stored.
+    package func isHashTaken(_ key: Span<UInt8>) -> Bool {
+        box.contents.table.isHashTaken(box.contents.table.key(key), now: now)
+    }
+
     /// Stores the changes that commands made to copies of entries in `trial`: all of them, or none if there is no room.
     package func store(changesOf trial: GatheredKeyspace, evicts: Bool) -> Bool {
         count(hits: trial.hits, misses: trial.misses)

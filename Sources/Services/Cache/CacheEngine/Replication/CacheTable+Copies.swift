@@ -56,8 +56,18 @@ extension CacheTable {
     mutating func claimHash(of key: borrowing CacheKey, now: UInt64) throws(CacheFault) {
         let twin = ref(of: key.sharedHash, at: partitions.localPartition(of: key.partition))
         guard twin != 0 else { return }
-        guard arena.record(twin).isGone(now) || isVoid(arena.record(twin)) else { throw .hashTaken }
+        guard !isLive(twin, now) else { throw .hashTaken }
         removeTwin(of: key)
+    }
+
+    /// Whether `claimHash` would refuse this key, which is absent.
+    func isHashTaken(_ key: borrowing CacheKey, now: UInt64) -> Bool {
+        let twin = ref(of: key.sharedHash, at: partitions.localPartition(of: key.partition))
+        return twin != 0 && twin != locate(key) && isLive(twin, now)
+    }
+
+    private func isLive(_ ref: UInt32, _ now: UInt64) -> Bool {
+        !arena.record(ref).isGone(now) && !isVoid(arena.record(ref))
     }
 
     /// Removes the entry that has the hash of a key that is absent. For a copy's write, which a primary has accepted.

@@ -17,15 +17,17 @@ extension Command {
     func readsWhileWriting(_ arguments: Arguments) -> Bool {
         // Both take their options after the key, and the last word of ZADD is a member.
         if name == "set" { return (3..<max(3, arguments.count)).contains { arguments.has("get", at: $0) } }
+        // No score is spelt like an option, and options may repeat.
         if name == "zadd" {
-            return (2..<max(2, arguments.count - 2)).prefix(Self.zaddOptionsMax).contains {
-                arguments.has("incr", at: $0)
+            let options = (2..<max(2, arguments.count - 2)).prefix { index in
+                Self.zaddOptions.contains { arguments.has($0, at: index) }
             }
+            return options.contains { arguments.has("incr", at: $0) }
         }
         return Self.readingWrites.contains(name)
     }
 
-    private static let zaddOptionsMax = 6
+    private static let zaddOptions: [StaticString] = ["nx", "xx", "gt", "lt", "ch", "incr"]
 
     /// Those with the key flag `access`, and those to which `KeyUse` gives no flags of their own.
     private static let readingWrites: Set<String> = Set(

@@ -61,7 +61,7 @@ package final class NodeCluster: @unchecked Sendable {
         ) { [unowned shell] in shell.linkInput($0) }
         // A peer needs no token, so any local program could otherwise join a single node and read its data.
         links.admitsWithoutSecret = { [unowned self] in
-            LoopParts.of(loop).access.isUnguarded || node.settings.insecure || view.snapshot.roster.nodes.count > 1
+            LoopParts.of(loop).access.isUnguarded || node.settings.insecure
         }
         self.shell = shell
         self.links = links

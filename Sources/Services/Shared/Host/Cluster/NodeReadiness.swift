@@ -55,6 +55,11 @@ package struct NodeReadiness {
         checks.append(Check(name: "majority", detail: isMet ? "ok" : "no majority", isMet: isMet, decides: true))
     }
 
+    /// For a node that has lost its registry.
+    package mutating func noteThatNoTokenWorks() {
+        checks.append(Check(name: "tokens", detail: "the registry is lost", isMet: false, decides: true))
+    }
+
     package var isReady: Bool { checks.allSatisfy { $0.isMet || !$0.decides } }
 
     /// Why it is not ready.

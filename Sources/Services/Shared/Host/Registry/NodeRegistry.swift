@@ -16,6 +16,7 @@ package final class NodeRegistry: @unchecked Sendable {
     private let file: RegistryStore?
     package private(set) var view: RegistryView
     package private(set) var peers: RegistryPeers?
+    private var isNew: Bool
     /// Expires values whose end time has passed.
     private var endTimer: LoopTimer?
 
@@ -28,7 +29,9 @@ package final class NodeRegistry: @unchecked Sendable {
     init(_ node: NodeContext, _ dataDirectory: DataDirectory?, logger: Logger) {
         self.node = node
         file = dataDirectory.map { RegistryStore(path: $0.registryFile) }
-        (registry, changes) = file?.load(logger) ?? (Registry(), ChangeLog())
+        let kept = file?.load(logger)
+        isNew = kept == nil
+        (registry, changes) = kept ?? (Registry(), ChangeLog())
         view = registry.view
     }
 
@@ -73,7 +76,10 @@ package final class NodeRegistry: @unchecked Sendable {
     /// Whether the file was damaged or deleted, and this node has not caught up from its peers since.
     package var isLost: Bool { file?.isLost == true }
 
+    var standing: RegistryStanding { isLost ? .lost : isNew ? .new : .sound }
+
     func noteCaughtUp() {
+        isNew = false
         guard isLost else { return }
         file?.noteRecovery(on: loop) { [unowned self] in (registry, changes) }
         distrustTokens(false)
@@ -212,7 +218,7 @@ package final class NodeRegistry: @unchecked Sendable {
                 registry[record.key].flatMap { $0.version > record.version ? $0 : nil }
             }
             return RegistryNews(records: RegistryMessage.pages(of: newer).first ?? []).bytes
-        case .digest: return RegistryMessage.encode(digest: registry.digest)
+        case .digest: return RegistryMessage.encode(digest: registry.digest, standing)
         case .compare(let range): return registry.missingRecords(for: range).bytes
         case .changes(let place, let limit): return changes.page(before: place, limit: limit).bytes
         case nil: return []

@@ -32,10 +32,11 @@ package final class RegistryPeers {
     package var isComparing: Bool { !comparing.isEmpty }
 
     /// See `RegistryComparisons`.
-    package var isCaughtUp: Bool {
+    package var isCaughtUp: Bool { holds(finished.isCaughtUp) }
+
+    private func holds(_ rule: (_ members: Int, _ links: [NodeID: UInt64]) -> Bool) -> Bool {
         let snapshot = cluster.view.snapshot
-        let links = snapshot.links.filter { snapshot[$0.key]?.isPresent == true }
-        return finished.isCaughtUp(members: snapshot.members.count, links: links)
+        return rule(snapshot.members.count, snapshot.links.filter { snapshot[$0.key]?.isPresent == true })
     }
 
     private var linked: [NodeID] { cluster.view.snapshot.links.keys.sorted() }
@@ -100,16 +101,20 @@ package final class RegistryPeers {
 
     private func compare(with id: NodeID) {
         guard let link = cluster.view.snapshot.links[id], comparing.insert(id).inserted else { return }
-        let end = { [self] (isWhole: Bool) in
+        let end = { [self] (standing: RegistryStanding?) in
             comparing.remove(id)
-            if isWhole { finished.finish(with: id, over: link) }
+            if let standing { finished.finish(with: id, standing, over: link) }
             noteCatchingUp()
             if cluster.view.snapshot.links[id] != link { compare(with: id) }
         }
 
         ask(id, .digest) { [self] answer in
-            guard let digest = answer.flatMap(RegistryMessage.decode(digest:)) else { return end(false) }
-            if digest == registry.digest { end(true) } else { pull(from: id, after: nil, end) }
+            guard let (digest, standing) = answer.flatMap(RegistryMessage.decode(digest:)) else { return end(nil) }
+            if digest == registry.digest {
+                end(standing)
+            } else {
+                pull(from: id, after: nil) { end($0 ? standing : nil) }
+            }
         }
     }
 
@@ -126,7 +131,11 @@ package final class RegistryPeers {
     }
 
     private func noteCatchingUp() {
-        if registry.isLost, finished.hasAny, isCaughtUp { registry.noteCaughtUp() }
+        switch registry.standing {
+        case .lost: if holds(finished.replacesLostRegistry) { registry.noteCaughtUp() }
+        case .new: if holds(finished.informsNewNode) { registry.noteCaughtUp() }
+        case .sound: break
+        }
         if finished.hasAny || cluster.view.snapshot.members.count <= 1 { whenInformed.take()?() }
     }
 }

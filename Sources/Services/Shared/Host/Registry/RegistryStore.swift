@@ -23,15 +23,21 @@ final class RegistryStore {
 
     static func lossMarker(of path: String) -> String { path + ".lost" }
 
+    private var wasWritten: Bool { HostFile.status(of: path) != nil || HostFile.status(of: marker) != nil }
+
+    /// What `load` would make of `isLost`. False for a user who cannot look into the folder.
+    var wouldBeLost: Bool { HostFile.status(of: lossMarker) != nil || (wasWritten && read() == nil) }
+
+    private func read() -> (Registry, ChangeLog)? {
+        try? RegistryFile.read(HostFile.contents(of: path, bytesMax: RegistryFile.bytesMax), now: WallClock.now)
+    }
+
     /// Returns nil if the file is missing or unreadable, and sets an unreadable one aside. Blocks, so call it only at
     /// startup.
     func load(_ logger: Logger) -> (Registry, ChangeLog)? {
         isLost = !HostFile.isMissing(lossMarker)
-        guard HostFile.status(of: path) != nil || HostFile.status(of: marker) != nil else { return nil }
-        let now = WallClock.now
-        if let bytes = try? HostFile.contents(of: path, bytesMax: RegistryFile.bytesMax),
-            let kept = try? RegistryFile.read(bytes, now: now)
-        {
+        guard wasWritten else { return nil }
+        if let kept = read() {
             Self.create(marker)
             return kept
         }

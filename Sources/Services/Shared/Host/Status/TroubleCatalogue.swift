@@ -33,8 +33,8 @@ extension Trouble {
         .degradesNode,
         "has lost its registry, so it accepts no token and may lack alert rules: it fetches them from the other "
             + "nodes; on a single node, set them again, delete registry.lost in its data directory and restart it",
-        remedy: "in a cluster, wait. On a single node, set the rules again, delete `registry.lost` in its data "
-            + "directory, and restart it")
+        remedy: "in a cluster, keep the other nodes running. On a single node, set the rules again, delete "
+            + "`registry.lost` in its data directory, and restart it")
     package static let revokedTokenListed = Trouble(
         .warns,
         "still lists the revoked token … in its tokens file: remove it there, or a replaced server accepts "
