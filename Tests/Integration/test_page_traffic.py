@@ -53,7 +53,7 @@ def cluster(tmp_path_factory):
     file = tokens.write(tmp_path_factory.mktemp("etc") / "tokens", TOKENS)
     with pytest.MonkeyPatch.context() as patch:
         patch.setattr(ClusterMember, "get", get)
-        with running(tokensFile=str(file)) as found:
+        with running(tokensFile=str(file), secret=True) as found:
             yield found
 
 

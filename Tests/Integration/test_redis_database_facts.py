@@ -47,7 +47,7 @@ def test_dbsize_of_the_cache_never_leaves_out_the_keys_of_a_dead_node(start_clus
 
 
 def test_info_and_cluster_info_deny_a_cluster_only_after_a_select_of_8_to_15(start_cluster, tmp_path):
-    cluster = start_cluster(2, settings={"jobPartitions": 1})
+    cluster = start_cluster(2, settings={"jobPartitions": 1}, secret=True)
     node = cluster["n1"]
     node.stop()
     file = tokens.write(tmp_path / "tokens.json", [tokens.entry("app", database=8)])

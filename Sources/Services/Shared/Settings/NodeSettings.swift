@@ -122,8 +122,6 @@ package struct TLSSettings: Equatable, Sendable {
     var key: String?
     package var versionMin = TLSVersion.tls12
 
-    package init() {}
-
     /// Nil if TLS is off.
     package var files: TLSCertificateFiles? {
         guard let certificate, let key else { return nil }

@@ -27,12 +27,15 @@ struct ServerFolder {
         let copies = ServerFiles.Name.allCases.compactMap { name in
             paths[name] == nil ? nil : name.setting.map { ($0.key, scratch[name]) }
         }
-        let flags = copies.map { SettingsSources.Flag(name: $0, key: $0, text: $1) }
+        let flags = ([("tls.cert", ""), ("tls.key", "")] + copies).map {
+            SettingsSources.Flag(name: $0, key: $0, text: $1)
+        }
         let sources = SettingsSources(file: scratch[.settings], nodeID: node, flags: flags)
-        var reading = SettingsReader(sources: sources).read()
-        reading.settings.tls = TLSSettings()
+        let reading = SettingsReader(sources: sources).read()
         do throws(SettingFaults) {
-            guard reading.faults.isEmpty else { throw SettingFaults(all: reading.faults) }
+            // The flags have taken away the certificate that a public address needs.
+            let faults = reading.faults.filter { $0.hint != NodeSettings.publicAddressHint }
+            guard faults.isEmpty else { throw SettingFaults(all: faults) }
             _ = try NamedFiles(of: reading, sources)
         } catch {
             let lines = error.all.map { "\($0)".replacing(scratch.path + "/", with: "") }
