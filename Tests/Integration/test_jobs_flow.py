@@ -1,4 +1,5 @@
 """Work keeps moving: past jobs that can never start, past a busy customer, and after a crash loop."""
+import json
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from datetime import timedelta
@@ -96,6 +97,18 @@ def test_retry_after_never_shortens_the_backoff(client, queue, asked, hours):
     settlement = {"id": batched["id"], "token": batched["token"], "outcome": "fail", "retryAfter": asked}
     post_json(client, "/v1/jobs/settle", {"settlements": [settlement]})
     assert [pause_after_failure(client, job["id"]) for job in (alone, batched)] == [timedelta(hours=hours)] * 2
+
+
+@pytest.mark.parametrize("given, change, is_default", [
+    ({}, {}, True), ({}, {"timeout": "2m"}, False), ({"timeout": "1m"}, {}, False)])
+def test_a_schedule_that_is_sent_back_gains_no_timeout(client, queue, given, change, is_default):
+    def store(job: dict) -> dict:
+        path = f"/v1/queues/{queue}/schedules/s"
+        client.request("PUT", path, body=json.dumps({"cron": "@yearly", "job": job}).encode())
+        return client.request("GET", path).json()["job"]
+
+    shown = store(store({"type": "t"} | given) | change)
+    assert (shown["timeout"], "defaultTimeout" in shown) == (change.get("timeout", "1m"), is_default)
 
 
 def test_a_lease_has_the_limit_key_and_the_timeout_that_the_caller_gave(client, queue):

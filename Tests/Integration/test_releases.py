@@ -41,16 +41,7 @@ def each_release_with(name: str):
 
 @pytest.fixture
 def expected(file) -> dict:
-    text = file.with_name("expected.json").read_text().replace(LARGE_ABBREVIATION, LARGE_PAYLOAD)
-    return json.loads(text, object_hook=without_default_timeout)
-
-
-def without_default_timeout(members: dict) -> dict:
-    """Up to 0.10.0, a follow-up and a schedule's job showed the default timeout, although nobody had given it."""
-    for name in ("onDead", "job"):
-        if name in members and members[name].get("timeout") == "1m":
-            del members[name]["timeout"]
-    return members
+    return json.loads(file.with_name("expected.json").read_text().replace(LARGE_ABBREVIATION, LARGE_PAYLOAD))
 
 
 @pytest.fixture(scope="module")

@@ -28,6 +28,13 @@ struct JobBody: Sendable {
         return readJob(&fields, as: .enqueued).map { JobBody(queue: queue ?? queueDefault, job: $0) }
     }
 
+    private static func readTimeout(_ fields: inout JSONFields, into job: inout NewJob) {
+        let isEchoed = fields.optional("defaultTimeout", .boolean) == true
+        guard let timeout = fields.optional("timeout", .duration(in: JobRanges.lease)) else { return }
+        job.timeout = timeout
+        job.hasOwnTimeout = !isEchoed || timeout != NewJob.timeoutDefault
+    }
+
     static func readJob(_ fields: inout JSONFields, as place: Place) -> NewJob? {
         let type = fields.required("type", .jobName)
         let payload = fields.optional("payload", .source)
@@ -38,10 +45,7 @@ struct JobBody: Sendable {
         job.priority = fields.optional("priority", .integer(in: 0...JobLimits.priorityMax)) ?? job.priority
         job.attemptsMax = fields.optional("maxAttempts", .integer(in: 1...JobRanges.attemptsMax)) ?? job.attemptsMax
         job.backoff = fields.optional("backoff", backoff) ?? job.backoff
-        if let timeout = fields.optional("timeout", .duration(in: JobRanges.lease)) {
-            job.timeout = timeout
-            job.hasOwnTimeout = true
-        }
+        readTimeout(&fields, into: &job)
         job.unique = fields.optional("unique", unique)
         job.tags = fields.optional("tags", .array(of: .jobName, countMax: place.tagsMax)) ?? []
         job.plan = JobPlan.read(&fields, mayFollow: place != .followUp)

@@ -27,6 +27,7 @@ extension OpenAPIComponent {
             .optional(
                 "timeout", .component(.duration),
                 "How long an attempt may take. By default a lease lasts 60s, and a worker may extend it for ever."),
+            .optional("defaultTimeout", .boolean, "The timeout of 60s was not given, so it limits no worker."),
             .optional(
                 "unique", .object(unique), "While a job holds the key, no other of its type with it is enqueued."),
             .optional("debounce", .object(debounce), "Runs the newest payload once the enqueues of a key pause."),

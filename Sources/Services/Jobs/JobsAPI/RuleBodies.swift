@@ -75,8 +75,9 @@ extension NewJob {
         json.member("payload", json: plan.shown(payload))
         json.member("priority", Int(priority))
         json.member("maxAttempts", Int(attemptsMax))
-        // If the default were sent back in a PUT, it would become a time limit for workers.
-        if hasOwnTimeout || timeout != Self.timeoutDefault { json.member("timeout", duration: timeout) }
+        json.member("timeout", duration: timeout)
+        // Otherwise the default would become a time limit for workers, if it were sent back in a PUT.
+        if !hasOwnTimeout, timeout == Self.timeoutDefault { json.member("defaultTimeout", true) }
         switch start {
         case .now: break
         case .after(let delay): json.member("delay", duration: delay)
