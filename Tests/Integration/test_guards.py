@@ -171,6 +171,15 @@ def test_a_single_node_with_tokens_does_not_start_without_its_registry(guarded: 
         assert guarded.stop() == 0
 
 
+def test_peers_that_only_the_saved_roster_lists_need_a_secret_too(tokens_file: str) -> None:
+    with planned(2, jobPartitions=1) as cluster:
+        node = cluster.start()["n1"]
+        assert node.stop() == 0
+        node.write(cluster.members([node]) | {"tokensFile": tokens_file})
+        with pytest.raises(RuntimeError, match="secretFile is required: .* other nodes have joined"):
+            node.start()
+
+
 def test_the_files_of_a_node_are_its_owners_alone(open_node: ClusterMember) -> None:
     expected = {"timeline.sqlite", "grants.secret", "snapshot", "jobs-00.sqlite"}
     assert send(open_node, "POST", "/v1/jobs", {"type": "t"}).status == 202

@@ -62,6 +62,14 @@ def has_ipv6() -> bool:
 
 
 @pytest.mark.skipif(not has_ipv6(), reason="this machine has no IPv6")
+def test_a_node_that_is_insecure_only_for_want_of_tls_listens_on_ipv6():
+    with planned(1, secret=True, listen="0.0.0.0", insecure=True, tokensFile="tokens.json") as cluster:
+        (node,) = cluster.nodes
+        tokens.write(node.folder / "tokens.json", [tokens.entry("root")])
+        assert ports_at("::1", node.start()) == ["http", "resp", "peer"]
+
+
+@pytest.mark.skipif(not has_ipv6(), reason="this machine has no IPv6")
 @pytest.mark.parametrize("is_insecure, host, taken, at_ipv6", [
     (False, "127.0.0.1", None, ["http", "resp", "peer"]), (False, "127.0.0.1", "resp", ["http", "peer"]),
     (True, "127.0.0.1", None, []), (True, "::1", None, ["http", "resp", "peer"])])

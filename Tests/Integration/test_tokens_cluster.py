@@ -173,6 +173,28 @@ def test_a_node_with_an_unreadable_registry_takes_no_token_until_other_nodes_hav
     assert [status(first.start(), tokens.text("app")), status(first, tokens.text("root"))] == [401, 200]
 
 
+def test_nodes_that_have_all_lost_their_registries_wait_for_the_operator(cluster):
+    first = cluster.nodes[0]
+    assert run(first, "token", "revoke", "app").returncode == 0
+    for node in cluster.nodes:
+        node.kill()
+        (data(node) / "registry").write_text("damaged")
+    for node in cluster.nodes:
+        node.start()
+    # Nodes compare their registries as soon as they are linked.
+    wait_until(lambda: all(node.output().count("member is alive") >= 2 for node in cluster.nodes), "all are linked")
+    assert {status(node, tokens.text(name)) for node in cluster.nodes for name in ("app", "root")} == {503}
+
+    for node in cluster.nodes:
+        node.kill()
+        tokens.write(node.folder / "tokens.json", [entry for entry in ENTRIES if entry["name"] != "app"])
+        (data(node) / "registry.lost").unlink()
+    for node in cluster.nodes:
+        node.start()
+    wait_until(lambda: {status(node, tokens.text("app")) for node in cluster.nodes} == {401}, "all judge tokens again")
+    assert {status(node, tokens.text("root")) for node in cluster.nodes} == {200}
+
+
 def test_an_unreadable_registry_fails_the_status_of_a_node_without_tokens_until_its_marker_is_deleted():
     with planned(1) as cluster:
         node = cluster["n1"].start()
