@@ -225,14 +225,18 @@ final class TurnRun {
     private func settleDown() throws {
         while isChecked, !jobs.wakeUps.isEmpty {
             let wanted = seats.values.flatMap(\.types)
-            let best = try rows().filter { $0.state == .ready && wanted.contains($0.type) }.min { $0.rank < $1.rank }
+            let ready = try rows().filter { $0.state == .ready }
+            let best = ready.filter { wanted.contains($0.type) }.min { $0.rank < $1.rank }
             let before = leases.count
             for seat in waiters.wake(jobs.wakeUps.removeFirst()) { try pollForJobs(seat) }
             guard let best, leases.count > before, rules != QueueRules() else { continue }
             // A job whose key has no room is held when its turn comes.
             let state = try jobs.machine.findJob(best.id)?.state
-            // Since version 10, a suspect may have to wait, and a job with a key may let another one pass.
-            let mayYield = best.isSuspect || (best.extras.contains(.limit) && !rules.isOrdered)
+            // Since version 10, a suspect may have to wait, and jobs with keys may swap places. The job that gives up
+            // its place may be one that no worker waits for.
+            let keyed = rules.isOrdered ? [] : ready.filter { $0.extras.contains(.limit) }
+            let isSwap = keyed.contains { $0.id == leases[before].id } && keyed.contains { $0.rank < best.rank }
+            let mayYield = best.isSuspect || isSwap || keyed.contains { $0.id == best.id }
             let wasEligible = state != .held && !(jobs.machine.rules >= .fairTurns && mayYield)
             try require(leases[before].id == best.id || !wasEligible, "the best job gets the first slot")
         }

@@ -111,7 +111,13 @@ private struct Replicas: ~Copyable {
     mutating func put(_ number: Int) throws {
         first.touchClock(above: time)
         let ttl = Int.random(in: 0..<3, using: &random) == 0 ? UInt64.random(in: 1..<900, using: &random) : nil
-        try first.put(Self.key(number), [UInt8](repeating: 7, count: Int.random(in: 0..<300, using: &random)), ttl: ttl)
+        let value = [UInt8](repeating: 7, count: Int.random(in: 0..<300, using: &random))
+        let hasNamesake = Self.namesakes.contains { $0 != number && first.get(Self.key($0)) != nil }
+        if Self.namesakes.contains(number), hasNamesake {
+            #expect(throws: CacheFault.hashTaken) { try first.put(Self.key(number), value, ttl: ttl) }
+        } else {
+            try first.put(Self.key(number), value, ttl: ttl)
+        }
         time = first.clockTime
     }
 
