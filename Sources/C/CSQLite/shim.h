@@ -30,12 +30,4 @@ static inline int tribe_keep_query_plans(sqlite3 *database) {
     return sqlite3_db_config(database, SQLITE_DBCONFIG_ENABLE_QPSG, 1, (int *)0);
 }
 
-// Reads the database file through SQLite's own descriptor. Closing a second one would drop the process's lock on it.
-static inline int tribe_read_file(sqlite3 *database, void *bytes, int count, sqlite3_int64 offset) {
-    sqlite3_file *file = 0;
-    int code = sqlite3_file_control(database, "main", SQLITE_FCNTL_FILE_POINTER, &file);
-    if (code != SQLITE_OK) return code;
-    return file && file->pMethods ? file->pMethods->xRead(file, bytes, count, offset) : SQLITE_MISUSE;
-}
-
 #endif

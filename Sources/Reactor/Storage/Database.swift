@@ -1,3 +1,4 @@
+import CPageSums
 import CSQLite
 
 /// A SQLite database: one connection, for one thread at a time. Its calls block, so it is not for loops.
@@ -12,34 +13,37 @@ package final class Database: @unchecked Sendable {
     /// Where SQLite puts the length of the write-ahead log, in pages, after each transaction.
     private let walPages: UnsafeMutablePointer<Int32>
     package let pageBytes: Int
+    /// The offset from which `seal` goes on.
+    private var sealedBytes: Int64 = 0
 
     package struct Settings: Sendable {
         /// The size of the page cache.
         package var cacheBytes = 4 << 20
         /// The maximum size of the database. If nil, only the disk limits it.
         package var bytesMax: Int?
+        /// Whether a page with one flipped bit is read as it was. Otherwise it counts as damage, as any other change.
+        package var mendsFlippedBits = false
 
         package init() {}
     }
 
-    private static let configured = tribe_count_no_memory()
-
-    private static let shrinkable = "PRAGMA auto_vacuum = INCREMENTAL;"
+    private static let configured = (tribe_count_no_memory(), tribe_register_page_sums())
 
     /// Opens or creates the file. A nil `path` creates an in-memory database.
     package init(_ path: String?, _ settings: Settings = Settings()) throws(DatabaseFault) {
         _ = Self.configured
         unsafe walPages = .allocate(capacity: 1)
         unsafe walPages.initialize(to: 0)
-        pageBytes = 4_096
+        pageBytes = TRIBE_PAGE_BYTES
         let flags = SQLITE_OPEN_READWRITE | SQLITE_OPEN_CREATE | SQLITE_OPEN_NOMUTEX | SQLITE_OPEN_EXRESCODE
-        let code = unsafe sqlite3_open_v2(path ?? ":memory:", &connection, flags, nil)
+        let layer = settings.mendsFlippedBits ? TRIBE_VFS_MENDING : TRIBE_VFS_CHECKING
+        let code = unsafe sqlite3_open_v2(path ?? ":memory:", &connection, flags, layer)
         guard code == SQLITE_OK else {
             throw unsafe DatabaseFault(code: code, "open \(path ?? "a database in memory")", of: connection)
         }
         try execute("PRAGMA page_size = \(pageBytes); PRAGMA locking_mode = EXCLUSIVE;")
-        // Only a new file can take this mode. In one that has it, the pragma would be a write.
-        if path != nil, try fileBytes == 0 { try execute(Self.shrinkable) }
+        // In a file that has this layout, asking for it would be a write.
+        if path != nil, try fileBytes == 0 { try requestLayout() }
         try execute(
             """
             PRAGMA journal_mode = \(path == nil ? "MEMORY" : "WAL");
@@ -58,6 +62,13 @@ package final class Database: @unchecked Sendable {
                 return SQLITE_OK
             }, walPages)
         try adopt(settings)
+    }
+
+    /// Asks for a file that can shrink, and has room for checksums. Only a new file or a compact copy can comply.
+    private func requestLayout() throws(DatabaseFault) {
+        var reserve = Int32(TRIBE_PAGE_SUM_BYTES)
+        try check(unsafe sqlite3_file_control(connection, "main", SQLITE_FCNTL_RESERVE_BYTES, &reserve), "reserve")
+        try execute("PRAGMA auto_vacuum = INCREMENTAL;")
     }
 
     deinit {
@@ -108,9 +119,9 @@ package final class Database: @unchecked Sendable {
     /// Removes free pages. The file gets shorter with the next checkpoint.
     package func shrink(pages: Int) throws(DatabaseFault) { try execute("PRAGMA incremental_vacuum(\(pages));") }
 
-    /// Writes a copy without free pages, which can shrink, into an empty file.
+    /// Writes a copy without free pages, which can shrink and be sealed, into an empty file.
     package func writeCompactCopy(to path: String) throws(DatabaseFault) {
-        try execute(Self.shrinkable)
+        try requestLayout()
         try prepare("VACUUM INTO ?").bind(path).run()
     }
 
@@ -154,5 +165,33 @@ package final class Database: @unchecked Sendable {
 
     func fault(_ code: Int32, _ operation: String) -> DatabaseFault {
         unsafe DatabaseFault(code: code, operation, of: connection)
+    }
+}
+
+// MARK: - Checksums of pages
+
+extension Database {
+    /// False in memory, and for files of earlier releases, whose pages have no room for a checksum.
+    package var canSeal: Bool { unsafe tribe_can_seal(connection) }
+
+    /// Whether every page has a checksum. Reading a page that fails it throws `corrupt`.
+    package var isSealed: Bool { unsafe tribe_is_sealed(connection) }
+
+    /// Gives the next pages checksums. From the first call on, a write by any other program leaves the file damaged.
+    package func seal(bytes: Int) throws(DatabaseFault) {
+        let code = unsafe tribe_seal(connection, &sealedBytes, Int64(bytes))
+        guard code == SQLITE_OK else { throw unsafe DatabaseFault(code: code, "add checksums", of: nil) }
+    }
+
+    /// Checks whole pages that `readFile` has returned from `offset` on, except for the free ones.
+    package func verifyPages(_ bytes: [UInt8], at offset: Int, except free: FreePages) throws(DatabaseFault) {
+        guard canSeal else { return }
+        for start in stride(from: 0, through: bytes.count - pageBytes, by: pageBytes)
+        where !free.hasPage(at: offset + start) {
+            let page = bytes[start..<start + pageBytes]
+            guard unsafe page.withUnsafeBufferPointer({ unsafe tribe_page_is_sound($0.baseAddress) }) else {
+                throw DatabaseFault(.corrupt, "page \((offset + start) / pageBytes + 1) fails its checksum")
+            }
+        }
     }
 }

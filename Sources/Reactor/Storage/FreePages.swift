@@ -37,10 +37,12 @@ package struct FreePages {
         for trunk in trunks { isLeaf[trunk] = false }
     }
 
+    func hasPage(at offset: Int) -> Bool { isLeaf[offset / pageBytes + 1] }
+
     /// Fills the leaves among `bytes` with zeros. They must be whole pages of the file, from `offset` on.
     package func erase(in bytes: inout [UInt8], at offset: Int) {
         precondition(offset % pageBytes == 0 && bytes.count % pageBytes == 0, "\(bytes.count) bytes at \(offset)")
-        for start in stride(from: 0, to: bytes.count, by: pageBytes) where isLeaf[(offset + start) / pageBytes + 1] {
+        for start in stride(from: 0, to: bytes.count, by: pageBytes) where hasPage(at: offset + start) {
             bytes.replaceSubrange(start..<start + pageBytes, with: repeatElement(0, count: pageBytes))
         }
     }

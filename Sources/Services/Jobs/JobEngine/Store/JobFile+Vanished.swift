@@ -31,8 +31,9 @@ extension JobFile {
         let isWhole = (try? database.checkpointWAL(emptiesWAL: true)) != nil
         if !isWhole, hasLostWAL(open) { throw Self.lostWAL }
         guard open.hasVanished(path) else {
+            if isWhole { HostFile.remove(openMarker) }
             // SQLite would apply an outdated copy of the log to the newer database.
-            if open.hasVanished(walPath) { HostFile.remove(walPath) }
+            if open.hasVanished(walPath) { try JobStoreFault.catching { try removeEmptyWAL() } }
             return
         }
         if exists { _ = setAside(as: .givenUp) }

@@ -6,14 +6,21 @@ extension JobFile {
     func prepare() throws {
         guard exists else {
             if hasWALOrRing { _ = setAside(as: .givenUp) }
+            HostFile.remove(openMarker)
             try HostFile.makeFolder(HostFile.folder(of: path))
             return try HostFile.replace(path, with: [])
         }
         try checkLength()
+        if HostFile.isMissing(walPath), HostFile.status(of: openMarker) != nil {
+            throw JobStoreFault.damaged("\(HostFile.name(of: walPath)) is missing; if you have it, put it back first")
+        }
         guard let scan = try scanWAL() else { return }
         guard !scan.isDamaged else { throw JobStoreFault.damaged("its -wal file fails a checksum") }
         try rewriteWAL(keeping: scan.validBytes)
     }
+
+    /// Call it once SQLite has opened the log. A full disk must not keep the file closed, since settling frees room.
+    func noteOpen() { if HostFile.isMissing(openMarker) { try? HostFile.replace(openMarker, with: []) } }
 
     /// SQLite takes a database without its first page for a new one, and deletes its log.
     func checkLength() throws {

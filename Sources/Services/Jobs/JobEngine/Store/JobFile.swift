@@ -27,6 +27,9 @@ package struct JobFile: Sendable {
     /// The path of the ring (see `RedoCore`). It matters only while the database has a redo checkpoint.
     var ring: String { path + "-redo" }
 
+    /// Exists from the opening to a clean close, while the write-ahead log may hold acknowledged writes.
+    var openMarker: String { path + ".open" }
+
     package var exists: Bool { HostFile.status(of: path) != nil }
 
     /// Nil if the free space is unknown. The file may be missing.
@@ -87,23 +90,32 @@ package struct JobFile: Sendable {
 
     package func remove() {
         HostFile.remove(path)
+        HostFile.remove(openMarker)
         HostFile.remove(walPath)
         HostFile.remove(ring)
     }
 
     /// Puts `incoming`, whose write-ahead log is empty, in this file's place. SQLite must not find the old log there.
     func replace(with incoming: JobFile) throws(HostFile.Fault) {
-        if try hasWAL { remove() } else { HostFile.remove(walPath) }
+        if try hasWAL { remove() } else { try removeEmptyWAL() }
         try HostFile.sync(folder: HostFile.folder(of: path))
         try HostFile.move(incoming.path, to: path)
         HostFile.remove(ring)
         incoming.remove()
     }
 
+    /// The marker goes first, or a power cut could leave it without the log.
+    func removeEmptyWAL() throws(HostFile.Fault) {
+        HostFile.remove(openMarker)
+        try HostFile.sync(folder: HostFile.folder(of: path))
+        HostFile.remove(walPath)
+    }
+
     /// Returns the new name.
     func setAside(as reason: Aside) -> String {
         let other = path(reason, highestNumber(reason) + 1)
         HostFile.rename(path, to: other)
+        HostFile.remove(openMarker)
         HostFile.rename(walPath, to: other + "-wal")
         HostFile.rename(ring, to: JobFile(path: other).ring)
         return other

@@ -27,6 +27,8 @@ extension JobSalvage {
 
         let states = JobState.allCases.map { "\($0)" }.joined(separator: " + ")
         let counted = max(copied, try Self.number("min(total(\(states)), 1e12) FROM queues", in: new))
+        let orphans = try new.prepare("SELECT id FROM bodies WHERE id NOT IN (SELECT id FROM jobs)")
+        goneJobs = Set(try orphans.all { JobID(rawValue: $0.uint(0)) } + unreadable.jobs).sorted()
         try new.execute(Self.repairs)
         if !partialTables.isDisjoint(with: ["keys", "jobs"]) { try Self.spareJobsWithoutKeys(in: copy.machine) }
         try repairSteps(of: copy.machine)

@@ -23,6 +23,10 @@ package struct JobSalvage: Sendable {
     var partialTables: Set<String> = []
     var pausedQueues: [String] = []
     var rescueQueues: [String] = []
+    /// The jobs that are gone, as far as their ids could be read.
+    var goneJobs: [JobID] = []
+
+    private static let namedJobsMax = 200
 
     /// Salvages the newest damaged file, which stays as it is.
     package init(_ file: JobFile, _ partition: JobPartitionID, of partitionCount: Int) throws(JobStoreFault) {
@@ -33,7 +37,7 @@ package struct JobSalvage: Sendable {
         try Self.replace(file) { new in
             try damaged.checkLength()
             lacksLatest = try damaged.hasLostWAL() || damaged.scanWAL()?.isDamaged == true
-            let old = try Database(damaged.path)
+            let old = try Self.openDamaged(damaged)
             try rebuild(new, from: old)
 
             let ring = (try? damaged.readRing()) ?? []
@@ -50,7 +54,7 @@ package struct JobSalvage: Sendable {
     init(rebuilding file: JobFile, _ partition: JobPartitionID, of partitionCount: Int) throws(JobStoreFault) {
         self.partition = partition
         self.partitionCount = partitionCount
-        try Self.replace(file) { try rebuild($0, from: try Database(file.path)) }
+        try Self.replace(file) { try rebuild($0, from: try Self.openDamaged(file)) }
     }
 
     /// The numbers of durable databases that are empty now.
@@ -63,12 +67,26 @@ package struct JobSalvage: Sendable {
                 "the queue \($0) is paused, since it may have lost its rules: check them, and resume it"
             }
             + rescueQueues.map { "a queue has lost its name: its jobs are now in \($0)" }
+            + name(goneJobs, as: "are gone") + name(damage.payloads + damage.steps, as: "will die without running")
+    }
+
+    private func name(_ jobs: [JobID], as fate: String) -> [String] {
+        guard !jobs.isEmpty else { return [] }
+        let more = jobs.count > Self.namedJobsMax ? ", and \(jobs.count - Self.namedJobsMax) more" : ""
+        let names = jobs.prefix(Self.namedJobsMax).map { "\($0)" }.joined(separator: " ")
+        return ["job partition \(partition.rawValue): these jobs \(fate): \(names)\(more)"]
     }
 
     /// Phrases for the losses that `damage` does not list.
     package var omissions: [String] {
         (goneCount > 0 ? ["\(goneCount) unreadable jobs"] : [])
             + partialTables.sorted().map { "rows of the table \($0)" }
+    }
+
+    private static func openDamaged(_ file: JobFile) throws(DatabaseFault) -> Database {
+        var settings = Database.Settings()
+        settings.mendsFlippedBits = true
+        return try Database(file.path, settings)
     }
 
     private static func replace(_ file: JobFile, filling fill: (Database) throws -> Void) throws(JobStoreFault) {
