@@ -1,7 +1,10 @@
-"""A cluster that starts from copied directories pushes nothing until it is resumed. One that has moved goes on."""
+"""A cluster that starts from copied directories pushes nothing until it is resumed. One moved node pauses nothing."""
+import shutil
+import subprocess
+
 import pytest
 from cluster import tribe
-from job_clusters import status_says, wait_until_all_is_well
+from job_clusters import data, status_says, wait_until_all_is_well
 from pushing import enqueue, job_in, pushed, pushing
 from receiver import Receiver, Reply
 from servers import free_port
@@ -27,16 +30,62 @@ def move(cluster):
         node.entry |= {"peer": free_port()}
 
 
-@pytest.mark.parametrize("count, generation", [(3, 2), (1, 1)])
-def test_a_cluster_that_has_moved_goes_on_pushing(count, generation):
+def copy_directory(node):
+    node.kill()
+    original = data(node).rename(node.folder / "original")
+    shutil.copytree(original, data(node))
+    shutil.rmtree(original)
+    if subprocess.check_output(["stat", "--format=%W", data(node)], text=True).strip() == "0":
+        pytest.skip("the file system has no birth times")
+
+
+@pytest.mark.parametrize("count, is_copied", [(1, True), (1, False), (3, True), (3, False)])
+def test_copied_directories_or_new_addresses_pause_pushes_until_the_resume(count, is_copied):
     with pushing(count) as cluster, Receiver(lambda _: Reply()) as target:
         first = cluster["n1"]
         queue = pushed(first, target.url)
-        move(cluster)
-        cluster.generation = generation
+        if is_copied:
+            for node in cluster.nodes:
+                copy_directory(node)
+        else:
+            move(cluster)
+            cluster.generation += 1
+        for _ in range(2):
+            restart(cluster)
+            status_says(first, "this cluster may be a copy")
+        job = enqueue(first, queue)
+        status_says(first, "tribe jobs resume")
+        assert job_in(first, job, "ready") and not target.calls
+
+        assert tribe("jobs", "resume", "--url", first.url).returncode == 0
+        job_in(first, job, "completed")
         restart(cluster)
         wait_until_all_is_well(first)
         job_in(first, enqueue(first, queue), "completed")
+
+
+def test_nodes_that_move_one_at_a_time_pause_nothing():
+    with pushing(3) as cluster, Receiver(lambda _: Reply()) as target:
+        queue = pushed(cluster["n1"], target.url)
+        for node in cluster.nodes:
+            copy_directory(node)
+            node.start()
+            wait_until_all_is_well(node)
+            job_in(node, enqueue(node, queue), "completed")
+        restart(cluster)
+        wait_until_all_is_well(cluster["n1"])
+        job_in(cluster["n1"], enqueue(cluster["n1"], queue), "completed")
+
+
+def test_a_single_node_that_moves_before_its_first_push_needs_no_resume():
+    with pushing(1) as cluster, Receiver(lambda _: Reply()) as target:
+        node = cluster["n1"]
+        enqueue(node, "mail")
+        place = (data(node) / "place").read_text()
+        copy_directory(node)
+        node.start()
+        wait_until(lambda: (data(node) / "place").read_text() != place, "the node accepts its directory")
+        job_in(node, enqueue(node, pushed(node, target.url)), "completed")
 
 
 def test_a_copy_stays_paused_through_restarts_and_a_late_node_does_not_undo_the_resume():

@@ -1,4 +1,4 @@
-"""A node on an old disk never overwrites two sound copies (Job rule 83). `scripts/soak disks` has more variations."""
+"""A node on an old disk never overwrites a sound copy (Job rule 83). `scripts/soak disks` has more variations."""
 import shutil
 
 import pytest
@@ -26,6 +26,52 @@ from waiting import wait_until
     Trial("n2", nodes_before=2), Trial("n1", has_old_file=True, has_own_writes=True)], ids=["learner", "apart"])
 def test_the_sound_copies_replace_the_stale_one(trial):
     run_trial(trial)
+
+
+@pytest.mark.parametrize("nodes_before", [1, 2])
+def test_the_sound_node_of_two_keeps_its_copy_until_an_operator_recovers_from_it(nodes_before):
+    with with_old_disk(Trial("n1", nodes_before=nodes_before, nodes=2)) as (cluster, jobs):
+        stale, sound = cluster.nodes
+        assert sound.stop() == 0
+        stale.start()
+        assert "tribe jobs begin --without n2" in status_says(stale, "jobs wait for a second node")
+        assert not enqueue(stale)
+
+        sound.start()
+        for node in (stale, sound):
+            assert "n1 runs on an old data directory" in wait_for_doubt(node)
+        assert not diverged_files(sound)
+
+        stale.kill()
+        shutil.rmtree(data(stale))
+        stale.start()
+        wait_until(lambda: tribe("jobs", "recover", "n1", "--accept-loss", "--url", sound.url).returncode == 0,
+                   "the recovery is accepted", 30, 0.5)
+        wait_until_whole(cluster, stale)
+        expect_data(stale, jobs)
+
+
+def test_an_operator_ends_the_wait_for_a_second_node_which_can_still_join():
+    cluster = Cluster(2, SETTINGS | {"jobPartitions": 1})
+    try:
+        resize(cluster, cluster.nodes)
+        jobs = store(cluster["n1"], "paid")
+        voter = cluster[groups(cluster["n1"])[0]["leader"]]
+        (other,) = cluster.others(voter)
+        for node in (other, voter):
+            node.kill()
+        voter.start()
+        status_says(voter, "jobs wait for a second node")
+        answer = post(voter, "/v1/jobs", {"type": "mail"})
+        assert answer.status == 503 and f"tribe jobs begin --without {other.id}" in answer.json()["detail"]
+
+        assert tribe("jobs", "begin", "--without", other.id, "--url", voter.url).returncode == 0
+        jobs |= wait_until(lambda: enqueue(voter), "jobs are taken", 30, 0.2)
+        other.start()
+        wait_until_whole(cluster, other)
+        expect_data(other, jobs)
+    finally:
+        cluster.end()
 
 
 def test_a_recovery_is_refused_until_the_old_directory_is_gone():

@@ -44,7 +44,29 @@ private struct Nodes {
         peers[member.id] = .linked(member.uid, report)
     }
 
-    var census: LogCensus { LogCensus(partition, logID: 7, peers: peers, listed: listed) }
+    /// Adds a history to the member's report. `terms` are pairs of a first index and a term, after the entry `base`.
+    mutating func tell(
+        _ member: RaftMember, committed: (UInt64, UInt64), membersAt: UInt64, base: UInt64 = 0,
+        terms: [(UInt64, UInt64)] = [], learners: [RaftMember] = []
+    ) {
+        func position(_ pair: (UInt64, UInt64)) -> LogPosition {
+            LogPosition(index: LogIndex(rawValue: pair.0), term: Term(rawValue: pair.1))
+        }
+        guard case .linked(let uid, var report) = peers[member.id], var copy = report.copies[partition] else { return }
+        let outline = LogOutline(
+            base: position((base, 0)), terms: terms.map(position), lastIndex: terms.isEmpty ? nil : copy.last.index)
+        copy.members = RaftMembers(voters: copy.members.voters, learners: learners)
+        copy.history = LogHistory(
+            committed: position(committed), membersIndex: LogIndex(rawValue: membersAt), outline: outline)
+        report.copies[partition] = copy
+        peers[member.id] = .linked(uid, report)
+    }
+
+    func census(at viewer: RaftMember) -> LogCensus {
+        LogCensus(partition, logID: 7, peers: peers, listed: listed, viewer: viewer)
+    }
+
+    var census: LogCensus { census(at: a) }
     var vote: SoleVote { census.judge(soleVoter: a) }
 
     func view(at viewer: RaftMember) -> JobPartitionView {
@@ -55,7 +77,15 @@ private struct Nodes {
 }
 
 private func doubt(missing: [RaftMember]) -> SoleVoterDoubt {
-    SoleVoterDoubt(voter: a.id, opponents: [b.id], missing: missing.map(\.id))
+    SoleVoterDoubt(voter: a.id, opponents: [b.id], .undecided(missing: missing.map(\.id)))
+}
+
+private let behind = SoleVoterDoubt(voter: a.id, opponents: [b.id], .behind)
+
+extension SoleVoterHold {
+    fileprivate mutating func review(_ census: LogCensus, revision: UInt32, at now: MonotonicTime) {
+        review(census, revision: revision, awaitsPeer: false, at: now)
+    }
 }
 
 struct SoleVoterTests {
@@ -100,6 +130,70 @@ struct SoleVoterTests {
         nodes.peers[c.id] = nil
         nodes.listed.remove(c.id)
         #expect(nodes.vote == .stands, "a removed node is not waited for")
+    }
+
+    // MARK: Histories
+
+    /// `a` has the entries 1 to 7 of term 5, and 8 to 10 of term 900. `b` is its learner.
+    private func makePair(committed: (UInt64, UInt64), membersAt: UInt64 = 2) -> Nodes {
+        var nodes = Nodes()
+        nodes.tell(a, committed: (10, 900), membersAt: 2, terms: [(1, 5), (8, 900)], learners: [b])
+        nodes.report(b, voters: [a], last: committed.0)
+        nodes.tell(b, committed: committed, membersAt: membersAt, learners: [b])
+        return nodes
+    }
+
+    @Test func aLearnerThatIsOnlyBehindCastsNoDoubt() {
+        for committed in [(0, 0), (3, 5), (7, 5), (9, 900)] as [(UInt64, UInt64)] {
+            #expect(makePair(committed: committed).vote == .stands, "\(committed)")
+        }
+    }
+
+    @Test(arguments: [8, 10, 500] as [UInt64]) func oneCopyWithAnEntryThatTheVoterLacksBlocksIt(index: UInt64) {
+        var nodes = makePair(committed: (index, 5))
+        nodes.report(a, voters: [a], term: 900)
+        nodes.tell(a, committed: (10, 900), membersAt: 2, terms: [(1, 5), (8, 900)])
+        #expect(nodes.vote == .doubted(behind))
+        #expect(nodes.census(at: b).judge(leader: a, in: Term(rawValue: 900)) == .opposed)
+        for viewer in [a, b] {
+            #expect(nodes.view(at: viewer).doubt == behind && nodes.view(at: viewer).state == .noQuorum)
+        }
+        nodes.listed.remove(b.id)
+        #expect(nodes.vote == .stands, "a removed node has no say")
+    }
+
+    @Test func laterMembersBlockAVoterThatHasRunAloneForLong() {
+        var nodes = makePair(committed: (6, 5), membersAt: 4)
+        nodes.tell(a, committed: (10, 900), membersAt: 0, base: 9, terms: [(10, 900)])
+        #expect(nodes.vote == .doubted(behind))
+    }
+
+    @Test func aReportThatLagsCastsNoDoubt() {
+        let nodes = makePair(committed: (20, 900), membersAt: 15)
+        #expect(nodes.census(at: b).judge(soleVoter: a) == .stands)
+        #expect(nodes.census(at: a).judge(soleVoter: a) == .doubted(behind), "a node's own report does not lag")
+    }
+
+    @Test func ofTwoSoleVotersTheOneWithTheLaterMembersStands() {
+        var nodes = makePair(committed: (3, 5))
+        nodes.report(b, voters: [b], term: 950, last: 4)
+        nodes.tell(b, committed: (4, 950), membersAt: 1, terms: [(1, 5), (4, 950)], learners: [a])
+        #expect(nodes.vote == .stands)
+        #expect(nodes.census.judge(soleVoter: b) == .doubted(SoleVoterDoubt(voter: b.id, opponents: [a.id], .behind)))
+    }
+
+    @Test func aHistoryArrivesAsItWasSentAndACutOneIsRefused() throws {
+        guard case .linked(_, var report) = makePair(committed: (3, 5)).peers[a.id] else { return }
+        report.notes.directory = .copied
+        var writer = WireWriter(capacity: 0)
+        JobPast(of: report).write(to: &writer)
+        let (past, plain) = (writer.bytes, report.bytes)
+        var received = try JobReport(reading: plain.span)
+        try JobPast(reading: past.span).complete(&received)
+        #expect(received == report)
+        for count in 2..<past.count {
+            #expect(throws: WireFault.self) { try JobPast(reading: past.span.extracting(first: count)) }
+        }
     }
 
     // MARK: The other copies
@@ -149,6 +243,16 @@ struct SoleVoterTests {
     @Test func onlyACopyThatWasOpenedAsTheSoleVoterIsHeld() {
         #expect(SoleVoterHold(own: a, openedWith: RaftMembers(voters: [a, b])) == nil)
         #expect(SoleVoterHold(own: a, openedWith: RaftMembers(voters: [b], learners: [a])) == nil)
+    }
+
+    @Test func aSoleVoterWaitsForItsFirstPeerWithoutALimit() throws {
+        var hold = try makeHold()
+        for now in [0, 3_600_000] as [MonotonicTime] {
+            hold.review(Nodes().census, revision: 1, awaitsPeer: true, at: now)
+            #expect(hold.stance == .waits)
+        }
+        hold.review(Nodes().census, revision: 1, at: 3_600_001)
+        #expect(hold.stance == .serves)
     }
 
     @Test func aSoleVoterWritesOnlyToNodesThatItHasHeard() throws {

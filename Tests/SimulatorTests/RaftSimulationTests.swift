@@ -25,7 +25,7 @@ struct RaftSimulationTests {
         arguments: [
             (Mutant.acknowledgeUnheld, Invariant.oneHistory), (.foundAgain, .oneGenesis), (.leadByOwnClock, .notEarly),
             (.ignoreReplacedLinks, .busyWorkers), (.forgetGrants, .busyWorkers), (.resendWholeWindow, .fewResends),
-            (.followSoleVoters, .soundDisks),
+            (.followSoleVoters, .soundDisks), (.ignoreHistories, .soundDisks),
         ])
     func mishapsFindTheirBugs(mutant: Mutant, invariant: Invariant) {
         let outcomes = (1...20).lazy.map { ClusterSimulation(seed: $0, plane: .jobs, mutant: mutant).run() }

@@ -27,6 +27,11 @@ extension RaftCore {
     /// It leads, and no change of the members is under way.
     package var isSettled: Bool { role == .leader && membersRecords.count == 1 && committed >= leadership.firstIndex }
 
+    /// The entry that has made the members which no later leader can undo. A sole voter needs nobody for that.
+    package var lastingMembersIndex: LogIndex {
+        membersRecords[members.hasSoleVoter(own) ? membersRecords.count - 1 : 0].since
+    }
+
     /// The last entry that a leader has from earlier terms. Nil: it doesn't lead.
     package var lastInherited: LogIndex? { role == .leader ? leadership.firstIndex.previous : nil }
 

@@ -4,11 +4,14 @@ import Reactor
 extension JobsCommand {
     struct Begin: ParsableCommand {
         static let configuration = CommandConfiguration(
-            abstract: "Start the job queues without a node that has never been up.",
+            abstract: "Start the job queues without waiting for other nodes.",
             discussion: """
                 Queues start by themselves once all nodes of the cluster have been up at the same time. Use this if a \
                 node will not arrive soon; it can join later. Never leave out a node that has had jobs: they cannot be \
                 merged with the new ones. The token needs the role admin.
+
+                After a start, queues that only this node votes on also wait until it has heard another node. If this \
+                node's data directory is the latest, name all others to end that wait.
 
                 EXAMPLES
                   tribe jobs begin --without n3

@@ -87,6 +87,9 @@ package enum HostFile {
             group: status.st_gid)
     }
 
+    /// When the file or folder was made, in nanoseconds since 1970. Zero if the file system does not say.
+    package static func birthTime(of path: String) -> UInt64 { unsafe tribe_birth_time(path) }
+
     /// Whether there is certainly no such file. False after any other error.
     package static func isMissing(_ path: String) -> Bool { unsafe access(path, F_OK) != 0 && errno == ENOENT }
 

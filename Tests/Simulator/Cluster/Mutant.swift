@@ -150,6 +150,8 @@ package enum Mutant: String, CaseIterable, Sendable {
     case resendWholeWindow = "resend-whole-window"
     /// A sole voter serves and is followed, whatever the other copies report.
     case followSoleVoters = "follow-sole-voters"
+    /// A sole voter is opposed only by a majority, which one copy of two never is.
+    case ignoreHistories = "ignore-histories"
 
     // Durable databases.
 
@@ -200,7 +202,7 @@ package enum Mutant: String, CaseIterable, Sendable {
         case .answerBeforeSync, .forgetVote, .countOldTerms, .refuseAsLearner, .keepIdentity, .readAtOnce, .cutLogEarly,
             .forgetRequestIDs, .snapshotWithoutKeys, .takeOldToken, .letTimeGoBack, .endLeasesAtOnce, .twoChangesAtOnce,
             .dropParkedLeases, .genesisWithoutAll, .foundAgain, .acknowledgeUnheld, .repeatTerms, .leadByOwnClock,
-            .ignoreReplacedLinks, .forgetGrants, .resendWholeWindow, .followSoleVoters:
+            .ignoreReplacedLinks, .forgetGrants, .resendWholeWindow, .followSoleVoters, .ignoreHistories:
             .jobs
         case .replyBeforeLog, .checkLocally, .rewriteStaleEpoch, .dropWriteMarks, .trustFailedAppend, .expireOnStandby,
             .hideNewStart, .eraseChunkEpochs, .answerBeforeBatch, .keepGeneration, .ignoreBarrier, .batchWhileFrozen,

@@ -29,7 +29,8 @@ package final class OldDiskRun {
     package init(seed: UInt64, mutant: Mutant? = nil, keeping: Int = 0) {
         var shape = SeededRandom(seed: seed, for: .shape)
         var configuration = RaftProcess.Configuration(machines: Self.machines.count, copies: [0], mutant: mutant)
-        configuration.reports = ReportExchange.Configuration(roster: [0], knowsRule: mutant != .followSoleVoters)
+        configuration.reports = ReportExchange.Configuration(
+            roster: [0], knowsRule: mutant != .followSoleVoters, tellsHistory: mutant != .ignoreHistories)
         world = World(
             seed: seed, shape: NetworkShape(using: &shape),
             configurations: Array(repeating: configuration, count: Self.machines.count), keeping: keeping)
@@ -61,7 +62,7 @@ package final class OldDiskRun {
         }
 
         let order = Self.machines.shuffled(using: &random)
-        let size = stagesLeft == 1 ? 3 : Int(draw(1...3))
+        let size = Int(draw((stagesLeft == 1 ? 2 : 1)...3))
         let next = Stage(
             copies: Array(order.prefix(size)), roster: Array(order.prefix(size < 3 ? size : Int(draw(3...5)))))
         // A voter that is down when it is removed still believes in the old members when it returns.
@@ -139,7 +140,10 @@ package final class OldDiskRun {
             absence = draw(1_000...30_000)
             after(500) { if $0.stale != nil { $0.begin(.crash(sound), for: absence) } }
         }
-        after(max(isolation, absence) + 10_000) { $0.whenSettled { $0.finish() } }
+        after(max(isolation, absence) + 10_000) { run in
+            // One sound copy cannot outvote the stale one, so the two wait for an operator.
+            if run.stage.copies.count == 2 { run.world.isOver = true } else { run.whenSettled { $0.finish() } }
+        }
     }
 
     private func finish() {

@@ -33,7 +33,7 @@ package struct RaftRun {
         case .forgetRequestIDs, .snapshotWithoutKeys, .takeOldToken, .letTimeGoBack, .endLeasesAtOnce,
             .dropParkedLeases:
             part == .jobs
-        case .ignoreReplacedLinks, .forgetGrants, .resendWholeWindow, .followSoleVoters: false
+        case .ignoreReplacedLinks, .forgetGrants, .resendWholeWindow, .followSoleVoters, .ignoreHistories: false
         default: part == .raft
         }
     }

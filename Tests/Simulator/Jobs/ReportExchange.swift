@@ -11,12 +11,15 @@ struct ReportExchange {
         var roster: [Int]
         /// False for the mutant that only reports.
         var knowsRule = true
+        /// False for the mutant that counts only votes.
+        var tellsHistory = true
     }
 
     var configuration: Configuration
     private let own: RaftMember
     private var reports: [RaftMember: JobReport] = [:]
     private var hold: SoleVoterHold?
+    private var awaitsPeer = true
     /// The last report that was sent, without the end of the log.
     private var told: JobReport.Copy?
     private(set) var reportAt = MonotonicTime.zero
@@ -48,13 +51,15 @@ struct ReportExchange {
     /// Returns this node's report if one is due.
     mutating func review(_ core: RaftCore?, linked: [RaftMember], at now: MonotonicTime) -> JobReport? {
         if core?.members.hasSoleVoter(own) != true { hold = nil }
+        if !reports.isEmpty || configuration.roster.count == 1 { awaitsPeer = false }
         if hold != nil, case let census = census(core, linked: linked, at: now) {
-            hold?.review(census, revision: 0, at: now)
+            hold?.review(census, revision: 0, awaitsPeer: awaitsPeer, at: now)
         }
 
         let report = report(of: core)
         var outline = report.copies[JobFiles.partition]
         outline?.last = .zero
+        outline?.history = nil
         guard outline != told || reportAt <= now else { return nil }
         told = outline
         reportAt = now + 1_000
@@ -77,6 +82,7 @@ struct ReportExchange {
             copy.term = core.hardState.term
             copy.last = core.log.last
             copy.members = core.members
+            if configuration.tellsHistory { copy.history = LogHistory(core) }
         }
         var report = JobReport()
         report.copies[JobFiles.partition] = copy
@@ -89,6 +95,6 @@ struct ReportExchange {
         for node in listed where now < joinedAt { peers[node] = .awaited }
         for member in linked { peers[member.id] = reports[member].map { .linked(member.uid, $0) } ?? .awaited }
         peers[own.id] = .linked(own.uid, report(of: core))
-        return LogCensus(JobFiles.partition, logID: Self.logID, peers: peers, listed: listed)
+        return LogCensus(JobFiles.partition, logID: Self.logID, peers: peers, listed: listed, viewer: own)
     }
 }

@@ -8,7 +8,7 @@ package enum SavedRoster: Hashable, Sendable {
     /// The node has moved, so only the file applies.
     case void
     /// Like `void`, but all nodes have new addresses without a higher generation. The cluster may be a copy, which must
-    /// not repeat the pushes of its original. A single node changes its address too often to be taken for one.
+    /// not repeat the pushes of its original. `DirectoryPlace` finds the other copies.
     case copied(AddressChange)
     /// The file moves this node but not all others, without a higher generation. The node must not start.
     case ambiguous(formerAddress: String)

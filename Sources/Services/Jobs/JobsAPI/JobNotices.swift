@@ -17,10 +17,25 @@ enum JobNotices {
             + " (never if \(nodes.count == 1 ? nodes.phrase : "one of them") has had jobs)"
     }
 
+    static func awaiting(_ peers: [NodeID]) -> String {
+        "this node has heard no other since its start, so it cannot tell whether its data directory is an old one. "
+            + "Start \(peers.count == 1 ? "" : "one of ")\(peers.phrase). If the directory is the latest: tribe jobs begin"
+            + peers.map { " --without \($0)" }.joined()
+    }
+
     static func doubted(_ doubt: SoleVoterDoubt) -> String {
-        "\(doubt.voter) has kept its jobs alone, and \(doubt.opponents.phrase) has shared them, so one of them runs on "
-            + "an old data directory. Start \(doubt.missing.phrase) with its files, which settles it. Or stop the node "
-            + "with the old directory, empty that, and start it again"
+        let voter = doubt.voter
+        let opponents = doubt.opponents.phrase
+        return switch doubt.ground {
+        case .undecided(let missing):
+            "\(voter) has kept its jobs alone, and \(opponents) has shared them, so one of them runs on an old data "
+                + "directory. Start \(missing.phrase) with its files, which settles it. Or stop the node with the old "
+                + "directory, empty that, and start it again"
+        case .behind:
+            "\(voter) runs on an old data directory, and lacks changes that \(opponents) has stored. Stop \(voter), "
+                + "move that directory away, and start it again. If queues still wait: tribe jobs recover \(voter) "
+                + "--accept-loss"
+        }
     }
 
     static func diverged(_ count: Int, example: String) -> String {
@@ -46,10 +61,17 @@ enum JobNotices {
     static let suspended = "pushes and schedules are paused since a restore: tribe jobs resume starts them"
 
     static func copied(_ mark: RegistryRecord) -> String {
-        let witness = "\(mark.version.node) has moved" + (AddressChange(mark.reason).map { " \($0.text)" } ?? "")
-        return "pushes and schedules are paused, because all addresses are new and this cluster may be a copy "
-            + "(\(witness)): if it has only moved, tribe jobs resume starts them"
+        let node = mark.version.node
+        let cause =
+            AddressChange(mark.reason).map {
+                "all addresses are new and this cluster may be a copy (\(node) has moved \($0.text))"
+            } ?? "this cluster may be a copy (the data directory of \(node) was copied, or has a new address)"
+        return "pushes and schedules are paused, because \(cause): if it has only moved, tribe jobs resume starts them"
     }
+
+    static let unvouched =
+        "its pushes and schedules are paused, because its data directory was copied, or has a new address: start a "
+        + "node that has not moved, or send tribe jobs resume to this one"
 
     static let outgrown =
         "its disk is too full to catch up, even after a purge: give it more space, or purge, stop it, empty its data "

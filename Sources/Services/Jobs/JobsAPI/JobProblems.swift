@@ -10,8 +10,10 @@ extension Problem {
         case .answer(.refused(let refusal)): self.init(refusal)
         case .answer: return nil
         case .unavailable(let outage, let mayStand):
-            if let doubt = outage.doubt {
-                self.init(.noQuorum, "This queue waits: \(JobNotices.doubted(doubt)).\(Self.mayStandText(mayStand))")
+            if let cause = outage.awaitsPeer
+                ? JobNotices.awaiting(outage.unreachable) : outage.doubt.map(JobNotices.doubted)
+            {
+                self.init(.noQuorum, "This queue waits: \(cause).\(Self.mayStandText(mayStand))")
                 return
             }
             let advice =

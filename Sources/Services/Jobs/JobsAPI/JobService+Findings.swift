@@ -9,6 +9,9 @@ extension JobService {
         guard let held = parts?.partitions else { return [] }
         var findings = Self.findings(in: held.views)
         if let doubt = held.doubt { findings.append(Finding(.soleVoterDoubted, JobNotices.doubted(doubt))) }
+        if case let peers = held.awaitedPeers, !peers.isEmpty {
+            findings.append(Finding(.jobsAwaitPeer, JobNotices.awaiting(peers)))
+        }
         let unlisted = held.views.flatMap { view -> [NodeID] in
             if case .blocked(let outage) = view.route { held.unlisted(in: outage) } else { [] }
         }

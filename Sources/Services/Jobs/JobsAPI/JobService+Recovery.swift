@@ -24,9 +24,11 @@ struct JobRecovery: Sendable {
 extension JobService.Parts {
     typealias RecoveryCompletion = (Result<JobRecovery, Problem>) -> Void
 
-    /// Starts the job service without waiting for these nodes, which have never been up.
+    /// Starts the job service without waiting for these nodes, which have never been up. Or ends the wait of sole
+    /// voters for any of them.
     func begin(without nodes: [NodeID], time: Interval, completion: @escaping RecoveryCompletion) {
-        guard keeper.manifest == nil || keeper.isUnconfirmed else {
+        let hasBegun = keeper.manifest != nil && !keeper.isUnconfirmed
+        guard !hasBegun || !partitions.awaitedPeers.isEmpty else {
             let detail = "Jobs have already begun. If a node has lost its disk: tribe jobs recover."
             return completion(.failure(Problem(.conflict, detail)))
         }
@@ -37,6 +39,12 @@ extension JobService.Parts {
             return completion(.failure(Problem(.conflict, detail)))
         }
 
+        if hasBegun {
+            let held = partitions.all.count { $0.assumeIsolated { $0.isHeldBack } }
+            partitions.logger.warning("an operator has ended the wait for a second node")
+            partitions.awaitsPeer = false
+            return completion(.success(JobRecovery(partitions: held, empty: 0)))
+        }
         let recovery = JobRecovery(partitions: partitions.all.count, empty: partitions.all.count)
         found([:], without: nodes, recovery, time, completion)
     }
@@ -139,6 +147,7 @@ extension JobService.Parts {
         _ completion: @escaping RecoveryCompletion
     ) {
         let before = keeper.manifest
+        partitions.awaitsPeer = false
         partitions.logger.warning(
             "an operator is restarting job partitions",
             metadata: [

@@ -64,6 +64,7 @@ package actor JobService: NodeService {
         held.onReview = { [unowned self] in
             parts?.applyPartitionViews()
             forgetRenameOnceConfirmed()
+            reviewDirectory()
         }
         held.moreNotices = { [unowned self] in parts?.notices ?? [] }
         peers.onDetour = { [unowned self] in parts?.handleLinkLost($0, isReset: false) }
@@ -225,10 +226,12 @@ extension JobService.Parts {
     var notices: [String] {
         let paused = partitions.statuses.filter(\.isLeader).compactMap(\.copy?.automation).filter(
             partitions.isSuspended)
-        let copyMark = paused.contains(where: \.hasPushesOrSchedules) ? partitions.copyMark : nil
+        let isCopied = partitions.copyCheck.standing == .copied
+        let copied = partitions.copyMark.map(JobNotices.copied) ?? (isCopied ? JobNotices.unvouched : nil)
         let zones = schedules.missingZones
         return [
-            copyMark.map(JobNotices.copied), paused.contains(where: \.isSuspended) ? JobNotices.suspended : nil,
+            paused.contains(where: \.hasPushesOrSchedules) ? copied : nil,
+            paused.contains(where: \.isSuspended) ? JobNotices.suspended : nil,
             pusher.stalledCount > 0 ? JobNotices.noKeys : nil,
             zones.isEmpty ? nil : JobNotices.missingZones(zones),
         ].compactMap(\.self)

@@ -42,6 +42,7 @@ enum RecoveryHandlers {
 
     private static func resumePartitions(_ call: JobExchange) {
         call.perform {
+            await call.jobs.acceptDirectory()
             var resumed = 0
             for partition in call.jobs.partitions {
                 if case .changed(let count, _) = try await call.run(.resume, in: partition) { resumed += count }

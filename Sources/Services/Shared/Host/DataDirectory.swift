@@ -9,6 +9,9 @@ package final class DataDirectory: Sendable {
     package let identity: NodeIdentity
     /// The last earlier start that other nodes could have heard of (see `noteJoining`), if any.
     package let formerBoot: BootID?
+    /// Whether the folder was last used in another `DirectoryPlace`. It stays so at each start until `acceptPlace`.
+    package let isCopy: Bool
+    private let place: DirectoryPlace
     private let settings: NodeSettings
     /// The settings that may not change after the first start.
     private let fixed: [Setting]
@@ -50,6 +53,8 @@ package final class DataDirectory: Sendable {
         }
         guard let held else { throw .inUse(path: path) }
         lock = held
+        place = Self.place(of: path, settings)
+        isCopy = !HostFile.isMissing(file) && Self.savedPlace(in: path).map(place.hasMoved) == true
 
         guard HostFile.status(of: file) != nil else {
             identity = .random(id: settings.nodeID)
@@ -76,6 +81,7 @@ package final class DataDirectory: Sendable {
     /// Records that other nodes may now rely on this run's data. A start that fails before this call has changed
     /// nothing, so the data that the previous run saved is still the newest.
     package func noteJoining() throws(Fault) {
+        if !isCopy { acceptPlace() }
         do throws(HostFile.Fault) {
             try Self.update(
                 "\(folder)/node.json", with: Self.record(identity, joined: identity.boot, settings, fixed))
@@ -122,6 +128,25 @@ package final class DataDirectory: Sendable {
 
     /// For the files of services.
     package var path: String { folder }
+
+    // MARK: The place
+
+    private static func place(of folder: String, _ settings: NodeSettings) -> DirectoryPlace {
+        let own = settings.roster.first { $0.id.text == settings.nodeID }
+        return DirectoryPlace(
+            birth: HostFile.birthTime(of: folder), address: own?.peerAddress ?? "none",
+            isAlone: settings.roster.count <= 1)
+    }
+
+    /// Nil for the folder of an earlier release.
+    private static func savedPlace(in folder: String) -> DirectoryPlace? {
+        (try? HostFile.contents(of: "\(folder)/place", bytesMax: sectorBytes)).flatMap(DirectoryPlace.init)
+    }
+
+    /// Blocking. If it fails, as on a full disk, the next start judges the folder again.
+    package func acceptPlace() {
+        if Self.savedPlace(in: folder) != place { try? HostFile.replace("\(folder)/place", with: place.line) }
+    }
 
     // MARK: The roster
 

@@ -24,6 +24,8 @@ package struct JobOutage: Hashable, Sendable {
     package var isLasting: Bool
     /// See `JobPartitionView.doubt`.
     package var doubt: SoleVoterDoubt?
+    /// This node is the sole voter, and has heard none of `unreachable` since its start.
+    package var awaitsPeer = false
 
     package init(unreachable: [NodeID] = [], broken: [NodeID] = [], isLasting: Bool = false) {
         self.unreachable = unreachable
@@ -51,7 +53,7 @@ package struct JobPartitionView: Sendable {
     /// The leader of the highest term that has one.
     package let leader: RaftMember?
     package let members: RaftMembers
-    /// Set while a sole voter is doubted, and the voters that could settle this are missing (Job rule 83).
+    /// Set while a sole voter is doubted, unless voters that are about to report will settle this (Job rule 83).
     package let doubt: SoleVoterDoubt?
     /// The primary of a durable database that keeps its log here. If that node leads, its calls save a round trip.
     private let favourite: NodeID?
@@ -69,12 +71,12 @@ package struct JobPartitionView: Sendable {
         mark: LagMark? = nil, peers: [NodeID: JobPeer], listed: Set<NodeID> = [], viewer: RaftMember? = nil
     ) {
         let origin = manifest[id]
-        let census = LogCensus(id, logID: origin.logID, peers: peers, listed: listed)
+        let census = LogCensus(id, logID: origin.logID, peers: peers, listed: listed, viewer: viewer)
         var copies = census.copies
         var doubts: [SoleVoterDoubt] = []
         for (member, copy) in census.copies where copy.members.hasSoleVoter(member) {
             let vote = census.judge(soleVoter: member)
-            if case .doubted(let doubt) = vote, !doubt.missing.isEmpty { doubts.append(doubt) }
+            if case .doubted(let doubt) = vote, doubt.ground != .undecided(missing: []) { doubts.append(doubt) }
             guard vote != .stands, member != viewer || !copy.isLeader else { continue }
             // An opposed copy must attract no requests, make no other copy go, and found no recovery.
             copies[member] = JobReport.Copy(logID: copy.logID, .missing)

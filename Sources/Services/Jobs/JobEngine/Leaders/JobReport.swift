@@ -31,6 +31,8 @@ package struct JobReport: Hashable, Sendable {
         package var unheard: [NodeID] = []
         /// Problems and advice for the operator, shown by `tribe status`.
         package var notices: [String] = []
+        /// Sent as part of the `JobPast`.
+        package var directory = CopyCheck.Standing.own
 
         package init() {}
     }
@@ -59,6 +61,8 @@ package struct JobReport: Hashable, Sendable {
         package var trouble: String?
         /// Sent in a message of its own. Nil until it is measured.
         package var room: JobRoom?
+        /// Sent as part of the `JobPast`. Nil unless the file is open, and for nodes of 0.10.0.
+        package var history: LogHistory?
 
         package init(logID: UInt64, _ state: State) {
             self.logID = logID

@@ -9,29 +9,37 @@ package import Raft
 //
 // So a sole voter is followed only if the latest shared voters can have no majority without it. A real shrink passes:
 // each change of members reaches one member of every majority (Raft thesis §4.1), so the voters that are left over
-// never find a majority that has missed it. Nothing is stored, and every node judges from the current reports.
+// never find a majority that has missed it. Nor is it followed if a listed node has committed entries that it lacks,
+// since a rightful leader has them all. Nothing is stored, and every node judges from the current reports.
 
 /// The verdict on a copy that is its own only voter.
 package enum SoleVote: Hashable, Sendable {
     /// The latest shared voters have no majority without it, as after the cluster has shrunk.
     case stands
-    /// They may have one, with a node that has not reported.
+    /// They may have one, with a node that has not reported. Or they have none, but the sole voter is behind.
     case doubted(SoleVoterDoubt)
     /// They have one, so the sole voter's disk is from an earlier time.
     case outvoted
 }
 
-/// Either `voter` or `opponents` run on an old data directory, and only a further voter can tell which.
+/// `voter` may run on an old data directory, and no majority says so.
 package struct SoleVoterDoubt: Hashable, Sendable {
+    package enum Ground: Hashable, Sendable {
+        /// Either it or the opponents do, and only further voters can tell which. `missing` are those that are down, or
+        /// cannot open their files. It is empty if all of them are about to report.
+        case undecided(missing: [NodeID])
+        /// The opponents have committed entries that it lacks. They may lack later ones, so an operator has to decide.
+        case behind
+    }
+
     package let voter: NodeID
     package let opponents: [NodeID]
-    /// The further voters that are down, or cannot open their files. Empty if all of them are about to report.
-    package let missing: [NodeID]
+    package let ground: Ground
 
-    package init(voter: NodeID, opponents: [NodeID], missing: [NodeID]) {
+    package init(voter: NodeID, opponents: [NodeID], _ ground: Ground) {
         self.voter = voter
         self.opponents = opponents
-        self.missing = missing
+        self.ground = ground
     }
 }
 
@@ -53,9 +61,13 @@ package struct LogCensus: Sendable {
     /// The nodes of the roster. Only these are expected back.
     let listed: Set<NodeID>
     let copies: [RaftMember: JobReport.Copy]
+    /// This node, whose report is the only one that cannot lag.
+    private let viewer: RaftMember?
 
-    /// - Parameter peers: any node that is missing from it counts as unreachable.
-    package init(_ id: JobPartitionID, logID: UInt64, peers: [NodeID: JobPeer], listed: Set<NodeID>) {
+    /// - Parameter peers: this node too. Any node that is missing from it counts as unreachable.
+    package init(
+        _ id: JobPartitionID, logID: UInt64, peers: [NodeID: JobPeer], listed: Set<NodeID>, viewer: RaftMember?
+    ) {
         var copies: [RaftMember: JobReport.Copy] = [:]
         for case (let node, .linked(let uid, let report)) in peers where report.copies[id]?.logID == logID {
             copies[RaftMember(id: node, uid: uid)] = report.copies[id]
@@ -66,10 +78,31 @@ package struct LogCensus: Sendable {
         self.peers = peers
         self.listed = listed
         self.copies = copies
+        self.viewer = viewer
+    }
+
+    package func judge(soleVoter: RaftMember) -> SoleVote {
+        let vote = countVotes(on: soleVoter)
+        guard vote == .stands else { return vote }
+        let ahead = copies.keys.filter { $0 != soleVoter && listed.contains($0.id) && isAhead($0, of: soleVoter) }
+        guard !ahead.isEmpty else { return .stands }
+        return .doubted(SoleVoterDoubt(voter: soleVoter.id, opponents: ahead.map(\.id).sorted(), .behind))
+    }
+
+    private func isAhead(_ member: RaftMember, of soleVoter: RaftMember) -> Bool {
+        guard let copy = copies[member], let history = copy.history, let voter = copies[soleVoter],
+            let voters = voter.history
+        else { return false }
+        // Entries of the voter's term, or of a later one, may only be newer than its report.
+        guard soleVoter == viewer || history.committed.term < voter.term else { return false }
+        if history.membersIndex > voters.membersIndex { return true }
+        // A rival sole voter commits entries of its own, however old its disk is.
+        guard !copy.members.hasSoleVoter(member), copy.members.all.contains(soleVoter) else { return false }
+        return voters.lacks(history.committed)
     }
 
     /// The size of the roster plays no part, because a node on an old disk has an old roster too.
-    package func judge(soleVoter: RaftMember) -> SoleVote {
+    private func countVotes(on soleVoter: RaftMember) -> SoleVote {
         let shared = copies.filter { $0.key != soleVoter && $0.value.members.voters.count > 1 }
         let latest = shared.max { ($0.value.last, $0.key) < ($1.value.last, $1.key) }
         guard let members = latest?.value.members else { return .stands }
@@ -78,11 +111,11 @@ package struct LogCensus: Sendable {
         let undecided = members.voters.filter { $0 != soleVoter && mayYetReport($0) }
         guard members.hasQuorum({ shared[$0] != nil || undecided.contains($0) }) else { return .stands }
         let missing = undecided.filter { peers[$0.id] == nil || copies[$0]?.state == .failed }
+        let opponents = shared.keys.map(\.id).sorted()
         return .doubted(
-            SoleVoterDoubt(voter: soleVoter.id, opponents: shared.keys.map(\.id).sorted(), missing: missing.map(\.id)))
+            SoleVoterDoubt(voter: soleVoter.id, opponents: opponents, .undecided(missing: missing.map(\.id))))
     }
 
-    /// The census has to include the receiver's own copy.
     package func judge(leader: RaftMember, in term: Term) -> LeaderClaim {
         guard let copy = copies[leader], copy.term >= term, copy.members != .none else { return .unreported }
         return copy.members.hasSoleVoter(leader) && judge(soleVoter: leader) != .stands ? .opposed : .credible

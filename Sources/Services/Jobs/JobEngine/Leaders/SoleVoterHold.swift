@@ -2,8 +2,8 @@ import Cluster
 package import Raft
 package import Reactor
 
-/// Holds back a copy that was opened as a sole voter: until the nodes within reach have reported, and for as long as
-/// they oppose it (Job rule 83). A pure core.
+/// Holds back a copy that was opened as a sole voter: until some peer and all nodes within reach have reported, and
+/// for as long as they oppose it (Job rule 83). A pure core.
 ///
 /// A copy that became the sole voter while it was open has seen the group shrink, and needs no hold. It must not have
 /// one either: during a shrink, reports that lag can seem to outvote it.
@@ -37,7 +37,8 @@ package struct SoleVoterHold: Sendable {
     }
 
     /// Call it when the reports change, and once a second. `revision` is that of this node's manifest.
-    package mutating func review(_ census: LogCensus, revision: UInt32, at now: MonotonicTime) {
+    /// `awaitsPeer`: the node has peers, and none has reported since its start.
+    package mutating func review(_ census: LogCensus, revision: UInt32, awaitsPeer: Bool, at now: MonotonicTime) {
         var pending: [NodeID: MonotonicTime] = [:]
         for (node, peer) in census.peers where node != own.id && !heard.contains(node) {
             let deadline = min(deadlines[node] ?? .never, now + Self.wait(for: peer, census, revision: revision))
@@ -48,7 +49,7 @@ package struct SoleVoterHold: Sendable {
         switch census.judge(soleVoter: own) {
         case .stands:
             opponents = opponents.filter(census.mayYetReport)
-            stance = deadlines.isEmpty && opponents.isEmpty ? .serves : .waits
+            stance = deadlines.isEmpty && opponents.isEmpty && !awaitsPeer ? .serves : .waits
         case .doubted(let doubt):
             opponents.formUnion(doubt.opponents)
             stance = .waits

@@ -21,8 +21,8 @@ extension QueuePartition {
         }
         guard hold?.stance != .givesWay else { return }
 
-        let census = LogCensus(id, logID: origin.logID, peers: others, listed: host.listed)
-        hold?.review(census, revision: host.manifest?.revision ?? 0, at: loop.monotonicNow)
+        let census = census(of: origin, among: others)
+        hold?.review(census, revision: host.manifest?.revision ?? 0, awaitsPeer: host.awaitsPeer, at: loop.monotonicNow)
         if hold?.stance == .givesWay { store.close(.outvoted) }
     }
 
@@ -31,13 +31,16 @@ extension QueuePartition {
         if store?.withReplica({ $0.raft.hasChosen(leader, in: term) }) == true { return true }
         guard let origin else { return false }
 
-        var ownReport = JobReport()
-        ownReport.copies[id] = report
-        var nodes = host.peers.all
-        nodes[host.own.id] = .linked(host.own.uid, ownReport)
-        let claim = LogCensus(id, logID: origin.logID, peers: nodes, listed: host.listed).judge(
-            leader: leader, in: term)
+        let claim = census(of: origin, among: host.peers.all).judge(leader: leader, in: term)
         if claim == .opposed { store?.adopt(term) }
         return claim == .credible
+    }
+
+    private func census(of origin: JobManifest.Partition, among others: [NodeID: JobPeer]) -> LogCensus {
+        var ownReport = JobReport()
+        ownReport.copies[id] = report
+        var nodes = others
+        nodes[host.own.id] = .linked(host.own.uid, ownReport)
+        return LogCensus(id, logID: origin.logID, peers: nodes, listed: host.listed, viewer: host.own)
     }
 }

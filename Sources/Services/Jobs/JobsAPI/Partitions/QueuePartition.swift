@@ -151,6 +151,7 @@ actor QueuePartition: LoopActor {
             copy.term = raft.hardState.term
             copy.last = raft.log.last
             copy.members = raft.members
+            copy.history = LogHistory(raft)
             if copy.isLeader { copy.behind = raft.members.all.map(raft.behind) }
         }
         return copy

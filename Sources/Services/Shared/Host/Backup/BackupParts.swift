@@ -36,8 +36,8 @@ extension RegistryView {
     /// Written when a node first sees `alerts.backupEvery`.
     package static let backupsExpectedKey = "state/backups-expected"
 
-    /// True from the first start of a copied cluster (`SavedRoster.copied`) until `tribe jobs resume` sets it to false.
-    /// The record's reason is an `AddressChange`, or empty in a record from before there were reasons.
+    /// True from the first start of a copied cluster until `tribe jobs resume` sets it to false. The record's reason
+    /// is an `AddressChange` if `SavedRoster.copied` has found the copy, and otherwise empty.
     package static let copiedKey = "state/copied"
 
     package var isCopied: Bool { self[Self.copiedKey]?.value == Array("true".utf8) }

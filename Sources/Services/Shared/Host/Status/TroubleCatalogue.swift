@@ -10,7 +10,8 @@ extension Trouble {
         databaseLoading, databaseLogless, databaseCannotMoveIn,
         databaseTooLarge, databaseMemoryShort, databaseUnreadable, databaseDiskShort, callsRefused, scriptsEnded,
         commandsMissing, subscriberDeaf, singleNodeCalls, listenersFull, jobsWithoutMajority, jobsAwaitUnlisted,
-        soleVoterDoubted, jobsAtRisk, jobsMoving, jobNotice, restoreAwaited, redoFilesFailing, upgradeUnfinished,
+        soleVoterDoubted, jobsAwaitPeer, jobsAtRisk, jobsMoving, jobNotice, restoreAwaited, redoFilesFailing,
+        upgradeUnfinished,
     ]
 
     // MARK: Settings and access
@@ -202,6 +203,10 @@ extension Trouble {
     package static let soleVoterDoubted = Trouble(
         .degradesCluster, "nodes disagree about the jobs: …", topic: .jobMajority,
         remedy: "find out whether a node started from [an old disk](job-store.md#a-node-on-an-old-disk)")
+    package static let jobsAwaitPeer = Trouble(
+        .degradesCluster, "jobs wait for a second node: …", topic: .jobMajority,
+        remedy: "start another node, which can tell whether this one has [an old "
+            + "disk](job-store.md#a-node-on-an-old-disk)")
     package static let jobsAtRisk = Trouble(
         .degradesCluster, "… too few sound copies", example: "… job partitions have too few sound copies",
         topic: .jobCopies,

@@ -1,0 +1,48 @@
+import JobEngine
+import Testing
+
+struct CopyCheckTests {
+    private func verdict(_ peers: [CopyCheck.Standing?], isMarked: Bool = false, hasAutomation: Bool? = true)
+        -> CopyCheck.Verdict?
+    {
+        var check = CopyCheck(.copied)
+        return check.review(peers: peers, isMarked: isMarked, hasAutomation: hasAutomation)
+    }
+
+    @Test func aSingleNodeIsMarkedOnceItIsKnownToHaveSomethingToPause() {
+        #expect(verdict([], hasAutomation: nil) == nil)
+        #expect(verdict([], hasAutomation: true) == .markCluster)
+        #expect(verdict([], hasAutomation: false) == .accept)
+    }
+
+    @Test func oneNodeThatHasNotMovedVouchesForAllOthers() {
+        #expect(verdict([.own, nil]) == .accept)
+        #expect(verdict([.own, .copied]) == .accept)
+    }
+
+    @Test func aMajorityOfCopiesMarksTheClusterAndAMinorityWaits() {
+        #expect(verdict([nil]) == nil && verdict([nil, nil]) == nil && verdict([.unsure, nil]) == nil)
+        #expect(verdict([.copied, nil, nil, nil], hasAutomation: false) == nil)
+        #expect(verdict([.copied], hasAutomation: false) == .markCluster)
+        #expect(verdict([.copied, nil]) == .markCluster)
+        #expect(verdict([.unsure, .unsure]) == .markCluster)
+    }
+
+    @Test func aMarkIsSetOnceAndTheNodeHoldsBackUntilItIsStored() {
+        var check = CopyCheck(.copied)
+        #expect(check.review(peers: [], isMarked: false, hasAutomation: true) == .markCluster)
+        #expect(check.review(peers: [], isMarked: true, hasAutomation: true) == nil && check.standing == .copied)
+        #expect(verdict([nil, nil], isMarked: true) == .accept)
+    }
+
+    @Test(
+        arguments: [
+            ([], true), ([.unsure, .unsure], true), ([.own, nil], true), ([.unsure, nil], false),
+            ([.unsure, .copied], false),
+        ] as [([CopyCheck.Standing?], Bool)])
+    func aNewDirectoryVouchesOnlyOnceItHasSeenTheOriginal(peers: [CopyCheck.Standing?], vouches: Bool) {
+        var check = CopyCheck(.unsure)
+        #expect(check.review(peers: peers, isMarked: false, hasAutomation: true) == nil)
+        #expect((check.standing == .own) == vouches)
+    }
+}
