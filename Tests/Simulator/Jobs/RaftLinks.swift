@@ -178,6 +178,7 @@ struct RaftLinks {
                 writer.append(pulse.term.rawValue)
             case .report(let report):
                 writer.append(UInt8(10))
+                writer.append(sized: { JobPast(of: report).write(to: &$0) })
                 writer.append(raw: report.bytes)
             case .clock(let wall):
                 writer.append(UInt8(6))
@@ -216,7 +217,12 @@ struct RaftLinks {
             return .reply(
                 number, reader.remaining == 0 ? nil : try JobAnswer(reading: try reader.span(reader.remaining)))
         case 9: return .pulse(RaftPulse(logID: try reader.number(), term: try reader.term()))
-        case 10: return .report(try JobReport(reading: try reader.span(reader.remaining)))
+        case 10:
+            let length = Int(try reader.number(UInt32.self))
+            let past = try JobPast(reading: try reader.span(length))
+            var report = try JobReport(reading: try reader.span(reader.remaining))
+            past.complete(&report)
+            return .report(report)
         default: throw .invalid
         }
     }
