@@ -133,6 +133,24 @@ final class PageChecksumTests {
 
     // MARK: Damage
 
+    @Test(arguments: [false, true]) func aZeroedSectorOrAMisplacedPageFails(isMisplaced: Bool) throws {
+        try makeSealedFile()
+        var bytes = try contents()
+        let size = Self.pageBytes
+        let leaves = stride(from: size, to: bytes.count, by: size).filter { bytes[$0] == 13 && bytes[$0 + 4] > 10 }
+        let (first, second) = (leaves[0], leaves[1])
+        if isMisplaced {
+            bytes.replaceSubrange(first..<first + size, with: Array(bytes[second..<second + size]))
+        } else {
+            bytes.replaceSubrange(first + size - 512..<first + size, with: repeatElement(0, count: 512))
+        }
+        try HostFile.replace(file.path, with: bytes)
+        let database = try Database(file.path)
+        let free = try FreePages(in: database, fileBytes: bytes.count)
+        let fault = #expect(throws: DatabaseFault.self) { try database.verifyPages(bytes, at: 0, except: free) }
+        #expect("\(String(describing: fault))".contains("page \(first / size + 1) fails its checksum"))
+    }
+
     @Test(.optimisedOnly) func everyFlippedBitStopsABackupAndASalvageLosesNothing() throws {
         try makeSealedFile()
         let sound = try contents()

@@ -18,6 +18,8 @@ enum {
     CONTENT = TRIBE_PAGE_BYTES - TRIBE_PAGE_SUM_BYTES,
     // The byte of the file's header that counts the reserved bytes of each page.
     RESERVE_OFFSET = 20,
+    FILE_HEADER = 100,
+    SECTOR = 512,
 };
 
 // It follows the system's file in memory. The file's methods point to it, so they lead from one to the other.
@@ -48,17 +50,29 @@ static uint64_t stored_sum(const unsigned char *page) {
     return sum;
 }
 
-static uint64_t sum_of(const unsigned char *page) { return XXH3_64bits(page, CONTENT); }
-
-bool tribe_page_is_sound(const unsigned char *page) {
-    return stored_sum(page) == 0 || stored_sum(page) == sum_of(page);
+// The offset is the seed, so a page that was written to the wrong place fails too.
+static uint64_t sum_of(const unsigned char *page, sqlite3_int64 offset) {
+    return XXH3_64bits_withSeed(page, CONTENT, offset);
 }
 
-// A wrong guess would need two equal checksums among 2^15 tries, of 2^64.
-static bool mend(unsigned char *page) {
+// A zeroed last sector takes the checksum along. But a B-tree page keeps its first rows there.
+static bool has_lost_rows(const unsigned char *page, sqlite3_int64 offset) {
+    static const unsigned char zeros[SECTOR];
+    const unsigned char *head = offset == 0 ? page + FILE_HEADER : page;
+    bool is_tree = head[0] == 2 || head[0] == 5 || head[0] == 10 || head[0] == 13;
+    return is_tree && (head[3] || head[4]) && memcmp(page + PAGE - SECTOR, zeros, SECTOR) == 0;
+}
+
+bool tribe_page_is_sound(const unsigned char *page, sqlite3_int64 offset, bool is_sealed) {
+    if (stored_sum(page) != 0) return stored_sum(page) == sum_of(page, offset);
+    return !is_sealed || !has_lost_rows(page, offset);
+}
+
+// A wrong guess would need two equal checksums among 2^15 tries, of 2^64. Without a checksum, a page is left as it is.
+static bool mend(unsigned char *page, sqlite3_int64 offset) {
     for (int bit = 0; bit < 8 * PAGE; bit++) {
         page[bit / 8] ^= 1 << bit % 8;
-        if (tribe_page_is_sound(page)) return true;
+        if (tribe_page_is_sound(page, offset, false) && (stored_sum(page) != 0 || bit >= 8 * CONTENT)) return true;
         page[bit / 8] ^= 1 << bit % 8;
     }
     return false;
@@ -70,7 +84,8 @@ static int read_page(sqlite3_file *file, unsigned char *page, sqlite3_int64 offs
     Layer *layer = layer_of(file);
     int code = layer->plain->xRead(file, page, PAGE, offset);
     if (code != SQLITE_OK) return code;
-    if (!tribe_page_is_sound(page) && !(layer->mends && mend(page))) return SQLITE_CORRUPT;
+    bool is_sound = tribe_page_is_sound(page, offset, layer->summed_from == 0);
+    if (!is_sound && !(layer->mends && mend(page, offset))) return SQLITE_CORRUPT;
     memset(page + CONTENT, 0, TRIBE_PAGE_SUM_BYTES);
     return SQLITE_OK;
 }
@@ -98,7 +113,7 @@ static int write_summed(sqlite3_file *file, const void *bytes, int count, sqlite
     if (offset < layer->summed_from || count != PAGE) return layer->plain->xWrite(file, bytes, count, offset);
 
     unsigned char page[PAGE];
-    uint64_t sum = sum_of(bytes);
+    uint64_t sum = sum_of(bytes, offset);
     memcpy(page, bytes, CONTENT);
     memcpy(page + CONTENT, &sum, sizeof sum);
     return layer->plain->xWrite(file, page, PAGE, offset);
@@ -116,7 +131,7 @@ static int open_file(sqlite3_vfs *vfs, const char *name, sqlite3_file *file, int
     bool has_room = first[RESERVE_OFFSET] == TRIBE_PAGE_SUM_BYTES;
     // Damage to this very byte must not switch the checks off.
     first[RESERVE_OFFSET] = TRIBE_PAGE_SUM_BYTES;
-    has_room = has_room || stored_sum(first) == sum_of(first);
+    has_room = has_room || stored_sum(first) == sum_of(first, 0);
 
     Layer *layer = (Layer *)((char *)file + system_file_bytes());
     *layer = (Layer){
@@ -172,7 +187,7 @@ static int seal_page(sqlite3_file *file, sqlite3_int64 offset) {
     unsigned char page[PAGE];
     int code = plain->xRead(file, page, PAGE, offset);
     if (code != SQLITE_OK || stored_sum(page) != 0 || memcmp(page, zeros, PAGE) == 0) return code;
-    uint64_t sum = sum_of(page);
+    uint64_t sum = sum_of(page, offset);
     return plain->xWrite(file, &sum, sizeof sum, offset + CONTENT);
 }
 

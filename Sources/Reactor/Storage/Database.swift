@@ -189,7 +189,10 @@ extension Database {
         for start in stride(from: 0, through: bytes.count - pageBytes, by: pageBytes)
         where !free.hasPage(at: offset + start) {
             let page = bytes[start..<start + pageBytes]
-            guard unsafe page.withUnsafeBufferPointer({ unsafe tribe_page_is_sound($0.baseAddress) }) else {
+            let isSound = unsafe page.withUnsafeBufferPointer {
+                unsafe tribe_page_is_sound($0.baseAddress, Int64(offset + start), isSealed)
+            }
+            guard isSound else {
                 throw DatabaseFault(.corrupt, "page \((offset + start) / pageBytes + 1) fails its checksum")
             }
         }

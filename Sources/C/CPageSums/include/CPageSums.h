@@ -12,8 +12,8 @@ enum { TRIBE_PAGE_BYTES = 4096, TRIBE_PAGE_SUM_BYTES = 8 };
 /// Call it once, before the first database is opened.
 int tribe_register_page_sums(void);
 
-/// Whether a page has no checksum, or the right one.
-bool tribe_page_is_sound(const unsigned char *page);
+/// Whether the page at this offset of a file has the right checksum, or may well have none.
+bool tribe_page_is_sound(const unsigned char *page, sqlite3_int64 offset, bool is_sealed);
 
 // The rest needs a connection to a file, through one of the two.
 
