@@ -64,6 +64,18 @@ def test_copied_directories_or_new_addresses_pause_pushes_until_the_resume(count
         job_in(first, enqueue(first, queue), "completed")
 
 
+def test_a_single_node_of_an_earlier_release_notices_its_new_address():
+    with pushing(1) as cluster, Receiver(lambda _: Reply()) as target:
+        (node,) = cluster.nodes
+        queue = pushed(node, target.url)
+        node.kill()
+        (data(node) / "place").unlink()
+        move(cluster)
+        restart(cluster)
+        status_says(node, "this cluster may be a copy")
+        assert job_in(node, enqueue(node, queue), "ready") and not target.calls
+
+
 def test_nodes_that_move_one_at_a_time_pause_nothing():
     with pushing(3) as cluster, Receiver(lambda _: Reply()) as target:
         queue = pushed(cluster["n1"], target.url)

@@ -74,6 +74,30 @@ def test_an_operator_ends_the_wait_for_a_second_node_which_can_still_join():
         cluster.end()
 
 
+def test_a_disk_from_a_clean_stop_of_the_voter_is_named():
+    """The stop hands the vote to the other node, so on that disk each node waits for the other."""
+    cluster = Cluster(2, SETTINGS | {"jobPartitions": 1})
+    try:
+        resize(cluster, cluster.nodes)
+        voter = cluster[groups(cluster["n1"])[0]["leader"]]
+        assert voter.stop() == 0
+        shutil.copytree(data(voter), voter.folder / "image")
+        voter.start()
+        wait_until(lambda: groups(voter)[0]["leader"] == voter.id, "the vote is back", 30, 0.1)
+        wait_until_whole(cluster, voter)
+        store(voter, "paid")
+        voter.kill()
+        shutil.copytree(voter.folder / "image", data(voter), dirs_exist_ok=True)
+        for name in {path.relative_to(data(voter)) for path in data(voter).rglob("*") if path.is_file()}:
+            if not (voter.folder / "image" / name).exists():
+                (data(voter) / name).unlink()
+        voter.start()
+        for node in cluster.nodes:
+            assert f"{voter.id} runs on an old data directory" in wait_for_doubt(node)
+    finally:
+        cluster.end()
+
+
 def test_a_recovery_is_refused_until_the_old_directory_is_gone():
     with with_old_disk(Trial("n1")) as (cluster, jobs):
         stale, sound, lost = cluster.nodes

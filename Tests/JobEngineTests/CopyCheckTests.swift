@@ -15,6 +15,12 @@ struct CopyCheckTests {
         #expect(verdict([], hasAutomation: false) == .accept)
     }
 
+    @Test func aNodeThatHasLostItsPeersHoldsBackWithoutAMark() {
+        var check = CopyCheck(.copied, hadPeers: true)
+        #expect(check.review(peers: [], isMarked: false, hasAutomation: true) == nil && check.standing == .copied)
+        #expect(check.review(peers: [.own, nil], isMarked: false, hasAutomation: true) == .accept)
+    }
+
     @Test func oneNodeThatHasNotMovedVouchesForAllOthers() {
         #expect(verdict([.own, nil]) == .accept)
         #expect(verdict([.own, .copied]) == .accept)

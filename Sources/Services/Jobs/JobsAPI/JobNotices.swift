@@ -19,8 +19,8 @@ enum JobNotices {
 
     static func awaiting(_ peers: [NodeID]) -> String {
         "this node has heard no other since its start, so it cannot tell whether its data directory is an old one. "
-            + "Start \(peers.count == 1 ? "" : "one of ")\(peers.phrase). If the directory is the latest: tribe jobs begin"
-            + peers.map { " --without \($0)" }.joined()
+            + "Start \(peers.count == 1 ? "" : "one of ")\(peers.phrase). If the directory is the latest: "
+            + "tribe jobs begin" + peers.map { " --without \($0)" }.joined()
     }
 
     static func doubted(_ doubt: SoleVoterDoubt) -> String {

@@ -42,6 +42,6 @@ extension CopyCheck {
             self.init(.unsure)
             return
         }
-        self.init(directory.isCopy ? .copied : .own)
+        self.init(directory.isCopy ? .copied : .own, hadPeers: directory.hadPeers)
     }
 }

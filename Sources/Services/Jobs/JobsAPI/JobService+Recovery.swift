@@ -64,9 +64,10 @@ extension JobService.Parts {
         let blocked = partitions.views.filter { $0.outage?.nodes.contains(where: nodes.contains) == true }
         let others = Set(blocked.flatMap { $0.outage?.nodes ?? [] }).subtracting(nodes).sorted()
         guard !blocked.isEmpty, others.isEmpty else {
+            let hint = partitions.awaitsPeer ? " If jobs wait for a second node, use tribe jobs begin." : ""
             let detail =
                 blocked.isEmpty
-                ? "No queue is waiting for \(nodes.phrase): there is nothing to recover."
+                ? "No queue is waiting for \(nodes.phrase): there is nothing to recover.\(hint)"
                 : "These queues are also waiting for \(others.phrase): repair that first, or name it too."
             return completion(.failure(Problem(.conflict, detail)))
         }

@@ -11,6 +11,8 @@ package final class DataDirectory: Sendable {
     package let formerBoot: BootID?
     /// Whether the folder was last used in another `DirectoryPlace`. It stays so at each start until `acceptPlace`.
     package let isCopy: Bool
+    /// Whether the folder was shared with other nodes in its former place.
+    package let hadPeers: Bool
     private let place: DirectoryPlace
     private let settings: NodeSettings
     /// The settings that may not change after the first start.
@@ -54,7 +56,11 @@ package final class DataDirectory: Sendable {
         guard let held else { throw .inUse(path: path) }
         lock = held
         place = Self.place(of: path, settings)
-        isCopy = !HostFile.isMissing(file) && Self.savedPlace(in: path).map(place.hasMoved) == true
+        let formerPlace = HostFile.isMissing(file) ? nil : Self.formerPlace(in: path, settings)
+        isCopy = formerPlace.map(place.hasMoved) == true
+        hadPeers = formerPlace?.isAlone == false
+        // This start replaces the roster, which would then no longer tell of the move.
+        if isCopy, let formerPlace { Self.save(formerPlace, in: path) }
 
         guard HostFile.status(of: file) != nil else {
             identity = .random(id: settings.nodeID)
@@ -143,10 +149,24 @@ package final class DataDirectory: Sendable {
         (try? HostFile.contents(of: "\(folder)/place", bytesMax: sectorBytes)).flatMap(DirectoryPlace.init)
     }
 
-    /// Blocking. If it fails, as on a full disk, the next start judges the folder again.
-    package func acceptPlace() {
-        if Self.savedPlace(in: folder) != place { try? HostFile.replace("\(folder)/place", with: place.line) }
+    /// The saved roster completes the file: a node may have got peers by a reload, and earlier releases kept no place.
+    /// For their clusters, `SavedRoster` judges the addresses.
+    private static func formerPlace(in folder: String, _ settings: NodeSettings) -> DirectoryPlace? {
+        let roster = readRoster(in: folder)
+        let isAlone = (roster?.nodes.count ?? 1) <= 1
+        if let saved = savedPlace(in: folder) {
+            return DirectoryPlace(birth: saved.birth, address: saved.address, isAlone: saved.isAlone && isAlone)
+        }
+        guard isAlone, let own = roster?.nodes.first, own.id.text == settings.nodeID, own.peer != 0 else { return nil }
+        return DirectoryPlace(birth: 0, address: own.peerAddress, isAlone: true)
     }
+
+    private static func save(_ place: DirectoryPlace, in folder: String) {
+        if savedPlace(in: folder) != place { try? HostFile.replace("\(folder)/place", with: place.line) }
+    }
+
+    /// Blocking. If it fails, as on a full disk, the next start judges the folder again.
+    package func acceptPlace() { Self.save(place, in: folder) }
 
     // MARK: The roster
 
@@ -175,9 +195,7 @@ package final class DataDirectory: Sendable {
     /// name is set aside. Blocks, so call it only at startup.
     func savedRoster() throws(Fault) -> Roster? {
         guard HostFile.status(of: rosterFile) != nil else { return nil }
-        if let text = try? HostFile.contents(of: rosterFile, bytesMax: RosterText.bytesMax),
-            let roster = try? RosterText.read(text)
-        {
+        if let roster = Self.readRoster(in: folder) {
             if roster.cluster == settings.cluster { return roster }
             do throws(HostFile.Fault) {
                 try HostFile.replace(Self.renameMarker(in: folder), with: [])
@@ -189,6 +207,10 @@ package final class DataDirectory: Sendable {
             HostFile.rename(rosterFile, to: rosterFile + ".unreadable")
         }
         return nil
+    }
+
+    private static func readRoster(in folder: String) -> Roster? {
+        try? RosterText.read(HostFile.contents(of: "\(folder)/roster", bytesMax: RosterText.bytesMax))
     }
 
     static func renameMarker(in folder: String) -> String { "\(folder)/renamed" }

@@ -1,5 +1,5 @@
-/// Decides whether a node on a copied data directory has only moved, or belongs to a copy of the cluster, which must not
-/// call the application again (Job rule 98). A pure core.
+/// Decides whether a node on a copied data directory has only moved, or belongs to a copy of the cluster, which must
+/// not call the application again (Job rule 98). A pure core.
 package struct CopyCheck: Sendable {
     package enum Standing: UInt8, Sendable {
         /// The node's directory is where it was, so the cluster is the original.
@@ -20,7 +20,13 @@ package struct CopyCheck: Sendable {
     package private(set) var standing: Standing
     private var isMarking = false
 
-    package init(_ standing: Standing) { self.standing = standing }
+    private let hadPeers: Bool
+
+    /// - Parameter hadPeers: the directory was last used in a cluster.
+    package init(_ standing: Standing, hadPeers: Bool = false) {
+        self.standing = standing
+        self.hadPeers = hadPeers
+    }
 
     /// - Parameters:
     ///   - peers: for each other node of the roster, what it has reported, if anything.
@@ -35,7 +41,8 @@ package struct CopyCheck: Sendable {
         case .copied:
             guard !isMarking else { return nil }
             if isMarked || peers.contains(.own) || peers.isEmpty && hasAutomation == false { return .accept }
-            guard !peers.isEmpty || hasAutomation == true else { return nil }
+            // A node that an old file has left alone may return to its cluster, and would bring the mark along.
+            guard !peers.isEmpty || (hasAutomation == true && !hadPeers) else { return nil }
             // Nodes that were added to a copy must not save it from being a majority.
             isMarking = 1 + peers.count { $0 == .copied } > peers.count { $0 == nil }
             return isMarking ? .markCluster : nil

@@ -82,6 +82,11 @@ package struct JobPartitionView: Sendable {
             copies[member] = JobReport.Copy(logID: copy.logID, .missing)
             copies[member]?.trouble = "other copies contradict it"
         }
+        if let (voter, doubt) = census.forgetfulVoter {
+            doubts.append(doubt)
+            copies[voter] = JobReport.Copy(logID: origin.logID, .missing)
+            copies[voter]?.trouble = "other copies contradict it"
+        }
         doubt = doubts.min { $0.voter < $1.voter }
 
         let leader = copies.filter(\.value.isLeader).max { ($0.value.term, $0.key) < ($1.value.term, $1.key) }

@@ -89,6 +89,20 @@ package struct LogCensus: Sendable {
         return .doubted(SoleVoterDoubt(voter: soleVoter.id, opponents: ahead.map(\.id).sorted(), .behind))
     }
 
+    /// A sole voter whose disk dates from when another copy was that. Each then waits for the other to lead.
+    ///
+    /// A report that lags cannot look like this: a copy takes a leader's entries only after its report on that term.
+    var forgetfulVoter: (RaftMember, SoleVoterDoubt)? {
+        for (learner, copy) in copies where listed.contains(learner.id) {
+            guard copy.members.voters.count == 1, let voter = copy.members.voters.first, voter != learner,
+                let old = copies[voter], old.members.hasSoleVoter(learner), old.last < copy.last,
+                viewer == voter || viewer == learner
+            else { continue }
+            return (voter, SoleVoterDoubt(voter: voter.id, opponents: [learner.id], .behind))
+        }
+        return nil
+    }
+
     private func isAhead(_ member: RaftMember, of soleVoter: RaftMember) -> Bool {
         guard let copy = copies[member], let history = copy.history, let voter = copies[soleVoter],
             let voters = voter.history
