@@ -37,7 +37,7 @@ extension CacheService {
         directory.account.kept > directory.account.limits.keptWarning
     }
 
-    /// The time of the newest version, if it is far ahead. A restarted node's writes would lose against such versions.
+    /// The time of the newest version, if it is far ahead. A snapshot with such versions is not loaded.
     /// A node without peers compares no versions with others.
     private var versionsAheadUntil: Timestamp? {
         let newest = directory.shards.map(\.newestVersionTime).max() ?? 0

@@ -152,9 +152,9 @@ extension NodeContext {
 extension CacheShard {
     fileprivate func readClock(voiding tags: [UInt64], until expiry: UInt64) -> UInt64 {
         guard now < expiry else { return keyspace.clockReading }
-        let time = stamp().time
-        mergeTags(TagQuestion(time: time, tags: tags).excerpt)
-        return time
+        mergeTags(TagQuestion(time: stampAboveAll().time, tags: tags).excerpt)
+        // The other nodes would refuse a time from the future. Each voids its own entries of that kind.
+        return keyspace.clockReading
     }
 }
 

@@ -18,7 +18,7 @@ extension CacheShard {
     package func removeAll(of database: DatabaseID? = nil, completion: @escaping @Sendable (_ isWhole: Bool) -> Void) {
         // Only the HTTP cache has refresh leases.
         if (database ?? .httpCache) == .httpCache { voidLeases(prefix: []) }
-        let version = stamp()
+        let version = stampAboveAll()
         box.contents.table.voidAll(of: database, before: version)
         clear(database, before: version, from: loop.index, completion: completion)
     }
@@ -28,7 +28,7 @@ extension CacheShard {
     package func clear(_ partition: PartitionID, of database: DatabaseID? = nil) -> Int {
         if (database ?? .httpCache) == .httpCache { voidLeases(of: partition) }
         let count = box.contents.table.entries(in: partition)
-        box.contents.table.clear(partition, of: database, before: stamp())
+        box.contents.table.clear(partition, of: database, before: stampAboveAll())
         return count
     }
 

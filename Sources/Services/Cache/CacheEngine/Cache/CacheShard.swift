@@ -83,6 +83,9 @@ package actor CacheShard: LoopActor {
 
     /// Returns a new version from the hybrid clock, for a change that happens now.
     package func stamp() -> Version { box.contents.clock.stamp(now: loop.now) }
+
+    /// Like `stamp`, but also above the versions of a clock that was ahead.
+    package func stampAboveAll() -> Version { box.contents.stampAboveAll(now: loop.now) }
 }
 
 // MARK: - Reading
@@ -199,6 +202,7 @@ extension CacheShard {
         box.contents.tags.merge(excerpt)
         let latest = excerpt.stamps.reduce(excerpt.floor) { max($0, $1.time) }
         _ = box.contents.clock.merge(Version(time: latest, node: 0), now: loop.now)
+        box.contents.noteVersion(time: latest)
         updateCharge()
     }
 
@@ -238,7 +242,7 @@ extension CacheShard {
         let invalid = box.contents.dropSomeInvalid(visits: Self.expiryVisits)
         let isUnfinished = box.contents.table.maintain(now: now)
         reportUpkeepChanges()
-        newestTime.store(max(box.contents.clock.latest, box.newestApplied) >> 16, ordering: .relaxed)
+        newestTime.store(box.contents.newestTime >> 16, ordering: .relaxed)
         if loop.monotonicNow > backupTrees.usedAt + BackupTrees.idleMax { backupTrees = BackupTrees() }
         limitTags()
         let hasFolded = box.contents.tags.foldSome(Self.tagFolds)

@@ -25,6 +25,14 @@ extension CacheTable {
             ?? false
     }
 
+    /// The version that a change of the key must exceed: that of its entry or tombstone, or of a later flush.
+    func replacedVersion(of key: borrowing CacheKey) -> Version {
+        let localPartition = partitions.localPartition(of: key.partition)
+        return max(
+            version(of: key.sharedHash, at: localPartition) ?? .zero, copies[localPartition].clearedThrough,
+            flushedThrough(key.database, at: localPartition), databases[key.database].clearedAt)
+    }
+
     /// Sets whether this node is the primary of `localPartition`.
     ///
     /// - Parameter leavesTombstones: whether evicted, expired and invalidated entries leave tombstones from now on.

@@ -56,7 +56,7 @@ package struct PartitionStore: ReplicaStore {
         return true
     }
 
-    private func noteApplied(_ entry: ReplicaEntry) { box.newestApplied = max(box.newestApplied, entry.version.time) }
+    private func noteApplied(_ entry: ReplicaEntry) { box.contents.noteVersion(time: entry.version.time) }
 
     /// Ends the refresh leases that a replicated entry supersedes. Waiters are answered later, because they may call
     /// into the replica that is applying the entry.

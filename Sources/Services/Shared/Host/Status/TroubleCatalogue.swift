@@ -84,9 +84,8 @@ extension Trouble {
             + "eviction off, undo that with `CONFIG SET maxmemory-policy allkeys-lfu`")
     package static let versionsAhead = Trouble(
         .warns,
-        "has cache versions from a clock that was ahead: restart no node before …, or old values can come "
-            + "back", sets: .versionsAhead,
-        remedy: "[wait until the time that it names](troubleshooting.md#versions-in-the-future)")
+        "has cache versions from a clock that was ahead: until …, it cannot load them after a restart",
+        sets: .versionsAhead, remedy: "until that time, restart one node at a time, or the cache starts empty")
 
     // MARK: Durable databases
 
