@@ -164,7 +164,7 @@ final class ReplicaClients {
             network.send(
                 .request(request, from: asker, hops: hops + 1),
                 ReplicaNetwork.Way(from: node.id, to: targets[0], lane: .control))
-        case .wait, .full, .read: reply(.retry, request, to: asker, node, network)
+        case .wait, .full: reply(.retry, request, to: asker, node, network)
         }
     }
 

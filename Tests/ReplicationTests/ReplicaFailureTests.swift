@@ -79,7 +79,7 @@ struct ReplicaFailureTests {
         network.loses = { _, _ in false }
         network.pause(0, for: 2_200)
         network.run(for: 3_000) {
-            if network[1].replica.route(isRead: true) == .read { #expect(network[1].store.value(1) == 2) }
+            if network[1].replica.route(isRead: true) == .execute { #expect(network[1].store.value(1) == 2) }
         }
         _ = try network.write(.put(3), key: 3)
         network.run(for: 500)

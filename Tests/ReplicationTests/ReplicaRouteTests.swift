@@ -53,13 +53,11 @@ struct ReplicaRouteTests {
         #expect(network.entriesMoved == moved)
     }
 
-    /// Cache rule 12.
-    @Test func aCompleteCopyAnswersReadsWhileThePrimaryIsSuspect() throws {
+    /// The primary may have struck the copy, and answered writes without it.
+    @Test func aCompleteCopyAnswersNoReadsWhileThePrimaryIsSuspect() throws {
         let network = try ReplicaNetwork.settled()
         network.pause(0, for: 2_000)
-        #expect(network.run(atMost: 1_100) { network[1].replica.route(isRead: true) == .read })
-        #expect(network[2].replica.route(isRead: true) == .forward([network[1].id]))
-        #expect(network[1].replica.route(isRead: false) == .forward([network[0].id]))
+        network.run(for: 1_100) { #expect(network[1].replica.route(isRead: true) == .forward([network[0].id])) }
     }
 
     /// Cache rule 9.
@@ -129,7 +127,7 @@ struct ReplicaRouteTests {
         #expect(network[0].store.held[1]?.version == new.version)
     }
 
-    /// Cache rule 12: once the primary is unreachable the heir has taken over, and a killed one is so at once.
+    /// Cache rule 4: once the primary is unreachable the heir has taken over, and a killed one is so at once.
     @Test func aKilledPrimaryDelaysNobodyForLong() throws {
         let network = try ReplicaNetwork.settled()
         _ = try network.write(.put(1))

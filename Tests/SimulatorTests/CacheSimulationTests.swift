@@ -42,6 +42,14 @@ struct CacheSimulationTests {
         #expect(outcomes.contains { $0.violation?.invariant == .freshCopies })
     }
 
+    @Test(.optimisedOnly, arguments: [Mutant.skipTerms, .serveWithoutLease])
+    func aCacheThatGoesBackIsFound(_ mutant: Mutant) {
+        let outcomes = (1...40).lazy.map {
+            ClusterSimulation(seed: $0, plane: .cache, families: [.split, .oneWay], mutant: mutant).run()
+        }
+        #expect(outcomes.contains { $0.violation?.invariant == .noWayBack })
+    }
+
     @Test(.optimisedOnly) func aLeaseThatIsCountedFromItsGrantIsFound() {
         let outcomes = (1...40).lazy.map {
             ClusterSimulation(seed: $0, plane: .cache, families: [.delay], mutant: .leaseFromGrant).run()

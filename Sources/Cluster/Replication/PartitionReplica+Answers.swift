@@ -9,12 +9,14 @@ extension PartitionReplica {
         case .acknowledge, .receipts, .pull, .part, .leaseRequest: break
         case .replicate(let batch): if batch.isStart || source == nil { review.request() }
         case .record, .gap, .compare, .equal, .differs, .versions, .exchange, .exchanged, .holding, .dismiss, .offer,
-            .ready, .outOfMemory, .leaseGrant:
+            .ready, .outOfMemory, .leaseGrant, .canvass, .testimony, .attest, .attested:
             review.request()
         }
         switch message.body {
-        case .record(let record): mergeRecord(record, from: copy.node)
-        case .replicate, .compare, .exchange, .offer, .dismiss, .leaseRequest:
+        case .record(let record):
+            if record.primary != own { noteDefection(of: copy.node) }
+            mergeRecord(record, from: copy.node)
+        case .replicate, .compare, .exchange, .offer, .dismiss, .leaseRequest, .canvass, .attest:
             // A replaced primary must not overwrite this copy, nor one whose record has not arrived yet. The answer
             // lets whichever side is behind catch up.
             guard record?.primary == copy, message.reign <= (record?.reign ?? .none) else {
@@ -23,12 +25,17 @@ extension PartitionReplica {
             if case .leaseRequest(let number, let until) = message.body {
                 return grantLease(number, until: until, to: copy.node, in: message.reign)
             }
+            if case .canvass(let epoch) = message.body {
+                return handleCanvass(epoch, from: copy, in: message.reign, store)
+            }
+            if case .attest(let new) = message.body { return handleAttestation(new, from: copy, in: message.reign) }
             if !holdBack(message, from: copy, &store) { handleFromPrimary(message, copy, &store) }
         case .receipts(let receipts): if !holdBack(message, from: copy, &store) { handleReceipts(receipts, of: copy) }
         case .pull(let number, let keyHash, let start):
             sendTreePart(keyHash, from: start, pullNumber: number, to: copy.node, &store)
         case .part(let part): handleTreePart(part, from: copy, &store)
-        case .acknowledge, .gap, .equal, .differs, .versions, .exchanged, .ready, .holding, .outOfMemory, .leaseGrant:
+        case .acknowledge, .gap, .equal, .differs, .versions, .exchanged, .ready, .holding, .outOfMemory, .leaseGrant,
+            .testimony, .attested:
             // An answer from before this node became primary would count a copy as complete for writes that it lacks.
             guard let since = reigning?.since, message.reign >= since, message.reign <= (record?.reign ?? .none) else {
                 return answerRecord(to: copy.node)
@@ -55,7 +62,7 @@ extension PartitionReplica {
         case .dismiss(let root): dismissed(root, &store)
         case .record, .receipts, .acknowledge, .gap, .equal, .differs, .versions, .exchanged, .ready, .holding,
             .outOfMemory,
-            .pull, .part, .leaseRequest, .leaseGrant:
+            .pull, .part, .leaseRequest, .leaseGrant, .canvass, .testimony, .attest, .attested:
             preconditionFailure("not the primary's")
         }
     }
@@ -80,7 +87,10 @@ extension PartitionReplica {
             reigning?.vacant[copy.node] = nil
         case .outOfMemory: handleOutOfMemory(copy)
         case .leaseGrant(let vote): handleLeaseGrant(vote, by: copy)
-        case .record, .receipts, .replicate, .compare, .exchange, .offer, .dismiss, .pull, .part, .leaseRequest:
+        case .testimony(let testimony): handleTestimony(testimony, by: copy, &store)
+        case .attested(let epoch, let edit): handleAttested(epoch: epoch, edit: edit, by: copy)
+        case .record, .receipts, .replicate, .compare, .exchange, .offer, .dismiss, .pull, .part, .leaseRequest,
+            .canvass, .attest:
             preconditionFailure("not a copy's")
         }
     }
@@ -107,7 +117,7 @@ extension PartitionReplica {
         }
         _ = store.expire(through: WallTime(hybrid: comparison.time), leavesTombstones: comparison.leavesTombstones)
         if store.digestRoot == comparison.root {
-            savedState.noteConfirmation(at: comparison.time)
+            noteConfirmation(at: comparison.time)
             let kind: LinkKind = comparison.mode == .pull ? .bulk : .control
             return send(.equal(session: comparison.session), to: copy.node, over: kind, in: reign)
         }
@@ -120,10 +130,15 @@ extension PartitionReplica {
         case .pull:
             parts = [part(comparison.cursor...UInt64.max, countMax: ReplicationMessage.Versions.heldMax, store)]
         }
-        if store.isVacant { savedState.noteConfirmation(at: comparison.time) }
+        if store.isVacant { noteConfirmation(at: comparison.time) }
         let versions = ReplicationMessage.Versions(
             session: comparison.session, parts: parts, root: store.digestRoot, isVacant: store.isVacant)
         send(.versions(versions), to: copy.node, over: .bulk, in: reign)
+    }
+
+    /// A primary in a minority may itself have missed tombstones that the others have forgotten.
+    private mutating func noteConfirmation(at time: UInt64) {
+        if !followsTermRules || !needsMajority || hearsMajority { savedState.noteConfirmation(at: time) }
     }
 
     /// This copy's versions in the buckets that differ from the primary's, as many as fit in one message.

@@ -52,6 +52,8 @@ extension PartitionReplica {
         followed.noteBreak()
         trees.dropLoans()
         dismissal.noteContentsDropped()
+        savedState.memory.holdsAll = false
+        vote.awaitsStream = false
         outbox.append(.dropped)
     }
 
@@ -145,6 +147,8 @@ extension PartitionReplica {
     }
 
     private mutating func forgetEverywhere(through time: UInt64, _ store: inout some ReplicaStore & ~Copyable) {
+        // A node that has newer contents would drop them, if it returned after this.
+        guard isProven else { return }
         reigning?.forgetting = nil
         flush()
         forgetTombstones(through: time, &store)

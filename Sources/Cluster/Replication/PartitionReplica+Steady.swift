@@ -14,7 +14,7 @@ extension PartitionReplica {
         guard let reigning else {
             return source.map { $0.primary == record.primary && $0.link == view.peer($0.primary.node)?.link } ?? false
         }
-        return isInServingPhase && record.reign >= reigning.since && !hasUnawareCopies && view.copies > 1
+        return isInServingPhase && record.reign >= reigning.since && !hasUnawareCopies && isAttested && view.copies > 1
             && !writes.followers.isEmpty
             && writes.followers.allSatisfy { follower in
                 follower.base == nil && follower.hasStarted && !follower.isLagging

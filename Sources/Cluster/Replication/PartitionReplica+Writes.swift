@@ -20,7 +20,7 @@ extension PartitionReplica {
         var demand = demand
         if case .second = demand {
             wantStructures(at: moment)
-            if !needsMajority || view.copies < 2 { demand = .usual }
+            if !needsLease || view.copies < 2 { demand = .usual }
         }
         let before = writes.sequence
         executed(record, behind: entries)
@@ -160,7 +160,7 @@ extension PartitionReplica {
     mutating func settlePending() {
         guard !isMistrusted, let first = writes.pending.first else { return }
         if first.patientUntil <= now { strikeLate() }
-        guard !hasUnawareCopies else { return }
+        guard !hasUnawareCopies, isAttested else { return }
         let others = copiesMax
         writes.resolvePending(
             now: now, others: others, wantsCopy: others > 0 && view.copies > 1, hasLease: wall < structureGrant.until,

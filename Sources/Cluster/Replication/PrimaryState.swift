@@ -48,6 +48,12 @@ struct PrimaryState: Sendable {
     var refusal: (heir: CopyID, since: MonotonicTime)?
     var forgetting: Forgetting?
     var lease = StructureLease()
+    /// Nil until a ballot has succeeded, and while the rules for terms do not apply.
+    var term: Term?
+    /// The latest ballot. It stays after its term has begun, for the nodes that answer late.
+    var ballot: Ballot?
+    /// When the primary stopped hearing from a majority of the voters. Nil if it hears from one.
+    var minoritySince: MonotonicTime?
     /// Copies that were struck, and may answer reads under a lease until they learn of it (Cache rule 40).
     var unaware: [Unaware] = []
 

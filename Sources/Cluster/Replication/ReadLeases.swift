@@ -13,12 +13,13 @@ package import Reactor
 ///
 /// One lease covers all partitions between two loops, so its cost does not depend on their number.
 package struct ReadLeases: Sendable {
-    /// Until when each peer may answer reads under this loop's grants.
+    /// Until when each peer may answer reads under this loop's grants. An ended one stays for as long again.
     package private(set) var granted: [NodeID: MonotonicTime] = [:]
     private let loop: UInt16
     private let loopCount: UInt16
     private let time: Interval
     private let wait: Interval
+    private let purpose: ReadLeaseMessage.Purpose
     /// In the order of `ReplicationView.peers`.
     private var held: [Held] = []
     /// Grants for earlier asks are void, because the view has changed since.
@@ -34,7 +35,8 @@ package struct ReadLeases: Sendable {
     /// A loop asks each peer at most once in this interval, and only while it has reads.
     package static let askInterval = Interval.milliseconds(50)
 
-    package init(loop: Int, loopCount: Int, settings: ReplicationSettings) {
+    package init(loop: Int, loopCount: Int, settings: ReplicationSettings, purpose: ReadLeaseMessage.Purpose = .copy) {
+        self.purpose = purpose
         self.loop = UInt16(loop)
         self.loopCount = UInt16(loopCount)
         time = settings.readLeaseTime
@@ -45,7 +47,7 @@ package struct ReadLeases: Sendable {
     package mutating func viewChanged(_ view: ReplicationView, now: MonotonicTime) {
         held = view.peers.map { Held(peer: $0.id) }
         validFrom = now + .milliseconds(1)
-        granted = granted.filter { $0.value > now }
+        granted = granted.filter { $0.value + wait > now }
     }
 
     /// The index by which `holds` and `ask` know a peer, until the view changes.
@@ -53,18 +55,31 @@ package struct ReadLeases: Sendable {
 
     /// Checks both clocks, because the monotonic one stops while the machine is suspended.
     ///
-    /// - Parameter moment: read after the request arrived.
+    /// - Parameter moment: read after the request arrived. An ask that was sent later covers the request too, so a link
+    ///   may be slower than the lease is long.
     package func holds(_ partition: PartitionID, from giver: Int, at moment: Moment) -> Bool {
         let count = held[giver].askedAt.count
-        guard count > 0, let asked = held[giver].askedAt[Int(partition.rawValue) % count] else { return false }
-        return moment.monotonic < asked.monotonic + time && (asked.wall..<asked.wall + time).contains(moment.wall)
+        return count > 0 && covers(held[giver].askedAt[count == 1 ? 0 : Int(partition.rawValue) % count], moment)
+    }
+
+    /// The number of peers from all of whose loops this one holds a lease.
+    func countHeld(at moment: Moment) -> Int {
+        held.count { !$0.askedAt.isEmpty && $0.askedAt.allSatisfy { covers($0, moment) } }
+    }
+
+    @inline(__always)
+    private func covers(_ asked: Moment?, _ moment: Moment) -> Bool {
+        guard let asked, moment.monotonic < asked.monotonic + time, moment.wall < asked.wall + time else {
+            return false
+        }
+        return moment.wall >= asked.wall || moment.monotonic < asked.monotonic
     }
 
     /// The ask to send to the peer, or nil if none is due.
     package mutating func ask(_ giver: Int, at moment: Moment) -> (message: ReadLeaseMessage, to: NodeID)? {
         guard moment.monotonic >= max(held[giver].nextAskAt, validFrom) else { return nil }
         held[giver].nextAskAt = moment.monotonic + Self.askInterval
-        return (.ask(ReadLeaseMessage.Ask(loop: loop, at: moment)), held[giver].peer)
+        return (.ask(ReadLeaseMessage.Ask(loop: loop, at: moment, purpose: purpose)), held[giver].peer)
     }
 
     /// Returns the reply, if there is one.
@@ -94,12 +109,27 @@ package enum ReadLeaseMessage: Hashable, Sendable {
     /// `loop` is the granting one, and `loop < loopCount`.
     case grant(Ask, loop: UInt16, loopCount: UInt16)
 
+    package enum Purpose: Sendable {
+        /// A copy asks its primary.
+        case copy
+        /// A primary asks its backers: see `MajorityLease`.
+        case primary
+    }
+
+    package var purpose: Purpose {
+        switch self {
+        case .ask(let ask), .grant(let ask, _, _): ask.purpose
+        }
+    }
+
     package struct Ask: Hashable, Sendable {
         package let loop: UInt16
         /// By the asking node's clocks. The other node only returns it.
         package let at: Moment
+        package let purpose: Purpose
 
-        package init(loop: UInt16, at moment: Moment) {
+        package init(loop: UInt16, at moment: Moment, purpose: Purpose = .copy) {
+            self.purpose = purpose
             self.loop = loop
             at = moment
         }

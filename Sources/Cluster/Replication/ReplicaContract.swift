@@ -31,11 +31,9 @@ package enum WriteRefusal: CaseIterable, Sendable {
 /// How this node should handle a request for the partition right now.
 package enum ReplicaRoute: Hashable, Sendable {
     case execute
-    /// For reads only: this complete copy answers, because the primary is suspect (Cache rule 12).
-    case read
     case wait
     /// Send it to the first of these nodes that accepts it: the primary if there is a link to it, otherwise relays
-    /// (Cache rule 9) or complete copies.
+    /// (Cache rule 9).
     case forward([NodeID])
     /// The number of writes that wait for copies has reached `ReplicationLimits.pendingMax`.
     case full
@@ -57,4 +55,6 @@ package enum ReplicaDirective: Hashable, Sendable {
     case merge(time: UInt64)
     /// This node has dropped all of its entries of the partition.
     case dropped
+    /// The primary has cleared entries that it could not prove (Cache rule 44).
+    case cleared
 }

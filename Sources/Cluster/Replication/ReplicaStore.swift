@@ -54,6 +54,9 @@ package protocol ReplicaStore: ~Copyable {
     /// The version of the last `clear`. Zero if there was none, or its tombstone has been forgotten.
     var clearedThrough: Version { get }
 
+    /// A time on the hybrid clock that no version here exceeds.
+    var newestTime: UInt64 { get }
+
     var entryCount: Int { get }
     var tombstoneCount: Int { get }
     /// The node's memory use, in percent of its budget.

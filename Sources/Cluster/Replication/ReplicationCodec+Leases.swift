@@ -9,6 +9,8 @@ extension ReplicationCodec {
     private enum LeaseKind: UInt8 {
         case ask = 20
         case grant = 21
+        case primaryAsk = 22
+        case primaryGrant = 23
     }
 
     package static func append(_ message: ReadLeaseMessage, to peer: NodeID, in outbox: inout PeerOutbox) {
@@ -31,9 +33,9 @@ extension ReplicationCodec {
             writer.append(ask.at.wall)
         }
         switch message {
-        case .ask(let ask): begin(.ask, ask)
+        case .ask(let ask): begin(ask.purpose == .copy ? .ask : .primaryAsk, ask)
         case .grant(let ask, let loop, let loopCount):
-            begin(.grant, ask)
+            begin(ask.purpose == .copy ? .grant : .primaryGrant, ask)
             writer.append(loop)
             writer.append(loopCount)
         }
@@ -41,8 +43,9 @@ extension ReplicationCodec {
 
     private static func readLease(_ kind: LeaseKind, _ reader: inout WireReader) throws(WireFault) -> ReadLeaseMessage {
         let ask = ReadLeaseMessage.Ask(
-            loop: try reader.number(), at: Moment(monotonic: try reader.monotonicTime(), wall: try reader.time()))
-        guard kind == .grant else { return .ask(ask) }
+            loop: try reader.number(), at: Moment(monotonic: try reader.monotonicTime(), wall: try reader.time()),
+            purpose: kind == .ask || kind == .grant ? .copy : .primary)
+        guard kind == .grant || kind == .primaryGrant else { return .ask(ask) }
         let loop = try reader.number(UInt16.self)
         let loopCount = try reader.number(UInt16.self)
         guard loop < loopCount, loopCount <= PartitionID.count else { throw .invalid }

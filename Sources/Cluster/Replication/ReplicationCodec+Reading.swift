@@ -58,6 +58,10 @@ extension ReplicationCodec {
             body = .part(.init(number: number, version: version, bytes: bytes, next: next > 0 ? next : nil))
         case .leaseRequest: body = .leaseRequest(number: try reader.number(), until: try reader.time())
         case .leaseGrant: body = .leaseGrant(try vote(&reader))
+        case .canvass: body = .canvass(epoch: try epoch(&reader))
+        case .testimony: body = .testimony(try testimony(&reader))
+        case .attest: body = .attest(try attestation(&reader))
+        case .attested: body = .attested(epoch: try reader.number(), edit: try reader.number())
         }
         try reader.finish()
         return ReplicationMessage(partition: partition, reign: reign, body: body)

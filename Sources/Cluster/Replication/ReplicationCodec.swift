@@ -55,6 +55,11 @@ package enum ReplicationCodec {
         case part = 17
         case leaseRequest = 18
         case leaseGrant = 19
+        // 20 to 23 are in `LeaseKind`.
+        case canvass = 24
+        case testimony = 25
+        case attest = 26
+        case attested = 27
     }
 
     static let bucketCount = 256
@@ -112,6 +117,12 @@ package enum ReplicationCodec {
             for word in [vote.number, vote.until.milliseconds, vote.tenure, vote.othersUntil.milliseconds] {
                 writer.append(word)
             }
+        case .canvass(let epoch): writer.append(epoch)
+        case .testimony(let testimony): write(testimony, to: &writer)
+        case .attest(let attestation): write(attestation, to: &writer)
+        case .attested(let epoch, let edit):
+            writer.append(epoch)
+            writer.append(edit)
         case .pull(let number, let keyHash, let start):
             writer.append(number)
             writer.append(keyHash)
@@ -181,6 +192,10 @@ package enum ReplicationCodec {
         case .part: .part
         case .leaseRequest: .leaseRequest
         case .leaseGrant: .leaseGrant
+        case .canvass: .canvass
+        case .testimony: .testimony
+        case .attest: .attest
+        case .attested: .attested
         }
     }
 

@@ -22,7 +22,8 @@ package struct ReplicationMessage: Hashable, Sendable {
         case .exchange, .exchanged: true
         case .record, .replicate, .acknowledge, .gap, .compare, .equal, .differs, .versions, .receipts, .holding,
             .dismiss,
-            .offer, .ready, .outOfMemory, .pull, .part, .leaseRequest, .leaseGrant:
+            .offer, .ready, .outOfMemory, .pull, .part, .leaseRequest, .leaseGrant, .canvass, .testimony, .attest,
+            .attested:
             false
         }
     }
@@ -60,6 +61,11 @@ package struct ReplicationMessage: Hashable, Sendable {
         /// Asks for a lease on the partition's structures (Cache rule 30).
         case leaseRequest(number: UInt64, until: WallTime)
         case leaseGrant(Vote)
+        /// Asks for a vote for a new term (Cache rule 43).
+        case canvass(epoch: UInt64)
+        indirect case testimony(Testimony)
+        indirect case attest(Attestation)
+        case attested(epoch: UInt64, edit: UInt32)
     }
 
     /// Grants a lease: see `StructureLease`.

@@ -30,8 +30,6 @@ package struct ReplicationSettings: Hashable, Sendable {
     /// Tombstones are kept for this long after all nodes know of them (Cache rule 19). A node that surrenders its copy
     /// is also passed over for this long.
     package var settlingTime = Interval.minutes(1)
-    /// How long a primary may be suspect before complete copies answer reads (Cache rule 12).
-    package var suspectReadTime = Interval.milliseconds(50)
     /// A read lease ends this long after it was asked for (Cache rule 40).
     package var readLeaseTime = Interval.milliseconds(200)
     /// The primary waits this long after a grant, which allows for clocks that run at different speeds.
@@ -49,6 +47,14 @@ package struct ReplicationSettings: Hashable, Sendable {
     package var informTime = Interval.seconds(1)
     /// After a stop of all nodes, a node waits this long for every other one (Cache rule 38).
     package var fullRestartWait = Interval.minutes(1)
+    /// How long a new primary waits for nodes that are present and may prove its contents (Cache rule 43).
+    package var proofTime = Interval.seconds(5)
+    /// How long unproven entries stay hidden before they are cleared (Cache rule 44).
+    package var veilTime = Interval.minutes(1)
+    /// How long a former primary, or a copy under its lease, may answer after a voter has left it (Cache rule 45).
+    package var rivalTime = Interval.milliseconds(410)
+    /// Requests wait this long for a lost majority to return, before they are refused.
+    package var minorityPatience = Interval.seconds(1)
     /// This node has loaded the snapshot that it wrote as it stopped.
     package var isAfterCleanStop = false
 

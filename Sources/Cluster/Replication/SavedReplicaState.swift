@@ -1,4 +1,4 @@
-import Cluster
+package import Cluster
 
 /// How far a copy's contents can be trusted not to bring deleted entries back (Cache rule 19). A snapshot saves it
 /// with the contents, so that they can be used after a restart.
@@ -12,6 +12,7 @@ package struct SavedReplicaState: Hashable, Sendable {
     /// The process kept running after it saved these contents, and then crashed. Other nodes may have relied on its
     /// later state, and forgotten the tombstones for entries that are still in the snapshot.
     package private(set) var mayBeStale: Bool
+    package var memory = TermMemory(past: .presumed)
 
     package init(confirmedAt: UInt64, floor: UInt64, mayBeStale: Bool = false) {
         self.confirmedAt = confirmedAt
@@ -29,5 +30,30 @@ package struct SavedReplicaState: Hashable, Sendable {
         guard mayBeStale else { return false }
         mayBeStale = record.primary == own && record.isPartial
         return record.primary != own && !record.missed.contains(own.node) && !record.isComplete(own)
+    }
+}
+
+/// `confirmedAt` (8), `floor` (8) and `mayBeStale` (1). The `TermMemory` follows only once there is something to
+/// remember, because 0.10.0 reads no more than these.
+extension SavedReplicaState {
+    package var remembersTerms: Bool { memory != TermMemory(past: .presumed) }
+
+    package func write(to writer: inout WireWriter) {
+        writer.append(confirmedAt)
+        writer.append(floor)
+        writer.append(mayBeStale)
+        if remembersTerms { ReplicationCodec.write(memory, to: &writer) }
+    }
+
+    /// - Parameter mayBeStale: whether the node ran on after it saved this state. It is then no witness.
+    package init(reading bytes: Span<UInt8>, mayBeStale: Bool) throws(WireFault) {
+        var reader = WireReader(bytes)
+        let (confirmedAt, floor) = (try reader.number(UInt64.self), try reader.number(UInt64.self))
+        self.init(confirmedAt: confirmedAt, floor: floor, mayBeStale: try reader.flag() || mayBeStale)
+        guard reader.remaining > 0 else { return }
+        memory = try ReplicationCodec.memory(&reader)
+        try reader.finish()
+        guard remembersTerms else { throw .invalid }
+        if mayBeStale { memory = TermMemory(past: .lost) }
     }
 }

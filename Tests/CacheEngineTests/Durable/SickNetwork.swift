@@ -259,7 +259,7 @@ final class SickNetwork {
         database.core.mayHaveRival = process.replica?.mayHaveRival(at: now) ?? false
         switch process.route() {
         case .execute, .full: database.core.home = .here(isWhole: true)
-        case .wait, .read: database.core.home = .unsure
+        case .wait: database.core.home = .unsure
         case .forward: database.core.home = .away
         }
         guard let (ticket, request) = database.core.nextCall(&database.harness.table, now: now) else { return }

@@ -31,6 +31,8 @@ final class NaiveShard: ReplicaShard, @unchecked Sendable {
         if isPrimary { primaries.insert(partition) } else { primaries.remove(partition) }
     }
 
+    func setVeil(_ veil: Version?, of partition: PartitionID) {}
+
     func merge(time: UInt64) { _ = clock.merge(Version(time: time, node: 0), now: WallTime(hybrid: time)) }
 
     func whenUpkeepChanges(_ run: @escaping () -> Void) {}
@@ -159,6 +161,8 @@ struct NaiveStore: ReplicaStore {
     mutating func forgetTombstones(through time: UInt64) {
         contents.held = contents.held.filter { !Self.isTombstone($1) || $1.version.time > time }
     }
+
+    var newestTime: UInt64 { contents.held.values.map(\.version.time).max() ?? 0 }
 
     mutating func dropAll() { contents.held = [:] }
 

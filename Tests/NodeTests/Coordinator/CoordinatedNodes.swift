@@ -208,6 +208,10 @@ final class BoardReplicas: ReplicaService {
     }
 
     func structureAccess(of partition: PartitionID) -> StructureAccess { board.state.withLock { $0.structureAccess } }
+    func cacheAccess(of partition: PartitionID, since arrival: Moment?) -> CacheAccess { .open }
+
+    var inputMoment: Moment { Moment(monotonic: .zero, wall: .zero) }
+
     func certainty(of partition: PartitionID) -> ReignCertainty { .sure }
     func wantStructures(in partition: PartitionID) {}
     func commitDrops() {}

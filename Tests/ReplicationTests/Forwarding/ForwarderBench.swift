@@ -60,6 +60,7 @@ class ForwarderBench: ForwarderHost, ReplicaService {
     var (isReserved, isCongested, isTooLong, isHeavy) = (false, false, false, false)
     var (certainty, access) = (ReignCertainty.sure, StructureAccess.open)
     var (needsContents, isLeaseWanted) = (false, false)
+    var cacheAccess: (_ arrival: Moment) -> CacheAccess = { _ in .open }
     var arePlainReads = false
     var remembered = RecentWrites.Answer.unknown
     /// The size of the next write's record.
@@ -214,6 +215,12 @@ class ForwarderBench: ForwarderHost, ReplicaService {
     }
 
     func structureAccess(of partition: PartitionID) -> StructureAccess { access }
+    func cacheAccess(of partition: PartitionID, since arrival: Moment?) -> CacheAccess {
+        cacheAccess(arrival ?? moment)
+    }
+
+    var inputMoment: Moment { moment }
+
     func certainty(of partition: PartitionID) -> ReignCertainty { certainty }
     func wantStructures(in partition: PartitionID) { isLeaseWanted = true }
     func commitDrops() {}

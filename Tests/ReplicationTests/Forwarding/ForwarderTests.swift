@@ -186,7 +186,7 @@ struct ForwarderTests {
         #expect(
             bench.changeRoute(to: nil)
                 == [.send(1, to: b)])
-        bench.routes[Bench.partition] = (.read, .wait)
+        bench.routes[Bench.partition] = (.execute, .wait)
         #expect(
             bench.changeRoute(to: nil)
                 == [.execute(1)])
@@ -411,7 +411,7 @@ struct ForwarderTests {
                 }
             }
         }
-        let routes: [ReplicaRoute] = [.execute, .read, .wait, .full, .forward([a, b]), .forward([b]), .forward([])]
+        let routes: [ReplicaRoute] = [.execute, .wait, .full, .forward([a, b]), .forward([b]), .forward([])]
         for _ in 0..<600 {
             let partition = PartitionID(rawValue: UInt16.random(in: 0..<3, using: &random))
             switch Int.random(in: 0..<8, using: &random) {

@@ -15,6 +15,7 @@ extension CacheInvariants {
         checkIncrements(world)
         checkLosses(world)
         checkReads(world)
+        checkNoWayBack(world)
         checkOrder(world)
         checkAnswers(world)
         lists.demandAll(world)
@@ -49,6 +50,29 @@ extension CacheInvariants {
                     return fail(.freshReads, world, "\(read) does not see \(earlier)")
                 }
             }
+        }
+    }
+
+    /// A read gives the last confirmed value, a concurrent one, or nothing. No fault excuses anything else, except that
+    /// clocks which are far apart put writes in the wrong order, and that nodes which disagree on the roster, or are
+    /// only two, may both find a majority.
+    private func checkNoWayBack(_ world: CacheWorld) {
+        guard neverGoesBack else { return }
+        var confirmed: [CacheClients.Place: [CacheClients.Exchange]] = [:]
+        for write in clients.history where write.outcome?.isWritten == true && write.operation.kind != .expire {
+            confirmed[write.place, default: []].append(write)
+        }
+        for read in clients.history where read.operation.kind == .get {
+            guard CacheLayout.use(of: read.operation.key) != .counter, let value = read.outcome?.value,
+                let endedAt = clients.history[Int(value) - 1].endedAt,
+                let later = confirmed[read.place]?.last(where: {
+                    $0.startedAt > endedAt && $0.endedAt! < read.startedAt
+                }),
+                !troubles.areClocksApart(at: read.endedAt!),
+                !troubles.mayHaveTwoMajorities(from: endedAt, to: read.endedAt!)
+            else { continue }
+            explain(read, until: read.endedAt!, world)
+            return fail(.noWayBack, world, "\(read) goes back behind \(later)")
         }
     }
 
@@ -176,7 +200,8 @@ extension CacheInvariants {
         guard cluster.best?.contains(Int(written.outcome?.version.node ?? 1) - 1) ?? true else { return true }
         var holders = written.copies
         var failed: Set<Int> = []
-        guard let answeredAt = written.endedAt else { return true }
+        guard let answeredAt = written.endedAt, !hasForgotten(written.operation.partition, since: written.startedAt)
+        else { return true }
         // When two rosters conflict, one loses, and a primary that only the loser lists leaves the cluster.
         let outsiders = reigned[localPartition(of: written.operation.partition)].lazy
             .filter { $0.time >= answeredAt && !(self.cluster.best?.contains($0.machine) ?? true) }.map(\.machine)

@@ -30,6 +30,10 @@ final class CacheInvariants {
     private(set) var entriesMoved: UInt64 = 0
     private var moved: [(boot: Int, entries: UInt64)]
     private var wasQuiet = false
+    /// Whether `noWayBack` is checked.
+    let neverGoesBack: Bool
+    /// By place: when a primary has hidden or cleared entries that it could not prove.
+    private(set) var forgettings: [[SimulatedTime]]
     /// When a node last gave up a copy for want of memory: it takes none of that partition for a minute.
     private(set) var surrenderedAt: SimulatedTime?
     private var takeovers: Takeovers
@@ -46,7 +50,12 @@ final class CacheInvariants {
         let second: Int
     }
 
-    init(partitions: [PartitionID], clients: CacheClients, cluster: ClusterInvariants, schedule: FaultSchedule) {
+    init(
+        partitions: [PartitionID], clients: CacheClients, cluster: ClusterInvariants, schedule: FaultSchedule,
+        neverGoesBack: Bool
+    ) {
+        self.neverGoesBack = neverGoesBack
+        forgettings = partitions.map { _ in [] }
         self.partitions = partitions
         self.clients = clients
         self.cluster = cluster
@@ -96,6 +105,12 @@ final class CacheInvariants {
             case .serves(let partition, let waited):
                 checkTakeover(localPartition(of: partition), waited, machine, cache, world)
             case .broken(let broken): fail(.soundCores, world, "n\(machine.index + 1): \(broken.rule)")
+            case .forgets(let partition), .cleared(let partition, _):
+                world.trace.note(.news, machine: machine.index, at: world.now, "\(partition.rawValue): \(item)")
+                forgettings[localPartition(of: partition)].append(world.now)
+                if !troubles.mayForget(at: world.now), !hasSurrendered(world) {
+                    fail(.rightlyForgotten, world, "\(name(machine.index)): \(item)")
+                }
             case .surrendered: surrenderedAt = world.now
             }
         }
@@ -165,6 +180,11 @@ final class CacheInvariants {
             || partials[localPartition(of: key.partition)].contains { $0 >= start }
     }
 
+    /// Whether a primary has hidden or cleared the partition's entries since then.
+    func hasForgotten(_ partition: PartitionID, since start: SimulatedTime, until end: SimulatedTime? = nil) -> Bool {
+        forgettings[localPartition(of: partition)].contains { $0 >= start && $0 <= end ?? $0 }
+    }
+
     /// Every node counted as a copy holds the write, or has died since.
     private func checkHolders(_ number: UInt64, _ version: Version, _ copies: Int, _ world: CacheWorld) {
         let exchange = clients.history[Int(number) - 1]
@@ -174,7 +194,7 @@ final class CacheInvariants {
             machine.process?.cache?.stores[localPartition].held[key].map { $0.version >= version } ?? false
         }
         let died = Set(deaths.lazy.filter { $0.time >= exchange.startedAt }.map(\.machine)).count
-        if holders + died < copies {
+        if holders + died < copies, !hasForgotten(exchange.operation.partition, since: exchange.startedAt) {
             explain(exchange, until: world.now, world)
             for machine in world.machines {
                 guard let cache = machine.process?.cache else { continue }

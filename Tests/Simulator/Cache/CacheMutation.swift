@@ -24,6 +24,12 @@ struct CacheMutation {
 
     var forgetsGrants: Bool { mutant == .strikeWithoutWait }
 
+    var servesWithoutLease: Bool { mutant == .serveWithoutLease }
+
+    var showsUnproven: Bool { mutant == .showUnproven }
+
+    var loadsAfterCrash: Bool { mutant == .loadAfterCrash }
+
     var changesInMinority: Bool { mutant == .changeInMinority }
 
     func demand(_ demand: AckDemand) -> AckDemand {
@@ -110,7 +116,7 @@ struct CacheMutation {
         case .compare: if mutant == .compareNothing { return nil }
         case .dismiss: if mutant == .keepForeign { return nil }
         case .acknowledge, .gap, .equal, .differs, .versions, .exchange, .exchanged, .holding, .offer, .ready,
-            .outOfMemory, .pull, .part, .leaseRequest, .leaseGrant:
+            .outOfMemory, .pull, .part, .leaseRequest, .leaseGrant, .canvass, .testimony, .attest, .attested:
             break
         }
         return ReplicationMessage(partition: message.partition, reign: message.reign, body: body)

@@ -16,6 +16,10 @@ enum CacheNews: Sendable {
     case published(PartitionID, PartitionRecord)
     /// Requests are executed here from now on. `waited` is the time since this could first be asked of the others.
     case serves(PartitionID, waited: Interval)
+    /// The primary hides entries that it cannot prove.
+    case forgets(PartitionID)
+    /// It has cleared them.
+    case cleared(PartitionID, through: Version)
     /// It gives up a copy for want of memory.
     case surrendered
     case broken(BrokenInvariant)

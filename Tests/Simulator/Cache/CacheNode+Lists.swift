@@ -41,7 +41,7 @@ extension CacheNode {
     private func change(_ operation: CacheOperation, in store: inout NaiveReplicaStore) -> [ReplicaEntry] {
         let (key, other) = (operation.key, CacheLayout.lists.first { $0 != operation.key }!)
         let (own, others) = (store.list(key).elements, store.list(other).elements)
-        let version = clock.stamp(now: moment.wall)
+        let version = store.lift(clock.stamp(now: moment.wall), over: CacheLayout.lists)
         switch operation.kind {
         case .push: return [store.change(key, from: key, appending: [operation.number], version)]
         case .pop where !own.isEmpty:

@@ -1,4 +1,5 @@
 import Cluster
+import Reactor
 import Replication
 
 // MARK: - Read leases
@@ -22,8 +23,36 @@ extension CacheNode {
         replicas.isEmpty ? nil : ask(index) { $0.leaseGiver }.flatMap(readLeases.index)
     }
 
+    func cacheAccess(of partition: PartitionID, since arrival: Moment?) -> CacheAccess {
+        guard let index = localPartition(of: partition) else { return .soon }
+        let grant = ask(index) { $0.cacheGrant }
+        guard grant.needed > 0, !mutation.servesWithoutLease else { return grant.access }
+        renewMajorityLease()
+        if majorityLease.holds(grant, of: partition, since: arrival ?? moment) { return .open }
+        awaitingLease.insert(index)
+        return .soon
+    }
+
+    var inputMoment: Moment { moment }
+
+    private func renewMajorityLease() {
+        if majorityLease.isAskDue(at: now), let view = core.view { majorityLease.ask(into: &outbox, view, at: moment) }
+    }
+
     func received(_ message: ReadLeaseMessage, from sender: CopyID) {
-        let mayGrant = isTrusted && core.view?.mayGrantReadLease(to: sender) == true
+        guard let view = core.view else { return }
+        guard message.purpose == .copy else {
+            if let grant = majorityLease.handleMessage(message, from: sender, view, now: now) {
+                ReplicationCodec.append(grant, to: sender.node, in: &outbox)
+            } else {
+                rerouted += awaitingLease.sorted()
+                awaitingLease = []
+            }
+            return
+        }
+        if case .ask = message, MajorityLease.guardsGrants(in: view) { renewMajorityLease() }
+        let mayGrant =
+            isTrusted && view.mayGrantReadLease(to: sender) && majorityLease.allowsGrant(in: view, at: moment)
         let message = mutation.incoming(message, at: moment)
         guard let grant = readLeases.handleMessage(message, from: sender.node, mayGrant: mayGrant, now: now) else {
             return

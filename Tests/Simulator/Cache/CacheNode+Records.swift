@@ -16,7 +16,8 @@ extension CacheNode {
 
     func adopt(_ snapshot: ClusterSnapshot) { perform(core.adopt(snapshot)) }
 
-    func setLeaving(_ isLeaving: Bool) { perform(core.setLeaving(isLeaving)) }
+    /// Before the rules for terms apply, a simulated node saves nothing, and so need not keep its copies.
+    func beginStopping() { perform(followsTermRules ? core.beginStopping() : core.setLeaving(true)) }
 
     func received(_ type: FrameType, _ payload: [UInt8], from peer: PeerIdentity) {
         let (sender, moment) = (CopyID(node: peer.id, boot: peer.boot), moment)
@@ -68,6 +69,7 @@ extension CacheNode {
 
     private func adopt(_ view: ReplicationView) {
         readLeases.viewChanged(view, now: now)
+        majorityLease.viewChanged(view, now: now)
         guard !replicas.isEmpty else { return begin(view) }
         let moment = moment
         for index in replicas.indices {

@@ -111,7 +111,10 @@ extension CacheNode: ForwarderHost {
         guard let index = localPartition(of: operation.partition) else { preconditionFailure("a route to no replica") }
         let wall = moment.wall
         var clock = clock
-        var (outcome, entry) = operation.run(on: stores[index], now: wall) { clock.stamp(now: wall) }
+        var (outcome, entry) = operation.run(on: stores[index], now: wall) {
+            let stamp = clock.stamp(now: wall)
+            return mutation.mergesNoClock ? stamp : stores[index].lift(stamp, over: [operation.key])
+        }
         self.clock = clock
         outcome.operation = operation.number
         guard let entry else { return outcome }
@@ -151,7 +154,7 @@ extension CacheNode: ReplicaService {
         let record =
             entries.isEmpty && replicas[index].knows(id)
             ? replicas[index].repetition(of: id, stores[index]) : ReplicaRecord(entries: entries, receipt: receipt)
-        if case .second = demand, record != nil, copiesWanted > 1, core.view?.order.nodes.count ?? 0 >= 3 {
+        if case .second = demand, record != nil, copiesWanted > 1, replicas[index].needsLease {
             seconds[token] = (index, now)
         }
         if demand != .usual || record.map({ writeSteadily($0, token: token, at: index) }) != true {
@@ -208,7 +211,8 @@ extension CacheAnswer {
             guard let outcome = try? CacheOutcome(work.bytes) else { preconditionFailure("an outcome of \(work)") }
             self = .done(outcome, copies: Int(work.holding), isPartial: work.isPartial)
         case .answered(.refused(.tooFewNodes)), .answered(.refused(.late)), .answered(.refused(.full)),
-            .answered(.refused(.unreadable)), .answered(.refused(.tooLong)), .full, .stale, .outside,
+            .answered(.refused(.unreadable)), .answered(.refused(.tooLong)), .answered(.refused(.noMajority)), .full,
+            .stale, .outside,
             .unanswered(mayStand: false):
             self = .refused
         case .answered(.refused(.notEnoughCopies)), .answered(.refused(.forgotten)), .answered(.reroute),

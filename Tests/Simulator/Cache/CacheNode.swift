@@ -11,11 +11,15 @@ import TestSupport
 ///
 /// - `+Records`: what concerns all partitions: views, records, stalls.
 /// - `+Requests`: the forwarder's host.
-/// - `+Reads`: read leases.
+/// - `+Reads`: leases.
+/// - `+Snapshot`: what a clean stop saves.
 final class CacheNode {
     let own: CopyID
     let partitions: [PartitionID]
-    let settings: ReplicationSettings
+    var settings: ReplicationSettings
+    let followsTermRules: Bool
+    /// By place: the states from the snapshot.
+    var savedStates: [Int: SavedReplicaState] = [:]
     let entriesMax: Int
     var mutation: CacheMutation
     var moment: Moment
@@ -61,6 +65,8 @@ final class CacheNode {
 
     // See `+Reads`.
     var readLeases: ReadLeases
+    var majorityLease: MajorityLease
+    var awaitingLease: Set<Int> = []
 
     /// For other nodes, in their order.
     var outbox = PeerOutbox(.replication, linkForLong: .control)
@@ -76,7 +82,11 @@ final class CacheNode {
     private static let pulseInterval: Interval = 250
     private var nextPulseAt: MonotonicTime = 0
 
-    init(own: CopyID, partitions: [PartitionID], entriesMax: Int, mutation: CacheMutation, at moment: Moment) {
+    init(
+        own: CopyID, partitions: [PartitionID], entriesMax: Int, followsTermRules: Bool, mutation: CacheMutation,
+        at moment: Moment
+    ) {
+        self.followsTermRules = followsTermRules
         settings = mutation.settings
         self.entriesMax = entriesMax
         self.mutation = mutation
@@ -85,6 +95,8 @@ final class CacheNode {
         self.moment = moment
         core = ReplicationCore(own: own, settings: mutation.settings, at: moment)
         readLeases = ReadLeases(loop: 0, loopCount: 1, settings: mutation.settings)
+        majorityLease = MajorityLease(loop: 0, loopCount: 1, settings: mutation.settings)
+        if followsTermRules { _ = core.setTermRules(.on) }
         stores = partitions.map { _ in NaiveReplicaStore() }
         clock = HybridClock(node: UInt16(ClusterLayout.machine(of: own.node) + 1))
         deadlines = partitions.map { _ in .never }
@@ -104,9 +116,10 @@ final class CacheNode {
     // MARK: Replicas
 
     func begin(_ view: ReplicationView) {
-        replicas = partitions.map { partition in
+        replicas = partitions.enumerated().map { index, partition in
             PartitionReplica(
-                partition: partition, own: own, view: view.view(of: partition), settings: settings, at: moment)
+                partition: partition, own: own, view: view.view(of: partition), settings: settings,
+                savedState: savedStates[index], at: moment)
         }
         if isTrusted { trust() }
     }
@@ -118,7 +131,11 @@ final class CacheNode {
         _ index: Int, _ body: (inout PartitionReplica, inout NaiveReplicaStore) -> [ReplicaDirective]
     ) {
         if !mutation.forgetsGrants { replicas[index].readLeasesGranted = readLeases.granted }
+        replicas[index].majorityLeasesGranted = majorityLease.granted
         for directive in body(&replicas[index], &stores[index]) { perform(directive, at: index) }
+        let veil = ask(index) { $0.cacheGrant.veil }
+        if veil != nil, stores[index].veil == nil { news.append(.forgets(partitions[index])) }
+        if !mutation.showsUnproven { stores[index].veil = veil }
         deadlines[index] = replicas[index].nextDeadline
         noteServing(at: index)
         checkInvariants(at: index)
@@ -159,6 +176,7 @@ final class CacheNode {
         case .merge where mutation.mergesNoClock: break
         case .merge(let time): _ = clock.merge(Version(time: time, node: 0), now: moment.wall)
         case .dropped: break
+        case .cleared: news.append(.cleared(partitions[index], through: stores[index].clearedThrough))
         }
     }
 

@@ -9,6 +9,10 @@ struct CacheTroubles {
     private var splits: [Span] = []
     /// All that calls for copies to be made or compared: not a pause that ends before the node is given up.
     private var all: [Span] = []
+    /// The times at which two nodes or more were in trouble, or had not been repaired yet.
+    private var doubles: [Span] = []
+    private var rosterChanges: [Span] = []
+    private let machines: Int
     /// Since when clocks may be too far apart.
     private var clocksApart: UInt64?
 
@@ -24,6 +28,8 @@ struct CacheTroubles {
 
     init(_ schedule: FaultSchedule, machines: Int) {
         var ahead: [Int: Int64] = [:]
+        self.machines = machines
+        doubles = Self.doubles(schedule)
         splits = Self.lonelinesses(schedule, machines: machines)
         for fault in schedule.faults {
             let span = Span(from: fault.start, to: fault.start + fault.duration + Self.aftermath)
@@ -35,11 +41,32 @@ struct CacheTroubles {
             case .clockJump(let machine, let milliseconds): ahead[machine, default: 0] += milliseconds
             case .drift(let machine, let parts):
                 ahead[machine, default: 0] += parts * Int64(fault.duration) / 1_000_000
-            case .reset, .crash, .powerCut, .wipe, .stop, .pause, .suspend, .starve, .slowDisk, .roster: break
+            case .roster: rosterChanges.append(span)
+            case .reset, .crash, .powerCut, .wipe, .stop, .pause, .suspend, .starve, .slowDisk: break
             }
             let (first, last) = (min(0, ahead.values.min() ?? 0), max(0, ahead.values.max() ?? 0))
             if last - first > Self.clocksMax { clocksApart = clocksApart ?? fault.start }
         }
+    }
+
+    /// A primary that is slow or cut off strikes its copies, so it takes no second fault to leave the only complete
+    /// copy out of reach. A lone crash or stop must cost nothing.
+    private static func doubles(_ schedule: FaultSchedule) -> [Span] {
+        let spans = schedule.faults.map { Span(from: $0.start, to: $0.start + $0.duration + repair) }
+        return zip(schedule.faults, spans).filter { fault, span in
+            ![.crash, .power, .wipe, .stop, .pause, .suspend].contains(fault.family)
+                || spans.count { $0.from <= span.to && $0.to >= span.from } > 1
+        }.map(\.1)
+    }
+
+    /// Whether a primary may have to hide or clear entries. While the cluster forms, it cannot know that it is new.
+    func mayForget(at time: SimulatedTime) -> Bool {
+        time.milliseconds < CacheClients.beginning || machines < 3 || areClocksApart(at: time)
+            || doubles.contains { $0.from <= time.milliseconds && $0.to + 60_000 >= time.milliseconds }
+    }
+
+    func mayHaveTwoMajorities(from: SimulatedTime, to: SimulatedTime) -> Bool {
+        machines < 3 || rosterChanges.contains { $0.from <= to.milliseconds && $0.to >= from.milliseconds }
     }
 
     /// When all nodes but one stood still, which that one cannot tell from being cut off.

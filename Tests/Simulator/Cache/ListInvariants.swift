@@ -69,6 +69,7 @@ final class ListInvariants {
         history.acknowledged = nil
         guard copies > 1, !isExcused(change, version, history, place, world) else { return }
         let lost = cache.clients.history[Int(history.changes[version]!.operation) - 1]
+        guard !cache.hasForgotten(place.partition, since: lost.startedAt) else { return }
         cache.explain(lost, until: world.now, world)
         cache.fail(
             .keptElements, world,

@@ -8,6 +8,8 @@ import TestSupport
 package struct NaiveReplicaStore: ReplicaStore {
     package private(set) var held: [UInt64: ReplicaEntry] = [:]
     package var pressure: UInt8 = 0
+    package var veil: Version?
+    package private(set) var newestTime: UInt64 = 0
 
     package private(set) var digests: [UInt64] = Array(repeating: 0, count: Self.bucketCount)
     package private(set) var digestRoot: UInt64 = 0
@@ -38,6 +40,12 @@ package struct NaiveReplicaStore: ReplicaStore {
         return Self.number(bytes.prefix(8))
     }
 
+    /// The version for a change of these keys, as `ShardContents` stamps it.
+    func lift(_ stamp: Version, over keys: [UInt64]) -> Version {
+        let time = (keys.compactMap { held[$0]?.version } + [clearedThrough, veil ?? .zero]).max()!.time
+        return stamp.time > time ? stamp : Version(time: time + 1, node: stamp.node)
+    }
+
     /// Zero if it does not end.
     package static func end(of entry: ReplicaEntry) -> WallTime {
         guard case .put(let bytes) = entry.content else { return 0 }
@@ -61,6 +69,7 @@ package struct NaiveReplicaStore: ReplicaStore {
 
     /// The one way in which what is held changes.
     private mutating func set(_ key: UInt64, _ entry: ReplicaEntry?) {
+        newestTime = max(newestTime, entry?.version.time ?? 0)
         let before = entry.map { held.updateValue($0, forKey: key) } ?? held.removeValue(forKey: key)
         for (entry, sign) in [(before, -1), (entry, 1)] {
             guard let entry else { continue }

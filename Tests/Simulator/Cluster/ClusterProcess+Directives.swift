@@ -82,6 +82,7 @@ extension ClusterProcess {
 enum KeptFile {
     static let identity = "identity"
     static let roster = "roster"
+    static let snapshot = "snapshot"
 
     static func writeIdentity(_ identity: PeerIdentity) -> [UInt8] {
         var writer = WireWriter()

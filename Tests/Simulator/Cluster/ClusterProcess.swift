@@ -12,6 +12,8 @@ package struct ClusterConfiguration: Sendable {
     package var partitions: [PartitionID] = []
     /// The number of entries that fit into the node's memory.
     package var entriesMax = 0
+    /// False for a cluster whose upgrade is not finished.
+    package var followsTermRules = false
 
     package var generation: Int { roster.generation }
 }
@@ -95,8 +97,9 @@ package struct ClusterProcess: SimulatedProcess {
         if !start.configuration.partitions.isEmpty {
             cache = CacheNode(
                 own: CopyID(node: id, boot: boot), partitions: start.configuration.partitions,
-                entriesMax: start.configuration.entriesMax, mutation: CacheMutation(start.configuration.mutant),
-                at: start.moment)
+                entriesMax: start.configuration.entriesMax, followsTermRules: start.configuration.followsTermRules,
+                mutation: CacheMutation(start.configuration.mutant), at: start.moment)
+            if let file = start.files[KeptFile.snapshot] { try? cache?.load(file, formerBoot: known?.boot) }
         }
     }
 
@@ -123,7 +126,7 @@ package struct ClusterProcess: SimulatedProcess {
         case .reload(let configuration):
             if isStarted { inbox.append(.cluster(.file(configuration.roster))) } else { file = configuration.roster }
         case .terminate:
-            cache?.setLeaving(true)
+            cache?.beginStopping()
             leavesBy = moment.monotonic + (cache == nil ? 0 : Self.drainTime)
         case .asked([]): runningCache?.renewReadLeases()
         case .asked(let bytes):
@@ -140,6 +143,10 @@ package struct ClusterProcess: SimulatedProcess {
         isLeaving = true
         exitAt = moment.monotonic + Self.farewell
         guard isStarted else { return }
+        if let cache, cache.followsTermRules, !cache.replicas.isEmpty {
+            lastWrite += 1
+            calls.append(.persist(lastWrite, name: KeptFile.snapshot, cache.snapshot))
+        }
         inbox.append(.cluster(.leave))
         work(at: moment, calls: &calls)
     }

@@ -123,6 +123,9 @@ package struct ClusterSimulation {
             entriesMoved: 0, story: trace.story, lines: trace.lines)
     }
 
+    /// Every seventh cluster has not finished its upgrade. Terms would hide most mutants of the other rules.
+    private var followsTermRules: Bool { mutant.map(Mutant.ofTerms.contains) ?? (seed % 7 != 0) }
+
     private func runCluster() -> Outcome {
         let machines = nodes + Self.spares
         var shape = SeededRandom(seed: seed, for: .shape)
@@ -131,6 +134,7 @@ package struct ClusterSimulation {
         if plane != .membership {
             configuration.partitions = CacheLayout.partitions(of: roster, using: &shape)
             configuration.entriesMax = CacheLayout.entriesMax(partitions: configuration.partitions.count)
+            configuration.followsTermRules = followsTermRules
             if plane == .structures {
                 configuration.entriesMax += CacheLayout.lists.count * configuration.partitions.count
             }
@@ -170,7 +174,8 @@ package struct ClusterSimulation {
         guard !partitions.isEmpty else { return nil }
         let clients = CacheClients(seed: seed, partitions: partitions, hasLists: plane == .structures)
         let cache = CacheInvariants(
-            partitions: partitions, clients: clients, cluster: invariants, schedule: schedule)
+            partitions: partitions, clients: clients, cluster: invariants, schedule: schedule,
+            neverGoesBack: followsTermRules || mutant == .skipTerms)
         world.afterProcess = { world, machine in cache.ended(machine, in: world) }
         clients.start(in: world)
         clients.rush(around: schedule, in: world)

@@ -90,6 +90,17 @@ package enum Mutant: String, CaseIterable, Sendable {
     case reignWithoutWait = "reign-without-wait"
     /// A read lease is counted from the arrival of its grant.
     case leaseFromGrant = "lease-from-grant"
+    /// The rules for terms never apply.
+    case skipTerms = "skip-terms"
+    /// A primary runs requests without a lease from a majority.
+    case serveWithoutLease = "serve-without-lease"
+    /// A primary shows the entries that it cannot prove.
+    case showUnproven = "show-unproven"
+    /// A node that has crashed loads the snapshot of an earlier stop.
+    case loadAfterCrash = "load-after-crash"
+
+    /// The mutants that need the rules for terms.
+    static let ofTerms: [Mutant] = [.serveWithoutLease, .showUnproven, .loadAfterCrash]
 
     // Structure mutants.
 
@@ -196,7 +207,8 @@ package enum Mutant: String, CaseIterable, Sendable {
         case .promoteIncomplete, .skipFetch, .dropMarksEarly, .forgetDeadlines, .stampUnmerged, .letCopiesEvict,
             .answerUnheld, .acknowledgeUnapplied, .ignoreGaps, .forgetEdits, .ignoreBoots, .forgetRequests,
             .trustAfterStall, .compareNothing, .keepForeign, .claimEquality, .forgetMissed, .letChangesPass, .omitAfter,
-            .strikeWithoutWait, .reignWithoutWait, .leaseFromGrant:
+            .strikeWithoutWait, .reignWithoutWait, .leaseFromGrant, .skipTerms, .serveWithoutLease, .showUnproven,
+            .loadAfterCrash:
             .cache
         case .editAnyBase, .lendLiveTree, .skipLacking, .changeInMinority, .answerAlone: .structures
         case .answerBeforeSync, .forgetVote, .countOldTerms, .refuseAsLearner, .keepIdentity, .readAtOnce, .cutLogEarly,

@@ -51,6 +51,8 @@ package enum Invariant: String, CaseIterable, Sendable {
     case doneOnce = "what is asked again is not done again"
     case countedCopies = "who is counted holds what was written"
     case freshReads = "a read sees what was acknowledged before it"
+    case noWayBack = "no read gives a value that a confirmed write has replaced"
+    case rightlyForgotten = "entries are hidden or cleared only after two nodes have failed"
     case freshCopies = "a copy with a read lease has every answered write"
     case orderedWrites = "pipelined writes take effect in the order in which their node was asked"
     case orderedReads = "a read does not see what its node was asked after it"

@@ -47,10 +47,12 @@ package struct Member: Hashable, Sendable {
     package let lag: Interval
     /// The time since the member's last sign of life, or nil if there was none. 0 for this node.
     package let heardAgo: Interval?
+    /// The member became unreachable after a refused dial. So its process has ended, or a firewall rejects dials.
+    package let wasRefused: Bool
 
     package init(
         id: NodeID, identity: PeerIdentity?, incarnation: Incarnation, state: MemberState, lag: Interval,
-        heardAgo: Interval?
+        heardAgo: Interval?, wasRefused: Bool = false
     ) {
         self.id = id
         self.identity = identity
@@ -58,6 +60,7 @@ package struct Member: Hashable, Sendable {
         self.state = state
         self.lag = lag
         self.heardAgo = heardAgo
+        self.wasRefused = wasRefused
     }
 
     /// Whether the member is alive or suspect.

@@ -39,6 +39,8 @@ struct MemberRecord: Sendable {
     var refusedAgainAt: MonotonicTime?
     /// Whether the second dial after a refusal has been asked for.
     var isRedialled = false
+    /// The member became unreachable after a refused dial.
+    var wasRefused = false
 
     init(id: NodeID) {
         self.id = id

@@ -141,6 +141,9 @@ extension Membership {
         records[index].incarnation = claim.incarnation
         records[index].state = claim.state
         records[index].accusers = claim.accusers
+        records[index].wasRefused =
+            claim.state == .unreachable && claim.identity == before.identity
+            && (before.wasRefused || before.accusers.contains { $0.wasRefused })
         if claim.state != .suspect { records[index].forgetRefusals() }
         if before.linked != nil, before.linked != claim.identity, before.identity != claim.identity {
             records[index].directAt = nil

@@ -83,7 +83,7 @@ package struct Membership: Sendable {
         var members = records.map { record in
             Member(
                 id: record.id, identity: record.identity, incarnation: record.incarnation, state: record.state,
-                lag: record.lag, heardAgo: record.heardAt.map { now.since($0) })
+                lag: record.lag, heardAgo: record.heardAt.map { now.since($0) }, wasRefused: record.wasRefused)
         }
         guard isMember else { return members }
         let index = members.firstIndex { $0.id > own.id } ?? members.endIndex

@@ -38,7 +38,7 @@ package struct RequestHead: Hashable, Sendable {
     package let issuedAt: WallTime
     /// When that node stops waiting, by its clock (Cache rule 10).
     package var deadline: WallTime
-    /// The request changes nothing, so a complete copy may answer it while the primary is suspect (Cache rule 12).
+    /// The request changes nothing, and follows no write of its client.
     package let isRead: Bool
     /// The copies beyond the primary that the client demands. Nil for the default (Cache rule 14).
     package var acks: UInt8?
@@ -131,4 +131,6 @@ package enum ForwardRefusal: UInt8, CaseIterable, Sendable {
     case unreadable = 6
     /// The request is too long to send between nodes. Nothing was done.
     case tooLong = 7
+    /// The primary cannot reach most of the cluster (Cache rule 46). Nothing was done.
+    case noMajority = 8
 }

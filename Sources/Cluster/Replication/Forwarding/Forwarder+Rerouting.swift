@@ -51,7 +51,7 @@ extension Forwarder {
                 switch route(request) {
                 case .forward(let nodes) where nodes.contains(peer): break
                 case .wait, .full: break
-                case .execute, .read, .forward: if !request.work.isHeavy { park(request) }
+                case .execute, .forward: if !request.work.isHeavy { park(request) }
                 }
             }
             for partition in partitions { retry(partition, at: now) }

@@ -52,6 +52,7 @@ extension Forwarder {
         guard request.state != .parked else { return }
         move(request, to: .parked)
         request.parkedAt = now
+        request.arrival = request.arrival ?? replicas.inputMoment
         parked[request.head.partition, default: Queue()].insert(request)
     }
 
@@ -108,7 +109,7 @@ extension Forwarder {
         heldReads = []
         for request in reads where request.state == .executing {
             switch route(request) {
-            case .execute, .read: execute(request)
+            case .execute: execute(request)
             case .forward, .wait, .full: parkAndRetry(request)
             }
         }
@@ -125,6 +126,7 @@ extension Forwarder {
         guard !partition.isDurable else { return replicas.route(partition.home, isRead: false, hops: 0) != .execute }
         guard route(request) == .execute else { return true }
         return !records.holdsBack(partition) && replicas.structureAccess(of: partition) != .soon
+            && replicas.cacheAccess(of: partition, since: request.arrival) != .soon
     }
 
     /// Whether a request has used up its hops, and the primary is elsewhere. That happens when it reaches an heir ahead

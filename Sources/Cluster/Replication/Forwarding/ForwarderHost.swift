@@ -147,6 +147,15 @@ package protocol ReplicaService: AnyObject {
 
     func isPartial(_ partition: PartitionID) -> Bool
 
+    /// Whether the primary may run a cache request. Renews its lease, and tells the observer when a wait has ended. Call
+    /// it right after `route` has said `execute`.
+    ///
+    /// - Parameter arrival: an `inputMoment` after the request arrived, or nil for the present one.
+    func cacheAccess(of partition: PartitionID, since arrival: Moment?) -> CacheAccess
+
+    /// The time, read after all input that is being handled has arrived.
+    var inputMoment: Moment { get }
+
     /// Cheap. Only meaningful while `route` says `execute`.
     func structureAccess(of partition: PartitionID) -> StructureAccess
 

@@ -20,6 +20,7 @@ extension CacheService {
         if snapshotStatistics?.isFailing == true { findings.append(Finding(.snapshotFailed)) }
         if let recentLoss { findings.append(recentLoss) }
         if case let count = replication.orphanCount, count > 0 { findings.append(Finding(.copiesAway, "\(count)")) }
+        if replication.refusingCount > 0 { findings.append(Finding(.cacheInMinority)) }
         if isKeptNearlyFull { findings.append(Finding(.keptMemoryFull, "\(MemoryLimits.keptWarningPercent)")) }
         if isFullWithoutEviction { findings.append(Finding(.cacheFull, "\(Self.fullWarningPercent)")) }
         if let versionsAheadUntil { findings.append(Finding(.versionsAhead, versionsAheadUntil.rfc3339.text)) }

@@ -7,7 +7,10 @@ package import Web
 extension CacheService {
     package func gatherMetrics() async -> [MetricFamily] {
         let shards = await begin.loopSet.gather { [directory] in await directory.shards[$0.index].statistics }
-        let own = Self.snapshots(snapshotStatistics) + durableFigures + [await databases()]
+        let cleared = MetricFamily(
+            "tribe_cache_partitions_cleared_total", .counter,
+            "Partitions that were emptied, because their newest copy was lost.", replication.clearedCount)
+        let own = Self.snapshots(snapshotStatistics) + durableFigures + [await databases(), cleared]
         return Self.memory(of: shards, directory.account) + Self.work(of: shards) + own
     }
 

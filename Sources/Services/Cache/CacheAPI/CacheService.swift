@@ -64,6 +64,8 @@ package actor CacheService: NodeService {
 
     package func start(_ node: NodeContext, _ cluster: NodeCluster) {
         replication.start()
+        // Before the first view, or the replicas would take their empty contents for those of an older release.
+        if zeroAtStart.stage == .moved { replication.setTermRules(.on) }
         cluster.watch(replication)
         trimmer = MemoryTrimmer(loop: loop, account: directory.account)
         if begin.settings.ownNode != nil {

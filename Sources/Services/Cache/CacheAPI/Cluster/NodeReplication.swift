@@ -73,6 +73,10 @@ final class NodeReplication: ReplicatedPartitions, @unchecked Sendable {
 
     var orphanCount: Int { hosts.reduce(0) { $0 + $1.orphanCount } }
 
+    var refusingCount: Int { hosts.reduce(0) { $0 + $1.refusingCount } }
+
+    var clearedCount: Int { hosts.reduce(0) { $0 + $1.clearedCount } }
+
     /// The nodes that hold each partition. Nil if not known yet.
     var partitions: PartitionStates? { hub.partitions }
 
@@ -97,6 +101,8 @@ final class NodeReplication: ReplicatedPartitions, @unchecked Sendable {
 
     /// Starts or stops draining. A draining node owns no partitions.
     func setLeaving(_ isLeaving: Bool) { hub.setLeaving(isLeaving) }
+
+    func setTermRules(_ rules: TermRules) { hub.setTermRules(rules) }
 
     func beginStopping() { hub.beginStopping() }
 

@@ -50,7 +50,7 @@ package final class Coordinator: @unchecked Sendable {
     }
 
     /// Whether a read may run on this node at once. The primary may run it. So may a complete (in-sync) copy, if it
-    /// holds a read lease or if the primary is suspected to have failed.
+    /// holds a read lease.
     ///
     /// - Parameter isLocal: the client asked for `consistency=local`, so any complete copy may answer.
     package func mayRead(_ partition: PartitionID, isLocal: Bool = false, usesLease: Bool = true) -> Bool {

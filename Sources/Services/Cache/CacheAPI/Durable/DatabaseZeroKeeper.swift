@@ -3,6 +3,7 @@ import Cluster
 import Host
 import Logging
 import Reactor
+import Replication
 import Settings
 
 /// Drives this node's part in making Redis database 0 durable (Durable rule 12). `DatabaseZeroRecord` decides the
@@ -80,11 +81,25 @@ final class DatabaseZeroKeeper: @unchecked Sendable {
     /// Gives clients the present stage. Call it when the links have changed.
     func reviewPeers() {
         let stage = record.stage == .moved && hasOlderPeers ? .waiting : record.stage
+        replication.setTermRules(termRules)
         let before = node.live.zeroStage
         guard stage != before else { return }
         node.live.zeroStage = stage
         if (stage == .cache) != (before == .cache) { node.announceDatabaseSwitch() }
         if stage == .moved { replication.serve([.durableZero]) } else { replication.suspend(.durableZero) }
+    }
+
+    /// A node without a data directory keeps database 0 as a cache, and promises no queue there.
+    private var termRules: TermRules {
+        guard !hasOlderPeers else { return .off }
+        switch record.stage {
+        case .moved: return .on
+        case .waiting: return .undecided
+        case .closed: return .off
+        case .cache:
+            guard directory == nil else { return .off }
+            return manifestID.map { cluster.registry.view.isOpen(.finish, manifestID: $0) } == true ? .on : .undecided
+        }
     }
 
     func makeReport() async -> DatabaseZeroReport {
@@ -116,6 +131,7 @@ extension DatabaseZeroKeeper: DatabaseZeroKeeping {
     func review(manifestID: UInt64?) {
         self.manifestID = manifestID
         if let manifestID, record.stage != .moved || record.manifestID != manifestID { updateRecord(manifestID) }
+        if directory == nil { replication.setTermRules(termRules) }
         guard !isWorking, hasWork else { return }
         isWorking = true
         loop.run { [self] in await work() }

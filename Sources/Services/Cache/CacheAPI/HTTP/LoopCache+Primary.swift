@@ -172,6 +172,10 @@ extension Problem {
                 .overloaded,
                 "This node was paused for a while, so the request may be out of date. Nothing "
                     + "was changed.")
+        case .answered(.refused(.noMajority)):
+            self.init(
+                .deadline,
+                "The cache is served only while most nodes are reachable: try another node. Nothing was changed.")
         case .outside:
             self.init(
                 .draining,

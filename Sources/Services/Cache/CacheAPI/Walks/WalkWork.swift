@@ -82,6 +82,13 @@ package struct WalkWork: CoordinatedWork {
     }
 
     package func run(as number: ForwardNumber, in partition: PartitionID, by coordinator: Coordinator) {
+        if coordinator.replicas.certainty(of: partition) == .veiled {
+            // The hidden entries may come back, so they would survive a deletion and be missing from a backup.
+            switch task {
+            case .remove, .export: return coordinator.forwarder.refuse(number)
+            case .listEntries, .count, .draw, .clear, .flush, .exportPart, .load, .move: break
+            }
+        }
         if needsWholeReign {
             coordinator.replicas.wantStructures(in: partition)
             // The lease alone allows for one missed node, which may have the only copy.

@@ -60,6 +60,14 @@ extension CacheTable {
     func isShown<Tags: TagLookup & ~Copyable>(
         _ record: CacheRecord, allowStale: Bool, now: UInt64, tags: borrowing Tags
     ) -> Bool {
+        isInForce(record, allowStale: allowStale, now: now, tags: tags) && !isVeiled(record)
+    }
+
+    /// Whether the entry has neither expired, nor been invalidated or flushed.
+    @inline(__always)
+    func isInForce<Tags: TagLookup & ~Copyable>(
+        _ record: CacheRecord, allowStale: Bool, now: UInt64, tags: borrowing Tags
+    ) -> Bool {
         guard allowStale ? !record.isGone(now) : !record.isExpired(now) else { return false }
         return !record.isInvalid(tags) && !isVoid(record)
     }

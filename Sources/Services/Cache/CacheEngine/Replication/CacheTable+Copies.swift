@@ -30,7 +30,8 @@ extension CacheTable {
         let localPartition = partitions.localPartition(of: key.partition)
         return max(
             version(of: key.sharedHash, at: localPartition) ?? .zero, copies[localPartition].clearedThrough,
-            flushedThrough(key.database, at: localPartition), databases[key.database].clearedAt)
+            flushedThrough(key.database, at: localPartition), databases[key.database].clearedAt,
+            copies[localPartition].veil)
     }
 
     /// Sets whether this node is the primary of `localPartition`.
@@ -47,6 +48,19 @@ extension CacheTable {
             $0.isPrimary = isPrimary
             $0.leavesTombstones = leavesTombstones
         }
+    }
+
+    mutating func setVeil(_ veil: Version, at localPartition: Int) {
+        veilCount += (veil == .zero ? 0 : 1) - (copies[localPartition].veil == .zero ? 0 : 1)
+        copies.change(localPartition) { $0.veil = veil }
+    }
+
+    @inline(__always)
+    func isVeiled(_ record: CacheRecord) -> Bool { veilCount > 0 && record.version <= veil(over: record) }
+
+    @inline(never)
+    private func veil(over record: CacheRecord) -> Version {
+        copies[partitions.localPartition(of: key(record.key).partition)].veil
     }
 
     func leavesTombstone(_ cause: CacheChange.Kind, at localPartition: Int) -> Bool {

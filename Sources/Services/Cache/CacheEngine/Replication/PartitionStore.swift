@@ -79,6 +79,8 @@ package struct PartitionStore: ReplicaStore {
 
     package var clearedThrough: Version { box.contents.table.copies[localPartition].clearedThrough }
 
+    package var newestTime: UInt64 { box.contents.newestTime }
+
     package func dropAll() { box.contents.table.dropAll(at: localPartition) }
 
     package var entryCount: Int { box.contents.table.partitions[localPartition].index.count }

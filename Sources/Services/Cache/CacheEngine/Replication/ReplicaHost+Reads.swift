@@ -1,6 +1,6 @@
 package import Cluster
-import Reactor
-import Replication
+package import Reactor
+package import Replication
 
 /// A follower answers reads only under a lease from its primary (Cache rule 40). This extension sends and receives the
 /// messages for `ReadLeases`. It also holds back notifications, such as keyspace events, that must not arrive before
@@ -20,11 +20,48 @@ extension ReplicaHost {
     private var isSampled: Bool { (loop.inputCount &* 0x9E37_79B9_7F4A_7C15) >> 61 == 0 }
 
     func handleReadLease(_ message: ReadLeaseMessage, from sender: CopyID) {
-        let mayGrant = trust.isTrusted && standing.view?.mayGrantReadLease(to: sender) == true
+        guard let view = standing.view else { return }
+        guard message.purpose == .copy else { return handleMajorityLease(message, from: sender, view) }
+        if case .ask = message, MajorityLease.guardsGrants(in: view) { renewMajorityLease() }
+        let mayGrant =
+            trust.isTrusted && view.mayGrantReadLease(to: sender) && majorityLease.allowsGrant(in: view, at: moment)
         guard let grant = readLeases.handleMessage(message, from: sender.node, mayGrant: mayGrant, now: ranAt) else {
             return
         }
         send(grant, to: sender.node)
+    }
+
+    private func handleMajorityLease(_ message: ReadLeaseMessage, from sender: CopyID, _ view: ReplicationView) {
+        if let grant = majorityLease.handleMessage(message, from: sender, view, now: ranAt) {
+            send(grant, to: sender.node)
+        }
+        guard case .grant = message, !awaitingLease.isEmpty else { return }
+        for partition in awaitingLease { news.noteRouteChange(of: partition) }
+        awaitingLease.removeAll(keepingCapacity: true)
+    }
+
+    package func cacheAccess(of partition: PartitionID, since arrival: Moment?) -> CacheAccess {
+        let localPartition = localPartition(of: partition)
+        guard summaries[localPartition].cacheGrant.needed > 0 else {
+            return summaries[localPartition].cacheGrant.access
+        }
+        if majorityLease.isAskDue(at: ranAt) { renewMajorityLease() }
+        if majorityLease.holds(summaries[localPartition].cacheGrant, of: partition, since: arrival ?? moment) {
+            return .open
+        }
+        awaitingLease.insert(partition)
+        return .soon
+    }
+
+    package var inputMoment: Moment {
+        checkStallAfterInput()
+        return moment
+    }
+
+    private func renewMajorityLease() {
+        guard majorityLease.isAskDue(at: ranAt), let view = standing.view else { return }
+        majorityLease.ask(into: &outbox, view, at: moment)
+        endTurn()
     }
 
     private func send(_ message: ReadLeaseMessage, to peer: NodeID) {

@@ -23,6 +23,9 @@ package protocol ReplicaShard: AnyObject {
     ///   some node might hold an older value (Cache rule 19).
     func setReign(_ partition: PartitionID, isPrimary: Bool, leavesTombstones: Bool)
 
+    /// Hides the partition's entries up to this version from clients, or none if it is nil (Cache rule 44).
+    func setVeil(_ veil: Version?, of partition: PartitionID)
+
     /// Merges another node's time into the hybrid clock, so that future versions are later than it.
     func merge(time: UInt64)
 

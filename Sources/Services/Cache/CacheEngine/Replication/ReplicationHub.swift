@@ -112,6 +112,8 @@ extension ReplicationHub {
     /// enough copies of them.
     package func setLeaving(_ isLeaving: Bool) { perform(core.setLeaving(isLeaving)) }
 
+    package func setTermRules(_ rules: TermRules) { perform(core.setTermRules(rules)) }
+
     /// Hands over all partitions because the process is about to end. See `ReplicationCore.beginStopping`.
     package func beginStopping() { perform(core.beginStopping()) }
 

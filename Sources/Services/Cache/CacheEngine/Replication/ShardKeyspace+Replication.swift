@@ -22,6 +22,11 @@ extension ShardKeyspace: ReplicaShard {
         box.contents.waitingRoom?.noteReignLost(partition)
     }
 
+    package func setVeil(_ veil: Version?, of partition: PartitionID) {
+        box.contents.table.setVeil(veil ?? .zero, at: box.contents.table.partitions.localPartition(of: partition))
+        box.contents.noteVersion(time: veil?.time ?? 0)
+    }
+
     /// Ends the refresh leases of a partition whose primary is no longer this node. Waiters are told later, after the
     /// caller has finished, in one pass for all partitions lost in this turn.
     private func moveLeases(of partition: PartitionID) {

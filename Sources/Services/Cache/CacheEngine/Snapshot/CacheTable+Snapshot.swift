@@ -25,7 +25,7 @@ extension CacheTable {
                 if last != hash, last != nil { return ScanCursor(partition: Int(id.rawValue), hash: hash) }
                 last = hash
             }
-            guard record.isGone(now) || isShown(record, allowStale: true, now: now, tags: tags) else { continue }
+            guard record.isGone(now) || isInForce(record, allowStale: true, now: now, tags: tags) else { continue }
             if let tree = CacheEntry(record, isStale: false).inParts {
                 trees.append((record.version, tree))
             } else {

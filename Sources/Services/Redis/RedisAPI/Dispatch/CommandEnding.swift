@@ -12,6 +12,9 @@ extension CommandError {
     static let stoodStill = CommandError("CLUSTERDOWN This node was stalled. Nothing was done")
     static let outside = CommandError(
         "CLUSTERDOWN The other nodes have refused this node: try another. Nothing was done")
+    static let cacheInMinority = CommandError(
+        "CLUSTERDOWN The cache is served only while most nodes are reachable: start the others, or remove them from "
+            + "cluster.json. Nothing was done")
     static let tooBusy = CommandError("TRYAGAIN Too many requests for this key are under way. Nothing was done")
     static let outcomeUnknown = CommandError(
         "ERR the request timed out, but may have taken effect")
@@ -74,6 +77,7 @@ extension CommandError {
         case .notEnoughCopies, .tooFewNodes: self = .notEnoughCopies
         case .forgotten: self = .outcomeForgotten
         case .late: self = .noPrimary
+        case .noMajority: self = .cacheInMinority
         case .full: self = .tooBusy
         case .unreadable: self = .peerUnreadable
         case .tooLong: self = .tooLongForPeers

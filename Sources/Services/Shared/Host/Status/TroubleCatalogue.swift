@@ -3,7 +3,8 @@ extension Trouble {
     /// In the order of the manual.
     package static let all: [Trouble] = [
         settingsRejected, certificateExpired, certificateEnding, registryLost, revokedTokenListed, revokedTokenUsed,
-        keptUnsaved, snapshotFailed, snapshotUnusable, snapshotDamaged, snapshotTooLarge, copiesAway, keptMemoryFull,
+        keptUnsaved, snapshotFailed, snapshotUnusable, snapshotDamaged, snapshotTooLarge, copiesAway, cacheInMinority,
+        keptMemoryFull,
         cacheFull, versionsAhead, databasesSwitching,
         standbyLoading, databasesAwaitSwitch, databasesNotSwitched, switchUnsaved,
         databaseZeroWaits, databaseZeroMoving, databaseZeroUnsaved, databaseZeroLeftKeys, databaseZeroFull,
@@ -70,7 +71,11 @@ extension Trouble {
         remedy: "[give the node more memory](memory.md#size-a-server). The warning ends after an hour")
     package static let copiesAway = Trouble(
         .warns, "serves … partitions whose newest data may be only on nodes that are away", sets: .copiesAway,
-        remedy: "start the missing nodes. Until then, reads may give old values")
+        remedy: "start the missing nodes. Until then, keys of those partitions may be missing")
+    package static let cacheInMinority = Trouble(
+        .warns,
+        "refuses cache requests, because it cannot reach most nodes: start them, or remove them from cluster.json",
+        remedy: "start the missing nodes. Once they are removed instead, the cache begins empty")
     /// `ClusterStatus` recognises this text in the figures of other releases.
     package static let keptMemoryFull = Trouble(
         .warns,

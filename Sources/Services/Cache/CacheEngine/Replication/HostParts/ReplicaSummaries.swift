@@ -11,6 +11,7 @@ struct ReplicaSummaries {
         var isFollowing = false
         var isSolo = false
         var grant = StructureGrant()
+        var cacheGrant = CacheGrant()
         var isOrphan = false
         var steadyRoute: ReplicaRoute?
         var compared = PartitionReplica.Compared()

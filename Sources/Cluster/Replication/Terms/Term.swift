@@ -1,0 +1,43 @@
+import Cluster
+import Reactor
+
+/// Whether a primary may run cache requests (Cache rules 45, 46).
+package enum CacheAccess: Hashable, Sendable {
+    case open
+    /// The primary waits for its term or its lease.
+    case soon
+    case noMajority
+}
+
+/// `CacheAccess` as of a replica's last review. If it is open, a request still needs the lease of `MajorityLease`.
+package struct CacheGrant: Hashable, Sendable {
+    package internal(set) var access = CacheAccess.open
+    /// The peers whose leases count, as indexes into the view's peers.
+    var backers: [Int] = []
+    /// How many of them make a majority with the primary.
+    package internal(set) var needed = 0
+    /// The table must hide the entries up to this version.
+    package internal(set) var veil: Version?
+
+    package init() {}
+}
+
+/// The time for which a majority has accepted a primary and its contents. It lasts until the next ballot succeeds.
+struct Term: Sendable {
+    /// A peer that has voted for this term. It counts until its link changes, or it sends a rival's record.
+    struct Backer: Sendable {
+        let copy: CopyID
+        let link: UInt64
+        var sentEdit: UInt32 = 0
+        var heldEdit: UInt32 = 0
+    }
+
+    var attestation: Attestation
+    var backers: [Backer]
+    /// The latest edit that a majority has.
+    var knownEdit: UInt32 = 0
+    /// No request runs before this time.
+    let opensAt: MonotonicTime
+    /// When this primary began to hide entries.
+    let veiledAt: MonotonicTime
+}
