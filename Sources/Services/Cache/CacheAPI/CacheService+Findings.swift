@@ -14,7 +14,10 @@ extension CacheService {
 
     package var findings: [Finding] {
         var findings: [Finding] = []
-        if directory.account.hasUnloggedEntries, settings.snapshotInterval == nil, !settings.isDevelopment {
+        let isSaved =
+            settings.snapshotInterval != nil
+            || (begin.dataDirectory != nil && LoopParts.of(loop).node.live.zeroStage != .cache)
+        if directory.account.hasUnloggedEntries, !isSaved, !settings.isDevelopment {
             findings.append(Finding(.keptUnsaved))
         }
         if snapshotStatistics?.isFailing == true { findings.append(Finding(.snapshotFailed)) }

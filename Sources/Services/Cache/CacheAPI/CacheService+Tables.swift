@@ -66,8 +66,8 @@ extension CacheService {
         Setting(
             "cache.snapshot.every", \.snapshotInterval, .optionalTime(.seconds(1) ... .days(30)), .live,
             """
-            How often the cache is saved to `dataDir`. It is then also saved when the node stops, and loaded when it \
-            starts.
+            Only until `tribe upgrade finish`: how often the cache is saved to `dataDir`. Afterwards it is saved at each \
+            clean stop, and only then.
             """),
         Setting(
             "groups.durable", \.areGroupsDurable,

@@ -49,8 +49,7 @@ package actor CacheService: NodeService {
             policy: CacheTable.Policy(settings.eviction), valueMax: settings.valueMax)
         let zero = try start.dataDirectory?.openDatabaseZero() ?? DatabaseZeroRecord(.cache)
         zeroAtStart = zero
-        let isWanted = settings.snapshotInterval != nil || zero.stage == .closed
-        loaded = SnapshotKeeper.load(settings, start.dataDirectory, isWanted: isWanted, into: directory, start.logger)
+        loaded = SnapshotKeeper.load(settings, start.dataDirectory, stage: zero.stage, into: directory, start.logger)
         begin = start
         self.settings = settings
     }

@@ -12,7 +12,7 @@ import Settings
 /// 1. `closed`: waits until its clients' requests have timed out, and saves a snapshot. It is then *quiet*.
 /// 2. The primary of the database's home waits until all nodes are quiet, runs the `DatabaseZeroMove`, and records the
 ///    end in the registry.
-/// 3. `moved`: replaces the snapshot, which would bring the old keys back into the HTTP cache.
+/// 3. `moved`: removes the snapshot, which would bring the old keys back into the HTTP cache.
 final class DatabaseZeroKeeper: @unchecked Sendable {
     // Used on the first loop only. Other threads hold a reference only to schedule calls on that loop.
 
@@ -75,6 +75,7 @@ final class DatabaseZeroKeeper: @unchecked Sendable {
         isQuiet = false
         quietAt = loop.monotonicNow + max(node.live.requestTime, .seconds(1)) + .seconds(1)
         snapshots?.isForced = record.stage == .closed
+        snapshots?.hasMoved = record.stage == .moved
         reviewPeers()
     }
 

@@ -6,8 +6,9 @@ import Reactor
 import Replication
 import Settings
 
-/// Keeps the cache on disk (`cache.snapshot`). It loads the snapshot before the node serves. It writes one when the
-/// node has received its partitions, then at each interval, and a last one at shutdown.
+/// Keeps the cache on disk. It loads the snapshot before the node serves, and writes one at shutdown (Cache rule 35).
+/// Until database 0 has moved, it does so only with `cache.snapshot.every`, and then also writes one when the node has
+/// received its partitions, and at each interval.
 final class SnapshotKeeper: @unchecked Sendable {
     // Used on the first loop only. Other threads hold a reference only to schedule calls on that loop.
 
@@ -25,6 +26,8 @@ final class SnapshotKeeper: @unchecked Sendable {
     private var counts = (begun: 0, written: 0)
     /// Whether a snapshot is needed although the settings ask for none, because database 0 is moving to its log.
     var isForced = false
+    /// Database 0 has left the cache, so only the snapshot of a clean stop is of any use.
+    var hasMoved = false { didSet { if hasMoved != oldValue, !isFinished { startTimer(isDue: false) } } }
     private(set) var statistics = SnapshotStatistics()
 
     private static let pollInterval = Interval.milliseconds(20)
@@ -47,7 +50,7 @@ final class SnapshotKeeper: @unchecked Sendable {
         let isNew = self.interval == nil
         self.interval = interval
         startTimer(isDue: isNew)
-        guard interval == nil, !isForced else { return }
+        guard interval == nil, !isForced, !hasMoved else { return }
         statistics.isFailing = false
         whenIdle { [self] in
             let path = path
@@ -59,8 +62,8 @@ final class SnapshotKeeper: @unchecked Sendable {
         }
     }
 
-    /// Call when the node has received its partitions. Cache rule 35 demands one snapshot at that point, since the file
-    /// may be empty or old. A snapshot already in progress may have missed some partitions, so it starts over.
+    /// Call when the node has received its partitions. The file may be empty or old, so a snapshot is due.
+    /// A snapshot already in progress may have missed some partitions, so it starts over.
     func noteFilled() {
         loop.assertInLoop()
         guard !isFilled else { return }
@@ -76,7 +79,7 @@ final class SnapshotKeeper: @unchecked Sendable {
         timer?.close()
         timer = nil
         isFinished = true
-        guard interval != nil || isForced else { return completion() }
+        guard interval != nil || isForced || hasMoved else { return completion() }
         whenIdle { [self] in write(isLast: true, completion: completion) }
     }
 
@@ -86,7 +89,7 @@ final class SnapshotKeeper: @unchecked Sendable {
         let needed = counts.begun + 1
         while run != nil { await loop.sleep(for: Self.pollInterval) }
         guard !isFinished else { return false }
-        guard interval != nil || isForced else {
+        guard (interval != nil && !hasMoved) || isForced else {
             statistics.isFailing = false
             await awaitCallback { done in
                 loop.offload { [path] in
@@ -106,7 +109,7 @@ final class SnapshotKeeper: @unchecked Sendable {
     private func startTimer(isDue: Bool) {
         timer?.close()
         timer = nil
-        guard let interval else { return }
+        guard let interval, !hasMoved else { return }
         let timer = LoopTimer(loop: loop) { [unowned self] in
             if run == nil { write(isLast: false) {} }
         }
@@ -190,9 +193,9 @@ extension SnapshotKeeper {
     }
 
     /// Loads the last snapshot into a cache that has not served yet. A bad snapshot never keeps the node from starting.
-    /// Unless `isWanted`, it is set aside. This call blocks, so never make it on a loop.
+    /// This call blocks, so never make it on a loop.
     static func load(
-        _ settings: NodeSettings, _ dataDirectory: DataDirectory?, isWanted: Bool, into cache: CacheDirectory,
+        _ settings: NodeSettings, _ dataDirectory: DataDirectory?, stage: DatabaseZeroStage, into cache: CacheDirectory,
         _ logger: Logger
     ) -> Loaded {
         guard let dataDirectory else {
@@ -204,14 +207,15 @@ extension SnapshotKeeper {
         let path = dataDirectory.snapshotFile
         DraftFile.removeLeftover(of: path)
         guard HostFile.status(of: path) != nil else { return Loaded() }
-        guard isWanted else {
+        guard settings.snapshotInterval != nil || stage == .closed || stage == .moved else {
             setAside(path, "unused", logger)
             return Loaded()
         }
         do {
             let began = EventLoop.nanoseconds
             let loading = try SnapshotLoading(
-                SnapshotScanner(of: path), into: cache, formerBoot: dataDirectory.formerBoot)
+                SnapshotScanner(of: path), into: cache, formerBoot: dataDirectory.formerBoot,
+                isAllOrNothing: stage == .moved)
             log(loading, milliseconds: (EventLoop.nanoseconds - began) / 1_000_000, logger)
             if !loading.isWhole { setAside(path, "damaged", logger) }
             return Loaded(
@@ -221,6 +225,13 @@ extension SnapshotKeeper {
             setAside(path, "foreign", logger)
             // Don't report a loss: this is normal when a newly installed node is given its cluster's name.
             return Loaded()
+        } catch SnapshotLoading.Fault.outdated {
+            logger.info("the cache starts empty, because the node did not stop cleanly")
+            HostFile.remove(path)
+            return Loaded()
+        } catch SnapshotLoading.Fault.ahead {
+            logger.warning("the clock was set back: the snapshot has entries from the future, and was not loaded")
+            HostFile.remove(path)
         } catch SnapshotLoading.Fault.ofLaterVersion {
             setAside(path, "later", logger)
         } catch {

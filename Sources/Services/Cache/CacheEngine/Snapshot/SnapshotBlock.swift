@@ -20,7 +20,7 @@ package struct SnapshotBlock: Hashable, Sendable {
     package enum Kind: UInt8, Sendable {
         /// See `SnapshotHeader`.
         case begin = 1
-        /// A partition's `SavedReplicaState`: `confirmedAt` (u64), `floor` (u64) and `mayBeStale` (u8).
+        /// A partition's `SavedReplicaState`.
         case savedState
         /// For each entry: length u32, version (time u64, node u16), and the entry (`EntryCodec`).
         case entries

@@ -11,7 +11,7 @@ package struct SnapshotTally: Hashable, Sendable {
     package internal(set) var unfitting = 0
     /// The number of never-evicted entries among `unfitting`.
     package internal(set) var keptUnfitting = 0
-    /// Entries that were skipped because their versions are in the future by this machine's clock.
+    /// Entries and tombstones that were skipped because their versions are in the future by this machine's clock.
     package internal(set) var ahead = 0
 
     mutating func add(_ other: SnapshotTally) {
@@ -63,6 +63,13 @@ final class SnapshotIntake: @unchecked Sendable {
         }
     }
 
+    /// Removes all that has been loaded, except for the tag stamps. Call on the shard's loop.
+    func unload() {
+        for localPartition in 0..<keyspace.box.contents.table.partitions.cacheCount {
+            keyspace.box.contents.table.dropAll(at: localPartition)
+        }
+    }
+
     /// Loads a block of tag invalidations. Ignores those dated in the future, which would invalidate new writes.
     private func takeTags(_ block: SnapshotBlock) {
         guard case .told(_, let excerpt) = try? TagMessage(decoding: block.contents.span) else { return }
@@ -78,6 +85,7 @@ final class SnapshotIntake: @unchecked Sendable {
         savedStates[block.partition] = SavedReplicaState(
             confirmedAt: saved.confirmedAt > latest ? shard.loop.now.hybrid : saved.confirmedAt,
             floor: saved.floor > latest ? 0 : saved.floor, mayBeStale: saved.mayBeStale)
+        savedStates[block.partition]?.memory = saved.memory
     }
 
     /// Gives the partition the oldest possible replica state if its `savedState` block was damaged. That is the safe
@@ -96,7 +104,7 @@ final class SnapshotIntake: @unchecked Sendable {
         while reader.remaining > 0 {
             guard let (version, outcome) = try? loadItem(&reader, block) else { break }
             if outcome == .taken { latest = max(latest, version.time) }
-            if block.kind == .entries { tally.count(outcome) }
+            if block.kind == .entries || outcome == .ahead { tally.count(outcome) }
         }
         keyspace.merge(time: latest)
     }
@@ -117,7 +125,14 @@ final class SnapshotIntake: @unchecked Sendable {
         let version = Version(time: try reader.number(), node: try reader.number())
         let entry = try reader.span(length)
         let outcome = restoreEntry(entry, version, of: block.partition, at: localPartition)
-        if outcome == .full, let parts = try? EntryCodec.Parts(entry), parts.isKept { tally.keptUnfitting += 1 }
+        guard outcome == .full, let parts = try? EntryCodec.Parts(entry) else { return (version, outcome) }
+        if parts.isKept { tally.keptUnfitting += 1 }
+        if version.time > 0, savedStates[block.partition]?.memory.attestation?.voters.count ?? 1 > 1 {
+            // Another node may have an older value, which must not take this one's place.
+            let keyHash = keyspace.box.contents.table.keyHash(of: parts.key)
+            let before = Version(time: version.time - 1, node: .max)
+            _ = keyspace.box.contents.table.restore(tombstone: keyHash, before, at: localPartition, now: now)
+        }
         return (version, outcome)
     }
 

@@ -19,6 +19,12 @@ package struct SnapshotLoading: Sendable {
         case ofLaterVersion
         /// The snapshot is from another cluster, where keys belong to other partitions.
         case ofAnotherCluster
+        /// The node has run since it wrote the snapshot.
+        case outdated
+        /// A part is missing, which may have replaced or deleted an entry that other nodes still have.
+        case damaged
+        /// The same for entries from a clock that was ahead.
+        case ahead
     }
 
     /// The bytes read ahead in one batch, while the loops load the previous batch.
@@ -29,14 +35,17 @@ package struct SnapshotLoading: Sendable {
     ///
     /// - Parameter formerBoot: the id of this node's previous process. If that process wrote the file as it stopped,
     ///   nothing has changed since.
+    /// - Parameter isAllOrNothing: load only such a file, and only whole (Cache rule 35).
     package init(
-        _ scanner: consuming SnapshotScanner, into cache: CacheDirectory, formerBoot: BootID?
+        _ scanner: consuming SnapshotScanner, into cache: CacheDirectory, formerBoot: BootID?,
+        isAllOrNothing: Bool = false
     ) throws(Fault) {
         var scanner = scanner
         var next = scanner.next()
         header = try Self.header(next, cache.seed)
         let mayBeStale = header.map { !$0.isLast || $0.boot != formerBoot } ?? true
         isOfCleanStop = !mayBeStale
+        if isAllOrNothing, mayBeStale { throw header == nil ? .damaged : .outdated }
         let intakes = cache.shards.map { SnapshotIntake($0, mayBeStale: mayBeStale) }
         while next != nil {
             var batch: [[SnapshotBlock]] = Array(repeating: [], count: intakes.count)
@@ -67,6 +76,9 @@ package struct SnapshotLoading: Sendable {
         self.savedStates = savedStates
         damagedBytes = scanner.damagedBytes
         isWhole = scanner.isWhole
+        guard isAllOrNothing, !isWhole || tally.ahead > 0 else { return }
+        for (shard, intake) in zip(cache.shards, intakes) { shard.loop.wait { intake.unload() } }
+        throw isWhole ? .ahead : .damaged
     }
 
     /// Decodes and checks the header in the first block. Returns nil if that block is missing or damaged.

@@ -75,11 +75,13 @@ package struct SnapshotWalk: Sendable {
             switch stage {
             case .tags(let first): stage = writeTags(contents.tags, from: first)
             case .savedState:
-                guard !contents.table.partitions[localPartition].isVacant else {
+                let isVacant = contents.table.partitions[localPartition].isVacant
+                // A node without entries is still a witness of who has them.
+                if let state = savedState(id), !isVacant || state.remembersTerms { finish(state.block(of: id)) }
+                guard !isVacant else {
                     localPartition += 1
                     continue
                 }
-                if let savedState = savedState(id) { finish(savedState.block(of: id)) }
                 stage = .entries(ScanCursor(partition: Int(id.rawValue), hash: 0))
             case .entries(let cursor):
                 let next = contents.table.write(
@@ -159,9 +161,7 @@ struct SnapshotItems: Sendable {
 extension SavedReplicaState {
     func block(of id: PartitionID) -> SnapshotBlock {
         var writer = WireWriter()
-        writer.append(confirmedAt)
-        writer.append(floor)
-        writer.append(mayBeStale)
+        write(to: &writer)
         return SnapshotBlock(.savedState, id, contents: writer.bytes)
     }
 
@@ -170,11 +170,6 @@ extension SavedReplicaState {
     /// - Parameter mayBeStale: whether the node's data may have changed after the snapshot began. If so, the state is
     ///   marked as `mayBeStale` even if the block does not say so.
     init(_ block: SnapshotBlock, mayBeStale: Bool) throws(WireFault) {
-        var reader = WireReader(block.contents.span)
-        let confirmedAt = try reader.number(UInt64.self)
-        let floor = try reader.number(UInt64.self)
-        let wasOvertaken = try reader.flag()
-        try reader.finish()
-        self.init(confirmedAt: confirmedAt, floor: floor, mayBeStale: mayBeStale || wasOvertaken)
+        try self.init(reading: block.contents.span, mayBeStale: mayBeStale)
     }
 }

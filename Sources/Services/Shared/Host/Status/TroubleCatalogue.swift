@@ -59,9 +59,10 @@ extension Trouble {
         .warns, "could not save its last snapshot: its log says why", sets: .snapshotFailed,
         remedy: "remove the cause, such as a full disk. Until then the old snapshot stays")
     package static let snapshotUnusable = Trouble(
-        .warns, "started without its snapshot, which it could not use: its log names the file",
+        .warns, "started without its snapshot, which it could not use: its log says why",
         sets: .snapshotIncomplete,
-        remedy: "check the disk, and whether a later release wrote the file. The warning ends after an hour")
+        remedy:
+            "check the disk and the clock, and whether a later release wrote the file. The warning ends after an hour")
     package static let snapshotDamaged = Trouble(
         .warns, "started from a damaged snapshot, so entries may be missing", sets: .snapshotIncomplete,
         remedy: "check the disk. The warning ends after an hour")
