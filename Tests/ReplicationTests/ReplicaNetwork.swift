@@ -83,6 +83,7 @@ final class ReplicaNetwork {
 
     let copies: Int
     var settings = ReplicationSettings()
+    var termRules = TermRules.off
     private(set) var now: MonotonicTime = 10_000
     var random: SeededRandom
     private(set) var nodes: [Node] = []
@@ -137,7 +138,7 @@ final class ReplicaNetwork {
         let boot = BootID(rawValue: now.milliseconds << 16 | UInt64(index))
         let replica = PartitionReplica(
             partition: PartitionID(rawValue: 0), own: CopyID(node: id, boot: boot),
-            view: ReplicaView(order: order, copies: copies, peers: []), settings: settings,
+            view: ReplicaView(order: order, copies: copies, peers: [], termRules: termRules), settings: settings,
             savedState: kept?.savedState,
             at: moment)
         let node = Node(id: id, boot: boot, index: index, replica: replica, settings: settings)
@@ -377,11 +378,13 @@ final class ReplicaNetwork {
             return ReplicaView.Peer(
                 id: id, boot: boot, isPresent: isPresent,
                 suspectSince: isPresent && silence >= 1_000 ? now - silence + 1_000 : nil, link: node.links[id],
-                isLeaving: self.node(id).isLeaving)
+                isLeaving: self.node(id).isLeaving,
+                end: node.isGone.contains(id) ? (self.node(id).isStopping ? .goodbye : .crash) : nil)
         }
         let roster = order.filter { !self.node($0).isRemoved }
         let view = ReplicaView(
-            order: roster, copies: copies, peers: peers, isLeaving: node.isLeaving, isStopping: node.isStopping)
+            order: roster, copies: copies, peers: peers, isLeaving: node.isLeaving, isStopping: node.isStopping,
+            termRules: termRules)
         let before = node.view
         guard view != before else { return }
         node.view = view
@@ -417,7 +420,7 @@ final class ReplicaNetwork {
             case .release(let token, let copies): clients.release(token, copies: copies, node, self)
             case .refuse(let token, let refusal): clients.refuse(token, refusal, node, self)
             case .merge(let time): _ = node.clock.merge(Version(time: time, node: 0), now: moment(at: node).wall)
-            case .routeChanged, .dropped: break
+            case .routeChanged, .dropped, .cleared: break
             }
         }
     }

@@ -48,11 +48,23 @@ struct ReplicationCodecTests {
         .exchange(.init(session: 6, entries: [put], wanted: [1, 2])), .exchanged(session: 7, [drop, put]),
         .receipts([receipt, receipt]), .holding, .dismiss(root: 8),
         .offer(.init(session: 1, root: 2, time: 3, leavesTombstones: true)),
+        .canvass(epoch: 3), .attested(epoch: 3, edit: 4), .attest(attestation), .testimony(testimony),
         .ready(session: 9), .outOfMemory, .pull(number: 1, keyHash: 2, start: 3), .leaseRequest(number: 4, until: 5),
         .part(.init(number: 1, version: put.version, bytes: [1, 2], next: 7)),
         .leaseGrant(.init(number: 4, until: 5, tenure: 6, othersUntil: 7)), .exchanged(session: 7, [edit, stub]),
         .receipts([WriteReceipt(id: receipt.id, executedAt: 1, outcome: Array(repeating: 2, count: 1_025))]),
     ]
+
+    private static let attestation = Attestation(
+        epoch: 3, edit: 4, complete: [NodeID("a")!], voters: [NodeID("a")!, NodeID("b")!], veil: put.version)
+
+    private static var testimony: Testimony {
+        var testimony = Testimony(epoch: 5, memory: TermMemory(past: .kept))
+        (testimony.memory.attestation, testimony.memory.promised, testimony.isLive) = (attestation, 3, true)
+        (testimony.floor, testimony.newestTime) = (6, 7)
+        (testimony.leaseHolders, testimony.leasesEndIn) = ([NodeID("b")!], 400)
+        return testimony
+    }
 
     static let messages = bodies.map {
         ReplicationMessage(partition: PartitionID(rawValue: 1_023), reign: Reign(rawValue: 7), body: $0)

@@ -50,6 +50,13 @@ struct CacheSimulationTests {
         #expect(outcomes.contains { $0.violation?.invariant == .noWayBack })
     }
 
+    @Test(.optimisedOnly) func aSnapshotThatIsLoadedAfterACrashIsFound() {
+        let outcomes = (1...60).lazy.map {
+            ClusterSimulation(seed: $0, plane: .cache, families: [.crash, .stop, .split], mutant: .loadAfterCrash).run()
+        }
+        #expect(outcomes.contains { $0.violation?.invariant == .noWayBack })
+    }
+
     @Test(.optimisedOnly) func aLeaseThatIsCountedFromItsGrantIsFound() {
         let outcomes = (1...40).lazy.map {
             ClusterSimulation(seed: $0, plane: .cache, families: [.delay], mutant: .leaseFromGrant).run()

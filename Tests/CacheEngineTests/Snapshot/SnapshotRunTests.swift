@@ -42,6 +42,19 @@ import Testing
         try SnapshotLoading(SnapshotScanner(of: path), into: cache.directory, formerBoot: formerBoot)
     }
 
+    @Test(arguments: ["clean", "crash", "periodic", "damaged"]) func allOrNothingIsLoaded(_ kind: String) throws {
+        defer { try? FileManager.default.removeItem(at: folder) }
+        let cache = try TestCache(loops: 2)
+        for number in 0..<50 { cache.put("key \(number)", Self.text(number)) }
+        _ = write(cache, isLast: kind != "periodic")
+        if kind == "damaged" { try HostFile.overwrite(path, at: 2_000, with: [1, 2, 3, 4, 5, 6, 7, 8]) }
+        let copy = try TestCache(loops: 2)
+        let loading = try? SnapshotLoading(
+            SnapshotScanner(of: path), into: copy.directory, formerBoot: kind == "crash" ? nil : Self.boot,
+            isAllOrNothing: true)
+        #expect((loading != nil) == (kind == "clean") && copy.entryCount == (kind == "clean" ? 50 : 0))
+    }
+
     private static func text(_ number: Int) -> String { String(repeating: "\(number) ", count: 1 + number % 50) }
 
     @Test(.optimisedOnly, arguments: [(1, 4), (4, 1), (4, 4)]) func theCacheIsTheSameWhateverTheNumberOfLoops(

@@ -12,6 +12,26 @@ struct ForwarderFaultTests {
         return bench
     }
 
+    /// Cache rule 45. On a slow link, each lease has ended by the time its grant arrives.
+    @Test(arguments: [0, 1] as [UInt8]) func aRequestWaitsForALeaseThatCoversItsArrival(hops: UInt8) {
+        let bench = ForwarderBench()
+        bench.setRoute(.execute)
+        let arrival = bench.moment
+        bench.cacheAccess = { _ in .soon }
+        #expect(!bench.forwarder.mayRead(ForwarderBench.partition))
+        #expect(bench.begin(isRead: true, hops: hops).isEmpty && bench.tick(after: 500).isEmpty)
+        bench.cacheAccess = { $0.monotonic == arrival.monotonic ? .open : .soon }
+        #expect(bench.changeRoute(to: nil) == [.execute(1)])
+    }
+
+    /// Cache rule 46.
+    @Test func aPrimaryInAMinorityRefusesAtOnce() {
+        let bench = ForwarderBench()
+        bench.setRoute(.execute)
+        bench.cacheAccess = { _ in .noMajority }
+        #expect(bench.begin(isChange: true) == [.finish(1, .answered(.refused(.noMajority)))])
+    }
+
     /// Cache rule 37.
     @Test func workOnOldContentsWaitsForTheLease() {
         let bench = unsure(.soon)

@@ -131,7 +131,9 @@ final class CacheInvariants {
             else { continue }
             let missing = peer.stores[localPartition].held.values.filter { entry in
                 let use = CacheLayout.use(of: entry.keyHash)
-                guard !entry.isTombstone, use == .register || use == .counter else { return false }
+                guard !entry.isTombstone, use == .register || use == .counter,
+                    entry.version > cache.stores[localPartition].clearedThrough
+                else { return false }
                 return cache.stores[localPartition].held[entry.keyHash].map { $0.version < entry.version } ?? true
             }
             guard let entry = missing.min(by: { $0.keyHash < $1.keyHash }) else { continue }
@@ -181,8 +183,14 @@ final class CacheInvariants {
     }
 
     /// Whether a primary has hidden or cleared the partition's entries since then.
-    func hasForgotten(_ partition: PartitionID, since start: SimulatedTime, until end: SimulatedTime? = nil) -> Bool {
-        forgettings[localPartition(of: partition)].contains { $0 >= start && $0 <= end ?? $0 }
+    func hasForgotten(_ partition: PartitionID, since start: SimulatedTime) -> Bool {
+        forgettings[localPartition(of: partition)].contains {
+            $0.after(milliseconds: HybridClock.aheadMax.milliseconds) >= start
+        }
+    }
+
+    private func isCleared(_ version: Version, at localPartition: Int, _ world: CacheWorld) -> Bool {
+        world.machines.contains { $0.process?.cache?.stores[localPartition].clearedThrough ?? .zero >= version }
     }
 
     /// Every node counted as a copy holds the write, or has died since.
@@ -194,7 +202,7 @@ final class CacheInvariants {
             machine.process?.cache?.stores[localPartition].held[key].map { $0.version >= version } ?? false
         }
         let died = Set(deaths.lazy.filter { $0.time >= exchange.startedAt }.map(\.machine)).count
-        if holders + died < copies, !hasForgotten(exchange.operation.partition, since: exchange.startedAt) {
+        if holders + died < copies, !isCleared(version, at: localPartition, world) {
             explain(exchange, until: world.now, world)
             for machine in world.machines {
                 guard let cache = machine.process?.cache else { continue }

@@ -70,7 +70,13 @@ struct Ballot: Sendable {
 
     var testimonies: [Testimony] { voters.compactMap(\.testimony) }
 
-    var latest: Attestation? { testimonies.compactMap(\.memory.attestation).max { $0.isBefore($1) } }
+    /// Of two nodes, one that has kept running counts for more than one that has crashed and gone on by itself.
+    var latest: Attestation? {
+        let memories = testimonies.map(\.memory)
+        let hasSurvivor = testimonies.contains { $0.isLive && $0.memory.holdsAll && $0.memory.past == .kept }
+        return memories.filter { !hasSurvivor || $0.past != .lost || $0.attestation?.voters.count ?? 0 > 2 }
+            .compactMap(\.attestation).max { $0.isBefore($1) }
+    }
 
     /// Whether `latest` is sure to be the last attestation that counted. Of two nodes, either may go on alone, so one
     /// that has kept running takes its own for the last.

@@ -104,7 +104,9 @@ extension PartitionReplica {
     private func mustClear(absent: [NodeID], mayLift: Bool, isAwaiting: Bool) -> Bool {
         guard !view.isStopping, let term = reigning?.term else { return false }
         if now >= term.veiledAt + settings.veilTime { return true }
-        return !isAwaiting && (!mayLift || absent.contains { !view.isKnown($0) || view.peer($0)?.end == .crash })
+        let mayMeetSurvivor = term.attestation.voters.count <= 2 && !absent.isEmpty
+        return !isAwaiting
+            && (!(mayLift || mayMeetSurvivor) || absent.contains { !view.isKnown($0) || view.peer($0)?.end == .crash })
     }
 
     private mutating func clear(through version: Version, _ store: inout some ReplicaStore & ~Copyable) {

@@ -1,4 +1,4 @@
-import Cluster
+package import Cluster
 import Reactor
 
 /// Whether a primary may run cache requests (Cache rules 45, 46).

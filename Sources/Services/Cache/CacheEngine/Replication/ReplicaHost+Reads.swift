@@ -1,5 +1,5 @@
 package import Cluster
-package import Reactor
+import Reactor
 package import Replication
 
 /// A follower answers reads only under a lease from its primary (Cache rule 40). This extension sends and receives the
