@@ -1,4 +1,5 @@
 import CacheEngine
+import Cluster
 package import Host
 import Reactor
 import Settings
