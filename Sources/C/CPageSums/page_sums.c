@@ -20,6 +20,7 @@ enum {
     RESERVE_OFFSET = 20,
     FILE_HEADER = 100,
     SECTOR = 512,
+    FAILURES = 61,
 };
 
 // It follows the system's file in memory. The file's methods point to it, so they lead from one to the other.
@@ -30,6 +31,8 @@ typedef struct {
     bool has_room;
     // Pages from this offset on are written with checksums.
     sqlite3_int64 summed_from;
+    // Pages that could not be mended, as their offset plus 1, by their number modulo the count.
+    sqlite3_int64 failures[FAILURES];
 } Layer;
 
 static sqlite3_vfs *system_vfs, checking_vfs, mending_vfs;
@@ -68,13 +71,17 @@ bool tribe_page_is_sound(const unsigned char *page, sqlite3_int64 offset, bool i
     return !is_sealed || !has_lost_rows(page, offset);
 }
 
-// A wrong guess would need two equal checksums among 2^15 tries, of 2^64. Without a checksum, a page is left as it is.
-static bool mend(unsigned char *page, sqlite3_int64 offset) {
+// A wrong guess would need two equal checksums among 2^15 tries, of 2^64.
+static bool mend(Layer *layer, unsigned char *page, sqlite3_int64 offset) {
+    // A salvage reads a broken page again for each row that it looks for.
+    sqlite3_int64 *failure = &layer->failures[offset / PAGE % FAILURES];
+    if (stored_sum(page) == 0 || *failure == offset + 1) return false;
     for (int bit = 0; bit < 8 * PAGE; bit++) {
         page[bit / 8] ^= 1 << bit % 8;
-        if (tribe_page_is_sound(page, offset, false) && (stored_sum(page) != 0 || bit >= 8 * CONTENT)) return true;
+        if (tribe_page_is_sound(page, offset, false)) return true;
         page[bit / 8] ^= 1 << bit % 8;
     }
+    *failure = offset + 1;
     return false;
 }
 
@@ -85,7 +92,7 @@ static int read_page(sqlite3_file *file, unsigned char *page, sqlite3_int64 offs
     int code = layer->plain->xRead(file, page, PAGE, offset);
     if (code != SQLITE_OK) return code;
     bool is_sound = tribe_page_is_sound(page, offset, layer->summed_from == 0);
-    if (!is_sound && !(layer->mends && mend(page, offset))) return SQLITE_CORRUPT;
+    if (!is_sound && !(layer->mends && mend(layer, page, offset))) return SQLITE_CORRUPT;
     memset(page + CONTENT, 0, TRIBE_PAGE_SUM_BYTES);
     return SQLITE_OK;
 }
