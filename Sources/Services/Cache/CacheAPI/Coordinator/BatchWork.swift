@@ -22,7 +22,13 @@ struct BatchWork: CoordinatedWork {
     func allKeys(satisfy isMet: (Span<UInt8>) -> Bool) -> Bool { operations.allSatisfy { isMet($0.key.span) } }
 
     func needsContents(in keyspace: ShardKeyspace, hasBase: Bool) -> Bool {
-        operations.contains { if case .increment = $0.action { true } else { false } }
+        operations.contains { operation in
+            switch operation.action {
+            case .increment: true
+            case .put(let put): if case .ifAbsent = put.condition { true } else { false }
+            case .get, .delete: false
+            }
+        }
     }
 
     func run(on shard: isolated CacheShard, _ node: NodeContext) -> [UInt8] {

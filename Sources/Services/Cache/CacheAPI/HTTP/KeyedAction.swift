@@ -20,6 +20,11 @@ enum KeyedAction: Sendable {
         }
     }
 
+    /// See `Work.needsContents`. A conditional PUT may take a lock.
+    func needsContents(_ exchange: HTTPExchange) -> Bool {
+        self == .increment || (self == .put && exchange.head[.ifNoneMatch] != nil)
+    }
+
     func answer(
         _ exchange: HTTPExchange, _ key: Span<UInt8>, _ body: Span<UInt8>,
         on shard: isolated CacheShard, _ node: NodeContext
