@@ -141,8 +141,10 @@ def start_cluster():
     """Starts clusters with settings of the test's choice."""
     clusters = []
 
-    def start(count: int = 3, settled: bool = True, **options) -> Cluster:
+    def start(count: int = 3, settled: bool = True, upgraded: bool = False, **options) -> Cluster:
         clusters.append(Cluster(count, **options))
+        if upgraded:
+            clusters[-1].as_upgraded()
         return clusters[-1].start(settled)
 
     yield start

@@ -51,6 +51,27 @@ def test_an_excluded_node_deletes_no_tag_until_its_clock_is_right(wrong):
         assert [condition(each, "versions_ahead") for each in cluster.nodes] == [0, 0, 0]
 
 
+def test_a_restarted_node_replaces_and_invalidates_versions_from_the_future(wrong):
+    with planned(3, loops=2, replicas=3) as cluster:
+        first, restarted = cluster["n1"], cluster["n3"]
+        for node in cluster.nodes:
+            node.prefix, switch = wrong
+        cluster.start()
+        switch.touch()
+        set_all(first, "ahead")
+        switch.unlink()
+        wait_until(lambda: all(condition(node, "versions_ahead") for node in cluster.nodes), "all nodes know", 30)
+        cluster.wait_until_settled()
+        set_all(first, "old")
+        assert restarted.stop() == 0
+        restarted.start()
+        cluster.wait_until_settled()
+        set_all(restarted, "new")
+        assert [values(node) for node in cluster.nodes] == [{"new"}] * 3
+        assert delete_tag(restarted) == 200
+        assert [values(node) for node in cluster.nodes] == [{None}] * 3
+
+
 def test_versions_in_the_future_are_reported_and_end_with_a_restart_of_all(wrong):
     with planned(3, loops=2, replicas=3, cache={"memory": "32MiB", "snapshot": {"every": "1h"}}) as cluster:
         first = cluster["n1"]
@@ -64,12 +85,12 @@ def test_versions_in_the_future_are_reported_and_end_with_a_restart_of_all(wrong
         switch.unlink()
         wait_until(lambda: all(condition(node, "versions_ahead") for node in cluster.nodes), "all nodes know", 30)
         cluster.wait_until_settled()
-        assert "restart no node before 20" in status(first)
+        assert "it cannot load them after a restart" in status(first)
 
         with ThreadPoolExecutor() as pool:
             assert list(pool.map(lambda node: node.stop(), cluster.nodes)) == [0] * 3
         cluster.start()
-        assert values(first) == {None} and values(first, ["untouched"]) == {"before"}
+        assert values(first) == values(first, ["untouched"]) == {None}
         set_all(first, "after")
         cluster["n2"].stop()
         cluster["n2"].start()

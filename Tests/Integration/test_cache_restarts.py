@@ -1,4 +1,4 @@
-"""With `cache.snapshot`, a clean restart keeps the data (Cache rules 34 to 36, and 38)."""
+"""A clean restart keeps the cache, and a crash brings nothing old back (Cache rules 34 to 36, 38, 43 and 44)."""
 import json
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
@@ -7,6 +7,7 @@ import pytest
 from cache_snapshots import COUNT, ask_each_list, saving
 from cluster import tribe
 from durable_groups import ask
+from job_clusters import planned
 from resp_client import OK
 from servers import REPOSITORY
 from test_snapshot import client, folder, metric, said
@@ -20,13 +21,71 @@ def saved_lists(node) -> int:
 
 
 @pytest.fixture
-def cluster(start_cluster):
-    cluster = start_cluster(3, settings=saving())
+def cluster(start_cluster, request):
+    cluster = start_cluster(3, upgraded=getattr(request, "param", None) == "unfinished", settings=saving())
     cluster.wait_until_copied()
     assert ask_each_list(cluster["n1"], "RPUSH", *range(LENGTH)) == [LENGTH] * COUNT
     return cluster
 
 
+def test_nodes_that_stop_in_turn_show_nothing_old_and_keep_everything(cluster):
+    first, second, last = cluster.nodes
+    assert first.stop() == 0
+    assert ask_each_list(last, "LPOP") == [b"0"] * COUNT
+    assert second.stop() == 0
+    wait_until(lambda: "refuses cache requests" in tribe("status", "--url", last.url).stdout, "the last one says why")
+    assert {reply.code for reply in ask_each_list(last, "EXISTS")} == {"CLUSTERDOWN"}
+    assert last.stop() == 0
+    first.start()
+    second.start()
+    wait_until(lambda: set(ask_each_list(first, "EXISTS")) <= {0, 1}, "two nodes serve", 20)
+    assert {getattr(reply, "code", reply) for reply in ask_each_list(first, "LLEN")} <= {"CLUSTERDOWN", LENGTH - 1}
+    last.start()
+    cluster.wait_until_well()
+    cluster.wait_until_copied()
+    assert ask_each_list(first, "LLEN") == [LENGTH - 1] * COUNT
+    assert [metric(node, "tribe_cache_partitions_cleared_total") for node in cluster.nodes] == [0] * 3
+
+
+def test_a_snapshot_is_cleared_if_the_nodes_that_went_on_have_crashed(cluster):
+    first, *others = cluster.nodes
+    assert first.stop() == 0 and saved_lists(first) > 0
+    assert ask_each_list(others[0], "DEL") == [1] * COUNT
+    for node in others:
+        node.kill()
+    cluster.start()
+    assert ask_each_list(first, "EXISTS") == [0] * COUNT
+    assert sum(metric(node, "tribe_cache_partitions_cleared_total") for node in cluster.nodes) > 0
+
+
+def test_a_single_node_saves_without_a_setting_and_loads_nothing_after_a_crash(start_cluster):
+    node = start_cluster(1, settings={"jobPartitions": 1})["n1"]
+    assert ask_each_list(node, "RPUSH", "old") == [1] * COUNT
+    assert node.stop() == 0
+    assert ask_each_list(node.start(), "DEL") == [1] * COUNT
+    node.kill()
+    assert ask_each_list(node.start(), "EXISTS") == [0] * COUNT
+
+
+def test_growing_from_one_node_to_three_refuses_nothing_and_keeps_the_cache():
+    with planned(jobPartitions=1) as cluster:
+        first, *others = cluster.nodes
+        first.write(cluster.members([first]))
+        assert ask_each_list(first.start(), "RPUSH", 0) == [1] * COUNT
+        wait_until(lambda: (folder(first) / "zero").read_text().startswith("3 "), "the new cluster has begun")
+        cluster.generation += 1
+        cluster.give_settings(first)
+        wait_until(lambda: len(first.states()) == 3, "the roster has grown")
+        for length, node in enumerate([None, *others], 2):
+            if node:
+                cluster.give_settings(node)
+                node.start()
+            assert ask_each_list(first, "RPUSH", 0) == [length] * COUNT
+        cluster.wait_until_copied()
+        assert ask_each_list(others[0], "LLEN") == [4] * COUNT
+
+
+@pytest.mark.parametrize("cluster", ["unfinished"], indirect=True)
 def test_nodes_that_stop_in_turn_keep_their_lists_and_wait_for_the_last(cluster):
     first, second, last = cluster.nodes
     counters = [("INCR", f"counter-{number}") for number in range(COUNT)]
@@ -60,6 +119,7 @@ def test_the_copy_of_a_stopped_node_brings_no_deleted_list_back(cluster):
     assert ask_each_list(node, "EXISTS") == [0] * COUNT
 
 
+@pytest.mark.parametrize("cluster", ["unfinished"], indirect=True)
 def test_a_drained_node_saves_once_it_is_filled_again(cluster):
     for node in cluster.nodes:
         assert tribe("drain", node.id, "--url", node.url).returncode == 0

@@ -1,4 +1,4 @@
-"""A node with neither a majority nor a copy starts nothing from nothing (Cache rule 37)."""
+"""A node that is cut off refuses the cache. Before the finish, it only starts nothing from nothing (Cache rule 37)."""
 import pytest
 from expectations import post_json
 from http_client import Connection
@@ -17,11 +17,13 @@ REFUSED = [
 
 
 @pytest.fixture
-def hosts():
+def hosts(request):
     with Network(3) as network, planned(insecure=True, loops=2) as cluster:
         for number, node in enumerate(cluster.nodes, 1):
             node.entry["host"], node.prefix = network.address(number), network.inside(number)
         set_roster(cluster, cluster.nodes)
+        if request.param == "unfinished":
+            cluster.as_upgraded()
         cluster.start().wait_until_copied()
         yield network, cluster
 
@@ -41,6 +43,27 @@ def node_without_keys(cluster):
     return cluster[empty[0]] if len(empty) == 1 else None
 
 
+@pytest.mark.parametrize("hosts", ["new"], indirect=True)
+def test_a_node_that_is_cut_off_gives_no_old_value_and_no_lock(hosts):
+    network, cluster = hosts
+    keys = [f"session-{number}" for number in range(60)]
+    with connect(cluster["n1"], database=1) as inside, connect(cluster["n3"], database=1) as outside:
+        assert set(inside.pipeline(("SET", key, "old") for key in keys)) == {OK}
+        assert set(outside.pipeline(("GET", key) for key in keys)) == {b"old"}
+        for host in (1, 2):
+            network.cut(host, 3)
+        wait_until(lambda: set(inside.pipeline(("SET", key, "new") for key in keys)) == {OK}, "two nodes go on", 30)
+        assert all(map(is_refusal, outside.pipeline(("GET", key) for key in keys)))
+        assert b"most nodes" in outside.call("SET", "lock", "n3", "NX").text
+        assert post(cluster["n3"], "/v1/cache/sold/increment", {}).status == 503
+
+        for host in (1, 2):
+            network.heal(host, 3)
+        cluster.wait_until_well(60)
+        wait_until(lambda: set(outside.pipeline(("GET", key) for key in keys)) == {b"new"}, "it serves again", 30)
+
+
+@pytest.mark.parametrize("hosts", ["unfinished"], indirect=True)
 def test_a_node_that_is_cut_off_without_a_copy_refuses_to_build_on_it(hosts):
     network, cluster = hosts
     with connect(cluster["n1"], database=1) as redis:

@@ -20,7 +20,7 @@ def readiness(node) -> list[int]:
 
 
 def test_unsaved_entries_of_any_node_are_a_warning(start_cluster):
-    cluster = start_cluster(3, settings={"jobPartitions": 1})
+    cluster = start_cluster(3, upgraded=True, settings={"jobPartitions": 1})
     node = cluster["n1"]
     with client(node) as redis:
         assert redis.call("SET", "page", "cached") == OK
@@ -36,14 +36,14 @@ def test_unsaved_entries_of_any_node_are_a_warning(start_cluster):
     wait_until(lambda: "all is well" in status(node, "--wait", "all"), "the warning ends")
 
 
-@pytest.mark.parametrize("cause", ["damaged", "no room"])
+@pytest.mark.parametrize("cause", ["could not use", "no room"])
 def test_an_incomplete_snapshot_is_a_warning_and_an_alert(start_cluster, cause):
     cluster = start_cluster(1, settings=saving("128MiB"))
     node = cluster["n1"]
     assert ask_each_list(node, "RPUSH", *[bytes(1 << 14)] * 64) == [64] * COUNT
     assert "all is well" in status(node, "--wait", "all") and condition(node, "snapshot_incomplete") == 0
     assert node.stop() == 0
-    if cause == "damaged":
+    if cause == "could not use":
         file = folder(node) / "snapshot"
         file.write_bytes(file.read_bytes()[:10_000_000])
     else:
@@ -93,7 +93,8 @@ def test_a_restore_fails_if_lists_find_no_room(start_cluster, tmp_path):
 
 def test_info_persistence_follows_the_snapshots(start_cluster):
     began = int(time.time())
-    node = start_cluster(1, settings={"loops": 2, "cache": {"memory": "32MiB", "snapshot": {"every": "1s"}}})["n1"]
+    settings = {"loops": 2, "cache": {"memory": "32MiB", "snapshot": {"every": "1s"}}}
+    node = start_cluster(1, upgraded=True, settings=settings)["n1"]
     with client(node) as redis:
         def field(name: str) -> str:
             return redis.call("INFO", "persistence").decode().split(f"rdb_{name}:")[1].split()[0]

@@ -44,8 +44,10 @@ def write(node: ClusterMember):
         assert client.pipeline(["SET", key, f"value of {key}"] for key in KEYS) == [OK] * len(KEYS)
 
 
-def missing(node: ClusterMember) -> list[str]:
+def missing(node: ClusterMember, is_local: bool = False) -> list[str]:
     with RESPConnection(node.entry["resp"], database=1) as client:
+        if is_local:
+            client.call("READONLY")
         values = client.pipeline(["GET", key] for key in KEYS)
     return [key for key, value in zip(KEYS, values) if value != f"value of {key}".encode()]
 
@@ -83,7 +85,7 @@ def test_what_a_drained_node_had_outlives_all_others_but_one(cluster):
     cluster["n2"].kill()
     cluster["n3"].kill()
     wait_until(lambda: cluster["n1"].states()["n3"] == "unreachable", "n1 is by itself")
-    wait_until(lambda: missing(cluster["n1"]) == [], "it has all", 20)
+    wait_until(lambda: missing(cluster["n1"], is_local=True) == [], "it has all", 20)
 
 
 def test_who_cannot_be_drained_is_told_why(cluster):
@@ -123,7 +125,7 @@ def test_a_stopped_node_hands_over_first(cluster):
         assert node.process.wait(EXIT_SECONDS) == 0
         print(f"{node.id} ended after {time.monotonic() - began:.2f} s")
         assert node.has_logged("drained") and "the drain took too long" not in node.output()
-    assert missing(cluster["n1"]) == []
+    assert missing(cluster["n1"], is_local=True) == []
 
 
 @pytest.mark.timed

@@ -199,8 +199,9 @@ def test_backups_cross_the_finish_only_forwards(tmp_path):
         succeed(node, "backup", tmp_path / "after")
         # The old snapshot would bring the moved keys back into the HTTP cache.
         wait_until(lambda: (data(node) / "zero").read_text().startswith("3 "), "the node has saved its stage")
-        crash_and_restart(cluster)
         assert http_keys(node) == {key for key, _, _ in CACHED}
+        crash_and_restart(cluster)
+        assert http_keys(node) == set()
     assert [(tmp_path / name).read_bytes()[8] for name in ("before", "after")] == [1, 2]
 
     with running(1, jobPartitions=1) as cluster:

@@ -27,7 +27,7 @@ PUBLIC = "192.0.2.1"
 @pytest.fixture(scope="module")
 def open_node() -> Iterator[ClusterMember]:
     """As the package starts it."""
-    with running(1, jobPartitions=1, cache={"snapshot": {"every": "1s"}}) as cluster:
+    with running(1, jobPartitions=1) as cluster:
         yield cluster["n1"]
 
 
@@ -183,6 +183,8 @@ def test_peers_that_only_the_saved_roster_lists_need_a_secret_too(tokens_file: s
 def test_the_files_of_a_node_are_its_owners_alone(open_node: ClusterMember) -> None:
     expected = {"timeline.sqlite", "grants.secret", "snapshot", "jobs-00.sqlite"}
     assert send(open_node, "POST", "/v1/jobs", {"type": "t"}).status == 202
+    assert open_node.stop() == 0
+    open_node.start()
     wait_until(lambda: expected <= {file.name for file in data(open_node).iterdir()}, "all files exist", 30)
     with open_node.stalled(0):
         assert [file.name for file in data(open_node).iterdir() if file.stat().st_mode & 0o077] == []

@@ -15,6 +15,7 @@ from job_clusters import (
     wait_until_all_is_well,
 )
 from node_jobs import enqueue, lease, post
+from node_requests import succeed
 from receiver import send
 from support_files import SUPPORT
 from waiting import wait_until
@@ -53,6 +54,8 @@ def test_after_all_nodes_restart_the_one_with_the_wrong_clock_first(ahead, nodes
             node.kill()
         restart(wrong, ahead)
         if nodes == 2:
+            status_says(wrong, "jobs wait for a second node")
+            succeed(wrong, "jobs", "begin", "--without", "n2")
             wait_until(lambda: lease(wrong, *QUEUES) == [], "it leads its partitions alone")
         for node in others:
             node.start()

@@ -33,6 +33,17 @@ def grow(cluster, node):
     wait_until(lambda: len(node.states()) == 3, "the roster has grown")
 
 
+def meet_a_peer(cluster):
+    """After a start, a node that has kept its jobs alone first asks a peer whether its disk is an old one."""
+    cluster.give_settings(cluster["n2"])
+    cluster["n2"].start()
+    wait_until(lambda: cluster["n1"].states()["n2"] == "alive" and "second node" not in status(cluster["n1"]), "a peer")
+
+
+def status(node) -> str:
+    return tribe("status", "--url", node.url).stdout
+
+
 def try_to_lock(node) -> list:
     """Has no reply if the connection closes, as it does when the node learns that it has no majority."""
     with suppress(BrokenReply, ConnectionError), group(node) as redis:
@@ -61,7 +72,9 @@ def test_a_server_that_was_tried_under_another_name_waits_until_it_is_confirmed(
     succeed(node, "jobs", "begin", "--without", "n2", "--without", "n3")
     wait_until(lambda: not (data(node) / "renamed").exists(), "the confirmation is kept")
     node.kill()
-    assert takes_jobs(node.start()) and ask(node, ("GET", "hello")) == [b"1"]
+    node.start()
+    meet_a_peer(cluster)
+    assert takes_jobs(node) and ask(node, ("GET", "hello")) == [b"1"]
 
 
 def test_every_request_that_runs_out_of_time_says_why(cluster):
@@ -97,7 +110,9 @@ def test_a_used_server_keeps_serving_when_it_is_renamed_alone_and_then_grows(clu
     grow(cluster, node)
     ids |= fill(node)
     node.kill()
-    assert set(all_jobs(node.start())) == ids
+    node.start()
+    meet_a_peer(cluster)
+    assert set(all_jobs(node)) == ids
 
 
 @pytest.mark.parametrize("joins", [False, True])
@@ -118,4 +133,6 @@ def test_init_confirms_the_data_of_the_founding_server_only(cluster, joins, tmp_
     if joins:
         assert_refuses(node)
     else:
+        wait_until(lambda: "jobs wait for a second node" in status(node), "only the wait for a peer is left")
+        succeed(node, "jobs", "begin", "--without", "n2", "--without", "n3")
         assert set(all_jobs(node)) == ids and takes_jobs(node)

@@ -12,6 +12,7 @@ from job_clusters import (
     data,
     fill,
     planned,
+    remove_page_checksums,
     running,
     set_roster,
     status_says,
@@ -97,6 +98,7 @@ def test_a_copy_whose_tables_differ_is_found_and_replaced(leads, is_busy):
         def damage():
             """A follower applies entries only once it hears that they are committed, which no report shows."""
             assert victim.stop() == 0
+            remove_page_checksums(data(victim) / "jobs-00.sqlite")
             with closing(sqlite3.connect(data(victim) / "jobs-00.sqlite")) as database, database:
                 has_all = database.execute("SELECT count(*) FROM jobs").fetchone() == (len(ids),)
                 if has_all:

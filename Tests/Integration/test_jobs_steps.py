@@ -9,7 +9,14 @@ from data_folders import stored
 from expectations import expect_problem, post_json
 from http_client import Connection
 from job_client import enqueue, lease, look, new_queue, settle
-from job_clusters import data, planned, running, set_roster, wait_until_copied
+from job_clusters import (
+    data,
+    planned,
+    remove_page_checksums,
+    running,
+    set_roster,
+    wait_until_copied,
+)
 from job_groups import groups, partition_of
 from node_requests import run, succeed
 from servers import Tribe
@@ -140,12 +147,14 @@ def behind_shut_gates():
         first.stop()
         for name in ("registry", "zero"):
             (data(first) / name).unlink()
+        remove_page_checksums(data(first) / "jobs-00.sqlite")
         with closing(sqlite3.connect(data(first) / "jobs-00.sqlite")) as database:
             database.executescript("DROP INDEX keyed_by_turn; DROP INDEX keyed_by_type;")
             database.executescript("ALTER TABLE keyed DROP COLUMN turn; ALTER TABLE keyed DROP COLUMN type;")
             database.executescript("DROP TABLE spared; DROP TABLE children; DROP TABLE families;")
             database.executescript("DROP TABLE steps; PRAGMA user_version = 4;")
         first.start()
+        wait_until(lambda: run(first, "jobs", "begin", "--without", "n2").returncode == 0, "n1 goes on alone")
         yield cluster
 
 
@@ -188,13 +197,15 @@ def test_a_job_that_lost_a_step_is_dead_after_a_salvage(harm):
             sound, hurt = waiting_booking(client), waiting_booking(client)
         node.stop()
         file = data(node) / "jobs-00.sqlite"
+        remove_page_checksums(file)
         with closing(sqlite3.connect(file)) as database, database:
             database.execute(f"{harm} WHERE job = ? AND name = 'charge'", [int(hurt["id"], 16)])
         # Python's SQLite has removed the empty log, and a missing one could have held changes.
         (data(node) / "jobs-00.sqlite-wal").touch()
         file.rename(f"{file}.damaged")
         node.start()
-        assert wait_until(lambda: run(node, "jobs", "salvage").stdout, "the salvage") == "1 jobs salvaged, 1 lost\n"
+        assert wait_until(lambda: run(node, "jobs", "salvage").stdout, "the salvage").splitlines() == [
+            "1 jobs salvaged, 1 lost", f"job partition 0: these jobs will die without running: {hurt['id']}"]
         with Connection(node.port) as client:
             check_resumes(client, sound)
             notify(client, hurt, "review")

@@ -85,7 +85,7 @@ def test_every_kind_of_change_reaches_the_copy(start_cluster):
 
 
 def test_a_stand_in_pulls_a_list_that_it_lacks(start_cluster):
-    cluster = start_cluster(settings={"cache": {"memory": "128MiB"}})
+    cluster = start_cluster(upgraded=True, settings={"cache": {"memory": "128MiB"}})
     cluster.wait_until_copied()
     first, second = primary(cluster)
     (third,) = set(cluster.nodes) - {first, second}
@@ -117,8 +117,8 @@ def test_pipelined_pushes_keep_their_order_while_the_new_primary_waits_for_its_l
         assert [redis.read() for _ in range(1, 30)] == list(range(2, 31))
 
 
-def test_a_lone_survivor_serves_strings_and_changes_no_structure(start_cluster):
-    cluster = start_cluster()
+def test_before_the_finish_a_lone_survivor_serves_strings_and_changes_no_structure(start_cluster):
+    cluster = start_cluster(upgraded=True)
     cluster.wait_until_copied()
     survivor, _ = primary(cluster)
     with client(survivor) as redis:

@@ -8,6 +8,7 @@ from pathlib import Path
 
 import pytest
 
+import earlier_release
 from cluster import Cluster, ClusterMember
 from http_client import Connection
 from privileges import require_root
@@ -75,6 +76,12 @@ def node(start_cluster):
     return start_cluster(1, settings=SETTINGS).nodes[0]
 
 
+@pytest.fixture
+def unfinished(start_cluster):
+    """Until its upgrade is finished, a node also saves while it runs, and loads what it can."""
+    return start_cluster(1, upgraded=True, settings=SETTINGS).nodes[0]
+
+
 def test_a_node_that_was_stopped_has_all_again(node):
     fill(node)
     with client(node) as redis:
@@ -102,7 +109,7 @@ def test_a_node_that_was_stopped_has_all_again(node):
 
 
 def test_a_node_that_crashed_has_its_last_snapshot(start_cluster):
-    node = start_cluster(1, settings=settings(snapshot={"every": "1s"})).nodes[0]
+    node = start_cluster(1, upgraded=True, settings=settings(snapshot={"every": "1s"})).nodes[0]
     fill(node, 100)
     written = time.time()
     wait_until(lambda: "tribe_snapshot_time_seconds" in text_of_metrics(node), "there is a snapshot")
@@ -118,7 +125,8 @@ def text_of_metrics(node: ClusterMember) -> str:
         return connection.request("GET", "/metrics").body.decode()
 
 
-def test_a_node_that_is_killed_while_it_writes_has_the_snapshot_before(node):
+def test_a_node_that_is_killed_while_it_writes_has_the_snapshot_before(unfinished):
+    node = unfinished
     fill(node, 100, "old")
     assert node.stop() == 0
     node.start()
@@ -137,7 +145,7 @@ def test_a_node_that_is_killed_while_it_writes_has_the_snapshot_before(node):
 
 def test_a_node_that_is_ended_while_it_writes_ends_at_once(start_cluster):
     """Its loops had work for the threads that were taken apart meanwhile, and it aborted now and then."""
-    node = start_cluster(1, settings=settings(memory="256MiB")).nodes[0]
+    node = start_cluster(1, upgraded=True, settings=settings(memory="256MiB")).nodes[0]
     with client(node) as redis:
         for start in range(0, 200_000, 1_000):
             redis.pipeline([("SET", f"key-{number}", b"x" * 200) for number in range(start, start + 1_000)])
@@ -153,7 +161,8 @@ def test_a_node_that_is_ended_while_it_writes_ends_at_once(start_cluster):
         assert node.process.wait(20) == 1
 
 
-def test_a_damaged_snapshot_is_kept_and_costs_what_it_hit(node):
+def test_a_damaged_snapshot_is_kept_and_costs_what_it_hit(unfinished):
+    node = unfinished
     fill(node)
     assert node.stop() == 0
     file = folder(node) / "snapshot"
@@ -178,7 +187,7 @@ def test_what_is_no_snapshot_keeps_no_node_from_starting(node, contents):
 
 
 def test_without_the_setting_nothing_is_written_and_an_old_snapshot_is_not_read(start_cluster):
-    cluster = start_cluster(1, settings=SETTINGS)
+    cluster = start_cluster(1, upgraded=True, settings=SETTINGS)
     node = cluster.nodes[0]
     fill(node, 10)
     assert node.stop() == 0
@@ -191,7 +200,7 @@ def test_without_the_setting_nothing_is_written_and_an_old_snapshot_is_not_read(
 
 
 def test_it_is_switched_on_and_off_while_the_node_runs(start_cluster):
-    cluster = start_cluster(1, settings={"cache": {"memory": "64MiB"}})
+    cluster = start_cluster(1, upgraded=True, settings={"cache": {"memory": "64MiB"}})
     node = cluster.nodes[0]
     fill(node, 10)
     cluster.settings, cluster.generation = SETTINGS, 2
@@ -208,6 +217,7 @@ def test_a_full_disk_costs_the_new_snapshot_alone(start_cluster, tmp_path):
     require_root("a mount")
     subprocess.run(["mount", "-t", "tmpfs", "-o", "size=2m", "tmpfs", small], check=True)
     try:
+        earlier_release.leave_directory(small / "data", "n1")
         cluster = start_cluster(1, settings=settings(snapshot={"every": "1s"}) | {"dataDir": str(small / "data")})
         node = cluster.nodes[0]
         fill(node, 100)
@@ -228,7 +238,7 @@ def test_a_full_disk_costs_the_new_snapshot_alone(start_cluster, tmp_path):
 
 
 def test_a_file_that_may_not_grow_costs_the_snapshot_and_not_the_node(start_cluster):
-    node = start_cluster(1, settings=settings(snapshot={"every": "1s"})).nodes[0]
+    node = start_cluster(1, upgraded=True, settings=settings(snapshot={"every": "1s"})).nodes[0]
     fill(node, 100)
     resource.prlimit(node.process.pid, resource.RLIMIT_FSIZE, (1 << 20, 1 << 20))
     with client(node) as redis:
@@ -252,7 +262,7 @@ def test_a_cluster_that_was_stopped_has_all_again(start_cluster):
 
 
 def test_all_nodes_that_crash_have_their_last_snapshots(start_cluster):
-    cluster = start_cluster(3, settings=settings(snapshot={"every": "1s"}))
+    cluster = start_cluster(3, upgraded=True, settings=settings(snapshot={"every": "1s"}))
     fill(cluster.nodes[0], 500)
     written = time.time()
     for node in cluster.nodes:
@@ -266,7 +276,7 @@ def test_all_nodes_that_crash_have_their_last_snapshots(start_cluster):
 
 
 def test_a_node_that_crashed_alone_brings_nothing_old_back(start_cluster):
-    cluster = start_cluster(3, settings=SETTINGS)
+    cluster = start_cluster(3, upgraded=True, settings=SETTINGS)
     first = cluster.nodes[0]
     fill(first, 500, "old")
     assert first.stop() == 0

@@ -48,7 +48,8 @@ extension SavedReplicaState {
     /// - Parameter mayBeStale: whether the node ran on after it saved this state. It is then no witness.
     package init(reading bytes: Span<UInt8>, mayBeStale: Bool) throws(WireFault) {
         var reader = WireReader(bytes)
-        let (confirmedAt, floor) = (try reader.number(UInt64.self), try reader.number(UInt64.self))
+        let confirmedAt = try reader.number(UInt64.self)
+        let floor = try reader.number(UInt64.self)
         self.init(confirmedAt: confirmedAt, floor: floor, mayBeStale: try reader.flag() || mayBeStale)
         guard reader.remaining > 0 else { return }
         memory = try ReplicationCodec.memory(&reader)

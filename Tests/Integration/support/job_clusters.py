@@ -52,6 +52,14 @@ def fill(node, each: int = 1, **members) -> set[str]:
     return {result["id"] for result in results}
 
 
+def remove_page_checksums(file):
+    """SQLite alone would change pages without their checksums, which a node takes for damage."""
+    pages = bytearray(file.read_bytes())
+    for end in range(4_096, len(pages) + 1, 4_096):
+        pages[end - 8:end] = bytes(8)
+    file.write_bytes(pages)
+
+
 def takes_jobs(node) -> bool:
     return {result["status"] for result in try_to_fill(node)} == {202}
 

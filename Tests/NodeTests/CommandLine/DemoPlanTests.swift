@@ -30,7 +30,6 @@ import Testing
             #expect(reading.settings.http == "127.0.0.1:\(node.http)")
             #expect(reading.settings.loops == 2)
             #expect(reading.settings.replicas == (count == 3 ? 3 : 2))
-            #expect(reading.settings.snapshotInterval != nil)
         }
         #expect(DemoPlan(roster: SettingsReader(sources: SettingsSources(file: file)).read().settings.roster) == plan)
     }

@@ -7,7 +7,7 @@ from chaos.history import Kind, Operation, Outcome
 from chaos.load import Load, Recording
 from chaos.pauses import changes, counted, reigns_of
 from chaos.reading import read_all
-from chaos.results import COUNTERS, STALE, Check, Failed, Judgement, NotShown
+from chaos.results import COUNTERS, Check, Failed, Judgement, NotShown
 from chaos.stage import REPLICAS, Stage, network_fault
 from network import Network
 from report import Target
@@ -61,7 +61,7 @@ def split(stage: Stage, network: Network, seconds: int) -> tuple[str, bool]:
             network.heal(host, 3)
     healed = time.monotonic()
     recording.extend(under)
-    rules = Rules([], stage.replicas, are_reads_checked=False)
+    rules = Rules([], stage.replicas)
     keys = before.all_keys()
 
     def are_equal() -> bool:
@@ -76,12 +76,15 @@ def split(stage: Stage, network: Network, seconds: int) -> tuple[str, bool]:
     acknowledged = {node.id: sum(operation.is_write and operation.outcome is Outcome.OK and operation.node == node.id
                                  and operation.start >= serving for operation in under.operations)
                     for node in stage.nodes}
+    alone = acknowledged.pop("n3")
     names = set(acknowledged)
     checks: list[Check] = [
         first,
-        Target(f"acknowledged writes of the least node after {SERVING_SECONDS} s", min(acknowledged.values()), 50),
+        Target(f"acknowledged writes of the lesser of n1 and n2 after {SERVING_SECONDS} s", min(acknowledged.values()),
+               50),
+        Target("acknowledged writes of n3", alone, 0, is_max=True),
         results.failed_requests(f"requests that failed after {SERVING_SECONDS} s", under.failed(names, serving)),
-        equal, home, *judgement.checks(1_000, without=[STALE, COUNTERS])]
+        equal, home, *judgement.checks(1_000, without=[COUNTERS])]
     early = len(under.failed(names)) - len(under.failed(names, serving))
     heading = (f"n1 and n2 apart from n3 for {seconds} s; {CONNECTIONS} connections to each node, {RATE} requests/s in "
                f"all, writes and deletes of the same {KEYS} keys on both sides. {early} requests failed in the first "

@@ -14,7 +14,7 @@ extension Forwarder {
         return false
     }
 
-    /// In an unsure reign, work that builds on old contents needs the lease (Cache rule 37). Under a veil it is refused.
+    /// In an unsure reign, work that builds on old contents needs the lease (Cache rule 37). A veil refuses it.
     func contentsAccess(for request: Request) -> StructureAccess {
         let partition = request.head.partition
         switch replicas.certainty(of: partition) {

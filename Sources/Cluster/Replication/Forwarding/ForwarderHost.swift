@@ -147,8 +147,8 @@ package protocol ReplicaService: AnyObject {
 
     func isPartial(_ partition: PartitionID) -> Bool
 
-    /// Whether the primary may run a cache request. Renews its lease, and tells the observer when a wait has ended. Call
-    /// it right after `route` has said `execute`.
+    /// Whether the primary may run a cache request. Renews its lease, and tells the observer when a wait has ended.
+    /// Call it right after `route` has said `execute`.
     ///
     /// - Parameter arrival: an `inputMoment` after the request arrived, or nil for the present one.
     func cacheAccess(of partition: PartitionID, since arrival: Moment?) -> CacheAccess

@@ -27,7 +27,8 @@ extension PartitionReplica {
         switch proof {
         case .found(let inherited):
             veil = inherited
-            (isInDoubt, isAwaiting) = (false, false)
+            isInDoubt = false
+            isAwaiting = false
         case .underWay: isAwaiting = true
         case .none: break
         }
@@ -35,7 +36,10 @@ extension PartitionReplica {
         if isInDoubt || veil != nil, mayLift, absent.isEmpty {
             ballot.want(ballot.answered.map(\.copy.node))
             isAwaiting = !ballot.answered.allSatisfy(\.isRead)
-            if !isAwaiting { (isInDoubt, veil) = (false, nil) }
+            if !isAwaiting {
+                isInDoubt = false
+                veil = nil
+            }
         }
         if !isElected {
             guard voters.count <= 2 || now >= ballot.rivalsEnd(among: view.peers) else { return }

@@ -7,8 +7,8 @@ import Reactor
 ///     canvass(epoch)       →  testimony: a vote, and the node's last attestation
 ///     attest(attestation)  →  attested
 ///
-/// A primary holds a new ballot whenever a link comes up or a backer leaves it, and serves under the old term meanwhile.
-/// `+Proof` decides how a ballot ends.
+/// A primary holds a new ballot whenever a link comes up or a backer leaves it, and serves under the old term
+/// meanwhile. `+Proof` decides how a ballot ends.
 extension PartitionReplica {
     mutating func reviewTerm(_ store: inout some ReplicaStore & ~Copyable) {
         cacheGrant = CacheGrant()
@@ -87,7 +87,8 @@ extension PartitionReplica {
             reigning?.ballot = nil
             return
         }
-        let (readAfter, now) = (lastNumber, now)
+        let readAfter = lastNumber
+        let now = now
         reigning?.ballot?.note(testimony, at: index, readAfter: readAfter, now: now)
         if isElected { reigning?.term?.backers.append(Term.Backer(copy: copy, link: link)) }
         clearIfForgotten(through: testimony.floor, &store)

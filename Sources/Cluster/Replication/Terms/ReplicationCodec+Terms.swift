@@ -24,7 +24,8 @@ extension ReplicationCodec {
     }
 
     static func testimony(_ reader: inout WireReader) throws(WireFault) -> Testimony {
-        let (epoch, isVote) = (try epoch(&reader), try reader.flag())
+        let epoch = try epoch(&reader)
+        let isVote = try reader.flag()
         var testimony = Testimony(epoch: epoch, memory: try memory(&reader))
         testimony.isVote = isVote
         testimony.isLive = try reader.flag()

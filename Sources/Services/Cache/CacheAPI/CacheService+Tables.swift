@@ -66,8 +66,8 @@ extension CacheService {
         Setting(
             "cache.snapshot.every", \.snapshotInterval, .optionalTime(.seconds(1) ... .days(30)), .live,
             """
-            Only until `tribe upgrade finish`: how often the cache is saved to `dataDir`. Afterwards it is saved at each \
-            clean stop, and only then.
+            Only until `tribe upgrade finish`: how often the cache is saved to `dataDir`. Afterwards it is saved at \
+            each clean stop, and only then.
             """),
         Setting(
             "groups.durable", \.areGroupsDurable,

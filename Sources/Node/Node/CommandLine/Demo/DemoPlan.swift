@@ -59,7 +59,7 @@ struct DemoPlan: Equatable {
                 ],
                 "secretFile": "\(Self.secretFile)",
                 "loops": \(loops),
-                "cache": {"memory": "\(Self.memory)", "snapshot": {"every": "15m"}},
+                "cache": {"memory": "\(Self.memory)"},
                 "jobs": {"push": {"keysFile": "\(Self.keysFile)", "allow": ["127.0.0.0/8", "::1"]}}
             }
 

@@ -54,7 +54,9 @@ extension Trouble {
         .warns,
         "holds never-evicted entries, such as lists in a cache, that are not saved to disk: set "
             + "cache.snapshot.every",
-        remedy: "[switch snapshots on](operations.md#the-cache-on-disk)")
+        remedy:
+            "give the node a `dataDir`, and [finish the upgrade or set that](operations.md#the-cache-on-disk)"
+    )
     package static let snapshotFailed = Trouble(
         .warns, "could not save its last snapshot: its log says why", sets: .snapshotFailed,
         remedy: "remove the cause, such as a full disk. Until then the old snapshot stays")
