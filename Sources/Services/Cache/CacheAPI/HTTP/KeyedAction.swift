@@ -22,7 +22,9 @@ enum KeyedAction: Sendable {
 
     /// See `Work.needsContents`. A conditional PUT may take a lock.
     func needsContents(_ exchange: HTTPExchange) -> Bool {
-        self == .increment || (self == .put && exchange.head[.ifNoneMatch] != nil)
+        guard self == .put else { return self == .increment }
+        let head = exchange.head
+        return head[.ifNoneMatch] != nil
     }
 
     func answer(
