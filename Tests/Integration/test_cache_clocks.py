@@ -28,6 +28,11 @@ def delete_tag(node):
         return http.request("DELETE", "/v1/cache?tag=prices").status
 
 
+def ask_each_page(node, method, query="", body=None):
+    with Connection(node.port) as http:
+        return {http.request(method, f"/v1/cache/page-{number}{query}", body=body).status for number in range(100)}
+
+
 def set_all(node, value, keys=KEYS):
     wait_until(lambda: Front(node).pipeline([("SET", key, value) for key in keys]) == ["OK"] * len(keys), "writes", 60)
 
@@ -63,13 +68,16 @@ def test_a_restarted_node_replaces_and_invalidates_versions_from_the_future(wron
         wait_until(lambda: all(condition(node, "versions_ahead") for node in cluster.nodes), "all nodes know", 30)
         cluster.wait_until_settled()
         set_all(first, "old")
+        assert ask_each_page(first, "PUT", "?tags=prices", b"old") == {201}
         assert restarted.stop() == 0
         restarted.start()
         cluster.wait_until_settled()
         set_all(restarted, "new")
         assert [values(node) for node in cluster.nodes] == [{"new"}] * 3
         assert delete_tag(restarted) == 200
-        assert [values(node) for node in cluster.nodes] == [{None}] * 3
+        assert [ask_each_page(node, "GET") for node in cluster.nodes] == [{404}] * 3
+        assert ask_each_page(restarted, "PUT", "?tags=prices", b"new") == {201}
+        assert ask_each_page(restarted, "GET") == {200}
 
 
 def test_versions_in_the_future_are_reported_and_end_with_a_restart_of_all(wrong):

@@ -114,8 +114,10 @@ def test_salvage_keeps_the_jobs_around_damaged_pages(node):
         problem = post(connection, "/v1/queues/mail/lease", max=500).json()
     assert problem["code"] == "storage_failed" and "tribe jobs salvage" in problem["detail"]
     done = jobs(node, "salvage")
-    assert done.stdout == f"{len(ids) - gone} jobs salvaged, {gone} lost\n{PARTIAL_BODIES}", done.stderr
+    summary, _, dying = done.stdout.partition("job partition 15: these jobs will die without running: ")
+    assert summary == f"{len(ids) - gone} jobs salvaged, {gone} lost\n{PARTIAL_BODIES}", done.stderr
     leased = lease_all(node)
+    assert set(dying.split()) == {*ids} - {*leased}
     assert len(leased) == len(ids) - gone and set(leased) < set(ids)
     with Connection(node.http_port) as connection:
         assert {connection.request("GET", f"/v1/jobs/{job}").json()["state"] for job in {*ids} - {*leased}} == {"dead"}
@@ -150,7 +152,7 @@ def test_salvage_keeps_rules_schedules_and_the_limits_of_keys(node):
         return sizes
 
     before = work()
-    assert jobs(node, "salvage").stdout.endswith(f"{gone} lost\n{PARTIAL_BODIES}")
+    assert f", {gone} lost\n{PARTIAL_BODIES}" in jobs(node, "salvage").stdout
     # The salvage replays the lease that ran into the damage, and its jobs hold their slots until it expires.
     with Connection(node.http_port) as connection:
         wait_until(lambda: not connection.request("GET", "/v1/queues/mail").json()["counts"]["leased"], "no lease", 30)
