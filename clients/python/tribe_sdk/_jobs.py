@@ -16,11 +16,12 @@ from ._hints import hint_of, signature_of
 from ._io import ASYNC, BLOCKING, IO, P, T, both, finish
 from ._job_options import EnqueueOptions, Options, check_options, members_of
 from ._key_templates import refuse_addresses
+from ._marks import has_marks, unmarked
 from ._option_templates import fill_templates, find_templates
 from ._text import header_text, is_name, to_json
 from ._time import Span, seconds_of
 from ._tracing import TraceContext, current_trace, send_span, trace_header
-from ._values import encode, has_marks, typed, unmarked
+from ._values import encode, typed
 
 TYPED_TAG = "tribe:typed"
 """Marks a job whose payload has marks. Other payloads are plain JSON, whatever their text looks like."""

@@ -14,11 +14,12 @@ from ._hints import hint_of
 from ._io import IO
 from ._key_templates import has_address
 from ._log import warn_once
+from ._marks import unmarked
 from ._runs import RESULT_BYTES_MAX, Run, step_checks, work_watches
 from ._sentry import report_failure
 from ._text import is_name, segment, to_json
 from ._tracing import step_span
-from ._values import check_hint, encode, typed, unmarked
+from ._values import check_hint, encode, typed
 
 STEPS_MAX = 1000
 """Of one job, including waits and notifications."""

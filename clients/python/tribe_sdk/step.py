@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING, Any, Generic, Protocol, TypeVar, cast, overloa
 
 from ._io import ASYNC, BLOCKING, IO, P, T, both, finish
 from ._jobs import Prepared
+from ._marks import unmarked
 from ._runs import Run, current_job
 from ._steps import (
     SavedStep,
@@ -23,7 +24,7 @@ from ._steps import (
 from ._text import is_name
 from ._time import Span, span_text, time_text
 from ._tracing import current_trace, trace_header
-from ._values import typed, unmarked
+from ._values import typed
 
 __all__ = [
     "ChildCounts", "Notification", "aattempt", "ajoin", "arun", "asleep", "aspawn", "attempt", "await_for",
