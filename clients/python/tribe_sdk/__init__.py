@@ -8,7 +8,18 @@ The cache, breakers and metrics never raise because of Tribe. `enqueue` raises u
 from . import step, track
 from ._background import flush
 from ._breakers import Breaker, breaker
-from ._cache import adelete, aget, ainvalidate, aset, delete, get, invalidate, set
+from ._cache import (
+    adelete,
+    aget,
+    aget_many,
+    ainvalidate,
+    aset,
+    delete,
+    get,
+    get_many,
+    invalidate,
+    set,
+)
 from ._cached import CachedFunction, cached
 from ._channels import agrant, apublish, arevoke_grants, grant, publish, revoke_grants
 from ._errors import BreakerOpen, Discard, Retry, StepFailed, TribeError, Unavailable
@@ -44,9 +55,10 @@ __version__ = "0.11.0"
 __all__ = [
     "Breaker", "BreakerOpen", "CachedFunction", "Discard", "FailedResponse", "Job", "LogFilter", "Options", "Prepared",
     "Retry", "Run", "StepFailed", "TribeError", "Unavailable", "acancel_job", "acancel_jobs", "adelete", "aenqueue",
-    "aenqueue_many", "aget", "aget_job", "agrant", "ainvalidate", "alist_jobs", "anotify", "anotify_tagged", "apublish",
-    "aretry_job", "arevoke_grants", "around_job", "aschedule", "aset", "aunschedule", "breaker", "cached", "cancel_job",
-    "cancel_jobs", "configure", "current_job", "delete", "enqueue", "enqueue_many", "flush", "get", "get_job", "grant",
-    "invalidate", "job", "list_jobs", "notify", "notify_tagged", "on_worker_start", "on_worker_stop", "publish",
-    "retry_job", "revoke_grants", "schedule", "set", "step", "track", "unschedule",
+    "aenqueue_many", "aget", "aget_job", "aget_many", "agrant", "ainvalidate", "alist_jobs", "anotify",
+    "anotify_tagged", "apublish", "aretry_job", "arevoke_grants", "around_job", "aschedule", "aset", "aunschedule",
+    "breaker", "cached", "cancel_job", "cancel_jobs", "configure", "current_job", "delete", "enqueue", "enqueue_many",
+    "flush", "get", "get_job", "get_many", "grant", "invalidate", "job", "list_jobs", "notify", "notify_tagged",
+    "on_worker_start", "on_worker_stop", "publish", "retry_job", "revoke_grants", "schedule", "set", "step", "track",
+    "unschedule",
 ]

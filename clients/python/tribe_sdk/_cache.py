@@ -1,14 +1,16 @@
-"""Reads and changes single values of the cache.
+"""Reads and changes values of the cache.
 
 Nothing here raises because of Tribe. Without TRIBE_URL, nothing is cached.
 """
 import math
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 from typing import Any, Protocol, TypeVar, cast, overload
 
 from ._cache_memory import memory
+from ._cache_reads import read_many, read_together
 from ._cache_repairs import STORE_PATIENCE, deletion_of, send_change
 from ._connection import Request, all_nodes, try_to_ask
+from ._http import Answer
 from ._io import IO, T, both
 from ._key_templates import warn_of_addresses
 from ._log import warn_once
@@ -63,18 +65,47 @@ async def _get(io: IO, key: str, type: Any = Any, *, default: Any = None) -> Any
     warn_of_addresses("get", [key])
     if not (path := path_of(key)):
         return default
+    change_count = memory().change_count
+    answer = await read_together(io, key) or await try_to_ask(io, Request("GET", path))
+    return _value_of(_text_of(key, answer, change_count), type, default)
+
+
+async def _get_many(io: IO, keys: Iterable[str], type: Any = Any, *, default: Any = None) -> list[Any]:
+    """What `get` returns for each key, in the same order. One request reads up to 100 keys.
+
+        tours = tribe.get_many([f"tour:{id}" for id in ids], Tour)
+    """
+    if isinstance(keys, str):
+        raise TypeError("get_many takes a list of keys, not one text")
+    asked = list(keys)
+    warn_of_addresses("get_many", asked)
+    paths = {key: path for key in asked if (path := path_of(key))}
+    change_count = memory().change_count
+    answers = await read_many(io, paths)
+
+    texts = {}
+    for key, path in paths.items():
+        answer = answers.get(key)
+        if answer and answer.status >= 500:
+            answer = None  # Asking again would wait for the failing partition once for each of its keys.
+        elif not answer or answer.status not in (200, 404):
+            answer = await try_to_ask(io, Request("GET", path))
+        texts[key] = _text_of(key, answer, change_count)
+    return [_value_of(texts.get(key), type, default) for key in asked]
+
+
+def _text_of(key: str, answer: Answer | None, change_count: int) -> str | None:
+    """None for a miss. Without an answer, it is the text that this process remembers."""
     known = memory()
-    change_count = known.change_count
-    answer = await try_to_ask(io, Request("GET", path))
-
-    text = None
     if answer is None:
-        text = known.recall(key)
-    elif answer.status == 200:
-        text = known.remember_answer(key, answer, change_count)
-    else:
-        known.forget(key)
+        return known.recall(key)
+    if answer.status == 200:
+        return known.remember_answer(key, answer, change_count)
+    known.forget(key)
+    return None
 
+
+def _value_of(text: str | None, type: Any, default: Any) -> Any:
     try:
         return default if text is None else decode(text, type)
     except ValueError:
@@ -168,7 +199,26 @@ class _AsyncGet(Protocol):
     async def __call__(self, key: str, type: object = ..., *, default: object = ...) -> Any: ...
 
 
+class _GetMany(Protocol):
+    @overload
+    def __call__(self, keys: Iterable[str], type: type[T]) -> list[T | None]: ...
+    @overload
+    def __call__(self, keys: Iterable[str], type: type[T], *, default: Default) -> list[T | Default]: ...
+    @overload
+    def __call__(self, keys: Iterable[str], type: object = ..., *, default: object = ...) -> list[Any]: ...
+
+
+class _AsyncGetMany(Protocol):
+    @overload
+    async def __call__(self, keys: Iterable[str], type: type[T]) -> list[T | None]: ...
+    @overload
+    async def __call__(self, keys: Iterable[str], type: type[T], *, default: Default) -> list[T | Default]: ...
+    @overload
+    async def __call__(self, keys: Iterable[str], type: object = ..., *, default: object = ...) -> list[Any]: ...
+
+
 get, aget = cast(tuple[_Get, _AsyncGet], both(_get))
+get_many, aget_many = cast(tuple[_GetMany, _AsyncGetMany], both(_get_many))
 set, aset = both(_set)
 delete, adelete = both(_delete)
 invalidate, ainvalidate = both(_invalidate)

@@ -12,6 +12,7 @@ from typing import Any, Protocol, TypeVar, overload
 
 from ._cache import Lifetime, list_of, path_of, remove
 from ._cache_memory import SharedLoad, memory
+from ._cache_reads import read_together
 from ._cache_repairs import (
     LEASE_HEADER,
     STORE_PATIENCE,
@@ -221,8 +222,11 @@ class _Lookup:
     async def _find_or_load(self, share_stale: Callable[[str], None]) -> _Found:
         known = memory()
         change_count = known.change_count
+        shared_answer = await read_together(self.io, self.key)
         for is_first_try in (True, False):
-            answer = await self._ask_for_value()
+            # A batch gives no lease and no stale value, so only its hits count.
+            is_hit = is_first_try and shared_answer is not None and shared_answer.status == 200
+            answer = shared_answer if is_hit else await self._ask_for_value()
             if answer is None:
                 text = known.recall(self.key)
                 return (self._decode(text) if text else None) or await self._load_missing(change_count)

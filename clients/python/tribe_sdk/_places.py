@@ -5,7 +5,7 @@ Blocking code needs no such limit: it has one request for each of its threads.
 import asyncio
 
 from ._errors import Unavailable
-from ._process import per_process
+from ._process import per_loop
 
 PLACES_MAX = 64
 HOLD_SECONDS_MAX = 1
@@ -35,17 +35,7 @@ class _Places:
             self.waiter_count -= 1
 
 
-_places_by_loop = per_process(dict[asyncio.AbstractEventLoop, _Places])
-
-
-def _places_of(loop: asyncio.AbstractEventLoop) -> _Places:
-    known = _places_by_loop()
-    if loop not in known:
-        for other in list(known):
-            if other.is_closed():
-                known.pop(other, None)
-        known[loop] = _Places()
-    return known[loop]
+_places = per_loop(_Places)
 
 
 class Place:
@@ -57,12 +47,11 @@ class Place:
         self._timer: asyncio.TimerHandle | None = None
 
     async def __aenter__(self) -> None:
-        loop = asyncio.get_running_loop()
-        places = _places_of(loop)
+        places = _places()
         await places.acquire()
         self._held = places
         if self._patience > HOLD_SECONDS_MAX:
-            self._timer = loop.call_later(HOLD_SECONDS_MAX, self._release)
+            self._timer = asyncio.get_running_loop().call_later(HOLD_SECONDS_MAX, self._release)
 
     async def __aexit__(self, *_: object) -> None:
         if self._timer:

@@ -3,6 +3,7 @@
 A forked child must not use its parent's sockets, locks or pending reports. uWSGI forks without calling Python's hooks,
 so only the process id tells that there has been a fork.
 """
+import asyncio
 import os
 import sys
 from collections.abc import Callable
@@ -30,6 +31,23 @@ def per_process(make: Callable[[], T], *, survives_reset: bool = False) -> Calla
             if ancestor != pid:
                 values.pop(ancestor, None)
         return values.setdefault(pid, make())
+
+    return get_value
+
+
+def per_loop(make: Callable[[], T]) -> Callable[[], T]:
+    """Like `per_process`, for the running event loop."""
+    values_by_loop = per_process(dict[asyncio.AbstractEventLoop, T])
+
+    def get_value() -> T:
+        loop = asyncio.get_running_loop()
+        values = values_by_loop()
+        if loop not in values:
+            for other in list(values):
+                if other.is_closed():
+                    values.pop(other, None)
+            values[loop] = make()
+        return values[loop]
 
     return get_value
 

@@ -23,6 +23,11 @@ def segment(text: str) -> str:
     return quote(text, safe="!'()*")
 
 
+def has_surrogates(text: str) -> bool:
+    """Whether a text has half a character, which UTF-8 cannot hold."""
+    return not text.isascii() and _SURROGATE.search(text) is not None
+
+
 def header_text(text: str) -> str:
     """Percent-encodes what a header cannot hold, such as line breaks."""
     return quote(text, safe=_PRINTABLE_ASCII, errors="backslashreplace")
