@@ -25,6 +25,7 @@ PYTHON = str(REPOSITORY / ".build-python/bin/python")
 LOAD = Path(__file__).with_name("python_load.py")
 CLIENT = REPOSITORY / "clients/python"
 READ_ROUNDS = 7
+LARGE_ROUNDS = 21
 RELEASE_ROUNDS = 5
 WORK_SECONDS_MAX = 900
 MIB = 1 << 20
@@ -94,7 +95,8 @@ def measure(arguments: argparse.Namespace) -> tuple[str, list[Target]]:
             wait_until(lambda: probe.request("GET", "/readyz").status == 200, "the node is ready")
         if arguments.previous:
             return compare_releases(arguments, node, redis)
-        reads = time_reads(Worker("tribe", 1, node, redis), arguments.reads)
+        reads = time_reads(Worker("tribe", 1, node, redis), "get", arguments.reads, READ_ROUNDS)
+        large_reads = time_reads(Worker("tribe", 1, node, redis), "large", LARGE_ROUNDS)
         work = {
             (library, concurrency): time_work(Worker(library, concurrency, node, redis), arguments.jobs)
             for library, concurrency in (("tribe", 1), ("celery", 1), ("tribe", 8), ("dramatiq", 8))
@@ -109,6 +111,8 @@ def measure(arguments: argparse.Namespace) -> tuple[str, list[Target]]:
         for (library, concurrency), each in work.items()]
     parts = [
         report.table(["processor time for a read, µs", "blocking", "async"], read_rows),
+        report.table(["a cached function with a large value", "processor time, µs"],
+                     [[name, f"{microseconds:,.0f}"] for name, microseconds in large_reads.items()]),
         report.table(["worker", "jobs at once in a process", "µs for a job", "jobs/s", "MiB"], work_rows),
         (f"Over {arguments.memory_jobs:,} jobs, Tribe's worker had {long_run.early_mib:.1f} MiB after the first tenth, "
          f"and {long_run.late_mib:.1f} MiB at the end."),
@@ -148,15 +152,16 @@ def time_client(client: Path, arguments: argparse.Namespace, node: ClusterNode, 
         times = {"a cached read": float(application.run_load("cached", arguments.reads * READ_ROUNDS))}
     finally:
         application.discard()
+    times |= time_reads(Worker("tribe", 1, node, redis, client), "large", LARGE_ROUNDS)
     for concurrency in (1, 8):
         work = time_work(Worker("tribe", concurrency, node, redis, client), arguments.jobs)
         times[f"a job at concurrency {concurrency}"] = work.job_microseconds
     return times
 
 
-def time_reads(application: Worker, count: int) -> dict[str, float]:
+def time_reads(application: Worker, *words: object) -> dict[str, float]:
     try:
-        return dict(json.loads(application.run_load("get", count, READ_ROUNDS)))
+        return dict(json.loads(application.run_load(*words)))
     finally:
         application.discard()
 
