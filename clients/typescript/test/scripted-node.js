@@ -33,14 +33,14 @@ const stubs = new Map()
 const realFetch = fetch
 globalThis.fetch = (url, init) => (stubs.get(new URL(url).host) ?? realFetch)(url, init)
 
-/** Like `startNode`, but without a socket, so a busy machine cannot make an answer late. */
+/** Like `startNode`, but without a socket, so a busy machine cannot make an answer late. Requests also have `text`. */
 export function stubNode(answer) {
   const [host, requests] = [`node${stubs.size}`, []]
   stubs.set(host, async (url, { method, signal, ...init }) => {
     const { pathname: path, searchParams } = new URL(url)
     const request = {
       method, path, query: Object.fromEntries(searchParams), headers: Object.fromEntries(new Headers(init.headers)),
-      body: JSON.parse(init.body ?? '""'),
+      body: JSON.parse(init.body ?? '""'), text: init.body,
     }
     requests.push(request)
     const aborted = once(signal, 'abort').then(() => { throw signal.reason })
