@@ -192,6 +192,65 @@ def test_many_jobs_are_enqueued_in_order_with_their_options(run: Run) -> None:
         """) == [[False, False, True, False, True, False, False], True, "bigint", ["once", "1", "2", "5"]]
 
 
+def test_the_jobs_of_a_batch_share_their_idempotency_keys_with_enqueue(run: Run) -> None:
+    assert run(SEEN + """
+        const names = ['plain', ' clé\\t😀 ', '"quoted"']
+        const jobOf = name => ({ type: 'a', queue: key, payload: { name }, idempotencyKey: name })
+        const addAlone = async name => (await add('a', { name }, { idempotencyKey: name })).id
+        const before = await addAlone(names[1])
+        const answers = await tribe.enqueueMany([...names, names[0], undefined].map(jobOf))
+        const ids = answers.map(answer => answer.id)
+        const after = await Promise.all(names.map(addAlone))
+        await work('a', note)
+        return [ids[1] === before, ids[3] === ids[0], after.join() === ids.slice(0, 3).join(), seen.length]
+        """) == [True, True, True, 4]
+
+
+def test_a_reused_key_fails_only_its_own_job_of_a_batch(run: Run) -> None:
+    assert run("""
+        await add('a', 'first', { idempotencyKey: 'used' })
+        const send = (...keys) => tribe.enqueueMany(
+          keys.map((idempotencyKey, payload) => ({ type: 'a', queue: key, payload, idempotencyKey }))
+        ).catch(async ({ code, ids }) =>
+          [code, await Promise.all(ids.map(async id => id && (await tribe.getJob(id)).payload))])
+        return [await send('new', 'used', undefined), await send('used', 'used'), await send('other', 'k'.repeat(513))]
+        """) == [["idempotency_key_reused", [0, None, 2]], ["idempotency_key_reused", [None, None]],
+                 ["invalid_body", [None, None]]]
+
+
+def test_a_test_sees_only_the_idempotency_keys_that_it_gave() -> None:
+    with Application() as application:
+        assert application.run("""
+            const test = tribe.useTestTribe()
+            await tribe.enqueueMany([{ type: 'a' }, { type: 'a', idempotencyKey: 'k' }])
+            return test.jobs.map(job => job.options)""") == [{}, {"idempotencyKey": "k"}]
+
+
+def test_a_tag_reaches_more_jobs_than_one_request_takes(run: Run) -> None:
+    assert run("""
+        const job = { type: 'a', queue: key, tags: [key] }
+        const answers = await tribe.enqueueMany(Array(2100).fill(job))
+        const isNotified = await tribe.notifyJob({ tag: key }, 'go')
+        const refusal = await tribe.notifyJob({ tag: `${key} of no job` }, '').catch(error => error.code)
+        return [isNotified, refusal, await tribe.cancelJobs({ tag: key }), await stateOf(answers[2099].id)]
+        """) == [True, "invalid_body", 2100, "cancelled"]
+
+
+def test_jobs_that_end_together_each_get_their_own_ending(run: Run) -> None:
+    assert run("""
+        const jobs = [0, 1, 2, 3, 4].map(payload => ({ type: 'a', queue: key, payload }))
+        const ids = (await tribe.enqueueMany(jobs)).map(answer => answer.id)
+        const endings = [() => 'first', () => 'cancelled', fail, () => { throw new tribe.Discard('no') }, () => 'last']
+        let cancelling
+        const counts = await work('a', async number => {
+          await (cancelling ??= tribe.cancelJob(ids[1]))
+          return endings[number]()
+        }, { concurrency: 5, keepResult: true })
+        const ended = await Promise.all(ids.map(id => tribe.getJob(id)))
+        return [counts, ended.map(job => job.result ?? job.state)]
+        """) == [{"done": 2, "failed": 3}, ["first", "cancelled", "retrying", "dead", "last"]]
+
+
 def test_progress_shows_while_a_job_runs_and_after_it(run: Run) -> None:
     run("""
         kept.id = (await add('a', 1)).id

@@ -4,15 +4,17 @@ import type { TimeSpan } from './api-time.js'
 import { attemptsMaxOf, childCountsOf, descendantsOf, isUnfinished, joinResultOf } from './imitated-job.js'
 import { isOneAtATime, isOutdated } from './imitated-job.js'
 import { deadlineToStart, keyIn, priorityOf, shownJob, shownParts, turnOf, type StoredJob } from './imitated-job.js'
-import { ImitatedKeys } from './imitated-keys.js'
+import { checkIdempotencyKey, ImitatedKeys } from './imitated-keys.js'
 import { ImitatedLimits } from './imitated-limits.js'
-import { checkChildren, checkJob, checkLease, checkSchedule } from './imitated-options.js'
+import { checkChildren, checkJob, checkLease, checkSchedule, filtersOf, retryConditionOf } from './imitated-options.js'
 import { debounceTimesOf, dueTimeOf, jobDefaults, pauseAfter, startByOf, type NewJob } from './imitated-options.js'
-import { ImitatedSteps } from './imitated-steps.js'
+import { ImitatedSteps, notificationOf } from './imitated-steps.js'
 import { splitTrace, withTrace } from './imitated-traces.js'
 import { ImitatedTurns } from './imitated-turns.js'
-import { answerWith, notImitated, Refusal, type Asked, type Routes, type TestClock } from './imitation.js'
-import { isJobName, listFilters, type StoredStep } from './jobs.js'
+import { answerWith, batchResultOf, notImitated, Refusal } from './imitation.js'
+import type { Asked, Routes, TestClock } from './imitation.js'
+import type { Settlement } from './job-batches.js'
+import { fillerKeyEnd, type StoredStep } from './jobs.js'
 import type { Answer } from './platform.js'
 import { inMilliseconds, spanText } from './time.js'
 import type { LeasedJob } from './workers.js'
@@ -38,23 +40,12 @@ export interface ImitatedJobs {
   leaseNext(types: string[]): { leased: LeasedJob; shown: TestJob; isDead(): boolean } | undefined
 }
 
-const jobStates = ['scheduled', 'ready', 'held', 'leased', 'retrying', 'completed', 'dead', 'cancelled']
-
-/** The `if` of a retry, which is its only member. */
-function retryConditionOf(body: string): { state: string; at?: string } | undefined {
-  const { if: seen, ...others } = JSON.parse(body)
-  const [unknown] = Object.keys(others)
-  if (unknown !== undefined) throw new Refusal(422, 'invalid_body', `/${unknown} is an unknown member`)
-  return seen
-}
-
 export function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
   const jobs = new Map<string, StoredJob>()
   const turns = new ImitatedTurns()
   const keys = new ImitatedKeys(now)
   const limits = new ImitatedLimits(now, turns)
   const schedules = new Map<string, TestSchedule>()
-  const idempotencyKeys = new Map<string, { body: string; answer: Answer; until: number }>()
 
   /** Every change of a job's state, options or `runAt` ends here, so that indexes and its parent's counts follow. */
   function setState(job: StoredJob, state: StoredJob['state']): void {
@@ -131,31 +122,34 @@ export function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
     return holder ? { id: holder.id, duplicate: true } : { id: add(queue, traced, idempotencyKey).id }
   }
 
-  function enqueueOnce({ body, headers, query }: Asked): Answer {
-    const given: NewJob = JSON.parse(body)
-    checkJob(given, now())
-    const queue = given.queue ?? jobDefaults.queue
-    const key = headers['Idempotency-Key']!
-    if (!isJobName(key)) throw new Refusal(422, 'invalid_parameter', 'An Idempotency-Key has 1 to 512 bytes.')
-    const first = idempotencyKeys.get(keyIn(queue, key))
-    if (first && now() < first.until) {
-      if (first.body === body) return first.answer
-      throw new Refusal(422, 'idempotency_key_reused', 'This Idempotency-Key was already used with a different body.')
-    }
+  function enqueueOnce(given: NewJob, key: string, { headers, query }: Asked): Answer {
     // The client sends `keyFor` with the keys that it makes up itself.
     const keyFor = query.get('keyFor') as TimeSpan | null
-    const enqueued = enqueue(given, headers, keyFor ? undefined : key)
-    const answer = answerWith(enqueued.duplicate ? 200 : 202, enqueued)
-    idempotencyKeys.set(keyIn(queue, key), { body, answer, until: now() + inMilliseconds(keyFor ?? '24h', 'keyFor') })
-    return answer
+    return keys.once(given.queue ?? jobDefaults.queue, key, JSON.stringify(given), keyFor ?? '24h', () => {
+      const enqueued = enqueue(given, headers, keyFor || key.endsWith(fillerKeyEnd) ? undefined : key)
+      return answerWith(enqueued.duplicate ? 200 : 202, enqueued)
+    })
   }
 
-  /** The client makes up the idempotency key of a batch, and has no reason to repeat one here. */
-  function enqueueBatch({ body, headers }: Asked): Answer {
-    const batch: NewJob[] = JSON.parse(body).jobs
+  function enqueueOne(asked: Asked): Answer {
+    const given: NewJob = JSON.parse(asked.body)
+    const key = asked.headers['Idempotency-Key']!
+    checkJob(given, now())
+    checkIdempotencyKey(key, 'invalid_parameter')
+    return enqueueOnce(given, key, asked)
+  }
+
+  function enqueueBatch(asked: Asked): Answer {
+    const { jobs: batch, keys: ownKeys }: { jobs: NewJob[]; keys?: string[] } = JSON.parse(asked.body)
     batch.forEach((given, index) => checkJob(given, now(), `/jobs/${index}`))
+    ownKeys?.forEach(key => checkIdempotencyKey(key, 'invalid_body'))
     checkRoomFor(batch.length)
-    return answerWith(202, { results: batch.map(given => enqueue(given, headers)) })
+    // The client makes up the key of a whole batch, and has no reason to repeat one here.
+    if (!ownKeys) return answerWith(202, { results: batch.map(given => enqueue(given, asked.headers)) })
+
+    const results = batch.map((given, index) => batchResultOf(() => enqueueOnce(given, ownKeys[index]!, asked)))
+    const failed = results.find(result => result.problem)
+    return answerWith(failed?.status ?? 202, { ...failed?.problem, results })
   }
 
   /** Cancels a job that must not run any more. */
@@ -255,13 +249,8 @@ export function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
 
   /** Oldest first. */
   function matching(query: URLSearchParams): StoredJob[] {
-    const [queue, type, state, tag, parent] = listFilters.map(name => query.get(name) ?? undefined)
-    const wantsUnfinished = state === 'unfinished' && Boolean(tag || parent)
-    const isValid = [queue, type, tag].every(name => name === undefined || isJobName(name))
-      && (state === undefined || wantsUnfinished || jobStates.includes(state))
-      && (parent === undefined || /^[0-9a-f]{16}$/.test(parent))
-    if (!isValid) throw new Refusal(422, 'invalid_parameter', 'A filter needs a valid name, state or id.')
-
+    const { queue, type, state, tag, parent } = filtersOf(query)
+    const wantsUnfinished = state === 'unfinished'
     const candidates = parent ? jobs.get(parent)?.children ?? [] : [...jobs.values()]
     return candidates.filter(job => job.queue === (queue ?? job.queue) && job.given.type === (type ?? job.given.type)
       && (wantsUnfinished ? isUnfinished(job) : !state || stateOf(job) === state) && (!tag || job.given.tags?.includes(tag)))
@@ -318,10 +307,24 @@ export function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
     return keys.isTakenOver(job) ? 'A newer job has taken its key.' : undefined
   }
 
+  function notify(job: StoredJob, { name, result }: ReturnType<typeof notificationOf>): Answer {
+    const { step, endsWait } = job.steps.notify(name, result, now(), ['completed', 'cancelled'].includes(job.state))
+    if (endsWait && isReleased(job)) putBack(job, 0)
+    return answerWith(200, step)
+  }
+
+  /** Returns how many of its descendants it has cancelled. */
+  function cancelWithChildren(job: StoredJob, query: URLSearchParams): number {
+    const unfinished = query.get('children') === 'false' ? [] : descendantsOf(job).filter(isUnfinished)
+    if (isUnfinished(job)) cancel(job)
+    for (const descendant of unfinished) cancel(descendant)
+    return unfinished.length
+  }
+
   const wrongState = (): Refusal => new Refusal(409, 'conflict', "The job's current state does not allow this.")
 
   const routes: Routes = {
-    'POST /v1/jobs': enqueueOnce,
+    'POST /v1/jobs': enqueueOne,
     'POST /v1/jobs/batch': enqueueBatch,
 
     async 'POST /v1/queues/*/lease'({ body, signal }, queue) {
@@ -360,6 +363,12 @@ export function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
       putBackOrExpire(job, delay)
     }),
 
+    'POST /v1/jobs/settle'(asked) {
+      const results = JSON.parse(asked.body).settlements.map(({ id, outcome, ...report }: Settlement) => batchResultOf(
+        () => routes[`POST /v1/jobs/*/${outcome}`]!({ ...asked, body: JSON.stringify(report) }, id) as Answer))
+      return answerWith(200, { results })
+    },
+
     'GET /v1/jobs/*/steps': (_, id) => answerWith(200, { steps: known(id).steps.list() }),
 
     'POST /v1/jobs/*/step'({ body }, id) {
@@ -391,18 +400,21 @@ export function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
       return answerWith(200, step)
     },
 
-    'POST /v1/jobs/*/notify'({ body }, id) {
-      const [job, { name, result }] = [known(id), JSON.parse(body)]
-      const { step, endsWait } = job.steps.notify(name, result, now(), ['completed', 'cancelled'].includes(job.state))
-      if (endsWait && isReleased(job)) putBack(job, 0)
-      return answerWith(200, step)
+    'POST /v1/jobs/*/notify': ({ body }, id) => notify(known(id), notificationOf(body)),
+
+    'POST /v1/jobs/notify'({ body, query }) {
+      const notification = notificationOf(body)
+      const counts = { unfinished: 0, notified: 0, notifiedFinished: 0 }
+      for (const job of matching(query)) {
+        const { state } = Object(batchResultOf(() => notify(job, notification)))
+        if (isUnfinished(job)) counts.unfinished++
+        if (state === 'notified') counts[isUnfinished(job) ? 'notified' : 'notifiedFinished']++
+      }
+      return answerWith(200, { ...counts, next: null })
     },
 
-    // One page has all jobs. `listJobs` gets the newest first, and `notifyJob` wakes the oldest first.
-    'GET /v1/jobs'({ query }) {
-      const items = matching(query).map(listed)
-      return answerWith(200, { items: query.has('with') ? items.reverse() : items, next: null })
-    },
+    // One page has all jobs, the newest first.
+    'GET /v1/jobs': ({ query }) => answerWith(200, { items: matching(query).map(listed).reverse(), next: null }),
 
     'GET /v1/jobs/*'({ query }, id) {
       if (inMilliseconds(query.get('wait') as TimeSpan ?? 0, 'wait') > jobWaitMax) {
@@ -421,12 +433,16 @@ export function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
     'POST /v1/jobs/*/cancel'({ query }, id) {
       const job = known(id)
       const children = query.get('children')
-      const unfinished = children === 'false' ? [] : descendantsOf(job).filter(isUnfinished)
-      if (isUnfinished(job)) cancel(job)
-      if (job.state !== 'cancelled' && !unfinished.length && children !== 'true') throw wrongState()
+      const cancelledChildren = cancelWithChildren(job, query)
+      if (job.state !== 'cancelled' && !cancelledChildren && children !== 'true') throw wrongState()
+      return answerWith(200, { state: job.state, ...children !== 'false' && { cancelledChildren } })
+    },
 
-      for (const descendant of unfinished) cancel(descendant)
-      return answerWith(200, { state: job.state, ...children !== 'false' && { cancelledChildren: unfinished.length } })
+    'POST /v1/jobs/cancel'({ query }) {
+      const tagged = matching(query)
+      const count = tagged.filter(isUnfinished).length
+      for (const job of tagged) cancelWithChildren(job, query)
+      return answerWith(200, { jobs: count, next: null, parents: [] })
     },
 
     'POST /v1/jobs/*/retry'({ body, query }, id) {

@@ -1,10 +1,18 @@
+import type { TimeSpan } from './api-time.js'
 import { isOutdated, isUnfinished, keyIn, replaceKeyOf, type StoredJob } from './imitated-job.js'
 import type { NewJob } from './imitated-options.js'
+import { Refusal } from './imitation.js'
+import { isJobName } from './jobs.js'
+import type { Answer } from './platform.js'
 import { inMilliseconds } from './time.js'
 
-// ---- The keys of `unique`, `debounce` and `replace` in the imitated node (docs/jobs.md) ----
+// ---- Idempotency keys, and those of `unique`, `debounce` and `replace`, in the imitated node (docs/jobs.md) ----
 
 const uniqueKeyOf = ({ queue, given }: StoredJob): string => keyIn(queue, given.type, given.unique!.key)
+
+export function checkIdempotencyKey(key: string, code: string): void {
+  if (!isJobName(key)) throw new Refusal(422, code, 'An Idempotency-Key has 1 to 512 bytes.')
+}
 
 export class ImitatedKeys {
   private readonly now: () => number
@@ -12,9 +20,22 @@ export class ImitatedKeys {
   private readonly uniqueKeys = new Map<string, { job: StoredJob; until: number }>()
   /** The newest job of each key, unless it has completed. */
   private readonly replaceKeys = new Map<string, StoredJob>()
+  private readonly idempotencyKeys = new Map<string, { body: string; answer: Answer; until: number }>()
 
   constructor(now: () => number) {
     this.now = now
+  }
+
+  /** Calls `enqueue` unless the key is known in this queue, and returns the key's first answer. */
+  once(queue: string, key: string, body: string, keyFor: TimeSpan, enqueue: () => Answer): Answer {
+    const first = this.idempotencyKeys.get(keyIn(queue, key))
+    if (first && this.now() < first.until) {
+      if (first.body === body) return first.answer
+      throw new Refusal(422, 'idempotency_key_reused', 'This Idempotency-Key was already used with a different body.')
+    }
+    const answer = enqueue()
+    this.idempotencyKeys.set(keyIn(queue, key), { body, answer, until: this.now() + inMilliseconds(keyFor, 'keyFor') })
+    return answer
   }
 
   uniqueHolder(queue: string, { type, unique }: NewJob): StoredJob | undefined {

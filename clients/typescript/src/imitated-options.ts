@@ -1,7 +1,7 @@
 import type { EnqueueOptions } from './api-jobs.js'
 import type { TimeSpan } from './api-time.js'
 import { Refusal, utf8Of } from './imitation.js'
-import { isJobName } from './jobs.js'
+import { isJobName, listFilters } from './jobs.js'
 import { inMilliseconds, timeOf } from './time.js'
 
 // ---- The options of a job, as the imitated node checks and reads them (docs/jobs.md) ----
@@ -132,6 +132,26 @@ export function checkLease({ types, max, lease }: Record<string, unknown>): void
     types: names => names.every(isJobName), max: integerIn(1, 1000), lease: spanBetween('100ms', '1d'),
   }
   objectOf(rules)({ types, max, lease }, '')
+}
+
+/** The `if` of a retry, which is its only member. */
+export function retryConditionOf(body: string): { state: string; at?: string } | undefined {
+  const { if: seen, ...others } = JSON.parse(body)
+  const [unknown] = Object.keys(others)
+  if (unknown !== undefined) throw new Refusal(422, 'invalid_body', `/${unknown} is an unknown member`)
+  return seen
+}
+
+const jobStates = ['scheduled', 'ready', 'held', 'leased', 'retrying', 'completed', 'dead', 'cancelled']
+
+/** The filters of a request for many jobs. */
+export function filtersOf(query: URLSearchParams): Record<string, string | undefined> {
+  const [queue, type, state, tag, parent] = listFilters.map(name => query.get(name) ?? undefined)
+  const isValid = [queue, type, tag].every(name => name === undefined || isJobName(name))
+    && (state === undefined || jobStates.includes(state) || state === 'unfinished' && Boolean(tag || parent))
+    && (parent === undefined || /^[0-9a-f]{16}$/.test(parent))
+  if (!isValid) throw new Refusal(422, 'invalid_parameter', 'A filter needs a valid name, state or id.')
+  return { queue, type, state, tag, parent }
 }
 
 /** Milliseconds. */

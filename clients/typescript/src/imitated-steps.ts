@@ -36,6 +36,13 @@ function endJoinWith(counts: ChildCounts, join: ImitatedStep): void {
   join.result = counts
 }
 
+export function notificationOf(body: string): { name: string; result: unknown } {
+  const { name, result } = JSON.parse(body)
+  if (!isJobName(name)) throw new Refusal(422, 'invalid_body', `/name cannot be ${JSON.stringify(name)}`)
+  if (resultBytesOf(result) > resultMax) throw new Refusal(422, 'invalid_body', '/result has more than 64 KiB')
+  return { name, result }
+}
+
 export class ImitatedSteps {
   private readonly steps = new Map<string, ImitatedStep>()
   /** Of all names and results. */
@@ -94,8 +101,6 @@ export class ImitatedSteps {
 
   /** `isOver`: the job is completed or cancelled. `endsWait`: it was waiting for this name. */
   notify(name: string, result: unknown, now: number, isOver: boolean): { step: ImitatedStep; endsWait: boolean } {
-    if (!isJobName(name)) throw new Refusal(422, 'invalid_body', `/name cannot be ${JSON.stringify(name)}`)
-    if (resultBytesOf(result) > resultMax) throw new Refusal(422, 'invalid_body', '/result has more than 64 KiB')
     const found = this.findWait(name, now)
     if (found?.on) throw new Refusal(409, 'conflict', 'This wait ends with one of its events.')
     if (found?.children) throw new Refusal(409, 'conflict', "This wait ends with the job's children.")

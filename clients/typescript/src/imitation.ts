@@ -37,6 +37,17 @@ export class Refusal extends Error {
   }
 }
 
+/** What a route for one job answers, as an item of a batch's `results`. */
+export function batchResultOf(route: () => Answer): { status: number; problem?: object } {
+  try {
+    const { status, text } = route()
+    return { status, ...JSON.parse(text) }
+  } catch (error) {
+    if (!(error instanceof Refusal)) throw error
+    return { status: error.answer.status, problem: JSON.parse(error.answer.text) }
+  }
+}
+
 export const utf8Of = (text: string): Uint8Array => new TextEncoder().encode(text)
 
 export const base64Of = (bytes: Uint8Array): string => btoa(Array.from(bytes, byte => String.fromCharCode(byte)).join(''))

@@ -110,9 +110,15 @@ export function jobOf(type: string, payload: unknown, options: EnqueueOptions, w
   }
 }
 
-/** The caller's key, or else a new one. A header holds ASCII only. */
+/** An idempotency key as a node gets it. A header holds only ASCII and loses its outer spaces, so a batch does too. */
+const sentKeyOf = (key: string): string => String(key).replace(/[^ -~]+/g, segment).trim()
+
+/** Ends the key that a job gets only because others of its batch have one. `useTestTribe` does not show such a key. */
+export const fillerKeyEnd = '.tribe-filler'
+
+/** The caller's key, or else a new one. */
 export const idempotencyHeader = (key: string | undefined): Record<string, string> =>
-  ({ 'Idempotency-Key': key ? String(key).replace(/[^ -~]+/g, segment) : newKey() })
+  ({ 'Idempotency-Key': sentKeyOf(key || newKey()) })
 
 /** `isLasting`: an error that is not worth another try, whatever its status. */
 type Asking = Question & { method?: string; isLasting?(error: unknown): boolean }
@@ -137,8 +143,6 @@ const enqueuedOf = ({ id, duplicate }: Enqueued): Enqueued => ({ id, duplicate: 
 
 const isDue = ({ state }: JobDetails): boolean => state === 'ready' || state === 'held'
 
-const isFinished = ({ state }: JobDetails): boolean => ['completed', 'dead', 'cancelled'].includes(state)
-
 /** For a call that takes an id first: `ids.map(cancelJob)` passes an index in place of the options. */
 function optionsOf<Given extends object>(call: string, options: Given | undefined, known: string): Partial<Given> {
   if (typeof options === 'number' || options == null) return {}
@@ -154,6 +158,21 @@ function isForced(options: RetryOptions | undefined): boolean {
   return force ?? safe === false
 }
 
+/** Repeats `tryOnce` while its errors may pass. After `deadline` it throws what stood in the way. */
+export async function keepTrying<Result>(
+  tryOnce: () => Promise<Result>, deadline: number, { isLasting, signal }: Asking = {},
+): Promise<Result> {
+  for (let pause = 100; ; pause = Math.min(pause * 2, 2000)) {
+    try {
+      return await tryOnce()
+    } catch (error) {
+      if (!isPassing(error) || awaitsUpgrade(error) || isLasting?.(error)) throw error
+      if (clock() + pause > deadline || signal?.aborted) throw error
+    }
+    await sleep(pause * (0.5 + Math.random() / 2))
+  }
+}
+
 export type JobRequests = ReturnType<typeof jobRequestsOver>
 
 export function jobRequestsOver({ ask, onReset }: Connection) {
@@ -164,17 +183,12 @@ export function jobRequestsOver({ ask, onReset }: Connection) {
   /** Asks until a node has done it; without `content` by GET. After `deadline` it throws what stood in the way. */
   async function insist(path: string, content: object | undefined, deadline: number, question: Asking = {}) {
     const body = content && { body: JSON.stringify(content) }
-    for (let pause = 100; ; pause = Math.min(pause * 2, 2000)) {
-      try {
-        const answer = await ask(question.method ?? (body ? 'POST' : 'GET'), path, { patience: 5000, ...question, ...body, insist: true })
-        if (answer.status >= 300) throw problemOf(answer)
-        return JSON.parse(answer.text || '{}')
-      } catch (error) {
-        if (!isPassing(error) || awaitsUpgrade(error) || question.isLasting?.(error)) throw error
-        if (clock() + pause > deadline || question.signal?.aborted) throw error
-      }
-      await sleep(pause * (0.5 + Math.random() / 2))
-    }
+    const method = question.method ?? (body ? 'POST' : 'GET')
+    return keepTrying(async () => {
+      const answer = await ask(method, path, { patience: 5000, ...question, ...body, insist: true })
+      if (answer.status >= 300) throw problemOf(answer)
+      return JSON.parse(answer.text || '{}')
+    }, deadline, question)
   }
 
   const hasOutage = (queue: string): boolean => outages.has(queue)
@@ -229,14 +243,18 @@ export function jobsOver({ warn, standIn }: Connection, { insist, askQueue, hasO
     return { index, type, queue: options.queue ?? 'default', text, idempotencyKey, isTraced: trace !== false }
   }
 
-  /** A job that is alone goes as from `enqueue`, because an idempotency key covers the bytes of its request. */
+  /** A key of a batch covers the bytes of its job, so it matches the key of an `enqueue` with the same job. */
   function addBatch(batch: PreparedJob[]): Promise<Enqueued[]> {
     const { type, queue, idempotencyKey, isTraced } = batch[0]!
     const jobs = batch.map(job => JSON.parse(job.text))
+    const keys = batch.some(job => job.idempotencyKey)
+      && batch.map(job => sentKeyOf(job.idempotencyKey || newKey() + fillerKeyEnd))
     return runInSpan(sendSpanOf(type, queue), async () => {
       const given = { idempotencyKey, trace: isTraced ? traceHeader() : {} }
       if (jobs.length === 1) return [await add(queue, jobs[0], given)]
-      return (await post('/v1/jobs/batch', queue, { jobs }, given)).results.map(enqueuedOf)
+      const { results } = keys ? await askQueue(queue, '/v1/jobs/batch', { jobs, keys }, { headers: given.trace })
+        : await post('/v1/jobs/batch', queue, { jobs }, given)
+      return results.map(enqueuedOf)
     })
   }
 
@@ -278,34 +296,26 @@ export function jobsOver({ warn, standIn }: Connection, { insist, askQueue, hasO
     return job !== null && !job.expired && !job.replaced && !(isDue(job) && job.startBy)
   }
 
-  async function notify(id: string, content: object): Promise<boolean> {
-    return (await askAbout(id, '/notify', content))?.state === 'notified'
-  }
-
-  /** If some queues cannot be searched, it visits the jobs of the others and then throws. */
-  async function visitTagged({ tag, queue }: Tagged, filter: string, visit: (job: JobDetails) => Promise<void>) {
+  /** Yields a node's answer for each step. If some queues cannot be searched, it throws after the last one. */
+  async function* stepThroughTagged(action: string, { tag, queue }: Tagged, content: object, moreQuery = '') {
+    const path = `/v1/jobs/${action}?tag=${segment(tag)}${queue ? `&queue=${segment(queue)}` : ''}${moreQuery}`
     let isPartial = false
-    // A page may be empty before the end of its list.
-    for (let cursor: string | undefined = ''; cursor != null;) {
-      const query: string = `tag=${segment(tag)}${queue ? `&queue=${segment(queue)}` : ''}${cursor && `&cursor=${segment(cursor)}`}`
-      const page = await insist(`/v1/jobs?${query}${filter}`, undefined, clock() + restartTime)
-      await Promise.all(page.items.map(visit))
-      isPartial ||= page.missing?.length > 0
-      cursor = page.next
+    for (let cursor: string | null = ''; cursor != null;) {
+      const step: any = await insist(path + (cursor && `&cursor=${segment(cursor)}`), content, clock() + restartTime)
+      yield step
+      isPartial ||= step.missing?.length > 0
+      cursor = step.next
     }
     if (isPartial) throw new TribeError(`Some queues could not be searched for the tag '${tag}'`, 503, 'no_quorum')
   }
 
   async function notifyTagged(jobs: Tagged, content: object): Promise<boolean> {
-    const answers: { isFinished: boolean; isNotified: boolean }[] = []
-    await visitTagged(jobs, '', async job => {
-      const isNotified = await notify(job.id, content)
-      answers.push({ isFinished: isFinished(job), isNotified })
-    })
+    const steps: { unfinished: number; notified: number; notifiedFinished: number }[] = []
+    for await (const step of stepThroughTagged('notify', jobs, content)) steps.push(step)
 
     // A job that ended long ago may have had the same tag and the same notification.
-    const unfinished = answers.filter(answer => !answer.isFinished)
-    return (unfinished.length ? unfinished : answers).some(answer => answer.isNotified)
+    const hasUnfinished = steps.some(step => step.unfinished > 0)
+    return steps.some(step => (hasUnfinished ? step.notified : step.notifiedFinished) > 0)
   }
 
   return {
@@ -325,14 +335,14 @@ export function jobsOver({ warn, standIn }: Connection, { insist, askQueue, hasO
     async enqueueMany(jobs: Iterable<JobToEnqueue>): Promise<Enqueued[]> {
       const prepared = [...jobs].map(prepare)
       const answers: Enqueued[] = []
-      try {
-        for (const batch of splitIntoBatches(prepared)) {
-          const added = await addBatch(batch)
-          batch.forEach(({ index }, place) => { answers[index] = added[place]! })
-        }
-      } catch (error) {
-        if (error instanceof TribeError) error.ids = prepared.map(({ index }) => answers[index]?.id ?? null)
-        throw error
+      for (const batch of splitIntoBatches(prepared)) {
+        const added = await addBatch(batch).catch(error => {
+          if (!(error instanceof TribeError)) throw error
+          const ids = prepared.map(({ index }) => answers[index]?.id ?? null)
+          batch.forEach(({ index }, place) => { ids[index] = error.ids?.[place] ?? null })
+          throw Object.assign(error, { ids })
+        })
+        batch.forEach(({ index }, place) => { answers[index] = added[place]! })
       }
       return answers
     },
@@ -392,16 +402,12 @@ export function jobsOver({ warn, standIn }: Connection, { insist, askQueue, hasO
       }
       checkKeys('cancelJobs', [jobs.tag])
 
-      const withChildren = jobs.children ?? true
       let count = 0
-      // A finished job may have unfinished descendants, as when an earlier call broke off after cancelling it.
-      await visitTagged(jobs, withChildren ? '' : '&state=unfinished', async job => {
-        if (!isFinished(job)) {
-          if (await cancel(job.id, withChildren)) count++
-        } else if ((await findJob(job.id))?.children) {
-          await cancelFamily(job.id)
-        }
-      })
+      for await (const step of stepThroughTagged('cancel', jobs, {}, jobs.children ?? true ? '' : '&children=false')) {
+        count += step.jobs
+        // The node ran out of time within these families.
+        for (const id of step.parents) await cancelFamily(id)
+      }
       return count
     },
 
@@ -423,7 +429,7 @@ export function jobsOver({ warn, standIn }: Connection, { insist, askQueue, hasO
 
     async notifyJob(job: string | Tagged, name: string, data?: unknown) {
       const content = { name, result: stepResultOf(data, warn, refuse) }
-      if (typeof job === 'string') return job !== '' && notify(job, content)
+      if (typeof job === 'string') return job !== '' && (await askAbout(job, '/notify', content))?.state === 'notified'
       if (!isJobName(job?.tag)) throw optionError("notifyJob needs a job's id, or { tag }")
       checkOptions('notifyJob', job, 'tag queue')
       checkKeys('notifyJob', [job.tag])

@@ -5,7 +5,8 @@ import type { Connection } from './connection.js'
 import { describe, isBreakerOpen, isDiscard, isLeaseOver, isNotImitated, isOutage, isPassing } from './failures.js'
 import { isRateLimit, isRetry, isSignal, jobErrorOf, retryAfterOf } from './failures.js'
 import type { HiddenWork } from './hidden-work.js'
-import { payloadOf, resultMax, type JobRequests } from './jobs.js'
+import { settlerOver, type Settle } from './job-batches.js'
+import { keepTrying, payloadOf, resultMax, type JobRequests } from './jobs.js'
 import { variable, workerName } from './platform.js'
 import { progressInterval, ProgressReports } from './progress.js'
 import { isSigned } from './signatures.js'
@@ -33,7 +34,14 @@ interface Plan extends Omit<ProcessOptions, 'lease' | 'timeout'> {
   timeout: number
   /** Only `worker` and `processQueue` have it. */
   isWorkerEnding?(): boolean
+  /** One for each worker, so that no queue waits for another's outage, and no request of a platform for another. */
+  settle: Settle
+  /** A pushed job has none, as the node extends its lease. */
+  heartbeat: Heartbeat | undefined
 }
+
+/** Renews a job's lease until the returned function is called. */
+type Heartbeat = (job: LeasedJob, onLeaseEnd: () => void) => () => void
 
 /** How an attempt ended: the last part of the route, the members of its body, and what was thrown. A `wait` is already reported. */
 interface Ending {
@@ -46,11 +54,6 @@ interface Ending {
 
 /** Runs a job that is leased, and reports how it ended. */
 export type RunLeased = (job: LeasedJob, handler: Handler<never>, options: WorkOptions) => Promise<Ending>
-
-const planOf = (handler: Handler<never>, options: ProcessOptions): Plan => ({
-  ...options, handler,
-  lease: inMilliseconds(options.lease ?? '30s', 'lease'), timeout: inMilliseconds(options.timeout ?? Infinity, 'timeout'),
-})
 
 const workOptions = 'queue concurrency lease timeout isFailure keepResult waitsForBreakers onError'
 /** How long the lease of a pushed job lasts. The node extends it. */
@@ -81,6 +84,31 @@ function giveUpRule({ lease, isWorkerEnding }: Plan): (error: unknown) => boolea
 
 /** A `Retry` is no error, except in the last attempt: a job must not die without a word. */
 const isExpected = ({ error, attempt = 0 }: Ending, job: LeasedJob): boolean => isRetry(error) && attempt < job.maxAttempts
+
+/** One timer renews all leases of a worker, so that they share a request. It runs only while there are some. */
+function heartbeatOf(lease: number, newSettler: () => Settle): Heartbeat {
+  const held = new Map<LeasedJob, () => void>()
+  let timer: ReturnType<typeof setInterval>
+
+  function beat(): void {
+    // A new one, so that no beat waits behind a request that hangs.
+    const settle = newSettler()
+    for (const job of held.keys()) {
+      const renew = () => settle({ id: job.id, token: job.token, outcome: 'extend', lease: spanText(lease) })
+      // Silence aborts nothing: a node that returns keeps the lease, and the job would only have to start over.
+      keepTrying(renew, clock() + lease / 3).catch(error => { if (isLeaseOver(error)) held.get(job)?.() })
+    }
+  }
+
+  return (job, onLeaseEnd) => {
+    if (!held.size) timer = setInterval(beat, lease / 3)
+    held.set(job, onLeaseEnd)
+    return () => {
+      held.delete(job)
+      if (!held.size) clearInterval(timer)
+    }
+  }
+}
 
 /**
  * For one call of `processQueue`. After a lease without jobs, the returned function says whether some are worth waiting
@@ -138,6 +166,13 @@ function holdWatch(queue: string, type: string, insist: JobRequests['insist'], w
 
 export function workersOver(connection: Connection, { insist, askQueue }: JobRequests, hidden: HiddenWork) {
   const { warn, standIn, inBackground } = connection
+  const newSettler = (): Settle => settlerOver((path, content) => insist(path, content, 0))
+
+  function planOf(handler: Handler<never>, options: ProcessOptions): Plan {
+    const lease = inMilliseconds(options.lease ?? '30s', 'lease')
+    const timeout = inMilliseconds(options.timeout ?? Infinity, 'timeout')
+    return { ...options, handler, lease, timeout, settle: newSettler(), heartbeat: heartbeatOf(lease, newSettler) }
+  }
 
   /** A result that cannot be kept is no reason to do the job again. */
   const warnOfLostResult = (error: unknown): void => warn(`the result of a job is not kept: ${describe(error).message}`)
@@ -182,12 +217,17 @@ export function workersOver(connection: Connection, { insist, askQueue }: JobReq
         beforeWait: () => progress.flush(),
       })
 
-      const ending = await runHandler(job, plan, run, progress)
-      await progress.end()
-      const failure = ending.word === 'fail' && !isExpected(ending, job) ? { error: ending.error } : undefined
-      await spans.endAll(failure)
-      if (failure) span.fail(failure.error)
-      return ending
+      const stopRenewing = plan.heartbeat?.(job, () => run.noteLeaseEnd())
+      try {
+        const ending = await runHandler(job, plan, run, progress)
+        await progress.end()
+        const failure = ending.word === 'fail' && !isExpected(ending, job) ? { error: ending.error } : undefined
+        await spans.endAll(failure)
+        if (failure) span.fail(failure.error)
+        return ending
+      } finally {
+        stopRenewing?.()
+      }
     })
   }
 
@@ -228,16 +268,7 @@ export function workersOver(connection: Connection, { insist, askQueue }: JobReq
 
   /** `isNoted`: a node has taken the report. */
   async function perform(job: LeasedJob, plan: Plan): Promise<Ending & { isNoted: boolean }> {
-    const { token } = job
-    const { lease } = plan
-    const path = `/v1/jobs/${segment(job.id)}`
-    const controller = new AbortController()
-    // Silence aborts nothing: a node that returns keeps the lease, and the job would only have to start over.
-    const heartbeat = setInterval(() => {
-      insist(`${path}/extend`, { token, lease: spanText(lease) }, clock() + lease / 3)
-        .catch(error => { if (isLeaseOver(error)) controller.abort() })
-    }, lease / 3)
-    const ending = await attempt(job, plan, controller).finally(() => clearInterval(heartbeat))
+    const ending = await attempt(job, plan, new AbortController())
     return { ...ending, isNoted: await tell(job, ending, plan) }
   }
 
@@ -245,9 +276,9 @@ export function workersOver(connection: Connection, { insist, askQueue }: JobReq
   async function tell(job: LeasedJob, ending: Ending, plan: Plan): Promise<boolean> {
     const { word, report = {} } = ending
     if (word === 'wait') return true
-    const content = { token: job.token, ...report, ...askedPauseOf(ending) }
+    const settlement = { id: job.id, token: job.token, outcome: word, ...report, ...askedPauseOf(ending) }
     try {
-      await insist(`/v1/jobs/${segment(job.id)}/${word}`, content, Infinity, { isLasting: giveUpRule(plan) })
+      await keepTrying(() => plan.settle(settlement), Infinity, { isLasting: giveUpRule(plan) })
       return true
     } catch (error) {
       if ('result' in report && [400, 413, 422].includes(Object(error).status)) {
@@ -334,7 +365,7 @@ export function workersOver(connection: Connection, { insist, askQueue }: JobReq
     const job: LeasedJob = JSON.parse(body)
     if (job.type === 'tribe.test') return new Response('{}')
     if (!Object.keys(handlers).includes(job.type)) return new Response(`No handler for '${job.type}'`, { status: 501 })
-    const plan = { ...planOf(handlers[job.type]!, options), lease: pushLease }
+    const plan = { ...planOf(handlers[job.type]!, options), lease: pushLease, heartbeat: undefined }
     // A node ends its call when the job is cancelled or has timed out.
     const controller = new AbortController()
     const abort = (): void => controller.abort(request.signal.reason)

@@ -1,6 +1,7 @@
 // `replace`, `expiresIn`, `enqueueMany` and `cancelJobs`, where no real node can be made to answer as needed.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { released } from './released.js'
 import { connect, gate, stubNode, warnings } from './scripted-node.js'
 
 const pending = { status: 503, body: { code: 'upgrade_pending', detail: 'Any words.' } }
@@ -31,7 +32,7 @@ test("a worker gives back a job whose step needs an upgrade, and logs the node's
 })
 
 test('cancelJobs refuses a queue that is no name, while notifyJob takes an empty one for all queues', async () => {
-  const node = stubNode(() => ({ body: { items: [], next: null } }))
+  const node = stubNode(() => ({ body: { jobs: 0, parents: [], next: null } }))
   const { cancelJobs, notifyJob } = connect(node)
   for (const queue of ['', null, 0, false, 'a\n']) await assert.rejects(cancelJobs({ tag: 't', queue }), /needs a name/)
   assert.equal(node.requests.length, 0)
@@ -65,7 +66,7 @@ test('the replacements of one key are sent in order', async () => {
   assert.deepEqual(node.requests.map(({ body }) => body.payload), [1, 'other', 2, 3])
 })
 
-test('a batch has one queue, one trace and one key, and fits into a request', async () => {
+test('a batch has one queue and one trace, and fits into a request', async () => {
   const node = stubNode(accept)
   const jobs = [
     ...jobsOf(1, { queue: 'mail' }), ...jobsOf(1001), ...jobsOf(1, { queue: 'mail' }), ...jobsOf(2, { idempotencyKey: 'k' }),
@@ -73,7 +74,7 @@ test('a batch has one queue, one trace and one key, and fits into a request', as
   ]
   const answers = await connect(node).enqueueMany(jobs)
   assert.deepEqual(answers, jobs.map(job => ({ ...idOf(job), duplicate: false })))
-  assert.deepEqual(node.requests.map(({ body }) => body.jobs?.length ?? 1), [2, 1000, 1, 1, 1, 2, 3, 1])
+  assert.deepEqual(node.requests.map(({ body }) => body.jobs?.length ?? 1), [2, 1000, 3, 2, 3, 1])
   assert.deepEqual(await connect(node).enqueueMany([]), [])
 })
 
@@ -86,15 +87,45 @@ test('a batch is repeated under its key, and a failure tells which jobs are stor
   assert.equal(first, second)
 })
 
-test('cancelJobs follows the pages, and counts no job that has ended meanwhile', async () => {
-  for (const missing of [[], [3]]) {
-    const node = stubNode(({ path, query }) => {
-      if (path !== '/v1/jobs') return { status: path.includes('ended') ? 409 : 200 }
-      return { body: query.cursor ? { items: [{ id: '1' }, { id: 'ended' }] } : { items: [], next: 'on', missing } }
-    })
-    const count = await connect(node).cancelJobs({ tag: 'a' }).catch(error => error.code)
-    assert.equal(count, missing.length ? 'no_quorum' : 1)
-    assert.equal(node.requests.filter(({ path }) => path.endsWith('/cancel')).length, 2)
+test('a job of a batch has the key and the bytes that enqueue sends, as in the last release', async () => {
+  const node = stubNode(accept)
+  const jobs = ['plain', ' clé\t😀 ', 'half \ud83d', '"%41"', 7].map(idempotencyKey =>
+    ({ type: 'a', payload: { b: 'é', 2: new Set([1n]), at: new Date(5) }, delay: 3, unique: 'u', idempotencyKey }))
+  await connect(node).enqueueMany(jobs)
+  const batch = node.requests.pop()
+  assert.deepEqual([batch.headers['idempotency-key'], batch.query], [undefined, {}])
+
+  for (const { enqueue } of [connect(node), released.createTribe({ url: node.url })]) {
+    for (const { type, payload, ...options } of jobs) await enqueue(type, payload, options)
+    const singles = node.requests.splice(0)
+    const keys = JSON.stringify(singles.map(({ headers }) => headers['idempotency-key']))
+    assert.equal(batch.text, `{"jobs":[${singles.map(({ text }) => text)}],"keys":${keys}}`)
+  }
+})
+
+test('the other jobs of such a batch get keys too, and its results tell which are stored', async () => {
+  const reused = { code: 'idempotency_key_reused' }
+  const results = [{ status: 202, id: 'b' }, { status: 422, problem: reused }, { status: 202, id: 'd' }]
+  const answers = [{ body: { id: 'a' } }, { status: 503 }, { status: 422, body: { ...reused, results } }]
+  const node = stubNode(() => answers.shift())
+  const jobs = [{ queue: 'first' }, {}, { queue: 'last' }, { idempotencyKey: 'k' }, {}]
+  await assert.rejects(connect(node).enqueueMany(jobs.map(job => ({ type: 'a', ...job }))),
+    { ...reused, ids: ['a', 'b', null, null, 'd'] })
+  const [, keys, repeated] = node.requests.map(({ body }) => body.keys)
+  assert.deepEqual([new Set(keys).size, keys[1], repeated], [3, 'k', keys])
+})
+
+test('cancelJobs takes all steps, finishes the families that are left, and then tells of missing queues', async () => {
+  for (const missing of [undefined, [3]]) {
+    const node = stubNode(({ query }) => ({
+      body: query.cursor ? { jobs: 1, parents: [], next: null } : { jobs: 2, parents: ['7'], next: 'a&b', missing },
+    }))
+    const count = await connect(node).cancelJobs({ tag: 't', queue: 'q' }).catch(error => error.code)
+    assert.equal(count, missing ? 'no_quorum' : 3)
+    assert.deepEqual(node.requests.map(({ path, query }) => [path, query]), [
+      ['/v1/jobs/cancel', { tag: 't', queue: 'q' }], ['/v1/jobs/7/cancel', { children: 'true' }],
+      ['/v1/jobs/cancel', { tag: 't', queue: 'q', cursor: 'a&b' }],
+    ])
   }
 })
 

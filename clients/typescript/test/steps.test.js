@@ -163,11 +163,21 @@ test('a run ends even if a step is stopped within another', async test => {
   assert.equal(await push(step => step.run('outer', () => step.run('inner', () => 1)), { answers }), '500 steps step')
 })
 
-test('notifyJob reads all pages, and rejects if some queues were left out', async () => {
-  const pages = [{ items: [], next: 'more', missing: [{ partition: 1 }] }, { items: [{ id: '1' }], next: null }]
-  const node = stubNode(() => ({ body: pages.shift() ?? { state: 'notified' } }))
+test('notifyJob takes all steps, and rejects if some queues were left out', async () => {
+  const steps = [{ next: 'more', missing: [{ partition: 1 }] }, { unfinished: 1, notified: 1, next: null }]
+  const node = stubNode(() => ({ body: steps.shift() }))
   await assert.rejects(connect(node).notifyJob({ tag: 't' }, 'review'), { code: 'no_quorum' })
-  assert.deepEqual(node.requests.map(({ path, query }) => query.cursor ?? path), ['/v1/jobs', 'more', '/v1/jobs/1/notify'])
+  assert.deepEqual(node.requests.map(({ path, query }) => query.cursor ?? path), ['/v1/jobs/notify', 'more'])
+})
+
+test('a finished job counts for notifyJob only if no step has found an unfinished one', async () => {
+  for (const [unfinished, notified, result] of [[0, 0, true], [1, 0, false], [2, 1, true]]) {
+    const steps = [
+      { unfinished: 0, notified: 0, notifiedFinished: 1, next: 'more' },
+      { unfinished, notified, notifiedFinished: 0, next: null },
+    ]
+    assert.equal(await connect(stubNode(() => ({ body: steps.shift() }))).notifyJob({ tag: 't' }, 'review'), result)
+  }
 })
 
 test('a late step waits for the working ones, and the job is then released', async test => {
