@@ -16,6 +16,7 @@ import bench_hits
 import bench_http
 import bench_jobs
 import bench_memory
+import bench_operations
 import bench_page
 import bench_pauses
 import bench_push
@@ -26,6 +27,7 @@ import bench_snapshot
 import bench_tails
 import bench_tls
 import bench_types
+import bench_typescript
 import bench_upstash
 import bench_writes
 import report
@@ -37,10 +39,10 @@ BENCHES = {"http": bench_http, "resp": bench_resp, "upstash": bench_upstash, "me
            "forwarding": bench_forwarding, "count": bench_count, "push": bench_push, "types": bench_types,
            "groups": bench_groups, "writes": bench_writes, "channels": bench_channels, "hits": bench_hits,
            "commands": bench_commands, "tails": bench_tails, "python": bench_python, "costs": bench_costs,
-           "flow": bench_flow}
+           "flow": bench_flow, "typescript": bench_typescript, "operations": bench_operations}
 # These help a user choose. The others are for contributors.
 COMPARISONS = {"resp", "cluster", "types", "groups", "jobs", "http", "memory", "pauses", "hits", "commands", "python",
-               "tails", "costs"}
+               "tails", "costs", "typescript", "operations"}
 
 
 def page(name: str) -> str:
