@@ -19,6 +19,15 @@ struct BreakerNodesTests {
         nodes.run(6_500)
     }
 
+    @Test func callsLeaveTheWindowOfABreakerThatHearsNothingMore() {
+        var nodes = BreakerNodes(3)
+        nodes.report(name, at: nodes.ids[0], calls: 5, failures: 1)
+        nodes.run(3_000)
+        #expect(nodes.ids.map { nodes.verdict(name, at: $0).counts.calls } == [5, 5, 5])
+        nodes.run(BreakerSettings().window.milliseconds + 1_000)
+        #expect(nodes.ids.map { nodes.verdict(name, at: $0).counts.calls } == [0, 0, 0])
+    }
+
     @Test func failuresSpreadThinlyOpenTheBreakerEverywhereWithin500Milliseconds() {
         var nodes = BreakerNodes(3)
         for (caller, id) in nodes.ids.enumerated() {

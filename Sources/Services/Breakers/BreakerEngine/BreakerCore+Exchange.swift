@@ -8,6 +8,10 @@ extension BreakerCore {
     package mutating func tick(at moment: Moment, using random: inout some RandomNumberGenerator) -> [Directive] {
         var reports: [NodeID: [(report: BreakerReport, change: UInt64)]] = [:]
         var verdicts: [NodeID: [(name: String, verdict: BreakerVerdict)]] = [:]
+        if moment.monotonic.wholeSeconds != agedSecond {
+            agedSecond = moment.monotonic.wholeSeconds
+            busy.formUnion(exchange(&ageing, with: []))
+        }
         for name in busy.sorted() {
             withEntry(name) { core, entry in
                 entry.endWhatIsOver(at: moment.monotonic)
@@ -19,7 +23,9 @@ extension BreakerCore {
                     reports[core.owner(of: entry), default: []].append((entry.report(), entry.change))
                     entry.isAsking = true
                 }
-                if entry.isIdle { core.busy.remove(name) }
+                guard entry.isQuiet else { return }
+                core.busy.remove(name)
+                if entry.hasCalls { core.ageing.insert(name) }
             }
         }
 

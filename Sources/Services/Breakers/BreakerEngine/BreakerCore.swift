@@ -39,6 +39,9 @@ package struct BreakerCore: Sendable {
     var entries: [String: BreakerEntry] = [:]
     /// Those that the next tick has to look at.
     var busy: Set<String> = []
+    /// Breakers that only wait for their calls to leave the window. They are busy again once a second.
+    var ageing: Set<String> = []
+    var agedSecond: UInt64 = 0
     /// Those whose status has changed since it was last published.
     private var unpublished: Set<String> = []
     var directives: [Directive] = []
@@ -66,7 +69,7 @@ package struct BreakerCore: Sendable {
         setOwners()
     }
 
-    package var isBusy: Bool { !busy.isEmpty }
+    package var isBusy: Bool { !busy.isEmpty || !ageing.isEmpty }
     package var count: Int { entries.count }
 
     // MARK: Cluster changes
@@ -224,6 +227,7 @@ package struct BreakerCore: Sendable {
         for name in dropped {
             entries[name] = nil
             busy.remove(name)
+            ageing.remove(name)
             unpublished.remove(name)
         }
         directives.append(.forget(dropped))

@@ -82,12 +82,14 @@ struct BreakerEntry: Sendable {
 
     var hasNews: Bool { change > confirmed || need != .none }
 
-    /// Nothing will change without an input.
-    var isIdle: Bool {
-        guard !hasNews, !isAsking, taken.isEmpty, window.seconds.isEmpty else { return false }
-        guard let owned else { return true }
-        return owned.isIdle && untold.isEmpty && told == held
+    /// Without an input, nothing changes but the calls in the window.
+    var isQuiet: Bool {
+        guard !hasNews, !isAsking, taken.isEmpty else { return false }
+        return owned.map { $0.verdict.state != .open && untold.isEmpty && told == held } ?? true
     }
+
+    /// Whether calls are left that the passing of time takes out of a window.
+    var hasCalls: Bool { !window.seconds.isEmpty || owned?.isIdle == false }
 
     mutating func handleNews(_ news: BreakerNews, at now: MonotonicTime) {
         usedAt = now
