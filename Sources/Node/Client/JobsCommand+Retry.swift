@@ -32,10 +32,10 @@ extension JobsCommand {
         func run() throws {
             try reportingFailures {
                 let client = try options.client()
-                try JobsCommand.forEach(ids) { id in
+                try JobsCommand.forEach(ids) { [force] path in
                     // Nodes of the previous release know only `safe`, and force by default.
-                    let answer = try client.ask(
-                        "POST", "/v1/jobs/\(NodeClient.percentEncoded(id))/retry?safe=\(!force)")
+                    try client.ask("POST", path + "/retry?safe=\(!force)")
+                } show: { id, answer in
                     guard !answer.hasProblem(.jobSpared) else { return try reportSpared(id, answer) }
                     guard answer.status == 200 else { throw NodeClient.failure(answer) }
                     if options.json { Terminal.print(json: answer.body) }

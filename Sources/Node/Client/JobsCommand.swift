@@ -231,20 +231,22 @@ extension JobsCommand {
         func run() throws {
             try reportingFailures {
                 let client = try options.client()
-                try JobsCommand.forEach(ids) { try cancel("/v1/jobs/" + NodeClient.percentEncoded($0), client) }
+                let familyTime = options.timeout == nil ? Self.familyTime : 0
+                try JobsCommand.forEach(ids) { [keepChildren] path in
+                    let hasFamily = keepChildren ? false : try Self.mayHaveChildren(path, client)
+                    // A node of the previous release leaves the children unless it is asked.
+                    let query = hasFamily || keepChildren ? "?children=\(hasFamily)" : ""
+                    return try client.request("POST", path + "/cancel" + query, waitingFor: hasFamily ? familyTime : 0)
+                } show: { _, answer in
+                    try show(answer)
+                }
             }
         }
 
         /// Milliseconds, unless `--timeout` says otherwise. A family may have millions of jobs.
         private static let familyTime = 30 * 60_000
 
-        private func cancel(_ path: String, _ client: NodeClient) throws {
-            let hasFamily = keepChildren ? false : try mayHaveChildren(path, client)
-            let mayTakeLong = hasFamily && options.timeout == nil
-            // A node of the previous release leaves the children unless it is asked.
-            let query = hasFamily || keepChildren ? "?children=\(hasFamily)" : ""
-            let answer = try client.request(
-                "POST", path + "/cancel" + query, waitingFor: mayTakeLong ? Self.familyTime : 0)
+        private func show(_ answer: HTTPTransfer.Response) throws {
             guard !options.json else { return Terminal.print(json: answer.body) }
 
             let document = try JSONDocument(answer.body)
@@ -254,7 +256,7 @@ extension JobsCommand {
         }
 
         /// Children outlive a parent that has been removed.
-        private func mayHaveChildren(_ path: String, _ client: NodeClient) throws -> Bool {
+        private static func mayHaveChildren(_ path: String, _ client: NodeClient) throws -> Bool {
             let answer = try client.ask("GET", path)
             guard answer.status == 200 else { return answer.status == 404 }
             let job = try JSONDocument(answer.body, limits: .payloads)
@@ -262,17 +264,34 @@ extension JobsCommand {
         }
     }
 
-    /// Goes on after a job that is refused, and names it. Stops at any other failure, such as a lost node.
-    static func forEach(_ ids: [String], _ action: (String) throws -> Void) throws {
+    /// The requests that are under way together, and so share the node's syncs.
+    private static let requestsAtOnce = 32
+
+    /// Makes a request for each job, and shows the answers in order. Goes on after a job that is refused, and names it.
+    /// Stops at any other failure, such as a lost node.
+    static func forEach(
+        _ ids: [String], ask: @escaping @Sendable (_ path: String) throws -> HTTPTransfer.Response,
+        show: (_ id: String, HTTPTransfer.Response) throws -> Void
+    ) throws {
         var exit: ExitCode?
-        for (index, id) in ids.enumerated() {
-            do {
-                try action(id)
-            } catch let failure as CommandFailure where failure.kind == .negative {
-                let untried = failure.isOutage ? ids[(index + 1)...].joined(separator: " ") : ""
-                let jobs = "job \(id)" + (untried.isEmpty ? "" : "; not tried: \(untried)")
-                exit = CommandFailure(kind: .negative, message: "\(failure.message) (\(jobs))").report()
-                if failure.isOutage { break }
+        var rest = ids[...]
+        var isOutage = false
+        var isGoingWell = false
+        while !rest.isEmpty, !isOutage {
+            // Requests go alone until one has succeeded, so that a lasting outage is reported once.
+            let group = Array(rest.prefix(isGoingWell ? requestsAtOnce : 1))
+            rest = rest.dropFirst(group.count)
+            let answers = group.mapOnThreads { try ask("/v1/jobs/" + NodeClient.percentEncoded($0)) }
+            for (id, answer) in zip(group, answers) {
+                do {
+                    try show(id, try answer.get())
+                    isGoingWell = true
+                } catch let failure as CommandFailure where failure.kind == .negative {
+                    let untried = failure.isOutage && !isOutage ? rest.joined(separator: " ") : ""
+                    let jobs = "job \(id)" + (untried.isEmpty ? "" : "; not tried: \(untried)")
+                    exit = CommandFailure(kind: .negative, message: "\(failure.message) (\(jobs))").report()
+                    isOutage = isOutage || failure.isOutage
+                }
             }
         }
         if let exit { throw exit }
@@ -294,8 +313,9 @@ extension JobsCommand {
         func run() throws {
             try reportingFailures {
                 let client = try options.client()
-                try JobsCommand.forEach(ids) { id in
-                    _ = try client.request("DELETE", "/v1/jobs/" + NodeClient.percentEncoded(id))
+                try JobsCommand.forEach(ids) { path in
+                    try client.request("DELETE", path)
+                } show: { id, _ in
                     if options.json { Terminal.print { $0.member("deleted", id) } }
                 }
             }

@@ -2,7 +2,7 @@ package import Reactor
 import Web
 
 /// Asks a node over HTTP, and turns what goes wrong into one line for people.
-package struct NodeClient {
+package struct NodeClient: Sendable {
     let addresses: NodeAddresses
     var token: String?
     var certificatesFile: String?

@@ -6,7 +6,11 @@ typealias Words = [[UInt8]]
 
 /// A command from words of text and of bytes.
 func words(_ name: String, _ rest: any RedisWord...) -> Words {
-    name.utf8.split(separator: UInt8(ascii: " ")).map { Array($0) } + rest.map(\.word)
+    var words = Words()
+    words.reserveCapacity(rest.count + 2)
+    for part in name.word.split(separator: UInt8(ascii: " ")) { words.append(Array(part)) }
+    for part in rest { words.append(part.word) }
+    return words
 }
 
 protocol RedisWord { var word: [UInt8] { get } }
