@@ -28,6 +28,15 @@ def enqueue(node, name: str, queue: str) -> str:
     return answer.json()["id"]
 
 
+def test_a_request_by_tag_stays_within_the_queues_of_its_token(node):
+    for queue in ("mail", "payouts"):
+        assert ask(node, "all", "POST", "/v1/jobs", {"type": "a", "queue": queue, "tags": ["t"]}).status == 202
+    expect_problem(ask(node, "reader", "POST", "/v1/jobs/cancel?tag=t"), 403)
+    expect_problem(ask(node, "mailer", "POST", "/v1/jobs/cancel?tag=t&queue=payouts"), 403)
+    assert ask(node, "mailer", "POST", "/v1/jobs/notify?tag=t", {"name": "paid"}).json()["unfinished"] == 1
+    assert [ask(node, name, "POST", "/v1/jobs/cancel?tag=t").json()["jobs"] for name in ("mailer", "all")] == [1, 1]
+
+
 def test_each_role_may_do_its_own(node):
     job = enqueue(node, "worker", "mail")
     for name, method, path, status in [

@@ -265,6 +265,7 @@ enum JobSamples {
         ("query-group-page", .durable(DurableLogCall(database: 8, .page(epoch: 1, lane: .tail, from: 2)))),
         ("query-key", .key("k", queue: "mail")),
         ("query-suspect", .suspect(worker: "web-1")),
+        ("query-ending", .ending(id)),
     ]
 
     /// By the names of their files.

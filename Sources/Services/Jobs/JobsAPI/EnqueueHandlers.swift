@@ -34,52 +34,82 @@ enum EnqueueHandlers {
         }
     }
 
-    /// The jobs for one queue are enqueued atomically. Different queues succeed or fail independently.
+    /// The jobs for one queue are enqueued atomically, unless each has a key. Different queues succeed or fail
+    /// independently.
     static let many: APIRoute.Handler = { service, exchange, body in
         let call = JobExchange(service, exchange)
-        guard let repetition = call.readIdempotency(of: body) else { return }
         let limits = JSONLimits(bytesMax: batchBodyMax(service.node))
-        let jobs = exchange.readJSON(body, limits: limits) { fields in
-            let jobs = fields.required("jobs", JobBody.jobs)
-            if jobs?.isEmpty ?? false { fields.addFault("jobs", "expected at least one job") }
-            return jobs
+        guard var batch = exchange.readJSON(body, limits: limits, Batch.read),
+            let repetition = call.readIdempotency(of: body, hasKeys: batch.keys != nil),
+            call.admits(batch.jobs.map(\.queue)), call.checkPayloadSizes(batch.jobs)
+        else { return }
+        JobTrace(of: exchange.head)?.attach(to: &batch.jobs, as: .enqueued)
+        guard let keys = batch.keys else { return enqueue(Share.groupByQueue(batch.jobs, repetition.key), call) }
+
+        // Requests of one turn share their entries in the log, or at least a sync.
+        let shares = batch.jobs.indices.map { position in
+            var key = keys[position]
+            key.keptFor = repetition.keptFor ?? key.keptFor
+            let body = batch.jobs[position]
+            return Share(EnqueueRequest(queue: body.queue, jobs: [body.job], idempotency: key), positions: [position])
         }
-        guard var jobs, call.admits(jobs.map(\.queue)), call.checkPayloadSizes(jobs) else { return }
-        JobTrace(of: exchange.head)?.attach(to: &jobs, as: .enqueued)
-        enqueue(jobs, repetition.key, call)
+        enqueue(shares, call)
     }
 
-    private static func enqueue(_ jobs: [JobBody], _ key: IdempotencyKey?, _ call: JobExchange) {
-        let shares = Share.groupByQueue(jobs)
-        let outcomes = Collected<Outcome>(from: shares.count) { answer(call, $0, isRepeatable: key != nil) }
+    private static func enqueue(_ shares: [Share], _ call: JobExchange) {
+        let isRepeatable = shares[0].request.idempotency != nil
+        let outcomes = Collected<Outcome>(from: shares.count) { answer(call, $0, isRepeatable: isRepeatable) }
         for share in shares {
-            let request = EnqueueRequest(queue: share.queue, jobs: share.jobs, idempotency: key)
-            call.jobs.run(
-                .enqueue(request), in: call.jobs.partition(of: share.queue), on: call.exchange.loop, time: call.time
-            ) { reply in
+            let partition = call.jobs.partition(of: share.request.queue)
+            call.jobs.run(.enqueue(share.request), in: partition, on: call.exchange.loop, time: call.time) { reply in
                 outcomes.add([Outcome(positions: share.positions, reply: reply)])
             }
         }
     }
 
-    /// The jobs of a batch that go to one queue.
+    /// The body of a batch.
+    private struct Batch {
+        var jobs: [JobBody]
+        /// One for each job. It covers the job's own bytes, and so matches the `Idempotency-Key` of a single enqueue.
+        var keys: [IdempotencyKey]?
+
+        private static let names = JSONShape<[String]>.array(of: .jobName, countMax: JobLimits.jobsPerEntryMax)
+        private static let hashes = JSONShape<[UInt64]>.array(
+            of: JSONShape { job, _ in XXH3.hash(job.span, seed: 0) }, countMax: JobLimits.jobsPerEntryMax)
+
+        static func read(_ fields: inout JSONFields) -> Batch? {
+            let jobs = fields.required("jobs", JobBody.jobs)
+            let names = fields.optional("keys", names)
+            guard let jobs else { return nil }
+            if jobs.isEmpty { fields.addFault("jobs", "expected at least one job") }
+            guard let names, let hashes = fields.required("jobs", hashes) else { return Batch(jobs: jobs) }
+            if names.count != jobs.count { fields.addFault("keys", "expected one for each job: \(jobs.count)") }
+            return Batch(jobs: jobs, keys: zip(names, hashes).map { IdempotencyKey(key: $0, body: $1) })
+        }
+    }
+
+    /// The jobs of a batch that are stored together or not at all.
     private struct Share: Sendable {
-        let queue: String
-        var jobs: [NewJob] = []
+        var request: EnqueueRequest
         /// The jobs' indexes in the batch.
-        var positions: [Int] = []
+        var positions: [Int]
+
+        init(_ request: EnqueueRequest, positions: [Int]) {
+            self.request = request
+            self.positions = positions
+        }
 
         /// Groups the jobs by queue, in the order in which the queues first appear.
-        static func groupByQueue(_ bodies: [JobBody]) -> [Share] {
+        static func groupByQueue(_ bodies: [JobBody], _ key: IdempotencyKey?) -> [Share] {
             var shares: [Share] = []
             var known: [String: Int] = [:]
             for (position, body) in bodies.enumerated() {
                 let index = known[body.queue] ?? shares.count
                 if index == shares.count {
                     known[body.queue] = index
-                    shares.append(Share(queue: body.queue))
+                    shares.append(Share(EnqueueRequest(queue: body.queue, jobs: [], idempotency: key), positions: []))
                 }
-                shares[index].jobs.append(body.job)
+                shares[index].request.jobs.append(body.job)
                 shares[index].positions.append(position)
             }
             return shares
@@ -106,7 +136,7 @@ enum EnqueueHandlers {
         let stored = results.count - failed.reduce(0) { $0 + $1.positions.count }
         let advice =
             "\(stored) of the \(results.count) jobs are stored, and `results` tells which. Repeat the whole request "
-            + "only if it has an Idempotency-Key."
+            + "only if it has an Idempotency-Key or `keys`."
         // Proxies and HTTP libraries repeat a request by its status alone, and would add the stored jobs again.
         let problem = isRepeatable ? first : Problem(.conflict, first.detail)
         call.exchange.respond(problem.adding(advice), members: writeResults)
@@ -163,22 +193,24 @@ extension JobExchange {
     fileprivate struct Repetition {
         /// Nil if the client sent no key.
         var key: IdempotencyKey?
+        var keptFor: Interval?
     }
 
     /// Reads `Idempotency-Key` and `?keyFor=`. If either is invalid, responds with an error and returns nil.
-    fileprivate func readIdempotency(of body: Span<UInt8>) -> Repetition? {
+    /// `hasKeys`: the body has a key for each job.
+    fileprivate func readIdempotency(of body: Span<UInt8>, hasKeys: Bool = false) -> Repetition? {
         let head = exchange.head
         let keptFor = exchange[EnqueueHandlers.keyFor]
         guard let text = head[.idempotencyKey] else {
-            guard keptFor != nil else { return Repetition() }
+            guard keptFor != nil, !hasKeys else { return Repetition(keptFor: keptFor) }
             exchange.respond(invalid: [EnqueueHandlers.keyFor.fault("This needs an Idempotency-Key header.")])
             return nil
         }
 
         let key = String(copying: text)
-        guard JobName.isValid(key) else {
-            let fault = Problem.Fault(header: "Idempotency-Key", "Text of 1 to \(JobLimits.nameBytesMax) bytes.")
-            exchange.respond(invalid: [fault])
+        guard JobName.isValid(key), !hasKeys else {
+            let detail = hasKeys ? "Give this or `keys`, not both." : "Text of 1 to \(JobLimits.nameBytesMax) bytes."
+            exchange.respond(invalid: [Problem.Fault(header: "Idempotency-Key", detail)])
             return nil
         }
         var value = IdempotencyKey(key: key, body: XXH3.hash(body, seed: 0))

@@ -11,25 +11,22 @@ import Web
 /// through the jobs that have finished, and finds the rest.
 struct FamilyCancellation {
     private let call: JobExchange
-    /// A family lives in one queue, and so in one partition.
-    private let partition: JobPartitionID
-    private var cancelledCount = 0
+    private(set) var cancelledCount = 0
     /// The parents whose children are being listed, each with its place in that list. The last one is next.
-    private var pending: [(parent: JobID, position: JobPosition?)]
+    private var pending: [(parent: JobID, position: JobPosition?)] = []
 
     /// Each job is read whole, for the payload that tells a follow-up from a child.
-    private static let batchMax = 32
+    static let batchMax = 32
+
+    init(_ call: JobExchange) { self.call = call }
 
     /// - Parameter insists: it is no conflict if the job has finished, and nothing is left to cancel.
     static func perform(_ id: JobID, _ call: JobExchange, insists: Bool) async throws {
-        var walk = FamilyCancellation(call: call, partition: call.jobPartition(of: id), pending: [])
+        var walk = FamilyCancellation(call)
         let root = try await walk.cancel([id]).first
         walk.cancelledCount = 0
-        if root == nil || root?.children != nil { walk.pending = [(id, nil)] }
-        while let (parent, position) = walk.pending.popLast() {
-            guard call.exchange.isAnswerable else { return }
-            call.allow(wait: .zero)
-            try await walk.cancelChildren(of: parent, after: position, in: root?.summary.queue)
+        if root == nil || root?.children != nil {
+            guard try await walk.cancelDescendants(of: id, in: root?.summary.queue) else { return }
         }
 
         // The job may have been removed since an earlier request was interrupted.
@@ -46,11 +43,26 @@ struct FamilyCancellation {
         }
     }
 
+    /// Returns false if the time was up, or the client had gone, before the walk's end.
+    mutating func cancelDescendants(of id: JobID, in queue: String?, until end: MonotonicTime = .never) async throws
+        -> Bool
+    {
+        pending = [(id, nil)]
+        while let (parent, position) = pending.popLast() {
+            guard call.mayGoOn(until: end) else { return false }
+            call.allow(wait: .zero)
+            try await cancelChildren(of: parent, after: position, in: queue)
+        }
+        return true
+    }
+
     private mutating func cancelChildren(of parent: JobID, after position: JobPosition?, in queue: String?) async throws
     {
         var filter = JobFilter()
         filter.queue = queue
         filter.tag = parent.parentTag
+        // A family lives in one queue, and so in one partition.
+        let partition = call.jobPartition(of: parent)
         let answer = try await call.ask(.list(filter, after: position, limit: Self.batchMax), in: partition)
         guard case .jobs(let listed, let next) = answer else { throw Problem.unexpectedAnswer }
         if let next { pending.append((parent, next)) }
@@ -62,10 +74,11 @@ struct FamilyCancellation {
     }
 
     /// Returns the jobs as they are afterwards, including those that had finished by themselves.
-    private mutating func cancel(_ ids: [JobID]) async throws -> [JobDetails] {
+    mutating func cancel(_ ids: [JobID]) async throws -> [JobDetails] {
         var ended: [JobDetails] = []
         var finished: [JobID] = []
-        for (id, reply) in zip(ids, await call.jobs.run(ids.map { (.cancel($0), partition) }, time: call.time)) {
+        let commands = ids.map { (JobCommand.cancel($0), call.jobPartition(of: $0)) }
+        for (id, reply) in zip(ids, await call.jobs.run(commands, time: call.time)) {
             if case .answer(.refused(let refusal)) = reply, refusal == .conflict || refusal == .notFound {
                 finished.append(id)
             } else if case .job(let job) = try reply.answer {

@@ -63,23 +63,36 @@ enum JobHandlers {
 }
 
 extension JobExchange {
-    /// The shortest and longest pause between polls.
-    private static let watchPauses: ClosedRange<Interval> = .milliseconds(20) ... .milliseconds(500)
+    /// The pause before the job is read again if its leader takes no watch, as one of the previous release does not.
+    private static let watchPause = Interval.milliseconds(250)
 
-    /// Responds with the job once it has finished, or with its current state after `wait`. Polling with backoff is
-    /// enough: clients wait for few jobs, and most jobs take longer than a pause.
+    /// Responds with the job once it has finished, or with its current state after `wait`.
     fileprivate func watch(_ id: JobID, for wait: Interval) async throws {
         let end = exchange.loop.monotonicNow + wait
-        var pause = Self.watchPauses.lowerBound
         while exchange.isAnswerable {
             guard case .job(let job) = try await ask(.job(id), in: jobPartition(of: id)) else {
                 throw Problem.unexpectedAnswer
             }
             guard exchange.isAnswerable, admits([job.summary.queue]) else { return }
-            let now = exchange.loop.monotonicNow
-            guard !job.summary.state.isSettled, now < end else { return answer { job.write(to: &$0) } }
-            await exchange.loop.sleep(for: min(pause, end.since(now)))
-            pause = min(pause * 2, Self.watchPauses.upperBound)
+            guard !job.summary.state.isSettled, exchange.loop.monotonicNow < end else {
+                return answer { job.write(to: &$0) }
+            }
+            // The client may have closed only its sending side, and still be reading.
+            exchange.whenClientLeaves { answer { job.write(to: &$0) } }
+            await waitForEnd(of: id, until: end)
+        }
+    }
+
+    /// May return early, so the caller reads the job.
+    private func waitForEnd(of id: JobID, until end: MonotonicTime) async {
+        let loop = exchange.loop
+        while exchange.isAnswerable, loop.monotonicNow < end {
+            let time = min(JobLimits.watchTime, end.since(loop.monotonicNow))
+            switch await jobs.ask([(.ending(id), jobPartition(of: id))], time: time)[0] {
+            case .answer(.hasEnded): return
+            case .late: continue
+            default: return await loop.sleep(for: min(Self.watchPause, time))
+            }
         }
     }
 }

@@ -30,9 +30,9 @@ enum JobListParameters {
         "A list with commas between. lastError, payload and result add those to each job; the last two may end a page "
             + "early, after 4 MiB. preview adds payloadStart and lastError.")
 
-    private static let queue = QueryParameter("queue", name, "Only jobs of this queue.")
+    static let queue = QueryParameter("queue", name, "Only jobs of this queue.")
     private static let type = QueryParameter("type", name, "Only jobs of this type.")
-    private static let tag = QueryParameter("tag", name, "Only jobs with this tag.")
+    static let tag = QueryParameter("tag", name, "Only jobs with this tag.")
     private static let from = QueryParameter("from", .time, "Only jobs enqueued at or after this time.")
     private static let to = QueryParameter("to", .time, "Only jobs enqueued at or before this time.")
 

@@ -46,7 +46,6 @@ struct JobListing: Sendable {
         var extras = exchange[JobListParameters.extras] ?? []
         if text != nil || extras.contains(.preview) { extras.insert(.lastError) }
         let limit = exchange[JobPaging.limit] ?? limitDefault
-        let cursor = exchange[JobPaging.cursor]
 
         if let queue = filter.queue, !call.admits([queue]) { return }
         // Page boundaries would leak information about the payloads in other queues.
@@ -56,10 +55,7 @@ struct JobListing: Sendable {
 
         var search = JobSearch(
             filter, text: text, after: nil, limit: isUnfinishedOnly ? JobLimits.rowsPerPageMax : limit)
-        search.position = cursor.flatMap { JobPosition(cursor: $0, of: search, service.node.sharedCursorSecret) }
-        guard cursor == nil || search.position != nil else {
-            return exchange.respond(.badCursor, "This cursor belongs to another cluster or another search.")
-        }
+        guard call.resume(&search) else { return }
 
         let listing = JobListing(
             call: call, search: search, extras: extras, family: family, limit: limit, isUnfinishedOnly: isUnfinishedOnly
@@ -73,23 +69,8 @@ struct JobListing: Sendable {
         let query: JobQuery =
             extras.contains(.lastError)
             ? .search(search) : .list(search.filter, after: search.position, limit: search.limit)
-        let pages = zip(partitions, await call.askEach(query, of: partitions)).map { (partition: $0, reply: $1) }
+        let (merging, missing, searched) = try await call.pages(of: query, search.filter, in: partitions)
         guard call.exchange.isAnswerable else { return }
-
-        var merging = JobMerging(search.filter)
-        var missing = MissingPartitions()
-        var searched: [JobID: FoundJob] = [:]
-        for page in pages {
-            if case .answer(.jobs(let jobs, let next)) = page.reply {
-                merging.add(jobs, next: next)
-            } else if case .answer(.found(let jobs, let next)) = page.reply {
-                merging.add(jobs.map(\.summary), next: next)
-                for job in jobs { searched[job.summary.id] = job }
-            } else {
-                missing.add(page.partition, page.reply)
-            }
-        }
-        if missing.count == pages.count { return missing.refuse(call) }
 
         let page = merging.page(limit: limit) { !isUnfinishedOnly || !$0.state.isSettled }
         let permitted = page.0.filter { call.permits($0.queue) && family?.tag.map($0.tags.contains) != false }
@@ -144,92 +125,5 @@ struct JobListing: Sendable {
         }
         if extras.contains(.payload) { json.member("payload", json: payload) }
         if extras.contains(.result), let result = job.result { json.member("result", json: result) }
-    }
-}
-
-/// Merges the pages that several partitions returned for one list.
-struct JobMerging {
-    private let filter: JobFilter
-    private var jobs: [JobSummary] = []
-    /// The earliest position at which a partition stopped. Nil if all partitions reached their end.
-    private var frontier: JobPosition?
-
-    init(_ filter: JobFilter) { self.filter = filter }
-
-    /// `next` is nil if the partition has no more jobs.
-    mutating func add(_ more: [JobSummary], next: JobPosition?) {
-        jobs += more
-        guard let next else { return }
-        frontier = frontier.map { filter.isInOrder(next, $0) ? next : $0 } ?? next
-    }
-
-    /// The jobs of the page, and where the next one begins.
-    func page(limit: Int, where isWanted: (JobSummary) -> Bool = { _ in true }) -> ([JobSummary], next: JobPosition?) {
-        let sorted = jobs.filter(isWanted).map { (job: $0, position: filter.position(of: $0)) }
-            .filter { found in frontier.map { !filter.isInOrder($0, found.position) } ?? true }
-            .sorted { filter.isInOrder($0.position, $1.position) }
-        let page = sorted.prefix(limit)
-        let next = sorted.count > limit ? page.last?.position : frontier
-        return (page.map(\.job), next)
-    }
-}
-
-/// The partitions that did not answer a query. They are listed in the response.
-struct MissingPartitions {
-    private var replies: [(partition: JobPartitionID, reply: JobReply)] = []
-
-    var count: Int { replies.count }
-
-    mutating func add(_ partition: JobPartitionID, _ reply: JobReply) { replies.append((partition, reply)) }
-
-    /// Responds with the first partition's problem. Used when no partition answered.
-    func refuse(_ call: JobExchange) { call.exchange.respond(problem) }
-
-    var problem: Problem { replies.first.flatMap { Problem($0.reply) } ?? .unexpectedAnswer }
-
-    /// Writes nothing if all partitions answered.
-    func write(to json: inout JSONWriter) {
-        guard !replies.isEmpty else { return }
-        json.array("missing") { json in
-            for (partition, reply) in replies.sorted(by: { $0.partition < $1.partition }) {
-                json.object { json in
-                    json.member("partition", Int(partition.rawValue))
-                    if case .unavailable(let outage, _) = reply, let node = outage.nodes.first {
-                        json.member("node", node.text)
-                    }
-                }
-            }
-        }
-    }
-}
-
-extension JobSearch {
-    /// The search parameters as text. The cursor's checksum covers them, so it is valid only for this search.
-    fileprivate var words: String {
-        let names = [filter.queue, filter.state?.word, filter.type, filter.tag].map { $0 ?? "" }
-        let times = [filter.from, filter.to].map { $0.map(String.init) ?? "" }
-        return (names + times + [text].compactMap(\.self)).joined(separator: "\u{0}")
-    }
-}
-
-extension JobPosition {
-    /// The opaque cursor: the rank, the id and a keyed checksum, as 16 hexadecimal digits each.
-    fileprivate func text(of search: JobSearch, _ secret: HashSecret) -> String {
-        let place = JobID(rawValue: rank).description + id.description
-        return place + Self.check(place, search, secret)
-    }
-
-    fileprivate init?(cursor: [UInt8], of search: JobSearch, _ secret: HashSecret) {
-        let text = String(decoding: cursor, as: UTF8.self)
-        guard cursor.count == 48, let rank = JobID(String(text.prefix(16))),
-            let id = JobID(String(text.dropFirst(16).prefix(16))),
-            text.hasSuffix(Self.check(String(text.prefix(32)), search, secret))
-        else { return nil }
-        self.init(rank: rank.rawValue, id: id)
-    }
-
-    private static func check(_ place: String, _ search: JobSearch, _ secret: HashSecret) -> String {
-        let words = place + search.words
-        return JobID(rawValue: secret.hash(words.utf8.span) >> 1).description
     }
 }

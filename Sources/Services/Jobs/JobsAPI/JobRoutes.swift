@@ -72,6 +72,10 @@ extension JobService {
 
     private static let jobRoutes: [APIRoute] = [
         APIRoute(Route(.get, "/v1/jobs", .listJobs, .anywhere(JobListing.handle))),
+        APIRoute(Route(.post, "/v1/jobs/cancel", .cancelTaggedJobs, .anywhere(TaggedJobs.cancel))),
+        APIRoute(Route(.post, "/v1/jobs/notify", .notifyTaggedJobs, .anywhere(TaggedJobs.notify))) { _ in
+            WorkerHandlers.reportMax
+        },
         APIRoute(Route(.get, "/v1/jobs/{id}", .getJob, .anywhere(JobHandlers.get))),
         APIRoute(Route(.delete, "/v1/jobs/{id}", .deleteJob, .anywhere(JobHandlers.delete))),
         APIRoute(Route(.post, "/v1/jobs/{id}/cancel", .cancelJob, .anywhere(JobHandlers.cancel))),

@@ -11,13 +11,13 @@ extension OpenAPIComponent {
     static let workerPage = OpenAPIComponent("WorkerPage") { workerPageSchema }
 
     static func page(of item: OpenAPIComponent) -> Schema {
-        .object([
-            .required("items", .array(.component(item)), "This page."),
-            .required("next", .nullable(.string), "The cursor of the next page; null: this is the last."),
-            .optional(
-                "missing", .array(.object(missingPart)), "Partitions left out because their node did not answer."),
-        ])
+        .object([.required("items", .array(.component(item)), "This page.")] + pageEnd)
     }
+
+    static let pageEnd: [Schema.Member] = [
+        .required("next", .nullable(.string), "The cursor of the next page; null: this is the last."),
+        .optional("missing", .array(.object(missingPart)), "Partitions left out because their node did not answer."),
+    ]
 
     private static let missingPart: [Schema.Member] = [
         .required("partition", .integerWithin(0...255), "A part of the queues."),

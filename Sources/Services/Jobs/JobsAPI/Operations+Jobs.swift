@@ -20,12 +20,16 @@ extension Operation {
         detail: """
             The jobs of one queue are enqueued together or not at all. If one of several queues is unavailable, \
             only its jobs fail. The answer is then a problem whose member results tells which jobs are stored: the \
-            first job's problem if the request has an Idempotency-Key, and otherwise 409.
+            first job's problem if the request has an Idempotency-Key or keys, and otherwise 409.
             """,
         tag: .jobs, role: .jobs, parameters: repetition + [.trace],
         body: .json(
-            .object([.required("jobs", .array(.component(.newJob)), "1 to \(JobLimits.jobsPerEntryMax) of them.")]),
-            "The jobs."),
+            .object([
+                .required("jobs", .array(.component(.newJob)), "1 to \(JobLimits.jobsPerEntryMax) of them."),
+                .optional(
+                    "keys", .array(.string),
+                    "An idempotency key for each job, in place of the header. Each job then succeeds or fails alone."),
+            ]), "The jobs."),
         answers: [Answer(202, "All are stored. A result for each, in order.", [.json(.component(.enqueuedJobs))])],
         problems: [.conflict, .idempotencyKeyReused, .storageFull] + jobProblems)
 

@@ -87,7 +87,7 @@ extension JobExchange {
         }
     }
 
-    private func mayGoOn(until end: MonotonicTime) -> Bool { exchange.isAnswerable && exchange.loop.monotonicNow < end }
+    func mayGoOn(until end: MonotonicTime) -> Bool { exchange.isAnswerable && exchange.loop.monotonicNow < end }
 
     private func change(
         _ queue: String, _ command: JobCommand

@@ -3,13 +3,20 @@ import Reactor
 /// Pages of positions for lists, each a walk along an index (Job rule 26).
 final class JobLists {
     private let byID: Statement
+    private let byIDInQueue: Statement
     private let rising: Statement
     private let falling: Statement
     private let risingOfType: Statement
     private let fallingOfType: Statement
 
+    /// The most jobs of a queue that a page may sort by id. That takes a few milliseconds.
+    static let sortedMax = 20_000
+
     init(_ database: Database) throws(DatabaseFault) {
-        byID = try database.prepare("SELECT 0, id FROM jobs WHERE id < ? AND id >= ? ORDER BY id DESC LIMIT ?")
+        let newest = "id < ? AND id >= ? ORDER BY id DESC LIMIT ?"
+        byID = try database.prepare("SELECT 0, id FROM jobs WHERE \(newest)")
+        byIDInQueue = try database.prepare(
+            "SELECT 0, id FROM jobs INDEXED BY jobs_by_state WHERE queue = ? AND \(newest)")
         let byState = "SELECT rank, id FROM jobs INDEXED BY jobs_by_state WHERE queue = ? AND state = ?"
         let byType = """
             SELECT rank, id FROM jobs INDEXED BY jobs_by_type
@@ -23,9 +30,12 @@ final class JobLists {
         fallingOfType = try database.prepare("\(byType) \(downwards)")
     }
 
-    /// Returns up to `max` jobs with ids in `lowest..<id`, newest first.
-    func latest(_ max: Int, before id: JobID, from lowest: JobID) throws(DatabaseFault) -> [JobPosition] {
-        try byID.bind(id.rawValue).bind(lowest.rawValue).bind(max).all { JobPosition($0) }
+    /// Returns up to `max` jobs with ids in `lowest..<id`, newest first. With a queue, it reads all of that queue's ids.
+    func latest(
+        _ max: Int, before id: JobID, from lowest: JobID, in queue: QueueID? = nil
+    ) throws(DatabaseFault) -> [JobPosition] {
+        let statement = queue.map { byIDInQueue.bind($0.rawValue) } ?? byID
+        return try statement.bind(id.rawValue).bind(lowest.rawValue).bind(max).all { JobPosition($0) }
     }
 
     /// Returns a queue's jobs in one state, in that state's order. `type` works only for ready and dead jobs.

@@ -26,15 +26,24 @@ extension JobMachine {
         for _ in 0..<JobLimits.jobsPerEntryMax {
             guard let next = try tables.nextType(after: type, in: row.id) else { break }
             type = next.type
-            guard let first = next.firstReady else { continue }
-            let count = line.eligible(room == 1 ? [first] : try tables.first(room, .ready, in: row.id, type: type))
-                .count
-            guard count > 0 else { continue }
-            ready.add(count, queue: row.name, type: type)
-            firsts.append(Turns.First(type: type, job: first))
+            if let first = next.firstReady { firsts.append(Turns.First(type: type, job: first)) }
         }
-        try arrange(firsts, in: row)
+
+        // The types share one budget of rows. One that fills its share may have jobs for all the room.
+        let share = min(room, max(Self.countedMin, room / max(1, firsts.count)))
+        var announced: [Turns.First] = []
+        for first in firsts {
+            let jobs = share == 1 ? [first.job] : try tables.first(share, .ready, in: row.id, type: first.type)
+            let count = line.eligible(jobs).count
+            guard count > 0 else { continue }
+            ready.add(count == share ? room : count, queue: row.name, type: first.type)
+            announced.append(first)
+        }
+        try arrange(announced, in: row)
     }
+
+    /// Up to this many ready jobs of a type are counted exactly, so that a few jobs do not wake many workers.
+    private static let countedMin = 8
 
     /// Orders the announced types of each queue in which they compete for room.
     private func arrangeReadyTypes() throws(DatabaseFault) {

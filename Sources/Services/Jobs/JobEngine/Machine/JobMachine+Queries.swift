@@ -25,6 +25,7 @@ extension JobMachine {
         case .steps(let id): return try listSteps(of: id)
         case .suspect(let worker):
             return try suspects.runningSince(at: worker) == nil ? .changed(count: 0, hasMore: false) : .runsSuspect
+        case .ending(let id): return try findJob(id)?.state.isSettled == false ? .hasNotEnded : .hasEnded
         }
     }
 
@@ -114,14 +115,21 @@ extension JobMachine {
         }
         guard let state = filter.state else {
             let lowest = filter.from.map { $0 > .zero ? JobID(firstAfter: $0 - .milliseconds(1)) : .lowest } ?? .lowest
-            return try lists.latest(max, before: before, from: lowest)
+            guard let name = filter.queue else { return try lists.latest(max, before: before, from: lowest) }
+            guard let queue = queues.index(of: name).map({ queues.rows[$0] }) else { return [] }
+            return try lists.latest(max, before: before, from: lowest, in: isSmall(queue) ? queue.id : nil)
         }
         if let queue = filter.queue {
             guard let queueIndex = queues.index(of: queue) else { return [] }
-            let type = state == .ready || state == .dead ? filter.type : nil
-            return try lists.next(max, state, in: queues.rows[queueIndex].id, type: type, after: position)
+            return try lists.next(max, state, in: queues.rows[queueIndex].id, type: filter.indexedType, after: position)
         }
         return try mergedPositions(filter, state, after: position, max: max)
+    }
+
+    /// Whether sorting the queue's ids for each page costs less than reading the other queues' jobs between them.
+    private func isSmall(_ queue: QueueRow) -> Bool {
+        let count = queue.counts.reduce(0, +)
+        return count <= JobLists.sortedMax && 2 * count < queues.rows.reduce(0) { $1.counts.reduce($0, +) }
     }
 
     /// The jobs of a state in all queues, in that state's order.
@@ -130,7 +138,7 @@ extension JobMachine {
     ) throws(DatabaseFault) -> [JobPosition] {
         var found: [JobPosition] = []
         for row in queues.rows where row[state] > 0 {
-            let more = try lists.next(max, state, in: row.id, type: nil, after: position)
+            let more = try lists.next(max, state, in: row.id, type: filter.indexedType, after: position)
             // Most queues have no job that sorts before those already found.
             if let first = more.first, found.count == max, !filter.isInOrder(first, found[max - 1]) { continue }
             found = Array((found + more).sorted(by: filter.isInOrder).prefix(max))
@@ -140,11 +148,13 @@ extension JobMachine {
 }
 
 extension JobFilter {
-    /// Whether the matching jobs form one contiguous range of an index.
+    /// Whether the matching jobs form one contiguous range of an index in each queue.
     var isOneRange: Bool {
-        let isTypeIndexed = type == nil || (queue != nil && (state == .ready || state == .dead))
-        return tag == nil && isTypeIndexed && (state == nil ? queue == nil : from == nil && to == nil)
+        tag == nil && type == indexedType && (state == nil ? queue == nil : from == nil && to == nil)
     }
+
+    /// The type, if `jobs_by_type` covers the state.
+    fileprivate var indexedType: String? { state == .ready || state == .dead ? type : nil }
 
     func admits(_ job: JobSummary) -> Bool {
         (queue == nil || queue == job.queue) && (state == nil || state == job.state)

@@ -122,6 +122,7 @@ extension JobDatabase {
         results.needsCommit = results.needsCommit || results.write != nil || wasAlone
         results.ready = try machine.takeReady()
         results.dropped = exchange(&machine.dropped, with: [])
+        results.ended = exchange(&machine.ended, with: [])
         results.status = try status()
         return results
     }

@@ -35,6 +35,7 @@ package struct JobResults: Sendable {
     package var fetched: [(member: RaftMember, entries: [RaftEntry])] = []
     package var ready: [ReadyJobs] = []
     package var dropped: [DroppedJob] = []
+    package var ended: [JobID] = []
     /// The index of a queue that has jobs to drop.
     package var retentionCursor: Int?
     /// `next` is where the next checksum should begin.

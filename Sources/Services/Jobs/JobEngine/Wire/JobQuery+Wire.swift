@@ -21,6 +21,7 @@ extension JobQuery {
         case durable = 11
         case steps = 12
         case suspect = 13
+        case ending = 14
     }
 
     package var bytes: [UInt8] {
@@ -67,6 +68,9 @@ extension JobQuery {
         case .suspect(let worker):
             writer.append(Kind.suspect.rawValue)
             writer.append(text: worker)
+        case .ending(let id):
+            writer.append(Kind.ending.rawValue)
+            writer.append(id.rawValue)
         }
         return writer.bytes
     }
@@ -91,6 +95,7 @@ extension JobQuery {
         case .durable: self = .durable(try DurableLogCall(reading: &reader, isChange: false))
         case .steps: self = .steps(try reader.jobID())
         case .suspect: self = .suspect(worker: try reader.text())
+        case .ending: self = .ending(try reader.jobID())
         }
         try reader.finish()
     }

@@ -22,6 +22,7 @@ extension JobQuery {
         switch self {
         case .job, .queue, .key, .runTimes, .steps: .refused(.notFound)
         case .suspect: .changed(count: 0, hasMore: false)
+        case .ending: .hasEnded
         case .schedules: .schedules([])
         case .timings: .timings([])
         case .list: .jobs([], next: nil)

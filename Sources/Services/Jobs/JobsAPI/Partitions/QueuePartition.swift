@@ -58,6 +58,7 @@ actor QueuePartition: LoopActor {
     private(set) var openingCount: UInt64 = 0
     /// The jobs that have expired since this copy began to lead.
     var expiries = ExpiryCounts()
+    private var watchers = JobWatchers<JobStore.Completion>()
     private var whenStopped: (() -> Void)?
 
     /// The delay before reopening a file grows by this much with each consecutive failure.
@@ -88,6 +89,7 @@ actor QueuePartition: LoopActor {
 
     /// Called once a second.
     func refreshFileStatus() {
+        watchers.dropExpired(at: loop.monotonicNow)
         if divergedFile != nil { divergedFile = file?.diverged }
         guard store == nil, trouble != nil, let file else {
             closedRoom = nil
@@ -210,6 +212,13 @@ actor QueuePartition: LoopActor {
 
     private func answer(_ query: JobQuery, completion: @escaping JobStore.Completion) {
         guard let store = servingStore else { return completion(isLeader ? query.answerWithoutJobs : nil) }
+        if case .ending(let id) = query {
+            // The store reports answers and endings in order, so no ending falls between the answer and the watch.
+            return store.submitQuery(query) { [self] answer in
+                guard answer == .hasNotEnded else { return completion(answer) }
+                watchers.add(completion, for: id, at: loop.monotonicNow)
+            }
+        }
         guard case .durable(let call) = query else { return store.submitQuery(query, completion: completion) }
         if host.awaitsRestore, call.request != .figures { return completion(.refused(.restoring)) }
         store.submitQuery(query, completion: addingDiskStatus(of: store, completion))
@@ -329,6 +338,7 @@ extension QueuePartition {
             case .send(let message, let member): host.send(message, of: id, to: member)
             case .ready(let jobs): host.onReady(jobs)
             case .dropped(let jobs): report(jobs)
+            case .jobsEnded(let ids): for answer in watchers.take(for: ids) { answer(.hasEnded) }
             case .changed:
                 if !isLeader { expiries = ExpiryCounts() }
                 host.reviewSoon()

@@ -45,7 +45,7 @@ extension Operation {
         detail: "It ends the wait of this name, or is kept until the job reaches it. The first outcome stands.",
         [stepResult], problems: [])
 
-    private static let stepResult = Schema.Member.optional("result", .any, "JSON of up to 64 KiB.")
+    static let stepResult = Schema.Member.optional("result", .any, "JSON of up to 64 KiB.")
 
     private static func changingStep(
         _ id: String, _ summary: String, detail: String, _ members: [Schema.Member], headers: [Parameter] = [],
@@ -60,7 +60,7 @@ extension Operation {
 }
 
 extension OpenAPIComponent {
-    fileprivate static let stepName = Schema.Member.required(
+    static let stepName = Schema.Member.required(
         "name", .string, "Unique among the job's results, or among its waits.")
 
     fileprivate static let step = OpenAPIComponent("Step") {

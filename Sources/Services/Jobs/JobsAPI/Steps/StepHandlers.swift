@@ -81,7 +81,7 @@ enum StepHandlers {
     }
 
     /// Keeps an explicit JSON null, which is a valid result.
-    private static func readResult(_ fields: inout JSONFields) -> [UInt8]? {
+    static func readResult(_ fields: inout JSONFields) -> [UInt8]? {
         let faults = fields.faults
         guard let value = fields.value("result") else { return nil }
         return JSONShape.shortSource.read(value, faults)
@@ -111,7 +111,7 @@ enum StepHandlers {
         }
     }
 
-    private static func steps(in answer: JobAnswer) throws -> [JobStep] {
+    static func steps(in answer: JobAnswer) throws -> [JobStep] {
         if case .steps(let steps) = answer { return steps }
         if case .settled(let outcomes) = answer, let problem = outcomes.first.flatMap({ Problem($0) }) { throw problem }
         throw Problem.unexpectedAnswer

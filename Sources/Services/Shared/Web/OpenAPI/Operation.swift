@@ -65,7 +65,7 @@ extension Operation {
         package let name: String
         let schema: Schema
         let detail: String
-        let isRequired: Bool
+        private(set) var isRequired: Bool
         /// The role needed to use this parameter, if it differs from the operation's.
         package private(set) var role: Roles?
         /// Checks a query parameter's decoded value. Nil if the handler does that.
@@ -81,8 +81,9 @@ extension Operation {
             Parameter(place: .path, name: name, schema: schema, detail: detail, isRequired: true)
         }
 
-        package static func query(_ parameter: QueryParameter<some Any>) -> Parameter {
+        package static func query(_ parameter: QueryParameter<some Any>, isRequired: Bool = false) -> Parameter {
             var query = query(parameter.name, parameter.shape.schema, parameter.detail, role: parameter.role)
+            query.isRequired = isRequired
             query.check = { bytes throws(QueryFault) in _ = try parameter.shape.read(bytes) }
             return query
         }

@@ -1,0 +1,164 @@
+import Cluster
+import Host
+import JobEngine
+import Reactor
+import Web
+
+/// `POST /v1/jobs/cancel` and `POST /v1/jobs/notify`: one step through the jobs with a tag, newest first.
+///
+/// A step ends after a page of the list, or after half of the request's timeout. Its cursor leads to the next one.
+struct TaggedJobs: Sendable {
+    private let call: JobExchange
+    private let search: JobSearch
+    private let end: MonotonicTime
+
+    static let children = QueryParameter("children", .boolean, "false: let their children run.")
+
+    /// If the parameters are invalid, responds with an error and returns nil.
+    private init?(_ call: JobExchange) {
+        var filter = JobFilter()
+        filter.tag = call.exchange[JobListParameters.tag]
+        filter.queue = call.exchange[JobListParameters.queue]
+        guard filter.tag != nil else {
+            call.exchange.respond(invalid: [JobListParameters.tag.fault("This is required.")])
+            return nil
+        }
+        var search = JobSearch(filter, text: nil, after: nil, limit: JobLimits.rowsPerPageMax)
+        guard call.admits(filter.queue.map { [$0] } ?? []), call.resume(&search) else { return nil }
+        self.call = call
+        self.search = search
+        end = call.exchange.loop.monotonicNow + call.time / 2
+    }
+
+    static let cancel: APIRoute.Handler = { service, exchange, body in
+        // A filter that was put into the body must not be ignored.
+        guard exchange.readJSON(body, isOptional: true, { _ in true }) != nil,
+            let tagged = TaggedJobs(JobExchange(service, exchange))
+        else { return }
+        let withChildren = exchange[children] != false
+        exchange.perform { try await tagged.cancel(withChildren: withChildren) }
+    }
+
+    static let notify: APIRoute.Handler = { service, exchange, body in
+        let event = exchange.readJSON(body) { fields -> (name: String, result: [UInt8]?)? in
+            let name = fields.required("name", .jobName)
+            let result = StepHandlers.readResult(&fields)
+            return name.map { ($0, result) }
+        }
+        guard let event, let tagged = TaggedJobs(JobExchange(service, exchange)) else { return }
+        exchange.perform { try await tagged.notify(event.name, result: event.result) }
+    }
+
+    private func cancel(withChildren: Bool) async throws {
+        var count = 0
+        var parents: [JobID] = []
+        let writeRest = try await forEachBatch { jobs in
+            var walk = FamilyCancellation(call)
+            let ended = try await walk.cancel(jobs.filter { !$0.state.isSettled }.map(\.id))
+            count += walk.cancelledCount
+            guard withChildren else { return }
+
+            // A finished job may have unfinished descendants, as when an earlier request broke off.
+            let finished = try await call.details(of: jobs.filter(\.state.isSettled).map(\.id))
+            for parent in (ended + finished).filter({ $0.children != nil }).map(\.summary) {
+                if try await !walk.cancelDescendants(of: parent.id, in: parent.queue, until: end) {
+                    parents.append(parent.id)
+                }
+            }
+        }
+        call.answer { json in
+            json.member("jobs", count)
+            json.member("parents", texts: parents.map(\.description))
+            writeRest(&json)
+        }
+    }
+
+    private func notify(_ name: String, result: [UInt8]?) async throws {
+        var counts = (unfinished: 0, notified: 0, notifiedFinished: 0)
+        let writeRest = try await forEachBatch { jobs in
+            let commands = jobs.map { job in
+                (JobCommand.step(StepRequest(id: job.id, name: name, .notify(result: result))), job.id.jobPartition)
+            }
+            for (job, reply) in zip(jobs, await call.jobs.run(commands, time: call.time)) {
+                if !job.state.isSettled { counts.unfinished += 1 }
+                guard try Self.isNotified(reply) else { continue }
+                if job.state.isSettled { counts.notifiedFinished += 1 } else { counts.notified += 1 }
+            }
+        }
+        call.answer { json in
+            json.member("unfinished", counts.unfinished)
+            json.member("notified", counts.notified)
+            json.member("notifiedFinished", counts.notifiedFinished)
+            writeRest(&json)
+        }
+    }
+
+    /// False for a job that is gone, has finished without the notification, or whose wait has run out.
+    private static func isNotified(_ reply: JobReply) throws -> Bool {
+        do {
+            return try StepHandlers.steps(in: try reply.answer).first?.state == .notified
+        } catch let problem as Problem where [404, 409].contains(problem.entry.status) {
+            return false
+        }
+    }
+
+    /// Passes this step's jobs to `body`, a few at a time. Returns the writer of the members `next` and `missing`.
+    private func forEachBatch(_ body: ([JobSummary]) async throws -> Void) async throws -> (inout JSONWriter) -> Void {
+        let filter = search.filter
+        let (merging, missing, _) = try await call.pages(
+            of: .list(filter, after: search.position, limit: search.limit), filter,
+            in: filter.queue.map { [call.jobs.partition(of: $0)] } ?? call.jobs.partitions)
+        let page = merging.page(limit: search.limit) { call.permits($0.queue) }
+        var rest = page.0[...]
+        var next = page.next
+        while !rest.isEmpty {
+            let batch = Array(rest.prefix(FamilyCancellation.batchMax))
+            rest = rest.dropFirst(batch.count)
+            // A silent partition may have used up the time for the list.
+            call.allow(wait: .zero)
+            try await body(batch)
+            guard !rest.isEmpty, !call.mayGoOn(until: end) else { continue }
+            next = batch.last.map(filter.position)
+            break
+        }
+        return { [next] json in
+            json.member("next", orNull: next?.text(of: search, call.node.sharedCursorSecret))
+            missing.write(to: &json)
+        }
+    }
+}
+
+extension Operation {
+    static let cancelTaggedJobs = changingTagged(
+        "cancelTaggedJobs", "Cancel the jobs with a tag, and their unfinished descendants",
+        parameters: [.query(TaggedJobs.children)], body: nil,
+        answer: [
+            .required("jobs", .integer, "The jobs with the tag that this step has cancelled."),
+            .required(
+                "parents", .array(.string),
+                "Jobs with more descendants than the time allowed. Cancel each of them by its id to finish that."),
+        ])
+
+    static let notifyTaggedJobs = changingTagged(
+        "notifyTaggedJobs", "Notify the jobs with a tag", parameters: [],
+        body: .json(.object([OpenAPIComponent.stepName, stepResult]), "The notification."),
+        answer: [
+            .required("unfinished", .integer, "The unfinished jobs of this step."),
+            .required("notified", .integer, "Those of them that have the notification."),
+            .required("notifiedFinished", .integer, "The finished jobs of this step that have it."),
+        ])
+
+    private static func changingTagged(
+        _ id: String, _ summary: String, parameters: [Parameter], body: Body?, answer: [Schema.Member]
+    ) -> Operation {
+        let tag = Parameter.query(JobListParameters.tag, isRequired: true)
+        return Operation(
+            id, summary,
+            detail:
+                "A request takes up to \(JobLimits.rowsPerPageMax) jobs. Repeat it with a cursor until next is null.",
+            tag: .jobs, role: .jobs,
+            parameters: [tag, .query(JobListParameters.queue), .query(JobPaging.cursor)] + parameters, body: body,
+            answers: [Answer(200, "This step is done.", [.json(.object(answer + OpenAPIComponent.pageEnd))])],
+            problems: [.badCursor] + jobProblems)
+    }
+}
