@@ -141,10 +141,10 @@ def test_cancel_jobs_counts_the_unfinished_jobs_with_a_tag(dev, key) -> None:
 
 
 def test_cancel_jobs_raises_if_a_queue_cannot_be_searched(scripted) -> None:
-    node = scripted(reply(200, {"items": [{"id": "1", "state": "ready"}], "missing": [3]}))
+    node = scripted(reply(200, {"jobs": 1, "next": None, "parents": [], "missing": [3]}))
     with pytest.raises(tribe.Unavailable, match="could not be searched"):
         tribe.cancel_jobs(tag="a")
-    assert node.lines("cancel") == ["POST /v1/jobs/1/cancel"]
+    assert node.lines("cancel") == ["POST /v1/jobs/cancel?tag=a"]
 
 
 def test_a_workers_progress_shows_while_its_job_runs_and_after_it(dev, start_worker, tmp_path) -> None:

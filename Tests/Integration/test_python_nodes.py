@@ -130,10 +130,10 @@ def test_a_loop_has_64_requests_under_way_and_threads_get_their_own_answers(scri
     node = scripted(echo_key)
     keys = [str(number) for number in range(500)]
 
-    async def ask_all():
-        return await asyncio.gather(*map(tribe.aget, keys))
+    async def set_all():
+        return await asyncio.gather(*(tribe.aset(key, 1) for key in keys))
 
-    assert asyncio.run(ask_all()) == keys
+    assert all(asyncio.run(set_all()))
     assert len(node.links) <= 64
     with ThreadPoolExecutor(16) as threads:
         assert list(threads.map(tribe.get, keys)) == keys
@@ -207,8 +207,9 @@ def test_only_the_first_caller_in_an_outage_of_a_queue_waits_for_its_end(scripte
 def test_a_batch_that_fails_tells_which_jobs_are_stored(scripted):
     def answer(request):
         jobs = request.json()["jobs"]
-        status = 503 if "queue" in jobs[0] else 202
-        return reply(202, {"results": [{"status": status, "id": str(each["payload"])} for each in jobs]})
+        if "queue" in jobs[0]:
+            return problem(503, "no_quorum")
+        return reply(202, {"results": [{"status": 202, "id": str(each["payload"])} for each in jobs]})
 
     scripted(answer)
     with pytest.raises(tribe.Unavailable) as raised:
@@ -218,18 +219,17 @@ def test_a_batch_that_fails_tells_which_jobs_are_stored(scripted):
 
 def test_lists_follow_empty_pages_and_never_hide_a_missing_partition(scripted):
     def answer(request):
-        if request.method == "POST":
-            return reply(200, {"state": "notified"})
+        counts = {"unfinished": 1, "notified": 1, "notifiedFinished": 0}
         if "cursor" not in request.path:
-            return reply(200, {"items": [], "next": "more"})
-        return reply(200, {"items": [{"id": "01", "state": "ready"}], "next": None, "missing": [3]})
+            return reply(200, {"items": [], "next": "more", **counts})
+        return reply(200, {"items": [{"id": "01", "state": "ready"}], "next": None, "missing": [3], **counts})
 
     node = scripted(answer)
     with pytest.raises(tribe.Unavailable, match="would miss"):
         list(tribe.list_jobs(state="dead"))
     with pytest.raises(tribe.Unavailable, match="could not be searched"):
         tribe.notify_tagged("order:7", "paid")
-    assert node.lines("POST") == ["POST /v1/jobs/01/notify"]
+    assert node.lines("POST") == [f"POST /v1/jobs/notify?tag=order%3A7{rest}" for rest in ("", "&cursor=more")]
 
 
 def test_with_all_nodes_down_only_jobs_fail():

@@ -313,4 +313,7 @@ def error_of(status: int, problem: Mapping[str, Any]) -> TribeError:
     code = str(problem.get("code", "unknown"))
     is_passing = status >= 500 or status == 429 or code == "idempotency_key_in_flight"
     kind = Unavailable if is_passing else TribeError
-    return kind(f"{status} {problem.get('title', 'Refused')}: {reason}", status, code)
+    error = kind(f"{status} {problem.get('title', 'Refused')}: {reason}", status, code)
+    if "results" in problem:
+        error._results = problem["results"]
+    return error

@@ -1,4 +1,7 @@
 """The exceptions of this package."""
+from collections.abc import Mapping, Sequence
+from typing import Any
+
 from ._time import Span, looks_like_span, seconds_of
 
 RETRY_SECONDS_MAX = 3650 * 86_400
@@ -12,6 +15,8 @@ class TribeError(Exception):
 
     ids: list[str | None] | None = None
     """From `enqueue_many`: for each job its id, or None if no node has confirmed it."""
+    _results: Sequence[Mapping[str, Any]] = ()
+    """What became of each job of a batch, if the node has stored some of them."""
 
     def __init__(self, message: str, status: int = 0, code: str = "unreachable") -> None:
         super().__init__(message)

@@ -19,7 +19,6 @@ FAMILY_REPEAT_SECONDS = 15
 """How long that request is repeated: enough for a new leader to take over."""
 
 _DUE_STATES = ("ready", "held")
-_FINISHED_STATES = ("completed", "dead", "cancelled")
 
 
 class JobFilter(TypedDict, total=False):
@@ -65,7 +64,7 @@ async def alist_jobs(**filter: Unpack[JobFilter]) -> AsyncIterator[dict[str, Any
 
 
 class Pages:
-    """Follows the cursor of a list. A page may be empty before the end."""
+    """Follows the cursor of a list, or of a request that works in steps. A page may be empty before the end."""
 
     def __init__(self, path: str, query: Mapping[str, object]) -> None:
         self._path = path
@@ -76,12 +75,16 @@ class Pages:
         self.is_partial = False
         """A partition has not answered for one of the pages."""
 
-    async def fetch_next(self, io: IO) -> list[dict[str, Any]]:
+    async def ask_for_next(self, io: IO, method: str, content: object = None) -> dict[str, Any]:
         query = "&".join(f"{name}={segment(str(value))}" for name, value in self._query.items() if value is not None)
-        page = await insist(io, "GET", f"{self._path}?{query}")
+        page = await insist(io, method, f"{self._path}?{query}", content)
         self._query["cursor"] = page.get("next")
         self.has_more = page.get("next") is not None
         self.is_partial |= bool(page.get("missing"))
+        return page
+
+    async def fetch_next(self, io: IO) -> list[dict[str, Any]]:
+        page = await self.ask_for_next(io, "GET")
         if self._seen_ids is None:
             return list(page["items"])
 
@@ -147,19 +150,22 @@ async def _cancel_jobs(io: IO, *, tag: str, queue: str | None = None, children: 
     if not is_name(tag):
         raise ValueError(f"{tag!r} is not a tag")
     refuse_addresses("cancel_jobs", [tag])
-    pages = Pages("/v1/jobs", {"tag": tag, "queue": queue, "state": None if children else "unfinished"})
-    count = 0
-    while pages.has_more:
-        for job in await pages.fetch_next(io):
-            if job["state"] not in _FINISHED_STATES:
-                count += await _cancel_job(io, job["id"], children=children)
-            # A finished job may have unfinished descendants, as when an earlier call broke off after cancelling it.
-            elif await _has_children(io, job["id"]):
-                await _cancel_family(io, job["id"])
+    steps = Pages("/v1/jobs/cancel", {"tag": tag, "queue": queue, "children": None if children else "false"})
+    count: int = 0
+    while steps.has_more:
+        step = await steps.ask_for_next(io, "POST", {})
+        count += step["jobs"]
+        # The node has not got through the descendants of these jobs in the time of one step.
+        for id in step["parents"]:
+            await _cancel_family(io, id)
 
-    if pages.is_partial:
-        raise Unavailable(f"Some queues could not be searched for the tag '{tag}'", 503, "no_quorum")
+    _check_all_searched(steps, tag)
     return count
+
+
+def _check_all_searched(steps: Pages, tag: str) -> None:
+    if steps.is_partial:
+        raise Unavailable(f"Some queues could not be searched for the tag '{tag}'", 503, "no_quorum")
 
 
 async def _retry_job(io: IO, id: str, *, force: bool = False, safe: bool | None = None) -> bool:
@@ -208,7 +214,8 @@ async def _notify(io: IO, id: str, name: str, data: Any = None) -> bool:
     A job that is not waiting yet keeps the notification, and the first one stands.
     """
     refuse_addresses("notify", [name])
-    return await _send_notification(io, id, {"name": name, "result": encode(data, is_exact=False)})
+    step = await _ask_about_job(io, "POST", id, "/notify", {"name": name, "result": encode(data, is_exact=False)})
+    return step is not None and step["state"] == "notified"
 
 
 async def _notify_tagged(io: IO, tag: str, name: str, data: Any = None, *, queue: str | None = None) -> bool:
@@ -222,23 +229,15 @@ async def _notify_tagged(io: IO, tag: str, name: str, data: Any = None, *, queue
         raise ValueError(f"{tag!r} is not a tag")
     refuse_addresses("notify_tagged", [tag, name])
     content = {"name": name, "result": encode(data, is_exact=False)}
-    pages = Pages("/v1/jobs", {"tag": tag, "queue": queue})
-    finished: list[bool] = []
-    unfinished: list[bool] = []
-    while pages.has_more:
-        for job in await pages.fetch_next(io):
-            answers = finished if job["state"] in _FINISHED_STATES else unfinished
-            answers.append(await _send_notification(io, job["id"], content))
+    steps = Pages("/v1/jobs/notify", {"tag": tag, "queue": queue})
+    answers = []
+    while steps.has_more:
+        answers.append(await steps.ask_for_next(io, "POST", content))
 
-    if pages.is_partial:
-        raise Unavailable(f"Some queues could not be searched for the tag '{tag}'", 503, "no_quorum")
+    _check_all_searched(steps, tag)
     # A job that ended long ago may have had the same tag and the same notification.
-    return any(unfinished or finished)
-
-
-async def _send_notification(io: IO, id: str, content: object) -> bool:
-    step = await _ask_about_job(io, "POST", id, "/notify", content)
-    return step is not None and step["state"] == "notified"
+    deciding = "notified" if any(each["unfinished"] for each in answers) else "notifiedFinished"
+    return any(each[deciding] for each in answers)
 
 
 async def _schedule(

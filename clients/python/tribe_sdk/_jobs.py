@@ -10,7 +10,7 @@ from collections.abc import Callable, Iterable, Iterator, Mapping
 from types import CodeType
 from typing import Any, Generic, Unpack, overload
 
-from ._connection import error_of, insist_unless_down
+from ._connection import insist_unless_down
 from ._errors import TribeError
 from ._hints import hint_of, signature_of
 from ._io import ASYNC, BLOCKING, IO, P, T, both, finish
@@ -30,6 +30,7 @@ SCHEDULE_PREFIX = "job-"
 SCHEDULE_ID_BYTES_MAX = 256
 PAGE_JOBS_MAX = 1000
 PAGE_BYTES_MAX = 3 << 20
+"""Of the jobs alone. A node's limit for a body leaves room for their keys."""
 _FOLLOW_UPS = ("onComplete", "onDead")
 
 registry: dict[str, "Job[..., Any]"] = {}
@@ -309,16 +310,23 @@ async def send(io: IO, job: Prepared) -> str:
         return f"{len(captures[-1]):016x}"
 
     with send_span(job.type, job.queue, job.trace) as span:
-        id: str = (await _ask_queue(io, "/v1/jobs", body, job))["id"]
+        id: str = (await _ask_queue(io, "/v1/jobs", body, job, _wire_key_of(job)))["id"]
         span.set_job_id(id)
     return id
 
 
-async def _ask_queue(io: IO, path: str, content: object, job: Prepared) -> dict[str, Any]:
-    if job.idempotency_key:
-        headers = {"Idempotency-Key": header_text(job.idempotency_key)}
-    else:
-        headers = {"Idempotency-Key": new_idempotency_key()}
+def _wire_key_of(job: Prepared) -> str | None:
+    """The job's own key as a node reads it from a header, which loses the spaces at its ends."""
+    return header_text(job.idempotency_key).strip(" ") if job.idempotency_key else None
+
+
+async def _ask_queue(io: IO, path: str, content: dict[str, Any], job: Prepared, key: str | None) -> dict[str, Any]:
+    """`key` is for the header. Without one, and without keys in `content`, a random key makes repeats harmless."""
+    headers = {}
+    if key is not None:
+        headers["Idempotency-Key"] = key
+    elif "keys" not in content:
+        headers["Idempotency-Key"] = new_idempotency_key()
         path += "?keyFor=10m"
     if job.is_traced:
         headers |= trace_header(current_trace() or job.trace)
@@ -349,7 +357,8 @@ async def _enqueue_many(io: IO, jobs: Iterable[Prepared]) -> list[str]:
 
         tribe.enqueue_many(send_mail.prepare(to) for to in guests)
 
-    Each page is stored whole or not at all. If one fails, the error's `ids` tells which jobs are stored.
+    A page is stored whole or not at all, unless it has idempotency keys: then each job succeeds or fails by itself.
+    After a failure, the error's `ids` tells which jobs are stored.
     """
     prepared = list(jobs)
     if not all(isinstance(each, Prepared) for each in prepared):
@@ -359,18 +368,19 @@ async def _enqueue_many(io: IO, jobs: Iterable[Prepared]) -> list[str]:
 
     bodies = [each.body() for each in prepared]
     ids: dict[int, str] = {}
-    try:
-        for page in _split_into_pages(prepared, bodies):
-            ids.update(zip(page, await _send_page(io, prepared[page[0]], [bodies[index] for index in page])))
-    except TribeError as error:
-        error.ids = [ids.get(index) for index in range(len(prepared))]
-        error.add_note(f"{len(ids)} of {len(prepared)} jobs are stored; this error's `ids` tells which.")
-        raise
+    for page in _split_into_pages(prepared, bodies):
+        try:
+            ids.update(zip(page, await _send_page(io, [prepared[at] for at in page], [bodies[at] for at in page])))
+        except TribeError as error:
+            ids.update((index, result["id"]) for index, result in zip(page, error._results) if "id" in result)
+            error.ids = [ids.get(index) for index in range(len(prepared))]
+            error.add_note(f"{len(ids)} of {len(prepared)} jobs are stored; this error's `ids` tells which.")
+            raise
     return [ids[index] for index in range(len(prepared))]
 
 
 def _split_into_pages(jobs: list[Prepared], bodies: list[dict[str, Any]]) -> Iterator[list[int]]:
-    """Yields the indexes of jobs that can share a request: it has one trace and one key, and is atomic in one queue."""
+    """Yields the indexes of jobs that can share a request: it has one trace, and is atomic only in one queue."""
     indexes_by_queue: dict[str, list[int]] = {}
     for index, each in enumerate(jobs):
         indexes_by_queue.setdefault(each.queue, []).append(index)
@@ -381,7 +391,7 @@ def _split_into_pages(jobs: list[Prepared], bodies: list[dict[str, Any]]) -> Ite
         for index in indexes:
             job_bytes = len(to_json(bodies[index]).encode(errors="replace"))
             is_full = len(page) == PAGE_JOBS_MAX or page_bytes + job_bytes > PAGE_BYTES_MAX
-            if page and (is_full or not _may_share_request(jobs[page[0]], jobs[index])):
+            if page and (is_full or not _has_same_trace(jobs[page[0]], jobs[index])):
                 yield page
                 page = []
                 page_bytes = 0
@@ -390,19 +400,21 @@ def _split_into_pages(jobs: list[Prepared], bodies: list[dict[str, Any]]) -> Ite
         yield page
 
 
-def _may_share_request(first: Prepared, other: Prepared) -> bool:
-    has_same_trace = first.trace == other.trace and first.is_traced == other.is_traced
-    return has_same_trace and not first.idempotency_key and not other.idempotency_key
+def _has_same_trace(first: Prepared, other: Prepared) -> bool:
+    return first.trace == other.trace and first.is_traced == other.is_traced
 
 
-async def _send_page(io: IO, first: Prepared, bodies: list[dict[str, Any]]) -> list[str]:
-    if len(bodies) == 1:
+async def _send_page(io: IO, jobs: list[Prepared], bodies: list[dict[str, Any]]) -> list[str]:
+    first = jobs[0]
+    if len(jobs) == 1:
         return [await send(io, first)]
+
+    content: dict[str, Any] = {"jobs": bodies}
+    if any(each.idempotency_key for each in jobs):
+        # A node checks each key against its job's bytes, which are the same as in the request of `send`.
+        content["keys"] = [new_idempotency_key() if key is None else key for key in map(_wire_key_of, jobs)]
     with send_span(first.type, first.queue, first.trace):
-        results = (await _ask_queue(io, "/v1/jobs/batch", {"jobs": bodies}, first))["results"]
-    for result in results:
-        if result["status"] >= 300:
-            raise error_of(result["status"], result.get("problem", {}))
+        results = (await _ask_queue(io, "/v1/jobs/batch", content, first, None))["results"]
     return [result["id"] for result in results]
 
 
