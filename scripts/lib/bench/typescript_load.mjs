@@ -43,7 +43,7 @@ async function timeValues(count) {
   for (const [name, rows] of Object.entries(values)) {
     const text = JSON.stringify(rows)
     let key
-    const miss = () => tribe.cacheWithRefresh(key = randomUUID(), () => rows, { ttl: 60 })
+    const miss = () => tribe.cacheWithRefresh(key = `tours:${randomUUID()}`, () => rows, { ttl: 60 })
     const hit = () => tribe.cacheWithRefresh(key, () => assert.fail('the value is not cached'), { ttl: 60 })
     times[`a miss, ${name}`] = await timeCalls(count, miss)
     times[`bare: a miss, ${name}`] = await timeCalls(count, () => JSON.parse(JSON.stringify(rows)))
