@@ -199,8 +199,9 @@ export interface Tribe {
         duplicate: boolean;
     }>;
     /**
-     * Adds jobs in batches of up to 1,000, and resolves with their answers in the same order. Each batch is stored whole or
-     * not at all. If one fails, the `ids` of the `TribeError` tells which jobs are stored.
+     * Adds jobs in batches of up to 1,000, and resolves with their answers in the same order. A batch without an
+     * `idempotencyKey` is stored whole or not at all. After a failure, the `ids` of the `TribeError` tells which jobs are
+     * stored.
      *
      * @example await enqueueMany(orders.map(order => ({ type: 'receipt', payload: order.id })))
      */

@@ -23,29 +23,35 @@ t)=>String(e).slice(0,t).replace(halves,"");const objectText=/\[object (?:Object
 const isAmbiguousKey=e=>objectText.test(String(e));function refuse(e){throw optionError(e)}function warnOfKeys(e,t,n){
 const[s]=objectText.exec(t.join())??[];if(!s)return;const r=s==="[object Promise]"?"await it first":"use its id";n(
 `${e}: a name, key or tag contains ${s}, which is the same for every object; ${r}`)}const checkKeys=(e,t)=>warnOfKeys(e,
-t,refuse);const marked=/^\$+(date|bigint|map|set):/;const isBytes=e=>ArrayBuffer.isView(e
+t,refuse);const marked=/^\$+(date|bigint|map|set):/;const markInJSON=/"\$+(?:date|bigint|map|set):/;
+const looksLikeMark=e=>e[0]==="$"&&marked.test(e);const isBytes=e=>ArrayBuffer.isView(e
 )||e instanceof ArrayBuffer||typeof Blob!=="undefined"&&e instanceof Blob;function hasMembers(e){
 const t=Object.getPrototypeOf(e);return t!==null&&(Reflect.ownKeys(e).some(e=>e!=="constructor")||hasMembers(t))}
 const isHollow=e=>typeof e==="object"&&e!==null&&!Array.isArray(e)&&!["Object","Number","Boolean","String"].includes(
-e.constructor?.name??"Object")&&!Object.keys(e).length&&hasMembers(e);function encode(e,i,o,c=o){let u=false;
-const d=new WeakSet;const t=JSON.stringify(e,function(e,t){if(e==="0"&&d.has(this))return t;const n=i?this[e]:t;if(
-n instanceof Date&&t)return`$date:${t}`;if(typeof n==="bigint"){u=true;return`$bigint:${n}`}if(
-t instanceof Map||t instanceof Set){u=true;const a=[t instanceof Map?"$map:":"$set:",...t];d.add(a);return a}
-const s=typeof t==="object"&&[this[e],t].find(isBytes);const r=isHollow(t)?c:o;if(s)r(
+e.constructor?.name??"Object")&&!Object.keys(e).length&&hasMembers(e);function isOrdinary(e){if(typeof e==="string"
+)return!looksLikeMark(e);if(typeof e==="number"||typeof e==="boolean"||e===null)return true;if(typeof e!=="object"
+)return false;const t=Object.getPrototypeOf(e);return(t===Object.prototype||t===Array.prototype
+)&&typeof e.then!=="function"}function encode(e,i,o,c=o){let u=false;const d=new WeakSet;const t=JSON.stringify(e,
+function(e,t){if(t===this[e]&&isOrdinary(t)||e==="0"&&d.has(this))return t;const n=i?this[e]:t;if(n instanceof Date&&t
+)return`$date:${t}`;if(typeof n==="bigint"){u=true;return`$bigint:${n}`}if(t instanceof Map||t instanceof Set){u=true;
+const a=[t instanceof Map?"$map:":"$set:",...t];d.add(a);return a}const s=typeof t==="object"&&[this[e],t].find(isBytes)
+const r=isHollow(t)?c:o;if(s)r(
 `the bytes of this ${s.constructor.name} will not come back as such; pass them as base64 text`);if(
 typeof t?.then==="function"){c("a Promise travels as JSON, and will not come back as such; await it first")}else if(
 t instanceof RegExp||t instanceof Error||!s&&isHollow(t)){r(
 `a ${t.constructor.name} travels as JSON, and will not come back as such`)}if(typeof t==="string"&&typeof this[e
 ]?.toFixed==="function"){o("a Decimal comes back as text, whatever its type says; convert it first")}
-return typeof t==="string"&&marked.test(t)?`$${t}`:t});return{text:t,hasTypes:u}}function reportLosses(e,t,n=t){if(
+return typeof t==="string"&&looksLikeMark(t)?`$${t}`:t});return{text:t,hasTypes:u}}function reportLosses(e,t,n=t){if(
 !encode(e,false,t,n).hasTypes)return;JSON.stringify(e,(e,t)=>{if(t instanceof Map||t instanceof Set){n(
 `a ${t.constructor.name} becomes {} in an event, a job's result or a follow-up job; pass an array`)}
-return typeof t==="bigint"?null:t})}function decode(e){const t=(e,t)=>{if(Array.isArray(t)&&(t[0]===Map||t[0]===Set)
-)return new t[0](t.slice(1));if(typeof t!=="string"||!marked.test(t))return t;if(t.startsWith("$date:"))return new Date(
-t.slice(6));if(t.startsWith("$bigint:"))return BigInt(t.slice(8));return t==="$map:"?Map:t==="$set:"?Set:t.replace(
-/^\$\$/,"$")};try{return JSON.parse(e,e.includes('"$')?t:undefined)}catch{return e}}const plainJSON=e=>JSON.stringify(e,
-(e,t)=>typeof t==="bigint"?String(t):t);function causes(e){const t=[e];while(t.length<5&&Object(t.at(-1)).cause)t.push(
-Object(t.at(-1)).cause);return t}
+return typeof t==="bigint"?null:t})}function unmarkedText(e){if(e.startsWith("$date:"))return new Date(e.slice(6));if(
+e.startsWith("$bigint:"))return BigInt(e.slice(8));return e==="$map:"?Map:e==="$set:"?Set:e.replace(/^\$\$/,"$")}
+function unmarked(t){if(typeof t==="string")return looksLikeMark(t)?unmarkedText(t):t;if(typeof t!=="object"||t===null
+)return t;if(Array.isArray(t)){for(let e=0;e<t.length;e++)t[e]=unmarked(t[e]);return t[0]===Map||t[0]===Set?new t[0](
+t.slice(1)):t}for(const e of Object.keys(t)){const n=t[e];const s=unmarked(n);if(s!==n)t[e]=s}return t}function decode(e
+){try{const t=JSON.parse(e);return markInJSON.test(e)?unmarked(t):t}catch{return e}}function plainJSON(e){try{
+return JSON.stringify(e)}catch{return JSON.stringify(e,(e,t)=>typeof t==="bigint"?String(t):t)}}function causes(e){
+const t=[e];while(t.length<5&&Object(t.at(-1)).cause)t.push(Object(t.at(-1)).cause);return t}
 const signalDigest=/^(NEXT_|DYNAMIC_SERVER_USAGE|BAILOUT_TO_C|HANGING_PROMISE_REJECTION)/;const isSignal=e=>causes(e
 ).some(e=>signalDigest.test(e?.digest)||e?.code==="NEXT_STATIC_GEN_BAILOUT"||e?.$$typeof===Symbol.for("react.postpone"))
 const isBreakerOpen=e=>causes(e).some(e=>e?.code==="breaker_open");const isDiscard=e=>Object(e
@@ -150,9 +156,9 @@ const isRefused=({status:e})=>e>=400&&![404,409].includes(e);function lateAnswer
 return e.then(readAnswer).catch(()=>undefined).finally(()=>clearTimeout(n))}const urlsIn=(e="")=>e.split(",").map(
 e=>e.trim().replace(/\/+$/,"")).filter(e=>e).map(e=>e.includes("://")?e:`http://${e}`);
 const withoutPassword=e=>e.replace(/\/\/.*@/,"//");function connect(t){const f=platformOf(t);const{warn:u,inBackground:h
-}=f;const d=makePlaces();let e;let y;checkOptions("createTribe",t,"url browserUrl token waitUntil");f.onReset(()=>{
-e=undefined});function allNodes(){if(e)return e;y=(t.token??variable("TRIBE_TOKEN",t.url===undefined))?.trim();if(
-y&&/[^ -~]/.test(y)){u("TRIBE_TOKEN has a character that no token has, and is not sent");y=undefined}return e=urlsIn(
+}=f;const d=makePlaces();let e;let w;checkOptions("createTribe",t,"url browserUrl token waitUntil");f.onReset(()=>{
+e=undefined});function allNodes(){if(e)return e;w=(t.token??variable("TRIBE_TOKEN",t.url===undefined))?.trim();if(
+w&&/[^ -~]/.test(w)){u("TRIBE_TOKEN has a character that no token has, and is not sent");w=undefined}return e=urlsIn(
 t.url??variable("TRIBE_URL",true)).map(e=>({url:e,idle:[],distance:0,failingSince:0,askAgainAt:0,doubtedUntil:0}))}
 function browserUrls(){const e=urlsIn(t.browserUrl??variable("TRIBE_BROWSER_URL",t.url===undefined));return(
 e.length?e:allNodes().map(e=>e.url)).map(withoutPassword)}async function exchange(e,t,n,s){let r=clock();
@@ -162,12 +168,12 @@ e.idle=e.idle.filter(e=>r-e<connectionTime);const a=e.idle.pop()===undefined;con
 )&&!isUnconnected(e);throw t?new ConnectionCut("",{cause:e}):e}if(s.signal?.aborted)d();s.signal?.addEventListener(
 "abort",d);let f;let h=false;function startTimer(){r=clock();f=after(o/2,()=>{const e=clock()+o/2;f=after(o/2,()=>{
 f=after(clock()>e+100?i:0,l)})})}try{const p=fetch(e.url+n,{method:t,headers:{"X-Request-Timeout":`${Math.round(i*.8
-)}ms`,...y&&{Authorization:`Bearer ${y}`},...s.body!==undefined&&{"Content-Type":"application/json"},...s.headers},
+)}ms`,...w&&{Authorization:`Bearer ${w}`},...s.body!==undefined&&{"Content-Type":"application/json"},...s.headers},
 ...s.body!==undefined&&{body:s.body},get signal(){if(f===undefined&&!h)startTimer();return c.signal},cache:"no-store",
 ...{next:{internal:true}}});const m=await new Promise((e,t)=>{p.catch(rethrow).then(e,t);l=()=>{t(u());if(s.onGivenUp
-)s.onGivenUp(lateAnswer(p,d));else d()}});stopTimer(f);f=after(1e4,d);const w=await readAnswer(m).catch(rethrow);if(
-w.status>=500&&!isTurnedAway(w))s.onGivenUp?.(Promise.resolve(undefined));checkServes(w);e.idle.push(clock());
-e.distance=Math.max(Math.min(e.distance||500,clock()-r),1);e.failingSince=0;return w}finally{h=true;stopTimer(f);
+)s.onGivenUp(lateAnswer(p,d));else d()}});stopTimer(f);f=after(1e4,d);const y=await readAnswer(m).catch(rethrow);if(
+y.status>=500&&!isTurnedAway(y))s.onGivenUp?.(Promise.resolve(undefined));checkServes(y);e.idle.push(clock());
+e.distance=Math.max(Math.min(e.distance||500,clock()-r),1);e.failingSince=0;return y}finally{h=true;stopTimer(f);
 s.signal?.removeEventListener("abort",d)}}async function askNow(n,e,s,r){for(let t=n.distance>0;;t=false){try{
 return await exchange(n,e,s,r)}catch(e){if(isSignal(e))throw e;const{message:a}=describe(e);const i=`${withoutPassword(
 n.url)}: ${a.replace(/\/\/\S*@/,"//")}`;if(r.signal?.aborted)throw new TribeError(i);n.idle=[];
@@ -189,14 +195,17 @@ const s=await ask(e,t,n).catch(e=>{if(isSignal(e)||isNotImitated(e))throw e;retu
 )?undefined:s}const n=()=>f.standIn()!==undefined||allNodes().length>0;return{...f,ask:ask,askForVerdict:askForVerdict,
 tryToAsk:tryToAsk,browserUrls:browserUrls,hasNodes:n}}function problemOf({status:e,text:t}){let n={};try{n=Object(
 JSON.parse(t))}catch{}const{title:s="Refused",detail:r="no reason given",code:a="unknown",errors:i=[]}=n;const o=i.map(
-e=>`${e.pointer??e.parameter??e.header??""} ${e.detail}`.trim());return new TribeError(`${e} ${s}: ${o.join("; ")||r}`,e
-,a)}const notImitated=e=>new TribeError(`useTestTribe does not imitate ${e}. Test that against \`tribe dev\`.`,0,
-"not_imitated");const answerWith=(e,t={},n={})=>({status:e,headers:new Headers({"Content-Type":"application/json",...n}
-),text:JSON.stringify(t)});class Refusal extends Error{answer;constructor(e,t,n){super(n);this.answer=answerWith(e,{
-code:t,detail:n})}}const utf8Of=e=>(new TextEncoder).encode(e);const base64Of=e=>btoa(Array.from(e,
-e=>String.fromCharCode(e)).join(""));const hiddenErrorInterval=17e3;const hiddenNamesMax=50;const refreshNamesMax=40;
-function hiddenWorkOver({hasNodes:n,onReset:e,warn:s},r){const a=new Set;const i=new Map;e(()=>{a.clear();i.clear()});
-function admit(e,t){if(!n())return false;if(a.size<t)a.add(e);if(a.has(e))return true;s(
+e=>`${e.pointer??e.parameter??e.header??""} ${e.detail}`.trim());const c=new TribeError(`${e} ${s}: ${o.join("; ")||r}`,
+e,a);if(Array.isArray(n.results))c.ids=n.results.map(e=>e?.id??null);return c}const notImitated=e=>new TribeError(
+`useTestTribe does not imitate ${e}. Test that against \`tribe dev\`.`,0,"not_imitated");const answerWith=(e,t={},n={}
+)=>({status:e,headers:new Headers({"Content-Type":"application/json",...n}),text:JSON.stringify(t)});
+class Refusal extends Error{answer;constructor(e,t,n){super(n);this.answer=answerWith(e,{code:t,detail:n})}}
+function batchResultOf(e){try{const{status:t,text:n}=e();return{status:t,...JSON.parse(n)}}catch(e){if(!(
+e instanceof Refusal))throw e;return{status:e.answer.status,problem:JSON.parse(e.answer.text)}}}const utf8Of=e=>(
+new TextEncoder).encode(e);const base64Of=e=>btoa(Array.from(e,e=>String.fromCharCode(e)).join(""));
+const hiddenErrorInterval=17e3;const hiddenNamesMax=50;const refreshNamesMax=40;function hiddenWorkOver({hasNodes:n,
+onReset:e,warn:s},r){const a=new Set;const i=new Map;e(()=>{a.clear();i.clear()});function admit(e,t){if(!n()
+)return false;if(a.size<t)a.add(e);if(a.has(e))return true;s(
 `'${e}' raises no alerts: this process has too many names of refreshes and steps`,`names ${t}`);return false}
 function maybeReportError(e,t){if(clock()-(i.get(e)??-Infinity)<hiddenErrorInterval)return;i.set(e,clock());r.error(t,e)
 }function begin(e,t){const n=shortened(e,80).trim();const s=performance.now();return{succeed(){if(admit(n,t)
@@ -222,10 +231,10 @@ const leaseRepairsMax=500;const repairRequestsMax=8;const nameOfRepair=({path:e,
 function cacheChangesOver(e){const{askForVerdict:i,tryToAsk:n,hasNodes:a,inBackground:s,onReset:t,standIn:o,warn:c}=e;
 const u=new Map;const d=new Map;const r=makePlaces(repairRequestsMax,repairTime);const l=makePlaces(repairRequestsMax,
 repairTime);let f=0;t(()=>{u.clear();d.forEach(end)});const h=e=>e.leaseName?l:r;const p=e=>d.get(nameOfRepair(e))===e;
-const m=e=>[...u.get(e)?.sets.values()??[]].some(e=>clock()<e+setTimeMax);const w=(e,t)=>i("DELETE",e,{
-patience:e.includes("?")?invalidateTime:deleteTime,insist:true,signal:t});const y=(e,t)=>n("DELETE",`${e}/refresh`,{
+const m=e=>[...u.get(e)?.sets.values()??[]].some(e=>clock()<e+setTimeMax);const y=(e,t)=>i("DELETE",e,{
+patience:e.includes("?")?invalidateTime:deleteTime,insist:true,signal:t});const w=(e,t)=>n("DELETE",`${e}/refresh`,{
 headers:{[leaseField]:t},insist:true});async function giveBackByName(e,t,n){const s={headers:{[leaseField]:t},
-insist:true,signal:n};const r=await i("GET",`${e}?refresh=1s`,s);const a=r?.headers.get(leaseField);return a?y(e,a):r}
+insist:true,signal:n};const r=await i("GET",`${e}?refresh=1s`,s);const a=r?.headers.get(leaseField);return a?w(e,a):r}
 async function change(e,t,n){const s=++f;const r=u.get(e)??{count:0,sets:new Map,succeeded:0};u.set(e,r);r.count++;if(t
 ){r.sets.set(s,clock());d.get(e)?.endRequest?.()}try{const a=await n();const i=u.get(e)!==r;if(!a&&!i&&s>r.succeeded
 )maybeRepair(e,s);if(!a||a.status>=300)return false;r.succeeded=Math.max(r.succeeded,s);const o=d.get(e);if(
@@ -240,12 +249,12 @@ return true}async function run(t){const e=after(repairTime,()=>giveUp(t));try{fo
 clearTimeout(e);end(t)}}function waitUntilDue(t){const e=new Promise(e=>{t.endPause=e});return within(t.dueAt-clock(),e,
 ()=>undefined)}async function tryOnce(t){const e=await Promise.resolve(h(t).take(t)).catch(()=>undefined);if(!e)return;
 try{if(clock()>=t.until)giveUp(t);const{path:n,leaseName:s}=t;if(!p(t)||!s&&m(n))return;const r=new AbortController;
-void new Promise(e=>{t.endRequest=e}).then(()=>r.abort());const a=s?giveBackByName(n,s,r.signal):w(n,r.signal);if(
+void new Promise(e=>{t.endRequest=e}).then(()=>r.abort());const a=s?giveBackByName(n,s,r.signal):y(n,r.signal);if(
 await a)end(t)}finally{e()}}function giveUp(e){if(!p(e))return;if(!e.leaseName){c(
 `gave up on DELETE ${e.path} after ${repairTime/1e3} s; old values may stay in the cache`,"repair")}end(e)}function end(
 e){if(!p(e))return;d.delete(nameOfRepair(e));e.endRequest?.();e.endPause?.();h(e).dismiss(e,"the repair has ended")}
-return{put:(e,t,n)=>change(e,true,()=>i("PUT",`${e}?${t}`,{body:n,patience:storeTime})),remove:e=>change(e,false,()=>w(e
-)),giveBack:y,giveBackLater(e,t){maybeBegin({path:e,leaseName:t,failed:0,dueAt:clock(),until:clock()+repairTime},
+return{put:(e,t,n)=>change(e,true,()=>i("PUT",`${e}?${t}`,{body:n,patience:storeTime})),remove:e=>change(e,false,()=>y(e
+)),giveBack:w,giveBackLater(e,t){maybeBegin({path:e,leaseName:t,failed:0,dueAt:clock(),until:clock()+repairTime},
 leaseRepairsMax)}}}const loadTimeDefault="20s";const loadTimeMax=6e5;const loadWaitMax=6e4;const fullWaitShare=.9;
 const slowKeysMax=1e3;const recentLoadsMax=5;const memoryMax=8e6;const memoryTime=6e4;const batchValueMax=16e3;
 let loadCount=0;function cacheOver(e,a){const{tryToAsk:h,inBackground:p,handOverOrFinish:u,hasNodes:i,warn:c}=e;
@@ -254,7 +263,7 @@ e.onReset(hasChanged);function forget(e){d-=r.get(e)?.text.length??0;r.delete(e)
 r.set(e,{text:t,until:clock()+(i()?Math.min(n,memoryTime):n)});d+=t.length;for(const s of r.keys()){if(d<=memoryMax
 )break;forget(s)}}function recall(e){const t=r.get(e);return t&&t.until>clock()?t.text:undefined}
 function rememberAnswer(e,{headers:t,text:n}){const s=/ttl=(-?\d+)/.exec(t.get("Cache-Status")??"")?.[1];remember(e,n,
-s===undefined?Infinity:Number(s)*1e3)}const w=e=>(r.get(e)?.text.length??0)>batchValueMax?undefined:t(e);
+s===undefined?Infinity:Number(s)*1e3)}const y=e=>(r.get(e)?.text.length??0)>batchValueMax?undefined:t(e);
 function warnOfOptions(e,t,n){try{checkOptions(e,t,n)}catch(e){c(describe(e).message)}}function readOptions(t,e,n){
 warnOfOptions(t,n,t==="set"?"ttl stale tags":"ttl stale tags loadTime");try{const s=inMilliseconds(n.ttl??Infinity,"ttl"
 );const r=inMilliseconds(n.stale??0,"stale");if(s<=0)throw new Error(`ttl: ${n.ttl} is over at once`);
@@ -263,25 +272,25 @@ const a=inMilliseconds(n.loadTime??loadTimeDefault,"loadTime");if(a<=0||a>loadTi
 s<Infinity&&r>0&&`stale=${spanText(Math.min(r,3650*864e5))}`,n.tags?.length&&`tags=${[n.tags].flat().map(segment)}`];
 return{ttl:s,loadTime:Math.max(a,...f.get(e)??[]),loadTimeMin:a,query:i.filter(e=>e).join("&")}}catch(e){c(
 `${t} caches nothing: ${describe(e).message}`);return undefined}}function textOf(e){try{return encode(e,true,c).text
-}catch(e){c(`cannot cache this value: ${describe(e).message}`);return undefined}}const y=(e,t)=>o.giveBack(
+}catch(e){c(`cannot cache this value: ${describe(e).message}`);return undefined}}const w=(e,t)=>o.giveBack(
 `/v1/cache/${segment(e)}`,t);async function giveBackUnknown(e,t,n){const s=await Promise.all(n);if(s.every(
 e=>e&&e.status<500))return;o.giveBackLater(`/v1/cache/${segment(e)}`,t)}function learnLoadTime(e,t,{loadTimeMin:n}){
 const s=Math.min(Math.ceil(2*t),loadTimeMax);const r=[...f.get(e)??[],s].slice(-recentLoadsMax);f.delete(e);if(Math.max(
 ...r)<=n)return;f.set(e,r);for(const a of f.keys()){if(f.size<=slowKeysMax)break;f.delete(a)}}async function store(e,t,n
 ,s,r){const a=await h("PUT",`/v1/cache/${segment(e)}?${n.query}`,{body:t,patience:storeTime,headers:{[leaseField]:s}});
-if(!a)await y(e,s);if(a?.status===409&&r>=n.loadTime){const i=`its load took ${Math.round(r
+if(!a)await w(e,s);if(a?.status===409&&r>=n.loadTime){const i=`its load took ${Math.round(r
 )} ms, and had ${n.loadTime} ms`;const o=r<loadTimeMax?"set loadTime":"compute it in a job, and store it with set";c(
 `the value of '${e}' was not cached: ${i}; ${o}`,"late value")}}async function loadAndStore(e,t,n,s){const r=m;
 const a=clock();let i;try{const c=await t();if(returnedError(c))return()=>c;i=textOf(c);if(i===undefined)return()=>c
-}finally{if(s&&i===undefined)await u(y(e,s))}const o=clock()-a;learnLoadTime(e,o,n);if(m===r)remember(e,i,n.ttl);if(s
+}finally{if(s&&i===undefined)await u(w(e,s))}const o=clock()-a;learnLoadTime(e,o,n);if(m===r)remember(e,i,n.ttl);if(s
 )await u(store(e,i,n,s,o));return()=>decode(i)}async function replace(e,t,n,s){try{const r=(await loadAndStore(e,t,n,s)
 )();const a=returnedError(r);if(a)throw a;if(r!==undefined)return}catch(a){if(!isNotFound(a))throw a}forget(e);await h(
 "DELETE",`/v1/cache/${segment(e)}`,{patience:1e3})}async function refresh(e,t,n,s){const r=a.beginLoad(e);try{
 await replace(e,t,n,s);r.succeed()}catch(e){r.fail(e);throw e}}async function loadInForeground(e,t){const n=a.beginLoad(
 e);const s=await t();if(!returnedError(s))n.succeed();return s}async function findOrLoad(n,e,t){const s=[];
-function onGivenUp(e){s.push(e);p(e.then(async e=>{const t=e?.headers.get(leaseField);if(t)await y(n,t)}))}
+function onGivenUp(e){s.push(e);p(e.then(async e=>{const t=e?.headers.get(leaseField);if(t)await w(n,t)}))}
 const r=`/v1/cache/${segment(n)}?refresh=${spanText(t.loadTime)}`;const a=`${performance.timeOrigin}-${performance.now(
-)}-${++loadCount}`;const i={[leaseField]:a};let o=await w(n)??await h("GET",r,{headers:i,onGivenUp:onGivenUp});
+)}-${++loadCount}`;const i={[leaseField]:a};let o=await y(n)??await h("GET",r,{headers:i,onGivenUp:onGivenUp});
 let c=t.loadTime;while(c>0&&o?.status===404&&!o.headers.has(leaseField)&&!s.length){const[l,f]=[Math.min(c,loadWaitMax),
 clock()];o=await h("GET",`${r}&wait=${spanText(l)}`,{headers:i,wait:l,onGivenUp:onGivenUp});c=clock(
 )-f>=l*fullWaitShare?c-l:0}if(!o&&s.length)p(giveBackUnknown(n,a,s));const u=o?.headers.get(leaseField);if(
@@ -294,7 +303,7 @@ return i}function hasChanged(e){m++;for(const t of e===undefined?[...r.keys()]:[
 );else l.delete(e)}async function remove(e,t){const n=await o.remove(e);hasChanged(t);return n||!i()}return{
 async cacheWithRefresh(e,t,n={}){if(isAmbiguousKey(e)){warnOfKeys("cacheWithRefresh caches nothing",[e],c);return t()}
 const s=readOptions("cacheWithRefresh",e,n);return s?(await share(e,s.loadTime,()=>findOrLoad(e,t,s)))():t()},async get(
-e){warnOfKeys("get",[e],c);const t=await w(e)??await h("GET",`/v1/cache/${segment(e)}`);if(t?.status===200
+e){warnOfKeys("get",[e],c);const t=await y(e)??await h("GET",`/v1/cache/${segment(e)}`);if(t?.status===200
 )rememberAnswer(e,t);else if(t)forget(e);const n=t?.status===200?t.text:recall(e);return n===undefined?null:decode(n)},
 async set(e,t,n={}){warnOfKeys("set",[e],c);const s=readOptions("set",e,n);const r=textOf(t);if(!s||r===undefined
 )return false;const a=await o.put(`/v1/cache/${segment(e)}`,s.query,r);hasChanged(e);remember(e,r,s.ttl);return a||!i()
@@ -348,16 +357,22 @@ failOlderCalls({replaces:e,waiting:t},n){const s=t.at(-1)?.options;let r=t.lengt
 ]?.options===s)r--;for(const a of[...e,...t.splice(0,r)])a.wake({error:n})}wakeNext(e,t){const{waiting:n}=t;const s=n[0
 ]?.options;const r=s===undefined?1:n.findIndex(e=>e.options!==s);t.replaces=n.splice(0,r<0?n.length:r);t.sentAt=clock();
 const a=t.replaces.pop();if(a)a.wake({replaces:t.replaces});else this.lines.delete(e)}}const batchJobsMax=1e3;
-const batchBytesMax=3<<20;const mayShareRequest=(e,t)=>e.isTraced===t.isTraced&&!e.idempotencyKey&&!t.idempotencyKey;
-function splitIntoBatches(e){const t=[];const n=new Map;for(const s of e){const r=(new TextEncoder).encode(s.text
-).length;const a=n.get(s.queue);const i=a&&a.jobs.length<batchJobsMax&&a.bytes+r<=batchBytesMax;if(i&&mayShareRequest(
-a.jobs[0],s)){a.jobs.push(s);a.bytes+=r}else{const o=[s];t.push(o);n.set(s.queue,{jobs:o,bytes:r})}}return t}
-const restartTime=2e3;const familyCancelTime=24e4;const familyRepeatTime=15e3;const listPageSize=200;
-const typedTag="tribe:typed";const payloadOf=({payload:e,tags:t})=>t?.includes(typedTag)?decode(JSON.stringify(e)):e;
-const resultMax=65536;const nameBytesMax=512;const stepsMax=1e3;const waitEventsMax=16;const spawnJobsMax=1e3;
-const listFilters=["queue","type","state","tag","parent"];
-const isJobName=e=>typeof e==="string"&&/^[^\x00-\x1f\x7f-\x9f\ud800-\udfff]+$/u.test(e)&&(new TextEncoder).encode(e
-).length<=nameBytesMax;const areEventsOf=(e,t)=>Array.isArray(t)&&t.every(isJobName
+const batchBytesMax=3<<20;const batchSettlementsMax=200;function splitIntoBatches(e){const t=[];const n=new Map;for(
+const s of e){const r=(new TextEncoder).encode(s.text).length;const a=n.get(s.queue);
+const i=a&&a.jobs.length<batchJobsMax&&a.bytes+r<=batchBytesMax;if(i&&a.jobs[0].isTraced===s.isTraced){a.jobs.push(s);
+a.bytes+=r}else{const o=[s];t.push(o);n.set(s.queue,{jobs:o,bytes:r})}}return t}function settlerOver(a){const s=[];
+let r=false;function sendAlone({settlement:{id:e,outcome:t,...n},resolve:s}){const r=a(`/v1/jobs/${segment(e)}/${t}`,n);
+s(r);return r.catch(()=>undefined)}async function sendTogether(e){let r;try{({results:r}=await a("/v1/jobs/settle",{
+settlements:e.map(e=>e.settlement)}))}catch(t){if(isPassing(t))return e.forEach(e=>e.reject(t))}e.forEach((e,t)=>{const{
+status:n=0,problem:s}=r?.[t]??{};if(n===200)e.resolve();else if(isLeaseOver({status:n}))e.reject(problemOf({status:n,
+text:JSON.stringify(s)}));else void sendAlone(e)})}async function sendWaiting(){while(s.length){const e=s.splice(0,
+batchSettlementsMax);await(e.length===1?sendAlone(e[0]):sendTogether(e))}r=false}return n=>new Promise((e,t)=>{s.push({
+settlement:n,resolve:e,reject:t});if(!r)void Promise.resolve().then(sendWaiting);r=true})}const restartTime=2e3;
+const familyCancelTime=24e4;const familyRepeatTime=15e3;const listPageSize=200;const typedTag="tribe:typed";
+const payloadOf=({payload:e,tags:t})=>t?.includes(typedTag)?decode(JSON.stringify(e)):e;const resultMax=65536;
+const nameBytesMax=512;const stepsMax=1e3;const waitEventsMax=16;const spawnJobsMax=1e3;const listFilters=["queue",
+"type","state","tag","parent"];const isJobName=e=>typeof e==="string"&&/^[^\x00-\x1f\x7f-\x9f\ud800-\udfff]+$/u.test(e
+)&&(new TextEncoder).encode(e).length<=nameBytesMax;const areEventsOf=(e,t)=>Array.isArray(t)&&t.every(isJobName
 )&&t.length>=1&&t.length<=waitEventsMax&&new Set([e,...t]).size===t.length+1;function stepResultOf(e,t,n=t){const{text:s
 }=encode(e,true,t,n);return s===undefined?undefined:JSON.parse(s)}
 const awaitsUpgrade=e=>e instanceof TribeError&&e.code==="upgrade_pending";function uniqueOf(e){if(
@@ -370,83 +385,84 @@ c.runAt instanceof Date&&Number.isNaN(+c.runAt))throw optionError("runAt is an i
 ,c.onComplete,c.onDead].map(e=>e?.limit?.key);checkKeys(`the job '${e}'`,[Object(a).key??a,i?.key,c.replace,f,c.tags]);
 return{type:e,payload:t,...c,...l&&{payload:JSON.parse(u??"null"),tags:[...c.tags??[],typedTag]},...r!==undefined&&{
 delay:spanText(Math.max(inMilliseconds(r,"delay"),0))},...a!==undefined&&{unique:uniqueOf(a)},...i!=null&&{
-debounce:debounceOf(i)},...o!=null&&{expiresIn:spanText(inMilliseconds(o,"expiresIn"))}}}const idempotencyHeader=e=>({
-"Idempotency-Key":e?String(e).replace(/[^ -~]+/g,segment):newKey()});const enqueuedOf=({id:e,duplicate:t})=>({id:e,
-duplicate:t===true});const isDue=({state:e})=>e==="ready"||e==="held";const isFinished=({state:e})=>["completed","dead",
-"cancelled"].includes(e);function optionsOf(e,t,n){if(typeof t==="number"||t==null)return{};checkOptions(e,t,n);return t
-}function isForced(e){const{safe:t,...n}=typeof e==="object"?e??{}:{};const{force:s}=optionsOf("retryJob",
-typeof e==="object"?n:e,"force");if(t&&s)throw optionError("safe is the opposite of force; leave out safe");
-return s??t===false}function jobRequestsOver({ask:i,onReset:e}){const o=new Set;e(()=>o.clear());async function insist(e
-,t,n,s={}){const r=t&&{body:JSON.stringify(t)};for(let t=100;;t=Math.min(t*2,2e3)){try{const a=await i(s.method??(
-r?"POST":"GET"),e,{patience:5e3,...s,...r,insist:true});if(a.status>=300)throw problemOf(a);return JSON.parse(
-a.text||"{}")}catch(e){if(!isPassing(e)||awaitsUpgrade(e)||s.isLasting?.(e))throw e;if(clock()+t>n||s.signal?.aborted
-)throw e}await sleep(t*(.5+Math.random()/2))}}const c=e=>o.has(e);async function askQueue(t,e,n,s,r=false){try{
-const a=await insist(e,n,clock()+(c(t)&&!r?0:restartTime),s);o.delete(t);return a}catch(e){if(isPassing(e
-)&&!awaitsUpgrade(e))o.add(t);throw e}}return{insist:insist,askQueue:askQueue,hasOutage:c}}function jobsOver({warn:f,
-standIn:h},{insist:p,askQueue:u,hasOutage:o}){const r=(e,t,n)=>p(e,t,clock()+restartTime,n).catch(e=>{if(
+debounce:debounceOf(i)},...o!=null&&{expiresIn:spanText(inMilliseconds(o,"expiresIn"))}}}const sentKeyOf=e=>String(e
+).replace(/[^ -~]+/g,segment).trim();const fillerKeyEnd=".tribe-filler";const idempotencyHeader=e=>({
+"Idempotency-Key":sentKeyOf(e||newKey())});const enqueuedOf=({id:e,duplicate:t})=>({id:e,duplicate:t===true});
+const isDue=({state:e})=>e==="ready"||e==="held";function optionsOf(e,t,n){if(typeof t==="number"||t==null)return{};
+checkOptions(e,t,n);return t}function isForced(e){const{safe:t,...n}=typeof e==="object"?e??{}:{};const{force:s
+}=optionsOf("retryJob",typeof e==="object"?n:e,"force");if(t&&s)throw optionError(
+"safe is the opposite of force; leave out safe");return s??t===false}async function keepTrying(e,n,{isLasting:s,signal:r
+}={}){for(let t=100;;t=Math.min(t*2,2e3)){try{return await e()}catch(e){if(!isPassing(e)||awaitsUpgrade(e)||s?.(e)
+)throw e;if(clock()+t>n||r?.aborted)throw e}await sleep(t*(.5+Math.random()/2))}}function jobRequestsOver({ask:i,
+onReset:e}){const o=new Set;e(()=>o.clear());async function insist(t,e,n,s={}){const r=e&&{body:JSON.stringify(e)};
+const a=s.method??(r?"POST":"GET");return keepTrying(async()=>{const e=await i(a,t,{patience:5e3,...s,...r,insist:true})
+if(e.status>=300)throw problemOf(e);return JSON.parse(e.text||"{}")},n,s)}const c=e=>o.has(e);async function askQueue(t,
+e,n,s,r=false){try{const a=await insist(e,n,clock()+(c(t)&&!r?0:restartTime),s);o.delete(t);return a}catch(e){if(
+isPassing(e)&&!awaitsUpgrade(e))o.add(t);throw e}}return{insist:insist,askQueue:askQueue,hasOutage:c}}function jobsOver(
+{warn:f,standIn:h},{insist:p,askQueue:u,hasOutage:o}){const r=(e,t,n)=>p(e,t,clock()+restartTime,n).catch(e=>{if(
 e instanceof TribeError&&[404,409].includes(e.status))return null;throw e});const i=(e,t,n,s=0)=>r(`/v1/jobs/${segment(e
-)}${t}`,n,{wait:s});const s=async e=>e?i(e,""):null;const m=(e,t="default")=>`/v1/queues/${segment(t
+)}${t}`,n,{wait:s});const n=async e=>e?i(e,""):null;const m=(e,t="default")=>`/v1/queues/${segment(t
 )}/schedules/${segment(e)}`;const c=new DebounceOrder;function post(e,t,n,s,r){const{idempotencyKey:a,trace:i}=s;
 const o=`${e}${a?"":"?keyFor=10m"}`;const c={...idempotencyHeader(a),...i};return u(t,o,n,{headers:c},r)}
 async function add(e,t,n,s){return enqueuedOf(await post("/v1/jobs",e,t,n,s))}function prepare({type:e,payload:t,
 idempotencyKey:n,trace:s,...r},a){const i=JSON.stringify(jobOf(e,t,r,f));checkKeys(`the job '${e}'`,[n]);return{index:a,
 type:e,queue:r.queue??"default",text:i,idempotencyKey:n,isTraced:s!==false}}function addBatch(e){const{type:t,queue:n,
-idempotencyKey:s,isTraced:r}=e[0];const a=e.map(e=>JSON.parse(e.text));return runInSpan(sendSpanOf(t,n),async()=>{
-const e={idempotencyKey:s,trace:r?traceHeader():{}};if(a.length===1)return[await add(n,a[0],e)];return(await post(
-"/v1/jobs/batch",n,{jobs:a},e)).results.map(enqueuedOf)})}function addDebounced(e,t,n){const s=JSON.parse(
-JSON.stringify(t));const r=JSON.stringify([e,s.type,s.debounce?.key??s.replace]);
-const a=n.idempotencyKey?undefined:JSON.stringify({...s,payload:undefined});const i=!o(e);return c.send(r,a,()=>add(e,s,
-n,i))}async function listPage(e){const t=await p(`/v1/jobs?${e}`,undefined,clock()+restartTime);if(!t.missing?.length
-)return t;throw new TribeError("listJobs would miss some jobs, because their partition does not answer",503,"no_quorum")
-}async function cancelFamily(e){let t;const n=()=>clock()>(t??=clock())+familyRepeatTime;const s=`/v1/jobs/${segment(e
-)}/cancel?children=true`;const r=await p(s,{},Infinity,{wait:familyCancelTime,isLasting:n}).catch(e=>{if(e?.status===404
-)return null;throw e});return r!==null&&(r.state==="cancelled"||r.cancelledChildren>0)}async function cancel(e,t){if(
-t&&(await s(e))?.children)return cancelFamily(e);return await i(e,t?"/cancel":"/cancel?children=false",{})!==null}
-async function hasGoneOn(e){const t=await s(e);return t!==null&&!t.expired&&!t.replaced&&!(isDue(t)&&t.startBy)}
-async function notify(e,t){return(await i(e,"/notify",t))?.state==="notified"}async function visitTagged({tag:t,queue:n}
-,s,r){let a=false;for(let e="";e!=null;){const i=`tag=${segment(t)}${n?`&queue=${segment(n
-)}`:""}${e&&`&cursor=${segment(e)}`}`;const o=await p(`/v1/jobs?${i}${s}`,undefined,clock()+restartTime);
-await Promise.all(o.items.map(r));a||=o.missing?.length>0;e=o.next}if(a)throw new TribeError(
-`Some queues could not be searched for the tag '${t}'`,503,"no_quorum")}async function notifyTagged(e,n){const s=[];
-await visitTagged(e,"",async e=>{const t=await notify(e.id,n);s.push({isFinished:isFinished(e),isNotified:t})});
-const t=s.filter(e=>!e.isFinished);return(t.length?t:s).some(e=>e.isNotified)}return{async enqueue(e,t,{
+idempotencyKey:s,isTraced:r}=e[0];const a=e.map(e=>JSON.parse(e.text));const i=e.some(e=>e.idempotencyKey)&&e.map(
+e=>sentKeyOf(e.idempotencyKey||newKey()+fillerKeyEnd));return runInSpan(sendSpanOf(t,n),async()=>{const e={
+idempotencyKey:s,trace:r?traceHeader():{}};if(a.length===1)return[await add(n,a[0],e)];const{results:t}=i?await u(n,
+"/v1/jobs/batch",{jobs:a,keys:i},{headers:e.trace}):await post("/v1/jobs/batch",n,{jobs:a},e);return t.map(enqueuedOf)})
+}function addDebounced(e,t,n){const s=JSON.parse(JSON.stringify(t));const r=JSON.stringify([e,s.type,
+s.debounce?.key??s.replace]);const a=n.idempotencyKey?undefined:JSON.stringify({...s,payload:undefined});const i=!o(e);
+return c.send(r,a,()=>add(e,s,n,i))}async function listPage(e){const t=await p(`/v1/jobs?${e}`,undefined,clock(
+)+restartTime);if(!t.missing?.length)return t;throw new TribeError(
+"listJobs would miss some jobs, because their partition does not answer",503,"no_quorum")}async function cancelFamily(e
+){let t;const n=()=>clock()>(t??=clock())+familyRepeatTime;const s=`/v1/jobs/${segment(e)}/cancel?children=true`;
+const r=await p(s,{},Infinity,{wait:familyCancelTime,isLasting:n}).catch(e=>{if(e?.status===404)return null;throw e});
+return r!==null&&(r.state==="cancelled"||r.cancelledChildren>0)}async function cancel(e,t){if(t&&(await n(e))?.children
+)return cancelFamily(e);return await i(e,t?"/cancel":"/cancel?children=false",{})!==null}async function hasGoneOn(e){
+const t=await n(e);return t!==null&&!t.expired&&!t.replaced&&!(isDue(t)&&t.startBy)}async function*stepThroughTagged(e,{
+tag:t,queue:n},s,r=""){const a=`/v1/jobs/${e}?tag=${segment(t)}${n?`&queue=${segment(n)}`:""}${r}`;let i=false;for(
+let e="";e!=null;){const o=await p(a+(e&&`&cursor=${segment(e)}`),s,clock()+restartTime);yield o;i||=o.missing?.length>0
+e=o.next}if(i)throw new TribeError(`Some queues could not be searched for the tag '${t}'`,503,"no_quorum")}
+async function notifyTagged(e,t){const n=[];for await(const r of stepThroughTagged("notify",e,t))n.push(r);
+const s=n.some(e=>e.unfinished>0);return n.some(e=>(s?e.notified:e.notifiedFinished)>0)}return{async enqueue(e,t,{
 idempotencyKey:n,trace:s,...r}={}){const a=jobOf(e,t,r,f);checkKeys(`the job '${e}'`,[n]);const i=r.queue??"default";
 const o=(r.debounce??r.replace)!=null&&!h()?addDebounced:add;return runInSpan(sendSpanOf(e,i),async e=>{const t=await o(
 i,a,{idempotencyKey:n,trace:s===false?{}:traceHeader()});e.set("messaging.message.id",t.id);return t})},
-async enqueueMany(e){const t=[...e].map(prepare);const n=[];try{for(const s of splitIntoBatches(t)){
-const r=await addBatch(s);s.forEach(({index:e},t)=>{n[e]=r[t]})}}catch(e){if(e instanceof TribeError)e.ids=t.map(({
-index:e})=>n[e]?.id??null);throw e}return n},async schedule(e,t,n,s,r={}){const{queue:a,timeZone:i,misfire:o,overlap:c,
-...u}=r;checkKeys("schedule",[e]);const d={cron:t,timeZone:i,misfire:o,overlap:c,job:jobOf(n,s,u,f)};const{next:l
-}=await p(m(e,a),d,clock()+restartTime,{method:"PUT"});return h()?{get next(){throw notImitated(
-"the ticks of a schedule")}}:{next:l}},async unschedule(e,t){const{queue:n}=optionsOf("unschedule",t,"queue");
-return await r(m(e,n),undefined,{method:"DELETE"})!==null},async getJob(e,t){const n=Math.max(inMilliseconds(optionsOf(
-"getJob",t,"wait").wait??0,"wait"),0);const s=e?await i(e,n?`?wait=${spanText(n)}`:"",undefined,n):null;return s&&{...s,
-payload:payloadOf(s)}},async*listJobs(e={}){if(typeof e!=="object"||!e||Object.keys(e).some(e=>!listFilters.includes(e))
-){throw optionError(`listJobs takes an object with any of ${listFilters.join(", ")}`)}const t=Object.entries(e).filter((
-[,e])=>e!==undefined);const n=[...t,["with","lastError,payload,result"],["limit",listPageSize]].map(([e,t]
-)=>`${e}=${segment(t)}`).join("&");const s=e.state?new Set:undefined;for(let e="";e!=null;){const{items:r,next:a
-}=await listPage(n+(e&&`&cursor=${segment(e)}`));for(const i of r){if(s?.has(i.id))continue;s?.add(i.id);yield{...i,
-payload:payloadOf(i)}}e=a}},async cancelJob(e,t){return cancel(e,optionsOf("cancelJob",t,"children").children??true)},
-async cancelJobs(e){if(!isJobName(e?.tag))throw optionError("cancelJobs needs a tag");checkOptions("cancelJobs",e,
-"tag queue children");if(e.queue!==undefined&&!isJobName(e.queue)){throw optionError(
+async enqueueMany(e){const t=[...e].map(prepare);const r=[];for(const a of splitIntoBatches(t)){const n=await addBatch(a
+).catch(n=>{if(!(n instanceof TribeError))throw n;const s=t.map(({index:e})=>r[e]?.id??null);a.forEach(({index:e},t)=>{
+s[e]=n.ids?.[t]??null});throw Object.assign(n,{ids:s})});a.forEach(({index:e},t)=>{r[e]=n[t]})}return r},async schedule(
+e,t,n,s,r={}){const{queue:a,timeZone:i,misfire:o,overlap:c,...u}=r;checkKeys("schedule",[e]);const d={cron:t,timeZone:i,
+misfire:o,overlap:c,job:jobOf(n,s,u,f)};const{next:l}=await p(m(e,a),d,clock()+restartTime,{method:"PUT"});return h()?{
+get next(){throw notImitated("the ticks of a schedule")}}:{next:l}},async unschedule(e,t){const{queue:n}=optionsOf(
+"unschedule",t,"queue");return await r(m(e,n),undefined,{method:"DELETE"})!==null},async getJob(e,t){const n=Math.max(
+inMilliseconds(optionsOf("getJob",t,"wait").wait??0,"wait"),0);const s=e?await i(e,n?`?wait=${spanText(n)}`:"",undefined
+,n):null;return s&&{...s,payload:payloadOf(s)}},async*listJobs(e={}){if(typeof e!=="object"||!e||Object.keys(e).some(
+e=>!listFilters.includes(e))){throw optionError(`listJobs takes an object with any of ${listFilters.join(", ")}`)}
+const t=Object.entries(e).filter(([,e])=>e!==undefined);const n=[...t,["with","lastError,payload,result"],["limit",
+listPageSize]].map(([e,t])=>`${e}=${segment(t)}`).join("&");const s=e.state?new Set:undefined;for(let e="";e!=null;){
+const{items:r,next:a}=await listPage(n+(e&&`&cursor=${segment(e)}`));for(const i of r){if(s?.has(i.id))continue;s?.add(
+i.id);yield{...i,payload:payloadOf(i)}}e=a}},async cancelJob(e,t){return cancel(e,optionsOf("cancelJob",t,"children"
+).children??true)},async cancelJobs(e){if(!isJobName(e?.tag))throw optionError("cancelJobs needs a tag");checkOptions(
+"cancelJobs",e,"tag queue children");if(e.queue!==undefined&&!isJobName(e.queue)){throw optionError(
 "The queue of cancelJobs needs a name of 1 to 512 bytes without control characters")}checkKeys("cancelJobs",[e.tag]);
-const t=e.children??true;let n=0;await visitTagged(e,t?"":"&state=unfinished",async e=>{if(!isFinished(e)){if(
-await cancel(e.id,t))n++}else if((await s(e.id))?.children){await cancelFamily(e.id)}});return n},async retryJob(t,e){
-const n=isForced(e);const s=t?await i(t,""):null;if(!s||s.state==="leased")return false;const r={if:{state:s.state,
-at:s.runAt??s.readyAt??s.finishedAt}};const a=`/v1/jobs/${segment(t)}/retry?${n?"force":"safe"}=true`;return p(a,r,
-clock()+restartTime).then(()=>true,e=>{if(!(e instanceof TribeError&&[404,409].includes(e.status)))throw e;if(
-e.status===404||e.code==="job_spared")return false;return hasGoneOn(t)})},async notifyJob(e,t,n){const s={name:t,
-result:stepResultOf(n,f,refuse)};if(typeof e==="string")return e!==""&&notify(e,s);if(!isJobName(e?.tag)
-)throw optionError("notifyJob needs a job's id, or { tag }");checkOptions("notifyJob",e,"tag queue");checkKeys(
-"notifyJob",[e.tag]);return notifyTagged(e,s)}}}const newKey=()=>`${Date.now().toString(36)}-${randomName()}`;
+let t=0;for await(const n of stepThroughTagged("cancel",e,{},e.children??true?"":"&children=false")){t+=n.jobs;for(
+const s of n.parents)await cancelFamily(s)}return t},async retryJob(t,e){const n=isForced(e);const s=t?await i(t,""
+):null;if(!s||s.state==="leased")return false;const r={if:{state:s.state,at:s.runAt??s.readyAt??s.finishedAt}};
+const a=`/v1/jobs/${segment(t)}/retry?${n?"force":"safe"}=true`;return p(a,r,clock()+restartTime).then(()=>true,e=>{if(
+!(e instanceof TribeError&&[404,409].includes(e.status)))throw e;if(e.status===404||e.code==="job_spared")return false;
+return hasGoneOn(t)})},async notifyJob(e,t,n){const s={name:t,result:stepResultOf(n,f,refuse)};if(typeof e==="string"
+)return e!==""&&(await i(e,"/notify",s))?.state==="notified";if(!isJobName(e?.tag))throw optionError(
+"notifyJob needs a job's id, or { tag }");checkOptions("notifyJob",e,"tag queue");checkKeys("notifyJob",[e.tag]);
+return notifyTagged(e,s)}}}const newKey=()=>`${Date.now().toString(36)}-${randomName()}`;
 const bytesOf=e=>Uint8Array.from(atob(e),e=>e.charCodeAt(0));function sha256(e,t){const n=e.length+t.length;
 const s=new Uint8Array(Math.ceil((n+9)/64)*64);s.set(e);s.set(t,e.length);s[n]=128;const d=new DataView(s.buffer);
 d.setUint32(s.length-8,n/2**29);d.setUint32(s.length-4,n*8);const r=[];for(let t=2;r.length<64;t++)if(r.every(e=>t%e)
 )r.push(t);const l=Int32Array.from(r,e=>Math.cbrt(e)%1*2**32);const f=Int32Array.from(r.slice(0,8),e=>Math.sqrt(e
 )%1*2**32);const h=(e,t)=>e>>>t|e<<32-t;const p=new Int32Array(64);for(let u=0;u<s.length;u+=64){for(let e=0;e<16;e++)p[
-e]=d.getInt32(u+4*e);for(let e=16;e<64;e++){const m=p[e-15],w=p[e-2];p[e]=p[e-16]+(h(m,7)^h(m,18)^m>>>3)+p[e-7]+(h(w,17
-)^h(w,19)^w>>>10)}let[t=0,n=0,s=0,r=0,a=0,i=0,o=0,c=0]=Array.from(f);for(let e=0;e<64;e++){const y=c+(h(a,6)^h(a,11)^h(a
-,25))+(a&i^~a&o)+l[e]+p[e];const g=(h(t,2)^h(t,13)^h(t,22))+(t&n^t&s^n&s);c=o;o=i;i=a;a=r+y|0;r=s;s=n;n=t;t=y+g|0}f.set(
+e]=d.getInt32(u+4*e);for(let e=16;e<64;e++){const m=p[e-15],y=p[e-2];p[e]=p[e-16]+(h(m,7)^h(m,18)^m>>>3)+p[e-7]+(h(y,17
+)^h(y,19)^y>>>10)}let[t=0,n=0,s=0,r=0,a=0,i=0,o=0,c=0]=Array.from(f);for(let e=0;e<64;e++){const w=c+(h(a,6)^h(a,11)^h(a
+,25))+(a&i^~a&o)+l[e]+p[e];const g=(h(t,2)^h(t,13)^h(t,22))+(t&n^t&s^n&s);c=o;o=i;i=a;a=r+w|0;r=s;s=n;n=t;t=w+g|0}f.set(
 [t,n,s,r,a,i,o,c].map((e,t)=>e+f[t]))}return new Uint8Array(32).map((e,t)=>f[t>>2]>>>24-t%4*8)}function hmacOf(e,t){
 const n=new Uint8Array(64);n.set(e.length>64?sha256(e.subarray(0,64),e.subarray(64)):e);return sha256(n.map(e=>e^92),
 sha256(n.map(e=>e^54),t))}function isHMAC(s,e,t){const n=hmacOf(e,t);return e.length>0&&!n.reduce((e,t,n)=>e|t^s[n],0)}
@@ -560,14 +576,16 @@ const e=this.unsent;if(this.sending||e===undefined)return this.sending;this.unse
 this.sending=this.deliver(e).then(()=>{this.sending=undefined;this.maybeSend()});return this.sending}async deliver(t){
 try{await this.settings.send(JSON.parse(t))}catch(e){if(isPassing(e))this.unsent??=t;else if(!isLeaseOver(e)
 )this.warnOfLoss(e);else if(!this.hasEnded)this.settings.onLeaseEnd()}}warnOfLoss(e){this.settings.warn(
-`the progress of a job is not kept: ${describe(e).message}`,"progress")}}const planOf=(e,t)=>({...t,handler:e,
-lease:inMilliseconds(t.lease??"30s","lease"),timeout:inMilliseconds(t.timeout??Infinity,"timeout")});
+`the progress of a job is not kept: ${describe(e).message}`,"progress")}}
 const workOptions="queue concurrency lease timeout isFailure keepResult waitsForBreakers onError";const pushLease=15e3;
 const progressPatience=2e3;const pauseMax=1e4;const blockedTimeMax=5e3;function askedPauseOf({word:e,error:t}){if(
 e!=="fail"||isDiscard(t))return{};if(isRetry(t)&&t.tribeRetry.after!==undefined)return{retryIn:spanText(
 t.tribeRetry.after)};const n=retryAfterOf(t);return n?{retryAfter:spanText(n)}:{}}function giveUpRule({lease:e,
 isWorkerEnding:t}){const n=clock()+e;return e=>clock()>=n&&(!t||t()||!isOutage(e))}const isExpected=({error:e,
-attempt:t=0},n)=>isRetry(e)&&t<n.maxAttempts;function holdWatch(a,r,i,o){let c;async function firstJob(t){for(
+attempt:t=0},n)=>isRetry(e)&&t<n.maxAttempts;function heartbeatOf(s,r){const a=new Map;let n;function beat(){const e=r()
+for(const t of a.keys()){const n=()=>e({id:t.id,token:t.token,outcome:"extend",lease:spanText(s)});keepTrying(n,clock(
+)+s/3).catch(e=>{if(isLeaseOver(e))a.get(t)?.()})}}return(e,t)=>{if(!a.size)n=setInterval(beat,s/3);a.set(e,t);return(
+)=>{a.delete(e);if(!a.size)clearInterval(n)}}}function holdWatch(a,r,i,o){let c;async function firstJob(t){for(
 let e="";e!=null;){const n=new URLSearchParams({queue:a,...t,limit:"1",...e&&{cursor:e}});const s=await i(
 `/v1/jobs?${n}`,undefined,0);if(s.items.length)return s.items[0];e=s.next}return undefined}async function hasOwnJob(e){
 const t=e.rate||e.concurrency||e.breakerState==="half_open";for(const n of t?["held","ready"]:["held"]){if(e.counts?.[n
@@ -579,59 +597,60 @@ return s?.type===r?undefined:s}return async function isHeldBack(){const e=c;c=un
 c=e?.id===n.id?e:{id:n.id,since:clock()};const s=inMilliseconds(t.rate?.per??0,"rate");if(clock(
 )-c.since<s+blockedTimeMax)return true;const r=`they wait for job ${n.id}, and no worker takes '${n.type}'`;o(
 `jobs are left in the ordered queue '${a}': ${r}`,`blocked ${a} ${n.type}`);return false}}function workersOver(e,{
-insist:T,askQueue:x},l){const{warn:v,standIn:S,inBackground:a}=e;const o=e=>v(
+insist:T,askQueue:x},f){const{warn:v,standIn:S,inBackground:a}=e;const r=()=>settlerOver((e,t)=>T(e,t,0));
+function planOf(e,t){const n=inMilliseconds(t.lease??"30s","lease");const s=inMilliseconds(t.timeout??Infinity,"timeout"
+);return{...t,handler:e,lease:n,timeout:s,settle:r(),heartbeat:heartbeatOf(n,r)}}const o=e=>v(
 `the result of a job is not kept: ${describe(e).message}`);function kept(e){try{const t=plainJSON(e)??"null";if((
 new TextEncoder).encode(t).length>resultMax)throw new Error("it has more than 64 KiB");reportLosses(e,v);return{
 result:JSON.parse(t)}}catch(e){o(e);return{}}}function progressOf({id:t,token:n},e){const s=async e=>n&&T(
 `/v1/jobs/${segment(t)}/extend`,{token:n,progress:e},0,{patience:progressPatience});return new ProgressReports({
 interval:S()?0:progressInterval,send:s,onLeaseEnd:e,warn:v})}function callOnError(e,{token:t,payload:n,...s},{onError:r}
-){if(r)a((async()=>r(e,s))())}function attempt(c,u,d){return runInSpan(processSpanOf(c),async e=>{const{
-waitsForBreakers:t=false,isWorkerEnding:n=()=>false}=u;const s=new StepSpans;const r=progressOf(c,()=>a.noteLeaseEnd());
-const a=new Run({id:c.id,attempt:c.attempt,maxAttempts:c.maxAttempts,token:c.token,timeout:Math.min(u.timeout,
-inMilliseconds(c.timeout??Infinity,"timeout")),waitsForBreakers:t,isWorkerEnding:n,endsAfterEachStep:S()?.replay??false,
-controller:d,spans:s,insist:T,warn:v,newGiveUpRule:()=>giveUpRule(u),beginTry:e=>l.beginStep(c.type,e),
-onSavedFailure:e=>callOnError(e,c,u),beforeWait:()=>r.flush()});const i=await runHandler(c,u,a,r);await r.end();
-const o=i.word==="fail"&&!isExpected(i,c)?{error:i.error}:undefined;await s.endAll(o);if(o)e.fail(o.error);return i})}
-async function runHandler(e,t,n,s){const{token:r,payload:a,...i}=e;const o=()=>t.handler(payloadOf(e),{...i,get signal(
-){return n.readSignal()},set signal(e){Object.defineProperty(this,"signal",{value:e,writable:true})},step:n.step,
-progress:s.report});try{const c=await n.followInTime(o);if(c.word==="fail")throw c.error;if(c.word!=="complete")return c
-const u=jobErrorOf(c.result,t.isFailure);if(u)throw u;n.checkNotCutShort();return{word:"complete",
-report:t.keepResult?kept(c.result):{}}}catch(u){if(isSignal(u)){v(
-`the handler of '${e.type}' ended with a signal of Next.js, so its job stays in the queue`);return{word:"release",
-report:{retryIn:"1m"},error:u}}const{name:d,...l}=n.describe(u);if(isBreakerOpen(u)&&t.waitsForBreakers&&!isRetry(u)){
-return{word:"release",report:{retryIn:"5s"}}}const f={error:{class:d,...l},...isDiscard(u)&&{retry:false}};const h={
-word:"fail",report:f,error:u,attempt:n.attempt};if(!isExpected(h,e))callOnError(u,e,t);return h}}async function perform(
-e,t){const{token:n}=e;const{lease:s}=t;const r=`/v1/jobs/${segment(e.id)}`;const a=new AbortController;
-const i=setInterval(()=>{T(`${r}/extend`,{token:n,lease:spanText(s)},clock()+s/3).catch(e=>{if(isLeaseOver(e))a.abort()}
-)},s/3);const o=await attempt(e,t,a).finally(()=>clearInterval(i));return{...o,isNoted:await tell(e,o,t)}}
-async function tell(t,e,n){const{word:s,report:r={}}=e;if(s==="wait")return true;const a={token:t.token,...r,
-...askedPauseOf(e)};try{await T(`/v1/jobs/${segment(t.id)}/${s}`,a,Infinity,{isLasting:giveUpRule(n)});return true
-}catch(e){if("result"in r&&[400,413,422].includes(Object(e).status)){o(e);return tell(t,{word:s},n)}if(!isLeaseOver(e)){
-const i=`its ending was not noted: ${describe(e).message}`;v(`job ${t.id} (${t.type}) may run again: ${i}`,
-`unnoted ${t.type}`)}return false}}async function work(t,e,n,s){const{queue:r="default",concurrency:a=1,max:i=Infinity
-}=n;const o=s?Infinity:clock()+inMilliseconds(n.time??"50s","time");const c={...planOf(e,n),isWorkerEnding:(
-)=>s?.aborted||clock()>=o};const{lease:u}=c;const d={done:0,failed:0};const l=new Set;const f=holdWatch(r,t,T,v);let[h,p
-,m]=[0,0,false];let w=false;let y;function start(s){const r=perform(s,c).then(({word:e,error:t,isNoted:n})=>{l.delete(r)
-if(e==="release"||e==="wait")y??=t;else d[n&&e==="complete"?"done":"failed"]++;if(isRateLimit(t
-)&&s.limitKey===undefined&&!S()){p=clock()+Math.min(retryAfterOf(t)??1e3,pauseMax)}});l.add(r);h++}while(h<i&&Math.max(
-clock(),p)<o&&!s?.aborted){if(p>clock())await sleep(p-clock());if(s?.aborted)break;const g=l.size>0;const b=s&&!w;
-const k=b?2e4:m?Math.max(0,Math.min(1e3,Math.ceil(o-clock()))):0;let e=[];try{({jobs:e}=await x(r,`/v1/queues/${segment(
-r)}/lease`,{worker:workerName(),types:[t],max:Math.min(a-l.size,i-h,1e3),lease:spanText(u),wait:spanText(k)},{wait:k,
-signal:b?s:undefined}));m=!e.length&&!s&&await f()}catch(e){if(!s&&!h||isNotImitated(e))throw e;if(isSignal(e))y=e;if(
-!s||s.aborted)break;if(!isPassing(e))v(`the worker for '${t}' gets no jobs: ${describe(e).message}`);await sleep(1e3)}
-e.forEach(start);w=e.length>0;const O=!e.length&&!s&&!m;if(O&&!g)break;if(l.size&&(O||l.size>=a))await Promise.race(l)}
-await Promise.all(l);if(y&&!s)throw y;return d}async function answerPush(e,t,n){const s=await e.text();
-const r=n.key??variable("TRIBE_SIGNING_KEY",true);const a=[r,S()?.signingKey].filter(e=>e).join(" ");if(!a)v(
-"receive refuses all jobs: set TRIBE_SIGNING_KEY");if(!a||!await isSigned(e.headers,s,a))return new Response(
-"Wrong signature",{status:401});const i=JSON.parse(s);if(i.type==="tribe.test")return new Response("{}");if(
-!Object.keys(t).includes(i.type))return new Response(`No handler for '${i.type}'`,{status:501});const o={...planOf(t[
-i.type],n),lease:pushLease};const c=new AbortController;const u=()=>c.abort(e.signal.reason);if(e.signal?.aborted)u();
-e.signal?.addEventListener("abort",u);const d=await attempt(i,o,c);const{word:l,report:f,error:h}=d;
-e.signal?.removeEventListener("abort",u);if(isSignal(h))throw h;if(l==="wait"||l==="release"){if(await tell(i,d,o)
-)return new Response("{}",{status:202});return new Response("The job has steps left, and could not be released",{
-status:500})}if(isRetry(h)&&i.token&&await tell(i,d,o))return new Response("{}",{status:202});const{result:p,retry:m
-}=Object(f);const w=retryAfterOf(h);return new Response(JSON.stringify(l==="complete"?p:f),{
-status:l==="complete"?200:m===false?410:500,headers:w?{"Retry-After":`${Math.ceil(w/1e3)}`}:{}})}const t=(e,t,n
+){if(r)a((async()=>r(e,s))())}function attempt(u,d,l){return runInSpan(processSpanOf(u),async e=>{const{
+waitsForBreakers:t=false,isWorkerEnding:n=()=>false}=d;const s=new StepSpans;const r=progressOf(u,()=>a.noteLeaseEnd());
+const a=new Run({id:u.id,attempt:u.attempt,maxAttempts:u.maxAttempts,token:u.token,timeout:Math.min(d.timeout,
+inMilliseconds(u.timeout??Infinity,"timeout")),waitsForBreakers:t,isWorkerEnding:n,endsAfterEachStep:S()?.replay??false,
+controller:l,spans:s,insist:T,warn:v,newGiveUpRule:()=>giveUpRule(d),beginTry:e=>f.beginStep(u.type,e),
+onSavedFailure:e=>callOnError(e,u,d),beforeWait:()=>r.flush()});const i=d.heartbeat?.(u,()=>a.noteLeaseEnd());try{
+const o=await runHandler(u,d,a,r);await r.end();const c=o.word==="fail"&&!isExpected(o,u)?{error:o.error}:undefined;
+await s.endAll(c);if(c)e.fail(c.error);return o}finally{i?.()}})}async function runHandler(e,t,n,s){const{token:r,
+payload:a,...i}=e;const o=()=>t.handler(payloadOf(e),{...i,get signal(){return n.readSignal()},set signal(e){
+Object.defineProperty(this,"signal",{value:e,writable:true})},step:n.step,progress:s.report});try{
+const c=await n.followInTime(o);if(c.word==="fail")throw c.error;if(c.word!=="complete")return c;const u=jobErrorOf(
+c.result,t.isFailure);if(u)throw u;n.checkNotCutShort();return{word:"complete",report:t.keepResult?kept(c.result):{}}
+}catch(u){if(isSignal(u)){v(`the handler of '${e.type}' ended with a signal of Next.js, so its job stays in the queue`);
+return{word:"release",report:{retryIn:"1m"},error:u}}const{name:d,...l}=n.describe(u);if(isBreakerOpen(u
+)&&t.waitsForBreakers&&!isRetry(u)){return{word:"release",report:{retryIn:"5s"}}}const f={error:{class:d,...l},
+...isDiscard(u)&&{retry:false}};const h={word:"fail",report:f,error:u,attempt:n.attempt};if(!isExpected(h,e)
+)callOnError(u,e,t);return h}}async function perform(e,t){const n=await attempt(e,t,new AbortController);return{...n,
+isNoted:await tell(e,n,t)}}async function tell(t,e,n){const{word:s,report:r={}}=e;if(s==="wait")return true;const a={
+id:t.id,token:t.token,outcome:s,...r,...askedPauseOf(e)};try{await keepTrying(()=>n.settle(a),Infinity,{
+isLasting:giveUpRule(n)});return true}catch(e){if("result"in r&&[400,413,422].includes(Object(e).status)){o(e);
+return tell(t,{word:s},n)}if(!isLeaseOver(e)){const i=`its ending was not noted: ${describe(e).message}`;v(
+`job ${t.id} (${t.type}) may run again: ${i}`,`unnoted ${t.type}`)}return false}}async function work(t,e,n,s){const{
+queue:r="default",concurrency:a=1,max:i=Infinity}=n;const o=s?Infinity:clock()+inMilliseconds(n.time??"50s","time");
+const c={...planOf(e,n),isWorkerEnding:()=>s?.aborted||clock()>=o};const{lease:u}=c;const d={done:0,failed:0};
+const l=new Set;const f=holdWatch(r,t,T,v);let[h,p,m]=[0,0,false];let y=false;let w;function start(s){const r=perform(s,
+c).then(({word:e,error:t,isNoted:n})=>{l.delete(r);if(e==="release"||e==="wait")w??=t;else d[
+n&&e==="complete"?"done":"failed"]++;if(isRateLimit(t)&&s.limitKey===undefined&&!S()){p=clock()+Math.min(retryAfterOf(t
+)??1e3,pauseMax)}});l.add(r);h++}while(h<i&&Math.max(clock(),p)<o&&!s?.aborted){if(p>clock())await sleep(p-clock());if(
+s?.aborted)break;const g=l.size>0;const b=s&&!y;const O=b?2e4:m?Math.max(0,Math.min(1e3,Math.ceil(o-clock()))):0;let e=[
+];try{({jobs:e}=await x(r,`/v1/queues/${segment(r)}/lease`,{worker:workerName(),types:[t],max:Math.min(a-l.size,i-h,1e3
+),lease:spanText(u),wait:spanText(O)},{wait:O,signal:b?s:undefined}));m=!e.length&&!s&&await f()}catch(e){if(
+!s&&!h||isNotImitated(e))throw e;if(isSignal(e))w=e;if(!s||s.aborted)break;if(!isPassing(e))v(
+`the worker for '${t}' gets no jobs: ${describe(e).message}`);await sleep(1e3)}e.forEach(start);y=e.length>0;
+const k=!e.length&&!s&&!m;if(k&&!g)break;if(l.size&&(k||l.size>=a))await Promise.race(l)}await Promise.all(l);if(w&&!s
+)throw w;return d}async function answerPush(e,t,n){const s=await e.text();const r=n.key??variable("TRIBE_SIGNING_KEY",
+true);const a=[r,S()?.signingKey].filter(e=>e).join(" ");if(!a)v("receive refuses all jobs: set TRIBE_SIGNING_KEY");if(
+!a||!await isSigned(e.headers,s,a))return new Response("Wrong signature",{status:401});const i=JSON.parse(s);if(
+i.type==="tribe.test")return new Response("{}");if(!Object.keys(t).includes(i.type))return new Response(
+`No handler for '${i.type}'`,{status:501});const o={...planOf(t[i.type],n),lease:pushLease,heartbeat:undefined};
+const c=new AbortController;const u=()=>c.abort(e.signal.reason);if(e.signal?.aborted)u();e.signal?.addEventListener(
+"abort",u);const d=await attempt(i,o,c);const{word:l,report:f,error:h}=d;e.signal?.removeEventListener("abort",u);if(
+isSignal(h))throw h;if(l==="wait"||l==="release"){if(await tell(i,d,o))return new Response("{}",{status:202});
+return new Response("The job has steps left, and could not be released",{status:500})}if(isRetry(h
+)&&i.token&&await tell(i,d,o))return new Response("{}",{status:202});const{result:p,retry:m}=Object(f);
+const y=retryAfterOf(h);return new Response(JSON.stringify(l==="complete"?p:f),{
+status:l==="complete"?200:m===false?410:500,headers:y?{"Retry-After":`${Math.ceil(y/1e3)}`}:{}})}const t=(e,t,n
 )=>perform(e,planOf(t,n));return{runLeased:t,async processQueue(e,t,n={}){checkOptions("processQueue",n,
 `${workOptions} max time`);return work(e,t,n)},receive(t,n={}){checkOptions("receive",n,
 "key timeout isFailure keepResult onError");return e=>answerPush(e,t,n)},worker(t,e,n={}){checkOptions("worker",n,
@@ -660,14 +679,14 @@ const n=new Set;let s=false;return{letCallsPass:()=>s&&[...n].some(e=>clock()<e.
 };n.add(t);return e=>{n.delete(t);s||=e}},reset(){n.clear();s=false}}}function refusalCounter(t,{tryToAsk:n,batched:e,
 onReset:s}){let r=0;let a=0;s(()=>{r=0});const i=e(refusalsInterval,async()=>{if(!r)return;const e={
 "X-Tribe-Refused":`${r}`};r=0;await n("POST",`${t}/report`,{body:'{"reports":[]}',headers:e})});return()=>{r++;if(
-r>1&&clock()<a+refusalsInterval)return;a=clock();i({})}}function makeBreaker(w,r,f,h){const{tryToAsk:a,batched:e,
-inBackground:t,warn:n,warnOfError:y}=r;const i=`/v1/breakers/${segment(w)}`;let p=ownBreaker();const m=ownProbes();
+r>1&&clock()<a+refusalsInterval)return;a=clock();i({})}}function makeBreaker(y,r,f,h){const{tryToAsk:a,batched:e,
+inBackground:t,warn:n,warnOfError:w}=r;const i=`/v1/breakers/${segment(y)}`;let p=ownBreaker();const m=ownProbes();
 const s=refusalCounter(i,r);let o={state:"",heardAt:0,deniedUntil:0};let g;let b=0;r.onReset(()=>{p=ownBreaker();
 m.reset();o={state:"",heardAt:0,deniedUntil:0};g=undefined;b=0});function hear(e){if(e?.status!==200||!e.headers.get(
 "Content-Type")?.includes("json"))return undefined;const t=JSON.parse(e.text);const{state:n,retryAfter:s="5s"}=t;
 const r=clock();const a=n==="open"||n==="forced_open"||t.allow===false;o={state:n,heardAt:r,
 deniedUntil:a?r+inMilliseconds(s,"retryAfter"):0};g=t.slowAfter&&inMilliseconds(t.slowAfter,"slowAfter");if(n==="closed"
-)m.reset();return{...t,isProbe:n==="half_open"}}const k=e(200,async e=>{hear(await a("POST",`${i}/report`,{
+)m.reset();return{...t,isProbe:n==="half_open"}}const O=e(200,async e=>{hear(await a("POST",`${i}/report`,{
 body:`{"reports":${e}}`}))});const c=e=>t(e.then(async e=>{const{state:t,token:n}=JSON.parse(e?.status===200?e.text:"{}"
 );if(t!=="half_open"||!n)return;const s=JSON.stringify({reports:[{token:n,outcome:"ignored",duration:spanText(0)}]});
 await a("POST",`${i}/report`,{body:s,insist:true})}));function decideLocally(e){if(!e.allow)s();return e}
@@ -679,26 +698,26 @@ o.heardAt<b+1e3?doubtTime:verdictTime);if(s&&["closed","disabled","observe"].inc
 return hear(await a("POST",`${i}/acquire`,{onGivenUp:c}))??decideLocally(p.acquire())}function watch({token:r,isProbe:o}
 ){const c=performance.now();const u=o?m.begin(g||ownRule.openFor):undefined;let d=false;function report(e,t){if(
 e==="failure"||e==="running")b=clock();const n=spanText(Math.min(performance.now()-c,864e5));const s=r?{token:r}:{
-local:true};k({outcome:e,duration:n,...t,...s,...d&&{wasRunning:d}})}function reportSlow(){report("running");d=true}
+local:true};O({outcome:e,duration:n,...t,...s,...d&&{wasRunning:d}})}function reportSlow(){report("running");d=true}
 const l=g?after(g,reportSlow):undefined;return(e,t,n=false)=>{stopTimer(l);const s=isBreakerOpen(e?.error);u?.(s);if(
-s||isSignal(e?.error)||isRetry(e?.error)){if(o||d)report("ignored");return}f.operation(w,!e&&!n,performance.now()-c);if(
-t)h.maybeReportError(w,t);if(!e){p.note(false);return report("success")}const{outcome:r,status:a}=outcomeOf(e);if(
+s||isSignal(e?.error)||isRetry(e?.error)){if(o||d)report("ignored");return}f.operation(y,!e&&!n,performance.now()-c);if(
+t)h.maybeReportError(y,t);if(!e){p.note(false);return report("success")}const{outcome:r,status:a}=outcomeOf(e);if(
 r==="failure"||a)p.note(!(e.isMistake??isCallerError(e.error)));const i=retryAfterOf(e.error);report(r,{class:describe(
 e.error).name,status:a,retryAfter:i&&spanText(i)})}}function classify(e,t){try{return t?.isCallerError?.(e)}catch(e){n(
-`isCallerError threw: ${describe(e).message}`,"isCallerError");return undefined}}const O=(e,t)=>t&&blameOf(e
+`isCallerError threw: ${describe(e).message}`,"isCallerError");return undefined}}const k=(e,t)=>t&&blameOf(e
 )==="application"||statusOf(e)===401;function warnOfReturned(e){if(!["service","application"].includes(blameOf(e))
-)return;const t=`a call through the breaker '${w}' returned a failure`;n(
+)return;const t=`a call through the breaker '${y}' returned a failure`;n(
 `${t} (${e.name}: ${e.message}); a job completes unless the caller checks, returns or throws it`,t)}
 async function guard(e,t,n,s){checkOptions("a breaker",s??{},
 "timeout throwCallerErrors throwIfTried isCallerError isFailure");const r=inMilliseconds(s?.timeout??Infinity,"timeout")
 const a=await askPermission();if(!a.allow){if(n!==undefined)return n;throw new TribeError(
-`The circuit breaker '${w}' is open`,503,"breaker_open")}const i=watch(a);try{const o=new AbortController;
+`The circuit breaker '${y}' is open`,503,"breaker_open")}const i=watch(a);try{const o=new AbortController;
 const c=await limited(r,o,()=>s?t(o.signal):t());const u=returnedError(c,s?.isFailure);const d=u??deniedResponse(c);
-const l=O(d,u!==undefined)&&!classify(d,s);const f=u&&{error:u,...s?.isFailure&&{isMistake:false}};i(f,l?d:undefined,
+const l=k(d,u!==undefined)&&!classify(d,s);const f=u&&{error:u,...s?.isFailure&&{isMistake:false}};i(f,l?d:undefined,
 d!==undefined);if(u&&n===undefined&&!s?.isFailure)warnOfReturned(u);return c}catch(u){const h=classify(u,s);
 const p=n===undefined||isSignal(u)||isRetry(u)||(s?.throwIfTried??e)||s?.throwCallerErrors&&(h??isCallerError(u));
-const m=O(u,!p)||!p&&isSchemaMismatch(u);i({error:u,isMistake:h},m&&!h?u:undefined);if(p)throw u;y(
-`the breaker '${w}' gave its fallback`,u);return n}}return{call:guard.bind(undefined,false),callForEffect:guard.bind(
+const m=k(u,!p)||!p&&isSchemaMismatch(u);i({error:u,isMistake:h},m&&!h?u:undefined);if(p)throw u;w(
+`the breaker '${y}' gave its fallback`,u);return n}}return{call:guard.bind(undefined,false),callForEffect:guard.bind(
 undefined,true)}}function breakersOver(n,s,r){const a=new Map;function breaker(e){const t=a.get(e)??makeBreaker(e,n,s,r)
 a.set(e,t);return t}return{breaker:breaker,safeStripeCall:breaker("stripe").callForEffect,safeEmailCall:breaker("email"
 ).callForEffect,safeDatabaseCall:breaker("database").call}}const bodyReaders=["json","formData","parseBody","text",
@@ -829,7 +848,13 @@ runAt:isForbidden,debounce:isForbidden,replace:isForbidden};objectOf(s)({tags:e.
 replace:e.replace},"/job");if(payloadBytesOf(e)>planBytesMax){throw new Refusal(422,"invalid_body",
 `/job/payload has more than ${planBytesMax} bytes`)}}function checkLease({types:e,max:t,lease:n}){const s={
 types:e=>e.every(isJobName),max:integerIn(1,1e3),lease:spanBetween("100ms","1d")};objectOf(s)({types:e,max:t,lease:n},""
-)}function debounceTimesOf(e){const t=inMilliseconds(e.for,"for");return{quiet:t,max:e.max?inMilliseconds(e.max,"max"
+)}function retryConditionOf(e){const{if:t,...n}=JSON.parse(e);const[s]=Object.keys(n);if(s!==undefined
+)throw new Refusal(422,"invalid_body",`/${s} is an unknown member`);return t}const jobStates=["scheduled","ready","held"
+,"leased","retrying","completed","dead","cancelled"];function filtersOf(t){const[e,n,s,r,a]=listFilters.map(e=>t.get(e
+)??undefined);const i=[e,n,r].every(e=>e===undefined||isJobName(e))&&(s===undefined||jobStates.includes(s
+)||s==="unfinished"&&Boolean(r||a))&&(a===undefined||/^[0-9a-f]{16}$/.test(a));if(!i)throw new Refusal(422,
+"invalid_parameter","A filter needs a valid name, state or id.");return{queue:e,type:n,state:s,tag:r,parent:a}}
+function debounceTimesOf(e){const t=inMilliseconds(e.for,"for");return{quiet:t,max:e.max?inMilliseconds(e.max,"max"
 ):10*t}}function dueTimeOf({runAt:e,debounce:t,delay:n},s){return e?Math.max(Date.parse(e),s):s+inMilliseconds(
 t?.for??n??0,"delay")}const startByOf=({expiresIn:e},t)=>e?t+inMilliseconds(e,"expiresIn"):undefined;function backoffOf(
 {backoff:e}){const[t,n]=[e?.base,e?.max].map(e=>e==null?undefined:inMilliseconds(e,"backoff"));return{base:t??Math.min(
@@ -847,23 +872,23 @@ return{...n?{...r,...t.length&&{tags:t}}:e,...e.onComplete&&{onComplete:withoutT
 onDead:withoutTrace(e.onDead)}}}const stepBytesMax=1<<20;const resultBytesOf=e=>utf8Of(JSON.stringify(e)??"").length;
 const tooManySteps=()=>new Refusal(409,"conflict","A job keeps up to 1,000 steps, and 1 MiB of names and results.");
 const waitEndAt=e=>({until:e,runAt:new Date(e).toISOString()});function endWaitWith(e,t){t.state="notified";
-t.event=e.name;t.result=e.result}function endJoinWith(e,t){t.state="notified";t.result=e}class ImitatedSteps{
-steps=new Map;bytes=0;list(){return[...this.steps.values()]}save(e,t){const n=this.steps.get(stepLabel(false,e));return{
-step:n??this.put({name:e,state:"done",result:t}),isNew:!n}}wait(e,n,s,{on:t,children:r}){if(n>s+delayMax
-)throw new Refusal(422,"invalid_body","A wait may last up to 3650 days.");const a=this.findWait(e,s);if(
-a&&a.children!==r)throw new Refusal(409,"conflict","Another kind of wait has this name.");if(
-t&&a?.state==="notified"&&!a.on)throw new Refusal(409,"conflict","This name was notified.");const i=({state:e,
-notifiedAt:t})=>e==="notified"&&t!==undefined&&Math.min(t,s)<=n;if(a&&a.until===undefined){if(!i(a)
-)this.dropNotification(a);return Object.assign(a,waitEndAt(n))}if(a)return a;const[o]=this.list().filter(e=>i(e
-)&&t?.includes(e.name)).sort((e,t)=>e.notifiedAt-t.notifiedAt);if(o&&this.list().reduce((e,t)=>e+(t.event?resultBytesOf(
-t.result):0),0)>=stepBytesMax){throw tooManySteps()}const c=n>s?"waiting":"elapsed";const u=this.put({name:e,state:c,
-...waitEndAt(n),...t&&{on:t},...r&&{children:r}});if(o)endWaitWith(o,u);return u}join(e,t,n,s){const r=!this.findWait(e,
-n);const a=this.wait(e,t,n,{children:true});if(s&&(r||a.state==="waiting"))endJoinWith(s,a);return a}endJoins(e,t){
-const n=this.list().filter(e=>e.children&&this.findWait(e.name,t).state==="waiting");for(const s of n)endJoinWith(e,s);
-return n.length>0}notify(t,e,n,s){if(!isJobName(t))throw new Refusal(422,"invalid_body",
-`/name cannot be ${JSON.stringify(t)}`);if(resultBytesOf(e)>resultMax)throw new Refusal(422,"invalid_body",
-"/result has more than 64 KiB");const r=this.findWait(t,n);if(r?.on)throw new Refusal(409,"conflict",
-"This wait ends with one of its events.");if(r?.children)throw new Refusal(409,"conflict",
+t.event=e.name;t.result=e.result}function endJoinWith(e,t){t.state="notified";t.result=e}function notificationOf(e){
+const{name:t,result:n}=JSON.parse(e);if(!isJobName(t))throw new Refusal(422,"invalid_body",
+`/name cannot be ${JSON.stringify(t)}`);if(resultBytesOf(n)>resultMax)throw new Refusal(422,"invalid_body",
+"/result has more than 64 KiB");return{name:t,result:n}}class ImitatedSteps{steps=new Map;bytes=0;list(){return[
+...this.steps.values()]}save(e,t){const n=this.steps.get(stepLabel(false,e));return{step:n??this.put({name:e,
+state:"done",result:t}),isNew:!n}}wait(e,n,s,{on:t,children:r}){if(n>s+delayMax)throw new Refusal(422,"invalid_body",
+"A wait may last up to 3650 days.");const a=this.findWait(e,s);if(a&&a.children!==r)throw new Refusal(409,"conflict",
+"Another kind of wait has this name.");if(t&&a?.state==="notified"&&!a.on)throw new Refusal(409,"conflict",
+"This name was notified.");const i=({state:e,notifiedAt:t})=>e==="notified"&&t!==undefined&&Math.min(t,s)<=n;if(
+a&&a.until===undefined){if(!i(a))this.dropNotification(a);return Object.assign(a,waitEndAt(n))}if(a)return a;const[o
+]=this.list().filter(e=>i(e)&&t?.includes(e.name)).sort((e,t)=>e.notifiedAt-t.notifiedAt);if(o&&this.list().reduce((e,t
+)=>e+(t.event?resultBytesOf(t.result):0),0)>=stepBytesMax){throw tooManySteps()}const c=n>s?"waiting":"elapsed";
+const u=this.put({name:e,state:c,...waitEndAt(n),...t&&{on:t},...r&&{children:r}});if(o)endWaitWith(o,u);return u}join(e
+,t,n,s){const r=!this.findWait(e,n);const a=this.wait(e,t,n,{children:true});if(s&&(r||a.state==="waiting"))endJoinWith(
+s,a);return a}endJoins(e,t){const n=this.list().filter(e=>e.children&&this.findWait(e.name,t).state==="waiting");for(
+const s of n)endJoinWith(e,s);return n.length>0}notify(t,e,n,s){const r=this.findWait(t,n);if(r?.on)throw new Refusal(
+409,"conflict","This wait ends with one of its events.");if(r?.children)throw new Refusal(409,"conflict",
 "This wait ends with the job's children.");if(r&&r.state!=="waiting")return{step:r,endsWait:false};if(s
 )throw new Refusal(409,"conflict","The job has ended.");const a=this.put({...r,name:t,state:"notified",result:e,
 notifiedAt:n});const i=this.list().filter(e=>e.on?.includes(t)&&this.findWait(e.name,n).state==="waiting");for(
@@ -904,21 +929,26 @@ return t.slice(1)}function shownParts(e){const{type:t,payload:n=null,queue:s,tag
 tags:r}),options:o}}function shownJob({id:e,queue:t,given:n,idempotencyKey:s,runAt:r,attempt:a}){const{type:i,payload:o,
 options:c}=shownParts(withoutTrace(n));const{trace:u}=splitTrace(n);const d={...c,...s&&{idempotencyKey:s}};return{id:e,
 type:i,payload:o,queue:t,options:d,runAt:new Date(r),attempt:a,...u&&{trace:u}}}const uniqueKeyOf=({queue:e,given:t}
-)=>keyIn(e,t.type,t.unique.key);class ImitatedKeys{now;uniqueKeys=new Map;replaceKeys=new Map;constructor(e){this.now=e}
-uniqueHolder(e,{type:t,unique:n}){const s=n&&this.uniqueKeys.get(keyIn(e,t,n.key));return s&&this.now(
-)<s.until?s.job:undefined}replaceable(e,t){const n=this.replaceKeys.get(replaceKeyOf(e,t)??"");
-return n?.state==="waiting"&&!n.attempts.length?n:undefined}isTakenOver(e){if(isUnfinished(e))return isOutdated(e);
-return Boolean(e.isSuperseded)||(this.uniqueHolder(e.queue,e.given)??e)!==e}noteNew(e){this.takeUniqueKey(e);
-const t=replaceKeyOf(e.queue,e.given);if(!t)return;const n=this.replaceKeys.get(t);if(n)n.isSuperseded=true;
-this.replaceKeys.set(t,e)}noteStart(e){if(e.given.unique?.until==="started")this.freeUniqueKey(e)}noteEnd(e){if(
-e.given.unique?.until!=="window")this.freeUniqueKey(e);const t=replaceKeyOf(e.queue,e.given);if(
-t&&e.state==="completed"&&this.replaceKeys.get(t)===e)this.replaceKeys.delete(t)}noteRetry(e){e.isSuperseded=false;if(
-isUnfinished(e))return;this.takeUniqueKey(e);const t=replaceKeyOf(e.queue,e.given);if(t&&!this.replaceKeys.has(t)
-)this.replaceKeys.set(t,e)}takeUniqueKey(e){const{unique:t}=e.given;if(!t||this.uniqueHolder(e.queue,e.given))return;
-const n=e.enqueuedAt+inMilliseconds(t.window??Infinity,"window");this.uniqueKeys.set(uniqueKeyOf(e),{job:e,until:n})}
-freeUniqueKey(e){if(this.uniqueHolder(e.queue,e.given)===e)this.uniqueKeys.delete(uniqueKeyOf(e))}}const byMoment=(e,t
-)=>e[0]-t[0]||e[1]-t[1];function limitOf(e){const{queue:t,given:n}=e;if(isOneAtATime(e))return{key:replaceKeyOf(t,n),
-concurrency:1};return n.limit&&{...n.limit,key:keyIn(t,n.limit.key)}}class ImitatedLimits{now;turns;keys=new Map;
+)=>keyIn(e,t.type,t.unique.key);function checkIdempotencyKey(e,t){if(!isJobName(e))throw new Refusal(422,t,
+"An Idempotency-Key has 1 to 512 bytes.")}class ImitatedKeys{now;uniqueKeys=new Map;replaceKeys=new Map;
+idempotencyKeys=new Map;constructor(e){this.now=e}once(e,t,n,s,r){const a=this.idempotencyKeys.get(keyIn(e,t));if(
+a&&this.now()<a.until){if(a.body===n)return a.answer;throw new Refusal(422,"idempotency_key_reused",
+"This Idempotency-Key was already used with a different body.")}const i=r();this.idempotencyKeys.set(keyIn(e,t),{body:n,
+answer:i,until:this.now()+inMilliseconds(s,"keyFor")});return i}uniqueHolder(e,{type:t,unique:n}){
+const s=n&&this.uniqueKeys.get(keyIn(e,t,n.key));return s&&this.now()<s.until?s.job:undefined}replaceable(e,t){
+const n=this.replaceKeys.get(replaceKeyOf(e,t)??"");return n?.state==="waiting"&&!n.attempts.length?n:undefined}
+isTakenOver(e){if(isUnfinished(e))return isOutdated(e);return Boolean(e.isSuperseded)||(this.uniqueHolder(e.queue,
+e.given)??e)!==e}noteNew(e){this.takeUniqueKey(e);const t=replaceKeyOf(e.queue,e.given);if(!t)return;
+const n=this.replaceKeys.get(t);if(n)n.isSuperseded=true;this.replaceKeys.set(t,e)}noteStart(e){if(
+e.given.unique?.until==="started")this.freeUniqueKey(e)}noteEnd(e){if(e.given.unique?.until!=="window"
+)this.freeUniqueKey(e);const t=replaceKeyOf(e.queue,e.given);if(t&&e.state==="completed"&&this.replaceKeys.get(t)===e
+)this.replaceKeys.delete(t)}noteRetry(e){e.isSuperseded=false;if(isUnfinished(e))return;this.takeUniqueKey(e);
+const t=replaceKeyOf(e.queue,e.given);if(t&&!this.replaceKeys.has(t))this.replaceKeys.set(t,e)}takeUniqueKey(e){const{
+unique:t}=e.given;if(!t||this.uniqueHolder(e.queue,e.given))return;const n=e.enqueuedAt+inMilliseconds(
+t.window??Infinity,"window");this.uniqueKeys.set(uniqueKeyOf(e),{job:e,until:n})}freeUniqueKey(e){if(this.uniqueHolder(
+e.queue,e.given)===e)this.uniqueKeys.delete(uniqueKeyOf(e))}}const byMoment=(e,t)=>e[0]-t[0]||e[1]-t[1];
+function limitOf(e){const{queue:t,given:n}=e;if(isOneAtATime(e))return{key:replaceKeyOf(t,n),concurrency:1};
+return n.limit&&{...n.limit,key:keyIn(t,n.limit.key)}}class ImitatedLimits{now;turns;keys=new Map;
 lines=new ImitatedTurns;waiting=new Map;changeCount=0;constructor(e,t){this.now=e;this.turns=t}noteChange(e){
 const t=limitOf(e);if(!t)return;const n=this.keyOf(e);const s=++this.changeCount;
 const r=e.state!=="leased"&&n.running.delete(e);if(r&&t.concurrency)n.freed.push([this.now(),s]);if(r)this.unpark(n);if(
@@ -940,13 +970,11 @@ t?.count??Infinity)&&this.keyOf(e).running.size<(n??Infinity)}recentStartsOf(e){
 limitOf(e).rate?.per??0,"per");return this.keyOf(e).starts.filter(e=>e>t)}keyOf(e){const t=limitOf(e).key;if(
 !this.keys.has(t))this.keys.set(t,{running:new Set,parked:new Set,starts:[],freed:[]});return this.keys.get(t)}}
 const imitatedJobsMax=1e5;const attemptsShownMax=10;const jobWaitMax=6e4;let lastSerial=0;const nextSerial=()=>(
-++lastSerial).toString(16).padStart(16,"0");const jobStates=["scheduled","ready","held","leased","retrying","completed",
-"dead","cancelled"];function retryConditionOf(e){const{if:t,...n}=JSON.parse(e);const[s]=Object.keys(n);if(s!==undefined
-)throw new Refusal(422,"invalid_body",`/${s} is an unknown member`);return t}function imitatedJobs({now:l,waitFor:c}){
-const u=new Map;const a=new ImitatedTurns;const i=new ImitatedKeys(l);const o=new ImitatedLimits(l,a);const d=new Map;
-const f=new Map;function setState(e,t){const{parent:n}=e;if(n){n.childStates[e.state]--;n.childStates[t]++}e.state=t;if(
-t==="waiting")a.put(turnOf(e));else a.remove(e.id);o.noteChange(e)}function waitUntilDue(e,t){e.runAt=t;setState(e,
-"waiting")}function maybeReplace(e,t){const n=i.replaceable(e,t);if(!n)return undefined;const s=dueTimeOf(t,l());
+++lastSerial).toString(16).padStart(16,"0");function imitatedJobs({now:l,waitFor:c}){const u=new Map;
+const a=new ImitatedTurns;const i=new ImitatedKeys(l);const o=new ImitatedLimits(l,a);const d=new Map;function setState(
+e,t){const{parent:n}=e;if(n){n.childStates[e.state]--;n.childStates[t]++}e.state=t;if(t==="waiting")a.put(turnOf(e)
+);else a.remove(e.id);o.noteChange(e)}function waitUntilDue(e,t){e.runAt=t;setState(e,"waiting")}function maybeReplace(e
+,t){const n=i.replaceable(e,t);if(!n)return undefined;const s=dueTimeOf(t,l());
 const r=t.debounce?n.enqueuedAt+debounceTimesOf(t.debounce).max:Infinity;const a=n.runAt>l()||t.replace&&s>l();n.given=t
 waitUntilDue(n,a?Math.min(s,r):n.runAt);n.startBy=startByOf(t,Math.max(n.runAt,l()));return n}const r=(e,t=l())=>t>=(
 deadlineToStart(e)??Infinity);function checkRoomFor(e){if(u.size+e>imitatedJobsMax)throw notImitated(
@@ -956,20 +984,20 @@ attempts:[],steps:new ImitatedSteps};u.set(a.id,a);setState(a,"waiting");i.noteN
 ){const n=i.uniqueHolder(e,t);if(!n||n.given.unique.until==="window")return n;if(n.state==="waiting"&&r(n)){cancel(n,
 "expired");return undefined}const s=startByOf(t,dueTimeOf(t,l()));n.startBy&&=s&&Math.max(s,n.startBy);return n}
 function enqueue(e,t,n){const s=e.queue??jobDefaults.queue;const r=withTrace(e,t);const a=maybeAbsorb(s,r
-)??maybeReplace(s,r);return a?{id:a.id,duplicate:true}:{id:add(s,r,n).id}}function enqueueOnce({body:e,headers:t,query:n
-}){const s=JSON.parse(e);checkJob(s,l());const r=s.queue??jobDefaults.queue;const a=t["Idempotency-Key"];if(!isJobName(a
-))throw new Refusal(422,"invalid_parameter","An Idempotency-Key has 1 to 512 bytes.");const i=f.get(keyIn(r,a));if(i&&l(
-)<i.until){if(i.body===e)return i.answer;throw new Refusal(422,"idempotency_key_reused",
-"This Idempotency-Key was already used with a different body.")}const o=n.get("keyFor");const c=enqueue(s,t,
-o?undefined:a);const u=answerWith(c.duplicate?200:202,c);f.set(keyIn(r,a),{body:e,answer:u,until:l()+inMilliseconds(
-o??"24h","keyFor")});return u}function enqueueBatch({body:e,headers:t}){const n=JSON.parse(e).jobs;n.forEach((e,t
-)=>checkJob(e,l(),`/jobs/${t}`));checkRoomFor(n.length);return answerWith(202,{results:n.map(e=>enqueue(e,t))})}
+)??maybeReplace(s,r);return a?{id:a.id,duplicate:true}:{id:add(s,r,n).id}}function enqueueOnce(t,n,{headers:s,query:e}){
+const r=e.get("keyFor");return i.once(t.queue??jobDefaults.queue,n,JSON.stringify(t),r??"24h",()=>{const e=enqueue(t,s,
+r||n.endsWith(fillerKeyEnd)?undefined:n);return answerWith(e.duplicate?200:202,e)})}function enqueueOne(e){
+const t=JSON.parse(e.body);const n=e.headers["Idempotency-Key"];checkJob(t,l());checkIdempotencyKey(n,
+"invalid_parameter");return enqueueOnce(t,n,e)}function enqueueBatch(n){const{jobs:e,keys:s}=JSON.parse(n.body);
+e.forEach((e,t)=>checkJob(e,l(),`/jobs/${t}`));s?.forEach(e=>checkIdempotencyKey(e,"invalid_body"));checkRoomFor(
+e.length);if(!s)return answerWith(202,{results:e.map(e=>enqueue(e,n.headers))});const t=e.map((e,t)=>batchResultOf((
+)=>enqueueOnce(e,s[t],n)));const r=t.find(e=>e.problem);return answerWith(r?.status??202,{...r?.problem,results:t})}
 function maybeDiscard(e){const t=isOutdated(e)?"replaced":r(e)?"expired":undefined;if(t)cancel(e,t);return t!==undefined
 }function nextDue(t,n){for(let e;e=a.next(l(),t,n);){const s=u.get(e);if(o.maybePark(s))continue;const r=o.passerOf(s,t
 )??s;if(!maybeDiscard(r))return r}return undefined}function lease(e){o.takeSlot(e);i.noteStart(e);setState(e,"leased");
 e.keepsPlace=false;e.token=nextSerial();e.attempts=[...e.attempts,{number:++e.attempt,outcome:"running"}].slice(
--attemptsShownMax);const{limit:t,timeout:n}=e.given;return JSON.parse(JSON.stringify({...h(e),token:e.token,
-limitKey:t?.key,...n&&{timeout:spanText(inMilliseconds(n,"timeout"))}}))}const h=e=>({id:e.id,queue:e.queue,
+-attemptsShownMax);const{limit:t,timeout:n}=e.given;return JSON.parse(JSON.stringify({...f(e),token:e.token,
+limitKey:t?.key,...n&&{timeout:spanText(inMilliseconds(n,"timeout"))}}))}const f=e=>({id:e.id,queue:e.queue,
 type:e.given.type,payload:e.given.payload??null,...splitTrace(e.given),attempt:e.attempt,maxAttempts:attemptsMaxOf(e),
 priority:priorityOf(e),enqueuedAt:new Date(e.enqueuedAt),...e.cancelReason&&{[e.cancelReason]:true}});function stateOf(e
 ){if(e.state!=="waiting")return e.state;if(e.runAt<=l())return o.isHeld(e)?"held":"ready";return e.attempts.at(-1
@@ -982,26 +1010,26 @@ completed:e.given.onComplete,dead:e.given.onDead,cancelled:undefined}[t];if(!s)r
 parent:{id:e.id,state:t,attempt:e.attempt,...n}};add(e.queue,{...s,payload:r,tags:[...s.tags??[],`parent:${e.id}`]})}
 function cancel(e,t){if(e.state==="leased")e.attempts.at(-1).outcome="cancelled";e.cancelReason=t;end(e,"cancelled")}
 function maybeWake(e){if(e.state==="completed"||e.state==="cancelled")return;const t=joinResultOf(e);if(
-t&&e.steps.endJoins(t,l())&&m(e))p(e,0)}function addChildren(e,t){e.children??=[];e.childStates??={waiting:0,leased:0,
+t&&e.steps.endJoins(t,l())&&p(e))h(e,0)}function addChildren(e,t){e.children??=[];e.childStates??={waiting:0,leased:0,
 completed:0,dead:0,cancelled:0};for(const n of t){const s=add(e.queue,{...n,tags:[...n.tags??[],`parent:${e.id}`]});
-s.parent=e;e.children.push(s);e.childStates.waiting++}}function matching(t){const[n,s,r,a,e]=listFilters.map(e=>t.get(e
-)??undefined);const i=r==="unfinished"&&Boolean(a||e);const o=[n,s,a].every(e=>e===undefined||isJobName(e))&&(
-r===undefined||i||jobStates.includes(r))&&(e===undefined||/^[0-9a-f]{16}$/.test(e));if(!o)throw new Refusal(422,
-"invalid_parameter","A filter needs a valid name, state or id.");const c=e?u.get(e)?.children??[]:[...u.values()];
-return c.filter(e=>e.queue===(n??e.queue)&&e.given.type===(s??e.given.type)&&(i?isUnfinished(e):!r||stateOf(e)===r)&&(
-!a||e.given.tags?.includes(a)))}function listed(e){const t=stateOf(e);const n=t==="dead"||t==="retrying"?e.attempts.at(
--1)?.error:undefined;const s=n?{class:n.class,message:n.message}:null;return{...h(e),...stateTimeOf(e),state:t,
-result:e.result,lastError:s,trace:undefined}}function saveStep(e,t,n){const s=e.steps.save(t,n);if(s.isNew){e.attempt=1;
-e.attempts.at(-1).number=1;e.savedWith=e.token}return s}function heldWith(e,t){const n=known(t);if(
-n.state!=="leased"||n.token!==e)throw new Refusal(409,"lease_lost","The lease has ended.");return n}const e=(r,a)=>({
-body:e},t)=>{const n=JSON.parse(e);const s=heldWith(n.token,t);Object.assign(s.attempts.at(-1),{outcome:r},n.error&&{
-error:n.error});a(s,n);return answerWith(200,{state:stateOf(s)})};const p=(e,t)=>waitUntilDue(e,l()+t);
-function putBackOrExpire(e,t){if(r(e,l()+t))cancel(e,"expired");else p(e,t)}
-const m=e=>e.state==="waiting"&&e.attempts.at(-1)?.outcome==="released";const t=e=>stateOf(e
-)==="scheduled"&&e.steps.hasOpenWait(l());function reasonToSpare(e){if(e.state==="completed"
+s.parent=e;e.children.push(s);e.childStates.waiting++}}function matching(e){const{queue:t,type:n,state:s,tag:r,parent:a
+}=filtersOf(e);const i=s==="unfinished";const o=a?u.get(a)?.children??[]:[...u.values()];return o.filter(e=>e.queue===(
+t??e.queue)&&e.given.type===(n??e.given.type)&&(i?isUnfinished(e):!s||stateOf(e)===s)&&(!r||e.given.tags?.includes(r)))}
+function listed(e){const t=stateOf(e);const n=t==="dead"||t==="retrying"?e.attempts.at(-1)?.error:undefined;const s=n?{
+class:n.class,message:n.message}:null;return{...f(e),...stateTimeOf(e),state:t,result:e.result,lastError:s,
+trace:undefined}}function saveStep(e,t,n){const s=e.steps.save(t,n);if(s.isNew){e.attempt=1;e.attempts.at(-1).number=1;
+e.savedWith=e.token}return s}function heldWith(e,t){const n=known(t);if(n.state!=="leased"||n.token!==e
+)throw new Refusal(409,"lease_lost","The lease has ended.");return n}const e=(r,a)=>({body:e},t)=>{const n=JSON.parse(e)
+const s=heldWith(n.token,t);Object.assign(s.attempts.at(-1),{outcome:r},n.error&&{error:n.error});a(s,n);
+return answerWith(200,{state:stateOf(s)})};const h=(e,t)=>waitUntilDue(e,l()+t);function putBackOrExpire(e,t){if(r(e,l(
+)+t))cancel(e,"expired");else h(e,t)}const p=e=>e.state==="waiting"&&e.attempts.at(-1)?.outcome==="released";
+const t=e=>stateOf(e)==="scheduled"&&e.steps.hasOpenWait(l());function reasonToSpare(e){if(e.state==="completed"
 )return"The job has completed.";if(t(e))return"The job is in one of its waits.";return i.isTakenOver(e
-)?"A newer job has taken its key.":undefined}const w=()=>new Refusal(409,"conflict",
-"The job's current state does not allow this.");const n={"POST /v1/jobs":enqueueOnce,"POST /v1/jobs/batch":enqueueBatch,
+)?"A newer job has taken its key.":undefined}function notify(e,{name:t,result:n}){const{step:s,endsWait:r
+}=e.steps.notify(t,n,l(),["completed","cancelled"].includes(e.state));if(r&&p(e))h(e,0);return answerWith(200,s)}
+function cancelWithChildren(e,t){const n=t.get("children")==="false"?[]:descendantsOf(e).filter(isUnfinished);if(
+isUnfinished(e))cancel(e);for(const s of n)cancel(s);return n.length}const m=()=>new Refusal(409,"conflict",
+"The job's current state does not allow this.");const y={"POST /v1/jobs":enqueueOne,"POST /v1/jobs/batch":enqueueBatch,
 async"POST /v1/queues/*/lease"({body:e,signal:t},n){const s=JSON.parse(e);checkLease(s);const{types:r,max:a,wait:i}=s;
 const o=await c(()=>{const t=[];for(let e;t.length<a&&(e=nextDue(r,n));)t.push(lease(e));return t.length?t:undefined},
 inMilliseconds(i,"wait"),t);return answerWith(200,{jobs:o??[]})},"GET /v1/queues/*":(e,t)=>answerWith(200,{name:t,
@@ -1011,33 +1039,37 @@ paused:false}),"POST /v1/jobs/*/extend":e("running",(e,{progress:t})=>{e.progres
 n===false||e.attempt>=attemptsMaxOf(e))return end(e,"dead",{error:t});const a=Math.max(pauseAfter(e.attempt,e.given),
 inMilliseconds(r,"retryAfter"));putBackOrExpire(e,s?inMilliseconds(s,"retryIn"):a)}),"POST /v1/jobs/*/release":e(
 "released",(e,{retryIn:t=0})=>{e.attempt--;const n=inMilliseconds(t,"retryIn");e.keepsPlace=n===0&&e.savedWith===e.token
-putBackOrExpire(e,n)}),"GET /v1/jobs/*/steps":(e,t)=>answerWith(200,{steps:known(t).steps.list()}),
-"POST /v1/jobs/*/step"({body:e},t){const{token:n,name:s,result:r}=JSON.parse(e);return answerWith(200,saveStep(heldWith(
-n,t),s,r).step)},"POST /v1/jobs/*/children"({body:e,headers:t},n){const{token:s,name:r,jobs:a}=JSON.parse(e);
-const i=heldWith(s,n);checkChildren(a,i.queue,l());checkRoomFor(a.length);const{step:o,isNew:c}=saveStep(i,r,{
-count:a.length});if(c)addChildren(i,a.map(e=>withTrace(e,t,true)));return answerWith(200,o)},"POST /v1/jobs/*/wait"({
-body:e},t){const{token:n,name:s,delay:r,runAt:a,on:i,children:o}=JSON.parse(e);const c=heldWith(n,t);
-const u=a?Date.parse(a):l()+inMilliseconds(r,"delay");const d=o?c.steps.join(s,u,l(),joinResultOf(c)):c.steps.wait(s,u,
-l(),{on:i});if(d.state==="waiting"){c.attempts.at(-1).outcome="released";c.attempt--;waitUntilDue(c,d.until)}
-return answerWith(200,d)},"POST /v1/jobs/*/notify"({body:e},t){const[n,{name:s,result:r}]=[known(t),JSON.parse(e)];
-const{step:a,endsWait:i}=n.steps.notify(s,r,l(),["completed","cancelled"].includes(n.state));if(i&&m(n))p(n,0);
-return answerWith(200,a)},"GET /v1/jobs"({query:e}){const t=matching(e).map(listed);return answerWith(200,{items:e.has(
-"with")?t.reverse():t,next:null})},"GET /v1/jobs/*"({query:e},t){if(inMilliseconds(e.get("wait")??0,"wait")>jobWaitMax){
-throw new Refusal(422,"invalid_parameter","wait may be up to a minute")}const n=known(t);if(e.has("wait")&&isUnfinished(
-n))throw notImitated("waiting for a job to end");const s=deadlineToStart(n);return answerWith(200,{...h(n),
-...stateTimeOf(n),state:stateOf(n),result:n.result,attempts:n.attempts,progress:n.progress,...s&&{startBy:new Date(s)},
-...isOneAtATime(n)&&{oneAtATime:true},...n.children&&{children:childCountsOf(n)}})},"POST /v1/jobs/*/cancel"({query:e},t
-){const n=known(t);const s=e.get("children");const r=s==="false"?[]:descendantsOf(n).filter(isUnfinished);if(
-isUnfinished(n))cancel(n);if(n.state!=="cancelled"&&!r.length&&s!=="true")throw w();for(const a of r)cancel(a);
-return answerWith(200,{state:n.state,...s!=="false"&&{cancelledChildren:r.length}})},"POST /v1/jobs/*/retry"({body:e,
-query:t},n){const s=retryConditionOf(e);const r=known(n);if(r.state==="leased"||s&&!isAsSeen(r,s))throw w();
-const a=t.get("force")==="true"?undefined:reasonToSpare(r);if(a)throw new Refusal(409,"job_spared",a);if(m(r)
+putBackOrExpire(e,n)}),"POST /v1/jobs/settle"(s){const e=JSON.parse(s.body).settlements.map(({id:e,outcome:t,...n}
+)=>batchResultOf(()=>y[`POST /v1/jobs/*/${t}`]({...s,body:JSON.stringify(n)},e)));return answerWith(200,{results:e})},
+"GET /v1/jobs/*/steps":(e,t)=>answerWith(200,{steps:known(t).steps.list()}),"POST /v1/jobs/*/step"({body:e},t){const{
+token:n,name:s,result:r}=JSON.parse(e);return answerWith(200,saveStep(heldWith(n,t),s,r).step)},
+"POST /v1/jobs/*/children"({body:e,headers:t},n){const{token:s,name:r,jobs:a}=JSON.parse(e);const i=heldWith(s,n);
+checkChildren(a,i.queue,l());checkRoomFor(a.length);const{step:o,isNew:c}=saveStep(i,r,{count:a.length});if(c
+)addChildren(i,a.map(e=>withTrace(e,t,true)));return answerWith(200,o)},"POST /v1/jobs/*/wait"({body:e},t){const{
+token:n,name:s,delay:r,runAt:a,on:i,children:o}=JSON.parse(e);const c=heldWith(n,t);const u=a?Date.parse(a):l(
+)+inMilliseconds(r,"delay");const d=o?c.steps.join(s,u,l(),joinResultOf(c)):c.steps.wait(s,u,l(),{on:i});if(
+d.state==="waiting"){c.attempts.at(-1).outcome="released";c.attempt--;waitUntilDue(c,d.until)}return answerWith(200,d)},
+"POST /v1/jobs/*/notify":({body:e},t)=>notify(known(t),notificationOf(e)),"POST /v1/jobs/notify"({body:e,query:t}){
+const n=notificationOf(e);const s={unfinished:0,notified:0,notifiedFinished:0};for(const r of matching(t)){const{state:a
+}=Object(batchResultOf(()=>notify(r,n)));if(isUnfinished(r))s.unfinished++;if(a==="notified")s[isUnfinished(r
+)?"notified":"notifiedFinished"]++}return answerWith(200,{...s,next:null})},"GET /v1/jobs":({query:e})=>answerWith(200,{
+items:matching(e).map(listed).reverse(),next:null}),"GET /v1/jobs/*"({query:e},t){if(inMilliseconds(e.get("wait")??0,
+"wait")>jobWaitMax){throw new Refusal(422,"invalid_parameter","wait may be up to a minute")}const n=known(t);if(e.has(
+"wait")&&isUnfinished(n))throw notImitated("waiting for a job to end");const s=deadlineToStart(n);return answerWith(200,
+{...f(n),...stateTimeOf(n),state:stateOf(n),result:n.result,attempts:n.attempts,progress:n.progress,...s&&{
+startBy:new Date(s)},...isOneAtATime(n)&&{oneAtATime:true},...n.children&&{children:childCountsOf(n)}})},
+"POST /v1/jobs/*/cancel"({query:e},t){const n=known(t);const s=e.get("children");const r=cancelWithChildren(n,e);if(
+n.state!=="cancelled"&&!r&&s!=="true")throw m();return answerWith(200,{state:n.state,...s!=="false"&&{
+cancelledChildren:r}})},"POST /v1/jobs/cancel"({query:e}){const t=matching(e);const n=t.filter(isUnfinished).length;for(
+const s of t)cancelWithChildren(s,e);return answerWith(200,{jobs:n,next:null,parents:[]})},"POST /v1/jobs/*/retry"({
+body:e,query:t},n){const s=retryConditionOf(e);const r=known(n);if(r.state==="leased"||s&&!isAsSeen(r,s))throw m();
+const a=t.get("force")==="true"?undefined:reasonToSpare(r);if(a)throw new Refusal(409,"job_spared",a);if(p(r)
 )r.steps.endOpenWaits();if(r.state!=="waiting"){r.attempt=0;r.result=undefined}r.startBy=undefined;
-r.cancelReason=undefined;i.noteRetry(r);if(stateOf(r)!=="ready")p(r,0);return answerWith(200)},
+r.cancelReason=undefined;i.noteRetry(r);if(stateOf(r)!=="ready")h(r,0);return answerWith(200)},
 "PUT /v1/queues/*/schedules/*"({body:e},t,n){const{cron:s,timeZone:r="UTC",job:a,...i}=JSON.parse(e);checkSchedule(a,i,
 l());const{type:o,payload:c,options:u}=shownParts(a);d.set(keyIn(t,n),{id:n,cron:s,timeZone:r,type:o,payload:c,queue:t,
 options:{...u,...i}});return answerWith(200)},"DELETE /v1/queues/*/schedules/*":(e,t,n)=>answerWith(d.delete(keyIn(t,n)
-)?204:404)};return{routes:n,waiting:()=>[...u.values()].filter(e=>e.state==="waiting").map(shownJob),schedules:()=>[
+)?204:404)};return{routes:y,waiting:()=>[...u.values()].filter(e=>e.state==="waiting").map(shownJob),schedules:()=>[
 ...d.values()],leaseNext(e){const t=nextDue(e);return t&&{leased:lease(t),shown:shownJob(t),isDead:()=>t.state==="dead"}
 }}}const eventBytesMax=16<<10;const eventKeyBytesMax=512;const eventKeyTime=864e5;const grantChannelsMax=32;
 const grantTimeMax=36e5;const imitatedRecordsMax=1e5;function imitatedChannels({now:o}){const c=[];const a=[];const s=[]

@@ -213,8 +213,9 @@ export interface Tribe {
   enqueue<Payload>(
     type: string, payload: Payload, options?: EnqueueOptions): Promise<{ id: string; duplicate: boolean }>
   /**
-   * Adds jobs in batches of up to 1,000, and resolves with their answers in the same order. Each batch is stored whole or
-   * not at all. If one fails, the `ids` of the `TribeError` tells which jobs are stored.
+   * Adds jobs in batches of up to 1,000, and resolves with their answers in the same order. A batch without an
+   * `idempotencyKey` is stored whole or not at all. After a failure, the `ids` of the `TribeError` tells which jobs are
+   * stored.
    *
    * @example await enqueueMany(orders.map(order => ({ type: 'receipt', payload: order.id })))
    */
@@ -802,6 +803,10 @@ const checkKeys = (subject: string, keys: unknown[]): void => warnOfKeys(subject
  * like a mark gets another `$`.
  */
 const marked = /^\$+(date|bigint|map|set):/
+/** A price also begins with `$`, and must not cost a walk through the whole value. */
+const markInJSON = /"\$+(?:date|bigint|map|set):/
+
+const looksLikeMark = (text: string): boolean => text[0] === '$' && marked.test(text)
 
 const isBytes = (value: unknown) =>
   ArrayBuffer.isView(value) || value instanceof ArrayBuffer || typeof Blob !== 'undefined' && value instanceof Blob
@@ -820,6 +825,15 @@ const isHollow = (value: unknown): value is object => typeof value === 'object' 
   && !Array.isArray(value) && !['Object', 'Number', 'Boolean', 'String'].includes(value.constructor?.name ?? 'Object')
   && !Object.keys(value).length && hasMembers(value)
 
+/** Whether a value needs neither a mark nor a warning, whatever its members need. */
+function isOrdinary(value: any): boolean {
+  if (typeof value === 'string') return !looksLikeMark(value)
+  if (typeof value === 'number' || typeof value === 'boolean' || value === null) return true
+  if (typeof value !== 'object') return false
+  const prototype = Object.getPrototypeOf(value)
+  return (prototype === Object.prototype || prototype === Array.prototype) && typeof value.then !== 'function'
+}
+
 /**
  * JSON with marks; undefined if there is no value. `hasTypes`: it has a bigint, Map or Set. Outside the cache a Date
  * stays text, and `toJSON` is obeyed also for a bigint. `onEmptied` hears of each value of which JSON keeps nothing.
@@ -828,7 +842,7 @@ function encode(value: unknown, isCached: boolean, warn: (text: string) => void,
   let hasTypes = false
   const marks = new WeakSet<object>()
   const text: string | undefined = JSON.stringify(value, function (this: any, name: string, json: unknown) {
-    if (name === '0' && marks.has(this)) return json
+    if (json === this[name] && isOrdinary(json) || name === '0' && marks.has(this)) return json
     const original = isCached ? this[name] : json
     if (original instanceof Date && json) return `$date:${json}`
     if (typeof original === 'bigint') {
@@ -854,7 +868,7 @@ function encode(value: unknown, isCached: boolean, warn: (text: string) => void,
     if (typeof json === 'string' && typeof this[name]?.toFixed === 'function') {
       warn('a Decimal comes back as text, whatever its type says; convert it first')
     }
-    return typeof json === 'string' && marked.test(json) ? `$${json}` : json
+    return typeof json === 'string' && looksLikeMark(json) ? `$${json}` : json
   })
   return { text, hasTypes }
 }
@@ -870,16 +884,35 @@ function reportLosses(value: unknown, warn: (text: string) => void, onEmptied = 
   })
 }
 
-function decode(text: string): unknown {
-  const unmark = (_: string, value: unknown) => {
-    if (Array.isArray(value) && (value[0] === Map || value[0] === Set)) return new value[0](value.slice(1))
-    if (typeof value !== 'string' || !marked.test(value)) return value
-    if (value.startsWith('$date:')) return new Date(value.slice(6))
-    if (value.startsWith('$bigint:')) return BigInt(value.slice(8))
-    return value === '$map:' ? Map : value === '$set:' ? Set : value.replace(/^\$\$/, '$')
+/** The mark of a Map or Set becomes its class, which `unmarked` then finds at the head of the list. */
+function unmarkedText(text: string): unknown {
+  if (text.startsWith('$date:')) return new Date(text.slice(6))
+  if (text.startsWith('$bigint:')) return BigInt(text.slice(8))
+  return text === '$map:' ? Map : text === '$set:' ? Set : text.replace(/^\$\$/, '$')
+}
+
+/** Replaces the marks of parsed JSON in place. A reviver of `JSON.parse` would take several times as long. */
+function unmarked(value: any): unknown {
+  if (typeof value === 'string') return looksLikeMark(value) ? unmarkedText(value) : value
+  if (typeof value !== 'object' || value === null) return value
+
+  if (Array.isArray(value)) {
+    for (let index = 0; index < value.length; index++) value[index] = unmarked(value[index])
+    return value[0] === Map || value[0] === Set ? new value[0](value.slice(1)) : value
   }
+  // A parsed `__proto__` is an own member, so assigning to it changes no prototype.
+  for (const name of Object.keys(value)) {
+    const member = value[name]
+    const replacement = unmarked(member)
+    if (replacement !== member) value[name] = replacement
+  }
+  return value
+}
+
+function decode(text: string): unknown {
   try {
-    return JSON.parse(text, text.includes('"$') ? unmark : undefined)
+    const value = JSON.parse(text)
+    return markInJSON.test(text) ? unmarked(value) : value
   } catch {
     // Stored by something else than this client.
     return text
@@ -887,8 +920,14 @@ function decode(text: string): unknown {
 }
 
 /** JSON for people and for other languages: a bigint becomes text. */
-const plainJSON = (value: unknown): string | undefined =>
-  JSON.stringify(value, (_, each) => typeof each === 'bigint' ? String(each) : each)
+function plainJSON(value: unknown): string | undefined {
+  try {
+    return JSON.stringify(value)
+  } catch {
+    // A replacer is slow, and few values need it. Any other error is thrown again.
+    return JSON.stringify(value, (_, each) => typeof each === 'bigint' ? String(each) : each)
+  }
+}
 
 // ---- Failures, as libraries report them ----
 
@@ -1670,9 +1709,9 @@ function connect(settings: Settings) {
 }
 
 /** As RFC 9457 has it, in one line: `422 Invalid body: /priority expected 0 to 9, got 11`. */
-function problemOf({ status, text }: Answer): TribeError {
+function problemOf({ status, text }: Pick<Answer, 'status' | 'text'>): TribeError {
   type Fault = { pointer?: string; parameter?: string; header?: string; detail: string }
-  let problem: { title?: string; detail?: string; code?: string; errors?: Fault[] } = {}
+  let problem: { title?: string; detail?: string; code?: string; errors?: Fault[]; results?: { id?: string }[] } = {}
   try {
     problem = Object(JSON.parse(text))
   } catch {
@@ -1680,7 +1719,10 @@ function problemOf({ status, text }: Answer): TribeError {
   }
   const { title = 'Refused', detail = 'no reason given', code = 'unknown', errors = [] } = problem
   const faults = errors.map(fault => `${fault.pointer ?? fault.parameter ?? fault.header ?? ''} ${fault.detail}`.trim())
-  return new TribeError(`${status} ${title}: ${faults.join('; ') || detail}`, status, code)
+  const error = new TribeError(`${status} ${title}: ${faults.join('; ') || detail}`, status, code)
+  // Some jobs of a batch are stored.
+  if (Array.isArray(problem.results)) error.ids = problem.results.map(result => result?.id ?? null)
+  return error
 }
 
 // ---- What the parts of the imitated node share ----
@@ -1716,6 +1758,17 @@ class Refusal extends Error {
   constructor(status: number, code: string, detail: string) {
     super(detail)
     this.answer = answerWith(status, { code, detail })
+  }
+}
+
+/** What a route for one job answers, as an item of a batch's `results`. */
+function batchResultOf(route: () => Answer): { status: number; problem?: object } {
+  try {
+    const { status, text } = route()
+    return { status, ...JSON.parse(text) }
+  } catch (error) {
+    if (!(error instanceof Refusal)) throw error
+    return { status: error.answer.status, problem: JSON.parse(error.answer.text) }
   }
 }
 
@@ -2722,11 +2775,16 @@ class DebounceOrder {
   }
 }
 
-// ---- Dividing the jobs of `enqueueMany` among requests ----
+// ---- Many jobs in one request ----
+//
+// A `fetch` costs more CPU than all else that the client does for a job. So the jobs of `enqueueMany` share requests,
+// and so do a worker's settlements.
 
 /** A node takes 1,000 jobs and 4 MiB of payloads at once. */
 const batchJobsMax = 1000
 const batchBytesMax = 3 << 20
+/** A result has up to 64 KiB, and a node takes 16 MiB of settlements at once. */
+const batchSettlementsMax = 200
 
 interface PreparedJob {
   /** Its place in the caller's list. */
@@ -2739,10 +2797,7 @@ interface PreparedJob {
   isTraced: boolean
 }
 
-const mayShareRequest = (first: PreparedJob, other: PreparedJob): boolean =>
-  first.isTraced === other.isTraced && !first.idempotencyKey && !other.idempotencyKey
-
-/** A request has one trace and one idempotency key, and is atomic in one queue. Each queue's jobs keep their order. */
+/** A request has one trace and one queue. Each queue's jobs keep their order. */
 function splitIntoBatches(jobs: PreparedJob[]): PreparedJob[][] {
   const batches: PreparedJob[][] = []
   const lastOfQueue = new Map<string, { jobs: PreparedJob[]; bytes: number }>()
@@ -2750,7 +2805,7 @@ function splitIntoBatches(jobs: PreparedJob[]): PreparedJob[][] {
     const bytes = new TextEncoder().encode(job.text).length
     const last = lastOfQueue.get(job.queue)
     const hasRoom = last && last.jobs.length < batchJobsMax && last.bytes + bytes <= batchBytesMax
-    if (hasRoom && mayShareRequest(last.jobs[0]!, job)) {
+    if (hasRoom && last.jobs[0]!.isTraced === job.isTraced) {
       last.jobs.push(job)
       last.bytes += bytes
     } else {
@@ -2760,6 +2815,67 @@ function splitIntoBatches(jobs: PreparedJob[]): PreparedJob[][] {
     }
   }
   return batches
+}
+
+/** The ending of an attempt, or the renewal of a lease. Its other members depend on the outcome. */
+interface Settlement {
+  id: string
+  token: string
+  outcome: 'complete' | 'fail' | 'release' | 'extend'
+  [member: string]: unknown
+}
+
+/** Tries once to tell a node, and rejects as a request for this job alone would. */
+type Settle = (settlement: Settlement) => Promise<unknown>
+
+interface WaitingSettlement {
+  settlement: Settlement
+  resolve(outcome?: Promise<unknown>): void
+  reject(error: unknown): void
+}
+
+/** Gathers the settlements of one microtask turn, and those that come while a request is under way. */
+function settlerOver(postOnce: (path: string, content: object) => Promise<any>): Settle {
+  const waiting: WaitingSettlement[] = []
+  let isSending = false
+
+  function sendAlone({ settlement: { id, outcome, ...content }, resolve }: WaitingSettlement): Promise<unknown> {
+    const sent = postOnce(`/v1/jobs/${segment(id)}/${outcome}`, content)
+    resolve(sent)
+    return sent.catch(() => undefined)
+  }
+
+  async function sendTogether(batch: WaitingSettlement[]): Promise<void> {
+    let results: { status: number; problem?: object }[] | undefined
+    try {
+      ({ results } = await postOnce('/v1/jobs/settle', { settlements: batch.map(each => each.settlement) }))
+    } catch (error) {
+      if (isPassing(error)) return batch.forEach(each => each.reject(error))
+    }
+
+    // A settlement without a verdict goes again by itself. One that is invalid gets the whole batch refused. And a node
+    // that is cut off answers a batch with 200, so only a single request moves on to the next node.
+    batch.forEach((each, index) => {
+      const { status = 0, problem } = results?.[index] ?? {}
+      if (status === 200) each.resolve()
+      else if (isLeaseOver({ status })) each.reject(problemOf({ status, text: JSON.stringify(problem) }))
+      else void sendAlone(each)
+    })
+  }
+
+  async function sendWaiting(): Promise<void> {
+    while (waiting.length) {
+      const batch = waiting.splice(0, batchSettlementsMax)
+      await (batch.length === 1 ? sendAlone(batch[0]!) : sendTogether(batch))
+    }
+    isSending = false
+  }
+
+  return settlement => new Promise((resolve, reject) => {
+    waiting.push({ settlement, resolve, reject })
+    if (!isSending) void Promise.resolve().then(sendWaiting)
+    isSending = true
+  })
 }
 
 // ---- Jobs ----
@@ -2859,9 +2975,15 @@ function jobOf(type: string, payload: unknown, options: EnqueueOptions, warn: (t
   }
 }
 
-/** The caller's key, or else a new one. A header holds ASCII only. */
+/** An idempotency key as a node gets it. A header holds only ASCII and loses its outer spaces, so a batch does too. */
+const sentKeyOf = (key: string): string => String(key).replace(/[^ -~]+/g, segment).trim()
+
+/** Ends the key that a job gets only because others of its batch have one. `useTestTribe` does not show such a key. */
+const fillerKeyEnd = '.tribe-filler'
+
+/** The caller's key, or else a new one. */
 const idempotencyHeader = (key: string | undefined): Record<string, string> =>
-  ({ 'Idempotency-Key': key ? String(key).replace(/[^ -~]+/g, segment) : newKey() })
+  ({ 'Idempotency-Key': sentKeyOf(key || newKey()) })
 
 /** `isLasting`: an error that is not worth another try, whatever its status. */
 type Asking = Question & { method?: string; isLasting?(error: unknown): boolean }
@@ -2886,8 +3008,6 @@ const enqueuedOf = ({ id, duplicate }: Enqueued): Enqueued => ({ id, duplicate: 
 
 const isDue = ({ state }: JobDetails): boolean => state === 'ready' || state === 'held'
 
-const isFinished = ({ state }: JobDetails): boolean => ['completed', 'dead', 'cancelled'].includes(state)
-
 /** For a call that takes an id first: `ids.map(cancelJob)` passes an index in place of the options. */
 function optionsOf<Given extends object>(call: string, options: Given | undefined, known: string): Partial<Given> {
   if (typeof options === 'number' || options == null) return {}
@@ -2903,6 +3023,21 @@ function isForced(options: RetryOptions | undefined): boolean {
   return force ?? safe === false
 }
 
+/** Repeats `tryOnce` while its errors may pass. After `deadline` it throws what stood in the way. */
+async function keepTrying<Result>(
+  tryOnce: () => Promise<Result>, deadline: number, { isLasting, signal }: Asking = {},
+): Promise<Result> {
+  for (let pause = 100; ; pause = Math.min(pause * 2, 2000)) {
+    try {
+      return await tryOnce()
+    } catch (error) {
+      if (!isPassing(error) || awaitsUpgrade(error) || isLasting?.(error)) throw error
+      if (clock() + pause > deadline || signal?.aborted) throw error
+    }
+    await sleep(pause * (0.5 + Math.random() / 2))
+  }
+}
+
 type JobRequests = ReturnType<typeof jobRequestsOver>
 
 function jobRequestsOver({ ask, onReset }: Connection) {
@@ -2913,17 +3048,12 @@ function jobRequestsOver({ ask, onReset }: Connection) {
   /** Asks until a node has done it; without `content` by GET. After `deadline` it throws what stood in the way. */
   async function insist(path: string, content: object | undefined, deadline: number, question: Asking = {}) {
     const body = content && { body: JSON.stringify(content) }
-    for (let pause = 100; ; pause = Math.min(pause * 2, 2000)) {
-      try {
-        const answer = await ask(question.method ?? (body ? 'POST' : 'GET'), path, { patience: 5000, ...question, ...body, insist: true })
-        if (answer.status >= 300) throw problemOf(answer)
-        return JSON.parse(answer.text || '{}')
-      } catch (error) {
-        if (!isPassing(error) || awaitsUpgrade(error) || question.isLasting?.(error)) throw error
-        if (clock() + pause > deadline || question.signal?.aborted) throw error
-      }
-      await sleep(pause * (0.5 + Math.random() / 2))
-    }
+    const method = question.method ?? (body ? 'POST' : 'GET')
+    return keepTrying(async () => {
+      const answer = await ask(method, path, { patience: 5000, ...question, ...body, insist: true })
+      if (answer.status >= 300) throw problemOf(answer)
+      return JSON.parse(answer.text || '{}')
+    }, deadline, question)
   }
 
   const hasOutage = (queue: string): boolean => outages.has(queue)
@@ -2978,14 +3108,18 @@ function jobsOver({ warn, standIn }: Connection, { insist, askQueue, hasOutage }
     return { index, type, queue: options.queue ?? 'default', text, idempotencyKey, isTraced: trace !== false }
   }
 
-  /** A job that is alone goes as from `enqueue`, because an idempotency key covers the bytes of its request. */
+  /** A key of a batch covers the bytes of its job, so it matches the key of an `enqueue` with the same job. */
   function addBatch(batch: PreparedJob[]): Promise<Enqueued[]> {
     const { type, queue, idempotencyKey, isTraced } = batch[0]!
     const jobs = batch.map(job => JSON.parse(job.text))
+    const keys = batch.some(job => job.idempotencyKey)
+      && batch.map(job => sentKeyOf(job.idempotencyKey || newKey() + fillerKeyEnd))
     return runInSpan(sendSpanOf(type, queue), async () => {
       const given = { idempotencyKey, trace: isTraced ? traceHeader() : {} }
       if (jobs.length === 1) return [await add(queue, jobs[0], given)]
-      return (await post('/v1/jobs/batch', queue, { jobs }, given)).results.map(enqueuedOf)
+      const { results } = keys ? await askQueue(queue, '/v1/jobs/batch', { jobs, keys }, { headers: given.trace })
+        : await post('/v1/jobs/batch', queue, { jobs }, given)
+      return results.map(enqueuedOf)
     })
   }
 
@@ -3027,34 +3161,26 @@ function jobsOver({ warn, standIn }: Connection, { insist, askQueue, hasOutage }
     return job !== null && !job.expired && !job.replaced && !(isDue(job) && job.startBy)
   }
 
-  async function notify(id: string, content: object): Promise<boolean> {
-    return (await askAbout(id, '/notify', content))?.state === 'notified'
-  }
-
-  /** If some queues cannot be searched, it visits the jobs of the others and then throws. */
-  async function visitTagged({ tag, queue }: Tagged, filter: string, visit: (job: JobDetails) => Promise<void>) {
+  /** Yields a node's answer for each step. If some queues cannot be searched, it throws after the last one. */
+  async function* stepThroughTagged(action: string, { tag, queue }: Tagged, content: object, moreQuery = '') {
+    const path = `/v1/jobs/${action}?tag=${segment(tag)}${queue ? `&queue=${segment(queue)}` : ''}${moreQuery}`
     let isPartial = false
-    // A page may be empty before the end of its list.
-    for (let cursor: string | undefined = ''; cursor != null;) {
-      const query: string = `tag=${segment(tag)}${queue ? `&queue=${segment(queue)}` : ''}${cursor && `&cursor=${segment(cursor)}`}`
-      const page = await insist(`/v1/jobs?${query}${filter}`, undefined, clock() + restartTime)
-      await Promise.all(page.items.map(visit))
-      isPartial ||= page.missing?.length > 0
-      cursor = page.next
+    for (let cursor: string | null = ''; cursor != null;) {
+      const step: any = await insist(path + (cursor && `&cursor=${segment(cursor)}`), content, clock() + restartTime)
+      yield step
+      isPartial ||= step.missing?.length > 0
+      cursor = step.next
     }
     if (isPartial) throw new TribeError(`Some queues could not be searched for the tag '${tag}'`, 503, 'no_quorum')
   }
 
   async function notifyTagged(jobs: Tagged, content: object): Promise<boolean> {
-    const answers: { isFinished: boolean; isNotified: boolean }[] = []
-    await visitTagged(jobs, '', async job => {
-      const isNotified = await notify(job.id, content)
-      answers.push({ isFinished: isFinished(job), isNotified })
-    })
+    const steps: { unfinished: number; notified: number; notifiedFinished: number }[] = []
+    for await (const step of stepThroughTagged('notify', jobs, content)) steps.push(step)
 
     // A job that ended long ago may have had the same tag and the same notification.
-    const unfinished = answers.filter(answer => !answer.isFinished)
-    return (unfinished.length ? unfinished : answers).some(answer => answer.isNotified)
+    const hasUnfinished = steps.some(step => step.unfinished > 0)
+    return steps.some(step => (hasUnfinished ? step.notified : step.notifiedFinished) > 0)
   }
 
   return {
@@ -3074,14 +3200,14 @@ function jobsOver({ warn, standIn }: Connection, { insist, askQueue, hasOutage }
     async enqueueMany(jobs: Iterable<JobToEnqueue>): Promise<Enqueued[]> {
       const prepared = [...jobs].map(prepare)
       const answers: Enqueued[] = []
-      try {
-        for (const batch of splitIntoBatches(prepared)) {
-          const added = await addBatch(batch)
-          batch.forEach(({ index }, place) => { answers[index] = added[place]! })
-        }
-      } catch (error) {
-        if (error instanceof TribeError) error.ids = prepared.map(({ index }) => answers[index]?.id ?? null)
-        throw error
+      for (const batch of splitIntoBatches(prepared)) {
+        const added = await addBatch(batch).catch(error => {
+          if (!(error instanceof TribeError)) throw error
+          const ids = prepared.map(({ index }) => answers[index]?.id ?? null)
+          batch.forEach(({ index }, place) => { ids[index] = error.ids?.[place] ?? null })
+          throw Object.assign(error, { ids })
+        })
+        batch.forEach(({ index }, place) => { answers[index] = added[place]! })
       }
       return answers
     },
@@ -3141,16 +3267,12 @@ function jobsOver({ warn, standIn }: Connection, { insist, askQueue, hasOutage }
       }
       checkKeys('cancelJobs', [jobs.tag])
 
-      const withChildren = jobs.children ?? true
       let count = 0
-      // A finished job may have unfinished descendants, as when an earlier call broke off after cancelling it.
-      await visitTagged(jobs, withChildren ? '' : '&state=unfinished', async job => {
-        if (!isFinished(job)) {
-          if (await cancel(job.id, withChildren)) count++
-        } else if ((await findJob(job.id))?.children) {
-          await cancelFamily(job.id)
-        }
-      })
+      for await (const step of stepThroughTagged('cancel', jobs, {}, jobs.children ?? true ? '' : '&children=false')) {
+        count += step.jobs
+        // The node ran out of time within these families.
+        for (const id of step.parents) await cancelFamily(id)
+      }
       return count
     },
 
@@ -3172,7 +3294,7 @@ function jobsOver({ warn, standIn }: Connection, { insist, askQueue, hasOutage }
 
     async notifyJob(job: string | Tagged, name: string, data?: unknown) {
       const content = { name, result: stepResultOf(data, warn, refuse) }
-      if (typeof job === 'string') return job !== '' && notify(job, content)
+      if (typeof job === 'string') return job !== '' && (await askAbout(job, '/notify', content))?.state === 'notified'
       if (!isJobName(job?.tag)) throw optionError("notifyJob needs a job's id, or { tag }")
       checkOptions('notifyJob', job, 'tag queue')
       checkKeys('notifyJob', [job.tag])
@@ -3931,7 +4053,14 @@ interface Plan extends Omit<ProcessOptions, 'lease' | 'timeout'> {
   timeout: number
   /** Only `worker` and `processQueue` have it. */
   isWorkerEnding?(): boolean
+  /** One for each worker, so that no queue waits for another's outage, and no request of a platform for another. */
+  settle: Settle
+  /** A pushed job has none, as the node extends its lease. */
+  heartbeat: Heartbeat | undefined
 }
+
+/** Renews a job's lease until the returned function is called. */
+type Heartbeat = (job: LeasedJob, onLeaseEnd: () => void) => () => void
 
 /** How an attempt ended: the last part of the route, the members of its body, and what was thrown. A `wait` is already reported. */
 interface Ending {
@@ -3944,11 +4073,6 @@ interface Ending {
 
 /** Runs a job that is leased, and reports how it ended. */
 type RunLeased = (job: LeasedJob, handler: Handler<never>, options: WorkOptions) => Promise<Ending>
-
-const planOf = (handler: Handler<never>, options: ProcessOptions): Plan => ({
-  ...options, handler,
-  lease: inMilliseconds(options.lease ?? '30s', 'lease'), timeout: inMilliseconds(options.timeout ?? Infinity, 'timeout'),
-})
 
 const workOptions = 'queue concurrency lease timeout isFailure keepResult waitsForBreakers onError'
 /** How long the lease of a pushed job lasts. The node extends it. */
@@ -3979,6 +4103,31 @@ function giveUpRule({ lease, isWorkerEnding }: Plan): (error: unknown) => boolea
 
 /** A `Retry` is no error, except in the last attempt: a job must not die without a word. */
 const isExpected = ({ error, attempt = 0 }: Ending, job: LeasedJob): boolean => isRetry(error) && attempt < job.maxAttempts
+
+/** One timer renews all leases of a worker, so that they share a request. It runs only while there are some. */
+function heartbeatOf(lease: number, newSettler: () => Settle): Heartbeat {
+  const held = new Map<LeasedJob, () => void>()
+  let timer: ReturnType<typeof setInterval>
+
+  function beat(): void {
+    // A new one, so that no beat waits behind a request that hangs.
+    const settle = newSettler()
+    for (const job of held.keys()) {
+      const renew = () => settle({ id: job.id, token: job.token, outcome: 'extend', lease: spanText(lease) })
+      // Silence aborts nothing: a node that returns keeps the lease, and the job would only have to start over.
+      keepTrying(renew, clock() + lease / 3).catch(error => { if (isLeaseOver(error)) held.get(job)?.() })
+    }
+  }
+
+  return (job, onLeaseEnd) => {
+    if (!held.size) timer = setInterval(beat, lease / 3)
+    held.set(job, onLeaseEnd)
+    return () => {
+      held.delete(job)
+      if (!held.size) clearInterval(timer)
+    }
+  }
+}
 
 /**
  * For one call of `processQueue`. After a lease without jobs, the returned function says whether some are worth waiting
@@ -4036,6 +4185,13 @@ function holdWatch(queue: string, type: string, insist: JobRequests['insist'], w
 
 function workersOver(connection: Connection, { insist, askQueue }: JobRequests, hidden: HiddenWork) {
   const { warn, standIn, inBackground } = connection
+  const newSettler = (): Settle => settlerOver((path, content) => insist(path, content, 0))
+
+  function planOf(handler: Handler<never>, options: ProcessOptions): Plan {
+    const lease = inMilliseconds(options.lease ?? '30s', 'lease')
+    const timeout = inMilliseconds(options.timeout ?? Infinity, 'timeout')
+    return { ...options, handler, lease, timeout, settle: newSettler(), heartbeat: heartbeatOf(lease, newSettler) }
+  }
 
   /** A result that cannot be kept is no reason to do the job again. */
   const warnOfLostResult = (error: unknown): void => warn(`the result of a job is not kept: ${describe(error).message}`)
@@ -4080,12 +4236,17 @@ function workersOver(connection: Connection, { insist, askQueue }: JobRequests, 
         beforeWait: () => progress.flush(),
       })
 
-      const ending = await runHandler(job, plan, run, progress)
-      await progress.end()
-      const failure = ending.word === 'fail' && !isExpected(ending, job) ? { error: ending.error } : undefined
-      await spans.endAll(failure)
-      if (failure) span.fail(failure.error)
-      return ending
+      const stopRenewing = plan.heartbeat?.(job, () => run.noteLeaseEnd())
+      try {
+        const ending = await runHandler(job, plan, run, progress)
+        await progress.end()
+        const failure = ending.word === 'fail' && !isExpected(ending, job) ? { error: ending.error } : undefined
+        await spans.endAll(failure)
+        if (failure) span.fail(failure.error)
+        return ending
+      } finally {
+        stopRenewing?.()
+      }
     })
   }
 
@@ -4126,16 +4287,7 @@ function workersOver(connection: Connection, { insist, askQueue }: JobRequests, 
 
   /** `isNoted`: a node has taken the report. */
   async function perform(job: LeasedJob, plan: Plan): Promise<Ending & { isNoted: boolean }> {
-    const { token } = job
-    const { lease } = plan
-    const path = `/v1/jobs/${segment(job.id)}`
-    const controller = new AbortController()
-    // Silence aborts nothing: a node that returns keeps the lease, and the job would only have to start over.
-    const heartbeat = setInterval(() => {
-      insist(`${path}/extend`, { token, lease: spanText(lease) }, clock() + lease / 3)
-        .catch(error => { if (isLeaseOver(error)) controller.abort() })
-    }, lease / 3)
-    const ending = await attempt(job, plan, controller).finally(() => clearInterval(heartbeat))
+    const ending = await attempt(job, plan, new AbortController())
     return { ...ending, isNoted: await tell(job, ending, plan) }
   }
 
@@ -4143,9 +4295,9 @@ function workersOver(connection: Connection, { insist, askQueue }: JobRequests, 
   async function tell(job: LeasedJob, ending: Ending, plan: Plan): Promise<boolean> {
     const { word, report = {} } = ending
     if (word === 'wait') return true
-    const content = { token: job.token, ...report, ...askedPauseOf(ending) }
+    const settlement = { id: job.id, token: job.token, outcome: word, ...report, ...askedPauseOf(ending) }
     try {
-      await insist(`/v1/jobs/${segment(job.id)}/${word}`, content, Infinity, { isLasting: giveUpRule(plan) })
+      await keepTrying(() => plan.settle(settlement), Infinity, { isLasting: giveUpRule(plan) })
       return true
     } catch (error) {
       if ('result' in report && [400, 413, 422].includes(Object(error).status)) {
@@ -4232,7 +4384,7 @@ function workersOver(connection: Connection, { insist, askQueue }: JobRequests, 
     const job: LeasedJob = JSON.parse(body)
     if (job.type === 'tribe.test') return new Response('{}')
     if (!Object.keys(handlers).includes(job.type)) return new Response(`No handler for '${job.type}'`, { status: 501 })
-    const plan = { ...planOf(handlers[job.type]!, options), lease: pushLease }
+    const plan = { ...planOf(handlers[job.type]!, options), lease: pushLease, heartbeat: undefined }
     // A node ends its call when the job is cancelled or has timed out.
     const controller = new AbortController()
     const abort = (): void => controller.abort(request.signal.reason)
@@ -5252,6 +5404,26 @@ function checkLease({ types, max, lease }: Record<string, unknown>): void {
   objectOf(rules)({ types, max, lease }, '')
 }
 
+/** The `if` of a retry, which is its only member. */
+function retryConditionOf(body: string): { state: string; at?: string } | undefined {
+  const { if: seen, ...others } = JSON.parse(body)
+  const [unknown] = Object.keys(others)
+  if (unknown !== undefined) throw new Refusal(422, 'invalid_body', `/${unknown} is an unknown member`)
+  return seen
+}
+
+const jobStates = ['scheduled', 'ready', 'held', 'leased', 'retrying', 'completed', 'dead', 'cancelled']
+
+/** The filters of a request for many jobs. */
+function filtersOf(query: URLSearchParams): Record<string, string | undefined> {
+  const [queue, type, state, tag, parent] = listFilters.map(name => query.get(name) ?? undefined)
+  const isValid = [queue, type, tag].every(name => name === undefined || isJobName(name))
+    && (state === undefined || jobStates.includes(state) || state === 'unfinished' && Boolean(tag || parent))
+    && (parent === undefined || /^[0-9a-f]{16}$/.test(parent))
+  if (!isValid) throw new Refusal(422, 'invalid_parameter', 'A filter needs a valid name, state or id.')
+  return { queue, type, state, tag, parent }
+}
+
 /** Milliseconds. */
 function debounceTimesOf(debounce: Debounce): { quiet: number; max: number } {
   const quiet = inMilliseconds(debounce.for, 'for')
@@ -5366,6 +5538,13 @@ function endJoinWith(counts: ChildCounts, join: ImitatedStep): void {
   join.result = counts
 }
 
+function notificationOf(body: string): { name: string; result: unknown } {
+  const { name, result } = JSON.parse(body)
+  if (!isJobName(name)) throw new Refusal(422, 'invalid_body', `/name cannot be ${JSON.stringify(name)}`)
+  if (resultBytesOf(result) > resultMax) throw new Refusal(422, 'invalid_body', '/result has more than 64 KiB')
+  return { name, result }
+}
+
 class ImitatedSteps {
   private readonly steps = new Map<string, ImitatedStep>()
   /** Of all names and results. */
@@ -5424,8 +5603,6 @@ class ImitatedSteps {
 
   /** `isOver`: the job is completed or cancelled. `endsWait`: it was waiting for this name. */
   notify(name: string, result: unknown, now: number, isOver: boolean): { step: ImitatedStep; endsWait: boolean } {
-    if (!isJobName(name)) throw new Refusal(422, 'invalid_body', `/name cannot be ${JSON.stringify(name)}`)
-    if (resultBytesOf(result) > resultMax) throw new Refusal(422, 'invalid_body', '/result has more than 64 KiB')
     const found = this.findWait(name, now)
     if (found?.on) throw new Refusal(409, 'conflict', 'This wait ends with one of its events.')
     if (found?.children) throw new Refusal(409, 'conflict', "This wait ends with the job's children.")
@@ -5699,9 +5876,13 @@ function shownJob({ id, queue, given, idempotencyKey, runAt, attempt }: StoredJo
   return { id, type, payload, queue, options: shownOptions, runAt: new Date(runAt), attempt, ...trace && { trace } }
 }
 
-// ---- The keys of `unique`, `debounce` and `replace` in the imitated node (docs/jobs.md) ----
+// ---- Idempotency keys, and those of `unique`, `debounce` and `replace`, in the imitated node (docs/jobs.md) ----
 
 const uniqueKeyOf = ({ queue, given }: StoredJob): string => keyIn(queue, given.type, given.unique!.key)
+
+function checkIdempotencyKey(key: string, code: string): void {
+  if (!isJobName(key)) throw new Refusal(422, code, 'An Idempotency-Key has 1 to 512 bytes.')
+}
 
 class ImitatedKeys {
   private readonly now: () => number
@@ -5709,9 +5890,22 @@ class ImitatedKeys {
   private readonly uniqueKeys = new Map<string, { job: StoredJob; until: number }>()
   /** The newest job of each key, unless it has completed. */
   private readonly replaceKeys = new Map<string, StoredJob>()
+  private readonly idempotencyKeys = new Map<string, { body: string; answer: Answer; until: number }>()
 
   constructor(now: () => number) {
     this.now = now
+  }
+
+  /** Calls `enqueue` unless the key is known in this queue, and returns the key's first answer. */
+  once(queue: string, key: string, body: string, keyFor: TimeSpan, enqueue: () => Answer): Answer {
+    const first = this.idempotencyKeys.get(keyIn(queue, key))
+    if (first && this.now() < first.until) {
+      if (first.body === body) return first.answer
+      throw new Refusal(422, 'idempotency_key_reused', 'This Idempotency-Key was already used with a different body.')
+    }
+    const answer = enqueue()
+    this.idempotencyKeys.set(keyIn(queue, key), { body, answer, until: this.now() + inMilliseconds(keyFor, 'keyFor') })
+    return answer
   }
 
   uniqueHolder(queue: string, { type, unique }: NewJob): StoredJob | undefined {
@@ -5927,23 +6121,12 @@ interface ImitatedJobs {
   leaseNext(types: string[]): { leased: LeasedJob; shown: TestJob; isDead(): boolean } | undefined
 }
 
-const jobStates = ['scheduled', 'ready', 'held', 'leased', 'retrying', 'completed', 'dead', 'cancelled']
-
-/** The `if` of a retry, which is its only member. */
-function retryConditionOf(body: string): { state: string; at?: string } | undefined {
-  const { if: seen, ...others } = JSON.parse(body)
-  const [unknown] = Object.keys(others)
-  if (unknown !== undefined) throw new Refusal(422, 'invalid_body', `/${unknown} is an unknown member`)
-  return seen
-}
-
 function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
   const jobs = new Map<string, StoredJob>()
   const turns = new ImitatedTurns()
   const keys = new ImitatedKeys(now)
   const limits = new ImitatedLimits(now, turns)
   const schedules = new Map<string, TestSchedule>()
-  const idempotencyKeys = new Map<string, { body: string; answer: Answer; until: number }>()
 
   /** Every change of a job's state, options or `runAt` ends here, so that indexes and its parent's counts follow. */
   function setState(job: StoredJob, state: StoredJob['state']): void {
@@ -6020,31 +6203,34 @@ function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
     return holder ? { id: holder.id, duplicate: true } : { id: add(queue, traced, idempotencyKey).id }
   }
 
-  function enqueueOnce({ body, headers, query }: Asked): Answer {
-    const given: NewJob = JSON.parse(body)
-    checkJob(given, now())
-    const queue = given.queue ?? jobDefaults.queue
-    const key = headers['Idempotency-Key']!
-    if (!isJobName(key)) throw new Refusal(422, 'invalid_parameter', 'An Idempotency-Key has 1 to 512 bytes.')
-    const first = idempotencyKeys.get(keyIn(queue, key))
-    if (first && now() < first.until) {
-      if (first.body === body) return first.answer
-      throw new Refusal(422, 'idempotency_key_reused', 'This Idempotency-Key was already used with a different body.')
-    }
+  function enqueueOnce(given: NewJob, key: string, { headers, query }: Asked): Answer {
     // The client sends `keyFor` with the keys that it makes up itself.
     const keyFor = query.get('keyFor') as TimeSpan | null
-    const enqueued = enqueue(given, headers, keyFor ? undefined : key)
-    const answer = answerWith(enqueued.duplicate ? 200 : 202, enqueued)
-    idempotencyKeys.set(keyIn(queue, key), { body, answer, until: now() + inMilliseconds(keyFor ?? '24h', 'keyFor') })
-    return answer
+    return keys.once(given.queue ?? jobDefaults.queue, key, JSON.stringify(given), keyFor ?? '24h', () => {
+      const enqueued = enqueue(given, headers, keyFor || key.endsWith(fillerKeyEnd) ? undefined : key)
+      return answerWith(enqueued.duplicate ? 200 : 202, enqueued)
+    })
   }
 
-  /** The client makes up the idempotency key of a batch, and has no reason to repeat one here. */
-  function enqueueBatch({ body, headers }: Asked): Answer {
-    const batch: NewJob[] = JSON.parse(body).jobs
+  function enqueueOne(asked: Asked): Answer {
+    const given: NewJob = JSON.parse(asked.body)
+    const key = asked.headers['Idempotency-Key']!
+    checkJob(given, now())
+    checkIdempotencyKey(key, 'invalid_parameter')
+    return enqueueOnce(given, key, asked)
+  }
+
+  function enqueueBatch(asked: Asked): Answer {
+    const { jobs: batch, keys: ownKeys }: { jobs: NewJob[]; keys?: string[] } = JSON.parse(asked.body)
     batch.forEach((given, index) => checkJob(given, now(), `/jobs/${index}`))
+    ownKeys?.forEach(key => checkIdempotencyKey(key, 'invalid_body'))
     checkRoomFor(batch.length)
-    return answerWith(202, { results: batch.map(given => enqueue(given, headers)) })
+    // The client makes up the key of a whole batch, and has no reason to repeat one here.
+    if (!ownKeys) return answerWith(202, { results: batch.map(given => enqueue(given, asked.headers)) })
+
+    const results = batch.map((given, index) => batchResultOf(() => enqueueOnce(given, ownKeys[index]!, asked)))
+    const failed = results.find(result => result.problem)
+    return answerWith(failed?.status ?? 202, { ...failed?.problem, results })
   }
 
   /** Cancels a job that must not run any more. */
@@ -6144,13 +6330,8 @@ function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
 
   /** Oldest first. */
   function matching(query: URLSearchParams): StoredJob[] {
-    const [queue, type, state, tag, parent] = listFilters.map(name => query.get(name) ?? undefined)
-    const wantsUnfinished = state === 'unfinished' && Boolean(tag || parent)
-    const isValid = [queue, type, tag].every(name => name === undefined || isJobName(name))
-      && (state === undefined || wantsUnfinished || jobStates.includes(state))
-      && (parent === undefined || /^[0-9a-f]{16}$/.test(parent))
-    if (!isValid) throw new Refusal(422, 'invalid_parameter', 'A filter needs a valid name, state or id.')
-
+    const { queue, type, state, tag, parent } = filtersOf(query)
+    const wantsUnfinished = state === 'unfinished'
     const candidates = parent ? jobs.get(parent)?.children ?? [] : [...jobs.values()]
     return candidates.filter(job => job.queue === (queue ?? job.queue) && job.given.type === (type ?? job.given.type)
       && (wantsUnfinished ? isUnfinished(job) : !state || stateOf(job) === state) && (!tag || job.given.tags?.includes(tag)))
@@ -6207,10 +6388,24 @@ function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
     return keys.isTakenOver(job) ? 'A newer job has taken its key.' : undefined
   }
 
+  function notify(job: StoredJob, { name, result }: ReturnType<typeof notificationOf>): Answer {
+    const { step, endsWait } = job.steps.notify(name, result, now(), ['completed', 'cancelled'].includes(job.state))
+    if (endsWait && isReleased(job)) putBack(job, 0)
+    return answerWith(200, step)
+  }
+
+  /** Returns how many of its descendants it has cancelled. */
+  function cancelWithChildren(job: StoredJob, query: URLSearchParams): number {
+    const unfinished = query.get('children') === 'false' ? [] : descendantsOf(job).filter(isUnfinished)
+    if (isUnfinished(job)) cancel(job)
+    for (const descendant of unfinished) cancel(descendant)
+    return unfinished.length
+  }
+
   const wrongState = (): Refusal => new Refusal(409, 'conflict', "The job's current state does not allow this.")
 
   const routes: Routes = {
-    'POST /v1/jobs': enqueueOnce,
+    'POST /v1/jobs': enqueueOne,
     'POST /v1/jobs/batch': enqueueBatch,
 
     async 'POST /v1/queues/*/lease'({ body, signal }, queue) {
@@ -6249,6 +6444,12 @@ function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
       putBackOrExpire(job, delay)
     }),
 
+    'POST /v1/jobs/settle'(asked) {
+      const results = JSON.parse(asked.body).settlements.map(({ id, outcome, ...report }: Settlement) => batchResultOf(
+        () => routes[`POST /v1/jobs/*/${outcome}`]!({ ...asked, body: JSON.stringify(report) }, id) as Answer))
+      return answerWith(200, { results })
+    },
+
     'GET /v1/jobs/*/steps': (_, id) => answerWith(200, { steps: known(id).steps.list() }),
 
     'POST /v1/jobs/*/step'({ body }, id) {
@@ -6280,18 +6481,21 @@ function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
       return answerWith(200, step)
     },
 
-    'POST /v1/jobs/*/notify'({ body }, id) {
-      const [job, { name, result }] = [known(id), JSON.parse(body)]
-      const { step, endsWait } = job.steps.notify(name, result, now(), ['completed', 'cancelled'].includes(job.state))
-      if (endsWait && isReleased(job)) putBack(job, 0)
-      return answerWith(200, step)
+    'POST /v1/jobs/*/notify': ({ body }, id) => notify(known(id), notificationOf(body)),
+
+    'POST /v1/jobs/notify'({ body, query }) {
+      const notification = notificationOf(body)
+      const counts = { unfinished: 0, notified: 0, notifiedFinished: 0 }
+      for (const job of matching(query)) {
+        const { state } = Object(batchResultOf(() => notify(job, notification)))
+        if (isUnfinished(job)) counts.unfinished++
+        if (state === 'notified') counts[isUnfinished(job) ? 'notified' : 'notifiedFinished']++
+      }
+      return answerWith(200, { ...counts, next: null })
     },
 
-    // One page has all jobs. `listJobs` gets the newest first, and `notifyJob` wakes the oldest first.
-    'GET /v1/jobs'({ query }) {
-      const items = matching(query).map(listed)
-      return answerWith(200, { items: query.has('with') ? items.reverse() : items, next: null })
-    },
+    // One page has all jobs, the newest first.
+    'GET /v1/jobs': ({ query }) => answerWith(200, { items: matching(query).map(listed).reverse(), next: null }),
 
     'GET /v1/jobs/*'({ query }, id) {
       if (inMilliseconds(query.get('wait') as TimeSpan ?? 0, 'wait') > jobWaitMax) {
@@ -6310,12 +6514,16 @@ function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
     'POST /v1/jobs/*/cancel'({ query }, id) {
       const job = known(id)
       const children = query.get('children')
-      const unfinished = children === 'false' ? [] : descendantsOf(job).filter(isUnfinished)
-      if (isUnfinished(job)) cancel(job)
-      if (job.state !== 'cancelled' && !unfinished.length && children !== 'true') throw wrongState()
+      const cancelledChildren = cancelWithChildren(job, query)
+      if (job.state !== 'cancelled' && !cancelledChildren && children !== 'true') throw wrongState()
+      return answerWith(200, { state: job.state, ...children !== 'false' && { cancelledChildren } })
+    },
 
-      for (const descendant of unfinished) cancel(descendant)
-      return answerWith(200, { state: job.state, ...children !== 'false' && { cancelledChildren: unfinished.length } })
+    'POST /v1/jobs/cancel'({ query }) {
+      const tagged = matching(query)
+      const count = tagged.filter(isUnfinished).length
+      for (const job of tagged) cancelWithChildren(job, query)
+      return answerWith(200, { jobs: count, next: null, parents: [] })
     },
 
     'POST /v1/jobs/*/retry'({ body, query }, id) {
