@@ -101,6 +101,23 @@ struct TermTests {
         #expect(try read(network) == nil)
     }
 
+    @Test func aMajorityOnEmptyDisksTakesNoOldValueFromTheThird() throws {
+        let network = try upgraded(copies: 3)
+        let kept = stop(2, network)
+        _ = try network.write(.put(2))
+        for index in [0, 1] { network.kill(index) }
+        // They learn only from the third that the cluster has finished its upgrade.
+        network.termRules = .off
+        for index in [0, 1] { network.start(index) }
+        network.run(for: 3_000)
+        network.termRules = .on
+        network.run(for: 100)
+        network.settings.isAfterCleanStop = true
+        network.start(2, from: kept)
+        network.run(for: 8_000)
+        #expect(try read(network) == nil)
+    }
+
     @Test(arguments: [2, 3]) func nodesThatStopInTurnKeepTheLastValue(count: Int) throws {
         let network = try upgraded(nodes: count)
         var kept = [stop(0, network)]

@@ -64,8 +64,11 @@ extension PartitionReplica {
 
     private func seekProof(in ballot: inout Ballot) -> Proof {
         guard let latest = ballot.latest else {
-            // The first term takes over whatever the nodes served before the rules applied.
-            return ballot.testimonies.allSatisfy { $0.memory.past == .presumed } ? .found(veil: nil) : .none
+            // The first term takes over whatever the nodes served before the rules applied. It needs all of them: a
+            // majority on empty disks would also find no earlier term.
+            let isFirst =
+                absentNodes(in: ballot).isEmpty && ballot.testimonies.allSatisfy { $0.memory.past == .presumed }
+            return isFirst ? .found(veil: nil) : .none
         }
         guard ballot.isWitnessed(latest) else { return .none }
         let holders = ballot.holders(of: latest)

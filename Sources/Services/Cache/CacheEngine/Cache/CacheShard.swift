@@ -174,7 +174,10 @@ extension CacheShard {
 
     package func touch(_ key: Span<UInt8>, _ deadlines: Deadlines) throws(CacheFault) -> Bool {
         guard (box.contents.facts(of: key, now: now)?.kind ?? .bytes) == .bytes else { throw .wrongKind }
-        return try box.contents.touch(key, deadlines, now: now)
+        let isThere = try box.contents.touch(key, deadlines, now: now)
+        // The client takes the key for gone, so a hidden entry must not come back with its old deadline.
+        if !isThere, box.contents.table.isVeiled(key) { _ = remove(key) }
+        return isThere
     }
 
     package func increment(

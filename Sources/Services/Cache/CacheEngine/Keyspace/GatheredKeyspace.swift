@@ -241,6 +241,8 @@ extension GatheredKeyspace {
         if let entry { set(key, entry) } else { _ = remove(key) }
     }
 
+    package func isVeiled(_ key: Span<UInt8>) -> Bool { source?.isVeiled(key) ?? false }
+
     package func remove(_ key: Span<UInt8>) -> Bool {
         let isThere = entry(key) != nil
         if (entry(key)?.kind ?? .bytes) != .bytes { hasTouchedStructure = true }

@@ -56,11 +56,13 @@ extension CacheTable {
     }
 
     @inline(__always)
-    func isVeiled(_ record: CacheRecord) -> Bool { veilCount > 0 && record.version <= veil(over: record) }
+    func isVeiled(_ record: CacheRecord) -> Bool { veilCount > 0 && record.version <= veil(over: record.key) }
+
+    func isVeiled(_ key: Span<UInt8>) -> Bool { veilCount > 0 && veil(over: key) != .zero }
 
     @inline(never)
-    private func veil(over record: CacheRecord) -> Version {
-        copies[partitions.localPartition(of: key(record.key).partition)].veil
+    private func veil(over name: Span<UInt8>) -> Version {
+        copies[partitions.localPartition(of: key(name).partition)].veil
     }
 
     func leavesTombstone(_ cause: CacheChange.Kind, at localPartition: Int) -> Bool {

@@ -54,7 +54,10 @@ package enum ExpiryCommands {
         let conditions = try Conditions(arguments, from: 3)
         let time = try ExpireTime(arguments.integer(2), unit, after: base, name: name)
         let key = arguments[1]
-        guard let facts = keys.facts(of: key) else { return .integer(0) }
+        guard let facts = keys.facts(of: key) else {
+            keys.removeHidden(key)
+            return .integer(0)
+        }
         let deadlines = time.deadlines
         guard conditions.areMet(current: facts.deadlines.expiresAt, new: deadlines.expiresAt) else {
             return .integer(0)

@@ -12,7 +12,10 @@ extension StringCommands {
     }
 
     package static let getAndDelete: KeyedHandler = { keys, arguments throws(CommandError) in
-        guard let value = try keys.string(arguments[1]) else { return .null }
+        guard let value = try keys.string(arguments[1]) else {
+            keys.removeHidden(arguments[1])
+            return .null
+        }
         keys.remove(arguments[1])
         return Reply(value)
     }
@@ -29,7 +32,10 @@ extension StringCommands {
     package static let getAndExpire: KeyedHandler = { keys, arguments throws(CommandError) in
         let key = arguments[1]
         let options = try StringOptions(getex: arguments)
-        guard let value = try keys.string(key) else { return .null }
+        guard let value = try keys.string(key) else {
+            keys.removeHidden(key)
+            return .null
+        }
         if let expiresAt = try options.expiresAt(arguments, now: keys.now, "getex") {
             try keys.renew(key, Deadlines(expiresAt: expiresAt))
         } else if options.persists, let facts = keys.facts(of: key), facts.deadlines.expiresAt != 0 {
