@@ -238,6 +238,7 @@ final class NodeRuntime: Sendable {
             parts.nodeCluster.leave { [self] in
                 // From here on nothing changes any more.
                 parts.loop.run { [self] in
+                    await LoopParts.of(context.loopSet.loops[0]).nodeCluster.registry.stop()
                     await context.services.stop(on: context.loopSet.loops[0])
                     end.signal(code: 0)
                 }

@@ -19,9 +19,17 @@ package final class NodeRegistry: @unchecked Sendable {
     private var isNew: Bool
     /// Expires values whose end time has passed.
     private var endTimer: LoopTimer?
+    /// Runs for `auditPause` after the audit list alone was the reason for a save.
+    private var auditTimer: LoopTimer?
+    private var isAuditPaused = false
+    private var isAuditUnsaved = false
 
     /// How often to look for tombstones that may be forgotten.
     private static let tidyInterval = Interval.hours(1)
+
+    /// Each save rewrites the whole file, which costs more than a change of a queue or a schedule itself. So in a run
+    /// of such changes, the audit list is saved only this often.
+    private static let auditPause = Interval.milliseconds(100)
 
     private var loop: EventLoop { node.loopSet.loops[0] }
 
@@ -68,6 +76,10 @@ package final class NodeRegistry: @unchecked Sendable {
     /// The loops have their parts, and the services have started.
     package func start(_ cluster: NodeCluster) {
         endTimer = LoopTimer(loop: loop) { [unowned self] in removeExpired() }
+        auditTimer = LoopTimer(loop: loop) { [unowned self] in
+            isAuditPaused = false
+            if isAuditUnsaved { saveAudit() }
+        }
         peers = RegistryPeers(cluster, self)
         if isLost { distrustTokens(true) }
         publish()
@@ -153,7 +165,20 @@ package final class NodeRegistry: @unchecked Sendable {
     package func logChange(_ key: String, _ value: [UInt8]?, by author: String) {
         loop.assertInLoop()
         changes.logChange(key, value, by: author, at: node.identity.peer.id, now: loop.now)
+        if isAuditPaused { isAuditUnsaved = true } else { saveAudit() }
+    }
+
+    private func saveAudit() {
+        isAuditUnsaved = false
+        isAuditPaused = auditTimer != nil
+        auditTimer?.start(after: Self.auditPause)
         save { _ in }
+    }
+
+    /// Returns once the audit list is on disk.
+    package func stop() async {
+        guard isAuditPaused else { return }
+        await awaitCallback { done in save { _ in done(()) } }
     }
 
     /// Merges records from another node.
