@@ -138,7 +138,8 @@ final class PageChecksumTests {
         var bytes = try contents()
         let size = Self.pageBytes
         let leaves = stride(from: size, to: bytes.count, by: size).filter { bytes[$0] == 13 && bytes[$0 + 4] > 10 }
-        let (first, second) = (leaves[0], leaves[1])
+        // The first leaves hold the schema, without which the file does not even open.
+        let (first, second) = (leaves[leaves.count - 2], leaves[leaves.count - 1])
         if isMisplaced {
             bytes.replaceSubrange(first..<first + size, with: Array(bytes[second..<second + size]))
         } else {

@@ -141,9 +141,11 @@ package struct RaftProcess: SimulatedProcess {
         default: break
         }
         work(at: now, calls: &calls)
+        let wasHeldBack = isHeldBack
         if let report = exchange?.review(core, linked: links.peers, at: now) {
             for peer in links.peers { links.send(.report(report), to: peer, calls: &calls) }
         }
+        if isHeldBack != wasHeldBack { adoptTarget(at: now) }
         while let envelope = narrowLink?.dequeue(at: now) {
             links.send(.raft(envelope.message), to: envelope.to, calls: &calls)
         }
@@ -185,8 +187,9 @@ package struct RaftProcess: SimulatedProcess {
         return settings
     }()
 
+    /// As in `QueuePartition`, a copy that is held back changes no members.
     private mutating func adoptTarget(at now: MonotonicTime) {
-        core?.adopt(configuration.target(linked: links.peers), at: now)
+        core?.adopt(isHeldBack ? nil : configuration.target(linked: links.peers), at: now)
     }
 
     // MARK: Links
