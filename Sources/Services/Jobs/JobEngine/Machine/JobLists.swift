@@ -30,7 +30,7 @@ final class JobLists {
         fallingOfType = try database.prepare("\(byType) \(downwards)")
     }
 
-    /// Returns up to `max` jobs with ids in `lowest..<id`, newest first. With a queue, it reads all of that queue's ids.
+    /// Returns up to `max` jobs with ids in `lowest..<id`, newest first. With a queue, it reads all its ids.
     func latest(
         _ max: Int, before id: JobID, from lowest: JobID, in queue: QueueID? = nil
     ) throws(DatabaseFault) -> [JobPosition] {
