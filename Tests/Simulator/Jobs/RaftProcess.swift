@@ -189,7 +189,8 @@ package struct RaftProcess: SimulatedProcess {
 
     /// As in `QueuePartition`, a copy that is held back changes no members.
     private mutating func adoptTarget(at now: MonotonicTime) {
-        core?.adopt(isHeldBack ? nil : configuration.target(linked: links.peers), at: now)
+        let target = isHeldBack ? nil : configuration.target(linked: links.peers)
+        core?.adopt(target, at: now)
     }
 
     // MARK: Links
