@@ -60,6 +60,17 @@ def test_a_key_of_a_batch_finds_its_job_in_any_grouping(client, queue, members):
     assert sum(client.request("GET", f"/v1/queues/{queue}").json()["counts"].values()) == 1000
 
 
+@pytest.mark.parametrize("members", [{}, {"replace": "page"}, {"debounce": {"key": "page", "for": "1ms"}}])
+def test_small_jobs_of_a_batch_stay_behind_large_ones_at_every_node(cluster, members):
+    for node in cluster.running():
+        payloads = ["x" * 100_000] * 10 + ["last"]
+        queue = new_queue()
+        jobs = [{"type": "a", "queue": queue, "payload": payload, **members} for payload in payloads]
+        with Connection(node.port) as client:
+            ids = ids_of(batch(client, jobs, keys=[f"key-{number}" for number in range(len(jobs))]))
+            assert ids == sorted(ids) and look(client, ids[-1])["payload"] == "last"
+
+
 def test_a_reused_key_fails_only_its_own_job(client, queue):
     jobs = [{"type": "invoice", "queue": queue, "payload": number} for number in range(3)]
     problem = expect_problem(batch(client, jobs, keys=["a", "a", "b"]), 422, "idempotency_key_reused")
@@ -130,7 +141,7 @@ def test_the_command_line_answers_for_many_ids_in_their_order(cluster, client, q
     assert [(job["id"], job["state"]) for job in map(json.loads, done.stdout.splitlines())] == [
         (id, "cancelled") for id in ids]
     assert tribe(cluster["n3"], "jobs", "retry", *ids).returncode == 0
-    assert len(lease(client, queue, max=1000)) == 100
+    assert [job["id"] for job in lease(client, queue, max=1000)] == ids
 
 
 def watch(node, job_id):

@@ -32,7 +32,8 @@ extension JobsCommand {
         func run() throws {
             try reportingFailures {
                 let client = try options.client()
-                try JobsCommand.forEach(ids) { [force] path in
+                // The jobs of an ordered queue may run in the order of their retries.
+                try JobsCommand.forEach(ids, isInOrder: true) { [force] path in
                     // Nodes of the previous release know only `safe`, and force by default.
                     try client.ask("POST", path + "/retry?safe=\(!force)")
                 } show: { id, answer in

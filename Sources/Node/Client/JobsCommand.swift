@@ -270,7 +270,8 @@ extension JobsCommand {
     /// Makes a request for each job, and shows the answers in order. Goes on after a job that is refused, and names it.
     /// Stops at any other failure, such as a lost node.
     static func forEach(
-        _ ids: [String], ask: @escaping @Sendable (_ path: String) throws -> HTTPTransfer.Response,
+        _ ids: [String], isInOrder: Bool = false,
+        ask: @escaping @Sendable (_ path: String) throws -> HTTPTransfer.Response,
         show: (_ id: String, HTTPTransfer.Response) throws -> Void
     ) throws {
         var exit: ExitCode?
@@ -279,7 +280,7 @@ extension JobsCommand {
         var isGoingWell = false
         while !rest.isEmpty, !isOutage {
             // Requests go alone until one has succeeded, so that a lasting outage is reported once.
-            let group = Array(rest.prefix(isGoingWell ? requestsAtOnce : 1))
+            let group = Array(rest.prefix(isGoingWell && !isInOrder ? requestsAtOnce : 1))
             rest = rest.dropFirst(group.count)
             let answers = group.mapOnThreads { try ask("/v1/jobs/" + NodeClient.percentEncoded($0)) }
             for (id, answer) in zip(group, answers) {

@@ -44,25 +44,36 @@ enum EnqueueHandlers {
             call.admits(batch.jobs.map(\.queue)), call.checkPayloadSizes(batch.jobs)
         else { return }
         JobTrace(of: exchange.head)?.attach(to: &batch.jobs, as: .enqueued)
-        guard let keys = batch.keys else { return enqueue(Share.groupByQueue(batch.jobs, repetition.key), call) }
-
-        // Requests of one turn share their entries in the log, or at least a sync.
-        let shares = batch.jobs.indices.map { position in
-            var key = keys[position]
+        guard let keys = batch.keys else { return enqueue(batch.jobs, repetition.key, call) }
+        let requests = zip(batch.jobs, keys).map { body, key in
+            var key = key
             key.keptFor = repetition.keptFor ?? key.keptFor
-            let body = batch.jobs[position]
-            return Share(EnqueueRequest(queue: body.queue, jobs: [body.job], idempotency: key), positions: [position])
+            return EnqueueRequest(queue: body.queue, jobs: [body.job], idempotency: key)
         }
-        enqueue(shares, call)
+        enqueue(singly: requests, call)
     }
 
-    private static func enqueue(_ shares: [Share], _ call: JobExchange) {
-        let isRepeatable = shares[0].request.idempotency != nil
-        let outcomes = Collected<Outcome>(from: shares.count) { answer(call, $0, isRepeatable: isRepeatable) }
+    private static func enqueue(_ jobs: [JobBody], _ key: IdempotencyKey?, _ call: JobExchange) {
+        let shares = Share.groupByQueue(jobs)
+        let outcomes = Collected<Outcome>(from: shares.count) { answer(call, $0, isRepeatable: key != nil) }
         for share in shares {
-            let partition = call.jobs.partition(of: share.request.queue)
-            call.jobs.run(.enqueue(share.request), in: partition, on: call.exchange.loop, time: call.time) { reply in
+            let request = EnqueueRequest(queue: share.queue, jobs: share.jobs, idempotency: key)
+            call.jobs.run(
+                .enqueue(request), in: call.jobs.partition(of: share.queue), on: call.exchange.loop, time: call.time
+            ) { reply in
                 outcomes.add([Outcome(positions: share.positions, reply: reply)])
+            }
+        }
+    }
+
+    /// Each request has one job and its key.
+    private static func enqueue(singly requests: [EnqueueRequest], _ call: JobExchange) {
+        let outcomes = Collected<Outcome>(from: requests.count) { answer(call, $0, isRepeatable: true) }
+        let shares = Dictionary(grouping: requests.indices) { call.jobs.partition(of: requests[$0].queue) }
+        for (partition, positions) in shares {
+            let commands = positions.map { JobCommand.enqueue(requests[$0]) }
+            call.jobs.run(series: commands, in: partition, on: call.exchange.loop, time: call.time) { index, reply in
+                outcomes.add([Outcome(positions: [positions[index]], reply: reply)])
             }
         }
     }
@@ -88,28 +99,24 @@ enum EnqueueHandlers {
         }
     }
 
-    /// The jobs of a batch that are stored together or not at all.
+    /// The jobs of a batch that go to one queue.
     private struct Share: Sendable {
-        var request: EnqueueRequest
+        let queue: String
+        var jobs: [NewJob] = []
         /// The jobs' indexes in the batch.
-        var positions: [Int]
-
-        init(_ request: EnqueueRequest, positions: [Int]) {
-            self.request = request
-            self.positions = positions
-        }
+        var positions: [Int] = []
 
         /// Groups the jobs by queue, in the order in which the queues first appear.
-        static func groupByQueue(_ bodies: [JobBody], _ key: IdempotencyKey?) -> [Share] {
+        static func groupByQueue(_ bodies: [JobBody]) -> [Share] {
             var shares: [Share] = []
             var known: [String: Int] = [:]
             for (position, body) in bodies.enumerated() {
                 let index = known[body.queue] ?? shares.count
                 if index == shares.count {
                     known[body.queue] = index
-                    shares.append(Share(EnqueueRequest(queue: body.queue, jobs: [], idempotency: key), positions: []))
+                    shares.append(Share(queue: body.queue))
                 }
-                shares[index].request.jobs.append(body.job)
+                shares[index].jobs.append(body.job)
                 shares[index].positions.append(position)
             }
             return shares

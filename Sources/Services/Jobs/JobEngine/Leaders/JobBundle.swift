@@ -8,16 +8,15 @@ package struct JobBundle {
     private var counts: [Int] = []
     private var jobCount = 0
     private var byteCount = 0
+    private let bytesMax: Int
 
-    private static let bytesMax = 256 << 10
-
-    package init() {}
+    package init(bytesMax: Int = 256 << 10) { self.bytesMax = bytesMax }
 
     /// Returns false, and changes nothing, if the command cannot join this bundle.
     package mutating func add(_ command: JobCommand) -> Bool {
         let count: Int = Self.jobCount(of: command)
         let bytes: Int = command.byteCount
-        guard count > 0, jobCount + count <= JobLimits.jobsPerEntryMax, byteCount + bytes <= Self.bytesMax else {
+        guard count > 0, jobCount + count <= JobLimits.jobsPerEntryMax, byteCount + bytes <= bytesMax else {
             return false
         }
 

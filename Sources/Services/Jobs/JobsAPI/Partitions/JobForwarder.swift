@@ -20,6 +20,8 @@ final class JobForwarder {
         let completion: (JobReply?) -> Void
         /// The number of times that it was sent to another node.
         var copies = 0
+        /// It takes the bulk link whatever its size, so that it stays behind longer messages.
+        var isInSeries = false
     }
 
     /// Commands from this turn that have not been sent yet.
@@ -34,6 +36,14 @@ final class JobForwarder {
             guard time == self.time, bundle.add(command) else { return false }
             completions.append(completion)
             return true
+        }
+
+        func complete(with reply: JobReply) {
+            guard case .answer(let answer) = reply, completions.count > 1 else {
+                for completion in completions { completion(reply) }
+                return
+            }
+            for (completion, answer) in zip(completions, bundle.split(answer)) { completion(.answer(answer)) }
         }
     }
 
@@ -117,12 +127,33 @@ extension JobForwarder {
 
     private func sendGathered(to partition: JobPartitionID) {
         guard let all = gathered[Int(partition.rawValue)].take() else { return }
-        _ = begin(.command(all.bundle.command, id: all.id), partition, all.time, isPatient: false) { reply in
-            guard case .answer(let answer) = reply, all.completions.count > 1 else {
-                for completion in all.completions { reply.map(completion) }
-                return
+        _ = begin(.command(all.bundle.command, id: all.id), partition, all.time, isPatient: false) {
+            $0.map(all.complete)
+        }
+    }
+
+    /// Like `begin` for each command, but they reach the log in this order. Those that can share an entry do.
+    func begin(
+        series commands: [JobCommand], in partition: JobPartitionID, time: Interval,
+        completion: @escaping (_ index: Int, JobReply) -> Void
+    ) {
+        var entries: [(command: JobCommand, completion: (JobReply) -> Void)] = []
+        var open: Gathered?
+        func close() { if let all = open.take() { entries.append((all.bundle.command, all.complete)) } }
+        for (index, command) in commands.enumerated() {
+            let completion = { completion(index, $0) }
+            if open?.add(command, time: time, completion) == true { continue }
+            close()
+            var new = Gathered(bundle: JobBundle(bytesMax: .max), id: nil, time: time)
+            if new.add(command, time: time, completion) { open = new } else { entries.append((command, completion)) }
+        }
+        close()
+
+        for entry in entries {
+            let work = Work.command(entry.command, id: makeRequestID())
+            _ = begin(work, partition, time, isPatient: false, isInSeries: entries.count > 1) {
+                $0.map(entry.completion)
             }
-            for (completion, answer) in zip(all.completions, all.bundle.split(answer)) { completion(.answer(answer)) }
         }
     }
 
@@ -136,7 +167,7 @@ extension JobForwarder {
     }
 
     private func begin(
-        _ work: Work, _ partition: JobPartitionID, _ time: Interval, isPatient: Bool,
+        _ work: Work, _ partition: JobPartitionID, _ time: Interval, isPatient: Bool, isInSeries: Bool = false,
         _ completion: @escaping (JobReply?) -> Void
     ) -> UInt64 {
         latestNumber += 1
@@ -151,7 +182,8 @@ extension JobForwarder {
             case .query, .lease: 500
             }
         let now = loop.monotonicNow
-        calls[latestNumber] = Call(partition: partition, work: work, began: now, completion: completion)
+        calls[latestNumber] = Call(
+            partition: partition, work: work, began: now, completion: completion, isInSeries: isInSeries)
         let number = latestNumber
         perform(
             table.begin(number, partition, bytes: bytes, deadline: now + time, isPatient: isPatient, at: now))
@@ -234,7 +266,7 @@ extension JobForwarder {
             if table.acceptAnswer(number, by: node) { calls.removeValue(forKey: number)?.completion(.full) }
             return
         }
-        send([Self.message(bytes, to: node)])
+        send([call.isInSeries ? PeerMessage(.jobs, bytes, to: node, over: .bulk) : Self.message(bytes, to: node)])
     }
 
     static func message(_ bytes: [UInt8], to node: NodeID) -> PeerMessage {
