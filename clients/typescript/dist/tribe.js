@@ -357,16 +357,18 @@ failOlderCalls({replaces:e,waiting:t},n){const s=t.at(-1)?.options;let r=t.lengt
 ]?.options===s)r--;for(const a of[...e,...t.splice(0,r)])a.wake({error:n})}wakeNext(e,t){const{waiting:n}=t;const s=n[0
 ]?.options;const r=s===undefined?1:n.findIndex(e=>e.options!==s);t.replaces=n.splice(0,r<0?n.length:r);t.sentAt=clock();
 const a=t.replaces.pop();if(a)a.wake({replaces:t.replaces});else this.lines.delete(e)}}const batchJobsMax=1e3;
-const batchBytesMax=3<<20;const batchSettlementsMax=200;function splitIntoBatches(e){const t=[];const n=new Map;for(
-const s of e){const r=(new TextEncoder).encode(s.text).length;const a=n.get(s.queue);
+const batchBytesMax=3<<20;const batchSettlementsMax=200;const reportLengthMax=128<<10;function splitIntoBatches(e){
+const t=[];const n=new Map;for(const s of e){const r=(new TextEncoder).encode(s.text).length;const a=n.get(s.queue);
 const i=a&&a.jobs.length<batchJobsMax&&a.bytes+r<=batchBytesMax;if(i&&a.jobs[0].isTraced===s.isTraced){a.jobs.push(s);
 a.bytes+=r}else{const o=[s];t.push(o);n.set(s.queue,{jobs:o,bytes:r})}}return t}function settlerOver(a){const s=[];
 let r=false;function sendAlone({settlement:{id:e,outcome:t,...n},resolve:s}){const r=a(`/v1/jobs/${segment(e)}/${t}`,n);
 s(r);return r.catch(()=>undefined)}async function sendTogether(e){let r;try{({results:r}=await a("/v1/jobs/settle",{
 settlements:e.map(e=>e.settlement)}))}catch(t){if(isPassing(t))return e.forEach(e=>e.reject(t))}e.forEach((e,t)=>{const{
 status:n=0,problem:s}=r?.[t]??{};if(n===200)e.resolve();else if(isLeaseOver({status:n}))e.reject(problemOf({status:n,
-text:JSON.stringify(s)}));else void sendAlone(e)})}async function sendWaiting(){while(s.length){const e=s.splice(0,
-batchSettlementsMax);await(e.length===1?sendAlone(e[0]):sendTogether(e))}r=false}return n=>new Promise((e,t)=>{s.push({
+text:JSON.stringify(s)}));else void sendAlone(e)})}function takeBatch(){let t=0;const e=s.slice(0,batchSettlementsMax
+).findIndex(e=>(t+=JSON.stringify(e.settlement).length)>reportLengthMax);return s.splice(0,
+e<0?batchSettlementsMax:Math.max(e,1))}async function sendWaiting(){while(s.length){const e=s.length===1?s.splice(0
+):takeBatch();await(e.length===1?sendAlone(e[0]):sendTogether(e))}r=false}return n=>new Promise((e,t)=>{s.push({
 settlement:n,resolve:e,reject:t});if(!r)void Promise.resolve().then(sendWaiting);r=true})}const restartTime=2e3;
 const familyCancelTime=24e4;const familyRepeatTime=15e3;const listPageSize=200;const typedTag="tribe:typed";
 const payloadOf=({payload:e,tags:t})=>t?.includes(typedTag)?decode(JSON.stringify(e)):e;const resultMax=65536;

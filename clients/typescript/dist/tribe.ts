@@ -2783,8 +2783,9 @@ class DebounceOrder {
 /** A node takes 1,000 jobs and 4 MiB of payloads at once. */
 const batchJobsMax = 1000
 const batchBytesMax = 3 << 20
-/** A result has up to 64 KiB, and a node takes 16 MiB of settlements at once. */
 const batchSettlementsMax = 200
+/** Characters of JSON. A report has a fixed time limit, which a slow uplink must be able to meet. */
+const reportLengthMax = 128 << 10
 
 interface PreparedJob {
   /** Its place in the caller's list. */
@@ -2863,9 +2864,17 @@ function settlerOver(postOnce: (path: string, content: object) => Promise<any>):
     })
   }
 
+  /** At least one. */
+  function takeBatch(): WaitingSettlement[] {
+    let length = 0
+    const end = waiting.slice(0, batchSettlementsMax)
+      .findIndex(each => (length += JSON.stringify(each.settlement).length) > reportLengthMax)
+    return waiting.splice(0, end < 0 ? batchSettlementsMax : Math.max(end, 1))
+  }
+
   async function sendWaiting(): Promise<void> {
     while (waiting.length) {
-      const batch = waiting.splice(0, batchSettlementsMax)
+      const batch = waiting.length === 1 ? waiting.splice(0) : takeBatch()
       await (batch.length === 1 ? sendAlone(batch[0]!) : sendTogether(batch))
     }
     isSending = false

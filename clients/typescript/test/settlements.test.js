@@ -35,6 +35,12 @@ test('endings of one turn share requests of up to 200', async () => {
   assert.deepEqual(node.requests[1].body.settlements[7], { id: '7', token: 't7', outcome: 'complete', result: 7 })
 })
 
+test('large results go in small requests, which a slow uplink can send in time', async () => {
+  const node = queueOf(5)
+  await work(connect(node), 5, () => 'x'.repeat(60_000), { keepResult: true })
+  assert.deepEqual(reportsTo(node), [['0', '1'], ['2', '3'], '4/complete'])
+})
+
 test('a lone ending leaves at once, later ones go together after it, and stop awaits them', async ({ mock }) => {
   const [ends, answers] = [[gate(), gate(), gate()], [gate(), gate()]]
   const node = queueOf(3, request => answers[reportsTo(node).length - 1].then(() => settling()(request)))
