@@ -3212,7 +3212,7 @@ function jobsOver({ warn, standIn }: Connection, { insist, askQueue, hasOutage }
       for (const batch of splitIntoBatches(prepared)) {
         const added = await addBatch(batch).catch(error => {
           if (!(error instanceof TribeError)) throw error
-          const ids = prepared.map(({ index }) => answers[index]?.id ?? null)
+          const ids: (string | null)[] = prepared.map(({ index }) => answers[index]?.id ?? null)
           batch.forEach(({ index }, place) => { ids[index] = error.ids?.[place] ?? null })
           throw Object.assign(error, { ids })
         })
