@@ -9,7 +9,7 @@ import socket
 import pytest
 from cluster import ClusterMember, tribe
 from durable_groups import ask
-from job_clusters import data, running, set_roster, status_says
+from job_clusters import data, planned, running, set_roster, status_says
 from node_jobs import enqueue, lease
 from node_requests import run, succeed
 
@@ -18,8 +18,13 @@ SETTINGS = {"jobPartitions": 1, "loops": 2}
 
 @pytest.fixture
 def origin(tmp_path):
-    """A cluster of one, whose first backup has moved all data into the database file."""
-    with running(1, **SETTINGS) as cluster:
+    """A cluster of one, whose first backup has moved all data into the database file.
+
+    Its upgrade is not finished, so its pages have no checksums. With those, the node itself would find the damage.
+    """
+    with planned(1, **SETTINGS) as cluster:
+        cluster.as_upgraded()
+        cluster.start()
         (node,) = cluster.nodes
         ask(node, ("SET", "name", "frail value"))
         ask(node, ("SET", "name", "sound value"), number=9)
@@ -87,7 +92,8 @@ def test_a_damaged_finished_job_only_warns_and_is_restored_as_lost(origin, tmp_p
 
 def test_a_backup_with_a_broken_definition_is_rebuilt(origin, tmp_path):
     flip(origin["n1"], b"ever_enqueued")
-    assert run(origin["n1"], "backup", tmp_path / "backup").returncode == 1
+    saved = run(origin["n1"], "backup", tmp_path / "backup")
+    assert saved.returncode == 1 and "backup.damaged" in saved.stderr, saved
     with running(1, **SETTINGS) as target:
         (node,) = target.nodes
         restored = run(node, "restore", tmp_path / "backup.damaged")

@@ -134,15 +134,16 @@ def test_a_move_under_load_loses_and_doubles_nothing_when_its_primary_dies(count
                                        ("PEXPIRETIME", "session"), number=0)
         assert len(set(queue)) == len(queue) and set(producer.confirmed) <= set(queue)
         assert (backlog, deadline) == ([b"%d" % number for number in range(30_000)], DEADLINE)
-        assert http_keys(asked) - {"late"} == {key for key, _, _ in CACHED}
-        assert count == 1 or "late" in http_keys(asked)
+        # The cache is cleared if a node misses the end of the move (Cache rule 43).
+        cached = {key for key, _, _ in CACHED} if count == 1 else set()
+        wait_until(lambda: http_keys(asked) - {"late"} == cached, "the HTTP cache has only its own keys", 30)
 
         # The dead primary still has the old keys in its snapshot.
         assert ask(asked, ("DEL", "backlog", "s0", "s1"), number=0) == [3]
         if count > 1:
             wait_until_all_is_well(mover.start())
         wait_until(lambda: not any((data(node) / "snapshot").exists() for node in cluster.nodes), "no snapshots", 60)
-        assert http_keys(mover) - {"late"} == {key for key, _, _ in CACHED}
+        assert http_keys(mover) - {"late"} == cached
         crash_and_restart(cluster)
         assert ask(mover, ("EXISTS", "backlog", "s0", "s1"), ("LRANGE", "queue", 0, -1), number=0) == [0, queue]
 

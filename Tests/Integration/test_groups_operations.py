@@ -13,7 +13,7 @@ from durable_groups import (
     primary,
     unswitched,
 )
-from job_clusters import data, planned, running
+from job_clusters import data, planned, remove_page_checksums, running
 from node_requests import run, succeed
 from node_status import condition
 from resp_client import OK, Error
@@ -102,6 +102,7 @@ def test_a_salvage_keeps_a_group_whole_or_reports_it_lost():
         ask(node, ("SET", "a", "sound"), number=9)
         assert node.stop() == 0
         [file] = data(node).glob("jobs-*.sqlite")
+        remove_page_checksums(file)
         file.write_bytes(file.read_bytes().replace(b"the damaged value", b"the DAMAGED value"))
         node.start()
         with group(node) as redis:

@@ -9,7 +9,14 @@ import pytest
 from cluster import tribe
 from data_folders import small_disk
 from durable_groups import ask, durable, group
-from job_clusters import data, planned, running, status_says, wait_until_all_is_well
+from job_clusters import (
+    data,
+    planned,
+    remove_page_checksums,
+    running,
+    status_says,
+    wait_until_all_is_well,
+)
 from node_requests import request, run, succeed
 from placement import xxh3
 from resp_client import OK, Error
@@ -43,7 +50,8 @@ def test_a_database_that_cannot_be_loaded_fails_status_and_health_and_is_logged_
         (node,) = cluster.nodes
         ask(node, ("SET", "session", "ada"))
         assert node.stop() == 0
-        with closing(sqlite3.connect(next(data(node).glob("jobs-*.sqlite")))) as file, file:
+        remove_page_checksums(data(node) / "jobs-00.sqlite")
+        with closing(sqlite3.connect(data(node) / "jobs-00.sqlite")) as file, file:
             number, epoch = file.execute("SELECT id, epoch FROM chunks ORDER BY id DESC").fetchone()
             checksum = ctypes.c_int64(xxh3(UNKNOWN_RECORD, number ^ epoch)).value
             file.execute("UPDATE chunks SET bytes = ?, checksum = ? WHERE id = ?", (UNKNOWN_RECORD, checksum, number))

@@ -13,6 +13,7 @@ from job_clusters import (
     data,
     fill,
     planned,
+    remove_page_checksums,
     running,
     set_roster,
     status_says,
@@ -151,6 +152,7 @@ def test_a_file_of_a_later_release_calls_for_that_release():
         (node,) = cluster.nodes
         fill(node)
         assert node.stop() == 0
+        remove_page_checksums(data(node) / "jobs-00.sqlite")
         with closing(sqlite3.connect(data(node) / "jobs-00.sqlite")) as database:
             database.execute("PRAGMA user_version = 99")
         node.start()

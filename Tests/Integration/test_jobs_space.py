@@ -14,6 +14,7 @@ from job_clusters import (
     data,
     fill,
     planned,
+    remove_page_checksums,
     running,
     status_says,
     takes_jobs,
@@ -89,6 +90,7 @@ def test_a_file_that_cannot_shrink_is_rewritten_and_idle_logs_are_emptied():
         for _ in range(30):
             enqueue(node, "burst", "x" * 1_000_000)
         assert node.stop() == 0
+        remove_page_checksums(data(node) / "jobs-00.sqlite")
         with closing(sqlite3.connect(data(node) / "jobs-00.sqlite", isolation_level=None)) as database:
             database.executescript("PRAGMA auto_vacuum = NONE; VACUUM;")
             assert database.execute("PRAGMA auto_vacuum").fetchone() == (0,), "as e5bb77d wrote its files"

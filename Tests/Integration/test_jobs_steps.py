@@ -219,6 +219,7 @@ def test_a_copy_with_a_damaged_step_is_replaced_and_the_job_goes_on():
             job = waiting_booking(client)
         wait_until_copied(cluster)
         node.stop()
+        remove_page_checksums(data(node) / "jobs-00.sqlite")
         with closing(sqlite3.connect(data(node) / "jobs-00.sqlite")) as database, database:
             database.execute("UPDATE steps SET result = zeroblob(length(result)) WHERE name = 'charge'")
         node.start()

@@ -186,7 +186,10 @@ def test_a_dead_job_that_a_newer_one_has_taken_over_runs_only_after_a_question(b
     wait_for_text(page, "index was left alone.", ".news")
     assert state(client, job) == "dead"
 
-    confirm(page, "Retry")
+    # The page ignores the button until it has read the job again.
+    page.wait("document.querySelector('dialog .main') || void document.querySelector('main button.main').click()",
+              "the dialog is open")
+    page.evaluate("document.querySelector('dialog .main').click()")
     wait_for_text(page, "index will run again.", ".news")
     assert [leased["id"] for leased in lease(client, "mail")] == [job]
 
