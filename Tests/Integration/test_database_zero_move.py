@@ -134,7 +134,7 @@ def test_a_move_under_load_loses_and_doubles_nothing_when_its_primary_dies(count
                                        ("PEXPIRETIME", "session"), number=0)
         assert len(set(queue)) == len(queue) and set(producer.confirmed) <= set(queue)
         assert (backlog, deadline) == ([b"%d" % number for number in range(30_000)], DEADLINE)
-        # The cache is cleared if a node misses the end of the move (Cache rule 43).
+        # The cache is cleared if a node misses the end of the move, because the first term needs every vote.
         cached = {key for key, _, _ in CACHED} if count == 1 else set()
         wait_until(lambda: http_keys(asked) - {"late"} == cached, "the HTTP cache has only its own keys", 30)
 

@@ -144,6 +144,27 @@ def test_the_command_line_answers_for_many_ids_in_their_order(cluster, client, q
     assert [job["id"] for job in lease(client, queue, max=1000)] == ids
 
 
+def test_the_command_line_deletes_many_dead_jobs_and_names_the_one_that_lives(cluster, client, queue):
+    ids = ids_of(batch(client, [{"type": "a", "queue": queue}] * 70))
+    for job in lease(client, queue, max=69):
+        assert settle(client, job, "fail", retry=False).status == 200
+    done = tribe(cluster["n2"], "jobs", "delete", "--json", *ids[:40], ids[-1], *ids[40:-1])
+    assert done.returncode == 1 and ids[-1] in done.stderr
+    assert [json.loads(line)["deleted"] for line in done.stdout.splitlines()] == ids[:-1]
+    assert [job["id"] for job in client.request("GET", f"/v1/jobs?queue={queue}").json()["items"]] == ids[-1:]
+
+
+def test_a_stop_saves_the_audit_entries_of_a_run_of_changes():
+    with running(1, jobPartitions=1) as cluster:
+        (node,) = cluster.nodes
+        schedule = json.dumps({"cron": "0 3 * * *", "job": {"type": "a"}}).encode()
+        paths = [f"queues/q/schedules/s{number}" for number in range(5)]
+        with Connection(node.port) as client:
+            assert {client.request("PUT", f"/v1/{path}", body=schedule).status for path in paths} <= {200, 201}
+        assert node.stop() == 0
+        assert set(paths) <= {item["key"] for item in node.start().get("/v1/audit")["items"]}
+
+
 def watch(node, job_id):
     """The second request makes sure that the node has read the first."""
     connection = Connection(node.port, timeout=70)
