@@ -210,6 +210,12 @@ export interface Tribe {
         duplicate: boolean;
     }[]>;
     /**
+     * For jobs that must exist exactly if a PostgreSQL transaction commits. They wait in the table `tribe_outbox`.
+     *
+     * @example const outbox = createOutbox({ query: (sql, values) => pool.query(sql, values) })
+     */
+    createOutbox(settings: OutboxSettings): Outbox;
+    /**
      * Does the waiting jobs of a type and returns how many there were: for a cron route. A job that fails is tried again
      * later, with growing pauses. While a limit of the queue holds jobs back, it waits for them, up to `time`.
      * It warns and ends once a job that no worker takes has blocked an ordered queue for five seconds.
@@ -548,6 +554,50 @@ export interface ListedJob<Payload = unknown> extends Omit<JobDetails<Payload>, 
         message: string;
     } | null;
 }
+/**
+ * Runs one PostgreSQL statement with the parameters `$1`, `$2` and so on. It gives the rows, or `{ rows }`.
+ *
+ * @example (sql, values) => pool.query(sql, values)
+ * @example (sql, values) => prisma.$queryRawUnsafe(sql, ...values)
+ */
+export declare type OutboxQuery = (sql: string, values: (string | null)[]) => PromiseLike<unknown>;
+export interface OutboxSettings {
+    /** Runs a statement outside any transaction, as a pool does. */
+    query: OutboxQuery;
+    /** Bytes of a payload's JSON. Keep it equal to the nodes' `jobs.payloadMax`. Default: 1 MiB. */
+    payloadMax?: number | undefined;
+}
+export interface Flushed {
+    /** Rows that this outbox has turned into jobs during the call. */
+    sent: number;
+    /** Rows that are still to be sent. Counted only with the option `time`, and if the database answers. */
+    waiting?: number;
+    /** Rows that a node has refused. Counted like `waiting`. */
+    parked?: number;
+}
+/** Jobs that wait in the table `tribe_outbox` of the application's own database. */
+export interface Outbox {
+    /**
+     * Adds a job within the transaction of `query`, so the job exists only if that commits. It needs no node. It rejects
+     * with a `TribeError` if a node would refuse the job; let that roll the transaction back.
+     *
+     * @example await outbox.enqueue((sql, values) => client.query(sql, values), 'welcome', { id })
+     */
+    enqueue<Payload>(query: OutboxQuery, type: string, payload: Payload, options?: EnqueueOptions): Promise<void>;
+    /**
+     * Sends the committed rows. It never rejects because of Tribe or the database: the rows wait for the next try.
+     *
+     * After a commit, pass no options. It then resolves within 250 ms, and goes on in the background for a few seconds.
+     * On a schedule, pass the `time` that it may take. It then also reports the gauges of the alert `outbox-late`.
+     */
+    flush(options?: {
+        time?: TimeSpan;
+    }): Promise<Flushed>;
+    /** Sends the committed rows once a second, and reports the gauges, until it is stopped. */
+    relay(): {
+        stop(): Promise<void>;
+    };
+}
 /** When a wait ends: after a time span, at a `Date`, or at an RFC 3339 time, which is how a `Date` in a payload arrives. */
 export declare type Deadline = TimeSpan | Date | `${number}-${number}-${number}T${string}`;
 /** How a `step.try` has ended. */
@@ -751,6 +801,7 @@ export declare const del: Tribe['del'];
 export declare const invalidate: Tribe['invalidate'];
 export declare const enqueue: Tribe['enqueue'];
 export declare const enqueueMany: Tribe['enqueueMany'];
+export declare const createOutbox: Tribe['createOutbox'];
 export declare const processQueue: Tribe['processQueue'];
 export declare const worker: Tribe['worker'];
 export declare const receive: Tribe['receive'];

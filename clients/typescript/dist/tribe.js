@@ -465,15 +465,16 @@ d.setUint32(s.length-8,n/2**29);d.setUint32(s.length-4,n*8);const r=[];for(let t
 e]=d.getInt32(u+4*e);for(let e=16;e<64;e++){const m=p[e-15],y=p[e-2];p[e]=p[e-16]+(h(m,7)^h(m,18)^m>>>3)+p[e-7]+(h(y,17
 )^h(y,19)^y>>>10)}let[t=0,n=0,s=0,r=0,a=0,i=0,o=0,c=0]=Array.from(f);for(let e=0;e<64;e++){const w=c+(h(a,6)^h(a,11)^h(a
 ,25))+(a&i^~a&o)+l[e]+p[e];const g=(h(t,2)^h(t,13)^h(t,22))+(t&n^t&s^n&s);c=o;o=i;i=a;a=r+w|0;r=s;s=n;n=t;t=w+g|0}f.set(
-[t,n,s,r,a,i,o,c].map((e,t)=>e+f[t]))}return new Uint8Array(32).map((e,t)=>f[t>>2]>>>24-t%4*8)}function hmacOf(e,t){
-const n=new Uint8Array(64);n.set(e.length>64?sha256(e.subarray(0,64),e.subarray(64)):e);return sha256(n.map(e=>e^92),
-sha256(n.map(e=>e^54),t))}function isHMAC(s,e,t){const n=hmacOf(e,t);return e.length>0&&!n.reduce((e,t,n)=>e|t^s[n],0)}
-async function isSigned(t,e,n){const[s,r,a]=["id","timestamp","signature"].map(e=>t.get(`webhook-${e}`)??"");if(!(
-Math.abs(Date.now()/1e3-+r)<300))return false;const i=(new TextEncoder).encode(`${s}.${r}.${e}`);
-const o=globals.crypto?.subtle;for(const[,c]of n.matchAll(/whsec_([\w+/=]+)/g)){const u=bytesOf(c);
-const d=await o?.importKey("raw",u,{name:"HMAC",hash:"SHA-256"},false,["verify"]);for(const[,l]of a.matchAll(
-/v1,([a-z\d+/]{43}=)/gi)){const f=bytesOf(l);if(d?await o.verify("HMAC",d,f,i):isHMAC(f,u,i))return true}}return false}
-const reactionTicks=200;class StepOrder{lastSave=Promise.resolve();turns=[];replayEnd;afterOtherSaves(e){
+[t,n,s,r,a,i,o,c].map((e,t)=>e+f[t]))}return new Uint8Array(32).map((e,t)=>f[t>>2]>>>24-t%4*8)}function sha256Hex(e){
+const t=(new TextEncoder).encode(e);const n=sha256(t.subarray(0,64),t.subarray(64));return Array.from(n,e=>e.toString(16
+).padStart(2,"0")).join("")}function hmacOf(e,t){const n=new Uint8Array(64);n.set(e.length>64?sha256(e.subarray(0,64),
+e.subarray(64)):e);return sha256(n.map(e=>e^92),sha256(n.map(e=>e^54),t))}function isHMAC(s,e,t){const n=hmacOf(e,t);
+return e.length>0&&!n.reduce((e,t,n)=>e|t^s[n],0)}async function isSigned(t,e,n){const[s,r,a]=["id","timestamp",
+"signature"].map(e=>t.get(`webhook-${e}`)??"");if(!(Math.abs(Date.now()/1e3-+r)<300))return false;const i=(
+new TextEncoder).encode(`${s}.${r}.${e}`);const o=globals.crypto?.subtle;for(const[,c]of n.matchAll(/whsec_([\w+/=]+)/g)
+){const u=bytesOf(c);const d=await o?.importKey("raw",u,{name:"HMAC",hash:"SHA-256"},false,["verify"]);for(const[,l
+]of a.matchAll(/v1,([a-z\d+/]{43}=)/gi)){const f=bytesOf(l);if(d?await o.verify("HMAC",d,f,i):isHMAC(f,u,i))return true}
+}return false}const reactionTicks=200;class StepOrder{lastSave=Promise.resolve();turns=[];replayEnd;afterOtherSaves(e){
 const t=this.lastSave.then(e,e);this.lastSave=t;return t}turnOf(n=Infinity){return new Promise(e=>{
 const t=this.turns.findIndex(e=>e.place>n);this.turns.splice(t<0?this.turns.length:t,0,{place:n,resolve:e});if(
 this.turns.length===1)void this.handOut()})}afterReplay(){this.replayEnd??=this.turnOf(stepsMax).then(()=>{
@@ -599,19 +600,19 @@ return s?.type===r?undefined:s}return async function isHeldBack(){const e=c;c=un
 c=e?.id===n.id?e:{id:n.id,since:clock()};const s=inMilliseconds(t.rate?.per??0,"rate");if(clock(
 )-c.since<s+blockedTimeMax)return true;const r=`they wait for job ${n.id}, and no worker takes '${n.type}'`;o(
 `jobs are left in the ordered queue '${a}': ${r}`,`blocked ${a} ${n.type}`);return false}}function workersOver(e,{
-insist:T,askQueue:x},f){const{warn:v,standIn:S,inBackground:a}=e;const r=()=>settlerOver((e,t)=>T(e,t,0));
+insist:T,askQueue:x},f){const{warn:S,standIn:v,inBackground:a}=e;const r=()=>settlerOver((e,t)=>T(e,t,0));
 function planOf(e,t){const n=inMilliseconds(t.lease??"30s","lease");const s=inMilliseconds(t.timeout??Infinity,"timeout"
-);return{...t,handler:e,lease:n,timeout:s,settle:r(),heartbeat:heartbeatOf(n,r)}}const o=e=>v(
+);return{...t,handler:e,lease:n,timeout:s,settle:r(),heartbeat:heartbeatOf(n,r)}}const o=e=>S(
 `the result of a job is not kept: ${describe(e).message}`);function kept(e){try{const t=plainJSON(e)??"null";if((
-new TextEncoder).encode(t).length>resultMax)throw new Error("it has more than 64 KiB");reportLosses(e,v);return{
+new TextEncoder).encode(t).length>resultMax)throw new Error("it has more than 64 KiB");reportLosses(e,S);return{
 result:JSON.parse(t)}}catch(e){o(e);return{}}}function progressOf({id:t,token:n},e){const s=async e=>n&&T(
 `/v1/jobs/${segment(t)}/extend`,{token:n,progress:e},0,{patience:progressPatience});return new ProgressReports({
-interval:S()?0:progressInterval,send:s,onLeaseEnd:e,warn:v})}function callOnError(e,{token:t,payload:n,...s},{onError:r}
+interval:v()?0:progressInterval,send:s,onLeaseEnd:e,warn:S})}function callOnError(e,{token:t,payload:n,...s},{onError:r}
 ){if(r)a((async()=>r(e,s))())}function attempt(u,d,l){return runInSpan(processSpanOf(u),async e=>{const{
 waitsForBreakers:t=false,isWorkerEnding:n=()=>false}=d;const s=new StepSpans;const r=progressOf(u,()=>a.noteLeaseEnd());
 const a=new Run({id:u.id,attempt:u.attempt,maxAttempts:u.maxAttempts,token:u.token,timeout:Math.min(d.timeout,
-inMilliseconds(u.timeout??Infinity,"timeout")),waitsForBreakers:t,isWorkerEnding:n,endsAfterEachStep:S()?.replay??false,
-controller:l,spans:s,insist:T,warn:v,newGiveUpRule:()=>giveUpRule(d),beginTry:e=>f.beginStep(u.type,e),
+inMilliseconds(u.timeout??Infinity,"timeout")),waitsForBreakers:t,isWorkerEnding:n,endsAfterEachStep:v()?.replay??false,
+controller:l,spans:s,insist:T,warn:S,newGiveUpRule:()=>giveUpRule(d),beginTry:e=>f.beginStep(u.type,e),
 onSavedFailure:e=>callOnError(e,u,d),beforeWait:()=>r.flush()});const i=d.heartbeat?.(u,()=>a.noteLeaseEnd());try{
 const o=await runHandler(u,d,a,r);await r.end();const c=o.word==="fail"&&!isExpected(o,u)?{error:o.error}:undefined;
 await s.endAll(c);if(c)e.fail(c.error);return o}finally{i?.()}})}async function runHandler(e,t,n,s){const{token:r,
@@ -619,7 +620,7 @@ payload:a,...i}=e;const o=()=>t.handler(payloadOf(e),{...i,get signal(){return n
 Object.defineProperty(this,"signal",{value:e,writable:true})},step:n.step,progress:s.report});try{
 const c=await n.followInTime(o);if(c.word==="fail")throw c.error;if(c.word!=="complete")return c;const u=jobErrorOf(
 c.result,t.isFailure);if(u)throw u;n.checkNotCutShort();return{word:"complete",report:t.keepResult?kept(c.result):{}}
-}catch(u){if(isSignal(u)){v(`the handler of '${e.type}' ended with a signal of Next.js, so its job stays in the queue`);
+}catch(u){if(isSignal(u)){S(`the handler of '${e.type}' ended with a signal of Next.js, so its job stays in the queue`);
 return{word:"release",report:{retryIn:"1m"},error:u}}const{name:d,...l}=n.describe(u);if(isBreakerOpen(u
 )&&t.waitsForBreakers&&!isRetry(u)){return{word:"release",report:{retryIn:"5s"}}}const f={error:{class:d,...l},
 ...isDiscard(u)&&{retry:false}};const h={word:"fail",report:f,error:u,attempt:n.attempt};if(!isExpected(h,e)
@@ -627,22 +628,22 @@ return{word:"release",report:{retryIn:"1m"},error:u}}const{name:d,...l}=n.descri
 isNoted:await tell(e,n,t)}}async function tell(t,e,n){const{word:s,report:r={}}=e;if(s==="wait")return true;const a={
 id:t.id,token:t.token,outcome:s,...r,...askedPauseOf(e)};try{await keepTrying(()=>n.settle(a),Infinity,{
 isLasting:giveUpRule(n)});return true}catch(e){if("result"in r&&[400,413,422].includes(Object(e).status)){o(e);
-return tell(t,{word:s},n)}if(!isLeaseOver(e)){const i=`its ending was not noted: ${describe(e).message}`;v(
+return tell(t,{word:s},n)}if(!isLeaseOver(e)){const i=`its ending was not noted: ${describe(e).message}`;S(
 `job ${t.id} (${t.type}) may run again: ${i}`,`unnoted ${t.type}`)}return false}}async function work(t,e,n,s){const{
 queue:r="default",concurrency:a=1,max:i=Infinity}=n;const o=s?Infinity:clock()+inMilliseconds(n.time??"50s","time");
 const c={...planOf(e,n),isWorkerEnding:()=>s?.aborted||clock()>=o};const{lease:u}=c;const d={done:0,failed:0};
-const l=new Set;const f=holdWatch(r,t,T,v);let[h,p,m]=[0,0,false];let y=false;let w;function start(s){const r=perform(s,
+const l=new Set;const f=holdWatch(r,t,T,S);let[h,p,m]=[0,0,false];let y=false;let w;function start(s){const r=perform(s,
 c).then(({word:e,error:t,isNoted:n})=>{l.delete(r);if(e==="release"||e==="wait")w??=t;else d[
-n&&e==="complete"?"done":"failed"]++;if(isRateLimit(t)&&s.limitKey===undefined&&!S()){p=clock()+Math.min(retryAfterOf(t
+n&&e==="complete"?"done":"failed"]++;if(isRateLimit(t)&&s.limitKey===undefined&&!v()){p=clock()+Math.min(retryAfterOf(t
 )??1e3,pauseMax)}});l.add(r);h++}while(h<i&&Math.max(clock(),p)<o&&!s?.aborted){if(p>clock())await sleep(p-clock());if(
 s?.aborted)break;const g=l.size>0;const b=s&&!y;const O=b?2e4:m?Math.max(0,Math.min(1e3,Math.ceil(o-clock()))):0;let e=[
 ];try{({jobs:e}=await x(r,`/v1/queues/${segment(r)}/lease`,{worker:workerName(),types:[t],max:Math.min(a-l.size,i-h,1e3
 ),lease:spanText(u),wait:spanText(O)},{wait:O,signal:b?s:undefined}));m=!e.length&&!s&&await f()}catch(e){if(
-!s&&!h||isNotImitated(e))throw e;if(isSignal(e))w=e;if(!s||s.aborted)break;if(!isPassing(e))v(
+!s&&!h||isNotImitated(e))throw e;if(isSignal(e))w=e;if(!s||s.aborted)break;if(!isPassing(e))S(
 `the worker for '${t}' gets no jobs: ${describe(e).message}`);await sleep(1e3)}e.forEach(start);y=e.length>0;
 const k=!e.length&&!s&&!m;if(k&&!g)break;if(l.size&&(k||l.size>=a))await Promise.race(l)}await Promise.all(l);if(w&&!s
 )throw w;return d}async function answerPush(e,t,n){const s=await e.text();const r=n.key??variable("TRIBE_SIGNING_KEY",
-true);const a=[r,S()?.signingKey].filter(e=>e).join(" ");if(!a)v("receive refuses all jobs: set TRIBE_SIGNING_KEY");if(
+true);const a=[r,v()?.signingKey].filter(e=>e).join(" ");if(!a)S("receive refuses all jobs: set TRIBE_SIGNING_KEY");if(
 !a||!await isSigned(e.headers,s,a))return new Response("Wrong signature",{status:401});const i=JSON.parse(s);if(
 i.type==="tribe.test")return new Response("{}");if(!Object.keys(t).includes(i.type))return new Response(
 `No handler for '${i.type}'`,{status:501});const o={...planOf(t[i.type],n),lease:pushLease,heartbeat:undefined};
@@ -656,7 +657,7 @@ status:l==="complete"?200:m===false?410:500,headers:y?{"Retry-After":`${Math.cei
 )=>perform(e,planOf(t,n));return{runLeased:t,async processQueue(e,t,n={}){checkOptions("processQueue",n,
 `${workOptions} max time`);return work(e,t,n)},receive(t,n={}){checkOptions("receive",n,
 "key timeout isFailure keepResult onError");return e=>answerPush(e,t,n)},worker(t,e,n={}){checkOptions("worker",n,
-workOptions);const s=new AbortController;S()?.workers.push(s);const r=work(t,e,n,s.signal).catch(e=>v(
+workOptions);const s=new AbortController;v()?.workers.push(s);const r=work(t,e,n,s.signal).catch(e=>S(
 `the worker for '${t}' cannot start: ${describe(e).message}`));return{async stop(){s.abort();await r}}}}}
 const channelBytesMax=128;function checkChannel(e){if(isJobName(e)&&utf8Of(e
 ).length<=channelBytesMax&&!/\*|^\.\.?$/.test(e))return;throw optionError(`'${shortened(e,200
@@ -832,65 +833,68 @@ const isDebounce=(e,t)=>{const n={key:isJobName,for:spanBetween("1ms","365d"),ma
 return objectOf(n,"key","for")(e,t)&&debounceTimesOf(e).quiet<=debounceTimesOf(e).max};const isForbidden=()=>false;
 const followUpRules=()=>({type:isJobName,payload:()=>true,priority:integerIn(0,9),maxAttempts:integerIn(1,1e3),
 timeout:spanBetween("100ms","1d"),tags:tagsUpTo(jobTagsMax-1),limit:isLimit,backoff:isBackoff,expiresIn:spanBetween(
-"1ms","365d")});const payloadBytesOf=e=>e?utf8Of(JSON.stringify(e.payload??null)).length:0;function checkJob(n,t,e=""){
-const s=objectOf(followUpRules(),"type");objectOf({...followUpRules(),queue:isQueueName,tags:tagsUpTo(jobTagsMax),
-onComplete:s,onDead:s,delay:spanBetween(0,`${delayMax}ms`),runAt:e=>!n.delay&&timeOf(e)>=0&&timeOf(e)<=t+delayMax,
-unique:objectOf({key:isJobName,until:oneOf("finished","started","window"),window:spanBetween("1ms","365d")},"key"),
-debounce:(e,t)=>!n.unique&&!n.delay&&!n.runAt&&isDebounce(e,t),replace:e=>!n.unique&&!n.debounce&&isJobName(e)},"type")(
-n,e);if(payloadBytesOf(n.onComplete)+payloadBytesOf(n.onDead)>planBytesMax){throw new Refusal(422,"invalid_body",
-`The follow-ups have more than ${planBytesMax} bytes.`)}if(payloadBytesOf(n)>payloadBytesMax){throw new Refusal(413,
-"payload_too_large",`The payload has more than ${payloadBytesMax} bytes.`)}}function checkChildren(e,o,c){if(utf8Of(
-JSON.stringify(e)).length>spawnBytesMax){throw new Refusal(413,"payload_too_large",
-`The jobs have more than ${spawnBytesMax} bytes.`)}const u=objectOf({tags:tagsUpTo(jobTagsMax-1),unique:isForbidden,
-debounce:isForbidden,replace:isForbidden});e.forEach((e,t)=>{const{queue:n,tags:s,unique:r,debounce:a,replace:i}=e;
-checkJob(e,c,`/jobs/${t}`);u({tags:s,unique:r,debounce:a,replace:i},`/jobs/${t}`);if(n&&n!==o)throw new Refusal(409,
+"1ms","365d")});const payloadBytesOf=e=>e?utf8Of(JSON.stringify(e.payload??null)).length:0;function checkJob(n,t,e="",
+s=payloadBytesMax){const r=objectOf(followUpRules(),"type");objectOf({...followUpRules(),queue:isQueueName,
+tags:tagsUpTo(jobTagsMax),onComplete:r,onDead:r,delay:spanBetween(0,`${delayMax}ms`),runAt:e=>!n.delay&&timeOf(e
+)>=0&&timeOf(e)<=t+delayMax,unique:objectOf({key:isJobName,until:oneOf("finished","started","window"),
+window:spanBetween("1ms","365d")},"key"),debounce:(e,t)=>!n.unique&&!n.delay&&!n.runAt&&isDebounce(e,t),
+replace:e=>!n.unique&&!n.debounce&&isJobName(e),startBy:e=>!n.expiresIn&&timeOf(e)>=0&&timeOf(e)<=dueTimeOf(n,t
+)+delayMax},"type")(n,e);if(payloadBytesOf(n.onComplete)+payloadBytesOf(n.onDead)>planBytesMax){throw new Refusal(422,
+"invalid_body",`The follow-ups have more than ${planBytesMax} bytes.`)}if(payloadBytesOf(n)>s){throw new Refusal(413,
+"payload_too_large",`The payload has more than ${s} bytes.`)}}function checkChildren(e,c,u){if(utf8Of(JSON.stringify(e)
+).length>spawnBytesMax){throw new Refusal(413,"payload_too_large",`The jobs have more than ${spawnBytesMax} bytes.`)}
+const d=objectOf({tags:tagsUpTo(jobTagsMax-1),unique:isForbidden,debounce:isForbidden,replace:isForbidden,
+startBy:isForbidden});e.forEach((e,t)=>{const{queue:n,tags:s,unique:r,debounce:a,replace:i,startBy:o}=e;checkJob(e,u,
+`/jobs/${t}`);d({tags:s,unique:r,debounce:a,replace:i,startBy:o},`/jobs/${t}`);if(n&&n!==c)throw new Refusal(409,
 "conflict","A child belongs in its parent's queue.")})}function checkSchedule(e,t,n){checkJob(e,n);objectOf({
-misfire:oneOf("fire_once","skip"),overlap:e=>typeof e==="boolean"})(t,"");const s={tags:tagsUpTo(jobTagsMax-2),
-runAt:isForbidden,debounce:isForbidden,replace:isForbidden};objectOf(s)({tags:e.tags,runAt:e.runAt,debounce:e.debounce,
-replace:e.replace},"/job");if(payloadBytesOf(e)>planBytesMax){throw new Refusal(422,"invalid_body",
-`/job/payload has more than ${planBytesMax} bytes`)}}function checkLease({types:e,max:t,lease:n}){const s={
-types:e=>e.every(isJobName),max:integerIn(1,1e3),lease:spanBetween("100ms","1d")};objectOf(s)({types:e,max:t,lease:n},""
-)}function retryConditionOf(e){const{if:t,...n}=JSON.parse(e);const[s]=Object.keys(n);if(s!==undefined
-)throw new Refusal(422,"invalid_body",`/${s} is an unknown member`);return t}const jobStates=["scheduled","ready","held"
-,"leased","retrying","completed","dead","cancelled"];function filtersOf(t){const[e,n,s,r,a]=listFilters.map(e=>t.get(e
-)??undefined);const i=[e,n,r].every(e=>e===undefined||isJobName(e))&&(s===undefined||jobStates.includes(s
-)||s==="unfinished"&&Boolean(r||a))&&(a===undefined||/^[0-9a-f]{16}$/.test(a));if(!i)throw new Refusal(422,
-"invalid_parameter","A filter needs a valid name, state or id.");return{queue:e,type:n,state:s,tag:r,parent:a}}
-function debounceTimesOf(e){const t=inMilliseconds(e.for,"for");return{quiet:t,max:e.max?inMilliseconds(e.max,"max"
-):10*t}}function dueTimeOf({runAt:e,debounce:t,delay:n},s){return e?Math.max(Date.parse(e),s):s+inMilliseconds(
-t?.for??n??0,"delay")}const startByOf=({expiresIn:e},t)=>e?t+inMilliseconds(e,"expiresIn"):undefined;function backoffOf(
-{backoff:e}){const[t,n]=[e?.base,e?.max].map(e=>e==null?undefined:inMilliseconds(e,"backoff"));return{base:t??Math.min(
-jobDefaults.base,n??Infinity),max:n??Math.max(jobDefaults.max,t??0)}}function pauseAfter(e,t){const{base:n,max:s
-}=backoffOf(t);const r={fixed:1,linear:e,exponential:2**(e-1)}[t.backoff?.kind??"exponential"];return Math.min(n*r,s)}
-const traceTagPrefix="tribe:trace:";function parseTrace(e){if(!e?.trimStart().startsWith("{")||!fitsTraceHeader(e)
-)return undefined;try{const t=JSON.parse(e);const n=Object.values(t);return n.length&&n.every(e=>typeof e==="string"
-)?t:undefined}catch{return undefined}}function withTrace(e,t,n=false){const s=t[traceHeaderName];if(!parseTrace(s)
-)return e;const r=traceTagPrefix+s;const a=e.tags??[];const{onComplete:i,onDead:o}=e;const c=[i,o].reduce((e,t
-)=>t?e+payloadBytesOf(t)+r.length:e,0);const u=c<=planBytesMax;return{...e,...a.length+Number(n)<jobTagsMax&&{tags:[r,
-...a]},...u&&i&&{onComplete:withTrace(i,t,true)},...u&&o&&{onDead:withTrace(o,t,true)}}}function splitTrace(e){
-const t=e.tags??[];const n=t[0]?.startsWith(traceTagPrefix)&&parseTrace(t[0].slice(traceTagPrefix.length));return n?{
-tags:t.slice(1),trace:n}:{tags:t}}function withoutTrace(e){const{tags:t,trace:n}=splitTrace(e);const{tags:s,...r}=e;
-return{...n?{...r,...t.length&&{tags:t}}:e,...e.onComplete&&{onComplete:withoutTrace(e.onComplete)},...e.onDead&&{
-onDead:withoutTrace(e.onDead)}}}const stepBytesMax=1<<20;const resultBytesOf=e=>utf8Of(JSON.stringify(e)??"").length;
-const tooManySteps=()=>new Refusal(409,"conflict","A job keeps up to 1,000 steps, and 1 MiB of names and results.");
-const waitEndAt=e=>({until:e,runAt:new Date(e).toISOString()});function endWaitWith(e,t){t.state="notified";
-t.event=e.name;t.result=e.result}function endJoinWith(e,t){t.state="notified";t.result=e}function notificationOf(e){
-const{name:t,result:n}=JSON.parse(e);if(!isJobName(t))throw new Refusal(422,"invalid_body",
-`/name cannot be ${JSON.stringify(t)}`);if(resultBytesOf(n)>resultMax)throw new Refusal(422,"invalid_body",
-"/result has more than 64 KiB");return{name:t,result:n}}class ImitatedSteps{steps=new Map;bytes=0;list(){return[
-...this.steps.values()]}save(e,t){const n=this.steps.get(stepLabel(false,e));return{step:n??this.put({name:e,
-state:"done",result:t}),isNew:!n}}wait(e,n,s,{on:t,children:r}){if(n>s+delayMax)throw new Refusal(422,"invalid_body",
-"A wait may last up to 3650 days.");const a=this.findWait(e,s);if(a&&a.children!==r)throw new Refusal(409,"conflict",
-"Another kind of wait has this name.");if(t&&a?.state==="notified"&&!a.on)throw new Refusal(409,"conflict",
-"This name was notified.");const i=({state:e,notifiedAt:t})=>e==="notified"&&t!==undefined&&Math.min(t,s)<=n;if(
-a&&a.until===undefined){if(!i(a))this.dropNotification(a);return Object.assign(a,waitEndAt(n))}if(a)return a;const[o
-]=this.list().filter(e=>i(e)&&t?.includes(e.name)).sort((e,t)=>e.notifiedAt-t.notifiedAt);if(o&&this.list().reduce((e,t
-)=>e+(t.event?resultBytesOf(t.result):0),0)>=stepBytesMax){throw tooManySteps()}const c=n>s?"waiting":"elapsed";
-const u=this.put({name:e,state:c,...waitEndAt(n),...t&&{on:t},...r&&{children:r}});if(o)endWaitWith(o,u);return u}join(e
-,t,n,s){const r=!this.findWait(e,n);const a=this.wait(e,t,n,{children:true});if(s&&(r||a.state==="waiting"))endJoinWith(
-s,a);return a}endJoins(e,t){const n=this.list().filter(e=>e.children&&this.findWait(e.name,t).state==="waiting");for(
-const s of n)endJoinWith(e,s);return n.length>0}notify(t,e,n,s){const r=this.findWait(t,n);if(r?.on)throw new Refusal(
-409,"conflict","This wait ends with one of its events.");if(r?.children)throw new Refusal(409,"conflict",
+misfire:oneOf("fire_once","skip"),overlap:e=>typeof e==="boolean"})(t,"");const{tags:s,runAt:r,debounce:a,replace:i,
+startBy:o}=e;objectOf({tags:tagsUpTo(jobTagsMax-2),runAt:isForbidden,debounce:isForbidden,replace:isForbidden,
+startBy:isForbidden})({tags:s,runAt:r,debounce:a,replace:i,startBy:o},"/job");if(payloadBytesOf(e)>planBytesMax){
+throw new Refusal(422,"invalid_body",`/job/payload has more than ${planBytesMax} bytes`)}}function checkLease({types:e,
+max:t,lease:n}){const s={types:e=>e.every(isJobName),max:integerIn(1,1e3),lease:spanBetween("100ms","1d")};objectOf(s)({
+types:e,max:t,lease:n},"")}function retryConditionOf(e){const{if:t,...n}=JSON.parse(e);const[s]=Object.keys(n);if(
+s!==undefined)throw new Refusal(422,"invalid_body",`/${s} is an unknown member`);return t}const jobStates=["scheduled",
+"ready","held","leased","retrying","completed","dead","cancelled"];function filtersOf(t){const[e,n,s,r,a
+]=listFilters.map(e=>t.get(e)??undefined);const i=[e,n,r].every(e=>e===undefined||isJobName(e))&&(
+s===undefined||jobStates.includes(s)||s==="unfinished"&&Boolean(r||a))&&(a===undefined||/^[0-9a-f]{16}$/.test(a));if(!i
+)throw new Refusal(422,"invalid_parameter","A filter needs a valid name, state or id.");return{queue:e,type:n,state:s,
+tag:r,parent:a}}function debounceTimesOf(e){const t=inMilliseconds(e.for,"for");return{quiet:t,max:e.max?inMilliseconds(
+e.max,"max"):10*t}}function dueTimeOf({runAt:e,debounce:t,delay:n},s){return e?Math.max(Date.parse(e),s
+):s+inMilliseconds(t?.for??n??0,"delay")}function startByOf({expiresIn:e,startBy:t},n){if(t)return Math.max(Date.parse(t
+),n);return e?n+inMilliseconds(e,"expiresIn"):undefined}function backoffOf({backoff:e}){const[t,n]=[e?.base,e?.max].map(
+e=>e==null?undefined:inMilliseconds(e,"backoff"));return{base:t??Math.min(jobDefaults.base,n??Infinity),max:n??Math.max(
+jobDefaults.max,t??0)}}function pauseAfter(e,t){const{base:n,max:s}=backoffOf(t);const r={fixed:1,linear:e,
+exponential:2**(e-1)}[t.backoff?.kind??"exponential"];return Math.min(n*r,s)}const traceTagPrefix="tribe:trace:";
+function parseTrace(e){if(!e?.trimStart().startsWith("{")||!fitsTraceHeader(e))return undefined;try{const t=JSON.parse(e
+);const n=Object.values(t);return n.length&&n.every(e=>typeof e==="string")?t:undefined}catch{return undefined}}
+function withTrace(e,t,n=false){const s=t[traceHeaderName];if(!parseTrace(s))return e;const r=traceTagPrefix+s;
+const a=e.tags??[];const{onComplete:i,onDead:o}=e;const c=[i,o].reduce((e,t)=>t?e+payloadBytesOf(t)+r.length:e,0);
+const u=c<=planBytesMax;return{...e,...a.length+Number(n)<jobTagsMax&&{tags:[r,...a]},...u&&i&&{onComplete:withTrace(i,t
+,true)},...u&&o&&{onDead:withTrace(o,t,true)}}}const askedWithTrace=(e,t)=>parseTrace(t)?{...e,headers:{...e.headers,[
+traceHeaderName]:t}}:e;function splitTrace(e){const t=e.tags??[];const n=t[0]?.startsWith(traceTagPrefix)&&parseTrace(t[
+0].slice(traceTagPrefix.length));return n?{tags:t.slice(1),trace:n}:{tags:t}}function withoutTrace(e){const{tags:t,
+trace:n}=splitTrace(e);const{tags:s,...r}=e;return{...n?{...r,...t.length&&{tags:t}}:e,...e.onComplete&&{
+onComplete:withoutTrace(e.onComplete)},...e.onDead&&{onDead:withoutTrace(e.onDead)}}}const stepBytesMax=1<<20;
+const resultBytesOf=e=>utf8Of(JSON.stringify(e)??"").length;const tooManySteps=()=>new Refusal(409,"conflict",
+"A job keeps up to 1,000 steps, and 1 MiB of names and results.");const waitEndAt=e=>({until:e,runAt:new Date(e
+).toISOString()});function endWaitWith(e,t){t.state="notified";t.event=e.name;t.result=e.result}function endJoinWith(e,t
+){t.state="notified";t.result=e}function notificationOf(e){const{name:t,result:n}=JSON.parse(e);if(!isJobName(t)
+)throw new Refusal(422,"invalid_body",`/name cannot be ${JSON.stringify(t)}`);if(resultBytesOf(n)>resultMax
+)throw new Refusal(422,"invalid_body","/result has more than 64 KiB");return{name:t,result:n}}class ImitatedSteps{
+steps=new Map;bytes=0;list(){return[...this.steps.values()]}save(e,t){const n=this.steps.get(stepLabel(false,e));return{
+step:n??this.put({name:e,state:"done",result:t}),isNew:!n}}wait(e,n,s,{on:t,children:r}){if(n>s+delayMax
+)throw new Refusal(422,"invalid_body","A wait may last up to 3650 days.");const a=this.findWait(e,s);if(
+a&&a.children!==r)throw new Refusal(409,"conflict","Another kind of wait has this name.");if(
+t&&a?.state==="notified"&&!a.on)throw new Refusal(409,"conflict","This name was notified.");const i=({state:e,
+notifiedAt:t})=>e==="notified"&&t!==undefined&&Math.min(t,s)<=n;if(a&&a.until===undefined){if(!i(a)
+)this.dropNotification(a);return Object.assign(a,waitEndAt(n))}if(a)return a;const[o]=this.list().filter(e=>i(e
+)&&t?.includes(e.name)).sort((e,t)=>e.notifiedAt-t.notifiedAt);if(o&&this.list().reduce((e,t)=>e+(t.event?resultBytesOf(
+t.result):0),0)>=stepBytesMax){throw tooManySteps()}const c=n>s?"waiting":"elapsed";const u=this.put({name:e,state:c,
+...waitEndAt(n),...t&&{on:t},...r&&{children:r}});if(o)endWaitWith(o,u);return u}join(e,t,n,s){const r=!this.findWait(e,
+n);const a=this.wait(e,t,n,{children:true});if(s&&(r||a.state==="waiting"))endJoinWith(s,a);return a}endJoins(e,t){
+const n=this.list().filter(e=>e.children&&this.findWait(e.name,t).state==="waiting");for(const s of n)endJoinWith(e,s);
+return n.length>0}notify(t,e,n,s){const r=this.findWait(t,n);if(r?.on)throw new Refusal(409,"conflict",
+"This wait ends with one of its events.");if(r?.children)throw new Refusal(409,"conflict",
 "This wait ends with the job's children.");if(r&&r.state!=="waiting")return{step:r,endsWait:false};if(s
 )throw new Refusal(409,"conflict","The job has ended.");const a=this.put({...r,name:t,state:"notified",result:e,
 notifiedAt:n});const i=this.list().filter(e=>e.on?.includes(t)&&this.findWait(e.name,n).state==="waiting");for(
@@ -990,33 +994,34 @@ function enqueue(e,t,n){const s=e.queue??jobDefaults.queue;const r=withTrace(e,t
 const r=e.get("keyFor");return i.once(t.queue??jobDefaults.queue,n,JSON.stringify(t),r??"24h",()=>{const e=enqueue(t,s,
 r||n.endsWith(fillerKeyEnd)?undefined:n);return answerWith(e.duplicate?200:202,e)})}function enqueueOne(e){
 const t=JSON.parse(e.body);const n=e.headers["Idempotency-Key"];checkJob(t,l());checkIdempotencyKey(n,
-"invalid_parameter");return enqueueOnce(t,n,e)}function enqueueBatch(n){const{jobs:e,keys:s}=JSON.parse(n.body);
-e.forEach((e,t)=>checkJob(e,l(),`/jobs/${t}`));s?.forEach(e=>checkIdempotencyKey(e,"invalid_body"));checkRoomFor(
-e.length);if(!s)return answerWith(202,{results:e.map(e=>enqueue(e,n.headers))});const t=e.map((e,t)=>batchResultOf((
-)=>enqueueOnce(e,s[t],n)));const r=t.find(e=>e.problem);return answerWith(r?.status??202,{...r?.problem,results:t})}
-function maybeDiscard(e){const t=isOutdated(e)?"replaced":r(e)?"expired":undefined;if(t)cancel(e,t);return t!==undefined
-}function nextDue(t,n){for(let e;e=a.next(l(),t,n);){const s=u.get(e);if(o.maybePark(s))continue;const r=o.passerOf(s,t
-)??s;if(!maybeDiscard(r))return r}return undefined}function lease(e){o.takeSlot(e);i.noteStart(e);setState(e,"leased");
-e.keepsPlace=false;e.token=nextSerial();e.attempts=[...e.attempts,{number:++e.attempt,outcome:"running"}].slice(
--attemptsShownMax);const{limit:t,timeout:n}=e.given;return JSON.parse(JSON.stringify({...f(e),token:e.token,
-limitKey:t?.key,...n&&{timeout:spanText(inMilliseconds(n,"timeout"))}}))}const f=e=>({id:e.id,queue:e.queue,
-type:e.given.type,payload:e.given.payload??null,...splitTrace(e.given),attempt:e.attempt,maxAttempts:attemptsMaxOf(e),
-priority:priorityOf(e),enqueuedAt:new Date(e.enqueuedAt),...e.cancelReason&&{[e.cancelReason]:true}});function stateOf(e
-){if(e.state!=="waiting")return e.state;if(e.runAt<=l())return o.isHeld(e)?"held":"ready";return e.attempts.at(-1
-)?.outcome==="failed"?"retrying":"scheduled"}function stateTimeOf(e){if(["ready","held","leased"].includes(stateOf(e))
-)return{};return e.state==="waiting"?{runAt:new Date(e.runAt)}:{finishedAt:new Date(e.finishedAt)}}function isAsSeen(e,t
-){const{runAt:n,finishedAt:s}=stateTimeOf(e);return t.state===stateOf(e)&&t.at===(n??s)?.toISOString()}function known(e
-){const t=u.get(e);if(!t)throw new Refusal(404,"not_found","There is no such job.");return t}function end(e,t,n){
-setState(e,t);e.finishedAt=l();e.keepsPlace=false;i.noteEnd(e);if(e.parent)maybeWake(e.parent);const s={
-completed:e.given.onComplete,dead:e.given.onDead,cancelled:undefined}[t];if(!s)return;const r={payload:s.payload??null,
-parent:{id:e.id,state:t,attempt:e.attempt,...n}};add(e.queue,{...s,payload:r,tags:[...s.tags??[],`parent:${e.id}`]})}
-function cancel(e,t){if(e.state==="leased")e.attempts.at(-1).outcome="cancelled";e.cancelReason=t;end(e,"cancelled")}
-function maybeWake(e){if(e.state==="completed"||e.state==="cancelled")return;const t=joinResultOf(e);if(
-t&&e.steps.endJoins(t,l())&&p(e))h(e,0)}function addChildren(e,t){e.children??=[];e.childStates??={waiting:0,leased:0,
-completed:0,dead:0,cancelled:0};for(const n of t){const s=add(e.queue,{...n,tags:[...n.tags??[],`parent:${e.id}`]});
-s.parent=e;e.children.push(s);e.childStates.waiting++}}function matching(e){const{queue:t,type:n,state:s,tag:r,parent:a
-}=filtersOf(e);const i=s==="unfinished";const o=a?u.get(a)?.children??[]:[...u.values()];return o.filter(e=>e.queue===(
-t??e.queue)&&e.given.type===(n??e.given.type)&&(i?isUnfinished(e):!s||stateOf(e)===s)&&(!r||e.given.tags?.includes(r)))}
+"invalid_parameter");return enqueueOnce(t,n,e)}function enqueueBatch(n){const e=JSON.parse(n.body);const{jobs:t,keys:s,
+traces:r}=e;t.forEach((e,t)=>checkJob(e,l(),`/jobs/${t}`));s?.forEach(e=>checkIdempotencyKey(e,"invalid_body"));
+checkRoomFor(t.length);if(!s)return answerWith(202,{results:t.map(e=>enqueue(e,n.headers))});const a=t.map((e,t
+)=>batchResultOf(()=>enqueueOnce(e,s[t],askedWithTrace(n,r?.[t]))));const i=a.find(e=>e.problem);return answerWith(
+i?.status??202,{...i?.problem,results:a})}function maybeDiscard(e){const t=isOutdated(e)?"replaced":r(e
+)?"expired":undefined;if(t)cancel(e,t);return t!==undefined}function nextDue(t,n){for(let e;e=a.next(l(),t,n);){
+const s=u.get(e);if(o.maybePark(s))continue;const r=o.passerOf(s,t)??s;if(!maybeDiscard(r))return r}return undefined}
+function lease(e){o.takeSlot(e);i.noteStart(e);setState(e,"leased");e.keepsPlace=false;e.token=nextSerial();e.attempts=[
+...e.attempts,{number:++e.attempt,outcome:"running"}].slice(-attemptsShownMax);const{limit:t,timeout:n}=e.given;
+return JSON.parse(JSON.stringify({...f(e),token:e.token,limitKey:t?.key,...n&&{timeout:spanText(inMilliseconds(n,
+"timeout"))}}))}const f=e=>({id:e.id,queue:e.queue,type:e.given.type,payload:e.given.payload??null,...splitTrace(e.given
+),attempt:e.attempt,maxAttempts:attemptsMaxOf(e),priority:priorityOf(e),enqueuedAt:new Date(e.enqueuedAt),
+...e.cancelReason&&{[e.cancelReason]:true}});function stateOf(e){if(e.state!=="waiting")return e.state;if(e.runAt<=l()
+)return o.isHeld(e)?"held":"ready";return e.attempts.at(-1)?.outcome==="failed"?"retrying":"scheduled"}
+function stateTimeOf(e){if(["ready","held","leased"].includes(stateOf(e)))return{};return e.state==="waiting"?{
+runAt:new Date(e.runAt)}:{finishedAt:new Date(e.finishedAt)}}function isAsSeen(e,t){const{runAt:n,finishedAt:s
+}=stateTimeOf(e);return t.state===stateOf(e)&&t.at===(n??s)?.toISOString()}function known(e){const t=u.get(e);if(!t
+)throw new Refusal(404,"not_found","There is no such job.");return t}function end(e,t,n){setState(e,t);e.finishedAt=l();
+e.keepsPlace=false;i.noteEnd(e);if(e.parent)maybeWake(e.parent);const s={completed:e.given.onComplete,
+dead:e.given.onDead,cancelled:undefined}[t];if(!s)return;const r={payload:s.payload??null,parent:{id:e.id,state:t,
+attempt:e.attempt,...n}};add(e.queue,{...s,payload:r,tags:[...s.tags??[],`parent:${e.id}`]})}function cancel(e,t){if(
+e.state==="leased")e.attempts.at(-1).outcome="cancelled";e.cancelReason=t;end(e,"cancelled")}function maybeWake(e){if(
+e.state==="completed"||e.state==="cancelled")return;const t=joinResultOf(e);if(t&&e.steps.endJoins(t,l())&&p(e))h(e,0)}
+function addChildren(e,t){e.children??=[];e.childStates??={waiting:0,leased:0,completed:0,dead:0,cancelled:0};for(
+const n of t){const s=add(e.queue,{...n,tags:[...n.tags??[],`parent:${e.id}`]});s.parent=e;e.children.push(s);
+e.childStates.waiting++}}function matching(e){const{queue:t,type:n,state:s,tag:r,parent:a}=filtersOf(e);
+const i=s==="unfinished";const o=a?u.get(a)?.children??[]:[...u.values()];return o.filter(e=>e.queue===(t??e.queue
+)&&e.given.type===(n??e.given.type)&&(i?isUnfinished(e):!s||stateOf(e)===s)&&(!r||e.given.tags?.includes(r)))}
 function listed(e){const t=stateOf(e);const n=t==="dead"||t==="retrying"?e.attempts.at(-1)?.error:undefined;const s=n?{
 class:n.class,message:n.message}:null;return{...f(e),...stateTimeOf(e),state:t,result:e.result,lastError:s,
 trace:undefined}}function saveStep(e,t,n){const s=e.steps.save(t,n);if(s.isNew){e.attempt=1;e.attempts.at(-1).number=1;
@@ -1102,23 +1107,145 @@ state:!n?"open":s?"half_open":"closed"})},"POST /v1/breakers/*/report"({body:e},
 return answerWith(204)}}}}function imitatedNode(){const l=testClock();const e=imitatedJobs(l);const t=imitatedChannels(l
 );const n=imitatedBreakers(l);const f=Object.entries({...imitatedCache(l),...e.routes,...t.routes,...n.routes,
 "POST /v1/metrics/events":()=>answerWith(202)}).map(([e,t])=>({pattern:new RegExp(`^${e.replace(/\*/g,"([^/]*)")}$`),
-route:t}));return{jobs:e,channels:t,advance:l.advance,end:l.end,setBreaker:n.setBreaker,async answer(e,t,{body:n="",
-headers:s={},signal:r}){const[a,i=""]=t.split("?");const o=`${e} ${a}`;const c=f.find(({pattern:e})=>e.test(o));if(!c
-)throw notImitated(o);const u=new URLSearchParams(i.replace(/,/g,"&tags="));try{const d=c.pattern.exec(o).slice(1).map(
-decodeURIComponent);return await c.route({query:u,headers:s,body:n,signal:r},...d)}catch(e){if(e instanceof Refusal
-)return e.answer;throw e}finally{l.wake()}}}}const drainAttemptsMax=1e4;let restoreCurrent;function pushedRequest(e,t){
-const{queue:n,priority:s,maxAttempts:r}=jobDefaults;const[a,i]=[nextSerial(),Math.floor(Date.now()/1e3)];
-const o=parseTrace(traceHeader()[traceHeaderName]);const c=JSON.stringify({id:a,queue:n,priority:s,maxAttempts:r,
-attempt:1,enqueuedAt:new Date,tags:[],trace:o,...e});const u=base64Of(hmacOf(t,utf8Of(`${a}.${i}.${c}`)));
-return new Request("http://localhost/",{method:"POST",body:c,headers:{"Content-Type":"application/json","webhook-id":a,
-"webhook-timestamp":`${i}`,"webhook-signature":`v1,${u}`}})}function testTribeOver(o,c,e){if(
-typeof TextEncoder==="undefined"||typeof Headers==="undefined"){
+route:t}));return{jobs:e,channels:t,now:l.now,advance:l.advance,end:l.end,setBreaker:n.setBreaker,async answer(e,t,{
+body:n="",headers:s={},signal:r}){const[a,i=""]=t.split("?");const o=`${e} ${a}`;const c=f.find(({pattern:e})=>e.test(o)
+);if(!c)throw notImitated(o);const u=new URLSearchParams(i.replace(/,/g,"&tags="));try{const d=c.pattern.exec(o).slice(1
+).map(decodeURIComponent);return await c.route({query:u,headers:s,body:n,signal:r},...d)}catch(e){if(
+e instanceof Refusal)return e.answer;throw e}finally{l.wake()}}}}const pageRowsMax=100;const pageBytesMax=256<<10;
+const statementTime=1e4;const parkedErrorLengthMax=1e3;const missingTableCodes=["42P01","P2021","TableDoesNotExist"];
+const insertSQL=`
+  INSERT INTO tribe_outbox (key, line, body, trace, created_at)
+  VALUES ($1::text, $2::text, $3::text, $4::text, clock_timestamp())`;const pageSQL=`
+  SELECT seq::text AS seq, key::text, line::text, body, trace, found::text FROM (
+    SELECT *, count(*) OVER () AS found, row_number() OVER by_seq AS place, sum(octet_length(body)) OVER by_seq AS bytes
+    FROM (
+      SELECT seq, key, line, body, trace FROM tribe_outbox own
+      WHERE seq > $1::text::bigint AND CASE WHEN error IS NOT NULL THEN false WHEN line IS NULL THEN true ELSE seq = (
+        SELECT seq FROM tribe_outbox WHERE line >= own.line AND CASE WHEN error IS NULL THEN true END
+        ORDER BY line, seq LIMIT 1) END
+      ORDER BY seq LIMIT ${pageRowsMax}) sendable
+    WINDOW by_seq AS (ORDER BY seq)) measured
+  WHERE place = 1 OR bytes <= ${pageBytesMax} ORDER BY place`;const deleteSQL=`
+  DELETE FROM tribe_outbox WHERE seq = ANY (ARRAY(
+    SELECT seq FROM tribe_outbox WHERE seq = ANY ($1::text::bigint[] || ARRAY(
+      SELECT parked.seq FROM tribe_outbox newer JOIN tribe_outbox parked ON parked.line = newer.line
+      WHERE newer.seq = ANY ($2::text::bigint[]) AND parked.seq < newer.seq AND parked.error IS NOT NULL))
+    FOR UPDATE SKIP LOCKED))
+  RETURNING seq::text AS seq`;const parkSQL=`
+  UPDATE tribe_outbox SET error = $2::text
+  WHERE seq = (SELECT seq FROM tribe_outbox WHERE seq = $1::text::bigint AND error IS NULL FOR UPDATE SKIP LOCKED)
+  RETURNING seq::text AS seq`;const countSQL=`
+  SELECT current_database()::text AS database, (count(*) - count(error))::text AS waiting, count(error)::text AS parked,
+    greatest(floor(extract(epoch FROM now() - min(created_at) FILTER (WHERE error IS NULL))), 0)::text AS oldest
+  FROM tribe_outbox`;async function runStatement(e,t,n){try{return await e(t,n)}catch(e){if(!hasCode(e,missingTableCodes
+))throw e;const s="The table tribe_outbox is missing. Add it to your schema, and migrate the database";
+throw Object.assign(new TribeError(s,0,"no_outbox_table"),{cause:e})}}async function insertOutboxRow(e,{key:t,line:n,
+body:s,trace:r}){await runStatement(e,insertSQL,[t,n,s,r])}const seqArrayOf=e=>`{${e.map(e=>e.seq)}}`;class OutboxTable{
+query;constructor(e){this.query=e}async readPage(e){const t=await this.rowsOf(pageSQL,[e]);return{rows:t,
+isLast:t.length<pageRowsMax&&t.length===Number(t[0]?.found??0)}}async deleteRows(e,t){const n=[seqArrayOf([...e,...t]),
+seqArrayOf(e.filter(e=>e.line))];const s=await this.rowsOf(deleteSQL,n);return new Set(s.map(e=>e.seq))}async parkRow({
+seq:e},t){const n=await this.rowsOf(parkSQL,[e,shortened(t,parkedErrorLengthMax).replace(/\0/g,"")]);return n.length>0}
+async countRows(){const[e]=await this.rowsOf(countSQL,[]);const{database:t,waiting:n,parked:s,oldest:r}=e;return{
+database:t,waiting:Number(n),oldestSeconds:Number(r),parked:Number(s)}}async rowsOf(e,t){const n=await within(
+statementTime,runStatement(this.query,e,t),()=>{throw new Error(`The database gave no answer in ${statementTime} ms`)});
+const s=Array.isArray(n)?n:Object(n).rows;if(!Array.isArray(s))throw optionError(
+"The query of createOutbox must give the rows, or { rows }");return s}}const jobDepthMax=64;const isDeeperThan=(t,e
+)=>typeof e==="object"&&e!==null&&(t===0||Object.values(e).some(e=>isDeeperThan(t-1,e)));const shortHashOf=e=>sha256Hex(
+e).slice(0,32);function outboxRowOf(e,t,{idempotencyKey:n,...s},r){const a=JSON.parse(JSON.stringify(jobOf(e,t,s,r.warn)
+));checkOutboxJob(a,r);checkKeys(`the job '${e}'`,[n]);const i=sentKeyOf(n||newKey());if(!isJobName(i)
+)throw optionError("An idempotencyKey has 1 to 512 bytes");const o=[...a.tags??[],`outbox:${shortHashOf(i)}`];
+const c=a.debounce?.key??a.replace;return{key:i,line:c?shortHashOf([a.queue??jobDefaults.queue,a.type,c].join("\n")
+):null,body:JSON.stringify({...withFixedTimes(a,r.now),tags:o})}}function checkOutboxJob(e,{now:t,payloadMax:n}){if(
+Array.isArray(e.tags)&&e.tags.length>=jobTagsMax){const s=e.tags.includes(typedTag
+)?`, and ${typedTag} is one of them`:"";throw optionError(`A job in an outbox has up to ${jobTagsMax-1} tags${s}`)}if(
+isDeeperThan(jobDepthMax,e))throw optionError(`A payload has up to ${jobDepthMax-1} levels`);try{checkJob(e,t,"",n)
+}catch(e){throw e instanceof Refusal?problemOf(e.answer):e}}function withFixedTimes(e,t){const{delay:n,expiresIn:s,...r
+}=e;const a=dueTimeOf(e,t);if(n&&a>t)r.runAt=new Date(a).toISOString();if(s)r.startBy=new Date(startByOf(e,a)
+).toISOString();return r}const pagePatience=5e3;const uploadRateMin=50;const parkingStatuses=[400,413,422];
+function membersOf(e){try{return Object(JSON.parse(e))}catch{return{}}}function rowToSendOf(e){const{type:t,queue:n,
+startBy:s}=membersOf(e.body);const r=e.trace&&fitsTraceHeader(e.trace)?e.trace:null;return{...e,trace:r,type:t,
+queue:n??jobDefaults.queue,isExpired:timeOf(s)<=Date.now()}}function batchBodyOf(e){const t=e.some(e=>e.trace
+)?`,"traces":${JSON.stringify(e.map(e=>e.trace??""))}`:"";return`{"jobs":[${e.map(e=>e.body)}],"keys":${JSON.stringify(
+e.map(e=>e.key))}${t}}`}class OutboxSweep{callers=new Set;connection;table;onSent;controller=new AbortController;
+heldQueues=new Set;leftToOthers=new Set;passedOver=0;isCutOff=false;hasLineMoved=false;constructor(e,t,n){
+this.connection=e;this.table=t;this.onSent=n}isWanted(){if(this.isCutOff||this.controller.signal.aborted)return false;
+for(const e of this.callers)if(e.wantsMore(this.passedOver))return true;return false}maybeAbort(){if(!this.isWanted()
+)this.controller.abort()}async run(){do{this.hasLineMoved=false;await this.passThroughTable()}while(this.hasLineMoved)}
+async passThroughTable(){for(let e="0";this.isWanted();){const{rows:t,isLast:n}=await this.table.readPage(e);
+const s=t.map(rowToSendOf).filter(e=>!this.isHeld(e));this.passedOver+=t.length-s.length;await this.recordOutcome(
+await this.sendPage(s));if(n)return;e=t.at(-1).seq}}isHeld(e){return this.heldQueues.has(e.queue
+)||this.leftToOthers.has(e.seq)}async sendPage(e){const t={stored:[],dropped:[],refused:[]};if(
+e.length>1&&await this.sendBatch(e,t))return t;for(const[n,s]of e.entries()){if(n>0&&!this.isWanted())break;if(
+!this.isHeld(s))this.judgeRow(s,await this.sendRow(s),t)}return t}async sendBatch(e,a){const t=await this.post(
+"/v1/jobs/batch",batchBodyOf(e),{});const{results:i}=t instanceof TribeError?{results:undefined}:membersOf(t.text);if(
+Array.isArray(i)&&i.length===e.length){e.forEach((e,t)=>{const{id:n,status:s,problem:r}=Object(i[t]);this.judgeRow(e,
+n?undefined:problemOf({status:s,text:JSON.stringify(r)}),a)});return true}const n=t instanceof TribeError?t:problemOf(t)
+if(n.status>=400&&n.status<500&&![401,429].includes(n.status))return false;for(const s of e)this.holdQueue(s.queue,n);
+return true}async sendRow({key:e,body:t,trace:n}){if(/[^ -~]/.test(e))return new TribeError(
+"The key has a character that no header can hold",422,"invalid_key");const s={"Idempotency-Key":e,...n&&{[
+traceHeaderName]:n}};const r=await this.post("/v1/jobs",t,s);if(r instanceof TribeError)return r;
+return r.status<300&&membersOf(r.text).id?undefined:problemOf(r)}async post(e,t,n){const s=Math.floor(
+t.length/uploadRateMin);const r={body:t,headers:n,patience:pagePatience,wait:s,insist:true,signal:this.controller.signal
+};return this.connection.ask("POST",e,r).catch(e=>{if(e instanceof TribeError)return e;throw e})}judgeRow(e,t,n){if(!t
+)n.stored.push(e);else if(t.code==="idempotency_key_reused")n.dropped.push(e);else if(parkingStatuses.includes(t.status)
+)n.refused.push({row:e,reason:t.message});else this.holdQueue(e.queue,t)}holdQueue(e,{status:t,code:n,message:s}){
+this.heldQueues.add(e);if(t===0||t===401)this.isCutOff=true;if(!this.controller.signal.aborted)this.connection.warn(
+`jobs wait in the outbox: ${s}`,`outbox ${n}`)}async recordOutcome({stored:e,dropped:t,refused:n}){const{warn:s
+}=this.connection;for(const{type:a}of e.filter(e=>e.isExpired)){s(
+`a job '${a}' has waited in the outbox beyond its expiresIn, and will not run`)}for(const{type:a}of t){s(
+`the outbox drops a job '${a}', because its idempotencyKey already belongs to a job that differs`)}for(const{row:i,
+reason:o}of n){const c=await this.table.parkRow(i,o);this.noteEnd(i,c);if(c)console.warn(
+`Tribe: the outbox has parked row ${i.seq}, a job '${i.type}': ${o}`)}if(!e.length&&!t.length)return;
+const r=await this.table.deleteRows(e,t);for(const i of[...e,...t])this.noteEnd(i,r.has(i.seq));this.onSent(e.filter(
+e=>r.has(e.seq)).length)}noteEnd(e,t){if(!t)this.leftToOthers.add(e.seq);else if(e.line)this.hasLineMoved=true}}
+const commitFlushWait=250;const commitFlushTime=5e3;const commitFlushPassedOverMax=1e3;const relayPause=1e3;
+const relayStopWait=1e3;const gaugeInterval=1e4;const sweepCheckInterval=500;class SharedSweeps{sent=0;connection;table;
+running;constructor(e,t){this.connection=e;this.table=t}async sweepFor(e){const t=this.running;while(
+t&&this.running===t&&t.sweep.isWanted()){await within(sweepCheckInterval,t.ended,()=>undefined);if(!e.wantsMore(0)
+)return}if(!this.running||this.running===t)return this.startSweep(e);this.running.sweep.callers.add(e);
+return this.running.ended}maybeAbort(){this.running?.sweep.maybeAbort()}startSweep(e){const t=new OutboxSweep(
+this.connection,this.table,e=>{this.sent+=e});t.callers.add(e);const n=t.run().catch(e=>this.connection.warnOfError(
+"the outbox failed",e)).finally(()=>{if(this.running?.sweep===t)this.running=undefined});this.running={sweep:t,ended:n};
+return n}}function gaugeReporterOver({askForVerdict:u,warnOfError:d}){let l={body:"",at:0};return async({database:n,
+waiting:e,oldestSeconds:t,parked:s},r)=>{const a={outbox_waiting:e,outbox_oldest_seconds:t,outbox_parked:s};
+const i=Object.entries(a).map(([e,t])=>({kind:"gauge",name:e,value:t,labels:{database:n}}));const o=JSON.stringify({
+events:i});if(o===l.body&&clock()<l.at+gaugeInterval)return;const c=await u("POST","/v1/metrics/events",{body:o,
+patience:5e3,insist:true,signal:r}).catch(e=>d("the outbox failed",e));if(c)l={body:o,at:clock()}}}
+function pauseUnlessAborted(n,s){return new Promise(e=>{const t=after(s.aborted?0:n,end);s.addEventListener("abort",end)
+function end(){stopTimer(t);s.removeEventListener("abort",end);e()}})}function checkOutboxSettings(e){if(
+typeof e?.query!=="function"){throw optionError("createOutbox needs { query: (sql, values) => pool.query(sql, values) }"
+)}checkOptions("createOutbox",e,"query payloadMax");const{payloadMax:t=1}=e;if(!Number.isInteger(t)||t<1
+)throw optionError("payloadMax is a number of bytes")}function outboxOver(e,o){checkOutboxSettings(o);const{warn:c,
+warnOfError:t,inBackground:i,standIn:u}=e;const n=new OutboxTable(o.query);const d=new SharedSweeps(e,n);
+const s=gaugeReporterOver(e);const r=()=>n.countRows().catch(e=>t("the outbox failed",e));async function countAndReport(
+e){const t=e?.aborted?undefined:await r();if(t)await s(t,e);return t}async function sweepWithin(e,t,n){const s=d.sent;
+const r=clock()+t;const a=d.sweepFor({wantsMore:e=>clock()<r&&e<n});i(a);await within(e,a,()=>undefined);return d.sent-s
+}async function flushAfterCommit(){const[e,t]=u()?[Infinity,Infinity]:[commitFlushWait,commitFlushTime];return{
+sent:await sweepWithin(e,t,commitFlushPassedOverMax)}}async function flushOnSchedule(e){const t=await sweepWithin(e,e,
+Infinity);const n=await countAndReport();return n?{sent:t,waiting:n.waiting,parked:n.parked}:{sent:t}}
+async function relayOnce(t){const e=await r();if(!e||t.aborted)return;if(!e.waiting)return s(e,t);const n=d.sweepFor({
+wantsMore:()=>!t.aborted}).then(()=>true);for(let e=false;!e;){e=await within(gaugeInterval,n,()=>false);
+await countAndReport(t)}}async function relayUntilAborted(e){e.addEventListener("abort",()=>d.maybeAbort());while(
+!e.aborted){await relayOnce(e);await pauseUnlessAborted(relayPause,e)}}return{async enqueue(e,t,n,{trace:s,...r}={}){if(
+typeof e!=="function"){throw optionError(
+"outbox.enqueue first takes the transaction's query: (sql, values) => tx.query(sql, values)")}const a=u()?.now(
+)??Date.now();const i=outboxRowOf(t,n,r,{now:a,payloadMax:o.payloadMax,warn:c});await runInSpan(sendSpanOf(t,
+r.queue??jobDefaults.queue),()=>insertOutboxRow(e,{...i,trace:s===false?null:traceHeader()[traceHeaderName]??null}))},
+async flush(e={}){checkOptions("flush",e,"time");const t=e?.time;return t===undefined?flushAfterCommit(
+):flushOnSchedule(inMilliseconds(t,"time"))},relay(){const e=new AbortController;u()?.workers.push(e);
+const t=relayUntilAborted(e.signal);return{async stop(){e.abort();await within(relayStopWait,t,()=>undefined)}}}}}
+const drainAttemptsMax=1e4;let restoreCurrent;function pushedRequest(e,t){const{queue:n,priority:s,maxAttempts:r
+}=jobDefaults;const[a,i]=[nextSerial(),Math.floor(Date.now()/1e3)];const o=parseTrace(traceHeader()[traceHeaderName]);
+const c=JSON.stringify({id:a,queue:n,priority:s,maxAttempts:r,attempt:1,enqueuedAt:new Date,tags:[],trace:o,...e});
+const u=base64Of(hmacOf(t,utf8Of(`${a}.${i}.${c}`)));return new Request("http://localhost/",{method:"POST",body:c,
+headers:{"Content-Type":"application/json","webhook-id":a,"webhook-timestamp":`${i}`,"webhook-signature":`v1,${u}`}})}
+function testTribeOver(o,c,e){if(typeof TextEncoder==="undefined"||typeof Headers==="undefined"){
 const r="In Jest, begin this file with /** @jest-environment node */";throw new TribeError(
 `The client is server code. ${r}`,0,"not_imitated")}const n=utf8Of(randomName());let t=imitatedNode();const s={answer:(
-...e)=>t.answer(...e),signingKey:`whsec_${base64Of(n)}`,workers:[],replay:e?.replay===true};function inUse(){if(
-o.standIn()===s)return t;throw new TribeError("This test has restored the client. Call useTestTribe() again.",0,
-"restored")}async function drain(t,n={}){o.checkOptions("drain",n,
-"timeout isFailure keepResult waitsForBreakers onError");const s={completed:[],failed:[]};for(
+...e)=>t.answer(...e),signingKey:`whsec_${base64Of(n)}`,workers:[],replay:e?.replay===true,now:()=>t.now()};
+function inUse(){if(o.standIn()===s)return t;throw new TribeError(
+"This test has restored the client. Call useTestTribe() again.",0,"restored")}async function drain(t,n={}){
+o.checkOptions("drain",n,"timeout isFailure keepResult waitsForBreakers onError");const s={completed:[],failed:[]};for(
 let e=0;e<drainAttemptsMax;e++){const r=inUse().jobs.leaseNext(Object.keys(t));if(!r)return s;const{word:a,error:i
 }=await c(r.leased,t[r.leased.type],n);if(isSignal(i))throw i;if(a==="complete")s.completed.push(r.shown);if(a==="fail"
 )s.failed.push({...r.shown,error:i,isDead:r.isDead()})}throw new TribeError(
@@ -1132,14 +1259,15 @@ inUse().advance(t)},breaker:e=>({open:()=>inUse().setBreaker(e,true),close:()=>i
 t)=>pushedRequest(jobOf(e,t??null,{},o.warn),n),reset(){inUse().end();t=imitatedNode();o.reset(s)}}}function assemble(e
 ){const t=connect(e);const n=metricsOver(t);const s=hiddenWorkOver(t,n.track);const r=jobRequestsOver(t);const{
 runLeased:a,...i}=workersOver(t,r,s);const o={...cacheOver(t,s),...jobsOver(t,r),...i,...channelsOver(t),
-...breakersOver(t,n.track,s),...n,adminHandler:adminOver(t)};return{tribe:o,connection:t,runLeased:a}}
-export function createTribe(e={}){return assemble(e).tribe}const standardParts=assemble({});
+...breakersOver(t,n.track,s),...n,adminHandler:adminOver(t),createOutbox:e=>outboxOver(t,e)};return{tribe:o,
+connection:t,runLeased:a}}export function createTribe(e={}){return assemble(e).tribe}const standardParts=assemble({});
 const standard=standardParts.tribe;export function useTestTribe(e={}){return testTribeOver(standardParts.connection,
 standardParts.runLeased,e)}export{openTelemetryTracer,sentryTracer,traceJobs};
 export const cacheWithRefresh=standard.cacheWithRefresh;export const get=standard.get;export const set=standard.set;
 export const del=standard.del;export const invalidate=standard.invalidate;export const enqueue=standard.enqueue;
-export const enqueueMany=standard.enqueueMany;export const processQueue=standard.processQueue;
-export const worker=standard.worker;export const receive=standard.receive;export const schedule=standard.schedule;
+export const enqueueMany=standard.enqueueMany;export const createOutbox=standard.createOutbox;
+export const processQueue=standard.processQueue;export const worker=standard.worker;
+export const receive=standard.receive;export const schedule=standard.schedule;
 export const unschedule=standard.unschedule;export const getJob=standard.getJob;export const listJobs=standard.listJobs;
 export const cancelJob=standard.cancelJob;export const cancelJobs=standard.cancelJobs;
 export const retryJob=standard.retryJob;export const notifyJob=standard.notifyJob;export const publish=standard.publish;

@@ -221,6 +221,12 @@ export interface Tribe {
    */
   enqueueMany(jobs: Iterable<JobToEnqueue>): Promise<{ id: string; duplicate: boolean }[]>
   /**
+   * For jobs that must exist exactly if a PostgreSQL transaction commits. They wait in the table `tribe_outbox`.
+   *
+   * @example const outbox = createOutbox({ query: (sql, values) => pool.query(sql, values) })
+   */
+  createOutbox(settings: OutboxSettings): Outbox
+  /**
    * Does the waiting jobs of a type and returns how many there were: for a cron route. A job that fails is tried again
    * later, with growing pauses. While a limit of the queue holds jobs back, it waits for them, up to `time`.
    * It warns and ends once a job that no worker takes has blocked an ordered queue for five seconds.
@@ -526,6 +532,50 @@ export interface ListedJob<Payload = unknown>
   tags: string[]
   /** Null unless the job is dead or retrying. */
   lastError: { class: string; message: string } | null
+}
+
+/**
+ * Runs one PostgreSQL statement with the parameters `$1`, `$2` and so on. It gives the rows, or `{ rows }`.
+ *
+ * @example (sql, values) => pool.query(sql, values)
+ * @example (sql, values) => prisma.$queryRawUnsafe(sql, ...values)
+ */
+export type OutboxQuery = (sql: string, values: (string | null)[]) => PromiseLike<unknown>
+
+export interface OutboxSettings {
+  /** Runs a statement outside any transaction, as a pool does. */
+  query: OutboxQuery
+  /** Bytes of a payload's JSON. Keep it equal to the nodes' `jobs.payloadMax`. Default: 1 MiB. */
+  payloadMax?: number | undefined
+}
+
+export interface Flushed {
+  /** Rows that this outbox has turned into jobs during the call. */
+  sent: number
+  /** Rows that are still to be sent. Counted only with the option `time`, and if the database answers. */
+  waiting?: number
+  /** Rows that a node has refused. Counted like `waiting`. */
+  parked?: number
+}
+
+/** Jobs that wait in the table `tribe_outbox` of the application's own database. */
+export interface Outbox {
+  /**
+   * Adds a job within the transaction of `query`, so the job exists only if that commits. It needs no node. It rejects
+   * with a `TribeError` if a node would refuse the job; let that roll the transaction back.
+   *
+   * @example await outbox.enqueue((sql, values) => client.query(sql, values), 'welcome', { id })
+   */
+  enqueue<Payload>(query: OutboxQuery, type: string, payload: Payload, options?: EnqueueOptions): Promise<void>
+  /**
+   * Sends the committed rows. It never rejects because of Tribe or the database: the rows wait for the next try.
+   *
+   * After a commit, pass no options. It then resolves within 250 ms, and goes on in the background for a few seconds.
+   * On a schedule, pass the `time` that it may take. It then also reports the gauges of the alert `outbox-late`.
+   */
+  flush(options?: { time?: TimeSpan }): Promise<Flushed>
+  /** Sends the committed rows once a second, and reports the gauges, until it is stopped. */
+  relay(): { stop(): Promise<void> }
 }
 
 /** When a wait ends: after a time span, at a `Date`, or at an RFC 3339 time, which is how a `Date` in a payload arrives. */
@@ -1247,6 +1297,8 @@ interface Answer {
 interface StandIn {
   /** Jobs get a new run after each step. */
   replay: boolean
+  /** The test's time, which `advance` moves. */
+  now(): number
   answer(
     method: string, path: string,
     question: { body?: string; headers?: Record<string, string>; signal?: AbortSignal | undefined }): Promise<Answer>
@@ -3358,6 +3410,12 @@ function sha256(first: Uint8Array, rest: Uint8Array) {
   return new Uint8Array(32).map((_, index) => state[index >> 2]! >>> 24 - index % 4 * 8)
 }
 
+function sha256Hex(text: string): string {
+  const bytes = new TextEncoder().encode(text)
+  const digest = sha256(bytes.subarray(0, 64), bytes.subarray(64))
+  return Array.from(digest, byte => byte.toString(16).padStart(2, '0')).join('')
+}
+
 /**
  * HMAC-SHA256 (RFC 2104) without Web Crypto. Node.js 18 has no global `crypto`, and an import of its module would
  * trouble the bundlers of edge runtimes.
@@ -5296,6 +5354,7 @@ interface NewJob extends Pick<EnqueueOptions, 'queue' | 'delay' | 'priority' | '
   debounce?: Debounce
   replace?: string
   expiresIn?: TimeSpan
+  startBy?: string
   timeout?: TimeSpan
   onComplete?: NewJob
   onDead?: NewJob
@@ -5362,7 +5421,7 @@ const payloadBytesOf = (job: NewJob | undefined): number =>
   job ? utf8Of(JSON.stringify(job.payload ?? null)).length : 0
 
 /** Throws a `Refusal` for a job that a node would refuse. */
-function checkJob(job: NewJob, now: number, pointer = ''): void {
+function checkJob(job: NewJob, now: number, pointer = '', payloadMax = payloadBytesMax): void {
   const followUp = objectOf(followUpRules(), 'type')
   objectOf({
     ...followUpRules(), queue: isQueueName, tags: tagsUpTo(jobTagsMax), onComplete: followUp, onDead: followUp,
@@ -5370,13 +5429,14 @@ function checkJob(job: NewJob, now: number, pointer = ''): void {
     unique: objectOf({ key: isJobName, until: oneOf('finished', 'started', 'window'), window: spanBetween('1ms', '365d') }, 'key'),
     debounce: (debounce, place) => !job.unique && !job.delay && !job.runAt && isDebounce(debounce, place),
     replace: key => !job.unique && !job.debounce && isJobName(key),
+    startBy: time => !job.expiresIn && timeOf(time) >= 0 && timeOf(time) <= dueTimeOf(job, now) + delayMax,
   }, 'type')(job, pointer)
 
   if (payloadBytesOf(job.onComplete) + payloadBytesOf(job.onDead) > planBytesMax) {
     throw new Refusal(422, 'invalid_body', `The follow-ups have more than ${planBytesMax} bytes.`)
   }
-  if (payloadBytesOf(job) > payloadBytesMax) {
-    throw new Refusal(413, 'payload_too_large', `The payload has more than ${payloadBytesMax} bytes.`)
+  if (payloadBytesOf(job) > payloadMax) {
+    throw new Refusal(413, 'payload_too_large', `The payload has more than ${payloadMax} bytes.`)
   }
 }
 
@@ -5385,11 +5445,14 @@ function checkChildren(jobs: NewJob[], parentQueue: string, now: number): void {
   if (utf8Of(JSON.stringify(jobs)).length > spawnBytesMax) {
     throw new Refusal(413, 'payload_too_large', `The jobs have more than ${spawnBytesMax} bytes.`)
   }
-  const checkChild = objectOf({ tags: tagsUpTo(jobTagsMax - 1), unique: isForbidden, debounce: isForbidden, replace: isForbidden })
+  const checkChild = objectOf({
+    tags: tagsUpTo(jobTagsMax - 1), unique: isForbidden, debounce: isForbidden, replace: isForbidden,
+    startBy: isForbidden,
+  })
   jobs.forEach((job, index) => {
-    const { queue, tags, unique, debounce, replace } = job
+    const { queue, tags, unique, debounce, replace, startBy } = job
     checkJob(job, now, `/jobs/${index}`)
-    checkChild({ tags, unique, debounce, replace }, `/jobs/${index}`)
+    checkChild({ tags, unique, debounce, replace, startBy }, `/jobs/${index}`)
     if (queue && queue !== parentQueue) throw new Refusal(409, 'conflict', "A child belongs in its parent's queue.")
   })
 }
@@ -5398,8 +5461,11 @@ function checkChildren(jobs: NewJob[], parentQueue: string, now: number): void {
 function checkSchedule(job: NewJob, options: object, now: number): void {
   checkJob(job, now)
   objectOf({ misfire: oneOf('fire_once', 'skip'), overlap: value => typeof value === 'boolean' })(options, '')
-  const rules = { tags: tagsUpTo(jobTagsMax - 2), runAt: isForbidden, debounce: isForbidden, replace: isForbidden }
-  objectOf(rules)({ tags: job.tags, runAt: job.runAt, debounce: job.debounce, replace: job.replace }, '/job')
+  const { tags, runAt, debounce, replace, startBy } = job
+  objectOf({
+    tags: tagsUpTo(jobTagsMax - 2), runAt: isForbidden, debounce: isForbidden, replace: isForbidden,
+    startBy: isForbidden,
+  })({ tags, runAt, debounce, replace, startBy }, '/job')
   if (payloadBytesOf(job) > planBytesMax) {
     throw new Refusal(422, 'invalid_body', `/job/payload has more than ${planBytesMax} bytes`)
   }
@@ -5445,8 +5511,10 @@ function dueTimeOf({ runAt, debounce, delay }: NewJob, now: number): number {
 }
 
 /** The time after which no attempt starts. */
-const startByOf = ({ expiresIn }: NewJob, dueAt: number): number | undefined =>
-  expiresIn ? dueAt + inMilliseconds(expiresIn, 'expiresIn') : undefined
+function startByOf({ expiresIn, startBy }: NewJob, dueAt: number): number | undefined {
+  if (startBy) return Math.max(Date.parse(startBy), dueAt)
+  return expiresIn ? dueAt + inMilliseconds(expiresIn, 'expiresIn') : undefined
+}
 
 /** Milliseconds. A bound that is not given makes room for the one that is. */
 function backoffOf({ backoff }: Pick<NewJob, 'backoff'>): { base: number; max: number } {
@@ -5496,6 +5564,10 @@ function withTrace(job: NewJob, headers: Record<string, string>, isChild = false
     ...planHasRoom && onDead && { onDead: withTrace(onDead, headers, true) },
   }
 }
+
+/** A batch's request as one of its jobs sees it. `own`: that job's item of `traces`. */
+const askedWithTrace = (asked: Asked, own: string | undefined): Asked =>
+  parseTrace(own) ? { ...asked, headers: { ...asked.headers, [traceHeaderName]: own! } } : asked
 
 /** A job's tags as answers show them, and its context if it has one. */
 function splitTrace(job: Pick<NewJob, 'tags'>): { tags: string[]; trace?: TraceContext } {
@@ -6230,14 +6302,16 @@ function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
   }
 
   function enqueueBatch(asked: Asked): Answer {
-    const { jobs: batch, keys: ownKeys }: { jobs: NewJob[]; keys?: string[] } = JSON.parse(asked.body)
+    const body: { jobs: NewJob[]; keys?: string[]; traces?: string[] } = JSON.parse(asked.body)
+    const { jobs: batch, keys: ownKeys, traces } = body
     batch.forEach((given, index) => checkJob(given, now(), `/jobs/${index}`))
     ownKeys?.forEach(key => checkIdempotencyKey(key, 'invalid_body'))
     checkRoomFor(batch.length)
     // The client makes up the key of a whole batch, and has no reason to repeat one here.
     if (!ownKeys) return answerWith(202, { results: batch.map(given => enqueue(given, asked.headers)) })
 
-    const results = batch.map((given, index) => batchResultOf(() => enqueueOnce(given, ownKeys[index]!, asked)))
+    const results = batch.map((given, index) => batchResultOf(
+      () => enqueueOnce(given, ownKeys[index]!, askedWithTrace(asked, traces?.[index]))))
     const failed = results.find(result => result.problem)
     return answerWith(failed?.status ?? 202, { ...failed?.problem, results })
   }
@@ -6658,7 +6732,7 @@ function imitatedChannels({ now }: TestClock): ImitatedChannels {
 /** Requests that wait for a job or a value at the same time. */
 const imitatedWaitsMax = 10_000
 
-interface ImitatedNode extends Pick<StandIn, 'answer'> {
+interface ImitatedNode extends Pick<StandIn, 'answer' | 'now'> {
   jobs: ImitatedJobs
   channels: ImitatedChannels
   advance(milliseconds: number): void
@@ -6752,7 +6826,7 @@ function imitatedNode(): ImitatedNode {
   }).map(([pattern, route]) => ({ pattern: new RegExp(`^${pattern.replace(/\*/g, '([^/]*)')}$`), route }))
 
   return {
-    jobs, channels, advance: time.advance, end: time.end, setBreaker: breakers.setBreaker,
+    jobs, channels, now: time.now, advance: time.advance, end: time.end, setBreaker: breakers.setBreaker,
 
     async answer(method, target, { body = '', headers = {}, signal }) {
       const [path, search = ''] = target.split('?')
@@ -6769,6 +6843,591 @@ function imitatedNode(): ImitatedNode {
         throw error
       } finally {
         time.wake()
+      }
+    },
+  }
+}
+
+// ---- The table of an outbox (docs/outbox.md) ----
+//
+// The Python client has the same table, and either client may send the other's rows. Drivers disagree about all types
+// but text, so parameters and results are text, and the statements cast them.
+
+/** Rows and bytes of one page, which is one request to a node. A larger row is a page by itself. */
+const pageRowsMax = 100
+const pageBytesMax = 256 << 10
+/** A statement without an answer after this time is given up, so that a dead connection cannot stop a relay. */
+const statementTime = 10_000
+const parkedErrorLengthMax = 1000
+
+const missingTableCodes = ['42P01', 'P2021', 'TableDoesNotExist']
+
+interface NewOutboxRow {
+  /** The job's idempotency key. */
+  key: string
+  /** Shared by the jobs that replace each other. */
+  line: string | null
+  /** The job as JSON. A repeat of a key must have the same bytes. */
+  body: string
+  trace: string | null
+}
+
+interface OutboxRow extends NewOutboxRow {
+  seq: string
+}
+
+interface OutboxCounts {
+  database: string
+  waiting: number
+  /** Of the waiting rows; 0 if there are none. */
+  oldestSeconds: number
+  parked: number
+}
+
+const insertSQL = `
+  INSERT INTO tribe_outbox (key, line, body, trace, created_at)
+  VALUES ($1::text, $2::text, $3::text, $4::text, clock_timestamp())`
+
+/**
+ * The table is mostly empty, so a backlog meets a planner without statistics. That takes a plain `error IS NULL` to be
+ * rare, and then scans the table once for each row. Each `CASE` hides that test, and the `>=` makes the index of lines
+ * the only cheap way to a line's first row. `octet_length` does not read a large body.
+ */
+const pageSQL = `
+  SELECT seq::text AS seq, key::text, line::text, body, trace, found::text FROM (
+    SELECT *, count(*) OVER () AS found, row_number() OVER by_seq AS place, sum(octet_length(body)) OVER by_seq AS bytes
+    FROM (
+      SELECT seq, key, line, body, trace FROM tribe_outbox own
+      WHERE seq > $1::text::bigint AND CASE WHEN error IS NOT NULL THEN false WHEN line IS NULL THEN true ELSE seq = (
+        SELECT seq FROM tribe_outbox WHERE line >= own.line AND CASE WHEN error IS NULL THEN true END
+        ORDER BY line, seq LIMIT 1) END
+      ORDER BY seq LIMIT ${pageRowsMax}) sendable
+    WINDOW by_seq AS (ORDER BY seq)) measured
+  WHERE place = 1 OR bytes <= ${pageBytesMax} ORDER BY place`
+
+/** A Python relay locks its rows while it sends them. It ends those rows itself, so nothing here waits for it. */
+const deleteSQL = `
+  DELETE FROM tribe_outbox WHERE seq = ANY (ARRAY(
+    SELECT seq FROM tribe_outbox WHERE seq = ANY ($1::text::bigint[] || ARRAY(
+      SELECT parked.seq FROM tribe_outbox newer JOIN tribe_outbox parked ON parked.line = newer.line
+      WHERE newer.seq = ANY ($2::text::bigint[]) AND parked.seq < newer.seq AND parked.error IS NOT NULL))
+    FOR UPDATE SKIP LOCKED))
+  RETURNING seq::text AS seq`
+
+const parkSQL = `
+  UPDATE tribe_outbox SET error = $2::text
+  WHERE seq = (SELECT seq FROM tribe_outbox WHERE seq = $1::text::bigint AND error IS NULL FOR UPDATE SKIP LOCKED)
+  RETURNING seq::text AS seq`
+
+const countSQL = `
+  SELECT current_database()::text AS database, (count(*) - count(error))::text AS waiting, count(error)::text AS parked,
+    greatest(floor(extract(epoch FROM now() - min(created_at) FILTER (WHERE error IS NULL))), 0)::text AS oldest
+  FROM tribe_outbox`
+
+/** Other errors stay as they are, because the application may repeat its transaction by their codes. */
+async function runStatement(query: OutboxQuery, sql: string, values: (string | null)[]): Promise<unknown> {
+  try {
+    return await query(sql, values)
+  } catch (cause) {
+    if (!hasCode(cause, missingTableCodes)) throw cause
+    const message = 'The table tribe_outbox is missing. Add it to your schema, and migrate the database'
+    throw Object.assign(new TribeError(message, 0, 'no_outbox_table'), { cause })
+  }
+}
+
+async function insertOutboxRow(query: OutboxQuery, { key, line, body, trace }: NewOutboxRow): Promise<void> {
+  await runStatement(query, insertSQL, [key, line, body, trace])
+}
+
+const seqArrayOf = (rows: OutboxRow[]): string => `{${rows.map(row => row.seq)}}`
+
+/** The statements of a relay. Each may use another connection, so none relies on a lock or a transaction. */
+class OutboxTable {
+  private readonly query: OutboxQuery
+
+  constructor(query: OutboxQuery) {
+    this.query = query
+  }
+
+  /** The next rows that may be sent: not parked, and each the first such row of its line. */
+  async readPage(afterSeq: string): Promise<{ rows: OutboxRow[]; isLast: boolean }> {
+    const rows = await this.rowsOf<OutboxRow & { found: string }>(pageSQL, [afterSeq])
+    return { rows, isLast: rows.length < pageRowsMax && rows.length === Number(rows[0]?.found ?? 0) }
+  }
+
+  /** Also deletes the parked rows that the `stored` ones supersede. Returns the `seq` of each deleted row. */
+  async deleteRows(stored: OutboxRow[], dropped: OutboxRow[]): Promise<Set<string>> {
+    const values = [seqArrayOf([...stored, ...dropped]), seqArrayOf(stored.filter(row => row.line))]
+    const deleted = await this.rowsOf<{ seq: string }>(deleteSQL, values)
+    return new Set(deleted.map(row => row.seq))
+  }
+
+  /** False: the row is another relay's by now. */
+  async parkRow({ seq }: OutboxRow, error: string): Promise<boolean> {
+    // PostgreSQL's text cannot hold a zero.
+    const parked = await this.rowsOf(parkSQL, [seq, shortened(error, parkedErrorLengthMax).replace(/\0/g, '')])
+    return parked.length > 0
+  }
+
+  async countRows(): Promise<OutboxCounts> {
+    const [row] = await this.rowsOf<Record<'database' | 'waiting' | 'parked' | 'oldest', string>>(countSQL, [])
+    const { database, waiting, parked, oldest } = row!
+    return { database, waiting: Number(waiting), oldestSeconds: Number(oldest), parked: Number(parked) }
+  }
+
+  private async rowsOf<Row>(sql: string, values: string[]): Promise<Row[]> {
+    const result = await within(statementTime, runStatement(this.query, sql, values), () => {
+      throw new Error(`The database gave no answer in ${statementTime} ms`)
+    })
+    const rows = Array.isArray(result) ? result : Object(result).rows
+    if (!Array.isArray(rows)) throw optionError('The query of createOutbox must give the rows, or { rows }')
+    return rows
+  }
+}
+
+// ---- A job as a row of an outbox ----
+//
+// No node sees the job before the commit, when it is too late to tell the caller. So the job is checked here, by the
+// rules of the imitated node, which tests compare with those of a real one.
+
+interface RowContext {
+  /** Milliseconds since 1970. */
+  now: number
+  payloadMax: number | undefined
+  warn(text: string): void
+}
+
+/** Levels of JSON that a node reads in a request. */
+const jobDepthMax = 64
+
+const isDeeperThan = (levels: number, value: unknown): boolean => typeof value === 'object' && value !== null
+  && (levels === 0 || Object.values(value).some(member => isDeeperThan(levels - 1, member)))
+
+const shortHashOf = (text: string): string => sha256Hex(text).slice(0, 32)
+
+/** Throws a `TribeError` for a job that a node would refuse. */
+function outboxRowOf(
+  type: string, payload: unknown, { idempotencyKey, ...options }: Omit<EnqueueOptions, 'trace'>, context: RowContext,
+): Omit<NewOutboxRow, 'trace'> {
+  const job: NewJob = JSON.parse(JSON.stringify(jobOf(type, payload, options, context.warn)))
+  checkOutboxJob(job, context)
+  checkKeys(`the job '${type}'`, [idempotencyKey])
+  const key = sentKeyOf(idempotencyKey || newKey())
+  if (!isJobName(key)) throw optionError('An idempotencyKey has 1 to 512 bytes')
+
+  const tags = [...job.tags ?? [], `outbox:${shortHashOf(key)}`]
+  const lineKey = job.debounce?.key ?? job.replace
+  return {
+    key,
+    line: lineKey ? shortHashOf([job.queue ?? jobDefaults.queue, job.type, lineKey].join('\n')) : null,
+    body: JSON.stringify({ ...withFixedTimes(job, context.now), tags }),
+  }
+}
+
+function checkOutboxJob(job: NewJob, { now, payloadMax }: RowContext): void {
+  if (Array.isArray(job.tags) && job.tags.length >= jobTagsMax) {
+    const counted = job.tags.includes(typedTag) ? `, and ${typedTag} is one of them` : ''
+    throw optionError(`A job in an outbox has up to ${jobTagsMax - 1} tags${counted}`)
+  }
+  if (isDeeperThan(jobDepthMax, job)) throw optionError(`A payload has up to ${jobDepthMax - 1} levels`)
+  try {
+    checkJob(job, now, '', payloadMax)
+  } catch (error) {
+    throw error instanceof Refusal ? problemOf(error.answer) : error
+  }
+}
+
+/** A node would count `delay` and `expiresIn` from the moment at which the row reaches it. */
+function withFixedTimes(job: NewJob, now: number): NewJob {
+  const { delay, expiresIn, ...fixed } = job
+  const dueAt = dueTimeOf(job, now)
+  if (delay && dueAt > now) fixed.runAt = new Date(dueAt).toISOString()
+  if (expiresIn) fixed.startBy = new Date(startByOf(job, dueAt)!).toISOString()
+  return fixed
+}
+
+// ---- One sweep of an outbox ----
+//
+// A sweep sends the table's rows page by page, and deletes those that a node has stored. It holds no lock, so another
+// process may send the same rows. That does no harm: a row's key makes a node ignore the repeat, and the next row of a
+// line is not read before the first is gone. Each sweep starts at the beginning, as a lower `seq` can commit later.
+
+/** Milliseconds that a node has for a page, and the characters that even a slow link carries in each further one. */
+const pagePatience = 5000
+const uploadRateMin = 50
+
+/** A node will never take the row as it is. */
+const parkingStatuses = [400, 413, 422]
+
+/** A flush or a relay, for which a sweep goes on. */
+interface SweepCaller {
+  /** `passedOver`: the rows that the sweep has had to leave so far. */
+  wantsMore(passedOver: number): boolean
+}
+
+interface RowToSend extends OutboxRow {
+  type: string
+  queue: string
+  isExpired: boolean
+}
+
+/** What the rows of one page have come to. */
+interface PageOutcome {
+  stored: RowToSend[]
+  /** Their keys belong to other jobs. */
+  dropped: RowToSend[]
+  refused: { row: RowToSend; reason: string }[]
+}
+
+/** Members of a JSON object, or none. A node has the last word on a row, and a proxy may answer anything. */
+function membersOf(text: string): Record<string, any> {
+  try {
+    return Object(JSON.parse(text))
+  } catch {
+    return {}
+  }
+}
+
+function rowToSendOf(row: OutboxRow): RowToSend {
+  const { type, queue, startBy } = membersOf(row.body)
+  const trace = row.trace && fitsTraceHeader(row.trace) ? row.trace : null
+  return { ...row, trace, type, queue: queue ?? jobDefaults.queue, isExpired: timeOf(startBy) <= Date.now() }
+}
+
+/** The bodies go in as they are, so that a key meets the same bytes here as in a single request. */
+function batchBodyOf(rows: RowToSend[]): string {
+  const traces = rows.some(row => row.trace) ? `,"traces":${JSON.stringify(rows.map(row => row.trace ?? ''))}` : ''
+  return `{"jobs":[${rows.map(row => row.body)}],"keys":${JSON.stringify(rows.map(row => row.key))}${traces}}`
+}
+
+class OutboxSweep {
+  readonly callers = new Set<SweepCaller>()
+  private readonly connection: Connection
+  private readonly table: OutboxTable
+  private readonly onSent: (count: number) => void
+  private readonly controller = new AbortController()
+  /** A row of each has to wait. Their later rows wait too, which keeps the order and spares the nodes. */
+  private readonly heldQueues = new Set<string>()
+  /** The `seq` of rows that have had their verdict, and that another relay has locked or ended. */
+  private readonly leftToOthers = new Set<string>()
+  private passedOver = 0
+  /** No node answers, or the token is wrong, so no row can be sent. */
+  private isCutOff = false
+  /** A row has left the head of its line during this pass, so the next one may be sent. */
+  private hasLineMoved = false
+
+  constructor(connection: Connection, table: OutboxTable, onSent: (count: number) => void) {
+    this.connection = connection
+    this.table = table
+    this.onSent = onSent
+  }
+
+  isWanted(): boolean {
+    if (this.isCutOff || this.controller.signal.aborted) return false
+    for (const caller of this.callers) if (caller.wantsMore(this.passedOver)) return true
+    return false
+  }
+
+  /** Gives up the request that is under way, unless a caller still waits for it. */
+  maybeAbort(): void {
+    if (!this.isWanted()) this.controller.abort()
+  }
+
+  /** Rejects if the database fails. */
+  async run(): Promise<void> {
+    do {
+      this.hasLineMoved = false
+      await this.passThroughTable()
+    } while (this.hasLineMoved)
+  }
+
+  private async passThroughTable(): Promise<void> {
+    for (let afterSeq = '0'; this.isWanted();) {
+      const { rows, isLast } = await this.table.readPage(afterSeq)
+      const sendable = rows.map(rowToSendOf).filter(row => !this.isHeld(row))
+      this.passedOver += rows.length - sendable.length
+      await this.recordOutcome(await this.sendPage(sendable))
+
+      if (isLast) return
+      afterSeq = rows.at(-1)!.seq
+    }
+  }
+
+  private isHeld(row: RowToSend): boolean {
+    return this.heldQueues.has(row.queue) || this.leftToOthers.has(row.seq)
+  }
+
+  private async sendPage(rows: RowToSend[]): Promise<PageOutcome> {
+    const outcome: PageOutcome = { stored: [], dropped: [], refused: [] }
+    if (rows.length > 1 && await this.sendBatch(rows, outcome)) return outcome
+
+    for (const [index, row] of rows.entries()) {
+      // A page that has been read gets at least one request.
+      if (index > 0 && !this.isWanted()) break
+      if (!this.isHeld(row)) this.judgeRow(row, await this.sendRow(row), outcome)
+    }
+    return outcome
+  }
+
+  /** False: a node has refused the batch as a whole, which may be the fault of one row. */
+  private async sendBatch(rows: RowToSend[], outcome: PageOutcome): Promise<boolean> {
+    const answer = await this.post('/v1/jobs/batch', batchBodyOf(rows), {})
+    const { results } = answer instanceof TribeError ? { results: undefined } : membersOf(answer.text)
+    if (Array.isArray(results) && results.length === rows.length) {
+      rows.forEach((row, index) => {
+        const { id, status, problem } = Object(results[index])
+        this.judgeRow(row, id ? undefined : problemOf({ status, text: JSON.stringify(problem) }), outcome)
+      })
+      return true
+    }
+
+    const error = answer instanceof TribeError ? answer : problemOf(answer)
+    if (error.status >= 400 && error.status < 500 && ![401, 429].includes(error.status)) return false
+    for (const row of rows) this.holdQueue(row.queue, error)
+    return true
+  }
+
+  /** Undefined: a node has the job. */
+  private async sendRow({ key, body, trace }: RowToSend): Promise<TribeError | undefined> {
+    // `fetch` would throw, as if the node were down.
+    if (/[^ -~]/.test(key)) return new TribeError('The key has a character that no header can hold', 422, 'invalid_key')
+    const headers = { 'Idempotency-Key': key, ...trace && { [traceHeaderName]: trace } }
+    const answer = await this.post('/v1/jobs', body, headers)
+    if (answer instanceof TribeError) return answer
+    return answer.status < 300 && membersOf(answer.text).id ? undefined : problemOf(answer)
+  }
+
+  /** Returns the error if no node answers. */
+  private async post(path: string, body: string, headers: Record<string, string>) {
+    const wait = Math.floor(body.length / uploadRateMin)
+    const question = { body, headers, patience: pagePatience, wait, insist: true, signal: this.controller.signal }
+    return this.connection.ask('POST', path, question).catch(error => {
+      if (error instanceof TribeError) return error
+      throw error
+    })
+  }
+
+  private judgeRow(row: RowToSend, error: TribeError | undefined, outcome: PageOutcome): void {
+    if (!error) outcome.stored.push(row)
+    else if (error.code === 'idempotency_key_reused') outcome.dropped.push(row)
+    else if (parkingStatuses.includes(error.status)) outcome.refused.push({ row, reason: error.message })
+    else this.holdQueue(row.queue, error)
+  }
+
+  private holdQueue(queue: string, { status, code, message }: TribeError): void {
+    this.heldQueues.add(queue)
+    if (status === 0 || status === 401) this.isCutOff = true
+    if (!this.controller.signal.aborted) this.connection.warn(`jobs wait in the outbox: ${message}`, `outbox ${code}`)
+  }
+
+  private async recordOutcome({ stored, dropped, refused }: PageOutcome): Promise<void> {
+    const { warn } = this.connection
+    for (const { type } of stored.filter(row => row.isExpired)) {
+      warn(`a job '${type}' has waited in the outbox beyond its expiresIn, and will not run`)
+    }
+    for (const { type } of dropped) {
+      warn(`the outbox drops a job '${type}', because its idempotencyKey already belongs to a job that differs`)
+    }
+
+    for (const { row, reason } of refused) {
+      const isParked = await this.table.parkRow(row, reason)
+      this.noteEnd(row, isParked)
+      // Unlike other warnings, each of these needs a person.
+      if (isParked) console.warn(`Tribe: the outbox has parked row ${row.seq}, a job '${row.type}': ${reason}`)
+    }
+
+    if (!stored.length && !dropped.length) return
+    const deleted = await this.table.deleteRows(stored, dropped)
+    for (const row of [...stored, ...dropped]) this.noteEnd(row, deleted.has(row.seq))
+    this.onSent(stored.filter(row => deleted.has(row.seq)).length)
+  }
+
+  private noteEnd(row: RowToSend, hasEndedHere: boolean): void {
+    if (!hasEndedHere) this.leftToOthers.add(row.seq)
+    else if (row.line) this.hasLineMoved = true
+  }
+}
+
+// ---- An outbox: jobs that commit with the application's own rows (docs/outbox.md) ----
+
+/** How long a flush after a commit keeps its caller waiting, and how long it goes on in all. */
+const commitFlushWait = 250
+const commitFlushTime = 5000
+/** Such a flush ends once it has passed over this many rows, or each sale would read a whole backlog that is stuck. */
+const commitFlushPassedOverMax = 1000
+const relayPause = 1000
+/** How long `stop` waits for a statement that is under way. */
+const relayStopWait = 1000
+/** Gauges that have not changed are reported this often. */
+const gaugeInterval = 10_000
+/** A caller that waits for another's sweep looks this often whether that one has been given up. */
+const sweepCheckInterval = 500
+
+/** Lets the callers of one process share sweeps, of which one runs at a time. */
+class SharedSweeps {
+  /** Rows that all sweeps have sent. */
+  sent = 0
+  private readonly connection: Connection
+  private readonly table: OutboxTable
+  private running: { sweep: OutboxSweep; ended: Promise<void> } | undefined
+
+  constructor(connection: Connection, table: OutboxTable) {
+    this.connection = connection
+    this.table = table
+  }
+
+  /** Resolves after a sweep that began after this call, and so has seen the caller's commit. It never rejects. */
+  async sweepFor(caller: SweepCaller): Promise<void> {
+    // Platforms drop the work of a request that has ended, so the earlier sweep may never end.
+    const earlier = this.running
+    while (earlier && this.running === earlier && earlier.sweep.isWanted()) {
+      await within(sweepCheckInterval, earlier.ended, () => undefined)
+      if (!caller.wantsMore(0)) return
+    }
+
+    if (!this.running || this.running === earlier) return this.startSweep(caller)
+    this.running.sweep.callers.add(caller)
+    return this.running.ended
+  }
+
+  maybeAbort(): void {
+    this.running?.sweep.maybeAbort()
+  }
+
+  private startSweep(caller: SweepCaller): Promise<void> {
+    const sweep = new OutboxSweep(this.connection, this.table, count => { this.sent += count })
+    sweep.callers.add(caller)
+    const ended = sweep.run().catch(error => this.connection.warnOfError('the outbox failed', error)).finally(() => {
+      if (this.running?.sweep === sweep) this.running = undefined
+    })
+    this.running = { sweep, ended }
+    return ended
+  }
+}
+
+/** Unlike `track.gauge`, it sends at once: a scheduled function may be frozen as soon as it returns. */
+function gaugeReporterOver({ askForVerdict, warnOfError }: Connection) {
+  let last = { body: '', at: 0 }
+
+  return async ({ database, waiting, oldestSeconds, parked }: OutboxCounts, signal?: AbortSignal): Promise<void> => {
+    const gauges = { outbox_waiting: waiting, outbox_oldest_seconds: oldestSeconds, outbox_parked: parked }
+    const events = Object.entries(gauges).map(([name, value]) => ({ kind: 'gauge', name, value, labels: { database } }))
+    const body = JSON.stringify({ events })
+    if (body === last.body && clock() < last.at + gaugeInterval) return
+
+    const answer = await askForVerdict('POST', '/v1/metrics/events', { body, patience: 5000, insist: true, signal })
+      .catch(error => warnOfError('the outbox failed', error))
+    if (answer) last = { body, at: clock() }
+  }
+}
+
+function pauseUnlessAborted(milliseconds: number, signal: AbortSignal): Promise<void> {
+  return new Promise(resolve => {
+    const timer = after(signal.aborted ? 0 : milliseconds, end)
+    signal.addEventListener('abort', end)
+    function end(): void {
+      stopTimer(timer)
+      signal.removeEventListener('abort', end)
+      resolve()
+    }
+  })
+}
+
+function checkOutboxSettings(settings: OutboxSettings): void {
+  if (typeof settings?.query !== 'function') {
+    throw optionError('createOutbox needs { query: (sql, values) => pool.query(sql, values) }')
+  }
+  checkOptions('createOutbox', settings, 'query payloadMax')
+  const { payloadMax = 1 } = settings
+  if (!Number.isInteger(payloadMax) || payloadMax < 1) throw optionError('payloadMax is a number of bytes')
+}
+
+function outboxOver(connection: Connection, settings: OutboxSettings): Outbox {
+  checkOutboxSettings(settings)
+  const { warn, warnOfError, inBackground, standIn } = connection
+  const table = new OutboxTable(settings.query)
+  const sweeps = new SharedSweeps(connection, table)
+  const report = gaugeReporterOver(connection)
+
+  const count = (): Promise<OutboxCounts | void> =>
+    table.countRows().catch(error => warnOfError('the outbox failed', error))
+
+  async function countAndReport(signal?: AbortSignal): Promise<OutboxCounts | void> {
+    const counts = signal?.aborted ? undefined : await count()
+    if (counts) await report(counts, signal)
+    return counts
+  }
+
+  /** Sweeps for up to `time`, and waits for up to `wait` of it. Returns how many rows were sent meanwhile. */
+  async function sweepWithin(wait: number, time: number, passedOverMax: number): Promise<number> {
+    const sentBefore = sweeps.sent
+    const deadline = clock() + time
+    const ended = sweeps.sweepFor({ wantsMore: passedOver => clock() < deadline && passedOver < passedOverMax })
+    inBackground(ended)
+    await within(wait, ended, () => undefined)
+    return sweeps.sent - sentBefore
+  }
+
+  async function flushAfterCommit(): Promise<Flushed> {
+    // A test must see its jobs, however slow its database is.
+    const [wait, time] = standIn() ? [Infinity, Infinity] : [commitFlushWait, commitFlushTime]
+    return { sent: await sweepWithin(wait, time, commitFlushPassedOverMax) }
+  }
+
+  async function flushOnSchedule(time: number): Promise<Flushed> {
+    const sent = await sweepWithin(time, time, Infinity)
+    const counts = await countAndReport()
+    return counts ? { sent, waiting: counts.waiting, parked: counts.parked } : { sent }
+  }
+
+  /** The count comes first, so that an idle relay makes no other query. */
+  async function relayOnce(signal: AbortSignal): Promise<void> {
+    const counts = await count()
+    if (!counts || signal.aborted) return
+    if (!counts.waiting) return report(counts, signal)
+
+    // A relay that falls behind stays in one sweep, and has to say so meanwhile.
+    const ended = sweeps.sweepFor({ wantsMore: () => !signal.aborted }).then(() => true)
+    for (let hasEnded = false; !hasEnded;) {
+      hasEnded = await within(gaugeInterval, ended, () => false)
+      await countAndReport(signal)
+    }
+  }
+
+  async function relayUntilAborted(signal: AbortSignal): Promise<void> {
+    signal.addEventListener('abort', () => sweeps.maybeAbort())
+    while (!signal.aborted) {
+      await relayOnce(signal)
+      await pauseUnlessAborted(relayPause, signal)
+    }
+  }
+
+  return {
+    async enqueue(query, type, payload, { trace, ...options } = {}) {
+      if (typeof query !== 'function') {
+        throw optionError("outbox.enqueue first takes the transaction's query: (sql, values) => tx.query(sql, values)")
+      }
+      const now = standIn()?.now() ?? Date.now()
+      const row = outboxRowOf(type, payload, options, { now, payloadMax: settings.payloadMax, warn })
+      await runInSpan(sendSpanOf(type, options.queue ?? jobDefaults.queue), () =>
+        insertOutboxRow(query, { ...row, trace: trace === false ? null : traceHeader()[traceHeaderName] ?? null }))
+    },
+
+    async flush(options = {}) {
+      checkOptions('flush', options, 'time')
+      const time = options?.time
+      return time === undefined ? flushAfterCommit() : flushOnSchedule(inMilliseconds(time, 'time'))
+    },
+
+    relay() {
+      const controller = new AbortController()
+      standIn()?.workers.push(controller)
+      const ended = relayUntilAborted(controller.signal)
+      return {
+        async stop() {
+          controller.abort()
+          await within(relayStopWait, ended, () => undefined)
+        },
       }
     },
   }
@@ -6808,7 +7467,7 @@ function testTribeOver(connection: Connection, runLeased: RunLeased, testOptions
   let node = imitatedNode()
   const standIn: StandIn = {
     answer: (...request) => node.answer(...request), signingKey: `whsec_${base64Of(secret)}`, workers: [],
-    replay: testOptions?.replay === true,
+    replay: testOptions?.replay === true, now: () => node.now(),
   }
 
   /** After `restore`, the reports of a `drain` would go to real nodes. */
@@ -6880,6 +7539,7 @@ function assemble(settings: Settings): { tribe: Tribe; connection: Connection; r
   const tribe = {
     ...cacheOver(connection, hidden), ...jobsOver(connection, requests), ...workers, ...channelsOver(connection),
     ...breakersOver(connection, metrics.track, hidden), ...metrics, adminHandler: adminOver(connection),
+    createOutbox: (outboxSettings: OutboxSettings) => outboxOver(connection, outboxSettings),
   }
   return { tribe, connection, runLeased }
 }
@@ -6911,6 +7571,7 @@ export const del: Tribe['del'] = standard.del
 export const invalidate: Tribe['invalidate'] = standard.invalidate
 export const enqueue: Tribe['enqueue'] = standard.enqueue
 export const enqueueMany: Tribe['enqueueMany'] = standard.enqueueMany
+export const createOutbox: Tribe['createOutbox'] = standard.createOutbox
 export const processQueue: Tribe['processQueue'] = standard.processQueue
 export const worker: Tribe['worker'] = standard.worker
 export const receive: Tribe['receive'] = standard.receive

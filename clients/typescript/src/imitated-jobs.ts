@@ -9,7 +9,7 @@ import { ImitatedLimits } from './imitated-limits.js'
 import { checkChildren, checkJob, checkLease, checkSchedule, filtersOf, retryConditionOf } from './imitated-options.js'
 import { debounceTimesOf, dueTimeOf, jobDefaults, pauseAfter, startByOf, type NewJob } from './imitated-options.js'
 import { ImitatedSteps, notificationOf } from './imitated-steps.js'
-import { splitTrace, withTrace } from './imitated-traces.js'
+import { askedWithTrace, splitTrace, withTrace } from './imitated-traces.js'
 import { ImitatedTurns } from './imitated-turns.js'
 import { answerWith, batchResultOf, notImitated, Refusal } from './imitation.js'
 import type { Asked, Routes, TestClock } from './imitation.js'
@@ -140,14 +140,16 @@ export function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
   }
 
   function enqueueBatch(asked: Asked): Answer {
-    const { jobs: batch, keys: ownKeys }: { jobs: NewJob[]; keys?: string[] } = JSON.parse(asked.body)
+    const body: { jobs: NewJob[]; keys?: string[]; traces?: string[] } = JSON.parse(asked.body)
+    const { jobs: batch, keys: ownKeys, traces } = body
     batch.forEach((given, index) => checkJob(given, now(), `/jobs/${index}`))
     ownKeys?.forEach(key => checkIdempotencyKey(key, 'invalid_body'))
     checkRoomFor(batch.length)
     // The client makes up the key of a whole batch, and has no reason to repeat one here.
     if (!ownKeys) return answerWith(202, { results: batch.map(given => enqueue(given, asked.headers)) })
 
-    const results = batch.map((given, index) => batchResultOf(() => enqueueOnce(given, ownKeys[index]!, asked)))
+    const results = batch.map((given, index) => batchResultOf(
+      () => enqueueOnce(given, ownKeys[index]!, askedWithTrace(asked, traces?.[index]))))
     const failed = results.find(result => result.problem)
     return answerWith(failed?.status ?? 202, { ...failed?.problem, results })
   }

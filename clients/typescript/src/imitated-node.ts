@@ -14,7 +14,7 @@ import type { StandIn } from './platform.js'
 /** Requests that wait for a job or a value at the same time. */
 const imitatedWaitsMax = 10_000
 
-export interface ImitatedNode extends Pick<StandIn, 'answer'> {
+export interface ImitatedNode extends Pick<StandIn, 'answer' | 'now'> {
   jobs: ImitatedJobs
   channels: ImitatedChannels
   advance(milliseconds: number): void
@@ -108,7 +108,7 @@ export function imitatedNode(): ImitatedNode {
   }).map(([pattern, route]) => ({ pattern: new RegExp(`^${pattern.replace(/\*/g, '([^/]*)')}$`), route }))
 
   return {
-    jobs, channels, advance: time.advance, end: time.end, setBreaker: breakers.setBreaker,
+    jobs, channels, now: time.now, advance: time.advance, end: time.end, setBreaker: breakers.setBreaker,
 
     async answer(method, target, { body = '', headers = {}, signal }) {
       const [path, search = ''] = target.split('?')

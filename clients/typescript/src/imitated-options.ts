@@ -17,6 +17,7 @@ export interface NewJob extends Pick<EnqueueOptions, 'queue' | 'delay' | 'priori
   debounce?: Debounce
   replace?: string
   expiresIn?: TimeSpan
+  startBy?: string
   timeout?: TimeSpan
   onComplete?: NewJob
   onDead?: NewJob
@@ -83,7 +84,7 @@ export const payloadBytesOf = (job: NewJob | undefined): number =>
   job ? utf8Of(JSON.stringify(job.payload ?? null)).length : 0
 
 /** Throws a `Refusal` for a job that a node would refuse. */
-export function checkJob(job: NewJob, now: number, pointer = ''): void {
+export function checkJob(job: NewJob, now: number, pointer = '', payloadMax = payloadBytesMax): void {
   const followUp = objectOf(followUpRules(), 'type')
   objectOf({
     ...followUpRules(), queue: isQueueName, tags: tagsUpTo(jobTagsMax), onComplete: followUp, onDead: followUp,
@@ -91,13 +92,14 @@ export function checkJob(job: NewJob, now: number, pointer = ''): void {
     unique: objectOf({ key: isJobName, until: oneOf('finished', 'started', 'window'), window: spanBetween('1ms', '365d') }, 'key'),
     debounce: (debounce, place) => !job.unique && !job.delay && !job.runAt && isDebounce(debounce, place),
     replace: key => !job.unique && !job.debounce && isJobName(key),
+    startBy: time => !job.expiresIn && timeOf(time) >= 0 && timeOf(time) <= dueTimeOf(job, now) + delayMax,
   }, 'type')(job, pointer)
 
   if (payloadBytesOf(job.onComplete) + payloadBytesOf(job.onDead) > planBytesMax) {
     throw new Refusal(422, 'invalid_body', `The follow-ups have more than ${planBytesMax} bytes.`)
   }
-  if (payloadBytesOf(job) > payloadBytesMax) {
-    throw new Refusal(413, 'payload_too_large', `The payload has more than ${payloadBytesMax} bytes.`)
+  if (payloadBytesOf(job) > payloadMax) {
+    throw new Refusal(413, 'payload_too_large', `The payload has more than ${payloadMax} bytes.`)
   }
 }
 
@@ -106,11 +108,14 @@ export function checkChildren(jobs: NewJob[], parentQueue: string, now: number):
   if (utf8Of(JSON.stringify(jobs)).length > spawnBytesMax) {
     throw new Refusal(413, 'payload_too_large', `The jobs have more than ${spawnBytesMax} bytes.`)
   }
-  const checkChild = objectOf({ tags: tagsUpTo(jobTagsMax - 1), unique: isForbidden, debounce: isForbidden, replace: isForbidden })
+  const checkChild = objectOf({
+    tags: tagsUpTo(jobTagsMax - 1), unique: isForbidden, debounce: isForbidden, replace: isForbidden,
+    startBy: isForbidden,
+  })
   jobs.forEach((job, index) => {
-    const { queue, tags, unique, debounce, replace } = job
+    const { queue, tags, unique, debounce, replace, startBy } = job
     checkJob(job, now, `/jobs/${index}`)
-    checkChild({ tags, unique, debounce, replace }, `/jobs/${index}`)
+    checkChild({ tags, unique, debounce, replace, startBy }, `/jobs/${index}`)
     if (queue && queue !== parentQueue) throw new Refusal(409, 'conflict', "A child belongs in its parent's queue.")
   })
 }
@@ -119,8 +124,11 @@ export function checkChildren(jobs: NewJob[], parentQueue: string, now: number):
 export function checkSchedule(job: NewJob, options: object, now: number): void {
   checkJob(job, now)
   objectOf({ misfire: oneOf('fire_once', 'skip'), overlap: value => typeof value === 'boolean' })(options, '')
-  const rules = { tags: tagsUpTo(jobTagsMax - 2), runAt: isForbidden, debounce: isForbidden, replace: isForbidden }
-  objectOf(rules)({ tags: job.tags, runAt: job.runAt, debounce: job.debounce, replace: job.replace }, '/job')
+  const { tags, runAt, debounce, replace, startBy } = job
+  objectOf({
+    tags: tagsUpTo(jobTagsMax - 2), runAt: isForbidden, debounce: isForbidden, replace: isForbidden,
+    startBy: isForbidden,
+  })({ tags, runAt, debounce, replace, startBy }, '/job')
   if (payloadBytesOf(job) > planBytesMax) {
     throw new Refusal(422, 'invalid_body', `/job/payload has more than ${planBytesMax} bytes`)
   }
@@ -166,8 +174,10 @@ export function dueTimeOf({ runAt, debounce, delay }: NewJob, now: number): numb
 }
 
 /** The time after which no attempt starts. */
-export const startByOf = ({ expiresIn }: NewJob, dueAt: number): number | undefined =>
-  expiresIn ? dueAt + inMilliseconds(expiresIn, 'expiresIn') : undefined
+export function startByOf({ expiresIn, startBy }: NewJob, dueAt: number): number | undefined {
+  if (startBy) return Math.max(Date.parse(startBy), dueAt)
+  return expiresIn ? dueAt + inMilliseconds(expiresIn, 'expiresIn') : undefined
+}
 
 /** Milliseconds. A bound that is not given makes room for the one that is. */
 function backoffOf({ backoff }: Pick<NewJob, 'backoff'>): { base: number; max: number } {

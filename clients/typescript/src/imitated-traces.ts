@@ -1,5 +1,6 @@
 import type { TraceContext } from './api-tracing.js'
 import { jobTagsMax, payloadBytesOf, planBytesMax, type NewJob } from './imitated-options.js'
+import type { Asked } from './imitation.js'
 import { fitsTraceHeader, traceHeaderName } from './tracing.js'
 
 // ---- The traces of the imitated node (docs/traces.md) ----
@@ -37,6 +38,10 @@ export function withTrace(job: NewJob, headers: Record<string, string>, isChild 
     ...planHasRoom && onDead && { onDead: withTrace(onDead, headers, true) },
   }
 }
+
+/** A batch's request as one of its jobs sees it. `own`: that job's item of `traces`. */
+export const askedWithTrace = (asked: Asked, own: string | undefined): Asked =>
+  parseTrace(own) ? { ...asked, headers: { ...asked.headers, [traceHeaderName]: own! } } : asked
 
 /** A job's tags as answers show them, and its context if it has one. */
 export function splitTrace(job: Pick<NewJob, 'tags'>): { tags: string[]; trace?: TraceContext } {

@@ -1,4 +1,5 @@
 import { adminOver } from './admin.js'
+import type { OutboxSettings } from './api-outbox.js'
 import type { TestOptions, TestTribe } from './api-testing.js'
 import type { Settings, Tribe } from './api.js'
 import { breakersOver } from './breakers.js'
@@ -8,6 +9,7 @@ import { connect, type Connection } from './connection.js'
 import { hiddenWorkOver } from './hidden-work.js'
 import { jobRequestsOver, jobsOver } from './jobs.js'
 import { metricsOver } from './metrics.js'
+import { outboxOver } from './outbox.js'
 import { testTribeOver } from './testing.js'
 import { openTelemetryTracer, sentryTracer } from './tracers.js'
 import { traceJobs } from './tracing.js'
@@ -24,6 +26,7 @@ function assemble(settings: Settings): { tribe: Tribe; connection: Connection; r
   const tribe = {
     ...cacheOver(connection, hidden), ...jobsOver(connection, requests), ...workers, ...channelsOver(connection),
     ...breakersOver(connection, metrics.track, hidden), ...metrics, adminHandler: adminOver(connection),
+    createOutbox: (outboxSettings: OutboxSettings) => outboxOver(connection, outboxSettings),
   }
   return { tribe, connection, runLeased }
 }
@@ -55,6 +58,7 @@ export const del: Tribe['del'] = standard.del
 export const invalidate: Tribe['invalidate'] = standard.invalidate
 export const enqueue: Tribe['enqueue'] = standard.enqueue
 export const enqueueMany: Tribe['enqueueMany'] = standard.enqueueMany
+export const createOutbox: Tribe['createOutbox'] = standard.createOutbox
 export const processQueue: Tribe['processQueue'] = standard.processQueue
 export const worker: Tribe['worker'] = standard.worker
 export const receive: Tribe['receive'] = standard.receive

@@ -111,7 +111,7 @@ export function jobOf(type: string, payload: unknown, options: EnqueueOptions, w
 }
 
 /** An idempotency key as a node gets it. A header holds only ASCII and loses its outer spaces, so a batch does too. */
-const sentKeyOf = (key: string): string => String(key).replace(/[^ -~]+/g, segment).trim()
+export const sentKeyOf = (key: string): string => String(key).replace(/[^ -~]+/g, segment).trim()
 
 /** Ends the key that a job gets only because others of its batch have one. `useTestTribe` does not show such a key. */
 export const fillerKeyEnd = '.tribe-filler'
@@ -440,4 +440,4 @@ export function jobsOver({ warn, standIn }: Connection, { insist, askQueue, hasO
 }
 
 /** Begins with the time: nodes keep keys sorted on the disk, where neighbours cost less to write. */
-const newKey = () => `${Date.now().toString(36)}-${randomName()}`
+export const newKey = () => `${Date.now().toString(36)}-${randomName()}`

@@ -1,0 +1,70 @@
+import type { EnqueueOptions } from './api-jobs.js'
+import { problemOf } from './connection.js'
+import { checkJob, dueTimeOf, jobDefaults, jobTagsMax, startByOf, type NewJob } from './imitated-options.js'
+import { Refusal } from './imitation.js'
+import { isJobName, jobOf, newKey, sentKeyOf, typedTag } from './jobs.js'
+import type { NewOutboxRow } from './outbox-table.js'
+import { sha256Hex } from './signatures.js'
+import { optionError } from './time.js'
+import { checkKeys } from './values.js'
+
+// ---- A job as a row of an outbox ----
+//
+// No node sees the job before the commit, when it is too late to tell the caller. So the job is checked here, by the
+// rules of the imitated node, which tests compare with those of a real one.
+
+interface RowContext {
+  /** Milliseconds since 1970. */
+  now: number
+  payloadMax: number | undefined
+  warn(text: string): void
+}
+
+/** Levels of JSON that a node reads in a request. */
+const jobDepthMax = 64
+
+const isDeeperThan = (levels: number, value: unknown): boolean => typeof value === 'object' && value !== null
+  && (levels === 0 || Object.values(value).some(member => isDeeperThan(levels - 1, member)))
+
+const shortHashOf = (text: string): string => sha256Hex(text).slice(0, 32)
+
+/** Throws a `TribeError` for a job that a node would refuse. */
+export function outboxRowOf(
+  type: string, payload: unknown, { idempotencyKey, ...options }: Omit<EnqueueOptions, 'trace'>, context: RowContext,
+): Omit<NewOutboxRow, 'trace'> {
+  const job: NewJob = JSON.parse(JSON.stringify(jobOf(type, payload, options, context.warn)))
+  checkOutboxJob(job, context)
+  checkKeys(`the job '${type}'`, [idempotencyKey])
+  const key = sentKeyOf(idempotencyKey || newKey())
+  if (!isJobName(key)) throw optionError('An idempotencyKey has 1 to 512 bytes')
+
+  const tags = [...job.tags ?? [], `outbox:${shortHashOf(key)}`]
+  const lineKey = job.debounce?.key ?? job.replace
+  return {
+    key,
+    line: lineKey ? shortHashOf([job.queue ?? jobDefaults.queue, job.type, lineKey].join('\n')) : null,
+    body: JSON.stringify({ ...withFixedTimes(job, context.now), tags }),
+  }
+}
+
+function checkOutboxJob(job: NewJob, { now, payloadMax }: RowContext): void {
+  if (Array.isArray(job.tags) && job.tags.length >= jobTagsMax) {
+    const counted = job.tags.includes(typedTag) ? `, and ${typedTag} is one of them` : ''
+    throw optionError(`A job in an outbox has up to ${jobTagsMax - 1} tags${counted}`)
+  }
+  if (isDeeperThan(jobDepthMax, job)) throw optionError(`A payload has up to ${jobDepthMax - 1} levels`)
+  try {
+    checkJob(job, now, '', payloadMax)
+  } catch (error) {
+    throw error instanceof Refusal ? problemOf(error.answer) : error
+  }
+}
+
+/** A node would count `delay` and `expiresIn` from the moment at which the row reaches it. */
+function withFixedTimes(job: NewJob, now: number): NewJob {
+  const { delay, expiresIn, ...fixed } = job
+  const dueAt = dueTimeOf(job, now)
+  if (delay && dueAt > now) fixed.runAt = new Date(dueAt).toISOString()
+  if (expiresIn) fixed.startBy = new Date(startByOf(job, dueAt)!).toISOString()
+  return fixed
+}
