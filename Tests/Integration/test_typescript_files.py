@@ -91,7 +91,7 @@ def test_the_first_program_of_the_readme_runs(project):
 APPLICATION = """
 import { breaker, cacheWithRefresh, enqueue, processQueue, safeStripeCall, withMetrics } from 'tribe-client'
 import { cancelJob, cancelJobs, createTribe, enqueueMany, TribeError } from 'tribe-client'
-import { listJobs, receive, retryJob } from 'tribe-client'
+import { createOutbox, listJobs, receive, retryJob } from 'tribe-client'
 import { listen } from 'tribe-client/browser'
 
 interface Mail { to: string }
@@ -125,6 +125,12 @@ export async function use() {
     .then(([first]) => first?.id, (error: TribeError) => error.ids?.[0])
   return { since, done, charge, rate, cancelled }
 }
+
+declare const pool: { query(sql: string, values?: any[]): Promise<{ rows: object[] }> }
+const outbox = createOutbox({ query: (sql, values) => pool.query(sql, values) })
+export const added: Promise<void> = outbox.enqueue<Mail>(pool.query, 'mail', { to: 'ada' }, { replace: 'ada' })
+export const flushed: Promise<{ sent: number; waiting?: number }> = outbox.flush({ time: '30s' })
+export const stopped: Promise<void> = outbox.relay().stop()
 
 export const stop: () => void = listen<Mail>('/api/live', { onEvent: (mail, channel) => mail.to + channel })
 listen(() => fetch('/api/live', { method: 'POST' }), { onEvent() {}, onReset: findCaregivers })
