@@ -1,6 +1,6 @@
 """What unique, debounce and replace keys promise: against a retry by hand, another type, and a second run at once."""
 from collections.abc import Iterator
-from datetime import datetime, timedelta
+from datetime import UTC, datetime, timedelta
 from typing import Any
 
 import pytest
@@ -230,3 +230,20 @@ def test_the_command_sets_overlap_and_keeps_it(cluster, queue):
         return cluster["n2"].get(f"/v1/queues/{queue}/schedules/s")["overlap"]
 
     assert [set_schedule(*words) for words in ([], [], ["--overlap"], [])] == [False, False, True, True]
+
+
+def test_start_by_is_a_deadline_as_a_time(client, queue):
+    now = datetime.now(UTC).replace(microsecond=0)
+    hour = timedelta(hours=1)
+    deadline = {"startBy": (now + 2 * hour).isoformat()}
+    for start in ({}, {"delay": "1h"}, {"runAt": (now + hour).isoformat()}, {"runAt": (now - hour).isoformat()},
+                  {"debounce": {"key": "k", "for": "1h"}}):
+        shown = datetime.fromisoformat(look(client, enqueue(client, new_queue(), **start, **deadline))["startBy"])
+        assert abs(shown - now - 2 * hour) < timedelta(seconds=20), start
+
+    late = enqueue(client, queue, startBy=(now - hour).isoformat())
+    assert lease(client, queue) == [] and look(client, late)["expired"]
+    for members in (deadline | {"expiresIn": "1h"}, {"onDead": {"type": "t", **deadline}},
+                    {"startBy": "9999-01-01T00:00:00Z"}):
+        answer = post_json(client, "/v1/jobs", {"type": "t", **members})
+        assert answer.status == 422 and answer.json()["errors"][0]["pointer"].endswith("/startBy")

@@ -306,3 +306,10 @@ def test_one_trace_holds_a_whole_order_through_a_failover(queue):
         "send order > process thank", "process thank > send mail", "send mail > process mail"}
     assert outline.count("send order > process order") >= 2 and outline.count("process order > step charge") == 1
     assert len({span["traceId"] for span in spans}) == 1
+
+
+def test_a_batch_may_have_a_trace_for_each_job(node, queue):
+    jobs = [{"type": "t", "queue": queue}] * 3
+    post(node, "/v1/jobs/batch", {"jobs": jobs, "traces": [json.dumps(OTHER), "", "[]"]}, TRACE)
+    assert [job["trace"] for job in lease(node, queue)] == [OTHER, TRACE, TRACE]
+    assert send(node, "POST", "/v1/jobs/batch", {"jobs": jobs, "traces": [""]}).status == 422

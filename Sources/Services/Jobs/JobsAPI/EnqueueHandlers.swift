@@ -43,7 +43,7 @@ enum EnqueueHandlers {
             let repetition = call.readIdempotency(of: body, hasKeys: batch.keys != nil),
             call.admits(batch.jobs.map(\.queue)), call.checkPayloadSizes(batch.jobs)
         else { return }
-        JobTrace(of: exchange.head)?.attach(to: &batch.jobs, as: .enqueued)
+        batch.attachTraces(orElse: JobTrace(of: exchange.head))
         guard let keys = batch.keys else { return enqueue(batch.jobs, repetition.key, call) }
         let requests = zip(batch.jobs, keys).map { body, key in
             var key = key
@@ -83,7 +83,10 @@ enum EnqueueHandlers {
         var jobs: [JobBody]
         /// One for each job. It covers the job's own bytes, and so matches the `Idempotency-Key` of a single enqueue.
         var keys: [IdempotencyKey]?
+        /// One for each job. They stand outside the jobs for the same reason as the header does.
+        var traces: [String]?
 
+        private static let texts = JSONShape<[String]>.array(of: .string, countMax: JobLimits.jobsPerEntryMax)
         private static let names = JSONShape<[String]>.array(of: .jobName, countMax: JobLimits.jobsPerEntryMax)
         private static let hashes = JSONShape<[UInt64]>.array(
             of: JSONShape { job, _ in XXH3.hash(job.span, seed: 0) }, countMax: JobLimits.jobsPerEntryMax)
@@ -91,11 +94,28 @@ enum EnqueueHandlers {
         static func read(_ fields: inout JSONFields) -> Batch? {
             let jobs = fields.required("jobs", JobBody.jobs)
             let names = fields.optional("keys", names)
+            let traces = fields.optional("traces", texts)
             guard let jobs else { return nil }
             if jobs.isEmpty { fields.addFault("jobs", "expected at least one job") }
-            guard let names, let hashes = fields.required("jobs", hashes) else { return Batch(jobs: jobs) }
-            if names.count != jobs.count { fields.addFault("keys", "expected one for each job: \(jobs.count)") }
-            return Batch(jobs: jobs, keys: zip(names, hashes).map { IdempotencyKey(key: $0, body: $1) })
+            for (name, list) in [("keys", names), ("traces", traces)] where list?.count ?? jobs.count != jobs.count {
+                fields.addFault(name, "expected one for each job: \(jobs.count)")
+            }
+
+            var batch = Batch(jobs: jobs, traces: traces)
+            if let names, let hashes = fields.required("jobs", hashes) {
+                batch.keys = zip(names, hashes).map { IdempotencyKey(key: $0, body: $1) }
+            }
+            return batch
+        }
+
+        mutating func attachTraces(orElse shared: JobTrace?) {
+            for index in jobs.indices {
+                let own = traces.flatMap { traces in
+                    let text = traces[index]
+                    return JobTrace(text.utf8.span)
+                }
+                (own ?? shared)?.attach(to: &jobs[index].job, as: .enqueued)
+            }
         }
     }
 

@@ -70,6 +70,7 @@ struct JobBody: Sendable {
             }
             job.unique = UniqueKey(key: key, until: .replaced)
         }
+        readDeadline(&fields, into: &job, as: place)
         if job.isDebounced, let key = job.unique?.key { job.limitByDefault(.serial(type: job.type, key: key)) }
         if place == .followUp || place == .scheduled, fields.optional("queue", .source) != nil {
             fields.addFault("queue", "this job joins the queue of its parent or its schedule: leave it out")
@@ -78,6 +79,29 @@ struct JobBody: Sendable {
             fields.addFault("runAt", "cron says when it runs: leave it out")
         }
         return type == nil ? nil : job
+    }
+
+    /// Turns `startBy` into `expiresIn`, which every release can store. A job that is too late already is stored as
+    /// expired: it still has to replace an older job, and to answer a repeat of its request.
+    private static func readDeadline(_ fields: inout JSONFields, into job: inout NewJob, as place: Place) {
+        guard let deadline = fields.optional("startBy", .time) else { return }
+        let now = WallClock.now
+        let due =
+            switch job.start {
+            case .now: now
+            case .after(let delay): now + delay
+            case .at(let time): max(time, now)
+            }
+
+        if place != .enqueued {
+            fields.addFault("startBy", "a child, a follow-up or the job of a schedule takes expiresIn instead")
+        } else if job.expiresIn != nil {
+            fields.addFault("startBy", "give expiresIn or startBy, not both")
+        } else if deadline > due + JobLimits.waitMax {
+            let days = JobLimits.waitMax.milliseconds / 86_400_000
+            fields.addFault("startBy", "expected a time within \(days) days after the job is due")
+        }
+        job.expiresIn = deadline.since(due)
     }
 
     /// Returns nil if there is neither a valid `delay` nor a valid `runAt`.

@@ -33,6 +33,7 @@ extension OpenAPIComponent {
             .optional("debounce", .object(debounce), "Runs the newest payload once the enqueues of a key pause."),
             .optional("replace", .string, "A key. The waiting job that has it gets this payload and these options."),
             .optional("expiresIn", .component(.duration), "No attempt starts later than this after the job is due."),
+            .optional("startBy", .formatted("date-time"), "No attempt starts from then on, in place of expiresIn."),
             .optional("tags", .array(.string), "Up to 10 tags to search by."),
         ] + planMembers)
 

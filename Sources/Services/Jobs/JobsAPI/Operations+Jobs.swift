@@ -29,6 +29,9 @@ extension Operation {
                 .optional(
                     "keys", .array(.string),
                     "An idempotency key for each job, in place of the header. Each job then succeeds or fails alone."),
+                .optional(
+                    "traces", .array(.string),
+                    "A value of Tribe-Trace for each job. Where it is empty or invalid, the header applies."),
             ]), "The jobs."),
         answers: [Answer(202, "All are stored. A result for each, in order.", [.json(.component(.enqueuedJobs))])],
         problems: [.conflict, .idempotencyKeyReused, .storageFull] + jobProblems)
