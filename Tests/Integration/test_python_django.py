@@ -1,5 +1,6 @@
 """tribe_sdk.django on Django 5.2 and a real PostgreSQL: enqueueing on commit, and `manage.py tribe_worker`."""
 import json
+import re
 
 import pytest
 import tribe_sdk as tribe
@@ -19,7 +20,10 @@ PREAMBLE = """
         from django.db import IntegrityError, connection, transaction
         from django_shop.jobs import note
         from tribe_sdk import list_jobs
+        from tribe_sdk._outbox import table
         from tribe_sdk.django import enqueue_on_commit
+
+        table.TRY_SECONDS = 30  # For a busy machine.
 
         def add(text, using=None):
             enqueue_on_commit(note.using(queue="commits").prepare(text), using)
@@ -35,7 +39,8 @@ def database():
 @pytest.fixture(scope="module")
 def shop(tmp_path_factory, dev_node, database):
     shop = django_shop(tmp_path_factory.mktemp("shop"), dev_node.url, POSTGRES_PORT=str(database.port))
-    shop.run("manage.py", "migrate")
+    for alias in ("default", "other"):
+        shop.run("manage.py", "migrate", "--database", alias)
     return shop
 
 
@@ -74,21 +79,58 @@ def test_only_committed_transactions_and_savepoints_enqueue(dev, shop):
     assert queued_notes("commits") == ["outer", "released", "other database", "outside any transaction"]
 
 
-def test_an_outage_is_logged_and_later_callbacks_run(shop, database):
-    output = shop.shell(PREAMBLE + """
+def test_a_worker_sends_what_an_outage_has_left_in_each_database(dev, shop, database):
+    output = shop.shell(PREAMBLE.replace('"commits"', '"outage"') + """
         with transaction.atomic():
             Group.objects.create(name="outage")
-            add("lost")
+            add("default")
             transaction.on_commit(lambda: print("the next callback has run"))
+        add("other", "other")
         try:
             enqueue_on_commit(note)
         except TypeError as error:
             print(error)
     """, TRIBE_URL=f"http://127.0.0.1:{free_port()}")
-    assert "a job 'note' may be lost" in output
+    assert "jobs wait in the outbox of postgres" in output
     assert "the next callback has run" in output
     assert "enqueue_on_commit takes a prepared job" in output
     assert "outage" in database.query("SELECT name FROM auth_group")
+
+    with shop.start("manage.py", "tribe_worker", "--processes", "3") as worker:
+        wait_until(lambda: sorted(queued_notes("outage")) == ["default", "other"], "both jobs are sent", 60)
+        wait_until(lambda: database.count_clients() == 1, "one process relays, and leaves the replica alone")
+        assert "WARNING" not in worker.output()
+
+
+def test_an_operator_lists_retries_and_drops_rows(dev, shop, database):
+    shop.shell(PREAMBLE.replace('"commits"', '"parked"') + "        for text in 'abc': add(text)", TRIBE_URL="")
+    first, second, third = database.query("SELECT seq FROM tribe_outbox ORDER BY seq")
+    database.query(f"UPDATE tribe_outbox SET body = body || '!' WHERE seq < {third}")
+
+    output = shop.shell(f"""
+        from unittest import TestCase
+        from django.core.management import CommandError, call_command
+        from tribe_sdk.django.models import OutboxRow
+
+        def run(*words, error=None):
+            if not error:
+                return call_command("tribe_outbox", *words)
+            with TestCase().assertRaisesRegex(CommandError, error):
+                run(*words)
+
+        run("send")
+        run()
+        run("retry", "--parked", error="refused 2 of the rows again")
+        run("drop", error="either the numbers")
+        run("drop", "{first}", "{third}", error="no row {third}, so nothing")
+        run("drop", "{first}")
+        OutboxRow.objects.update(body=OutboxRow.objects.get().body.rstrip("!"))
+        run("retry", "{second}")
+    """)
+    assert f"row {first} of the outbox of postgres is parked" in output
+    assert re.search(rf"Sent: 1\nParked: 2\n +{first} .* 400 .*\n +{second} .*\nWaiting: 0\n", output)
+    assert output.endswith("Dropped: 1\nSent: 1\n")
+    assert queued_notes("parked") == ["c", "b"]
 
 
 def test_a_row_in_a_cache_key_warns_also_behind_a_lazy_object(shop):
@@ -103,6 +145,7 @@ def test_a_row_in_a_cache_key_warns_also_behind_a_lazy_object(shop):
 
 
 def test_an_application_can_test_its_jobs_in_a_test_case(shop):
+    assert "No changes detected" in shop.run("manage.py", "makemigrations", "--check")
     assert "Ran 3 tests" in shop.run("manage.py", "test", "django_shop", TRIBE_URL="")
 
 
@@ -118,7 +161,7 @@ def test_the_worker_minds_transactions_threads_and_connections(dev, shop, databa
         assert [wait_for_end(id)["state"] for id in pair] == ["completed"] * 2
         assert run_job("add_group_async", name="async")["result"] == "async"
         assert run_job("hang_with_connection")["attempts"][0]["error"]["class"] == "TimeoutError"
-        wait_until(lambda: database.count_clients() == 0, "all connections are closed")
+        wait_until(lambda: database.count_clients() == 1, "only the relay's connection is left")
         assert worker.stop() == 0
 
 

@@ -6,6 +6,7 @@ import tribe_sdk as tribe
 from python_client import *
 from python_client import wait_for_end
 from python_frameworks import Project
+from waiting import wait_until
 
 pytestmark = pytest.mark.full
 
@@ -136,15 +137,17 @@ def write_manage_py(shop, preparation):
 
 
 @pytest.mark.parametrize("preparation", [
-    "os.chdir('shop')", "server = socket.create_server(('127.0.0.1', int(os.environ['PORT'])))"])
-def test_a_manage_py_that_runners_do_not_need_runs_only_once(shop, queue, preparation):
+    "os.chdir('shop')",
+    "if 'PYTHON_TRIBE_RUNNER' not in os.environ: server = socket.create_server(('127.0.0.1', int(os.environ['PORT'])))",
+])
+def test_each_runner_repeats_manage_py_from_its_first_directory(shop, queue, preparation):
     write_manage_py(shop, preparation)
     worker = shop.start("manage.py", "tribe_worker", "--queue", queue, DJANGO_SETTINGS_MODULE="site_settings")
     worker.variables["PORT"] = str(worker.port)
     with worker:
         assert result_of("look_and_change", queue) == STATE
+        wait_until(lambda: worker.output().count("preparing") == 3, "both runners have begun", 60)
         assert worker.stop() == 0
-        assert worker.output().count("preparing") == 1
 
 
 def test_runners_start_through_manage_py_if_the_settings_module_needs_it(shop, queue):

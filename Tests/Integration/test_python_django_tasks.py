@@ -20,13 +20,12 @@ PREAMBLE = """
         from django_shop.declared_tasks import *
         from tribe_sdk._connection import insist
         from tribe_sdk._io import BLOCKING, finish
+        from waiting import wait_until
 
         raises = TestCase().assertRaisesRegex
 
         def ended(result):
-            tribe.get_job(result.id, wait="60s")
-            result.refresh()
-            return result
+            return wait_until(lambda: result.refresh() or (result.is_finished and result), "the task has ended", 60)
 
         def signals_of(result):
             lines = Path("signals").read_text().splitlines()
@@ -43,7 +42,8 @@ PREAMBLE = """
 @pytest.fixture(scope="module")
 def shop(tmp_path_factory, dev_node):
     shop = django_shop(tmp_path_factory.mktemp("shop"), dev_node.url, DJANGO_6_PYTHON)
-    shop.run("manage.py", "migrate")
+    for alias in ("default", "other"):
+        shop.run("manage.py", "migrate", "--database", alias)
     with shop.start("manage.py", "tribe_worker", "--processes", "1"):
         yield shop
 
@@ -84,7 +84,7 @@ def test_a_failure_has_an_exception_class(shop):
             assert (result.status, result.attempts) == ("FAILED", 1), result
             assert [error.exception_class for error in result.errors] == [kind], result
             assert result.errors[0].traceback
-            assert signals_of(result) == (["RUNNING"] if each is crash else ["RUNNING", "FAILED"]), each
+            wait_until(lambda: signals_of(result) == ["RUNNING", "FAILED"], f"{each.name} has sent its signals", 60)
 
         result = ended(succeed_at_third_attempt.enqueue())
         assert (result.return_value, result.attempts, len(result.errors)) == (result.id, 3, 2), result
@@ -157,84 +157,91 @@ def test_a_result_is_found_before_its_task_is_imported(shop):
     """)
 
 
+def test_a_task_has_options_of_its_own(shop):
+    shop.shell(PREAMBLE + """
+        import pickle
+        from django.tasks import task
+        from django.tasks.exceptions import InvalidTask
+
+        first, same, other = (index_tour.enqueue(number) for number in (7, 7, 8))
+        job = tribe.get_job(first.id)
+        assert first.id == same.id != other.id
+        assert (job["maxAttempts"], job["tags"], "startBy" in job) == (5, ["tour:7"], True), job
+        assert pickle.loads(pickle.dumps(index_tour)) in {index_tour}
+        assert ended(hang_briefly.enqueue()).errors[0].exception_class is TimeoutError
+
+        def ticks():
+            return list(tribe.list_jobs(type=tick.module_path, state="completed"))
+
+        ticked = tick.get_result(wait_until(ticks, "the schedule has run", 60)[0]["id"])
+        assert (ticked.return_value, ticks()[0]["maxAttempts"]) == ("tock", 2)
+
+        def needs_argument(id): ...
+
+        for options, words in [
+            ({"cron": "@daily"}, "needs a default"), ({"time_zone": "UTC"}, "needs cron"),
+            ({"expires_in": "soon"}, "not a time span"), ({"wait_for_commit": 0}, "True or False"),
+        ]:
+            with raises(InvalidTask, words):
+                task(**options)(needs_argument)
+    """)
+
+
 TRANSACTIONS = PREAMBLE + """
         import contextlib
+        import os
         from django.db import transaction
+        from django.tasks.exceptions import TaskResultDoesNotExist
         from tribe_sdk import testing
+        from tribe_sdk.django.models import OutboxRow
 
         unserved = echo.using(backend="patient", queue_name="held", priority=100)
 
         def state_of(result):
             return tribe.get_job(result.id)["state"]
-
-        def seconds_until(result):
-            return (datetime.fromisoformat(tribe.get_job(result.id)["runAt"]) - timezone.now()).total_seconds()
 """
 
 
-def test_a_task_waits_for_the_commits_of_all_open_transactions(shop):
-    output = shop.shell(TRANSACTIONS + """
+def test_a_task_exists_exactly_if_its_transaction_commits(shop):
+    shop.shell(TRANSACTIONS + """
         with transaction.atomic():
             with transaction.atomic("other"):
-                held = unserved.enqueue()
-                past = unserved.using(run_after=timezone.now() - timedelta(hours=1)).enqueue()
-                soon = unserved.using(run_after=timezone.now() + timedelta(seconds=50)).enqueue()
+                served = echo.enqueue("served")
                 later = unserved.using(run_after=timezone.now() + timedelta(hours=1)).enqueue()
             with contextlib.suppress(KeyError), transaction.atomic():
                 rolled_back = unserved.enqueue()
                 raise KeyError
-            served = echo.enqueue()
-            assert [state_of(each) for each in (held, past, served)] == ["scheduled"] * 3
-            assert state_of(unserved.using(backend="eager").enqueue()) == "ready"
+            assert echo.get_result(served.id).status == "READY" and OutboxRow.objects.count() == 2
+            assert state_of(unserved.using(backend="eager", queue_name="eager").enqueue()) == "ready"
             with testing.capture() as captured:
                 unserved.enqueue()
-            assert "delay" not in captured[0].body()
+            assert len(captured) == 1 and not list(tribe.list_jobs(queue="held"))
 
-        assert [state_of(each) for each in (held, past, soon, later, rolled_back)] == ["ready"] * 2 + ["scheduled"] * 3
-        assert [tribe.get_job(held.id)[name] for name in ("priority", "maxAttempts")] == [9, 3]
-        assert 0 < seconds_until(rolled_back) <= 60 and 3000 < seconds_until(later)
-        assert datetime.fromisoformat(tribe.get_job(soon.id)["runAt"]) > soon.task.run_after + timedelta(seconds=9)
-        assert (ended(served).status, served.attempts) == ("SUCCESSFUL", 1)
+        assert ended(served).return_value == [["served"], {}]
+        wait_until(lambda: signals_of(served) == ["RUNNING", "SUCCESSFUL"], "the signals have the task's id")
+        (job,) = tribe.list_jobs(queue="held")
+        assert (job["state"], job["priority"], job["maxAttempts"]) == ("scheduled", 9, 3)
+        assert echo.get_result(job["id"]).id == echo.get_result(later.id).id == later.id
+        for id in (rolled_back.id, f"{later.id}@nowhere"):
+            with raises(TaskResultDoesNotExist, id):
+                echo.get_result(id)
     """)
-    assert output == ""
 
 
-def test_a_commit_restarts_no_task_that_has_run_and_an_outage_is_only_logged(shop):
-    output = shop.shell(TRANSACTIONS + """
-        with transaction.atomic():
-            dead, retrying = sell_out.enqueue(), unserved.using(queue_name="early").enqueue()
-            for each in (dead, retrying):
-                tribe.retry_job(each.id)
-            assert ended(dead).status == "FAILED"
-            (leased,) = post("/v1/queues/early/lease", {})["jobs"]
-            post(f"/v1/jobs/{retrying.id}/fail", {"token": leased["token"], "retryIn": "1h"})
-        assert (state_of(dead), ended(dead).attempts, state_of(retrying)) == ("dead", 1, "retrying")
+def test_a_transaction_needs_no_node_and_its_task_uses_the_open_database(shop):
+    shop.shell(TRANSACTIONS + """
+        tribe.configure(url=[])
+        with transaction.atomic("other"):
+            result = echo.enqueue()
+            assert [OutboxRow.objects.using(alias).count() for alias in ("default", "other")] == [0, 1]
+            parked = echo.enqueue()
+            OutboxRow.objects.using("other").filter(key=parked.id).update(error="422 Invalid body")
 
-        with transaction.atomic():
-            unserved.enqueue()
-            transaction.on_commit(lambda: print("the next callback has run"))
-            tribe.configure(url=[])
+        tribe.configure(url=os.environ["TRIBE_URL"])
+        assert ended(result).status == "SUCCESSFUL"
+        (error,) = ended(parked).errors
+        assert (parked.status, error.exception_class) == ("FAILED", tribe.TribeError)
     """)
-    assert output.count("has run before its transaction was committed") == 2
-    assert "may start up to a minute late" in output
-    assert "the next callback has run" in output
-
-
-def test_an_outage_ends_the_tries_of_one_commit_only(shop):
-    output = shop.shell(TRANSACTIONS + """
-        import os
-
-        with transaction.atomic():
-            tribe_url = os.environ["TRIBE_URL"]
-            transaction.on_commit(lambda: tribe.configure(url=[]))
-            held = [unserved.enqueue() for _ in range(3)]
-            transaction.on_commit(lambda: tribe.configure(url=tribe_url))
-            held.append(unserved.enqueue())
-        with transaction.atomic():
-            later = unserved.enqueue()
-        assert [state_of(each) for each in (*held, later)] == ["scheduled"] * 4 + ["ready"]
-    """)
-    assert output.count("may start up to a minute late") == 1
 
 
 def test_a_task_does_not_wait_for_the_commit_of_a_test_case(shop):

@@ -44,7 +44,8 @@ def test_a_new_django_project(dev, tmp_path, python):
         save(tmp_path, "shop/tasks.py")
     earlier, _ = counted_routes(dev).get("/users/<name>", (0, 0))
 
-    work, serve = [line.removeprefix("python ").removesuffix(" &").split() for line in START.splitlines()]
+    migrate, work, serve = [line.removeprefix("python ").removesuffix(" &").split() for line in START.splitlines()]
+    project.run(*migrate)
     with project.start(*work) as worker, project.start(*serve, "{port}") as site:
         sign_up(site)
         wait_until(lambda: "Welcome, ada" in worker.output(), "the job has run", 60)
@@ -67,10 +68,12 @@ def test_the_other_frameworks(dev, tmp_path, module, server):
         wait_until(lambda: "Welcome, ada" in worker.output(), "the job has run", 60)
         if module == "api":
             project.run("-c", """if True:
-                import accounts, sqlalchemy
-                session = accounts.Session(sqlalchemy.create_engine("sqlite://"))
+                import accounts
+                accounts.metadata.create_all(accounts.engine)
+                session = accounts.Session(accounts.engine)
                 session.execute(accounts.text("CREATE TABLE users (name)"))
-                accounts.sign_up(session, "grace")""")
+                accounts.sign_up(session, "grace")
+                accounts.outbox.flush()""")
             wait_until(lambda: "Welcome, grace" in worker.output(), "the job has run", 60)
 
 

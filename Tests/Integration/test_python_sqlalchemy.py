@@ -1,16 +1,17 @@
 """tribe_sdk.sqlalchemy, on a real PostgreSQL."""
 import asyncio
+import textwrap
 import threading
 import uuid
 
 import pytest
 import tribe_sdk as tribe
+from outbox_contract import outage
 from postgres import Postgres
 from python_client import *
-from python_client import reply
+from python_client import SILENCE, reply
 from python_frameworks import queued_notes
-from servers import free_port
-from sqlalchemy import NullPool, create_engine, event, text
+from sqlalchemy import MetaData, NullPool, create_engine, event, text
 from sqlalchemy.exc import IntegrityError
 from sqlalchemy.ext.asyncio import (
     async_scoped_session,
@@ -26,7 +27,8 @@ from sqlalchemy.orm import (
     sessionmaker,
 )
 from tribe_sdk import step, testing
-from tribe_sdk.sqlalchemy import enqueue_on_commit
+from tribe_sdk.sqlalchemy import Outbox, enqueue_on_commit
+from waiting import wait_until
 
 pytestmark = pytest.mark.full
 
@@ -46,6 +48,15 @@ def database_url():
     with Postgres() as server:
         server.query("CREATE TABLE seats (id serial PRIMARY KEY, name text UNIQUE DEFERRABLE INITIALLY DEFERRED)")
         yield f"postgresql+psycopg://shop@127.0.0.1:{server.port}/postgres"
+
+
+@pytest.fixture(autouse=True)
+def outbox(database_url, patient_tries):
+    engine = create_engine(database_url, poolclass=NullPool)
+    outbox = Outbox(Model.metadata, engine)
+    outbox.table.drop(engine, checkfirst=True)
+    outbox.table.create(engine)
+    return outbox
 
 
 @pytest.fixture
@@ -165,51 +176,103 @@ def test_an_async_step_has_to_commit(async_sessions):
     assert testing.run(book.prepare(True)) == ["save"]
 
 
-def test_a_cancellation_after_the_commit_loses_no_job(scripted, async_sessions, notes):
-    has_first = threading.Event()
-    may_answer = threading.Event()
-    has_second = threading.Event()
+def test_an_async_session_writes_its_rows_whichever_way_it_commits(dev, async_sessions, notes):
+    async def book():
+        async with async_sessions() as session:
+            event.listen(session.sync_session, "after_flush", lambda *_: notes.add(session, "after_flush"), once=True)
+            root = await session.begin()
+            notes.add(session, "outer")
+            await session.begin_nested()
+            notes.add(session, "in a savepoint that is still open")
+            session.add(Seat(name="flushed by the commit"))
+            await root.commit()
+
+    with outage():
+        asyncio.run(book())
+    relayed = Outbox(Model.metadata, async_sessions.kw["bind"])
+    assert asyncio.run(relayed.aflush()) == 3
+    assert notes.queued() == ["outer", "in a savepoint that is still open", "after_flush"]
+
+
+def test_a_cancellation_after_the_commit_loses_no_job(scripted, async_sessions, outbox, notes):
+    has_request = threading.Event()
 
     def answer(request):
-        (has_first if request.json()["payload"]["text"] == "first" else has_second).set()
-        may_answer.wait(30)
-        return reply(202, {"id": "1"})
+        was_set = has_request.is_set()
+        has_request.set()
+        return reply(202, {"id": "1"}) if was_set else SILENCE
 
     async def cancel_commit():
         session = async_sessions()
         notes.add(session, "first")
-        notes.add(session, "second")
         commit = asyncio.create_task(session.commit())
-        assert await asyncio.to_thread(has_first.wait, 30)
+        assert await asyncio.to_thread(has_request.wait, 30)
         commit.cancel()
         with pytest.raises(asyncio.CancelledError):
             await commit
-        may_answer.set()
-        assert await asyncio.to_thread(has_second.wait, 30)
 
     scripted(answer)
     asyncio.run(cancel_commit())
+    assert wait_until(outbox.flush, "the cancelled try has let go of its row") == 1
 
 
-def test_a_refused_job_is_logged_and_the_next_is_enqueued(dev, session, notes, caplog):
-    enqueue_on_commit(session, tribe.Prepared("refused", None, {"priority": 99}))
-    notes.add(session, "next")
-    session.commit()
-    assert notes.queued() == ["next"]
-    assert "a job 'refused' may be lost" in caplog.text
+def test_a_session_in_a_connections_transaction_waits_for_that(dev, session, outbox, notes):
+    for ending in ("rollback", "commit"):
+        with session.bind.connect() as connection:
+            connection.begin()
+            with Session(connection, join_transaction_mode="create_savepoint") as joined:
+                notes.add(joined, ending)
+                joined.commit()
+            assert outbox.flush() == 0
+            getattr(connection, ending)()
+    assert (outbox.flush(), notes.queued()) == (1, ["commit"])
 
 
-def test_an_outage_does_not_fail_the_commit(session, notes, caplog):
-    tribe.configure(url=f"http://127.0.0.1:{free_port()}")
-    session.add(Seat(name="outage"))
-    notes.add(session, "lost")
-    session.commit()
-    assert session.scalar(text("SELECT count(*) FROM seats WHERE name = 'outage'")) == 1
-    assert "a job 'note' may be lost" in caplog.text
+def test_a_captured_job_comes_with_the_commit_and_has_no_row(session, outbox, notes):
+    with testing.capture() as captured:
+        notes.add(session, "kept")
+        savepoint = session.begin_nested()
+        notes.add(session, "rolled back")
+        savepoint.rollback()
+        assert captured == []
+        session.commit()
+    assert ([job.payload["text"] for job in captured], outbox.flush()) == (["kept"], 0)
 
 
-def test_only_a_job_that_can_be_enqueued_is_taken(session):
+def test_a_session_with_several_databases_is_told_which_one(session, outbox, notes, tmp_path):
+    engine = create_engine(f"sqlite:///{tmp_path}/other.db")
+    other = Outbox(MetaData(), engine)
+    other.table.create(engine)
+    job = tribe.Prepared("note", None)
+    with Session(binds={Model: session.bind}) as several, Session(engine) as single:
+        enqueue_on_commit(several, job, using=other)
+        several.commit()
+        enqueue_on_commit(single, job)
+        single.commit()
+    assert [each._relayed.read_backlog().waiting for each in (outbox, other)] == [0, 2]
+
+
+def test_a_worker_relays_an_async_engine(dev, session, database_url, notes, start_worker, tmp_path):
+    (tmp_path / "shop.py").write_text(textwrap.dedent(f"""
+        import sqlalchemy.ext.asyncio, tribe_sdk.sqlalchemy
+        tribe_sdk.sqlalchemy.Outbox(sqlalchemy.MetaData(), sqlalchemy.ext.asyncio.create_async_engine({database_url!r}))
+        @tribe_sdk.job
+        def other(): ...
+    """))
+    with outage():
+        notes.add(session, "left")
+        session.commit()
+    worker = start_worker(dev.url, "shop")
+    wait_until(notes.queued, "the job is sent", 60)
+    assert worker.stop() == 0
+    assert "Traceback" not in worker.log() and "WARNING" not in worker.log()
+
+
+def test_only_a_job_that_can_be_enqueued_is_taken(session, monkeypatch):
     with pytest.raises(TypeError, match="memory address"):
         enqueue_on_commit(session, tribe.Prepared("a", 1, {"unique": object()}))
     with pytest.raises(TypeError, match="takes a prepared job"):
         enqueue_on_commit(session, "019b4c2f8a100003")
+    monkeypatch.setattr("tribe_sdk.sqlalchemy._declared", {})
+    with pytest.raises(RuntimeError, match=r"Outbox\(metadata, engine\)"):
+        enqueue_on_commit(session, tribe.Prepared("a", 1))

@@ -8,7 +8,7 @@ from python_client import *
 from sqlalchemy import Engine, create_engine, insert, select, text
 from sqlalchemy.orm import DeclarativeBase, Mapped, Session, mapped_column
 from tribe_sdk import step, testing
-from tribe_sdk.sqlalchemy import enqueue_on_commit
+from tribe_sdk.sqlalchemy import Outbox, enqueue_on_commit
 
 Work = Callable[[Session], object]
 
@@ -26,6 +26,7 @@ class Seat(Model):
 @pytest.fixture
 def engine(tmp_path) -> Iterator[Engine]:
     engine = create_engine(f"sqlite:///{tmp_path}/shop.db")
+    Outbox(Model.metadata, engine)
     Model.metadata.create_all(engine)
     with engine.begin() as connection:
         connection.execute(insert(Seat).values(id=1))

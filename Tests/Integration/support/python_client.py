@@ -18,9 +18,10 @@ import tribe_sdk as tribe
 from http_client import Connection
 from servers import REPOSITORY, Tribe
 from tribe_sdk import _http, _jobs, _runs
+from tribe_sdk._outbox import table as outbox_table
 from waiting import wait_until
 
-__all__ = ["dev", "dev_node", "fresh_client", "scripted", "skip_time", "start_worker"]
+__all__ = ["dev", "dev_node", "fresh_client", "patient_tries", "scripted", "skip_time", "start_worker"]
 
 PACKAGE = REPOSITORY / "clients/python"
 SILENCE = "silence"
@@ -29,10 +30,12 @@ CUT = "cut"
 
 @pytest.fixture(autouse=True)
 def fresh_client(monkeypatch):
-    """Each test begins without nodes, jobs or hooks."""
+    """Each test begins without nodes, jobs, hooks or outboxes."""
     for name in ("TRIBE_URL", "TRIBE_TOKEN", "TRIBE_CA_FILE"):
         monkeypatch.delenv(name, raising=False)
-    collections = [_jobs.registry, _runs.hooks, _runs.async_hooks, _runs.step_checks]
+    collections = [_jobs.registry, _runs.hooks, _runs.async_hooks, _runs.step_checks, outbox_table.outboxes]
+    if sqlalchemy := sys.modules.get("tribe_sdk.sqlalchemy"):
+        collections.append(sqlalchemy._declared)
     copies = [each.copy() for each in collections]
     for each in collections:
         each.clear()
@@ -62,6 +65,12 @@ def allow_for_a_busy_machine(monkeypatch):
         return exchange(pool, io, link, request, seconds + 20)
 
     monkeypatch.setattr(_http.Pool, "exchange", exchange_patiently)
+
+
+@pytest.fixture
+def patient_tries(monkeypatch):
+    """For tests that expect a job right after its commit, even on a busy machine."""
+    monkeypatch.setattr(outbox_table, "TRY_SECONDS", 30)
 
 
 class DevNode(Tribe):

@@ -10,7 +10,7 @@ from typing import Any
 from ._background import run_later
 from ._errors import TribeError, Unavailable
 from ._http import Answer, ConnectionCut, NoAnswer, Pool
-from ._io import ASYNC, BLOCKING, IO, finish
+from ._io import ASYNC, BLOCKING, IO, OutOfTime, finish
 from ._log import warn_once
 from ._places import Place
 from ._process import per_process
@@ -73,6 +73,10 @@ class Node:
         while True:
             try:
                 return await self._exchange(io, request)
+            except OutOfTime:
+                # The node may be dead, or only far away. A probe finds that out, and leaves an open connection.
+                run_later(self._probe, 0, is_flushable=False)
+                raise
             except OSError as error:
                 self.pool.close_idle()
                 request.was_given_up |= isinstance(error, ConnectionCut | NoAnswer)
@@ -242,7 +246,7 @@ async def insist(
     pause = REPEAT_PAUSE_MIN
     while True:
         try:
-            return _content_of(await ask(io, request))
+            return content_of(await ask(io, request))
         except Unavailable as error:
             is_hopeless = error.code == "no_url" or awaits_upgrade(error)
             if is_hopeless or time.monotonic() + pause > deadline:
@@ -279,7 +283,7 @@ def awaits_upgrade(error: TribeError) -> bool:
     return error.code == "upgrade_pending"
 
 
-def _content_of(answer: Answer) -> dict[str, Any]:
+def content_of(answer: Answer) -> dict[str, Any]:
     if answer.status >= 300:
         raise problem_of(answer)
     content = json_object_of(answer)

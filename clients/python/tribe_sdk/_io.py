@@ -93,6 +93,43 @@ class AsyncIO(IO):
         return await value if inspect.isawaitable(value) else value
 
 
+class OutOfTime(Exception):
+    """A caller's own time is up. Unlike a time-out, that says nothing about the node."""
+
+    def __str__(self) -> str:
+        return "the time is up"
+
+
+class HurriedIO(IO):
+    """Waits as another `IO` does, and raises `OutOfTime` at a deadline of `time.monotonic`."""
+
+    def __init__(self, inner: IO, deadline: float) -> None:
+        self._inner = inner
+        self._deadline = deadline
+
+    async def wait_for_socket(self, descriptor: int, is_writing: bool, seconds: float) -> bool:
+        return await self._wait(functools.partial(self._inner.wait_for_socket, descriptor, is_writing), seconds)
+
+    async def wait_for_future(self, future: futures.Future[Any], seconds: float) -> bool:
+        return await self._wait(functools.partial(self._inner.wait_for_future, future), seconds)
+
+    async def sleep(self, seconds: float) -> None:
+        await self._inner.sleep(min(seconds, self._seconds_left()))
+
+    async def _wait(self, wait: Callable[[float], Coroutine[Any, Any, bool]], seconds: float) -> bool:
+        seconds_left = self._seconds_left()
+        has_happened = await wait(min(seconds, seconds_left))
+        if not has_happened and seconds_left < seconds:
+            raise OutOfTime
+        return has_happened
+
+    def _seconds_left(self) -> float:
+        seconds = self._deadline - time.monotonic()
+        if seconds <= 0:
+            raise OutOfTime
+        return seconds
+
+
 def _wake(woken: asyncio.Future[bool], is_ready: bool) -> None:
     if not woken.done():
         woken.set_result(is_ready)

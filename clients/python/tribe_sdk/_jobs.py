@@ -310,12 +310,12 @@ async def send(io: IO, job: Prepared) -> str:
         return f"{len(captures[-1]):016x}"
 
     with send_span(job.type, job.queue, job.trace) as span:
-        id: str = (await _ask_queue(io, "/v1/jobs", body, job, _wire_key_of(job)))["id"]
+        id: str = (await _ask_queue(io, "/v1/jobs", body, job, wire_key_of(job)))["id"]
         span.set_job_id(id)
     return id
 
 
-def _wire_key_of(job: Prepared) -> str | None:
+def wire_key_of(job: Prepared) -> str | None:
     """The job's own key as a node reads it from a header, which loses the spaces at its ends."""
     return header_text(job.idempotency_key).strip(" ") if job.idempotency_key else None
 
@@ -412,7 +412,7 @@ async def _send_page(io: IO, jobs: list[Prepared], bodies: list[dict[str, Any]])
     content: dict[str, Any] = {"jobs": bodies}
     if any(each.idempotency_key for each in jobs):
         # A node checks each key against its job's bytes, which are the same as in the request of `send`.
-        content["keys"] = [new_idempotency_key() if key is None else key for key in map(_wire_key_of, jobs)]
+        content["keys"] = [new_idempotency_key() if key is None else key for key in map(wire_key_of, jobs)]
     with send_span(first.type, first.queue, first.trace):
         results = (await _ask_queue(io, "/v1/jobs/batch", content, first, None))["results"]
     return [result["id"] for result in results]

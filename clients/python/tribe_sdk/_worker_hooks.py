@@ -1,17 +1,21 @@
 """Functions that each process of a worker calls before its first job, and after its last."""
 import inspect
-from collections.abc import Callable
-from typing import TypeVar
+from collections.abc import Callable, Mapping
+from typing import Any, TypeVar
 
 from ._hints import signature_of
 
 WorkerHook = Callable[[], object]
 Hook = TypeVar("Hook", bound=WorkerHook)
 
+start_preparations: list[WorkerHook] = []
+"""An integration's own functions, which come before the start hooks."""
 start_hooks: list[WorkerHook] = []
 start_cleanups: list[WorkerHook] = []
 """An integration's own functions, which follow the last start hook, if there is any."""
 stop_hooks: list[WorkerHook] = []
+lost_run_hooks: list[Callable[[Mapping[str, Any]], None]] = []
+"""An integration's own functions. Each gets a job whose process has died, in another process of the same worker."""
 
 
 def on_worker_start(hook: Hook) -> Hook:

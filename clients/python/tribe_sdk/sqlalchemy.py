@@ -1,25 +1,32 @@
-"""Enqueues jobs once a transaction of SQLAlchemy 2 has committed. Importing it also checks that steps commit.
+"""The outbox for SQLAlchemy 2. Importing this module also checks that steps commit.
 
-Each transaction and savepoint has a list of jobs. A savepoint that is released hands its list to the transaction
-around it, and one that is rolled back drops it. The jobs are sent once the session has given back its connection.
+A job's row is inserted at once where that is possible. An `AsyncSession` runs no statement without `await`, so its rows
+wait until the transaction next commits or begins a savepoint.
+
+Each transaction and savepoint also has a list of its jobs. A savepoint that is released hands its list to the
+transaction around it, and one that is rolled back drops it. The rows are sent once the session has given back its
+connection.
 """
-import asyncio
-from typing import TYPE_CHECKING, Any, NamedTuple
+import dataclasses
+import itertools
+from typing import TYPE_CHECKING, Any
 
-from sqlalchemy import event
+from sqlalchemy import Connection, Engine, MetaData, event
+from sqlalchemy.exc import UnboundExecutionError
 from sqlalchemy.orm import Session, SessionTransaction, scoped_session
-from sqlalchemy.util import await_only
 
-from ._after_commit import check_prepared, send_after_commit
-from ._io import ASYNC, BLOCKING, finish
-from ._jobs import Prepared
+from ._jobs import Prepared, captures
+from ._outbox.relay import send_waiting_rows
+from ._outbox.rows import PAYLOAD_BYTES_MAX, NewRow, make_row
+from ._outbox.table import outboxes
 from ._runs import work_watches
+from ._sqlalchemy_outbox import EngineOutbox, define_table
 from ._uncommitted_writes import note_waiting_job, watch_writes
 
 if TYPE_CHECKING:  # These need greenlet, which blocking applications may lack.
-    from sqlalchemy.ext.asyncio import AsyncSession, async_scoped_session
+    from sqlalchemy.ext.asyncio import AsyncEngine, AsyncSession, async_scoped_session
 
-__all__ = ["enqueue_on_commit"]
+__all__ = ["Outbox", "enqueue_on_commit"]
 
 # Keys of `Session.info`.
 _WAITING = "tribe_sdk.waiting"
@@ -28,27 +35,100 @@ _COMMITTED = "tribe_sdk.committed"
 work_watches.append(watch_writes)
 
 
-class _WaitingJob(NamedTuple):
+class Outbox:
+    """Adds the table `tribe_outbox` to `metadata`. A worker that imports this declaration relays the table's rows.
+
+        outbox = Outbox(Base.metadata, engine)
+
+    Declare one for each database. `payload_max` is the nodes' `jobs.payloadMax` in bytes, if you have raised that.
+    """
+
+    def __init__(
+        self, metadata: MetaData, engine: "Engine | AsyncEngine", *, payload_max: int = PAYLOAD_BYTES_MAX,
+    ) -> None:
+        blocking = getattr(engine, "sync_engine", engine)
+        if not isinstance(metadata, MetaData) or not isinstance(blocking, Engine):
+            raise TypeError("Outbox takes the metadata and an engine, as in Outbox(Base.metadata, engine)")
+        self.table = define_table(metadata)
+        self._payload_max = payload_max
+        self._relayed = EngineOutbox.of(self.table, blocking)
+        # An application factory may run more than once.
+        place = (blocking.url, metadata.schema)
+        _declared[place] = self
+        outboxes[place] = self._relayed
+
+    def flush(self) -> int:
+        """Sends the waiting rows where no worker does, and returns their number. Raises `TribeError` if some remain."""
+        if self._relayed.is_async:
+            raise TypeError("The engine of this outbox is async; use aflush")
+        return send_waiting_rows(self._relayed)
+
+    async def aflush(self) -> int:
+        """Like `flush`, for an `AsyncEngine`."""
+        if not self._relayed.is_async:
+            raise TypeError("The engine of this outbox is blocking; use flush")
+        return await self._relayed.perform(lambda: send_waiting_rows(self._relayed))
+
+
+_declared: dict[object, Outbox] = {}
+
+
+@dataclasses.dataclass
+class _WaitingJob:
     job: Prepared
-    is_async: bool
+    row: NewRow
+    outbox: EngineOutbox
+    bind: Engine | Connection
+    capture: list[Prepared] | None
+    """Under `testing.capture`, the commit puts the job here, and it gets no row."""
+    seq: int | None = None
+    """None: its row is not inserted yet."""
 
 
 def enqueue_on_commit(
-    session: "Session | AsyncSession | scoped_session[Any] | async_scoped_session[Any]", job: Prepared,
+    session: "Session | AsyncSession | scoped_session[Any] | async_scoped_session[Any]", job: Prepared, *,
+    using: Outbox | None = None,
 ) -> None:
-    """Enqueues a prepared job after the session's transaction has committed, and never after a rollback.
+    """Makes a prepared job part of the session's transaction: it exists exactly if that commits.
 
         enqueue_on_commit(session, welcome.prepare(user.id))
 
-    Like `session.add`, it begins a transaction if there is none, and needs no `await`. A failure to enqueue is logged
-    and not raised, so an outage, or a crash right after the commit, loses the job.
+    Like `session.add`, it begins a transaction if there is none, and needs no `await`. It needs an `Outbox`, which
+    `using` chooses if the session has several databases. Raises TypeError or ValueError if a node would refuse the job.
     """
-    check_prepared(job)
     unscoped = session() if callable(session) else session
     blocking = unscoped if isinstance(unscoped, Session) else unscoped.sync_session
+    declared, bind = _choose_outbox(blocking, using)
+    row = make_row(job, declared._payload_max)
+
     transaction = _innermost_transaction(blocking) or blocking.begin()
-    _jobs_of(blocking, transaction).append(_WaitingJob(job, is_async=blocking is not unscoped))
+    waiting = _jobs_of(blocking, transaction)
+    outbox = EngineOutbox.of(declared.table, bind.engine)
+    waiting.append(_WaitingJob(job, row, outbox, bind, captures[-1] if captures else None))
     note_waiting_job(transaction)
+    if transaction.is_active and outbox.can_execute():
+        latest = itertools.takewhile(lambda each: each.seq is None, reversed(waiting))
+        _insert_rows(transaction, list(latest)[::-1])
+
+
+def _choose_outbox(session: Session, using: Outbox | None) -> tuple[Outbox, Engine | Connection]:
+    """The row goes where the session's other rows go, even if a test has given the session another engine."""
+    if not _declared:
+        raise RuntimeError(
+            "enqueue_on_commit needs an outbox: declare tribe_sdk.sqlalchemy.Outbox(metadata, engine) once, and "
+            "migrate the database so that it has the table")
+    choices = [(each, _bind_for(session, each)) for each in ([using] if using else _declared.values())]
+    for outbox, bind in choices:
+        if bind.engine.url == outbox._relayed.engine.url:
+            return outbox, bind
+    return (using, using._relayed.engine) if using else choices[0]
+
+
+def _bind_for(session: Session, outbox: Outbox) -> Engine | Connection:
+    try:
+        return session.get_bind(clause=outbox._relayed.insertion)
+    except UnboundExecutionError:
+        return outbox._relayed.engine
 
 
 def _innermost_transaction(session: Session) -> SessionTransaction | None:
@@ -58,6 +138,27 @@ def _innermost_transaction(session: Session) -> SessionTransaction | None:
 def _jobs_of(session: Session, transaction: SessionTransaction) -> list[_WaitingJob]:
     waiting: dict[SessionTransaction, list[_WaitingJob]] = session.info.setdefault(_WAITING, {})
     return waiting.setdefault(transaction, [])
+
+
+def _insert_rows(transaction: SessionTransaction, jobs: list[_WaitingJob]) -> None:
+    """A job whose insert fails stays in the list. So the commit tries it again, and cannot succeed without it."""
+    for each in jobs:
+        if each.seq is None and each.capture is None:
+            # `Session.connection` would begin a new savepoint first.
+            each.seq = each.outbox.insert(transaction._connection_for_bind(each.bind, None), each.row)
+
+
+@event.listens_for(Session, "after_transaction_create")
+def _insert_before_savepoint(session: Session, transaction: SessionTransaction) -> None:
+    """SQLAlchemy sends SAVEPOINT only with the savepoint's first statement, so these rows stay outside it."""
+    if transaction.nested and transaction.parent and session.info.get(_WAITING):
+        _insert_rows(transaction.parent, _jobs_of(session, transaction.parent))
+
+
+@event.listens_for(Session, "before_commit")
+def _insert_before_commit(session: Session) -> None:
+    if session.info.get(_WAITING) and (transaction := _innermost_transaction(session)):
+        _insert_rows(transaction, _jobs_of(session, transaction))
 
 
 @event.listens_for(Session, "after_commit", insert=True)
@@ -74,11 +175,21 @@ def _settle_jobs(session: Session, transaction: SessionTransaction) -> None:
         return
     if transaction.nested and (outer := _innermost_transaction(session)):
         _jobs_of(session, outer).extend(waiting)
-        return
-
-    jobs = [each.job for each in waiting]
-    if any(each.is_async for each in waiting):
-        # The commit stands, so a request that is cancelled now must not take its jobs with it.
-        await_only(asyncio.shield(send_after_commit(ASYNC, jobs)))
     else:
-        finish(send_after_commit(BLOCKING, jobs))
+        _send_jobs(waiting)
+
+
+def _send_jobs(jobs: list[_WaitingJob]) -> None:
+    first_seqs: dict[EngineOutbox, int] = {}
+    for each in jobs:
+        if each.capture is not None:
+            each.capture.append(each.job)
+            continue
+        if each.seq is None:  # A listener has added it after the commit.
+            each.seq = each.outbox.insert_alone(each.bind, each.row)
+        # A session that has joined its connection's transaction has committed nothing yet.
+        if isinstance(each.bind, Engine) or not each.bind.in_transaction():
+            first_seqs.setdefault(each.outbox, each.seq)
+
+    for outbox, first_seq in first_seqs.items():
+        outbox.try_after_commit(first_seq)

@@ -17,6 +17,7 @@ from ._errors import BreakerOpen
 from ._io import ASYNC, BLOCKING, IO, both, finish
 from ._job_requests import Pages
 from ._jobs import Prepared, captures, registry
+from ._outbox.table import outboxes
 from ._runs import LEASE_TYPES_MAX, Ending, Run
 from ._text import to_json
 from ._values import encode
@@ -190,6 +191,7 @@ async def _drain(io: IO, *, skip_waits: bool = False) -> Drained:
 async def _run_due_jobs(io: IO, loop: asyncio.Runner, skip_waits: bool) -> Drained:
     drained = Drained()
     for _ in range(_DRAIN_RUNS_MAX):
+        await _send_left_rows(io)
         leased = await _lease_job(io)
         if leased is None:
             if skip_waits and await _end_earliest_wait(io):
@@ -206,6 +208,13 @@ async def _run_due_jobs(io: IO, loop: asyncio.Runner, skip_waits: bool) -> Drain
         if one.error is not None:
             drained.errors.append(one.error)
     raise RuntimeError(f"Jobs are still left after {_DRAIN_RUNS_MAX} runs; does one enqueue itself?")
+
+
+async def _send_left_rows(io: IO) -> None:
+    """On a busy machine, the brief try after a commit may have failed, and a test has no relay."""
+    for table in list(outboxes.values()):
+        if table.has_left_rows and table.is_async == (io is ASYNC):
+            await table.perform(table.flush)
 
 
 async def _lease_job(io: IO) -> dict[str, Any] | None:

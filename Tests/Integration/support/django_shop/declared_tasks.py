@@ -64,6 +64,21 @@ def hang():
     threading.Event().wait()
 
 
+@task(timeout="100ms")
+def hang_briefly():
+    threading.Event().wait()
+
+
+@task(backend="patient", max_attempts=5, unique={"key": "tour:{id}", "until": "1h"},
+      tags=["tour:{id}"], expires_in="1h")
+def index_tour(id): ...
+
+
+@task(cron="@every 1s", max_attempts=2)
+def tick(word="tock"):
+    return word
+
+
 @task(backend="patient", takes_context=True)
 def succeed_at_third_attempt(context):
     if context.attempt < 3:

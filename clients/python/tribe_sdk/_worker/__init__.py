@@ -8,9 +8,10 @@ The two exchange lines of JSON, each an object with a `kind`:
 
     runner to supervisor    hello (types, queues, schedules, settings), ended (number, ending, pause), logged (number),
                             lost (number, is_cancelled), files (paths)
-    supervisor to runner    run (number, job), abort (number, ending), log (number, job, error), wind_down, exit
+    supervisor to runner    run (number, job), abort (number, ending), log (number, job, error), relay, wind_down, exit
 
 A run goes by a number of its own, because a job can come back from a wait before its last run has unwound. `log` passes
 on the failure of a run whose runner has died, and has numbers of its own. With `--reload`, `files` names the
 modules that a runner has loaded. `lost` says that a node has refused a run's progress, because its lease has ended.
+`relay` has a runner send the rows of the application's outboxes from then on.
 """

@@ -32,7 +32,7 @@ class FailureRelay:
         self._numbers = itertools.count()
 
     def add(self, assignment: Assignment, ending: Ending) -> None:
-        job = {name: assignment.job.get(name) for name in ("id", "type", "queue", "attempt", "trace")}
+        job = {name: assignment.job.get(name) for name in ("id", "type", "queue", "attempt", "maxAttempts", "trace")}
         self._failures[next(self._numbers)] = _Failure(job, ending["error"])
 
     def hand_out(self, runners: Iterable[RunnerProcess]) -> None:

@@ -30,11 +30,20 @@ from .._failures import DETAIL_BYTES_MAX, is_rate_limit, retry_after_of
 from .._io import ASYNC, BLOCKING, IO, finish
 from .._jobs import further_queues, registry
 from .._log import log
+from .._outbox.relay import Relay
+from .._outbox.table import outboxes
 from .._runs import FAILURE_LINE, Ending, Run, Supervision, current_run
 from .._sentry import BriefFlush, error_scope, flush_events, job_scope, report_failure
 from .._settings import read_settings
 from .._text import tail_of
-from .._worker_hooks import WorkerHook, start_cleanups, start_hooks, stop_hooks
+from .._worker_hooks import (
+    WorkerHook,
+    lost_run_hooks,
+    start_cleanups,
+    start_hooks,
+    start_preparations,
+    stop_hooks,
+)
 from .options import RUNNER_VARIABLE, START_FAILED_CODE, WorkerOptions, set_up_logging
 from .run_context import RunContext, adopt_variables
 from .schedules import declared_schedules
@@ -82,9 +91,13 @@ class Runner:
         self._loop = asyncio.new_event_loop()
         self._loop_thread = threading.Thread(target=self._run_event_loop, name="tribe-runner", daemon=True)
         self._tasks: dict[int, asyncio.Task[None]] = {}
+        self._relays: list[object] = []
+        """A loop keeps no task alive."""
 
     def serve(self) -> None:
         """Returns when the supervisor says so."""
+        for prepare in start_preparations:
+            prepare()
         self._call_start_hooks()
         self._link.maybe_send_files()
         self._context = RunContext()
@@ -166,12 +179,22 @@ class Runner:
             case "log":
                 # A log's handler may be slow. This thread is no daemon, so that an exit waits for it.
                 threading.Thread(target=self._log_lost_run, args=[message], name="tribe-log", daemon=False).start()
+            case "relay":
+                self._start_relays()
             case "wind_down":
                 for run in list(self._runs.values()):
                     run.is_worker_ending = True
             case "exit":
                 for _ in range(self._options.concurrency):
                     self._blocking_numbers.put(None)
+
+    def _start_relays(self) -> None:
+        for table in list(outboxes.values()):
+            if table.is_async:  # Its connections belong to the event loop of the async jobs.
+                self._maybe_start_loop()
+                self._relays.append(asyncio.run_coroutine_threadsafe(table.perform(Relay(table).run), self._loop))
+            else:
+                threading.Thread(target=Relay(table).run, name="tribe-relay", daemon=True).start()
 
     def _start_run(self, number: int, run: Run) -> None:
         self._runs[number] = run
@@ -271,6 +294,11 @@ async def _await_outcome(outcome: Awaitable[object]) -> contextvars.Context:
 def _report_lost_run(job: dict[str, Any], error: Exception) -> None:
     with job_scope(job):
         report_failure(error, FAILURE_LINE, job["id"], job["type"], job["attempt"])
+        for hook in lost_run_hooks:
+            try:
+                hook(job)
+            except Exception:  # noqa: BLE001
+                log.exception("the application cannot be told that job %s (%s) has failed", job["id"], job["type"])
     flush_events()
 
 

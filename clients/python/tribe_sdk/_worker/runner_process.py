@@ -44,6 +44,7 @@ class RunnerProcess(asyncio.Protocol):
         self.started_at = time.time()
         self.run_count = 0
         self.was_killed = False
+        self.relays_outboxes = False
         self.hello: asyncio.Future[dict[str, Any]] = loop.create_future()
         self.retired = asyncio.Event()
         """Set once it takes no more jobs. It exits when those that it has are done."""

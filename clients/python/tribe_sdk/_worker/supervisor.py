@@ -185,8 +185,16 @@ class Supervisor:
         self._schedules.declare(hello["schedules"], queues)
         self._runners.append(runner)
         self._relay.hand_out(self._runners)
+        self._choose_outbox_relay()
         self._has_news.set()
         return True
+
+    def _choose_outbox_relay(self) -> None:
+        """One runner is enough, and each further one would hold another connection to the application's database."""
+        able = [runner for runner in self._runners if not runner.retired.is_set()]
+        if able and not any(runner.relays_outboxes for runner in able):
+            able[0].relays_outboxes = True
+            able[0].send({"kind": "relay"})
 
     async def _dismiss_runner(
         self, runner: RunnerProcess, exit: asyncio.Task[int], edit: asyncio.Event,
@@ -251,6 +259,7 @@ class Supervisor:
             self._end_run(runner, number, ending)
         self._relay.take_back(runner)
         self._relay.hand_out(self._runners)
+        self._choose_outbox_relay()
         return code
 
     # Runs

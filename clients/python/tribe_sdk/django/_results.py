@@ -26,7 +26,10 @@ _STATUS_BY_STATE = {
 
 
 def result_of(declared: Task[P, T], job: Mapping[str, Any]) -> TaskResult[P, T]:
-    """`job` has the form that `get_job` returns, of which only `id`, `queue` and `payload` are required."""
+    """`job` has the form that `get_job` returns, of which only `id`, `queue` and `payload` are required.
+
+    A task that went through the outbox has its id in its payload, because it needed one before it had a job.
+    """
     payload = job["payload"] or {}
     task = dataclasses.replace(
         declared, queue_name=job["queue"], backend=payload.get("backend", declared.backend),
@@ -37,7 +40,7 @@ def result_of(declared: Task[P, T], job: Mapping[str, Any]) -> TaskResult[P, T]:
     forgotten_workers = [""] * (job.get("attempt", 0) - len(attempts))
     result = TaskResult(
         task=task,
-        id=job["id"],
+        id=payload.get("id", job["id"]),
         status=_STATUS_BY_STATE.get(job.get("state", "ready"), TaskResultStatus.READY),
         enqueued_at=_time_of(job.get("enqueuedAt")),
         started_at=_time_of(attempts[0]["startedAt"]) if attempts else None,

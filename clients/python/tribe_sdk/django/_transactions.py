@@ -1,30 +1,38 @@
 """How jobs and steps get along with Django's transactions."""
-from django.db import connections, transaction
+from django.conf import settings
+from django.db import DEFAULT_DB_ALIAS, connections, transaction
 
-from .._after_commit import check_prepared, send_after_commit
 from .._errors import Discard
-from .._io import BLOCKING, finish
-from .._jobs import Prepared
+from .._jobs import Prepared, captures
+from .._outbox.rows import PAYLOAD_BYTES_MAX, make_row
 from .._runs import step_checks
 
 
 def enqueue_on_commit(job: Prepared, using: str | None = None) -> None:
-    """Enqueues a prepared job after the transaction has committed, and never after a rollback.
+    """Makes a prepared job part of the transaction: it exists exactly if that commits, even while Tribe is down.
 
         enqueue_on_commit(welcome.prepare(user.id))
 
-    Outside `atomic()`, it enqueues at once. `using` is the alias of the database. A failure to enqueue is logged and
-    not raised, so an outage, or a crash right after the commit, loses the job.
+    Outside `atomic()`, it commits the job at once. `using` is the alias of the database. Raises TypeError or ValueError
+    if a node would refuse the job.
     """
-    check_prepared(job)
-    transaction.on_commit(lambda: finish(send_after_commit(BLOCKING, [job])), using)
+    # Its model cannot be imported while Django is still loading this package.
+    from ._outbox import outbox_of
+
+    row = make_row(job, getattr(settings, "TRIBE_PAYLOAD_MAX", PAYLOAD_BYTES_MAX))
+    alias = using or DEFAULT_DB_ALIAS
+    if captures or any(map(_is_from_test_case, connections[alias].atomic_blocks)):
+        transaction.on_commit(job.enqueue, alias, robust=True)
+    else:
+        outbox_of(alias).add(row)
 
 
-def aliases_awaiting_commit() -> list[str]:
-    """The databases on which this thread is inside `atomic()`. A TestCase never commits, so its own are left out."""
-    return [
+def alias_awaiting_commit() -> str | None:
+    """A database on which this thread is inside `atomic()`, the default one first. A TestCase never commits."""
+    aliases = [
         connection.alias for connection in connections.all(initialized_only=True)
         if connection.atomic_blocks and not any(map(_is_from_test_case, connection.atomic_blocks))]
+    return DEFAULT_DB_ALIAS if DEFAULT_DB_ALIAS in aliases else next(iter(aliases), None)
 
 
 def _is_from_test_case(block: object) -> bool:

@@ -16,10 +16,11 @@ from typing import Any
 
 from asgiref.sync import sync_to_async
 from django.core.exceptions import ImproperlyConfigured
+from django.db import connections
 from django.dispatch import Signal
 from django.tasks import Task, TaskContext, TaskResult, signals
 from django.tasks.backends.base import BaseTaskBackend
-from django.tasks.exceptions import TaskResultDoesNotExist
+from django.tasks.exceptions import InvalidTask, TaskResultDoesNotExist
 from django.utils.json import normalize_json
 from django.utils.module_loading import autodiscover_modules
 
@@ -31,26 +32,32 @@ from .._job_requests import get_job
 from .._jobs import Prepared, captures, further_queues, job, registry
 from .._runs import Run, current_job
 from .._values import encode
-from ._held_tasks import HeldTask, held_timing
+from .._worker_hooks import lost_run_hooks
 from ._results import result_of
-from ._transactions import aliases_awaiting_commit
+from ._task_class import TribeTask, bind_call, declared_options, options_for_call
+from ._task_keys import find_job, new_task_key
+from ._transactions import alias_awaiting_commit, enqueue_on_commit
 
 __all__ = ["Backend", "WorkerLost"]
 
 _OPTION_NAMES = ("max_attempts", "backoff", "timeout", "tags", "limit", "wait_for_commit")
 _PRIORITY_DEFAULT = 5
+_LOST_TASK_SECONDS = 4
+"""How long the supervisor may take to report the attempt."""
 
 _declared_tasks: dict[str, Task[..., Any]] = {}
 """By module path."""
 
 
 class Backend(BaseTaskBackend):
-    """Stores each task at once. Inside `atomic()`, the task starts on commit, or else after a minute.
+    """Inside `atomic()`, a task is part of the transaction. Elsewhere it is stored at once.
 
     `OPTIONS` may have `max_attempts`, `backoff`, `timeout`, `tags` and `limit`, as for `@job`. By default, a task has
-    one attempt. With `"wait_for_commit": False`, it starts at once inside a transaction too.
+    one attempt. With `"wait_for_commit": False`, it starts at once inside a transaction too. `@task` takes the same
+    options, and `unique`, `expires_in`, `cron` and `time_zone`.
     """
 
+    task_class = TribeTask
     supports_async_task = True
     supports_defer = True
     supports_get_result = True
@@ -63,10 +70,6 @@ class Backend(BaseTaskBackend):
         except (TypeError, ValueError) as error:
             raise ImproperlyConfigured(f"The OPTIONS of the task backend '{alias}': {error}") from None
 
-        self._job_options = {"max_attempts": 1, **self.options}
-        self._timeout = self._job_options.pop("timeout", None)
-        self._waits_for_commit = self._job_options.pop("wait_for_commit", True)
-
     def validate_task(self, task: Task[..., Any]) -> None:
         """Also registers the task for workers: Django tells a backend of a new task in no other way."""
         super().validate_task(task)
@@ -74,48 +77,73 @@ class Backend(BaseTaskBackend):
         further_queues.update(self.queues)
         known = _declared_tasks.get(task.module_path)
         if known is None or known.func is not task.func:
-            self._declare_job(task)
+            try:
+                self._declare_job(task)
+            except (TypeError, ValueError) as error:
+                raise InvalidTask(f"The task '{task.module_path}': {error}") from None
 
     def enqueue(self, task: Task[P, T], args: list[Any], kwargs: dict[str, Any]) -> TaskResult[P, T]:
-        """Raises `tribe_sdk.Unavailable` if the task may not be stored."""
+        """Outside a transaction, it raises `tribe_sdk.Unavailable` if the task may not be stored."""
         self.validate_task(task)
         run_at = task.run_after.astimezone(UTC) if task.run_after else None
-        payload = normalize_json({
+        payload: Any = normalize_json({
             "args": args,
             "kwargs": kwargs,
             "backend": self.alias,
             "priority": task.priority,
             "run_after": run_at.isoformat() if run_at else None,
         })
-        aliases = aliases_awaiting_commit() if self._waits_for_commit and not captures else []
-        timing = held_timing(run_at) if aliases else {"run_at": run_at}
-        options = self._job_options | {"queue": task.queue_name, "priority": _priority_of(task), **timing}
-        id = Prepared(task.module_path, encode(payload, is_exact=False), options).enqueue()
-        HeldTask(id, task.module_path, run_at).start_on_commit(aliases)
+        options = self._job_options_for(task, args, kwargs) | {"run_at": run_at}
+        alias = alias_awaiting_commit() if self._option_of(task, "wait_for_commit", True) and not captures else None
+        if alias is None:
+            id = Prepared(task.module_path, encode(payload, is_exact=False), options).enqueue()
+        else:
+            id = new_task_key(alias)
+            payload["id"] = id
+            options["idempotency_key"] = id
+            enqueue_on_commit(Prepared(task.module_path, encode(payload, is_exact=False), options), alias)
 
         result = result_of(task, {"id": id, "queue": task.queue_name, "payload": payload, "enqueuedAt": _now()})
         signals.task_enqueued.send(type(self), task_result=result)
         return result
 
     def get_result(self, result_id: str) -> TaskResult[..., Any]:
-        """A result exists for as long as its queue keeps the job."""
-        found = get_job(str(result_id))
+        """Takes a task's id or its job's. A result exists for as long as its queue keeps the job."""
+        found = find_job(str(result_id))
         if found and found["type"] not in _declared_tasks:
             autodiscover_modules("tasks", "jobs")
         if not found or found["type"] not in _declared_tasks:
             raise TaskResultDoesNotExist(result_id)
         return result_of(_declared_tasks[found["type"]], found)
 
+    def _option_of(self, task: Task[..., Any], name: str, default: object = None) -> Any:
+        return declared_options(task).get(name, self.options.get(name, default))
+
+    def _job_options_for(self, task: Task[..., Any], args: list[Any], kwargs: dict[str, Any]) -> dict[str, Any]:
+        options = {"max_attempts": 1, **self.options, **options_for_call(task, args, kwargs)}
+        for name in ("timeout", "wait_for_commit"):
+            options.pop(name, None)
+        return options | {"queue": task.queue_name, "priority": _priority_of(task)}
+
     def _declare_job(self, task: Task[..., Any]) -> None:
-        def run_blocking(payload: Any, /) -> Any:
+        # The job of a schedule has no payload.
+        def run_blocking(payload: Any = None, /) -> Any:
             return finish(self._run_task(BLOCKING, task, payload))
 
-        async def run_async(payload: Any, /) -> Any:
+        async def run_async(payload: Any = None, /) -> Any:
             return await self._run_task(ASYNC, task, payload)
 
+        _check_values(declared_options(task))
+        options: dict[str, Any] = {"queue": task.queue_name}
+        if (cron := getattr(task, "cron", None)) is not None:
+            _check_takes_no_arguments(task)
+            options = self._job_options_for(task, [], {})
+
+        declare = job(
+            name=task.module_path, timeout=self._option_of(task, "timeout"), keep_result=True, cron=cron,
+            time_zone=getattr(task, "time_zone", None), **options)
         if task.module_path in _declared_tasks:  # Its module was loaded again.
             registry.pop(task.module_path, None)
-        declare = job(name=task.module_path, queue=task.queue_name, timeout=self._timeout, keep_result=True)
         declare(run_async if inspect.iscoroutinefunction(task.func) else run_blocking)
         _declared_tasks[task.module_path] = task
 
@@ -153,10 +181,37 @@ class Backend(BaseTaskBackend):
         await io.call(send, type(self), task_result=result)
 
 
+def _finish_lost_task(lost: Mapping[str, Any]) -> None:
+    """Sends `task_finished` for a process that has died. Only a node knows if a saved step has renewed the attempts."""
+    task = _declared_tasks.get(lost["type"])
+    if task is None or lost["attempt"] < lost["maxAttempts"]:
+        return
+    found = get_job(lost["id"], wait=_LOST_TASK_SECONDS)
+    if found and found["state"] == "dead":
+        try:
+            signals.task_finished.send_robust(type(task.get_backend()), task_result=result_of(task, found))
+        finally:
+            connections.close_all()  # This thread ends now.
+
+
+lost_run_hooks.append(_finish_lost_task)
+
+
+def _check_takes_no_arguments(task: Task[..., Any]) -> None:
+    try:
+        bind_call(task, [], {})
+    except TypeError as error:
+        raise TypeError(f"it has cron=, so each parameter needs a default ({error})") from None
+
+
 def _check_backend_options(options: Mapping[str, Any]) -> None:
     for name in options:
         if name not in _OPTION_NAMES:
             raise TypeError(f"'{name}' is not an option here; there are {', '.join(_OPTION_NAMES)}")
+    _check_values(options)
+
+
+def _check_values(options: Mapping[str, Any]) -> None:
     if not isinstance(options.get("wait_for_commit", True), bool):
         raise TypeError("wait_for_commit: expected True or False")
     check_options({name: value for name, value in options.items() if name != "wait_for_commit"}, EnqueueOptions)

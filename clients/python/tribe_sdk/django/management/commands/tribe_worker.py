@@ -1,15 +1,13 @@
 """`manage.py tribe_worker`
 
-Runners set Django up by themselves, because not every manage.py can run twice: it may bind a port or change directory.
-They repeat the command line only if Django cannot be set up without manage.py, as with django-configurations.
+Runners repeat the command line, so that jobs have all that manage.py sets up, such as another database driver. Without
+a command line to repeat, as under `call_command`, they set Django up by themselves.
 """
 import json
 import os
-import subprocess
 import sys
 from typing import Any, NoReturn
 
-from django.conf import settings
 from django.core.management.base import BaseCommand, CommandParser
 
 from ...._worker import runner
@@ -17,14 +15,7 @@ from ...._worker.options import RUNNER_VARIABLE, add_worker_flags
 
 SYS_PATH_VARIABLE = "DJANGO_TRIBE_SYS_PATH"
 """The import path, for runners without manage.py. PYTHONPATH would change its order, and reach subprocesses."""
-TRIAL_SECONDS_MAX = 60
 
-_TRIAL = f"""
-import json, os, sys
-sys.path[:] = json.loads(os.environ.pop("{SYS_PATH_VARIABLE}"))
-import django
-django.setup()
-"""
 _SINGLE_FLAGS = ("processes", "concurrency", "lease", "grace", "max_jobs", "log_level")
 
 
@@ -58,26 +49,15 @@ class Command(BaseCommand):
         flags = [f"--queue={queue}" for queue in options["queues"]]
         flags += [f"--{name.replace('_', '-')}={options[name]}" for name in _SINGLE_FLAGS if options[name] is not None]
         flags += ["--reload"] if options["reload"] else []
-        environment = os.environ | {SYS_PATH_VARIABLE: json.dumps(sys.path, default=os.fspath)}
-        if self._runner_arguments and _needs_manage_py(environment):
+        environment = dict(os.environ)
+        if self._runner_arguments:
             flags.append(f"--runner-arguments={json.dumps(self._runner_arguments)}")
-            del environment[SYS_PATH_VARIABLE]
+            _restore_directory()
+        else:
+            environment[SYS_PATH_VARIABLE] = json.dumps(sys.path, default=os.fspath)
 
         sys.stdout.flush()
         os.execve(sys.executable, [sys.executable, "-m", "tribe_sdk", "worker", *modules, *flags], environment)
-
-
-def _needs_manage_py(environment: dict[str, str]) -> bool:
-    """Tries to set Django up in a new process. Only a trial can tell, because manage.py may do anything."""
-    if not settings.SETTINGS_MODULE:  # manage.py has called `settings.configure`.
-        return True
-    try:
-        trial = subprocess.run(
-            [sys.executable, "-c", _TRIAL], env=environment, timeout=TRIAL_SECONDS_MAX, check=False,
-            stdin=subprocess.DEVNULL, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
-    except subprocess.TimeoutExpired:  # The trial may be waiting for a lock that this process holds.
-        return False
-    return trial.returncode != 0
 
 
 def _arguments_to_repeat(argv: list[str]) -> list[str] | None:
@@ -90,3 +70,10 @@ def _arguments_to_repeat(argv: list[str]) -> list[str] | None:
     if arguments[-len(argv)] == argv[0]:
         arguments[-len(argv)] = script
     return arguments
+
+
+def _restore_directory() -> None:
+    """Undoes a `chdir` of manage.py, which each runner repeats. Python has put the first directory before its path."""
+    script = str(sys.modules["__main__"].__file__)
+    if not os.path.isabs(sys.argv[0]) and script.endswith(os.sep + sys.argv[0]):
+        os.chdir(script.removesuffix(sys.argv[0]))

@@ -1,0 +1,31 @@
+"""Runs outbox_contract.py on the default database, in `manage.py shell`."""
+import os
+
+from django.db import connection, transaction
+from outbox_contract import CHECKS, Queue
+from tribe_sdk.django import enqueue_on_commit
+from tribe_sdk.django._outbox import outbox_of
+
+
+class Application:
+    transaction = staticmethod(transaction.atomic)
+    add = staticmethod(enqueue_on_commit)
+    table = outbox_of("default")
+    name = connection.vendor
+    quote = connection.ops.quote_name("key")[0]
+    url = os.environ["TRIBE_URL"]
+
+    def sql(self, text):
+        with connection.cursor() as cursor:
+            cursor.execute(text)
+            return cursor.fetchall() if cursor.description else []
+
+    write = sql
+
+    def ask(self, page, text):
+        return self.sql(text)[0][0]
+
+
+for check in CHECKS:
+    check(Application(), Queue())
+print(f"{len(CHECKS)} checks have passed on {connection.vendor}")

@@ -1,0 +1,14 @@
+"""The outbox: jobs as rows of the application's own database, so that they commit or roll back with its other rows.
+
+A row holds a finished request and its idempotency key. It is sent after the commit, and deleted once a node has stored
+the job. Whoever dies between those two steps leaves the row to be sent again, and the key absorbs the repeat. So any
+number of processes may send, with no leader. Row locks only save them double work.
+
+Rows that replace each other share a *line*, of which only the first may be sent. Otherwise an old payload could arrive
+after a newer one. A row that a node refuses is *parked* with its error, and waits for an operator.
+
+    rows        turns a job into a row, after `checks` has judged it as a node would
+    table       sweeps the table page by page; Django and SQLAlchemy supply the statements
+    delivery    sends a page, and says what is to become of each row
+    relay       sweeps once a second in a worker, and reports what is left
+"""

@@ -1,0 +1,160 @@
+"""Sends rows of the outbox to a node, and says what is to become of each."""
+import dataclasses
+import json
+from collections.abc import Iterator
+from datetime import UTC, datetime
+from typing import Any
+
+from .._connection import (
+    JOB_PATIENCE,
+    PATIENCE,
+    Request,
+    ask,
+    awaits_upgrade,
+    content_of,
+    error_of,
+)
+from .._errors import TribeError
+from .._io import IO, HurriedIO, OutOfTime, finish
+from .._log import log
+from .._text import header_text, to_json
+
+BATCH_CHARACTERS_MAX = 256 << 10
+"""A request has a fixed time limit, which a slow link must be able to meet."""
+
+_PARKING_STATUSES = (400, 413, 422)
+_GENERAL_STATUSES = (0, 401, 429)
+"""Every other request would meet the same."""
+
+
+@dataclasses.dataclass
+class Row:
+    seq: int
+    key: str
+    line: str | None
+    body: str
+    trace: str | None
+
+    def __post_init__(self) -> None:
+        # The table is the application's, so a row may have been edited by hand.
+        self.key = header_text(self.key)
+        self.trace = self.trace and header_text(self.trace)
+        job = job_of(self.body)
+        self.type = str(job.get("type"))
+        self.queue = str(job.get("queue", "default"))
+        self.start_by = job.get("startBy")
+
+
+def job_of(body: str) -> dict[str, Any]:
+    """Empty if an edit has broken the JSON. A node then says what is wrong with it."""
+    try:
+        job = json.loads(body)
+    except ValueError:
+        return {}
+    return job if isinstance(job, dict) else {}
+
+
+@dataclasses.dataclass
+class Verdicts:
+    """Rows that are in neither list wait for another try."""
+
+    done: list[Row] = dataclasses.field(default_factory=list)
+    refused: list[tuple[Row, TribeError]] = dataclasses.field(default_factory=list)
+
+
+class Delivery:
+    """The requests of one pass through a table."""
+
+    def __init__(self, io: IO) -> None:
+        self._io = io
+        self._waiting_queues: set[str] = set()
+        """A row of each has failed. Skipping their other rows keeps the order, and leaves time for the other queues."""
+        self.problem: Exception | None = None
+        """Why rows are left waiting."""
+        self.is_given_up = False
+
+    def send(self, rows: list[Row]) -> Verdicts:
+        verdicts = Verdicts()
+        for batch in _split_into_batches(rows):
+            self._send_batch(batch, verdicts)
+        return verdicts
+
+    def _send_batch(self, rows: list[Row], verdicts: Verdicts) -> None:
+        rows = [row for row in rows if row.queue not in self._waiting_queues]
+        if not rows or self.is_given_up:
+            return
+        try:
+            self._post(rows)
+        except OutOfTime as error:
+            self.problem = error
+            self.is_given_up = True
+        except TribeError as error:
+            self._handle_failure(rows, error, verdicts)
+        else:
+            for row in rows:
+                self._note_stored(row, verdicts)
+
+    def _post(self, rows: list[Row]) -> None:
+        """A node checks a key against its job's bytes, so a row may go alone once and in a batch the next time."""
+        if len(rows) == 1:
+            (row,) = rows
+            headers = {"Idempotency-Key": row.key} | ({"Tribe-Trace": row.trace} if row.trace else {})
+            request = Request("POST", "/v1/jobs", row.body, headers)
+        else:
+            jobs = ",".join(row.body for row in rows)
+            keys = to_json([row.key for row in rows])
+            traces = to_json([row.trace or "" for row in rows])
+            request = Request("POST", "/v1/jobs/batch", f'{{"jobs":[{jobs}],"keys":{keys},"traces":{traces}}}')
+
+        request.insists = not isinstance(self._io, HurriedIO)
+        request.patience = JOB_PATIENCE if request.insists else PATIENCE
+        content_of(finish(ask(self._io, request)))
+
+    def _handle_failure(self, rows: list[Row], error: TribeError, verdicts: Verdicts) -> None:
+        if error._results:
+            for row, result in zip(rows, error._results):
+                if "id" in result:
+                    self._note_stored(row, verdicts)
+                else:
+                    self._note_error(row, error_of(result["status"], result["problem"]), verdicts)
+        elif error.status in _GENERAL_STATUSES:
+            self.problem = error
+            self.is_given_up = True
+        elif error.status < 500 and len(rows) > 1:
+            # One job can make a node refuse the whole batch.
+            for row in rows:
+                self._send_batch([row], verdicts)
+        else:
+            for row in rows:
+                self._note_error(row, error, verdicts)
+
+    def _note_stored(self, row: Row, verdicts: Verdicts) -> None:
+        """A row that is past its deadline is sent all the same, because it may have to replace an older job."""
+        verdicts.done.append(row)
+        if row.start_by and datetime.fromisoformat(row.start_by) <= datetime.now(UTC):
+            log.warning("a job '%s' has expired in the outbox: it had to start by %s", row.type, row.start_by)
+
+    def _note_error(self, row: Row, error: TribeError, verdicts: Verdicts) -> None:
+        if error.code == "idempotency_key_reused":
+            # Even two equal calls differ in their rows, once `delay` has become a time.
+            log.warning("a job '%s' is not added, because an earlier job has its idempotency_key", row.type)
+            verdicts.done.append(row)
+        elif error.status in _PARKING_STATUSES:
+            verdicts.refused.append((row, error))
+        else:
+            self.problem = error
+            if not awaits_upgrade(error):  # That concerns only the job's options.
+                self._waiting_queues.add(row.queue)
+
+
+def _split_into_batches(rows: list[Row]) -> Iterator[list[Row]]:
+    batch: list[Row] = []
+    length = 0
+    for row in rows:
+        if batch and length + len(row.body) > BATCH_CHARACTERS_MAX:
+            yield batch
+            batch = []
+            length = 0
+        batch.append(row)
+        length += len(row.body)
+    yield batch

@@ -1,0 +1,167 @@
+"""The outbox's table and statements in SQLAlchemy."""
+import contextlib
+import importlib
+import os
+from collections.abc import Callable, Iterator
+from concurrent import futures
+from datetime import UTC
+from typing import Any
+
+import sqlalchemy as sql
+from sqlalchemy.dialects import mysql
+from sqlalchemy.exc import DBAPIError
+from sqlalchemy.util import await_only, greenlet_spawn
+
+from ._io import ASYNC, IO, T
+from ._outbox.delivery import Row
+from ._outbox.rows import DIGEST_LENGTH, NewRow
+from ._outbox.table import PAGE_ROWS, TABLE, Backlog, OutboxTable, Page
+from ._text import NAME_BYTES_MAX
+
+_MYSQL_NAMES = ("mysql", "mariadb")
+_ENGINE_ATTRIBUTE = "_tribe_outboxes"
+
+
+def define_table(metadata: sql.MetaData) -> sql.Table:
+    return sql.Table(
+        TABLE, metadata,
+        # SQLite numbers only a key of the type INTEGER.
+        sql.Column("seq", sql.BigInteger().with_variant(sql.Integer(), "sqlite"), primary_key=True),
+        sql.Column("key", sql.String(NAME_BYTES_MAX), nullable=False),
+        sql.Column("line", sql.String(DIGEST_LENGTH)),
+        sql.Column("body", sql.Text().with_variant(mysql.LONGTEXT(), *_MYSQL_NAMES), nullable=False),
+        sql.Column("trace", sql.Text()),
+        sql.Column("created_at", sql.DateTime(timezone=True), nullable=False),
+        sql.Column("error", sql.Text()),
+        sql.Index(f"{TABLE}_line", "line", "seq"),
+        # Otherwise SQLite uses a number again, and a slow relay would delete the new row that has it.
+        sqlite_autoincrement=True,
+        keep_existing=True)
+
+
+class _GreenletIO(IO):
+    """Looks blocking to its caller, and waits on the event loop, as SQLAlchemy's async drivers do."""
+
+    async def wait_for_socket(self, descriptor: int, is_writing: bool, seconds: float) -> bool:
+        return await_only(ASYNC.wait_for_socket(descriptor, is_writing, seconds))
+
+    async def wait_for_future(self, future: futures.Future[Any], seconds: float) -> bool:
+        return await_only(ASYNC.wait_for_future(future, seconds))
+
+    async def sleep(self, seconds: float) -> None:
+        await_only(ASYNC.sleep(seconds))
+
+
+class EngineOutbox(OutboxTable):
+    @classmethod
+    def of(cls, table: sql.Table, engine: sql.Engine) -> "EngineOutbox":
+        """The engine keeps it, so that the two are freed together."""
+        known: dict[sql.Table, EngineOutbox] = vars(engine).setdefault(_ENGINE_ATTRIBUTE, {})
+        return known.get(table) or known.setdefault(table, cls(table, engine))
+
+    def __init__(self, table: sql.Table, engine: sql.Engine) -> None:
+        super().__init__(os.path.basename(engine.url.database or "") or engine.name)
+        self.table = table
+        self.engine = engine
+        self.is_async = engine.dialect.is_async
+        if self.is_async:
+            self.io = _GreenletIO()
+
+        self.insertion = table.insert()
+        self.deletion = table.delete().where(table.c.seq.in_(sql.bindparam("seqs", expanding=True)))
+        self._page_query = (
+            sql.select(table.c.seq, table.c["key"], table.c.line, table.c.body, table.c.trace)
+            .where(table.c.seq >= sql.bindparam("first_seq"), _is_sendable(table, engine.dialect))
+            .order_by(table.c.seq).limit(PAGE_ROWS))
+        self._locking_page_query = self._page_query.with_for_update(skip_locked=True)
+
+    def can_execute(self) -> bool:
+        """An async driver works only in the greenlet that an `await` of SQLAlchemy has begun, as in a listener."""
+        return not self.is_async or importlib.import_module("greenlet").getcurrent().parent is not None
+
+    async def perform(self, work: Callable[[], T]) -> T:
+        return await greenlet_spawn(work)
+
+    def insert(self, connection: sql.Connection, row: NewRow) -> int:
+        with _explain_errors():
+            key = connection.execute(self.insertion, row).inserted_primary_key
+        assert key
+        return int(key[0])
+
+    def insert_alone(self, bind: sql.Engine | sql.Connection, row: NewRow) -> int:
+        if isinstance(bind, sql.Connection) and bind.in_transaction():
+            return self.insert(bind, row)
+        with self.engine.begin() as connection:
+            return self.insert(connection, row)
+
+    @contextlib.contextmanager
+    def open_page(self, first_seq: int) -> Iterator[Page]:
+        with self.engine.connect() as connection:
+            locks = _can_skip_locked_rows(connection.dialect)
+            if locks:
+                # At a stricter level, MySQL also locks the gap behind the last row, and so blocks every new job.
+                connection.execution_options(isolation_level="READ COMMITTED")
+            query = self._locking_page_query if locks else self._page_query
+            rows = [Row(*values) for values in connection.execute(query, {"first_seq": first_seq})]
+            if not locks:
+                connection.commit()  # SQLite's read lock would hold up all writers while the rows are sent.
+            yield _Page(self, connection, rows)
+            connection.commit()
+
+    def read_backlog(self) -> Backlog:
+        columns = self.table.c
+        waiting_since = sql.case((columns.error.is_(None), columns.created_at))
+        query = sql.select(sql.func.count(waiting_since), sql.func.count(columns.error), sql.func.min(waiting_since))
+        with _explain_errors(), self.engine.connect() as connection:
+            waiting, parked, oldest = connection.execute(query).one()
+        # SQLite and MySQL keep no time zone.
+        return Backlog(waiting, parked, oldest and oldest.replace(tzinfo=oldest.tzinfo or UTC))
+
+
+class _Page(Page):
+    def __init__(self, outbox: EngineOutbox, connection: sql.Connection, rows: list[Row]) -> None:
+        self._outbox = outbox
+        self._connection = connection
+        self.rows = rows
+        self.deletes_singly = connection.dialect.name in _MYSQL_NAMES
+
+    def delete(self, seqs: list[int]) -> None:
+        self._connection.execute(self._outbox.deletion, {"seqs": seqs})
+
+    def park(self, seq: int, error: str) -> None:
+        table = self._outbox.table
+        self._connection.execute(table.update().where(table.c.seq == seq).values(error=error))
+
+    def list_parked(self, lines: list[str]) -> list[tuple[int, str]]:
+        columns = self._outbox.table.c
+        query = sql.select(columns.seq, columns.line).where(columns.error.is_not(None), columns.line.in_(lines))
+        return [(seq, line) for seq, line in self._connection.execute(query)]
+
+
+def _is_sendable(table: sql.Table, dialect: sql.Dialect) -> sql.ColumnElement[bool]:
+    own = table.c
+    other = table.alias("other").c
+    if dialect.name != "postgresql":
+        has_earlier = sql.exists().where(other.line == own.line, other.seq < own.seq, other.error.is_(None))
+        return own.error.is_(None) & (own.line.is_(None) | ~has_earlier)
+
+    first_seq = (
+        sql.select(other.seq).where(other.line >= own.line, sql.case((other.error.is_(None), sql.true())))
+        .order_by(other.line, other.seq).limit(sql.literal_column("1")).scalar_subquery())
+    return sql.case((own.error.is_not(None), sql.false()), (own.line.is_(None), sql.true()), else_=own.seq == first_seq)
+
+
+def _can_skip_locked_rows(dialect: sql.Dialect) -> bool:
+    if dialect.name in _MYSQL_NAMES:
+        return (dialect.server_version_info or ()) >= ((10, 6) if getattr(dialect, "is_mariadb", False) else (8,))
+    return dialect.name == "postgresql"
+
+
+@contextlib.contextmanager
+def _explain_errors() -> Iterator[None]:
+    try:
+        yield
+    except DBAPIError as error:
+        if TABLE in str(error.orig).partition("\n")[0]:
+            error.add_detail(f"If the table {TABLE} is missing, migrate the database, or call metadata.create_all")
+        raise
