@@ -107,6 +107,11 @@ groups:
         for: 0s
         labels: {severity: warning}
         annotations: {summary: "Jobs of {{ $labels.queue }} have expired before they could run"}
+      - alert: TribeOutboxLate
+        expr: "max by (database) (tribe_app_outbox_late) > 0"
+        for: 0s
+        labels: {severity: critical}
+        annotations: {summary: "Jobs are stuck in the outbox of {{ $labels.database }}"}
       - alert: TribeAlertTargetFailing
         expr: "max by (target) (tribe_alert_target_failing) > 0"
         for: 0s

@@ -88,6 +88,7 @@ extension ClusterFigures {
         families += ApplicationFamilies(application, series).all
         // A node that sends no runs may have the successes.
         if ordered.allSatisfy(\.hasRuns) { families.append(ApplicationFailures.flags(of: series, at: now)) }
+        families.append(OutboxLateness.flags(of: series))
         families.append(Self.memory(nodes.values.map(\.memoryUsage).max() ?? 0))
         families.append(Self.disks(nodes))
         families.append(

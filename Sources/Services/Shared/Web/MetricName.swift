@@ -6,6 +6,7 @@ package enum MetricName {
     package static let alertsMemberUnreachable = "tribe_alerts_member_unreachable"
     package static let appErrorsPerMinute = "tribe_app_errors_per_minute"
     package static let appFailing = "tribe_app_failing"
+    package static let appOutboxLate = "tribe_app_outbox_late"
     package static let appRequestsPerMinute = "tribe_app_requests_per_minute"
     package static let appResponseAverageSeconds = "tribe_app_response_average_seconds"
     package static let appResponseSeconds = "tribe_app_response_seconds"

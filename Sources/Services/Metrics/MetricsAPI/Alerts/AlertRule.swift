@@ -153,6 +153,9 @@ extension AlertRule {
             ApplicationFailures.ruleName, "A route or an operation fails every time", severity: .critical,
             series: ApplicationFailures.flagName, threshold: 0),
         AlertRule(
+            "outbox-late", "Jobs are stuck in an application's outbox: the worker's log says why", severity: .critical,
+            series: MetricName.appOutboxLate, threshold: 0),
+        AlertRule(
             "push-failing", "The pushes of a queue keep failing", severity: .critical,
             series: MetricName.pushFailing, threshold: 0, for: .seconds(30)),
         AlertRule(
