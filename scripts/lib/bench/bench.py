@@ -17,6 +17,7 @@ import bench_http
 import bench_jobs
 import bench_memory
 import bench_operations
+import bench_outbox
 import bench_page
 import bench_pauses
 import bench_push
@@ -39,10 +40,10 @@ BENCHES = {"http": bench_http, "resp": bench_resp, "upstash": bench_upstash, "me
            "forwarding": bench_forwarding, "count": bench_count, "push": bench_push, "types": bench_types,
            "groups": bench_groups, "writes": bench_writes, "channels": bench_channels, "hits": bench_hits,
            "commands": bench_commands, "tails": bench_tails, "python": bench_python, "costs": bench_costs,
-           "flow": bench_flow, "typescript": bench_typescript, "operations": bench_operations}
+           "flow": bench_flow, "typescript": bench_typescript, "operations": bench_operations, "outbox": bench_outbox}
 # These help a user choose. The others are for contributors.
 COMPARISONS = {"resp", "cluster", "types", "groups", "jobs", "http", "memory", "pauses", "hits", "commands", "python",
-               "tails", "costs", "typescript", "operations"}
+               "tails", "costs", "typescript", "operations", "outbox"}
 
 
 def page(name: str) -> str:

@@ -14,6 +14,7 @@ import soak_kubernetes
 import soak_membership
 import soak_operators
 import soak_outage
+import soak_outbox
 import soak_slow
 import soak_strangers
 import soak_structures
@@ -30,7 +31,7 @@ SOAKS = {
     "subscribers": soak_subscribers, "membership": soak_membership, "strangers": soak_strangers, "backup": soak_backup,
     "outage": soak_outage, "structures": soak_structures, "everything": soak_everything, "twenty": soak_twenty,
     "operators": soak_operators, "damage": soak_damage, "upgrade": soak_upgrade, "kubernetes": soak_kubernetes,
-    "disks": soak_disks, "wagtail": soak_wagtail}
+    "disks": soak_disks, "wagtail": soak_wagtail, "outbox": soak_outbox}
 
 
 def parse_arguments() -> argparse.Namespace:
