@@ -9,7 +9,6 @@ from django.contrib.auth import models
 from django.test import Client
 
 TASK_SECONDS_MAX = 45
-"""Less than the minute after which a task would start without its commit."""
 
 
 def edit_and_report(page_count: int) -> None:
