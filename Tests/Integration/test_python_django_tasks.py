@@ -213,9 +213,7 @@ def test_a_task_exists_exactly_if_its_transaction_commits(shop):
                 raise KeyError
             assert echo.get_result(served.id).status == "READY" and OutboxRow.objects.count() == 2
             assert state_of(unserved.using(backend="eager", queue_name="eager").enqueue()) == "ready"
-            with testing.capture() as captured:
-                unserved.enqueue()
-            assert len(captured) == 1 and not list(tribe.list_jobs(queue="held"))
+            assert not list(tribe.list_jobs(queue="held"))
 
         assert ended(served).return_value == [["served"], {}]
         wait_until(lambda: signals_of(served) == ["RUNNING", "SUCCESSFUL"], "the signals have the task's id")
@@ -225,6 +223,34 @@ def test_a_task_exists_exactly_if_its_transaction_commits(shop):
         for id in (rolled_back.id, f"{later.id}@nowhere"):
             with raises(TaskResultDoesNotExist, id):
                 echo.get_result(id)
+    """)
+
+
+def test_a_capture_takes_only_the_tasks_of_commits(shop):
+    shop.shell(TRANSACTIONS + """
+        with testing.capture() as captured, transaction.atomic():
+            unserved.enqueue()
+            with contextlib.suppress(KeyError), transaction.atomic():
+                unserved.enqueue()
+                raise KeyError
+        assert len(captured) == 1
+    """)
+
+
+def test_a_migration_can_enqueue_before_the_table_exists(dev_node, tmp_path):
+    django_shop(tmp_path, dev_node.url, DJANGO_6_PYTHON).shell(TRANSACTIONS + """
+        from django.core.management import call_command
+        from django.db.models.signals import pre_migrate
+
+        results = []
+        def enqueue(**details):
+            with transaction.atomic():
+                results.append(echo.enqueue())
+
+        call_command("migrate", "auth", verbosity=0)
+        pre_migrate.connect(enqueue, sender=OutboxRow._meta.app_config)
+        call_command("migrate", verbosity=0)
+        assert echo.get_result(results[0].id).id == results[0].id and not OutboxRow.objects.count()
     """)
 
 

@@ -138,6 +138,13 @@ def test_a_row_that_has_expired_never_runs_and_still_replaces_the_older_job(dev,
     assert "has expired in the outbox" in caplog.text
 
 
+def test_a_debounced_job_has_its_whole_window_after_its_pause(dev, shop, queue):
+    shop.leave(queue.job("late", debounce={"key": "k", "for": "1h"}, expires_in="1m"))
+    shop.outbox.flush()
+    job = tribe.get_job(queue.jobs()[0]["id"])
+    assert datetime.fromisoformat(job["startBy"]) - datetime.fromisoformat(job["runAt"]) == timedelta(minutes=1)
+
+
 @pytest.mark.parametrize("answer", [
     problem(401, "unauthorized"), problem(403, "forbidden"), problem(404, "not_found"), problem(409, "conflict"),
     problem(429, "rate_limited"), problem(503, "no_quorum"), problem(507, "storage_full"), reply(200, b"<html>"),
@@ -182,7 +189,7 @@ def test_large_rows_go_in_requests_that_a_slow_link_can_carry(scripted, shop, qu
     node = scripted(reply(202, {"id": "1"}))
     shop.leave(*[queue.job("x" * (delivery.BATCH_CHARACTERS_MAX * 2 // 5))] * 5)
     assert shop.outbox.flush() == 5
-    assert node.lines("/v1/jobs") == ["POST /v1/jobs/batch"] * 2 + ["POST /v1/jobs"]
+    assert node.lines("/v1/jobs") == ["POST /v1/jobs/batch", "POST /v1/jobs", "POST /v1/jobs/batch"]
 
 
 def test_each_row_keeps_the_trace_of_its_own_transaction(dev, shop, queue):

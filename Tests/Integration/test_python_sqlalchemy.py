@@ -14,6 +14,7 @@ from python_frameworks import queued_notes
 from sqlalchemy import MetaData, NullPool, create_engine, event, text
 from sqlalchemy.exc import IntegrityError
 from sqlalchemy.ext.asyncio import (
+    AsyncSession,
     async_scoped_session,
     async_sessionmaker,
     create_async_engine,
@@ -228,6 +229,56 @@ def test_a_session_in_a_connections_transaction_waits_for_that(dev, session, out
     assert (outbox.flush(), notes.queued()) == (1, ["commit"])
 
 
+@pytest.mark.parametrize("mode", ["conditional_savepoint", "create_savepoint"])
+@pytest.mark.parametrize("ending", ["close", "rollback", "commit", None])
+def test_an_async_sessions_job_shares_the_fate_of_its_data_when_the_connection_commits(
+        dev, session, database_url, outbox, notes, mode, ending):
+    async def sell():
+        async with create_async_engine(database_url, poolclass=NullPool).connect() as connection:
+            for outer_ending in ("rollback", "commit"):
+                await connection.begin()
+                joined = AsyncSession(connection, join_transaction_mode=mode)
+                joined.add(Seat(name=notes.queue))
+                await joined.flush()
+                notes.add(joined, outer_ending)
+                if ending:
+                    await getattr(joined, ending)()
+                await getattr(connection, outer_ending)()
+
+    asyncio.run(sell())
+    outbox.flush()
+    is_sold = session.query(Seat).filter_by(name=notes.queue).count()
+    assert notes.queued() == ["commit"] * is_sold
+    assert is_sold == (ending != "rollback" and (ending, mode) != ("close", "create_savepoint"))
+
+
+def test_a_session_on_the_pools_last_connection_sends_its_jobs(dev, database_url, notes):
+    engine = create_engine(database_url, pool_size=1, max_overflow=0, pool_timeout=1)
+    with engine.connect() as connection, Session(connection) as session:
+        notes.add(session, "sent")
+        session.commit()
+        assert (notes.queued(), connection.in_transaction()) == (["sent"], False)
+    engine.dispose()
+
+
+def test_a_tenants_row_goes_to_the_table_that_is_relayed(dev, outbox, notes):
+    tenant = outbox._relayed.engine.execution_options(schema_translate_map={None: "tenant"})
+    with outage(), Session(tenant) as session, session.begin():
+        notes.add(session, "left")
+    assert (outbox.flush(), notes.queued()) == (1, ["left"])
+
+
+def test_a_row_follows_a_session_that_a_test_has_moved_to_another_database(outbox, tmp_path, caplog):
+    engine = create_engine(f"sqlite:///{tmp_path}/test.db")
+    outbox.table.create(engine)
+    with Session(engine) as session:
+        enqueue_on_commit(session, tribe.Prepared("note", None), using=outbox)
+        session.commit()
+        assert session.scalar(text("SELECT count(*) FROM tribe_outbox")) == 1
+    assert outbox._relayed.read_backlog().waiting == 0
+    assert "no Outbox is declared for sqlite" in caplog.text
+
+
 def test_a_captured_job_comes_with_the_commit_and_has_no_row(session, outbox, notes):
     with testing.capture() as captured:
         notes.add(session, "kept")
@@ -244,7 +295,7 @@ def test_a_session_with_several_databases_is_told_which_one(session, outbox, not
     other = Outbox(MetaData(), engine)
     other.table.create(engine)
     job = tribe.Prepared("note", None)
-    with Session(binds={Model: session.bind}) as several, Session(engine) as single:
+    with Session(session.bind, binds={Seat: engine}) as several, Session(engine) as single:
         enqueue_on_commit(several, job, using=other)
         several.commit()
         enqueue_on_commit(single, job)
@@ -252,18 +303,20 @@ def test_a_session_with_several_databases_is_told_which_one(session, outbox, not
     assert [each._relayed.read_backlog().waiting for each in (outbox, other)] == [0, 2]
 
 
-def test_a_worker_relays_an_async_engine(dev, session, database_url, notes, start_worker, tmp_path):
+def test_a_worker_relays_an_async_engine_outside_its_pool(dev, session, database_url, notes, start_worker, tmp_path):
     (tmp_path / "shop.py").write_text(textwrap.dedent(f"""
         import sqlalchemy.ext.asyncio, tribe_sdk.sqlalchemy
-        tribe_sdk.sqlalchemy.Outbox(sqlalchemy.MetaData(), sqlalchemy.ext.asyncio.create_async_engine({database_url!r}))
-        @tribe_sdk.job
-        def other(): ...
+        engine = sqlalchemy.ext.asyncio.create_async_engine({database_url!r})
+        tribe_sdk.sqlalchemy.Outbox(sqlalchemy.MetaData(), engine)
+        @tribe_sdk.job(name="count", keep_result=True)
+        def count(): return engine.pool.checkedin() + engine.pool.checkedout()
     """))
     with outage():
         notes.add(session, "left")
         session.commit()
     worker = start_worker(dev.url, "shop")
     wait_until(notes.queued, "the job is sent", 60)
+    assert tribe.get_job(tribe.Prepared("count", {}).enqueue(), wait=30)["result"] == 0
     assert worker.stop() == 0
     assert "Traceback" not in worker.log() and "WARNING" not in worker.log()
 

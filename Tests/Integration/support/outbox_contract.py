@@ -93,6 +93,15 @@ def check_only_commits_make_jobs(app, queue):
     assert count_rows(app) == 0
 
 
+def check_a_page_holds_few_large_rows(app, queue):
+    payloads = [f"{number}" + "é" * 100_000 * (number % 2) for number in range(20)]
+    leave_rows(app, *map(queue.job, payloads))
+    with app.table.open_page(0) as page:
+        assert len(page.rows) == 7
+    assert app.table.flush().sent == 20
+    assert queue.payloads() == payloads
+
+
 def check_rows_outlast_an_outage_and_keep_their_order(app, queue):
     numbers = list(range(2 * PAGE_ROWS + 1))
     leave_rows(app, *map(queue.job, numbers))

@@ -1,8 +1,9 @@
 """The outbox's table and statements in SQLAlchemy."""
 import contextlib
+import contextvars
 import importlib
 import os
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Sequence
 from concurrent import futures
 from datetime import UTC
 from typing import Any
@@ -13,13 +14,21 @@ from sqlalchemy.exc import DBAPIError
 from sqlalchemy.util import await_only, greenlet_spawn
 
 from ._io import ASYNC, IO, T
-from ._outbox.delivery import Row
 from ._outbox.rows import DIGEST_LENGTH, NewRow
-from ._outbox.table import PAGE_ROWS, TABLE, Backlog, OutboxTable, Page
+from ._outbox.table import (
+    LISTED_BODY_BYTES_MAX,
+    PAGE_ROWS,
+    TABLE,
+    Backlog,
+    OutboxTable,
+    Page,
+)
 from ._text import NAME_BYTES_MAX
 
 _MYSQL_NAMES = ("mysql", "mariadb")
 _ENGINE_ATTRIBUTE = "_tribe_outboxes"
+
+_lent_connection = contextvars.ContextVar[sql.Connection | None]("lent_connection", default=None)
 
 
 def define_table(metadata: sql.MetaData) -> sql.Table:
@@ -69,11 +78,24 @@ class EngineOutbox(OutboxTable):
 
         self.insertion = table.insert()
         self.deletion = table.delete().where(table.c.seq.in_(sql.bindparam("seqs", expanding=True)))
+        # The relay reads one table, so the schema that a session has chosen for its tenant must not apply.
+        self._schemas = {"schema_translate_map": engine.get_execution_options().get("schema_translate_map")}
+        length = sql.func.octet_length if engine.name == "postgresql" else sql.func.length
+        short_body = sql.case((length(table.c.body) <= LISTED_BODY_BYTES_MAX, table.c.body))
         self._page_query = (
-            sql.select(table.c.seq, table.c["key"], table.c.line, table.c.body, table.c.trace)
+            sql.select(table.c.seq, table.c["key"], table.c.line, short_body, table.c.trace)
             .where(table.c.seq >= sql.bindparam("first_seq"), _is_sendable(table, engine.dialect))
             .order_by(table.c.seq).limit(PAGE_ROWS))
         self._locking_page_query = self._page_query.with_for_update(skip_locked=True)
+
+    def for_relay(self) -> "EngineOutbox":
+        """An async connection belongs to one event loop, and jobs may run others. So the relay gets its own pool."""
+        engine = self.engine
+        if not self.is_async or not isinstance(engine.pool, sql.QueuePool):
+            return self
+        options = engine.get_execution_options()
+        own = sql.Engine(engine.pool.recreate(), engine.dialect, engine.url, execution_options=options)
+        return EngineOutbox(self.table, own)
 
     def can_execute(self) -> bool:
         """An async driver works only in the greenlet that an `await` of SQLAlchemy has begun, as in a listener."""
@@ -84,7 +106,7 @@ class EngineOutbox(OutboxTable):
 
     def insert(self, connection: sql.Connection, row: NewRow) -> int:
         with _explain_errors():
-            key = connection.execute(self.insertion, row).inserted_primary_key
+            key = connection.execute(self.insertion, row, execution_options=self._schemas).inserted_primary_key
         assert key
         return int(key[0])
 
@@ -94,19 +116,41 @@ class EngineOutbox(OutboxTable):
         with self.engine.begin() as connection:
             return self.insert(connection, row)
 
+    def try_on(self, bind: sql.Engine | sql.Connection, first_seq: int) -> None:
+        """Callers who each hold a connection and wait for a second one would drain the pool."""
+        is_alike = bind.get_execution_options() == self.engine.get_execution_options()
+        token = _lent_connection.set(bind if isinstance(bind, sql.Connection) and is_alike else None)
+        try:
+            self.try_after_commit(first_seq)
+        finally:
+            _lent_connection.reset(token)
+
     @contextlib.contextmanager
     def open_page(self, first_seq: int) -> Iterator[Page]:
-        with self.engine.connect() as connection:
+        with self._connect() as connection:
             locks = _can_skip_locked_rows(connection.dialect)
-            if locks:
-                # At a stricter level, MySQL also locks the gap behind the last row, and so blocks every new job.
-                connection.execution_options(isolation_level="READ COMMITTED")
             query = self._locking_page_query if locks else self._page_query
-            rows = [Row(*values) for values in connection.execute(query, {"first_seq": first_seq})]
+            page = _Page(self, connection, connection.execute(query, {"first_seq": first_seq}).all())
             if not locks:
                 connection.commit()  # SQLite's read lock would hold up all writers while the rows are sent.
-            yield _Page(self, connection, rows)
+            yield page
             connection.commit()
+
+    @contextlib.contextmanager
+    def _connect(self) -> Iterator[sql.Connection]:
+        """At a level above READ COMMITTED, MySQL also locks the gap behind the last row, which blocks every new job."""
+        if lent := _lent_connection.get():
+            try:
+                if lent.dialect.name in _MYSQL_NAMES:
+                    lent.exec_driver_sql("SET TRANSACTION ISOLATION LEVEL READ COMMITTED")
+                yield lent
+            finally:
+                lent.rollback()
+            return
+        with self.engine.connect() as connection:
+            if _can_skip_locked_rows(connection.dialect):
+                connection.execution_options(isolation_level="READ COMMITTED")
+            yield connection
 
     def read_backlog(self) -> Backlog:
         columns = self.table.c
@@ -119,11 +163,15 @@ class EngineOutbox(OutboxTable):
 
 
 class _Page(Page):
-    def __init__(self, outbox: EngineOutbox, connection: sql.Connection, rows: list[Row]) -> None:
+    def __init__(self, outbox: EngineOutbox, connection: sql.Connection, listed: Sequence[Sequence[Any]]) -> None:
         self._outbox = outbox
         self._connection = connection
-        self.rows = rows
-        self.deletes_singly = connection.dialect.name in _MYSQL_NAMES
+        super().__init__(listed, deletes_singly=connection.dialect.name in _MYSQL_NAMES)
+
+    def read_body(self, seq: int) -> str | None:
+        columns = self._outbox.table.c
+        body: str | None = self._connection.scalar(sql.select(columns.body).where(columns.seq == seq))
+        return body
 
     def delete(self, seqs: list[int]) -> None:
         self._connection.execute(self._outbox.deletion, {"seqs": seqs})

@@ -1,21 +1,23 @@
 """The outbox for SQLAlchemy 2. Importing this module also checks that steps commit.
 
 A job's row is inserted at once where that is possible. An `AsyncSession` runs no statement without `await`, so its rows
-wait until the transaction next commits or begins a savepoint.
+wait until the transaction next commits or begins a savepoint, or until the session's connection commits.
 
 Each transaction and savepoint also has a list of its jobs. A savepoint that is released hands its list to the
 transaction around it, and one that is rolled back drops it. The rows are sent once the session has given back its
 connection.
 """
 import dataclasses
+import functools
 import itertools
 from typing import TYPE_CHECKING, Any
 
-from sqlalchemy import Connection, Engine, MetaData, event
+from sqlalchemy import URL, Connection, Engine, MetaData, event
 from sqlalchemy.exc import UnboundExecutionError
 from sqlalchemy.orm import Session, SessionTransaction, scoped_session
 
 from ._jobs import Prepared, captures
+from ._log import log
 from ._outbox.relay import send_waiting_rows
 from ._outbox.rows import PAYLOAD_BYTES_MAX, NewRow, make_row
 from ._outbox.table import outboxes
@@ -31,6 +33,9 @@ __all__ = ["Outbox", "enqueue_on_commit"]
 # Keys of `Session.info`.
 _WAITING = "tribe_sdk.waiting"
 _COMMITTED = "tribe_sdk.committed"
+_ROLLED_BACK = "tribe_sdk.rolled_back"
+
+_CONNECTION_ATTRIBUTE = "_tribe_jobs"
 
 work_watches.append(watch_writes)
 
@@ -83,6 +88,7 @@ class _WaitingJob:
     """Under `testing.capture`, the commit puts the job here, and it gets no row."""
     seq: int | None = None
     """None: its row is not inserted yet."""
+    is_dropped: bool = False
 
 
 def enqueue_on_commit(
@@ -103,12 +109,16 @@ def enqueue_on_commit(
 
     transaction = _innermost_transaction(blocking) or blocking.begin()
     waiting = _jobs_of(blocking, transaction)
-    outbox = EngineOutbox.of(declared.table, bind.engine)
+    # `execution_options` makes another engine on the same pool.
+    is_declared = bind.engine.pool is declared._relayed.engine.pool
+    outbox = declared._relayed if is_declared else EngineOutbox.of(declared.table, bind.engine)
     waiting.append(_WaitingJob(job, row, outbox, bind, captures[-1] if captures else None))
     note_waiting_job(transaction)
     if transaction.is_active and outbox.can_execute():
         latest = itertools.takewhile(lambda each: each.seq is None, reversed(waiting))
         _insert_rows(transaction, list(latest)[::-1])
+    elif isinstance(bind, Connection) and not captures:
+        _jobs_on(bind).append(waiting[-1])
 
 
 def _choose_outbox(session: Session, using: Outbox | None) -> tuple[Outbox, Engine | Connection]:
@@ -121,7 +131,24 @@ def _choose_outbox(session: Session, using: Outbox | None) -> tuple[Outbox, Engi
     for outbox, bind in choices:
         if bind.engine.url == outbox._relayed.engine.url:
             return outbox, bind
-    return (using, using._relayed.engine) if using else choices[0]
+    if using and (further := _find_further_bind(session, using)):
+        return using, further
+    _warn_of_undeclared(choices[0][1].engine.url)
+    return choices[0]
+
+
+def _find_further_bind(session: Session, outbox: Outbox) -> Engine | Connection | None:
+    """A session that routes by model names only its default database for the outbox's table."""
+    engine = outbox._relayed.engine
+    if type(session).get_bind is not Session.get_bind:
+        return engine
+    binds = getattr(session, "binds", None) or vars(session).get("_Session__binds", {})
+    return next((bind for bind in binds.values() if bind.engine.url == engine.url), None)
+
+
+@functools.lru_cache
+def _warn_of_undeclared(url: URL) -> None:
+    log.warning("no Outbox is declared for %s, so no worker sends the jobs that are left in that database", url)
 
 
 def _bind_for(session: Session, outbox: Outbox) -> Engine | Connection:
@@ -138,6 +165,31 @@ def _innermost_transaction(session: Session) -> SessionTransaction | None:
 def _jobs_of(session: Session, transaction: SessionTransaction) -> list[_WaitingJob]:
     waiting: dict[SessionTransaction, list[_WaitingJob]] = session.info.setdefault(_WAITING, {})
     return waiting.setdefault(transaction, [])
+
+
+def _jobs_on(connection: Connection) -> list[_WaitingJob]:
+    """The owner of a connection can commit what a session has done on it, without the session's knowledge."""
+    if _CONNECTION_ATTRIBUTE not in vars(connection):
+        event.listen(connection, "commit", _insert_before_connection_commits)
+        event.listen(connection, "rollback", lambda connection: _jobs_on(connection).clear())
+    jobs: list[_WaitingJob] = vars(connection).setdefault(_CONNECTION_ATTRIBUTE, [])
+    return jobs
+
+
+def _insert_before_connection_commits(connection: Connection) -> None:
+    jobs = _jobs_on(connection)
+    for each in jobs:
+        if each.seq is None and not each.is_dropped:
+            each.seq = each.outbox.insert(connection, each.row)
+    jobs.clear()
+
+
+def _outlasts_session(session: Session, bind: Engine | Connection) -> bool:
+    """Whether the session has only joined its connection's transaction, so that closing it rolls nothing back."""
+    if not isinstance(bind, Connection) or not bind.in_transaction():
+        return False
+    mode = session.join_transaction_mode
+    return mode == "rollback_only" or (mode == "conditional_savepoint" and not bind.in_nested_transaction())
 
 
 def _insert_rows(transaction: SessionTransaction, jobs: list[_WaitingJob]) -> None:
@@ -167,20 +219,27 @@ def _note_commit(session: Session) -> None:
     session.info[_COMMITTED] = _innermost_transaction(session)
 
 
+@event.listens_for(Session, "after_rollback", insert=True)
+def _note_rollback(session: Session) -> None:
+    session.info[_ROLLED_BACK] = True
+
+
 @event.listens_for(Session, "after_transaction_end")
 def _settle_jobs(session: Session, transaction: SessionTransaction) -> None:
     is_committed = session.info.pop(_COMMITTED, None) is transaction
+    is_rolled_back = session.info.pop(_ROLLED_BACK, False) or transaction.nested
     waiting: list[_WaitingJob] = session.info.get(_WAITING, {}).pop(transaction, [])
-    if not waiting or not is_committed:
-        return
-    if transaction.nested and (outer := _innermost_transaction(session)):
+    if not is_committed:
+        for each in waiting:
+            each.is_dropped = is_rolled_back or not _outlasts_session(session, each.bind)
+    elif transaction.nested and (outer := _innermost_transaction(session)):
         _jobs_of(session, outer).extend(waiting)
     else:
         _send_jobs(waiting)
 
 
 def _send_jobs(jobs: list[_WaitingJob]) -> None:
-    first_seqs: dict[EngineOutbox, int] = {}
+    first_jobs: dict[EngineOutbox, tuple[Engine | Connection, int]] = {}
     for each in jobs:
         if each.capture is not None:
             each.capture.append(each.job)
@@ -189,7 +248,7 @@ def _send_jobs(jobs: list[_WaitingJob]) -> None:
             each.seq = each.outbox.insert_alone(each.bind, each.row)
         # A session that has joined its connection's transaction has committed nothing yet.
         if isinstance(each.bind, Engine) or not each.bind.in_transaction():
-            first_seqs.setdefault(each.outbox, each.seq)
+            first_jobs.setdefault(each.outbox, (each.bind, each.seq))
 
-    for outbox, first_seq in first_seqs.items():
-        outbox.try_after_commit(first_seq)
+    for outbox, (bind, first_seq) in first_jobs.items():
+        outbox.try_on(bind, first_seq)

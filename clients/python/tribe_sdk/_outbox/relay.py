@@ -90,11 +90,15 @@ def report_gauges(table: OutboxTable, gauges: dict[str, float]) -> None:
         track.gauge(name, value, database=table.database_name)
 
 
+def report_backlog(table: OutboxTable) -> None:
+    if backlog := table.read_backlog():
+        report_gauges(table, gauges_of(backlog))
+
+
 def send_waiting_rows(table: OutboxTable) -> int:
     """One round of a relay, for a cron job. Returns how many rows were sent, or raises why some are left."""
     swept = table.flush()
-    if backlog := table.read_backlog():
-        report_gauges(table, gauges_of(backlog))
+    report_backlog(table)
     if swept.problem:
         raise swept.problem
     return swept.sent

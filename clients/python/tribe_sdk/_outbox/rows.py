@@ -57,12 +57,11 @@ def _fix_times(body: dict[str, Any], now: datetime) -> None:
     """Spans would begin again whenever the row is sent."""
     if "delay" in body and (delay := _timedelta_of(body.pop("delay"))):
         body["runAt"] = (now + delay).isoformat()
-    if "expiresIn" not in body:
+    # A debounced job's pause begins only at the node, and could outlast a fixed deadline.
+    if "expiresIn" not in body or "debounce" in body:
         return
 
     due = max(now, datetime.fromisoformat(body["runAt"])) if "runAt" in body else now
-    if "debounce" in body:
-        due += _timedelta_of(body["debounce"]["for"])
     body["startBy"] = (due + _timedelta_of(body.pop("expiresIn"))).isoformat()
 
 

@@ -3,17 +3,19 @@ import abc
 import contextlib
 import dataclasses
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from datetime import datetime
-from typing import NamedTuple
+from typing import Any, NamedTuple
 
 from .._io import BLOCKING, IO, HurriedIO, T, finish
 from .._log import log
 from .._text import head_of
-from .delivery import Delivery, Row, Verdicts
+from .delivery import BATCH_CHARACTERS_MAX, Delivery, Row, Verdicts
 
 TABLE = "tribe_outbox"
 PAGE_ROWS = 100
+LISTED_BODY_BYTES_MAX = 16 << 10
+"""A page's query leaves out longer bodies, or a backlog of large jobs would fill the memory of each web process."""
 ERROR_BYTES_MAX = 2000
 TRY_SECONDS = 0.25
 """How long a commit waits for Tribe."""
@@ -36,9 +38,28 @@ class Backlog(NamedTuple):
 class Page(abc.ABC):
     """The next rows that may be sent, and the statements that settle them."""
 
-    rows: list[Row]
-    deletes_singly: bool
-    """For a list of rows, MySQL scans a small table despite any hint, and waits at those of open transactions."""
+    def __init__(self, listed: Sequence[Sequence[Any]], deletes_singly: bool) -> None:
+        """`listed` has the `seq`, `key`, `line`, `body` and `trace` of each row, and None for a long body."""
+        self.deletes_singly = deletes_singly
+        """For a list of rows, MySQL scans a small table despite any hint, and waits at those of open transactions."""
+        self.rows: list[Row] = []
+        self.next_seq: int | None = listed[-1][0] + 1 if len(listed) == PAGE_ROWS else None
+        """Where the next page begins, unless this is the last."""
+
+        length = 0
+        for seq, key, line, body, trace in listed:
+            if body is None:
+                if length >= BATCH_CHARACTERS_MAX:
+                    self.next_seq = seq
+                    break
+                if (body := self.read_body(seq)) is None:
+                    continue
+                length += len(body)
+            self.rows.append(Row(seq, key, line, body, trace))
+
+    @abc.abstractmethod
+    def read_body(self, seq: int) -> str | None:
+        """None: another relay has sent the row meanwhile."""
 
     @abc.abstractmethod
     def delete(self, seqs: list[int]) -> None: ...
@@ -84,6 +105,9 @@ class OutboxTable(abc.ABC):
     @abc.abstractmethod
     def read_backlog(self) -> Backlog | None:
         """In one query. None: this database is not meant to have an outbox."""
+
+    def for_relay(self) -> "OutboxTable":
+        return self
 
     def end_round(self, has_failed: bool) -> None:
         """A relay calls this before each pause."""
@@ -140,8 +164,8 @@ class OutboxTable(abc.ABC):
 
             if delivery.is_given_up:
                 return swept
-            if len(page.rows) == PAGE_ROWS:
-                cursor = page.rows[-1].seq + 1
+            if page.next_seq:
+                cursor = page.next_seq
                 if not settled:
                     finish(io.sleep(SKIPPED_PAGE_PAUSE))
             elif has_advanced_line:

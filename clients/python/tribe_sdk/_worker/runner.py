@@ -189,8 +189,8 @@ class Runner:
                     self._blocking_numbers.put(None)
 
     def _start_relays(self) -> None:
-        for table in list(outboxes.values()):
-            if table.is_async:  # Its connections belong to the event loop of the async jobs.
+        for table in [each.for_relay() for each in list(outboxes.values())]:
+            if table.is_async:
                 self._maybe_start_loop()
                 self._relays.append(asyncio.run_coroutine_threadsafe(table.perform(Relay(table).run), self._loop))
             else:

@@ -11,11 +11,20 @@ from django.conf import settings
 from django.db import DEFAULT_DB_ALIAS, DatabaseError, connections, router, transaction
 from django.db.backends.base.base import BaseDatabaseWrapper
 from django.db.models import Count, Min, Q
+from django.db.models.signals import pre_migrate
+from django.dispatch import Signal
 from django.utils import timezone
 
-from .._outbox.delivery import Row
 from .._outbox.rows import NewRow
-from .._outbox.table import PAGE_ROWS, TABLE, Backlog, OutboxTable, Page, outboxes
+from .._outbox.table import (
+    LISTED_BODY_BYTES_MAX,
+    PAGE_ROWS,
+    TABLE,
+    Backlog,
+    OutboxTable,
+    Page,
+    outboxes,
+)
 from .models import OutboxRow
 
 _SENDABLE = (
@@ -37,6 +46,7 @@ class DjangoOutbox(OutboxTable):
         super().__init__(os.path.basename(settings.DATABASES[alias].get("NAME") or alias))
         self.alias = alias
         self.rows = OutboxRow.objects.using(alias)
+        self.is_being_migrated = False
         self._is_known_to_exist = alias == DEFAULT_DB_ALIAS
 
     def add(self, row: NewRow) -> None:
@@ -61,10 +71,19 @@ class DjangoOutbox(OutboxTable):
         except DatabaseError as error:
             if TABLE not in str(error).partition("\n")[0]:
                 raise
-            flag = "" if self.alias == DEFAULT_DB_ALIAS else f" --database {self.alias}"
-            raise type(error)(
-                f"{str(error).splitlines()[0]}. If Tribe's table is missing, have 'tribe_sdk.django' in "
-                f"INSTALLED_APPS, and run `manage.py migrate{flag}`.") from error
+            raise type(error)(f"{str(error).splitlines()[0]}. {self._advise_on_table()}") from error
+
+    def _advise_on_table(self) -> str:
+        migrate = "manage.py migrate" + ("" if self.alias == DEFAULT_DB_ALIAS else f" --database {self.alias}")
+        if router.allow_migrate_model(self.alias, OutboxRow):
+            return f"If Tribe's table is missing, have 'tribe_sdk.django' in INSTALLED_APPS, and run `{migrate}`."
+        return (
+            f"Your router keeps the app 'tribe_sdk' out of the database '{self.alias}'. Allow it in allow_migrate, and "
+            f"run `{migrate} --fake tribe_sdk zero` and `{migrate}`. Or give the task wait_for_commit=False.")
+
+    def awaits_migration(self) -> bool:
+        """The migrations of other apps can run before the one that makes the table, and enqueue jobs."""
+        return self.is_being_migrated and TABLE not in connections[self.alias].introspection.table_names()
 
     @contextlib.contextmanager
     def open_page(self, first_seq: int) -> Iterator[Page]:
@@ -76,7 +95,7 @@ class DjangoOutbox(OutboxTable):
             if locks and "isolation_level" in connection.settings_dict["OPTIONS"]:
                 cursor.execute("SET TRANSACTION ISOLATION LEVEL READ COMMITTED")
             cursor.execute(_page_query(connection, locks), [first_seq])
-            yield _Page(cursor, [Row(*values) for values in cursor.fetchall()])
+            yield _Page(cursor, cursor.fetchall())
 
     def read_backlog(self) -> Backlog | None:
         self._is_known_to_exist = self._is_known_to_exist or self._has_own_table()
@@ -113,10 +132,13 @@ class DjangoOutbox(OutboxTable):
 
 
 class _Page(Page):
-    def __init__(self, cursor: Any, rows: list[Row]) -> None:
+    def __init__(self, cursor: Any, listed: Sequence[Sequence[Any]]) -> None:
         self._cursor = cursor
-        self.rows = rows
-        self.deletes_singly = cursor.db.vendor == "mysql"
+        super().__init__(listed, deletes_singly=cursor.db.vendor == "mysql")
+
+    def read_body(self, seq: int) -> str | None:
+        self._cursor.execute(f"SELECT body FROM {TABLE} WHERE seq = %s", [seq])
+        return next((body for body, in self._cursor.fetchall()), None)
 
     def delete(self, seqs: list[int]) -> None:
         self._cursor.execute(f"DELETE FROM {TABLE} WHERE seq IN ({_placeholders_for(seqs)})", seqs)
@@ -149,8 +171,10 @@ def _insert_row(connection: BaseDatabaseWrapper, row: NewRow) -> int:
 
 def _page_query(connection: BaseDatabaseWrapper, locks: bool) -> str:
     is_sendable = _SENDABLE_IN_POSTGRESQL if connection.vendor == "postgresql" else _SENDABLE
+    length = "octet_length" if connection.vendor == "postgresql" else "length"
     return (
-        f"SELECT seq, {connection.ops.quote_name('key')}, line, body, trace FROM {TABLE} o"
+        f"SELECT seq, {connection.ops.quote_name('key')}, line,"
+        f" CASE WHEN {length}(body) <= {LISTED_BODY_BYTES_MAX} THEN body END, trace FROM {TABLE} o"
         f" WHERE seq >= %s AND {is_sendable}"
         f" ORDER BY seq {connection.ops.limit_offset_sql(0, PAGE_ROWS)}{' FOR UPDATE SKIP LOCKED' if locks else ''}")
 
@@ -164,6 +188,10 @@ def outbox_of(alias: str) -> DjangoOutbox:
     outbox = outboxes.get(alias) or outboxes.setdefault(alias, DjangoOutbox(connections[alias].alias))
     assert isinstance(outbox, DjangoOutbox)
     return outbox
+
+
+def note_migration(signal: Signal, using: str, **details: object) -> None:
+    outbox_of(using).is_being_migrated = signal is pre_migrate
 
 
 def declare_outboxes() -> list[DjangoOutbox]:

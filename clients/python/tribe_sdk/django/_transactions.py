@@ -4,7 +4,7 @@ from django.db import DEFAULT_DB_ALIAS, connections, transaction
 
 from .._errors import Discard
 from .._jobs import Prepared, captures
-from .._outbox.rows import PAYLOAD_BYTES_MAX, make_row
+from .._outbox.rows import PAYLOAD_BYTES_MAX, make_row, tag_of
 from .._runs import step_checks
 
 
@@ -23,6 +23,9 @@ def enqueue_on_commit(job: Prepared, using: str | None = None) -> None:
     alias = using or DEFAULT_DB_ALIAS
     if captures or any(map(_is_from_test_case, connections[alias].atomic_blocks)):
         transaction.on_commit(job.enqueue, alias, robust=True)
+    elif outbox_of(alias).awaits_migration():
+        tags = [*(job.options.get("tags") or ()), tag_of(row["key"])]
+        transaction.on_commit(Prepared(job.type, job.payload, {**job.options, "tags": tags}).enqueue, alias)
     else:
         outbox_of(alias).add(row)
 

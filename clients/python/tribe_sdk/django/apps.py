@@ -1,5 +1,6 @@
 """What `INSTALLED_APPS` loads."""
 from django.apps import AppConfig
+from django.db.models.signals import post_migrate, pre_migrate
 
 from .._worker_hooks import start_preparations
 
@@ -11,6 +12,8 @@ class TribeConfig(AppConfig):
 
     def ready(self) -> None:
         """Any worker that sets Django up relays its outboxes."""
-        from ._outbox import declare_outboxes
+        from ._outbox import declare_outboxes, note_migration
 
         start_preparations.append(declare_outboxes)
+        for signal in (pre_migrate, post_migrate):
+            signal.connect(note_migration, sender=self)

@@ -29,7 +29,7 @@ from .._failures import describe, returned_failure
 from .._io import ASYNC, BLOCKING, IO, P, T, finish
 from .._job_options import EnqueueOptions, check_options
 from .._job_requests import get_job
-from .._jobs import Prepared, captures, further_queues, job, registry
+from .._jobs import Prepared, further_queues, job, registry
 from .._runs import Run, current_job
 from .._values import encode
 from .._worker_hooks import lost_run_hooks
@@ -94,7 +94,7 @@ class Backend(BaseTaskBackend):
             "run_after": run_at.isoformat() if run_at else None,
         })
         options = self._job_options_for(task, args, kwargs) | {"run_at": run_at}
-        alias = alias_awaiting_commit() if self._option_of(task, "wait_for_commit", True) and not captures else None
+        alias = alias_awaiting_commit() if self._option_of(task, "wait_for_commit", True) else None
         if alias is None:
             id = Prepared(task.module_path, encode(payload, is_exact=False), options).enqueue()
         else:

@@ -6,7 +6,7 @@ from django.db import DEFAULT_DB_ALIAS, DatabaseError, connections
 
 from ...._errors import TribeError
 from ...._outbox.delivery import job_of
-from ...._outbox.relay import send_waiting_rows
+from ...._outbox.relay import report_backlog, send_waiting_rows
 from ..._outbox import DjangoOutbox, outbox_of
 
 LISTED_ROWS_MAX = 100
@@ -63,6 +63,7 @@ class Command(BaseCommand):
             raise CommandError(f"The outbox has no row {', '.join(map(str, unknown))}, so nothing is changed")
         if action == "drop":
             self.stdout.write(f"Dropped: {rows.delete()[0]}")
+            report_backlog(outbox)
             return
 
         rows.update(error=None)
