@@ -47,6 +47,11 @@ def workflow(page: Page) -> list[list[str]]:
         [...row.querySelectorAll(':scope > p > :is(b, i, .state), .error > p')].map((part) => part.textContent))""")
 
 
+def reruns(page: Page) -> list[str]:
+    """The rows that offer a rerun."""
+    return texts(page, ".steps li > p:has(> button) > b")
+
+
 def test_each_failure_is_at_its_step_and_the_open_wait_is_named(browser, node, client, axe):
     queue = new_queue()
     job = enqueue(client, queue, "booking")
@@ -66,6 +71,8 @@ def test_each_failure_is_at_its_step_and_the_open_wait_is_named(browser, node, c
         ["mails", "Done"], ["sent", "Joined"], ["review", "Waiting"]]
     joined, waiting = texts(page, ".steps .awaited")
     assert joined == "Waited for its children: 1 dead." and waiting.startswith("Waits for review until ")
+    assert texts(page, ".steps li.bad .state.bad") == ["Failed", "Joined"]
+    assert reruns(page) == []
     [text] = texts(page, ".details")
     assert [word for word in ("Released", "0 of 20", "took", "may be missing") if word in text] == []
     assert page.evaluate("document.querySelectorAll('img').length") == 0
@@ -76,7 +83,31 @@ def test_each_failure_is_at_its_step_and_the_open_wait_is_named(browser, node, c
     click(page, "Cancel the job")
     wait_for_text(page, "reviewUnfinished", ".steps")
     assert "Waits for" not in texts(page, ".details")[0]
+    assert reruns(page) == ["sent", "review"], "a rerun cannot go back over a spawn"
     assert page.errors == []
+
+
+def test_a_rerun_names_and_deletes_the_steps_from_its_row_on(browser, node, client, axe):
+    queue = new_queue()
+    job = enqueue(client, queue, "booking")
+    run(client, queue, step("reserve"), step("quote"), ("release", {}))
+    post_json(client, f"/v1/jobs/{job}/notify", {"name": "approved"})
+    run(client, queue, step(IMAGE), ("fail", {"retry": False, "error": {"message": "declined (in the step 'pay')"}}))
+
+    page = open_page(browser, node.port, f"jobs/{job}")
+    wait_for_text(page, "Failed in pay")
+    assert reruns(page) == ["reserve", "quote", IMAGE]
+    page.evaluate(f"{axe}; 0")
+    judge(page, "job-rerun")
+
+    click(page, "Rerun from here: quote")
+    wait_for_text(page, f"run again: quote, {IMAGE}. ", "dialog")
+    click(page, "Rerun")
+    wait_for_text(page, "booking will run again from quote.", ".news")
+    wait_for_text(page, "Ready", ".headline")
+    saved = client.request("GET", f"/v1/jobs/{job}/steps").json()["steps"]
+    assert [one["name"] for one in saved] == ["reserve", "approved"]
+    assert reruns(page) == [] and page.errors == []
 
 
 def test_a_step_that_keeps_failing_has_one_row_apart_from_the_wait_of_its_name(browser, node, client):

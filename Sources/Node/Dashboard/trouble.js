@@ -31,8 +31,12 @@ const placesByCheck = {
   firing: views.alerts
 }
 
-/** The rules that lead to their queue's page, which has its errors and its push target. */
-const failureRules = new Set(['jobs-failing', 'push-failing'])
+/** The rules that lead to their queue's page, which has its errors, its sequences and its push target. */
+const adviceByQueueRule = new Map([
+  ['jobs-failing', 'View errors'],
+  ['push-failing', 'View errors'],
+  ['sequence-stuck', 'View sequences']
+])
 
 /** The state of the jobs that a rule is about. */
 const statesByRule = new Map([
@@ -42,7 +46,7 @@ const statesByRule = new Map([
 
 /** @type {(issue: Issue) => boolean} */
 export const isAboutJobs = ({ check, rule = '' }) =>
-  check === 'jobs' || rule.includes('jobs') || failureRules.has(rule)
+  check === 'jobs' || rule.includes('jobs') || adviceByQueueRule.has(rule)
 
 /** @type {(issue: Issue) => Place | undefined} */
 function placeOf(issue) {
@@ -50,7 +54,8 @@ function placeOf(issue) {
 
   // Beyond 100 queues, a node reports the rest under one name.
   const queue = issue.subject === '(others)' ? null : issue.subject
-  if (queue && failureRules.has(issue.rule)) return { href: `#/queue/${segment(queue)}`, advice: 'View errors' }
+  const advice = adviceByQueueRule.get(issue.rule)
+  if (queue && advice) return { href: `#/queue/${segment(queue)}`, advice }
   const state = statesByRule.get(issue.rule)
   if (queue || state) return { href: `#/jobs${query({ queue, state })}`, advice: 'View jobs' }
   return { href: '#/jobs?tab=queues', advice: 'View queues' }

@@ -9,7 +9,10 @@ import { enqueueNew, isOver, jobStates, stateOfJob } from './job.js'
 import { gaps, itemsOf } from './schedules.js'
 import { selection, selectionColumn, sweeps } from './sweeps.js'
 
-/** @typedef {Partial<Record<'queue' | 'state' | 'type' | 'tag' | 'parent' | 'since' | 'search', string>>} Filter */
+/**
+ * @typedef {'queue' | 'state' | 'type' | 'tag' | 'parent' | 'sequence' | 'since' | 'search'} FilterName
+ * @typedef {Partial<Record<FilterName, string>>} Filter
+ */
 
 const spans = [
   ['', 'Any time'],
@@ -36,8 +39,8 @@ let trail = []
  * @param {Filter} here
  * @returns {boolean} Whether the list is new.
  */
-export function startList({ queue, state, type, tag, parent, since, search }) {
-  const asked = { queue, state, type, tag, parent, since, search }
+export function startList({ queue, state, type, tag, parent, sequence, since, search }) {
+  const asked = { queue, state, type, tag, parent, sequence, since, search }
   if (list && JSON.stringify(asked) === JSON.stringify(filter)) return false
 
   from = since ? new Date(Date.now() - since * 1000).toISOString() : null
@@ -104,6 +107,7 @@ export function finder(queues) {
     stateLinks(queues),
     form(queues),
     filter.parent && parentLine(),
+    filter.sequence && sequenceLine(),
     trouble,
     rows.length > 0
       ? [
@@ -154,7 +158,7 @@ function stateLinks(queues) {
       )
     )
   }
-  const isNarrowed = ['type', 'tag', 'parent', 'since', 'search'].some((name) => filter[name])
+  const isNarrowed = ['type', 'tag', 'parent', 'sequence', 'since', 'search'].some((name) => filter[name])
   return h.nav(
     { class: 'states', 'aria-label': 'Jobs by state', key: 'states' },
     // A node lists unfinished jobs only within a family or a tag, because it has to read the finished ones too.
@@ -184,10 +188,12 @@ function form(queues) {
       new FormData(event.currentTarget.form ?? event.currentTarget)
     )
     const type = text.trim()
+    // A sequence belongs to its queue.
+    const sequence = queue === filter.queue ? filter.sequence : null
     const former = location.hash
     location.hash = idPattern.test(type)
       ? address(type)
-      : address(null, { type, search: search.trim(), queue, tag: tag.trim(), since })
+      : address(null, { type, search: search.trim(), queue, tag: tag.trim(), sequence, since })
     if (event.type === 'submit' && location.hash === former) reloadList()
   }
   const input = (name, label, more) => field({ name, label, value: filter[name] ?? '', onchange: change, ...more })
@@ -205,12 +211,19 @@ function form(queues) {
 
 const parentLine = () =>
   h.p(
-    { class: 'parent', key: 'parent' },
+    { class: 'narrowed parent', key: 'parent' },
     h.span('Only the children of ', h.a({ href: address(filter.parent) }, h.code(filter.parent)), '.'),
     h.a(
       { href: address(null, { parent: null, state: filter.state === 'unfinished' ? null : filter.state }) },
       'Show other jobs too'
     )
+  )
+
+const sequenceLine = () =>
+  h.p(
+    { class: 'narrowed', key: 'sequence' },
+    h.span('Only the sequence ', h.code(filter.sequence), ': its remaining jobs, in order.'),
+    h.a({ href: address(null, { sequence: null }) }, 'Show other jobs too')
   )
 
 // MARK: List

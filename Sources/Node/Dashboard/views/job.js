@@ -1,12 +1,12 @@
 // The details of one job.
 
 import { h } from '../dom.js'
-import { getExact, post, query, request, segment } from '../api.js'
+import { get, getExact, post, query, request, segment } from '../api.js'
 import { ago, bytes, exact, full, span } from '../format.js'
-import { ask, attempt, button, empty, guarded, problem, section, state, stateIn, tell } from '../parts.js'
+import { ask, attempt, button, empty, guarded, problem, section, shape, state, stateIn, tell } from '../parts.js'
 import { parseTyped, valueOf } from '../value.js'
 import { attemptList } from './attempts.js'
-import { awaited, stepList, workflowOf } from './steps.js'
+import { awaited, rerunText, stepList, workflowOf } from './steps.js'
 import { timeline } from './timeline.js'
 
 export const jobStates = {
@@ -33,15 +33,17 @@ export function stateOfJob({ state: name, expired, replaced }) {
 /**
  * Fails with 409 if the job has changed since it was read. It could otherwise run twice, or skip its next wait.
  * @param {boolean} [isForced] Only after the user was told what that does. Without it, the node spares a job that has
- *   completed, is in a wait, or was taken over by a newer one.
+ *   completed, is in a wait, or was taken over by a newer one, and a job whose sequence has gone on.
+ * @param {string} [from] The first saved step that is to run again.
  */
-export const retryJob = ({ id, state: seen, runAt, finishedAt }, isForced = false) =>
-  post(`/v1/jobs/${id}/retry${isForced ? '?force=true' : ''}`, { if: { state: seen, at: runAt ?? finishedAt } })
+export const retryJob = ({ id, state: seen, runAt, finishedAt }, isForced = false, from = undefined) =>
+  post(`/v1/jobs/${id}/retry${isForced ? '?force=true' : ''}`, { if: { state: seen, at: runAt ?? finishedAt }, from })
 
 export const isSpared = (error) => error.code === 'job_spared'
 
 export const rerunWarning = "A completed job's work may be done a second time."
 export const replacedWarning = "A replaced job may repeat the newer job's work, or undo it with an older payload."
+export const sequenceWarning = 'A job whose sequence has gone on joins its end, so it runs out of order.'
 const waitWarning = 'The wait will end as if its time were up.'
 
 /**
@@ -51,7 +53,8 @@ const waitWarning = 'The wait will end as if its time were up.'
 export const cancelJob = ({ id }, children) => post(`/v1/jobs/${id}/cancel${query({ children })}`)
 
 /**
- * A job with its `steps`. If only those cannot be read, it has a `stepsProblem`.
+ * A job with its `steps`. If only those cannot be read, it has a `stepsProblem`. While it waits in a sequence, `first`
+ * is the job that it waits behind, if that can be read.
  * @param {string} id
  * @param {?object} former The previous result. Steps can take 1 MiB, and those of a finished job stay as they are.
  * @param {AbortSignal} signal
@@ -59,6 +62,7 @@ export const cancelJob = ({ id }, children) => post(`/v1/jobs/${id}/cancel${quer
 export async function loadJob(id, former, signal) {
   const path = `/v1/jobs/${segment(id)}`
   const job = await getExact(path, signal)
+  if (job.behind) job.first = await loadFirst(job, signal)
   const hasSameSteps = job.finishedAt && job.finishedAt === former?.finishedAt && !former.stepsProblem
   if (hasSameSteps) return { ...job, steps: former.steps }
 
@@ -105,12 +109,13 @@ export function jobDetails(id, job, back, changed) {
       timeLeft(openWait(found)) ?? when(found),
       h.span({ class: 'actions' }, actions(job, back, changed))
     ),
+    sequenceNote(found),
     facts(found, hasSteps),
     found.children && children(found),
     !hasSteps && timeline(found.attempts),
     h.div(
       { class: 'halves', key: 'halves' },
-      hasSteps && stepList(found, workflow),
+      hasSteps && stepList(found, workflow, (steps) => rerun(job, steps, changed)),
       h.div({ key: 'values' }, values(found)),
       !hasSteps && attemptList(found.attempts)
     )
@@ -125,7 +130,7 @@ function failedStep({ state: now, attempts }, workflow) {
 }
 
 function facts(job, hasSteps) {
-  const { id, queue, priority, enqueuedAt, startBy, expired, oneAtATime, tags, trace } = job
+  const { id, queue, priority, enqueuedAt, startBy, expired, oneAtATime, sequence, tags, trace } = job
   const worker = hasSteps && job.attempts.at(-1)?.worker
   const parent = tags.map((tag) => /^parent:([0-9a-f]{16})$/.exec(tag)?.[1]).findLast(Boolean)
   const traceId = traceIdOf(trace)
@@ -134,6 +139,7 @@ function facts(job, hasSteps) {
     { class: 'facts', key: 'facts' },
     fact('Id', h.code(id)),
     fact('Queue', h.a({ href: `#/queue/${segment(queue)}` }, queue)),
+    sequence && fact('Sequence', sequenceLink(queue, sequence.key)),
     fact('Priority', priority),
     attemptFact(job, hasSteps),
     worker && fact(job.state === 'leased' ? 'Worker' : 'Last worker', worker),
@@ -212,13 +218,32 @@ function actions(job, back, changed) {
   ]
 }
 
+/**
+ * @param {import('../live.js').Resource} job
+ * @param {{ name: string }[]} steps The saved steps that run again, oldest first.
+ * @param {() => void} changed
+ */
+async function rerun(job, steps, changed) {
+  const found = job.data
+  const from = steps[0].name
+  if (!(await ask({ title: `Rerun from ${from}?`, text: rerunText(found, steps), action: 'Rerun', tone: 'danger' }))) {
+    return
+  }
+
+  const news = (answer) => `${found.type} ${answer ? `will run again from ${from}` : 'was left alone'}.`
+  await attempt(() => retryOrAsk(found, from), news)
+  changed()
+  await job.refresh()
+}
+
 /** Only the node knows whether a newer job holds this one's key. Returns null if the user then declines. */
-async function retryOrAsk(job) {
+async function retryOrAsk(job, from) {
   try {
-    return await retryJob(job)
+    return await retryJob(job, false, from)
   } catch (error) {
     if (!isSpared(error)) throw error
-    return (await ask(overrideQuestion(error.message))) && retryJob(job, true)
+    const text = job.sequence ? `${error.message} This job would join the end of its sequence.` : error.message
+    return (await ask(overrideQuestion(text))) && retryJob(job, true, from)
   }
 }
 
@@ -228,7 +253,8 @@ const overrideQuestion = (text) => ({ title: 'Run this job anyway?', text, actio
 function retryQuestion(job) {
   if (job.replaced) return overrideQuestion(`${job.type} was replaced by a newer job. ${replacedWarning}`)
   if (job.state === 'completed') {
-    return { title: 'Run this job again?', text: `${job.type} has completed. ${rerunWarning}`, action: 'Run again' }
+    const text = `${job.type} has completed. ${rerunWarning}${job.sequence ? ` ${sequenceWarning}` : ''}`
+    return { title: 'Run this job again?', text, action: 'Run again' }
   }
 
   const wait = openWait(job)
@@ -266,6 +292,41 @@ function timeLeft(wait) {
   const unit = left >= 2 * 86_400 ? 86_400 : ([3_600, 60].find((size) => left >= size) ?? 1)
   const text = `Waits for ${awaited(wait)}, ${span(Math.round(left / unit) * unit)} left`
   return h.time({ class: 'standing', datetime: wait.runAt, title: full(wait.runAt) }, text)
+}
+
+// MARK: Sequences
+
+/** A dead job that stays first in its sequence. */
+export const isBlocking = ({ state: now, sequence }) => now === 'dead' && sequence?.onDead === 'block'
+
+/** @type {(queue: string, sequence: string) => unknown} */
+export const sequenceLink = (queue, sequence) => h.a({ href: `#/jobs${query({ queue, sequence })}` }, sequence)
+
+/** `Timeout: no answer`, or '' without an error. The lines after the first are mostly a stack trace. */
+export const lastErrorOf = ({ lastError }) =>
+  [lastError?.class, lastError?.message?.trim().split('\n')[0]].filter(Boolean).join(': ')
+
+/** Reads the list, because the first job's details would bring its payload along each time. */
+async function loadFirst({ queue, sequence, behind }, signal) {
+  const path = `/v1/jobs${query({ queue, sequence: sequence.key, with: 'lastError', limit: 1 })}`
+  const list = await get(path, signal).catch(() => null)
+  return list?.items.find(({ id }) => id === behind)
+}
+
+/** Says why a job waits in its sequence, or that it holds the sequence up. */
+function sequenceNote(job) {
+  const note = (tone, ...text) => h.p({ class: `sequence ${tone}`, key: 'sequence' }, shape(tone), h.span(text))
+  if (isBlocking(job)) return note('bad', 'This job blocks its sequence. Retry or delete it to let the rest go on.')
+  if (!job.behind) return null
+
+  const { queue, sequence, behind, first } = job
+  const link = h.a({ href: `#/jobs/${behind}${query({ queue, sequence: sequence.key })}` }, first?.type ?? behind)
+  if (!first) return note('idle', 'Waits behind ', link)
+
+  const isFailing = first.state === 'retrying' || first.state === 'dead'
+  const error = isFailing && lastErrorOf(first)
+  const tone = isFailing ? jobStates[first.state][0] : 'idle'
+  return note(tone, 'Waits behind ', link, `, which is ${first.state}${error ? `: ${error}` : ''}`)
 }
 
 // MARK: Children
@@ -323,12 +384,13 @@ const canCopy = ({ type, payload }) => type !== 'qstash' && payload !== 'REDACTE
 const originPattern = /^(parent|schedule|tick):/
 
 function enqueueCopy(job, changed) {
-  const { priority, maxAttempts, limit, onComplete, onDead } = job
+  const { priority, maxAttempts, limit, sequence, onComplete, onDead } = job
   const tags = job.tags.filter((tag) => !originPattern.test(tag))
-  const kept = { priority, maxAttempts, limit, onComplete, onDead, tags }
+  const kept = { priority, maxAttempts, limit, sequence, onComplete, onDead, tags }
   const text =
     'The copy runs all steps anew. It keeps the priority, number of attempts, tags, limit and follow-ups, ' +
-    'and gets the default timeout and backoff. The original stays as it is.'
+    'and gets the default timeout and backoff. The original stays as it is.' +
+    (sequence ? ` The copy joins the end of the sequence ${sequence.key}.` : '')
   const former = location.hash
   return askForJob({ title: 'Enqueue a copy', text, draft: job, kept }, ({ id, queue }) => {
     tell(`The copy is enqueued in ${queue}.`)

@@ -1,12 +1,12 @@
-// The page of one queue: its jobs over time, their errors, its limits and its push target.
+// The page of one queue: its jobs over time, their errors, its sequences, its limits and its push target.
 
 import { h } from '../dom.js'
 import { get, post, query, request, segment } from '../api.js'
-import { count, exact, plural } from '../format.js'
+import { ago, count, exact, full, plural } from '../format.js'
 import { live, line, Resource } from '../live.js'
 import { plot, tableSwitch } from '../plot.js'
-import { ask, attempt, button, empty, figure, problem, section, table, tell } from '../parts.js'
-import { fact, jobStates } from './job.js'
+import { ask, attempt, button, empty, figure, problem, section, state as stateMark, table, tell } from '../parts.js'
+import { fact, isBlocking, jobStates, lastErrorOf, sequenceLink, stateOfJob } from './job.js'
 import { queueActions, queueState } from './queues.js'
 
 /**
@@ -18,6 +18,8 @@ import { queueActions, queueState } from './queues.js'
  * @property {boolean} [ordered]
  * @property {string} [breaker]
  * @property {{ origin: ?string, headers: string[] }} [push]
+ * @property {{ waiting: number, items: object[] }} [sequences] Those that have waited longest.
+ * @property {Error} [sequencesProblem]
  */
 
 /** @type {?Resource} */
@@ -40,6 +42,7 @@ export const queue = {
       (shown.data
         ? [
             summary(shown.data),
+            sequenceTable(shown.data),
             failures(shown.data),
             h.div({ class: 'columns', key: 'settings' }, limits(shown.data), target(shown.data))
           ]
@@ -50,7 +53,7 @@ export const queue = {
 /** @param {{ item: ?string }} here */
 function adopt({ item }) {
   stop()
-  shown = new Resource((signal) => get(`/v1/queues/${segment(item ?? '')}`, signal), 3_000)
+  shown = new Resource((signal) => loadWithSequences(item, signal), 3_000)
   failing = new Resource((signal) => loadFailing(item, signal), 10_000)
 }
 
@@ -89,7 +92,9 @@ function summary(found) {
 function retryButton({ name, counts: { dead } }) {
   const confirm = async () => {
     const title = `Retry ${plural(dead, 'dead job')} of ${name}?`
-    const text = 'Each job gets a full set of attempts. One that a newer job has replaced is cancelled instead.'
+    const text =
+      'Each job gets a full set of attempts. One that a newer job has replaced is cancelled instead. ' +
+      'One whose sequence has gone on stays dead.'
     if (!(await ask({ title, text, action: 'Retry' }))) return
     // Later requests send `diedBy` back, so that they leave out the jobs that have died again since the first.
     const redrive = (max, previous) =>
@@ -140,7 +145,7 @@ function deleteQueue(name) {
   ask({ title: `Delete the queue ${name}?`, text, action: 'Delete', tone: 'danger', submit })
 }
 
-/** @typedef {{ jobs: number, superseded?: number, more: boolean, diedBy?: string }} SweepAnswer */
+/** @typedef {{ jobs: number, superseded?: number, overtaken?: number, more: boolean, diedBy?: string }} SweepAnswer */
 
 /**
  * Repeats a request that changes some of a queue's jobs, and says how many it has changed.
@@ -159,12 +164,18 @@ async function sweep(total, send, noun, outcome) {
       changed += answer.jobs
       superseded += answer.superseded ?? 0
     } while (answer.more && (answer.jobs > 0 || answer.superseded > 0) && changed + superseded < total)
-    return { changed, superseded }
+
+    // Only the last answer has this count.
+    const { overtaken = 0 } = answer
+    const reason = overtaken === 1 ? 'its sequence has' : 'their sequences have'
+    const outcomes = [
+      `${plural(changed, noun)} ${outcome}`,
+      superseded > 0 && `${exact(superseded)} cancelled (replaced by a newer job)`,
+      overtaken > 0 && `${exact(overtaken)} left dead (${reason} gone on)`
+    ]
+    tell(`${outcomes.filter(Boolean).join('; ')}.`, overtaken > 0 ? 'warn' : 'good')
   }
-  await attempt(repeat, ({ changed, superseded }) => {
-    const others = superseded > 0 ? `; ${exact(superseded)} cancelled (replaced by a newer job)` : ''
-    return `${plural(changed, noun)} ${outcome}${others}.`
-  })
+  await attempt(repeat)
   shown.refresh()
   failing.refresh()
 }
@@ -190,6 +201,52 @@ async function save(name, changes) {
   await request('PUT', `/v1/queues/${segment(name)}`, changes)
   await shown.refresh()
   tell(`The settings of ${name} are saved.`)
+}
+
+// MARK: Sequences
+
+/**
+ * @param {?string} name
+ * @param {AbortSignal} signal
+ * @returns {Promise<Queue>}
+ */
+async function loadWithSequences(name, signal) {
+  const path = `/v1/queues/${segment(name ?? '')}`
+  const found = await get(path, signal)
+  // A job that waits in a sequence is held, and one that blocks it is dead.
+  if (found.counts.held + found.counts.dead === 0) return found
+
+  try {
+    return { ...found, sequences: await get(`${path}/sequences`, signal) }
+  } catch (error) {
+    // The previous release has no sequences. It answers 404, or 409 if a newer node has passed the request on.
+    return [404, 409].includes(error.status) ? found : { ...found, sequencesProblem: error }
+  }
+}
+
+/** @param {Queue} found */
+function sequenceTable({ name, sequences, sequencesProblem }) {
+  if (!sequencesProblem && !sequences?.items.length) return null
+
+  const firstJob = ({ key, first }) => [
+    h.a({ class: 'name', href: `#/jobs/${first.id}${query({ queue: name, sequence: key })}` }, first.type),
+    ' ',
+    isBlocking(first) ? stateMark('bad', 'Dead, blocks') : stateOfJob(first),
+    failingStates.includes(first.state) && h.small(lastErrorOf(first))
+  ]
+  const since = (row) => h.time({ datetime: row.since, title: full(row.since) }, ago(row.since))
+  const columns = [
+    { name: 'Sequence', class: 'key', cell: ({ key }) => sequenceLink(name, key) },
+    { name: 'First job', class: 'rest', cell: firstJob },
+    { name: 'Waiting', number: true, cell: (row) => exact(row.waiting) },
+    { name: 'Since', class: 'more', cell: since }
+  ]
+  const note = sequences && `${plural(sequences.waiting, 'job waits', 'jobs wait')} behind an earlier one`
+  return section(
+    'Sequences',
+    { key: 'sequences', class: 'card sequences', note },
+    problem(sequencesProblem) ?? table('Oldest sequences', columns, sequences.items, ({ key }) => key)
+  )
 }
 
 // MARK: Failing jobs

@@ -5,7 +5,7 @@
 import { h } from '../dom.js'
 import { ago, exact, full, plural } from '../format.js'
 import { page } from '../live.js'
-import { button, stateIn } from '../parts.js'
+import { button, guarded, state as stateMark } from '../parts.js'
 import { indentedJSON, valueOf } from '../value.js'
 import { attemptsKeptMax, errorLine, errorTrace, outcomes } from './attempts.js'
 
@@ -65,6 +65,52 @@ export function workflowOf(steps, attempts) {
 /** The words after "waits for". */
 export const awaited = (wait) => (wait.children ? 'its children' : (wait.on?.join(' or ') ?? wait.name))
 
+// MARK: Reruns
+
+/** The most steps that a confirmation names. */
+const namesMax = 20
+
+/** Nobody would send a notification again, so a rerun keeps it. */
+const isNotification = ({ state, on, children }) => state === 'notified' && !on && !children
+
+/** Only its result tells a spawn from another step. */
+const mayBeSpawn = ({ state, result }) => state === 'done' && /^{"count":\d+}$/.test(JSON.stringify(result))
+
+/**
+ * The saved steps that a rerun from this row deletes. Null if the node would refuse it, or begin at another row of the
+ * same name. These are the rules of the node's `planRerun`. They follow its order of steps, not that of the rows.
+ * @param {{ state: string, steps: object[], children?: object }} job
+ * @param {Row} row
+ * @returns {?object[]}
+ */
+function stepsToRerun({ state, steps, children }, { name, isWait }) {
+  if (state !== 'dead' && state !== 'cancelled') return null
+  const start = steps.findIndex((step) => step.name === name && !isNotification(step))
+  if (start < 0 || isWait !== (steps[start].state !== 'done')) return null
+
+  const usedEvents = new Set(steps.slice(0, start).map(({ event }) => event))
+  const isKept = (step) => isNotification(step) || (step.state !== 'done' && usedEvents.has(step.name))
+  const deleted = steps.slice(start).filter((step) => !isKept(step))
+  return deleted[0] !== steps[start] || (children && deleted.some(mayBeSpawn)) ? null : deleted
+}
+
+/**
+ * Tells the user what a rerun does.
+ * @param {{ steps: object[] }} job
+ * @param {{ name: string }[]} deleted
+ */
+export function rerunText({ steps }, deleted) {
+  const names = deleted.slice(0, namesMax).map(({ name }) => name)
+  const more = deleted.length > namesMax ? ` and ${exact(deleted.length - namesMax)} more` : ''
+  const subject =
+    deleted.length === 1 ? 'This step loses its result and runs' : 'These steps lose their results and run'
+  return (
+    `${subject} again: ${names.join(', ')}${more}. ` +
+    'A step keeps its idempotency key, so a provider may repeat its old answer.' +
+    (steps.some(isNotification) ? ' Notifications are kept.' : '')
+  )
+}
+
 // MARK: List
 
 const pageSize = 20
@@ -78,7 +124,10 @@ let wantsOnlyFailures = false
 let end = null
 
 /** @param {Row} row */
-const hasFailure = ({ failures, savedFailure }) => failures.length > 0 || Boolean(savedFailure)
+const hasDeadChild = ({ children: isJoin, result }) => Boolean(isJoin) && result?.dead > 0
+
+/** @param {Row} row */
+const hasFailure = (row) => row.failures.length > 0 || Boolean(row.savedFailure) || hasDeadChild(row)
 
 /** @param {Row} row */
 const isWanted = (row) =>
@@ -88,8 +137,10 @@ const isWanted = (row) =>
  * A job can have 1,000 steps, so they are shown a page at a time.
  * @param {{ id: string, attempts: Attempt[], finishedAt?: string }} job
  * @param {Row[]} rows
+ * @param {(steps: object[]) => Promise<void>} rerun Gets the saved steps that are to run again.
  */
-export function stepList({ id, attempts, finishedAt }, rows) {
+export function stepList(job, rows, rerun) {
+  const { id, attempts, finishedAt } = job
   if (id !== owner) {
     owner = id
     wanted = ''
@@ -100,7 +151,8 @@ export function stepList({ id, attempts, finishedAt }, rows) {
   const matches = rows.filter(isWanted)
   const last = Math.min(end ?? Infinity, matches.length)
   const first = Math.max(0, last - pageSize)
-  const items = matches.slice(first, last).map((row) => rowItem(row, Boolean(finishedAt)))
+  const item = (row) => rowItem(row, Boolean(finishedAt), rerunButton(job, row, rerun))
+  const items = matches.slice(first, last).map(item)
   const hasPager = rows.length > pageSize || wanted !== '' || wantsOnlyFailures
   return h.div(
     { key: 'steps' },
@@ -164,19 +216,29 @@ const rowStates = {
 /** A result whose JSON is at most this long is shown on one line. */
 const briefResultMax = 60
 
-/** @type {(row: Row, isJobOver: boolean) => unknown} */
-function rowItem(row, isJobOver) {
+/** @type {(job: object, row: Row, rerun: (steps: object[]) => Promise<void>) => unknown} */
+function rerunButton(job, row, rerun) {
+  const steps = stepsToRerun(job, row)
+  const more = { class: 'quiet', key: 'rerun', 'aria-label': `Rerun from here: ${row.name}` }
+  return steps && button('Rerun from here…', guarded(job.id, () => rerun(steps)), more)
+}
+
+/** @type {(row: Row, isJobOver: boolean, action: unknown) => unknown} */
+function rowItem(row, isJobOver, action) {
   const { name, isWait, at, result, savedFailure, children: isJoin } = row
   const shown = shownState(row, isJobOver)
   const note = isWait && waitNote(row, shown)
+  const [stateTone, word] = rowStates[shown] ?? ['idle', shown]
+  const markTone = hasDeadChild(row) ? 'bad' : stateTone
   // A saved failure does not stop the job, so it must not draw the eye from the row that does.
-  const tone = savedFailure ? null : rowStates[shown]?.[0]
+  const tone = savedFailure ? null : markTone
   return h.li(
     { key: name === null ? at : `${isWait} ${name}`, class: tone },
     h.p(
       name === null ? h.i('The handler') : h.b(name),
-      stateIn(rowStates, shown),
+      stateMark(markTone, word),
       shown === 'done' && row.failures.length > 0 && h.span('on a retry'),
+      action,
       h.time({ datetime: at, title: ago(at) }, row.state === 'waiting' && 'since ', full(at))
     ),
     note && h.p({ class: 'awaited' }, note),

@@ -5,7 +5,18 @@ import { get, query } from '../api.js'
 import { exact, plural } from '../format.js'
 import { page } from '../live.js'
 import { ask, button, state, tell } from '../parts.js'
-import { cancelJob, canRetry, isDelayed, isOver, isSpared, replacedWarning, rerunWarning, retryJob } from './job.js'
+import {
+  cancelJob,
+  canRetry,
+  isBlocking,
+  isDelayed,
+  isOver,
+  isSpared,
+  replacedWarning,
+  rerunWarning,
+  retryJob,
+  sequenceWarning
+} from './job.js'
 
 /** The most jobs changed at once. */
 const sweepMax = 10_000
@@ -18,6 +29,8 @@ const batchSize = 100
 export const selection = new Set()
 let isSweeping = false
 
+const overtakenNote = 'A dead or cancelled job whose sequence has gone on is left alone: retry it from its page.'
+
 const retry = {
   name: 'Retry',
   send: retrySelected,
@@ -25,7 +38,9 @@ const retry = {
   warnings: (rows) => [
     rows.some((row) => row.state === 'completed') && rerunWarning,
     rows.some((row) => isDelayed(row.state)) && 'Waits between steps end as if their time were up.',
-    rows.some((row) => row.replaced) && replacedWarning
+    rows.some((row) => row.replaced) && replacedWarning,
+    rows.some((row) => row.state === 'completed' && row.sequence) && sequenceWarning,
+    rows.some((row) => row.state !== 'completed' && isOvertaken(row)) && overtakenNote
   ],
   done: 'will run again'
 }
@@ -35,7 +50,10 @@ const retryAll = {
   send: retryJob,
   fits: (name) => canRetry(name) && name !== 'completed',
   leavesOut: (row) => row.replaced,
-  warnings: (rows) => [`Jobs that are ${reasonsToSpare(rows)} are left alone.`],
+  warnings: (rows) => [
+    `Jobs that are ${reasonsToSpare(rows)} are left alone.`,
+    rows.some((row) => isOver(row.state)) && 'So are those whose sequence has gone on.'
+  ],
   done: 'will run again',
   // Retried jobs can match again, so a second sweep could run them twice.
   more: 'More may match: the rest were left unchanged.'
@@ -55,6 +73,9 @@ async function retrySelected(row) {
   const mayWait = isDelayed(row.state) && (await get(`/v1/jobs/${row.id}/steps`)).steps.length > 0
   return retryJob(row, mayWait || row.state === 'completed' || Boolean(row.replaced))
 }
+
+/** Whether the job's sequence has gone on without it. */
+const isOvertaken = (row) => Boolean(row.sequence) && isOver(row.state) && !isBlocking(row)
 
 const reasonsToSpare = (rows) =>
   `${rows.some((row) => isDelayed(row.state)) ? 'in a wait or ' : ''}replaced by a newer job`
@@ -96,8 +117,15 @@ export function sweeps(rows, filter, changed) {
   }
   const fitting = filter.state ? [retryAll, cancel].filter((change) => change.fits(filter.state)) : []
   if (fitting.length === 0) return line('Select jobs to retry or cancel them.')
-  const { type, queue, tag, parent, search } = filter
-  const parts = Object.entries({ 'of type': type, in: queue, tagged: tag, 'spawned by': parent, containing: search })
+  const { type, queue, tag, parent, sequence, search } = filter
+  const parts = Object.entries({
+    'of type': type,
+    in: queue,
+    'of the sequence': sequence,
+    tagged: tag,
+    'spawned by': parent,
+    containing: search
+  })
   const which = parts.map(([words, value]) => (value ? ` ${words} “${value}”` : '')).join('')
   const scope = `Every ${filter.state} job${which}, up to ${exact(sweepMax)} of them.`
   const questionOf = (change) => {
@@ -160,9 +188,12 @@ async function perform({ send, leavesOut, done, more }, find) {
   }
 
   isSweeping = false
+  const others = spared.filter((row) => !isOvertaken(row))
+  const overtaken = spared.length - others.length
   const outcomes = [
     `${plural(changed, 'job')} ${done}${descendants > 0 ? `, with ${plural(descendants, 'descendant')}` : ''}`,
-    spared.length > 0 && `${exact(spared.length)} left alone (${reasonsToSpare(spared)})`,
+    others.length > 0 && `${exact(others.length)} left alone (${reasonsToSpare(others)})`,
+    overtaken > 0 && `${exact(overtaken)} left alone (overtaken in a sequence)`,
     skipped > 0 && `${exact(skipped)} had changed meanwhile`
   ].filter(Boolean)
   const tone = trouble ? 'bad' : outcomes.length > 1 ? 'warn' : 'good'
