@@ -117,6 +117,9 @@ export async function use() {
     const dead: number | undefined = (await step.join('paid', '1d'))?.dead
     // @ts-expect-error: a child has no unique key.
     await step.spawn('once', [{ type: 'payout', unique: 'a' }])
+    // @ts-expect-error: a child has no sequence.
+    await step.spawn('ordered', [{ type: 'payout', sequence: 'a' }])
+    await enqueue('event', 7, { sequence: { key: 'order:7', onDead: 'block' } })
     await enqueue('reindex', 7, { debounce: { key: 'tour:7', for: '30s', max: 300 } })
   })
   await processQueue('import', (_, job) => job.progress({ since: Date.parse(job.enqueuedAt) }))

@@ -114,7 +114,7 @@ def test_a_row_has_the_form_that_both_clients_share(app, database):
     assert replacing["line"] == short_hash("default\nmail\n" + "é" * 60)
     assert json.loads(replacing["body"])["tags"] == ["tribe:typed", f"outbox:{short_hash(replacing['key'])}"]
     assert debounced["line"] == short_hash(f"{database.name}\nmail\nk")
-    assert before - 1 < seconds_of(json.loads(debounced["body"])["startBy"]) - 70 < time.time()
+    assert json.loads(debounced["body"]).keys() & {"expiresIn", "startBy"} == {"expiresIn"}
 
 
 def test_a_rollback_leaves_no_job_and_neither_does_a_savepoint(app):
@@ -163,8 +163,10 @@ def test_a_job_that_a_node_would_refuse_rolls_its_transaction_back(app, database
         const nested = levels => levels ? [nested(levels - 1)] : 1
         const wrong = [
           [1, { priority: 10 }], [1, { prioritee: 1 }], [1, { delay: 1, runAt: new Date() }], [1, { queue: '' }],
+          [1, { sequence: 'é'.repeat(129) }], [1, { sequence: { key: 'a', onDead: 'stop' } }],
           [1, { expiresIn: '366d' }], [1, { replace: 'a', unique: 'a' }], [1, { tags: tags(10) }],
           [1, { tags: tags(9), replace: 'a' }], [1, { idempotencyKey: 'é'.repeat(100) }], [1, { delay: 'soon' }],
+          [1, { sequence: 'a', replace: 'a' }],
           [1, { idempotencyKey: `${{}}` }], [Promise.resolve()], [nested(64)], ['x'.repeat(1 << 20)]]
         const codes = []
         for (const job of wrong) {
@@ -173,7 +175,7 @@ def test_a_job_that_a_node_would_refuse_rolls_its_transaction_back(app, database
         await commit(nested(63), { tags: tags(9) })
         await commit('a cut \\ud83d and a zero \\0')
         return codes""")
-    assert codes == ["invalid_body"] * 6 + ["invalid_option"] * 7 + ["payload_too_large"]
+    assert codes == ["invalid_body"] * 8 + ["invalid_option"] * 8 + ["payload_too_large"]
     assert app.run("return drain()") == {"sent": 2} | NOTHING_LEFT
 
 
@@ -282,6 +284,28 @@ def test_a_newer_row_of_its_line_supersedes_a_parked_one(app, database):
         await commit('newer', {{ replace: 'cart' }})
         return drain()""") == {"sent": 1, "waiting": 0, "parked": 1}
     assert ([row["seq"] for row in database.rows()], payloads_of(app)) == ([2], ["newer"])
+
+
+def test_a_parked_row_blocks_its_sequence_until_it_is_mended(app, database):
+    assert app.run(f"""
+        for (const payload of [1, {TOO_LARGE}, 3]) await commit(payload, {{ sequence: 'é' }})
+        await commit('other', {{ sequence: {{ key: 'b', onDead: 'block' }} }})
+        return drain()""") == {"sent": 2, "waiting": 1, "parked": 1}
+    assert [row["line"] for row in database.rows()] == ["s" + short_hash(f"{database.name}\n\né")[:31]] * 2
+
+    database.execute("UPDATE tribe_outbox SET error = NULL, body = regexp_replace(body, 'x{9,}', '2') WHERE seq = 2")
+    assert app.run("return drain()") == {"sent": 2} | NOTHING_LEFT
+    assert payloads_of(app) == [1, "other", "2", 3]
+
+
+def test_no_row_of_a_sequence_supersedes_a_parked_one(app):
+    assert app.run("""
+        await commit(1, { sequence: 'a' })
+        // An earlier row commits late, and another relay parks it while this one is sending.
+        kept.before = verb => verb === 'DELETE' && pool.query(`
+          INSERT INTO tribe_outbox (seq, key, line, body, created_at, error) OVERRIDING SYSTEM VALUE
+          SELECT 0, 'late', line, body, now(), '413' FROM tribe_outbox`)
+        return drain()""") == {"sent": 1, "waiting": 0, "parked": 1}
 
 
 def test_a_key_that_has_its_job_adds_no_other(app):

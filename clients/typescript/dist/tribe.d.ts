@@ -57,7 +57,7 @@ export interface ReceiveOptions extends Pick<WorkOptions, 'timeout' | 'isFailure
     /** A line of the nodes' `jobs.push.keysFile`. Default: the variable `TRIBE_SIGNING_KEY`. */
     key?: string | undefined;
 }
-export interface ScheduleOptions extends Omit<EnqueueOptions, 'idempotencyKey' | 'runAt' | 'debounce' | 'replace' | 'trace'> {
+export interface ScheduleOptions extends Omit<EnqueueOptions, 'idempotencyKey' | 'runAt' | 'debounce' | 'replace' | 'sequence' | 'trace'> {
     /** A name like `'Europe/Brussels'`. Default: UTC. */
     timeZone?: string;
     /** Ticks that were missed by over a minute get one job together (the default), or none. */
@@ -287,14 +287,17 @@ export interface Tribe {
     }): Promise<number>;
     /**
      * With `force`, also reruns a completed job, ends a wait as if its time were up, and runs a job that a newer one has
-     * taken over.
+     * taken over, or whose sequence has gone on. With `from`, a dead or cancelled job runs again from that step, and the
+     * result is false for a job in any other state.
      *
      * @example await retryJob(id, { force: true })
+     * @example await retryJob(id, { from: 'labelled' })
      */
     retryJob(id: string, options: RetryOptions | undefined): Promise<boolean>;
     /**
      * Runs a dead, cancelled or delayed job now. A job that is ready or held only loses its deadline. False: the job has
-     * completed, is in a wait, is running or is unknown, or a newer job has taken its key. It fits `ids.map`.
+     * completed, is in a wait, is running or is unknown, a newer job has taken its key, or its sequence has gone on or
+     * holds it back. It fits `ids.map`.
      *
      * A job that changes during the call is left alone. The result is then true, unless the job has expired, was
      * replaced, or is due with its deadline.
@@ -446,6 +449,15 @@ export interface EnqueueOptions {
      * is added. Without a `limit`, the jobs of one key run one at a time. Not with `unique` or `debounce`.
      */
     replace?: string;
+    /**
+     * The jobs of a queue with this key, of any type, start in the order of their enqueue, each once the one before has
+     * ended. A dead job lets the next one start, unless its `onDead` is `'block'`. A key has up to 256 bytes. Not with
+     * `debounce` or `replace`, and not in an ordered queue.
+     */
+    sequence?: string | {
+        key: string;
+        onDead?: 'continue' | 'block';
+    };
     /** No attempt starts later than this after the job was first due. The job is cancelled instead. */
     expiresIn?: TimeSpan;
     /** How long an attempt may take. Default: `'60s'` for a pushed call, and no limit at a worker. */
@@ -479,7 +491,7 @@ export interface FollowUp extends Pick<EnqueueOptions, 'priority' | 'maxAttempts
     payload?: unknown;
 }
 /** A job for `step.spawn`. It goes into its parent's queue. */
-export interface ChildJob extends Omit<EnqueueOptions, 'queue' | 'unique' | 'debounce' | 'replace' | 'idempotencyKey' | 'trace'> {
+export interface ChildJob extends Omit<EnqueueOptions, 'queue' | 'unique' | 'debounce' | 'replace' | 'sequence' | 'idempotencyKey' | 'trace'> {
     type: string;
     payload?: unknown;
     /** Up to 8. The node adds `parent:ID`. */
@@ -487,6 +499,8 @@ export interface ChildJob extends Omit<EnqueueOptions, 'queue' | 'unique' | 'deb
 }
 export interface RetryOptions {
     force?: boolean;
+    /** For a dead or cancelled job: the name of a step that runs again, with all later ones. Notifications are kept. */
+    from?: string;
     /** @deprecated The opposite of `force`. */
     safe?: boolean;
 }
@@ -518,6 +532,12 @@ export interface JobDetails<Payload = unknown> {
     replaced?: boolean;
     /** The job never runs beside another of its schedule, or of its `debounce` or `replace` key. */
     oneAtATime?: boolean;
+    sequence?: {
+        key: string;
+        onDead: 'continue' | 'block';
+    };
+    /** The id of the first job of its sequence, while this one is `held` behind it. */
+    behind?: string;
     /** The context in which it was enqueued; see `traceJobs`. */
     trace?: TraceContext;
     /** For a job that has spawned some. */
@@ -544,6 +564,8 @@ export interface JobFilter {
     tag?: string | undefined;
     /** The id of a job. Its direct children match, and its follow-ups do not. */
     parent?: string | undefined;
+    /** Needs `queue`. The unfinished jobs of this sequence match, and so does a dead one that blocks it, in order. */
+    sequence?: string | undefined;
 }
 /** A job as `listJobs` finds it. A payload that QStash has redacted is the text `'REDACTED'`. */
 export interface ListedJob<Payload = unknown> extends Omit<JobDetails<Payload>, 'children' | 'attempts' | 'trace' | 'progress' | 'startBy' | 'oneAtATime'> {

@@ -31,10 +31,10 @@ const isHollow=e=>typeof e==="object"&&e!==null&&!Array.isArray(e)&&!["Object","
 e.constructor?.name??"Object")&&!Object.keys(e).length&&hasMembers(e);function isOrdinary(e){if(typeof e==="string"
 )return!looksLikeMark(e);if(typeof e==="number"||typeof e==="boolean"||e===null)return true;if(typeof e!=="object"
 )return false;const t=Object.getPrototypeOf(e);return(t===Object.prototype||t===Array.prototype
-)&&typeof e.then!=="function"}function encode(e,i,o,c=o){let u=false;const d=new WeakSet;const t=JSON.stringify(e,
-function(e,t){if(t===this[e]&&isOrdinary(t)||e==="0"&&d.has(this))return t;const n=i?this[e]:t;if(n instanceof Date&&t
+)&&typeof e.then!=="function"}function encode(e,i,o,c=o){let u=false;const l=new WeakSet;const t=JSON.stringify(e,
+function(e,t){if(t===this[e]&&isOrdinary(t)||e==="0"&&l.has(this))return t;const n=i?this[e]:t;if(n instanceof Date&&t
 )return`$date:${t}`;if(typeof n==="bigint"){u=true;return`$bigint:${n}`}if(t instanceof Map||t instanceof Set){u=true;
-const a=[t instanceof Map?"$map:":"$set:",...t];d.add(a);return a}const s=typeof t==="object"&&[this[e],t].find(isBytes)
+const a=[t instanceof Map?"$map:":"$set:",...t];l.add(a);return a}const s=typeof t==="object"&&[this[e],t].find(isBytes)
 const r=isHollow(t)?c:o;if(s)r(
 `the bytes of this ${s.constructor.name} will not come back as such; pass them as base64 text`);if(
 typeof t?.then==="function"){c("a Promise travels as JSON, and will not come back as such; await it first")}else if(
@@ -156,7 +156,7 @@ const isRefused=({status:e})=>e>=400&&![404,409].includes(e);function lateAnswer
 return e.then(readAnswer).catch(()=>undefined).finally(()=>clearTimeout(n))}const urlsIn=(e="")=>e.split(",").map(
 e=>e.trim().replace(/\/+$/,"")).filter(e=>e).map(e=>e.includes("://")?e:`http://${e}`);
 const withoutPassword=e=>e.replace(/\/\/.*@/,"//");function connect(t){const f=platformOf(t);const{warn:u,inBackground:h
-}=f;const d=makePlaces();let e;let w;checkOptions("createTribe",t,"url browserUrl token waitUntil");f.onReset(()=>{
+}=f;const l=makePlaces();let e;let w;checkOptions("createTribe",t,"url browserUrl token waitUntil");f.onReset(()=>{
 e=undefined});function allNodes(){if(e)return e;w=(t.token??variable("TRIBE_TOKEN",t.url===undefined))?.trim();if(
 w&&/[^ -~]/.test(w)){u("TRIBE_TOKEN has a character that no token has, and is not sent");w=undefined}return e=urlsIn(
 t.url??variable("TRIBE_URL",true)).map(e=>({url:e,idle:[],distance:0,failingSince:0,askAgainAt:0,doubtedUntil:0}))}
@@ -164,30 +164,30 @@ function browserUrls(){const e=urlsIn(t.browserUrl??variable("TRIBE_BROWSER_URL"
 e.length?e:allNodes().map(e=>e.url)).map(withoutPassword)}async function exchange(e,t,n,s){let r=clock();
 e.idle=e.idle.filter(e=>r-e<connectionTime);const a=e.idle.pop()===undefined;const i=(!e.failingSince&&s.patience||250
 )+(a?750:0);const o=i+e.distance*(a?3:1)+(s.wait??0);const c=new AbortController;const u=()=>new Error(
-`no answer in ${o} ms`);const d=()=>c.abort(u());let l=d;function rethrow(e){const t=!c.signal.aborted&&!isSignal(e
-)&&!isUnconnected(e);throw t?new ConnectionCut("",{cause:e}):e}if(s.signal?.aborted)d();s.signal?.addEventListener(
-"abort",d);let f;let h=false;function startTimer(){r=clock();f=after(o/2,()=>{const e=clock()+o/2;f=after(o/2,()=>{
-f=after(clock()>e+100?i:0,l)})})}try{const p=fetch(e.url+n,{method:t,headers:{"X-Request-Timeout":`${Math.round(i*.8
+`no answer in ${o} ms`);const l=()=>c.abort(u());let d=l;function rethrow(e){const t=!c.signal.aborted&&!isSignal(e
+)&&!isUnconnected(e);throw t?new ConnectionCut("",{cause:e}):e}if(s.signal?.aborted)l();s.signal?.addEventListener(
+"abort",l);let f;let h=false;function startTimer(){r=clock();f=after(o/2,()=>{const e=clock()+o/2;f=after(o/2,()=>{
+f=after(clock()>e+100?i:0,d)})})}try{const p=fetch(e.url+n,{method:t,headers:{"X-Request-Timeout":`${Math.round(i*.8
 )}ms`,...w&&{Authorization:`Bearer ${w}`},...s.body!==undefined&&{"Content-Type":"application/json"},...s.headers},
 ...s.body!==undefined&&{body:s.body},get signal(){if(f===undefined&&!h)startTimer();return c.signal},cache:"no-store",
-...{next:{internal:true}}});const m=await new Promise((e,t)=>{p.catch(rethrow).then(e,t);l=()=>{t(u());if(s.onGivenUp
-)s.onGivenUp(lateAnswer(p,d));else d()}});stopTimer(f);f=after(1e4,d);const y=await readAnswer(m).catch(rethrow);if(
+...{next:{internal:true}}});const m=await new Promise((e,t)=>{p.catch(rethrow).then(e,t);d=()=>{t(u());if(s.onGivenUp
+)s.onGivenUp(lateAnswer(p,l));else l()}});stopTimer(f);f=after(1e4,l);const y=await readAnswer(m).catch(rethrow);if(
 y.status>=500&&!isTurnedAway(y))s.onGivenUp?.(Promise.resolve(undefined));checkServes(y);e.idle.push(clock());
 e.distance=Math.max(Math.min(e.distance||500,clock()-r),1);e.failingSince=0;return y}finally{h=true;stopTimer(f);
-s.signal?.removeEventListener("abort",d)}}async function askNow(n,e,s,r){for(let t=n.distance>0;;t=false){try{
+s.signal?.removeEventListener("abort",l)}}async function askNow(n,e,s,r){for(let t=n.distance>0;;t=false){try{
 return await exchange(n,e,s,r)}catch(e){if(isSignal(e))throw e;const{message:a}=describe(e);const i=`${withoutPassword(
 n.url)}: ${a.replace(/\/\/\S*@/,"//")}`;if(r.signal?.aborted)throw new TribeError(i);n.idle=[];
 const o=e instanceof ConnectionCut;if(o)r.onGivenUp?.(Promise.resolve(undefined));if(t&&o)continue;const c=clock();
 n.failingSince||=c;n.askAgainAt=c+Math.min(Math.max(c-n.failingSince,500),1e4);if(!n.distance||/cert/i.test(a))u(
-`cannot reach ${i}`,n.url);d.dismiss(n,i);throw new TribeError(i)}}}async function askNode(e,t,n,s){
-const r=s.wait?undefined:d.take(e);const a=typeof r==="object"?await r:r;try{return await askNow(e,t,n,s)}finally{a?.()}
+`cannot reach ${i}`,n.url);l.dismiss(n,i);throw new TribeError(i)}}}async function askNode(e,t,n,s){
+const r=s.wait?undefined:l.take(e);const a=typeof r==="object"?await r:r;try{return await askNow(e,t,n,s)}finally{a?.()}
 }async function ask(e,t,n={}){const s=f.standIn();if(s)return s.answer(e,t,n);if(isBuilding())await fetch("data:,",{
 cache:"no-store"});const r=allNodes();if(!r.length)throw new TribeError("TRIBE_URL is not set",0,"no_url");
-const a=r.filter(e=>e.failingSince);for(const d of a.filter(e=>e.askAgainAt<clock())){d.askAgainAt=clock()+1e4;h(
-askNode(d,"GET","/readyz",{}).catch(()=>undefined))}let i="none did lately";let o;const c=clock();const u=r.filter(
-e=>!e.failingSince).sort((e,t)=>Number(e.doubtedUntil>c)-Number(t.doubtedUntil>c));for(const d of[...u,...n.insist?a:[]]
-){try{const l=await askNode(d,e,t,n);if(l.status!==503||problemOf(l).code!=="no_quorum")return l;o=l;
-d.doubtedUntil=clock()+cutOffTime}catch(e){if(!(e instanceof TribeError))throw e;i=e.message;if(n.signal?.aborted)break}
+const a=r.filter(e=>e.failingSince);for(const l of a.filter(e=>e.askAgainAt<clock())){l.askAgainAt=clock()+1e4;h(
+askNode(l,"GET","/readyz",{}).catch(()=>undefined))}let i="none did lately";let o;const c=clock();const u=r.filter(
+e=>!e.failingSince).sort((e,t)=>Number(e.doubtedUntil>c)-Number(t.doubtedUntil>c));for(const l of[...u,...n.insist?a:[]]
+){try{const d=await askNode(l,e,t,n);if(d.status!==503||problemOf(d).code!=="no_quorum")return d;o=d;
+l.doubtedUntil=clock()+cutOffTime}catch(e){if(!(e instanceof TribeError))throw e;i=e.message;if(n.signal?.aborted)break}
 }if(o)return o;throw new TribeError(`No Tribe node answers (${i})`)}async function askForVerdict(e,t,n){
 const s=await ask(e,t,n).catch(e=>{if(isSignal(e)||isNotImitated(e))throw e;return undefined});if(!s||s.status>=500
 )return undefined;if(isRefused(s)){const{status:r,code:a,message:i}=problemOf(s);u(`a node refuses ${e} ${t.replace(
@@ -229,21 +229,21 @@ return undefined}}}const leaseField="X-Tribe-Refresh";const storeTime=1e3;const 
 const repairTime=15e3;const repairPauseMin=250;const repairPauseMax=2e3;const setTimeMax=6e4;const repairsMax=1e3;
 const leaseRepairsMax=500;const repairRequestsMax=8;const nameOfRepair=({path:e,leaseName:t})=>t??e;
 function cacheChangesOver(e){const{askForVerdict:i,tryToAsk:n,hasNodes:a,inBackground:s,onReset:t,standIn:o,warn:c}=e;
-const u=new Map;const d=new Map;const r=makePlaces(repairRequestsMax,repairTime);const l=makePlaces(repairRequestsMax,
-repairTime);let f=0;t(()=>{u.clear();d.forEach(end)});const h=e=>e.leaseName?l:r;const p=e=>d.get(nameOfRepair(e))===e;
+const u=new Map;const l=new Map;const r=makePlaces(repairRequestsMax,repairTime);const d=makePlaces(repairRequestsMax,
+repairTime);let f=0;t(()=>{u.clear();l.forEach(end)});const h=e=>e.leaseName?d:r;const p=e=>l.get(nameOfRepair(e))===e;
 const m=e=>[...u.get(e)?.sets.values()??[]].some(e=>clock()<e+setTimeMax);const y=(e,t)=>i("DELETE",e,{
 patience:e.includes("?")?invalidateTime:deleteTime,insist:true,signal:t});const w=(e,t)=>n("DELETE",`${e}/refresh`,{
 headers:{[leaseField]:t},insist:true});async function giveBackByName(e,t,n){const s={headers:{[leaseField]:t},
 insist:true,signal:n};const r=await i("GET",`${e}?refresh=1s`,s);const a=r?.headers.get(leaseField);return a?w(e,a):r}
 async function change(e,t,n){const s=++f;const r=u.get(e)??{count:0,sets:new Map,succeeded:0};u.set(e,r);r.count++;if(t
-){r.sets.set(s,clock());d.get(e)?.endRequest?.()}try{const a=await n();const i=u.get(e)!==r;if(!a&&!i&&s>r.succeeded
-)maybeRepair(e,s);if(!a||a.status>=300)return false;r.succeeded=Math.max(r.succeeded,s);const o=d.get(e);if(
+){r.sets.set(s,clock());l.get(e)?.endRequest?.()}try{const a=await n();const i=u.get(e)!==r;if(!a&&!i&&s>r.succeeded
+)maybeRepair(e,s);if(!a||a.status>=300)return false;r.succeeded=Math.max(r.succeeded,s);const o=l.get(e);if(
 o&&o.failed<s)end(o);return true}finally{r.count--;r.sets.delete(s);if(!r.count&&u.get(e)===r)u.delete(e)}}
 function maybeRepair(e,t){if(o()||!a())return;const n=clock();const s={path:e,failed:t,dueAt:n+repairPauseMin,
-until:n+repairTime};const r=d.get(e);if(r){s.failed=Math.max(t,r.failed);s.dueAt=Math.min(s.dueAt,r.dueAt);end(r)}if(
+until:n+repairTime};const r=l.get(e);if(r){s.failed=Math.max(t,r.failed);s.dueAt=Math.min(s.dueAt,r.dueAt);end(r)}if(
 !maybeBegin(s,repairsMax)){c(
 `${repairsMax} cache deletions are pending, so further ones are dropped; old values may stay`)}}function maybeBegin(e,t
-){const[n]=d.values();if(n&&n.until<=clock())giveUp(n);if(d.size>=t)return false;d.set(nameOfRepair(e),e);s(run(e));
+){const[n]=l.values();if(n&&n.until<=clock())giveUp(n);if(l.size>=t)return false;l.set(nameOfRepair(e),e);s(run(e));
 return true}async function run(t){const e=after(repairTime,()=>giveUp(t));try{for(let e=repairPauseMin*2;p(t
 );e=Math.min(e*2,repairPauseMax)){await waitUntilDue(t);if(p(t))await tryOnce(t);t.dueAt=clock()+e}}finally{
 clearTimeout(e);end(t)}}function waitUntilDue(t){const e=new Promise(e=>{t.endPause=e});return within(t.dueAt-clock(),e,
@@ -252,15 +252,15 @@ try{if(clock()>=t.until)giveUp(t);const{path:n,leaseName:s}=t;if(!p(t)||!s&&m(n)
 void new Promise(e=>{t.endRequest=e}).then(()=>r.abort());const a=s?giveBackByName(n,s,r.signal):y(n,r.signal);if(
 await a)end(t)}finally{e()}}function giveUp(e){if(!p(e))return;if(!e.leaseName){c(
 `gave up on DELETE ${e.path} after ${repairTime/1e3} s; old values may stay in the cache`,"repair")}end(e)}function end(
-e){if(!p(e))return;d.delete(nameOfRepair(e));e.endRequest?.();e.endPause?.();h(e).dismiss(e,"the repair has ended")}
+e){if(!p(e))return;l.delete(nameOfRepair(e));e.endRequest?.();e.endPause?.();h(e).dismiss(e,"the repair has ended")}
 return{put:(e,t,n)=>change(e,true,()=>i("PUT",`${e}?${t}`,{body:n,patience:storeTime})),remove:e=>change(e,false,()=>y(e
 )),giveBack:w,giveBackLater(e,t){maybeBegin({path:e,leaseName:t,failed:0,dueAt:clock(),until:clock()+repairTime},
 leaseRepairsMax)}}}const loadTimeDefault="20s";const loadTimeMax=6e5;const loadWaitMax=6e4;const fullWaitShare=.9;
 const slowKeysMax=1e3;const recentLoadsMax=5;const memoryMax=8e6;const memoryTime=6e4;const batchValueMax=16e3;
 let loadCount=0;function cacheOver(e,a){const{tryToAsk:h,inBackground:p,handOverOrFinish:u,hasNodes:i,warn:c}=e;
-const t=readsOver(e);const o=cacheChangesOver(e);const r=new Map;let d=0;const l=new Map;const f=new Map;let m=0;
-e.onReset(hasChanged);function forget(e){d-=r.get(e)?.text.length??0;r.delete(e)}function remember(e,t,n){forget(e);
-r.set(e,{text:t,until:clock()+(i()?Math.min(n,memoryTime):n)});d+=t.length;for(const s of r.keys()){if(d<=memoryMax
+const t=readsOver(e);const o=cacheChangesOver(e);const r=new Map;let l=0;const d=new Map;const f=new Map;let m=0;
+e.onReset(hasChanged);function forget(e){l-=r.get(e)?.text.length??0;r.delete(e)}function remember(e,t,n){forget(e);
+r.set(e,{text:t,until:clock()+(i()?Math.min(n,memoryTime):n)});l+=t.length;for(const s of r.keys()){if(l<=memoryMax
 )break;forget(s)}}function recall(e){const t=r.get(e);return t&&t.until>clock()?t.text:undefined}
 function rememberAnswer(e,{headers:t,text:n}){const s=/ttl=(-?\d+)/.exec(t.get("Cache-Status")??"")?.[1];remember(e,n,
 s===undefined?Infinity:Number(s)*1e3)}const y=e=>(r.get(e)?.text.length??0)>batchValueMax?undefined:t(e);
@@ -291,16 +291,16 @@ e);const s=await t();if(!returnedError(s))n.succeed();return s}async function fi
 function onGivenUp(e){s.push(e);p(e.then(async e=>{const t=e?.headers.get(leaseField);if(t)await w(n,t)}))}
 const r=`/v1/cache/${segment(n)}?refresh=${spanText(t.loadTime)}`;const a=`${performance.timeOrigin}-${performance.now(
 )}-${++loadCount}`;const i={[leaseField]:a};let o=await y(n)??await h("GET",r,{headers:i,onGivenUp:onGivenUp});
-let c=t.loadTime;while(c>0&&o?.status===404&&!o.headers.has(leaseField)&&!s.length){const[l,f]=[Math.min(c,loadWaitMax),
-clock()];o=await h("GET",`${r}&wait=${spanText(l)}`,{headers:i,wait:l,onGivenUp:onGivenUp});c=clock(
-)-f>=l*fullWaitShare?c-l:0}if(!o&&s.length)p(giveBackUnknown(n,a,s));const u=o?.headers.get(leaseField);if(
-o?.status===200){const{text:d}=o;rememberAnswer(n,o);if(u)p(refresh(n,e,t,u));return()=>decode(d)}
-const d=o?undefined:recall(n);if(d!==undefined)return()=>decode(d);return loadAndStore(n,()=>loadInForeground(n,e),t,u)}
-function share(e,t,n,s=false){const r=l.get(e);const a=(r?.until??0)-clock();if(r&&a>0&&!isBuilding()){
+let c=t.loadTime;while(c>0&&o?.status===404&&!o.headers.has(leaseField)&&!s.length){const[d,f]=[Math.min(c,loadWaitMax),
+clock()];o=await h("GET",`${r}&wait=${spanText(d)}`,{headers:i,wait:d,onGivenUp:onGivenUp});c=clock(
+)-f>=d*fullWaitShare?c-d:0}if(!o&&s.length)p(giveBackUnknown(n,a,s));const u=o?.headers.get(leaseField);if(
+o?.status===200){const{text:l}=o;rememberAnswer(n,o);if(u)p(refresh(n,e,t,u));return()=>decode(l)}
+const l=o?undefined:recall(n);if(l!==undefined)return()=>decode(l);return loadAndStore(n,()=>loadInForeground(n,e),t,u)}
+function share(e,t,n,s=false){const r=d.get(e);const a=(r?.until??0)-clock();if(r&&a>0&&!isBuilding()){
 const o=r.found.catch(e=>isSignal(e)?n():Promise.reject(e));return s?o:within(a+10,o,()=>share(e,t,n,true))}const i=n(
-).finally(()=>{if(l.get(e)?.found===i)l.delete(e)});l.set(e,{found:i,until:clock()+t});p(i.catch(()=>undefined));
-return i}function hasChanged(e){m++;for(const t of e===undefined?[...r.keys()]:[e])forget(t);if(e===undefined)l.clear(
-);else l.delete(e)}async function remove(e,t){const n=await o.remove(e);hasChanged(t);return n||!i()}return{
+).finally(()=>{if(d.get(e)?.found===i)d.delete(e)});d.set(e,{found:i,until:clock()+t});p(i.catch(()=>undefined));
+return i}function hasChanged(e){m++;for(const t of e===undefined?[...r.keys()]:[e])forget(t);if(e===undefined)d.clear(
+);else d.delete(e)}async function remove(e,t){const n=await o.remove(e);hasChanged(t);return n||!i()}return{
 async cacheWithRefresh(e,t,n={}){if(isAmbiguousKey(e)){warnOfKeys("cacheWithRefresh caches nothing",[e],c);return t()}
 const s=readOptions("cacheWithRefresh",e,n);return s?(await share(e,s.loadTime,()=>findOrLoad(e,t,s)))():t()},async get(
 e){warnOfKeys("get",[e],c);const t=await y(e)??await h("GET",`/v1/cache/${segment(e)}`);if(t?.status===200
@@ -331,12 +331,12 @@ const traceparentForm=/^[\da-f]{2}-([\da-f]{32})-([\da-f]{16})-([\da-f]{2})/;fun
 const n=e.propagation.extract(e.ROOT_CONTEXT,t);const[,s,r,a]=traceparentForm.exec(t.traceparent??"")??[];if(
 !s||e.trace.getSpanContext(n)?.traceId===s)return n;return e.trace.setSpanContext(n,{traceId:s,spanId:r,
 traceFlags:parseInt(a,16),isRemote:true,...t.tracestate&&{traceState:e.createTraceState?.(t.tracestate)}})}
-function openTelemetryTracer(l){return{context(){const e={};l.propagation.inject(l.context.active(),e);return e},span({
-kind:e,name:t,attributes:n,from:s},r){const a=e==="process";const i=!a?l.context.active():s?extractContext(l,s
-):l.ROOT_CONTEXT;const o=a?[i,l.context.active()].map(e=>l.trace.getSpanContext(e)):[];const c={
-send:l.SpanKind.PRODUCER,process:l.SpanKind.CONSUMER,step:l.SpanKind.INTERNAL};const u=o.filter(Boolean).map(e=>({
-context:e}));const d={kind:c[e],attributes:n,links:u,...a&&!s&&{root:true}};return l.trace.getTracer("tribe"
-).startActiveSpan(t,d,i,n=>{function fail(e){n.recordException(e??"failed");n.setStatus({code:l.SpanStatusCode.ERROR})}
+function openTelemetryTracer(d){return{context(){const e={};d.propagation.inject(d.context.active(),e);return e},span({
+kind:e,name:t,attributes:n,from:s},r){const a=e==="process";const i=!a?d.context.active():s?extractContext(d,s
+):d.ROOT_CONTEXT;const o=a?[i,d.context.active()].map(e=>d.trace.getSpanContext(e)):[];const c={
+send:d.SpanKind.PRODUCER,process:d.SpanKind.CONSUMER,step:d.SpanKind.INTERNAL};const u=o.filter(Boolean).map(e=>({
+context:e}));const l={kind:c[e],attributes:n,links:u,...a&&!s&&{root:true}};return d.trace.getTracer("tribe"
+).startActiveSpan(t,l,i,n=>{function fail(e){n.recordException(e??"failed");n.setStatus({code:d.SpanStatusCode.ERROR})}
 return r({set:(e,t)=>n.setAttribute(e,t),fail:fail}).catch(e=>{fail(e);throw e}).finally(()=>n.end())})}}}
 const sentryErrorStatus=2;function sentryTracer(c){return{context:()=>c.getTraceData(),span({kind:e,name:t,attributes:n,
 from:s},r){const a={send:"queue.publish",process:"queue.process",step:"function"}[e];const i=()=>c.startSpan({name:t,
@@ -356,44 +356,66 @@ this.failOlderCalls(t,new TribeError(i));this.wakeNext(e,t)}const a=await within
 failOlderCalls({replaces:e,waiting:t},n){const s=t.at(-1)?.options;let r=t.length-1;while(s!==undefined&&t[r-1
 ]?.options===s)r--;for(const a of[...e,...t.splice(0,r)])a.wake({error:n})}wakeNext(e,t){const{waiting:n}=t;const s=n[0
 ]?.options;const r=s===undefined?1:n.findIndex(e=>e.options!==s);t.replaces=n.splice(0,r<0?n.length:r);t.sentAt=clock();
-const a=t.replaces.pop();if(a)a.wake({replaces:t.replaces});else this.lines.delete(e)}}const batchJobsMax=1e3;
-const batchBytesMax=3<<20;const batchSettlementsMax=200;const reportLengthMax=128<<10;function splitIntoBatches(e){
-const t=[];const n=new Map;for(const s of e){const r=(new TextEncoder).encode(s.text).length;const a=n.get(s.queue);
-const i=a&&a.jobs.length<batchJobsMax&&a.bytes+r<=batchBytesMax;if(i&&a.jobs[0].isTraced===s.isTraced){a.jobs.push(s);
-a.bytes+=r}else{const o=[s];t.push(o);n.set(s.queue,{jobs:o,bytes:r})}}return t}function settlerOver(a){const s=[];
-let r=false;function sendAlone({settlement:{id:e,outcome:t,...n},resolve:s}){const r=a(`/v1/jobs/${segment(e)}/${t}`,n);
-s(r);return r.catch(()=>undefined)}async function sendTogether(e){let r;try{({results:r}=await a("/v1/jobs/settle",{
-settlements:e.map(e=>e.settlement)}))}catch(t){if(isPassing(t))return e.forEach(e=>e.reject(t))}e.forEach((e,t)=>{const{
-status:n=0,problem:s}=r?.[t]??{};if(n===200)e.resolve();else if(isLeaseOver({status:n}))e.reject(problemOf({status:n,
-text:JSON.stringify(s)}));else void sendAlone(e)})}function takeBatch(){let t=0;const e=s.slice(0,batchSettlementsMax
-).findIndex(e=>(t+=JSON.stringify(e.settlement).length)>reportLengthMax);return s.splice(0,
-e<0?batchSettlementsMax:Math.max(e,1))}async function sendWaiting(){while(s.length){const e=s.length===1?s.splice(0
-):takeBatch();await(e.length===1?sendAlone(e[0]):sendTogether(e))}r=false}return n=>new Promise((e,t)=>{s.push({
-settlement:n,resolve:e,reject:t});if(!r)void Promise.resolve().then(sendWaiting);r=true})}const restartTime=2e3;
-const familyCancelTime=24e4;const familyRepeatTime=15e3;const listPageSize=200;const typedTag="tribe:typed";
-const payloadOf=({payload:e,tags:t})=>t?.includes(typedTag)?decode(JSON.stringify(e)):e;const resultMax=65536;
-const nameBytesMax=512;const stepsMax=1e3;const waitEventsMax=16;const spawnJobsMax=1e3;const listFilters=["queue",
-"type","state","tag","parent"];const isJobName=e=>typeof e==="string"&&/^[^\x00-\x1f\x7f-\x9f\ud800-\udfff]+$/u.test(e
-)&&(new TextEncoder).encode(e).length<=nameBytesMax;const areEventsOf=(e,t)=>Array.isArray(t)&&t.every(isJobName
+const a=t.replaces.pop();if(a)a.wake({replaces:t.replaces});else this.lines.delete(e)}}const sequenceHeartbeat=5e3;
+const timeLeftOf=e=>e.aliveAt+debounceWaitMax-clock();const stalledError=()=>new TribeError(
+`A call for this sequence had no answer in ${debounceWaitMax} ms`);function keepPlace(e){if(timeLeftOf(e)<=0
+)throw stalledError();e.aliveAt=clock()}function unsentError({error:{message:e,status:t,code:n}}){return new TribeError(
+`Not sent, because an earlier call for its sequence has failed: ${e}`,t,n)}class SequenceOrder{lines=new Map;callCount=0
+isBusy(e){return this.lineOf(e)!==undefined}async send(e,t){if(!e.length)return t(()=>undefined);const n=new Map(e.map(
+e=>[e,this.lineOf(e)]));const s=new Set([...n.values()].flatMap(e=>e?.last??[]));if([...n.values()].some(
+e=>e&&e.length>=debounceCallsMax)){throw new TribeError(
+`${debounceCallsMax} calls for this sequence are already waiting`)}let r;const a=new Promise(e=>{r=e});const i={
+number:++this.callCount,aliveAt:clock(),ended:a};const o=[...n].map(([e,t])=>({key:e,line:this.join(e,t,i)}));let c;try{
+if(s.size)c=await this.waitForAll(s,i);if(c)throw unsentError(c);return await t(()=>keepPlace(i))}catch(e){if(isPassing(
+e))c??=this.outageOf(e);throw e}finally{for(const{key:u,line:l}of o){l.length--;if(this.lines.get(u)?.last===i
+)this.lines.delete(u)}r({outage:c})}}lineOf(e){const t=this.lines.get(e);return t&&timeLeftOf(t.last)>0?t:undefined}
+join(e,t,n){const s=t??{last:n,length:0};s.last=n;s.length++;this.lines.set(e,s);return s}async waitForAll(e,t){let n;
+for(const s of e){const r=()=>timeLeftOf(s)<=0?{outage:this.outageOf(stalledError())}:undefined;let e;while(!e){
+e=await within(Math.min(timeLeftOf(s),sequenceHeartbeat),s.ended,r);keepPlace(t)}if(
+e.outage&&t.number<=e.outage.lastCall)n??=e.outage}return n}outageOf(e){return{error:e,lastCall:this.callCount}}}
+const batchJobsMax=1e3;const batchBytesMax=3<<20;const batchSettlementsMax=200;const reportLengthMax=128<<10;
+function splitIntoBatches(e){const t=[];const n=new Map;for(const s of e){const r=(new TextEncoder).encode(s.text
+).length;const a=n.get(s.queue);const i=a&&a.jobs.length<batchJobsMax&&a.bytes+r<=batchBytesMax;if(i&&a.jobs[0
+].isTraced===s.isTraced){a.jobs.push(s);a.bytes+=r}else{const o=[s];t.push(o);n.set(s.queue,{jobs:o,bytes:r})}}return t}
+function settlerOver(a){const s=[];let r=false;function sendAlone({settlement:{id:e,outcome:t,...n},resolve:s}){
+const r=a(`/v1/jobs/${segment(e)}/${t}`,n);s(r);return r.catch(()=>undefined)}async function sendTogether(e){let r;try{(
+{results:r}=await a("/v1/jobs/settle",{settlements:e.map(e=>e.settlement)}))}catch(t){if(isPassing(t))return e.forEach(
+e=>e.reject(t))}e.forEach((e,t)=>{const{status:n=0,problem:s}=r?.[t]??{};if(n===200)e.resolve();else if(isLeaseOver({
+status:n}))e.reject(problemOf({status:n,text:JSON.stringify(s)}));else void sendAlone(e)})}function takeBatch(){let t=0;
+const e=s.slice(0,batchSettlementsMax).findIndex(e=>(t+=JSON.stringify(e.settlement).length)>reportLengthMax);
+return s.splice(0,e<0?batchSettlementsMax:Math.max(e,1))}async function sendWaiting(){while(s.length){
+const e=s.length===1?s.splice(0):takeBatch();await(e.length===1?sendAlone(e[0]):sendTogether(e))}r=false}
+return n=>new Promise((e,t)=>{s.push({settlement:n,resolve:e,reject:t});if(!r)void Promise.resolve().then(sendWaiting);
+r=true})}const restartTime=2e3;const familyCancelTime=24e4;const familyRepeatTime=15e3;const listPageSize=200;
+const typedTag="tribe:typed";const payloadOf=({payload:e,tags:t})=>t?.includes(typedTag)?decode(JSON.stringify(e)):e;
+const resultMax=65536;const nameBytesMax=512;const stepsMax=1e3;const waitEventsMax=16;const spawnJobsMax=1e3;
+const listFilters=["queue","type","state","tag","parent","sequence"];
+const isJobName=e=>typeof e==="string"&&/^[^\x00-\x1f\x7f-\x9f\ud800-\udfff]+$/u.test(e)&&(new TextEncoder).encode(e
+).length<=nameBytesMax;const areEventsOf=(e,t)=>Array.isArray(t)&&t.every(isJobName
 )&&t.length>=1&&t.length<=waitEventsMax&&new Set([e,...t]).size===t.length+1;function stepResultOf(e,t,n=t){const{text:s
 }=encode(e,true,t,n);return s===undefined?undefined:JSON.parse(s)}
 const awaitsUpgrade=e=>e instanceof TribeError&&e.code==="upgrade_pending";function uniqueOf(e){if(
 typeof e!=="object"||!e)return{key:e,until:"finished"};const{until:t="finished",...n}=e;if(t==="finished"||t==="started"
 )return{...n,until:t};return{...n,until:"window",window:spanText(inMilliseconds(t,"unique.until"))}}function debounceOf(
 e){return{...e,for:spanText(inMilliseconds(e.for,"debounce.for")),...e.max!=null&&{max:spanText(inMilliseconds(e.max,
-"debounce.max"))}}}function jobOf(e,t,n,s){const{delay:r,unique:a,debounce:i,expiresIn:o,...c}=n;if(
-c.runAt instanceof Date&&Number.isNaN(+c.runAt))throw optionError("runAt is an invalid Date");const{text:u,hasTypes:d
-}=encode(t,false,s,refuse);const l=d||i!=null||c.replace!=null;reportLosses([c.onComplete,c.onDead],s,refuse);const f=[c
-,c.onComplete,c.onDead].map(e=>e?.limit?.key);checkKeys(`the job '${e}'`,[Object(a).key??a,i?.key,c.replace,f,c.tags]);
-return{type:e,payload:t,...c,...l&&{payload:JSON.parse(u??"null"),tags:[...c.tags??[],typedTag]},...r!==undefined&&{
-delay:spanText(Math.max(inMilliseconds(r,"delay"),0))},...a!==undefined&&{unique:uniqueOf(a)},...i!=null&&{
-debounce:debounceOf(i)},...o!=null&&{expiresIn:spanText(inMilliseconds(o,"expiresIn"))}}}const sentKeyOf=e=>String(e
-).replace(/[^ -~]+/g,segment).trim();const fillerKeyEnd=".tribe-filler";const idempotencyHeader=e=>({
-"Idempotency-Key":sentKeyOf(e||newKey())});const enqueuedOf=({id:e,duplicate:t})=>({id:e,duplicate:t===true});
-const isDue=({state:e})=>e==="ready"||e==="held";function optionsOf(e,t,n){if(typeof t==="number"||t==null)return{};
-checkOptions(e,t,n);return t}function isForced(e){const{safe:t,...n}=typeof e==="object"?e??{}:{};const{force:s
-}=optionsOf("retryJob",typeof e==="object"?n:e,"force");if(t&&s)throw optionError(
-"safe is the opposite of force; leave out safe");return s??t===false}async function keepTrying(e,n,{isLasting:s,signal:r
+"debounce.max"))}}}const sequenceKeyOf=({sequence:e})=>typeof e==="object"?e?.key:e;function sequenceLineOf(e){
+return e.sequence==null?undefined:JSON.stringify([e.queue??"default",sequenceKeyOf(e)])}function refuseSequence(e,t){if(
+Object(t).sequence!=null)throw optionError(`${e} cannot have a sequence`)}function jobOf(e,t,n,s){const{delay:r,
+unique:a,debounce:i,expiresIn:o,...c}=n;if(c.runAt instanceof Date&&Number.isNaN(+c.runAt))throw optionError(
+"runAt is an invalid Date");if((i??c.replace)!=null)refuseSequence("A job with debounce or replace",c);for(const p of[
+c.onComplete,c.onDead])refuseSequence("A follow-up",p);const{text:u,hasTypes:l}=encode(t,false,s,refuse);
+const d=l||i!=null||c.replace!=null;reportLosses([c.onComplete,c.onDead],s,refuse);const f=[c,c.onComplete,c.onDead
+].map(e=>e?.limit?.key);const h=[Object(a).key??a,i?.key,c.replace,sequenceKeyOf(c)];checkKeys(`the job '${e}'`,[...h,f,
+c.tags]);return{type:e,payload:t,...c,...d&&{payload:JSON.parse(u??"null"),tags:[...c.tags??[],typedTag]},
+...r!==undefined&&{delay:spanText(Math.max(inMilliseconds(r,"delay"),0))},...a!==undefined&&{unique:uniqueOf(a)},
+...i!=null&&{debounce:debounceOf(i)},...o!=null&&{expiresIn:spanText(inMilliseconds(o,"expiresIn"))}}}
+const sentKeyOf=e=>String(e).replace(/[^ -~]+/g,segment).trim();const fillerKeyEnd=".tribe-filler";
+const idempotencyHeader=e=>({"Idempotency-Key":sentKeyOf(e||newKey())});const enqueuedOf=({id:e,duplicate:t})=>({id:e,
+duplicate:t===true});const isDue=({state:e})=>e==="ready"||e==="held";function optionsOf(e,t,n){if(
+typeof t==="number"||t==null)return{};checkOptions(e,t,n);return t}function retryOptionsOf(e){const{safe:t,...n
+}=typeof e==="object"?e??{}:{};const{force:s,from:r}=optionsOf("retryJob",typeof e==="object"?n:e,"force from");if(t&&s
+)throw optionError("safe is the opposite of force; leave out safe");if(r!==undefined&&!isJobName(r))throw optionError(
+"from needs the name of a step");return{force:s??t===false,from:r}}async function keepTrying(e,n,{isLasting:s,signal:r
 }={}){for(let t=100;;t=Math.min(t*2,2e3)){try{return await e()}catch(e){if(!isPassing(e)||awaitsUpgrade(e)||s?.(e)
 )throw e;if(clock()+t>n||r?.aborted)throw e}await sleep(t*(.5+Math.random()/2))}}function jobRequestsOver({ask:i,
 onReset:e}){const o=new Set;e(()=>o.clear());async function insist(t,e,n,s={}){const r=e&&{body:JSON.stringify(e)};
@@ -402,69 +424,73 @@ if(e.status>=300)throw problemOf(e);return JSON.parse(e.text||"{}")},n,s)}const 
 e,n,s,r=false){try{const a=await insist(e,n,clock()+(c(t)&&!r?0:restartTime),s);o.delete(t);return a}catch(e){if(
 isPassing(e)&&!awaitsUpgrade(e))o.add(t);throw e}}return{insist:insist,askQueue:askQueue,hasOutage:c}}function jobsOver(
 {warn:f,standIn:h},{insist:p,askQueue:u,hasOutage:o}){const r=(e,t,n)=>p(e,t,clock()+restartTime,n).catch(e=>{if(
-e instanceof TribeError&&[404,409].includes(e.status))return null;throw e});const i=(e,t,n,s=0)=>r(`/v1/jobs/${segment(e
-)}${t}`,n,{wait:s});const n=async e=>e?i(e,""):null;const m=(e,t="default")=>`/v1/queues/${segment(t
-)}/schedules/${segment(e)}`;const c=new DebounceOrder;function post(e,t,n,s,r){const{idempotencyKey:a,trace:i}=s;
-const o=`${e}${a?"":"?keyFor=10m"}`;const c={...idempotencyHeader(a),...i};return u(t,o,n,{headers:c},r)}
-async function add(e,t,n,s){return enqueuedOf(await post("/v1/jobs",e,t,n,s))}function prepare({type:e,payload:t,
-idempotencyKey:n,trace:s,...r},a){const i=JSON.stringify(jobOf(e,t,r,f));checkKeys(`the job '${e}'`,[n]);return{index:a,
-type:e,queue:r.queue??"default",text:i,idempotencyKey:n,isTraced:s!==false}}function addBatch(e){const{type:t,queue:n,
-idempotencyKey:s,isTraced:r}=e[0];const a=e.map(e=>JSON.parse(e.text));const i=e.some(e=>e.idempotencyKey)&&e.map(
-e=>sentKeyOf(e.idempotencyKey||newKey()+fillerKeyEnd));return runInSpan(sendSpanOf(t,n),async()=>{const e={
-idempotencyKey:s,trace:r?traceHeader():{}};if(a.length===1)return[await add(n,a[0],e)];const{results:t}=i?await u(n,
-"/v1/jobs/batch",{jobs:a,keys:i},{headers:e.trace}):await post("/v1/jobs/batch",n,{jobs:a},e);return t.map(enqueuedOf)})
-}function addDebounced(e,t,n){const s=JSON.parse(JSON.stringify(t));const r=JSON.stringify([e,s.type,
-s.debounce?.key??s.replace]);const a=n.idempotencyKey?undefined:JSON.stringify({...s,payload:undefined});const i=!o(e);
-return c.send(r,a,()=>add(e,s,n,i))}async function listPage(e){const t=await p(`/v1/jobs?${e}`,undefined,clock(
-)+restartTime);if(!t.missing?.length)return t;throw new TribeError(
+e instanceof TribeError&&[404,409].includes(e.status))return null;throw e});const c=(e,t,n,s=0)=>r(`/v1/jobs/${segment(e
+)}${t}`,n,{wait:s});const n=async e=>e?c(e,""):null;const m=(e,t="default")=>`/v1/queues/${segment(t
+)}/schedules/${segment(e)}`;const l=new DebounceOrder;const d=new SequenceOrder;function post(e,t,n,s,r){const{
+idempotencyKey:a,trace:i}=s;const o=`${e}${a?"":"?keyFor=10m"}`;const c={...idempotencyHeader(a),...i};return u(t,o,n,{
+headers:c},r)}async function add(e,t,n,s){return enqueuedOf(await post("/v1/jobs",e,t,n,s))}function prepare({type:e,
+payload:t,idempotencyKey:n,trace:s,...r},a){const i=JSON.stringify(jobOf(e,t,r,f));checkKeys(`the job '${e}'`,[n]);
+const o=r.queue??"default";return{index:a,type:e,queue:o,text:i,idempotencyKey:n,isTraced:s!==false,line:sequenceLineOf(
+r)}}function addBatch(e){const{type:t,queue:n,idempotencyKey:s,isTraced:r}=e[0];const a=e.map(e=>JSON.parse(e.text));
+const i=e.some(e=>e.idempotencyKey)&&e.map(e=>sentKeyOf(e.idempotencyKey||newKey()+fillerKeyEnd));return runInSpan(
+sendSpanOf(t,n),async()=>{const e={idempotencyKey:s,trace:r?traceHeader():{}};if(a.length===1)return[await add(n,a[0],e)
+];const{results:t}=i?await u(n,"/v1/jobs/batch",{jobs:a,keys:i},{headers:e.trace}):await post("/v1/jobs/batch",n,{jobs:a
+},e);return t.map(enqueuedOf)})}function addDebounced(e,t,n){const s=JSON.parse(JSON.stringify(t));
+const r=JSON.stringify([e,s.type,s.debounce?.key??s.replace]);const a=n.idempotencyKey?undefined:JSON.stringify({...s,
+payload:undefined});const i=!o(e);return l.send(r,a,()=>add(e,s,n,i))}async function listPage(e){const t=await p(
+`/v1/jobs?${e}`,undefined,clock()+restartTime);if(!t.missing?.length)return t;throw new TribeError(
 "listJobs would miss some jobs, because their partition does not answer",503,"no_quorum")}async function cancelFamily(e
 ){let t;const n=()=>clock()>(t??=clock())+familyRepeatTime;const s=`/v1/jobs/${segment(e)}/cancel?children=true`;
 const r=await p(s,{},Infinity,{wait:familyCancelTime,isLasting:n}).catch(e=>{if(e?.status===404)return null;throw e});
 return r!==null&&(r.state==="cancelled"||r.cancelledChildren>0)}async function cancel(e,t){if(t&&(await n(e))?.children
-)return cancelFamily(e);return await i(e,t?"/cancel":"/cancel?children=false",{})!==null}async function hasGoneOn(e){
+)return cancelFamily(e);return await c(e,t?"/cancel":"/cancel?children=false",{})!==null}async function hasGoneOn(e){
 const t=await n(e);return t!==null&&!t.expired&&!t.replaced&&!(isDue(t)&&t.startBy)}async function*stepThroughTagged(e,{
 tag:t,queue:n},s,r=""){const a=`/v1/jobs/${e}?tag=${segment(t)}${n?`&queue=${segment(n)}`:""}${r}`;let i=false;for(
 let e="";e!=null;){const o=await p(a+(e&&`&cursor=${segment(e)}`),s,clock()+restartTime);yield o;i||=o.missing?.length>0
 e=o.next}if(i)throw new TribeError(`Some queues could not be searched for the tag '${t}'`,503,"no_quorum")}
 async function notifyTagged(e,t){const n=[];for await(const r of stepThroughTagged("notify",e,t))n.push(r);
 const s=n.some(e=>e.unfinished>0);return n.some(e=>(s?e.notified:e.notifiedFinished)>0)}return{async enqueue(e,t,{
-idempotencyKey:n,trace:s,...r}={}){const a=jobOf(e,t,r,f);checkKeys(`the job '${e}'`,[n]);const i=r.queue??"default";
-const o=(r.debounce??r.replace)!=null&&!h()?addDebounced:add;return runInSpan(sendSpanOf(e,i),async e=>{const t=await o(
-i,a,{idempotencyKey:n,trace:s===false?{}:traceHeader()});e.set("messaging.message.id",t.id);return t})},
-async enqueueMany(e){const t=[...e].map(prepare);const r=[];for(const a of splitIntoBatches(t)){const n=await addBatch(a
-).catch(n=>{if(!(n instanceof TribeError))throw n;const s=t.map(({index:e})=>r[e]?.id??null);a.forEach(({index:e},t)=>{
-s[e]=n.ids?.[t]??null});throw Object.assign(n,{ids:s})});a.forEach(({index:e},t)=>{r[e]=n[t]})}return r},async schedule(
-e,t,n,s,r={}){const{queue:a,timeZone:i,misfire:o,overlap:c,...u}=r;checkKeys("schedule",[e]);const d={cron:t,timeZone:i,
-misfire:o,overlap:c,job:jobOf(n,s,u,f)};const{next:l}=await p(m(e,a),d,clock()+restartTime,{method:"PUT"});return h()?{
-get next(){throw notImitated("the ticks of a schedule")}}:{next:l}},async unschedule(e,t){const{queue:n}=optionsOf(
-"unschedule",t,"queue");return await r(m(e,n),undefined,{method:"DELETE"})!==null},async getJob(e,t){const n=Math.max(
-inMilliseconds(optionsOf("getJob",t,"wait").wait??0,"wait"),0);const s=e?await i(e,n?`?wait=${spanText(n)}`:"",undefined
-,n):null;return s&&{...s,payload:payloadOf(s)}},async*listJobs(e={}){if(typeof e!=="object"||!e||Object.keys(e).some(
-e=>!listFilters.includes(e))){throw optionError(`listJobs takes an object with any of ${listFilters.join(", ")}`)}
-const t=Object.entries(e).filter(([,e])=>e!==undefined);const n=[...t,["with","lastError,payload,result"],["limit",
-listPageSize]].map(([e,t])=>`${e}=${segment(t)}`).join("&");const s=e.state?new Set:undefined;for(let e="";e!=null;){
-const{items:r,next:a}=await listPage(n+(e&&`&cursor=${segment(e)}`));for(const i of r){if(s?.has(i.id))continue;s?.add(
-i.id);yield{...i,payload:payloadOf(i)}}e=a}},async cancelJob(e,t){return cancel(e,optionsOf("cancelJob",t,"children"
-).children??true)},async cancelJobs(e){if(!isJobName(e?.tag))throw optionError("cancelJobs needs a tag");checkOptions(
-"cancelJobs",e,"tag queue children");if(e.queue!==undefined&&!isJobName(e.queue)){throw optionError(
+idempotencyKey:s,trace:r,...n}={}){const a=jobOf(e,t,n,f);checkKeys(`the job '${e}'`,[s]);const i=n.queue??"default";
+const o=(n.debounce??n.replace)!=null&&!h()?addDebounced:add;const c=n=>runInSpan(sendSpanOf(e,i),async e=>{
+const t=await o(i,n,{idempotencyKey:s,trace:r===false?{}:traceHeader()});e.set("messaging.message.id",t.id);return t});
+const u=sequenceLineOf(n);if(!u||h()&&!d.isBusy(u))return c(a);const l=JSON.parse(JSON.stringify(a));return d.send([u],(
+)=>c(l))},async enqueueMany(e){const r=[...e].map(prepare);const a=[];let i=[];await d.send(r.flatMap(e=>e.line??[]),
+async e=>{for(const t of splitIntoBatches(r)){e();const n=await addBatch(i=t);i.forEach(({index:e},t)=>{a[e]=n[t]})}}
+).catch(n=>{if(!(n instanceof TribeError))throw n;const s=r.map(({index:e})=>a[e]?.id??null);i.forEach(({index:e},t)=>{
+s[e]??=n.ids?.[t]??null});throw Object.assign(n,{ids:s})});return a},async schedule(e,t,n,s,r={}){const{queue:a,
+timeZone:i,misfire:o,overlap:c,...u}=r;checkKeys("schedule",[e]);refuseSequence("The job of a schedule",u);const l={
+cron:t,timeZone:i,misfire:o,overlap:c,job:jobOf(n,s,u,f)};const{next:d}=await p(m(e,a),l,clock()+restartTime,{
+method:"PUT"});return h()?{get next(){throw notImitated("the ticks of a schedule")}}:{next:d}},async unschedule(e,t){
+const{queue:n}=optionsOf("unschedule",t,"queue");return await r(m(e,n),undefined,{method:"DELETE"})!==null},
+async getJob(e,t){const n=Math.max(inMilliseconds(optionsOf("getJob",t,"wait").wait??0,"wait"),0);const s=e?await c(e,
+n?`?wait=${spanText(n)}`:"",undefined,n):null;return s&&{...s,payload:payloadOf(s)}},async*listJobs(e={}){if(
+typeof e!=="object"||!e||Object.keys(e).some(e=>!listFilters.includes(e))){throw optionError(
+`listJobs takes an object with any of ${listFilters.join(", ")}`)}const t=Object.entries(e).filter(([,e])=>e!==undefined
+);const n=[...t,["with","lastError,payload,result"],["limit",listPageSize]].map(([e,t])=>`${e}=${segment(t)}`).join("&")
+const s=e.state?new Set:undefined;for(let e="";e!=null;){const{items:r,next:a}=await listPage(n+(e&&`&cursor=${segment(e
+)}`));for(const i of r){if(s?.has(i.id))continue;s?.add(i.id);yield{...i,payload:payloadOf(i)}}e=a}},async cancelJob(e,t
+){return cancel(e,optionsOf("cancelJob",t,"children").children??true)},async cancelJobs(e){if(!isJobName(e?.tag)
+)throw optionError("cancelJobs needs a tag");checkOptions("cancelJobs",e,"tag queue children");if(
+e.queue!==undefined&&!isJobName(e.queue)){throw optionError(
 "The queue of cancelJobs needs a name of 1 to 512 bytes without control characters")}checkKeys("cancelJobs",[e.tag]);
 let t=0;for await(const n of stepThroughTagged("cancel",e,{},e.children??true?"":"&children=false")){t+=n.jobs;for(
-const s of n.parents)await cancelFamily(s)}return t},async retryJob(t,e){const n=isForced(e);const s=t?await i(t,""
-):null;if(!s||s.state==="leased")return false;const r={if:{state:s.state,at:s.runAt??s.readyAt??s.finishedAt}};
-const a=`/v1/jobs/${segment(t)}/retry?${n?"force":"safe"}=true`;return p(a,r,clock()+restartTime).then(()=>true,e=>{if(
-!(e instanceof TribeError&&[404,409].includes(e.status)))throw e;if(e.status===404||e.code==="job_spared")return false;
-return hasGoneOn(t)})},async notifyJob(e,t,n){const s={name:t,result:stepResultOf(n,f,refuse)};if(typeof e==="string"
-)return e!==""&&(await i(e,"/notify",s))?.state==="notified";if(!isJobName(e?.tag))throw optionError(
-"notifyJob needs a job's id, or { tag }");checkOptions("notifyJob",e,"tag queue");checkKeys("notifyJob",[e.tag]);
-return notifyTagged(e,s)}}}const newKey=()=>`${Date.now().toString(36)}-${randomName()}`;
+const s of n.parents)await cancelFamily(s)}return t},async retryJob(t,e){const{force:n,from:s}=retryOptionsOf(e);
+const r=t?await c(t,""):null;if(!r||r.state==="leased"||r.behind)return false;if(
+s!==undefined&&r.state!=="dead"&&r.state!=="cancelled")return false;const a={if:{state:r.state,
+at:r.runAt??r.readyAt??r.finishedAt},from:s};const i=`/v1/jobs/${segment(t)}/retry?${n?"force":"safe"}=true`;return p(i,
+a,clock()+restartTime).then(()=>true,e=>{if(!(e instanceof TribeError&&[404,409].includes(e.status)))throw e;if(
+e.status===404||e.code==="job_spared")return false;return hasGoneOn(t)})},async notifyJob(e,t,n){const s={name:t,
+result:stepResultOf(n,f,refuse)};if(typeof e==="string")return e!==""&&(await c(e,"/notify",s))?.state==="notified";if(
+!isJobName(e?.tag))throw optionError("notifyJob needs a job's id, or { tag }");checkOptions("notifyJob",e,"tag queue");
+checkKeys("notifyJob",[e.tag]);return notifyTagged(e,s)}}}const newKey=()=>`${Date.now().toString(36)}-${randomName()}`;
 const bytesOf=e=>Uint8Array.from(atob(e),e=>e.charCodeAt(0));function sha256(e,t){const n=e.length+t.length;
-const s=new Uint8Array(Math.ceil((n+9)/64)*64);s.set(e);s.set(t,e.length);s[n]=128;const d=new DataView(s.buffer);
-d.setUint32(s.length-8,n/2**29);d.setUint32(s.length-4,n*8);const r=[];for(let t=2;r.length<64;t++)if(r.every(e=>t%e)
-)r.push(t);const l=Int32Array.from(r,e=>Math.cbrt(e)%1*2**32);const f=Int32Array.from(r.slice(0,8),e=>Math.sqrt(e
+const s=new Uint8Array(Math.ceil((n+9)/64)*64);s.set(e);s.set(t,e.length);s[n]=128;const l=new DataView(s.buffer);
+l.setUint32(s.length-8,n/2**29);l.setUint32(s.length-4,n*8);const r=[];for(let t=2;r.length<64;t++)if(r.every(e=>t%e)
+)r.push(t);const d=Int32Array.from(r,e=>Math.cbrt(e)%1*2**32);const f=Int32Array.from(r.slice(0,8),e=>Math.sqrt(e
 )%1*2**32);const h=(e,t)=>e>>>t|e<<32-t;const p=new Int32Array(64);for(let u=0;u<s.length;u+=64){for(let e=0;e<16;e++)p[
-e]=d.getInt32(u+4*e);for(let e=16;e<64;e++){const m=p[e-15],y=p[e-2];p[e]=p[e-16]+(h(m,7)^h(m,18)^m>>>3)+p[e-7]+(h(y,17
+e]=l.getInt32(u+4*e);for(let e=16;e<64;e++){const m=p[e-15],y=p[e-2];p[e]=p[e-16]+(h(m,7)^h(m,18)^m>>>3)+p[e-7]+(h(y,17
 )^h(y,19)^y>>>10)}let[t=0,n=0,s=0,r=0,a=0,i=0,o=0,c=0]=Array.from(f);for(let e=0;e<64;e++){const w=c+(h(a,6)^h(a,11)^h(a
-,25))+(a&i^~a&o)+l[e]+p[e];const g=(h(t,2)^h(t,13)^h(t,22))+(t&n^t&s^n&s);c=o;o=i;i=a;a=r+w|0;r=s;s=n;n=t;t=w+g|0}f.set(
+,25))+(a&i^~a&o)+d[e]+p[e];const g=(h(t,2)^h(t,13)^h(t,22))+(t&n^t&s^n&s);c=o;o=i;i=a;a=r+w|0;r=s;s=n;n=t;t=w+g|0}f.set(
 [t,n,s,r,a,i,o,c].map((e,t)=>e+f[t]))}return new Uint8Array(32).map((e,t)=>f[t>>2]>>>24-t%4*8)}function sha256Hex(e){
 const t=(new TextEncoder).encode(e);const n=sha256(t.subarray(0,64),t.subarray(64));return Array.from(n,e=>e.toString(16
 ).padStart(2,"0")).join("")}function hmacOf(e,t){const n=new Uint8Array(64);n.set(e.length>64?sha256(e.subarray(0,64),
@@ -472,8 +498,8 @@ e.subarray(64)):e);return sha256(n.map(e=>e^92),sha256(n.map(e=>e^54),t))}functi
 return e.length>0&&!n.reduce((e,t,n)=>e|t^s[n],0)}async function isSigned(t,e,n){const[s,r,a]=["id","timestamp",
 "signature"].map(e=>t.get(`webhook-${e}`)??"");if(!(Math.abs(Date.now()/1e3-+r)<300))return false;const i=(
 new TextEncoder).encode(`${s}.${r}.${e}`);const o=globals.crypto?.subtle;for(const[,c]of n.matchAll(/whsec_([\w+/=]+)/g)
-){const u=bytesOf(c);const d=await o?.importKey("raw",u,{name:"HMAC",hash:"SHA-256"},false,["verify"]);for(const[,l
-]of a.matchAll(/v1,([a-z\d+/]{43}=)/gi)){const f=bytesOf(l);if(d?await o.verify("HMAC",d,f,i):isHMAC(f,u,i))return true}
+){const u=bytesOf(c);const l=await o?.importKey("raw",u,{name:"HMAC",hash:"SHA-256"},false,["verify"]);for(const[,d
+]of a.matchAll(/v1,([a-z\d+/]{43}=)/gi)){const f=bytesOf(d);if(l?await o.verify("HMAC",l,f,i):isHMAC(f,u,i))return true}
 }return false}const reactionTicks=200;class StepOrder{lastSave=Promise.resolve();turns=[];replayEnd;afterOtherSaves(e){
 const t=this.lastSave.then(e,e);this.lastSave=t;return t}turnOf(n=Infinity){return new Promise(e=>{
 const t=this.turns.findIndex(e=>e.place>n);this.turns.splice(t<0?this.turns.length:t,0,{place:n,resolve:e});if(
@@ -522,18 +548,18 @@ this.checkGoesOn();const n=stepLabel(t,e);if(!isJobName(e))this.discard(`The ${s
 `The ${t} has an invalid option`,()=>checkOptions("step.try",s??{},"attempts"));const{attempts:r=tryAttemptsDefault
 }=s??{};if(!(r>=1&&Math.floor(r)===r)){this.discard(`The ${t} needs a whole number of attempts, at least 1`)}
 return this.settle(e,t,n,r)}async settle(e,t,n,s){const r=await this.once(t,()=>this.perform(e,t,n,s));return r?.[
-failureMark]?{failure:r[failureMark]}:{value:r}}spawn(n,s,r){return this.once(s,async()=>{
-const e=typeof r==="function"?await this.listChildren(r):r;if(!Array.isArray(e)||e.length>spawnJobsMax){this.discard(
-`The ${s} needs a list of up to ${spawnJobsMax} jobs; spawn more in pages`)}const t=this.orDiscard(
-`The ${s} has an invalid job`,()=>e.map(({type:e,payload:t,...n})=>jobOf(e,t,n,this.settings.warn)));return this.store(
-"children",s,{name:n,jobs:t})})}async listChildren(e){const t=await e();const n=jobErrorOf(t);if(n)throw n;
-this.checkNotCutShort();return t}async once(e,t){const n=await this.find(e);const s=n??await this.start(e,t);
-await this.order.turnOf(n?.place);return resultOf(s)}async start(e,t){await this.order.afterReplay();
-const n=this.end.maybePause();if(n)await n;this.checkGoesOn();if(!this.end.isReached)return this.end.track(e,t);
-this.stop={word:"release"};throw stopped}async perform(n,t,s,r){const a=r?this.settings.beginTry(n):undefined;let e;try{
-e=await this.settings.spans.runStep(n,async()=>{const e=await s(`${this.settings.id}:${segment(n)}`);const t=jobErrorOf(
-e);if(t)throw t;return e})}catch(e){if(r&&this.isFinalFailure(e,r))return this.saveFailure(n,t,e,a);throw e}
-this.checkNotCutShort();a?.succeed();if(e?.[failureMark])this.discard(
+failureMark]?{failure:r[failureMark]}:{value:r}}spawn(s,r,a){return this.once(r,async()=>{
+const e=typeof a==="function"?await this.listChildren(a):a;if(!Array.isArray(e)||e.length>spawnJobsMax){this.discard(
+`The ${r} needs a list of up to ${spawnJobsMax} jobs; spawn more in pages`)}const t=({type:e,payload:t,...n})=>{
+refuseSequence("A child",n);return jobOf(e,t,n,this.settings.warn)};const n=this.orDiscard(`The ${r} has an invalid job`
+,()=>e.map(t));return this.store("children",r,{name:s,jobs:n})})}async listChildren(e){const t=await e();
+const n=jobErrorOf(t);if(n)throw n;this.checkNotCutShort();return t}async once(e,t){const n=await this.find(e);
+const s=n??await this.start(e,t);await this.order.turnOf(n?.place);return resultOf(s)}async start(e,t){
+await this.order.afterReplay();const n=this.end.maybePause();if(n)await n;this.checkGoesOn();if(!this.end.isReached
+)return this.end.track(e,t);this.stop={word:"release"};throw stopped}async perform(n,t,s,r){
+const a=r?this.settings.beginTry(n):undefined;let e;try{e=await this.settings.spans.runStep(n,async()=>{const e=await s(
+`${this.settings.id}:${segment(n)}`);const t=jobErrorOf(e);if(t)throw t;return e})}catch(e){if(r&&this.isFinalFailure(e,
+r))return this.saveFailure(n,t,e,a);throw e}this.checkNotCutShort();a?.succeed();if(e?.[failureMark])this.discard(
 `The result of the ${t} has the reserved member '${failureMark}'`);return this.save(n,t,e)}isFinalFailure(e,t){const{
 maxAttempts:n,controller:s,waitsForBreakers:r}=this.settings;if(!this.maySaveFailures||s.signal.aborted)return false;if(
 isSignal(e)||isNotImitated(e)||r&&isBreakerOpen(e))return false;return isDiscard(e)||this.attempt>=Math.min(t,n)}
@@ -560,11 +586,11 @@ this.fail(new TribeError(n,0,"no_lease"));throw stopped}this.stored??=this.ask("
 e.map((e,t)=>[stepLabel(e.state!=="done",e.name),{...e,place:t}])));const t=await this.stored;if(t.has(e))return t.get(e
 );this.newCount++;if(t.size+this.newCount>stepsMax)this.discard(
 `The ${e} cannot be kept; a job has up to ${stepsMax} steps`);return undefined}async ask(e,t,n){const{id:s,token:r,
-controller:a,insist:i,newGiveUpRule:o,warn:c}=this.settings;const u=this.hasLostTrack?0:Infinity;const d={
+controller:a,insist:i,newGiveUpRule:o,warn:c}=this.settings;const u=this.hasLostTrack?0:Infinity;const l={
 headers:e==="children"?traceHeader():{},isLasting:o()};try{return await i(`/v1/jobs/${segment(s)}/${e}`,n&&{token:r,...n
-},u,d)}catch(e){if(awaitsUpgrade(e)){c(`a step is refused (${describe(e).message}); its job tries again each minute`);
-this.stop??={word:"release",report:{retryIn:"1m"}};throw stopped}const{status:l,code:f}=Object(e);if(n&&(
-f==="conflict"||[400,413,422].includes(l))){this.discard(`The ${t} cannot be kept`,{cause:e})}this.hasLostTrack=true;if(
+},u,l)}catch(e){if(awaitsUpgrade(e)){c(`a step is refused (${describe(e).message}); its job tries again each minute`);
+this.stop??={word:"release",report:{retryIn:"1m"}};throw stopped}const{status:d,code:f}=Object(e);if(n&&(
+f==="conflict"||[400,413,422].includes(d))){this.discard(`The ${t} cannot be kept`,{cause:e})}this.hasLostTrack=true;if(
 n)this.sources.set(e,t);this.fail(e);if(isLeaseOver(e))a.abort(e);throw stopped}}checkGoesOn(){const{signal:e
 }=this.settings.controller;if(e.aborted)this.fail(e.reason);if(this.stop)throw stopped}orDiscard(t,e){try{return e()
 }catch(e){return this.discard(t,{cause:e})}}discard(e,t){const n=new Discard(e,t);this.maySaveFailures=false;this.fail(n
@@ -588,41 +614,43 @@ isWorkerEnding:t}){const n=clock()+e;return e=>clock()>=n&&(!t||t()||!isOutage(e
 attempt:t=0},n)=>isRetry(e)&&t<n.maxAttempts;function heartbeatOf(s,r){const a=new Map;let n;function beat(){const e=r()
 for(const t of a.keys()){const n=()=>e({id:t.id,token:t.token,outcome:"extend",lease:spanText(s)});keepTrying(n,clock(
 )+s/3).catch(e=>{if(isLeaseOver(e))a.get(t)?.()})}}return(e,t)=>{if(!a.size)n=setInterval(beat,s/3);a.set(e,t);return(
-)=>{a.delete(e);if(!a.size)clearInterval(n)}}}function holdWatch(a,r,i,o){let c;async function firstJob(t){for(
-let e="";e!=null;){const n=new URLSearchParams({queue:a,...t,limit:"1",...e&&{cursor:e}});const s=await i(
-`/v1/jobs?${n}`,undefined,0);if(s.items.length)return s.items[0];e=s.next}return undefined}async function hasOwnJob(e){
-const t=e.rate||e.concurrency||e.breakerState==="half_open";for(const n of t?["held","ready"]:["held"]){if(e.counts?.[n
-]&&await firstJob({type:r,state:n}))return true}return false}async function blockingJob({ordered:e,counts:t,
-concurrency:n}){if(!e||t.leased||t.retrying>=n)return undefined;const s=await firstJob({state:"ready"});
-return s?.type===r?undefined:s}return async function isHeldBack(){const e=c;c=undefined;const t=await i(
-`/v1/queues/${segment(a)}`,undefined,0).catch(e=>{if(e.status!==404)throw e});if(
-!t||t.paused||t.breakerState==="open"||!await hasOwnJob(t))return false;const n=await blockingJob(t);if(!n)return true;
-c=e?.id===n.id?e:{id:n.id,since:clock()};const s=inMilliseconds(t.rate?.per??0,"rate");if(clock(
-)-c.since<s+blockedTimeMax)return true;const r=`they wait for job ${n.id}, and no worker takes '${n.type}'`;o(
-`jobs are left in the ordered queue '${a}': ${r}`,`blocked ${a} ${n.type}`);return false}}function workersOver(e,{
-insist:T,askQueue:x},f){const{warn:S,standIn:v,inBackground:a}=e;const r=()=>settlerOver((e,t)=>T(e,t,0));
-function planOf(e,t){const n=inMilliseconds(t.lease??"30s","lease");const s=inMilliseconds(t.timeout??Infinity,"timeout"
-);return{...t,handler:e,lease:n,timeout:s,settle:r(),heartbeat:heartbeatOf(n,r)}}const o=e=>S(
-`the result of a job is not kept: ${describe(e).message}`);function kept(e){try{const t=plainJSON(e)??"null";if((
-new TextEncoder).encode(t).length>resultMax)throw new Error("it has more than 64 KiB");reportLosses(e,S);return{
-result:JSON.parse(t)}}catch(e){o(e);return{}}}function progressOf({id:t,token:n},e){const s=async e=>n&&T(
-`/v1/jobs/${segment(t)}/extend`,{token:n,progress:e},0,{patience:progressPatience});return new ProgressReports({
-interval:v()?0:progressInterval,send:s,onLeaseEnd:e,warn:S})}function callOnError(e,{token:t,payload:n,...s},{onError:r}
-){if(r)a((async()=>r(e,s))())}function attempt(u,d,l){return runInSpan(processSpanOf(u),async e=>{const{
-waitsForBreakers:t=false,isWorkerEnding:n=()=>false}=d;const s=new StepSpans;const r=progressOf(u,()=>a.noteLeaseEnd());
-const a=new Run({id:u.id,attempt:u.attempt,maxAttempts:u.maxAttempts,token:u.token,timeout:Math.min(d.timeout,
-inMilliseconds(u.timeout??Infinity,"timeout")),waitsForBreakers:t,isWorkerEnding:n,endsAfterEachStep:v()?.replay??false,
-controller:l,spans:s,insist:T,warn:S,newGiveUpRule:()=>giveUpRule(d),beginTry:e=>f.beginStep(u.type,e),
-onSavedFailure:e=>callOnError(e,u,d),beforeWait:()=>r.flush()});const i=d.heartbeat?.(u,()=>a.noteLeaseEnd());try{
-const o=await runHandler(u,d,a,r);await r.end();const c=o.word==="fail"&&!isExpected(o,u)?{error:o.error}:undefined;
-await s.endAll(c);if(c)e.fail(c.error);return o}finally{i?.()}})}async function runHandler(e,t,n,s){const{token:r,
-payload:a,...i}=e;const o=()=>t.handler(payloadOf(e),{...i,get signal(){return n.readSignal()},set signal(e){
-Object.defineProperty(this,"signal",{value:e,writable:true})},step:n.step,progress:s.report});try{
+)=>{a.delete(e);if(!a.size)clearInterval(n)}}}function holdWatch(o,c,u,i){let l;async function firstJob(t){for(
+let e="";e!=null;){const n=new URLSearchParams({queue:o,...t,limit:"1",...e&&{cursor:e}});const s=await u(
+`/v1/jobs?${n}`,undefined,0);if(s.items.length)return s.items[0];e=s.next}return undefined}async function causeOfWait({
+rate:e,concurrency:t,breakerState:n,counts:s}){const r=s?.held?await firstJob({type:c,state:"held"}):undefined;if(
+r&&!r.behind)return"limit";const a=e||t||n==="half_open";if(a&&s?.ready&&await firstJob({type:c,state:"ready"})
+)return"limit";if(!r)return undefined;const{waiting:i}=await u(`/v1/queues/${segment(o)}/sequences`,undefined,0);if(
+s.held>i)return"limit";return s.leased||s.ready?"sequence":undefined}async function blockingJob(e,t){const{ordered:n,
+counts:s,concurrency:r}=e;const a=n?!(s.retrying>=r):t==="sequence";if(!a||s.leased)return undefined;
+const i=await firstJob({state:"ready"});return i?.type===c?undefined:i}return async function isHeldBack(){const e=l;
+l=undefined;const t=await u(`/v1/queues/${segment(o)}`,undefined,0).catch(e=>{if(e.status!==404)throw e});if(
+!t||t.paused||t.breakerState==="open")return false;const n=await causeOfWait(t);if(!n)return false;
+const s=await blockingJob(t,n);if(!s)return true;l=e?.id===s.id?e:{id:s.id,since:clock()};const r=inMilliseconds(
+t.rate?.per??0,"rate");if(clock()-l.since<r+blockedTimeMax)return true;if(!t.ordered)return false;
+const a=`they wait for job ${s.id}, and no worker takes '${s.type}'`;i(`jobs are left in the ordered queue '${o}': ${a}`
+,`blocked ${o} ${s.type}`);return false}}function workersOver(e,{insist:T,askQueue:x},f){const{warn:S,standIn:v,
+inBackground:a}=e;const r=()=>settlerOver((e,t)=>T(e,t,0));function planOf(e,t){const n=inMilliseconds(t.lease??"30s",
+"lease");const s=inMilliseconds(t.timeout??Infinity,"timeout");return{...t,handler:e,lease:n,timeout:s,settle:r(),
+heartbeat:heartbeatOf(n,r)}}const o=e=>S(`the result of a job is not kept: ${describe(e).message}`);function kept(e){
+try{const t=plainJSON(e)??"null";if((new TextEncoder).encode(t).length>resultMax)throw new Error(
+"it has more than 64 KiB");reportLosses(e,S);return{result:JSON.parse(t)}}catch(e){o(e);return{}}}function progressOf({
+id:t,token:n},e){const s=async e=>n&&T(`/v1/jobs/${segment(t)}/extend`,{token:n,progress:e},0,{patience:progressPatience
+});return new ProgressReports({interval:v()?0:progressInterval,send:s,onLeaseEnd:e,warn:S})}function callOnError(e,{
+token:t,payload:n,...s},{onError:r}){if(r)a((async()=>r(e,s))())}function attempt(u,l,d){return runInSpan(processSpanOf(
+u),async e=>{const{waitsForBreakers:t=false,isWorkerEnding:n=()=>false}=l;const s=new StepSpans;const r=progressOf(u,(
+)=>a.noteLeaseEnd());const a=new Run({id:u.id,attempt:u.attempt,maxAttempts:u.maxAttempts,token:u.token,
+timeout:Math.min(l.timeout,inMilliseconds(u.timeout??Infinity,"timeout")),waitsForBreakers:t,isWorkerEnding:n,
+endsAfterEachStep:v()?.replay??false,controller:d,spans:s,insist:T,warn:S,newGiveUpRule:()=>giveUpRule(l),
+beginTry:e=>f.beginStep(u.type,e),onSavedFailure:e=>callOnError(e,u,l),beforeWait:()=>r.flush()});const i=l.heartbeat?.(
+u,()=>a.noteLeaseEnd());try{const o=await runHandler(u,l,a,r);await r.end();const c=o.word==="fail"&&!isExpected(o,u)?{
+error:o.error}:undefined;await s.endAll(c);if(c)e.fail(c.error);return o}finally{i?.()}})}async function runHandler(e,t,
+n,s){const{token:r,payload:a,...i}=e;const o=()=>t.handler(payloadOf(e),{...i,get signal(){return n.readSignal()},
+set signal(e){Object.defineProperty(this,"signal",{value:e,writable:true})},step:n.step,progress:s.report});try{
 const c=await n.followInTime(o);if(c.word==="fail")throw c.error;if(c.word!=="complete")return c;const u=jobErrorOf(
 c.result,t.isFailure);if(u)throw u;n.checkNotCutShort();return{word:"complete",report:t.keepResult?kept(c.result):{}}
 }catch(u){if(isSignal(u)){S(`the handler of '${e.type}' ended with a signal of Next.js, so its job stays in the queue`);
-return{word:"release",report:{retryIn:"1m"},error:u}}const{name:d,...l}=n.describe(u);if(isBreakerOpen(u
-)&&t.waitsForBreakers&&!isRetry(u)){return{word:"release",report:{retryIn:"5s"}}}const f={error:{class:d,...l},
+return{word:"release",report:{retryIn:"1m"},error:u}}const{name:l,...d}=n.describe(u);if(isBreakerOpen(u
+)&&t.waitsForBreakers&&!isRetry(u)){return{word:"release",report:{retryIn:"5s"}}}const f={error:{class:l,...d},
 ...isDiscard(u)&&{retry:false}};const h={word:"fail",report:f,error:u,attempt:n.attempt};if(!isExpected(h,e)
 )callOnError(u,e,t);return h}}async function perform(e,t){const n=await attempt(e,t,new AbortController);return{...n,
 isNoted:await tell(e,n,t)}}async function tell(t,e,n){const{word:s,report:r={}}=e;if(s==="wait")return true;const a={
@@ -631,29 +659,29 @@ isLasting:giveUpRule(n)});return true}catch(e){if("result"in r&&[400,413,422].in
 return tell(t,{word:s},n)}if(!isLeaseOver(e)){const i=`its ending was not noted: ${describe(e).message}`;S(
 `job ${t.id} (${t.type}) may run again: ${i}`,`unnoted ${t.type}`)}return false}}async function work(t,e,n,s){const{
 queue:r="default",concurrency:a=1,max:i=Infinity}=n;const o=s?Infinity:clock()+inMilliseconds(n.time??"50s","time");
-const c={...planOf(e,n),isWorkerEnding:()=>s?.aborted||clock()>=o};const{lease:u}=c;const d={done:0,failed:0};
-const l=new Set;const f=holdWatch(r,t,T,S);let[h,p,m]=[0,0,false];let y=false;let w;function start(s){const r=perform(s,
-c).then(({word:e,error:t,isNoted:n})=>{l.delete(r);if(e==="release"||e==="wait")w??=t;else d[
+const c={...planOf(e,n),isWorkerEnding:()=>s?.aborted||clock()>=o};const{lease:u}=c;const l={done:0,failed:0};
+const d=new Set;const f=holdWatch(r,t,T,S);let[h,p,m]=[0,0,false];let y=false;let w;function start(s){const r=perform(s,
+c).then(({word:e,error:t,isNoted:n})=>{d.delete(r);if(e==="release"||e==="wait")w??=t;else l[
 n&&e==="complete"?"done":"failed"]++;if(isRateLimit(t)&&s.limitKey===undefined&&!v()){p=clock()+Math.min(retryAfterOf(t
-)??1e3,pauseMax)}});l.add(r);h++}while(h<i&&Math.max(clock(),p)<o&&!s?.aborted){if(p>clock())await sleep(p-clock());if(
-s?.aborted)break;const g=l.size>0;const b=s&&!y;const O=b?2e4:m?Math.max(0,Math.min(1e3,Math.ceil(o-clock()))):0;let e=[
-];try{({jobs:e}=await x(r,`/v1/queues/${segment(r)}/lease`,{worker:workerName(),types:[t],max:Math.min(a-l.size,i-h,1e3
+)??1e3,pauseMax)}});d.add(r);h++}while(h<i&&Math.max(clock(),p)<o&&!s?.aborted){if(p>clock())await sleep(p-clock());if(
+s?.aborted)break;const g=d.size>0;const b=s&&!y;const O=b?2e4:m?Math.max(0,Math.min(1e3,Math.ceil(o-clock()))):0;let e=[
+];try{({jobs:e}=await x(r,`/v1/queues/${segment(r)}/lease`,{worker:workerName(),types:[t],max:Math.min(a-d.size,i-h,1e3
 ),lease:spanText(u),wait:spanText(O)},{wait:O,signal:b?s:undefined}));m=!e.length&&!s&&await f()}catch(e){if(
 !s&&!h||isNotImitated(e))throw e;if(isSignal(e))w=e;if(!s||s.aborted)break;if(!isPassing(e))S(
 `the worker for '${t}' gets no jobs: ${describe(e).message}`);await sleep(1e3)}e.forEach(start);y=e.length>0;
-const k=!e.length&&!s&&!m;if(k&&!g)break;if(l.size&&(k||l.size>=a))await Promise.race(l)}await Promise.all(l);if(w&&!s
-)throw w;return d}async function answerPush(e,t,n){const s=await e.text();const r=n.key??variable("TRIBE_SIGNING_KEY",
+const k=!e.length&&!s&&!m;if(k&&!g)break;if(d.size&&(k||d.size>=a))await Promise.race(d)}await Promise.all(d);if(w&&!s
+)throw w;return l}async function answerPush(e,t,n){const s=await e.text();const r=n.key??variable("TRIBE_SIGNING_KEY",
 true);const a=[r,v()?.signingKey].filter(e=>e).join(" ");if(!a)S("receive refuses all jobs: set TRIBE_SIGNING_KEY");if(
 !a||!await isSigned(e.headers,s,a))return new Response("Wrong signature",{status:401});const i=JSON.parse(s);if(
 i.type==="tribe.test")return new Response("{}");if(!Object.keys(t).includes(i.type))return new Response(
 `No handler for '${i.type}'`,{status:501});const o={...planOf(t[i.type],n),lease:pushLease,heartbeat:undefined};
 const c=new AbortController;const u=()=>c.abort(e.signal.reason);if(e.signal?.aborted)u();e.signal?.addEventListener(
-"abort",u);const d=await attempt(i,o,c);const{word:l,report:f,error:h}=d;e.signal?.removeEventListener("abort",u);if(
-isSignal(h))throw h;if(l==="wait"||l==="release"){if(await tell(i,d,o))return new Response("{}",{status:202});
+"abort",u);const l=await attempt(i,o,c);const{word:d,report:f,error:h}=l;e.signal?.removeEventListener("abort",u);if(
+isSignal(h))throw h;if(d==="wait"||d==="release"){if(await tell(i,l,o))return new Response("{}",{status:202});
 return new Response("The job has steps left, and could not be released",{status:500})}if(isRetry(h
-)&&i.token&&await tell(i,d,o))return new Response("{}",{status:202});const{result:p,retry:m}=Object(f);
-const y=retryAfterOf(h);return new Response(JSON.stringify(l==="complete"?p:f),{
-status:l==="complete"?200:m===false?410:500,headers:y?{"Retry-After":`${Math.ceil(y/1e3)}`}:{}})}const t=(e,t,n
+)&&i.token&&await tell(i,l,o))return new Response("{}",{status:202});const{result:p,retry:m}=Object(f);
+const y=retryAfterOf(h);return new Response(JSON.stringify(d==="complete"?p:f),{
+status:d==="complete"?200:m===false?410:500,headers:y?{"Retry-After":`${Math.ceil(y/1e3)}`}:{}})}const t=(e,t,n
 )=>perform(e,planOf(t,n));return{runLeased:t,async processQueue(e,t,n={}){checkOptions("processQueue",n,
 `${workOptions} max time`);return work(e,t,n)},receive(t,n={}){checkOptions("receive",n,
 "key timeout isFailure keepResult onError");return e=>answerPush(e,t,n)},worker(t,e,n={}){checkOptions("worker",n,
@@ -699,11 +727,11 @@ const t=r.standIn()?Infinity:e-o.heardAt;const n=t<verdictTime&&e<o.deniedUntil;
 !n||o.state==="half_open"))return{allow:true};if(n)return decideLocally({allow:false});const s=t<(
 o.heardAt<b+1e3?doubtTime:verdictTime);if(s&&["closed","disabled","observe"].includes(o.state))return{allow:true};
 return hear(await a("POST",`${i}/acquire`,{onGivenUp:c}))??decideLocally(p.acquire())}function watch({token:r,isProbe:o}
-){const c=performance.now();const u=o?m.begin(g||ownRule.openFor):undefined;let d=false;function report(e,t){if(
+){const c=performance.now();const u=o?m.begin(g||ownRule.openFor):undefined;let l=false;function report(e,t){if(
 e==="failure"||e==="running")b=clock();const n=spanText(Math.min(performance.now()-c,864e5));const s=r?{token:r}:{
-local:true};O({outcome:e,duration:n,...t,...s,...d&&{wasRunning:d}})}function reportSlow(){report("running");d=true}
-const l=g?after(g,reportSlow):undefined;return(e,t,n=false)=>{stopTimer(l);const s=isBreakerOpen(e?.error);u?.(s);if(
-s||isSignal(e?.error)||isRetry(e?.error)){if(o||d)report("ignored");return}f.operation(y,!e&&!n,performance.now()-c);if(
+local:true};O({outcome:e,duration:n,...t,...s,...l&&{wasRunning:l}})}function reportSlow(){report("running");l=true}
+const d=g?after(g,reportSlow):undefined;return(e,t,n=false)=>{stopTimer(d);const s=isBreakerOpen(e?.error);u?.(s);if(
+s||isSignal(e?.error)||isRetry(e?.error)){if(o||l)report("ignored");return}f.operation(y,!e&&!n,performance.now()-c);if(
 t)h.maybeReportError(y,t);if(!e){p.note(false);return report("success")}const{outcome:r,status:a}=outcomeOf(e);if(
 r==="failure"||a)p.note(!(e.isMistake??isCallerError(e.error)));const i=retryAfterOf(e.error);report(r,{class:describe(
 e.error).name,status:a,retryAfter:i&&spanText(i)})}}function classify(e,t){try{return t?.isCallerError?.(e)}catch(e){n(
@@ -715,9 +743,9 @@ async function guard(e,t,n,s){checkOptions("a breaker",s??{},
 "timeout throwCallerErrors throwIfTried isCallerError isFailure");const r=inMilliseconds(s?.timeout??Infinity,"timeout")
 const a=await askPermission();if(!a.allow){if(n!==undefined)return n;throw new TribeError(
 `The circuit breaker '${y}' is open`,503,"breaker_open")}const i=watch(a);try{const o=new AbortController;
-const c=await limited(r,o,()=>s?t(o.signal):t());const u=returnedError(c,s?.isFailure);const d=u??deniedResponse(c);
-const l=k(d,u!==undefined)&&!classify(d,s);const f=u&&{error:u,...s?.isFailure&&{isMistake:false}};i(f,l?d:undefined,
-d!==undefined);if(u&&n===undefined&&!s?.isFailure)warnOfReturned(u);return c}catch(u){const h=classify(u,s);
+const c=await limited(r,o,()=>s?t(o.signal):t());const u=returnedError(c,s?.isFailure);const l=u??deniedResponse(c);
+const d=k(l,u!==undefined)&&!classify(l,s);const f=u&&{error:u,...s?.isFailure&&{isMistake:false}};i(f,d?l:undefined,
+l!==undefined);if(u&&n===undefined&&!s?.isFailure)warnOfReturned(u);return c}catch(u){const h=classify(u,s);
 const p=n===undefined||isSignal(u)||isRetry(u)||(s?.throwIfTried??e)||s?.throwCallerErrors&&(h??isCallerError(u));
 const m=k(u,!p)||!p&&isSchemaMismatch(u);i({error:u,isMistake:h},m&&!h?u:undefined);if(p)throw u;w(
 `the breaker '${y}' gave its fallback`,u);return n}}return{call:guard.bind(undefined,false),callForEffect:guard.bind(
@@ -741,22 +769,22 @@ const returnedStatus=e=>typeof e?.status==="number"&&e.status>=100?e.status:200;
 ]=/^NEXT_(REDIRECT|NOT_FOUND|HTTP)[^]*?(?:;(\d{3});?)?$/.exec(e?.digest)??[];if(n)return Number(s??(
 n==="REDIRECT"?307:404));if(isSignal(e))return undefined;if(hasVisitorLeft(e))return abandonedStatus(t);if(isBrokenBody(
 e))return 400;return typeof e?.getResponse==="function"?statusOf(e)??500:500}function metricsOver({tryToAsk:t,batched:e,
-inBackground:d,warn:c}){const u=e(1e3,e=>t("POST","/v1/metrics/events",{body:`{"events":${e}}`,patience:1e3}));
-const l=e=>shortened(e,80)||"unknown";const r=e=>Math.min(Math.max(Number(e),0),864e5)/1e3||0;
-const a=e=>e>=100&&e<600?Math.floor(Number(e)):500;function reportOwn(e,t,n,s){const r=`the ${e} '${l(t)}'`;if(!(
+inBackground:l,warn:c}){const u=e(1e3,e=>t("POST","/v1/metrics/events",{body:`{"events":${e}}`,patience:1e3}));
+const d=e=>shortened(e,80)||"unknown";const r=e=>Math.min(Math.max(Number(e),0),864e5)/1e3||0;
+const a=e=>e>=100&&e<600?Math.floor(Number(e)):500;function reportOwn(e,t,n,s){const r=`the ${e} '${d(t)}'`;if(!(
 Math.abs(n)<=figureMax)||e==="counter"&&n<0){return c(`${r} ignores the value ${n}`,`${r} value`)}
 const a=Object.entries(s??{}).filter(([,e])=>e!==undefined);const i=a.filter(([e])=>labelName.test(e)).slice(0,labelsMax
 );for(const[o]of a.filter(e=>!i.includes(e))){c(
 `${r} ignores the label '${o}': it takes ${labelsMax} names of letters, digits and _, except 'metric'`)}u({kind:e,
-name:l(t),value:n,labels:Object.fromEntries(i.map(([e,t])=>[e,l(t)]))})}const f={request:(e,t,n,s)=>u({kind:"request",
-route:l(e),status:a(t),duration:r(n),method:requestMethods.find(e=>e===String(s).toUpperCase())}),query:e=>u({
-kind:"query",duration:r(e)}),user:e=>u({kind:"user",id:l(e)}),error(e,t){if(isSignal(e))return;const{name:n,message:s
-}=describe(e,500);u({kind:"error",class:l(n),message:s,...t&&{route:l(t)}})},operation:(e,t,n)=>u({kind:"operation",
-name:l(e),outcome:t?"success":"failure",duration:r(n)}),count:(e,t=1,n)=>reportOwn("counter",e,Number(t),n),gauge:(e,t,n
+name:d(t),value:n,labels:Object.fromEntries(i.map(([e,t])=>[e,d(t)]))})}const f={request:(e,t,n,s)=>u({kind:"request",
+route:d(e),status:a(t),duration:r(n),method:requestMethods.find(e=>e===String(s).toUpperCase())}),query:e=>u({
+kind:"query",duration:r(e)}),user:e=>u({kind:"user",id:d(e)}),error(e,t){if(isSignal(e))return;const{name:n,message:s
+}=describe(e,500);u({kind:"error",class:d(n),message:s,...t&&{route:d(t)}})},operation:(e,t,n)=>u({kind:"operation",
+name:d(e),outcome:t?"success":"failure",duration:r(n)}),count:(e,t=1,n)=>reportOwn("counter",e,Number(t),n),gauge:(e,t,n
 )=>reportOwn("gauge",e,Number(t),n),timing:(e,t,n)=>reportOwn("timing",e,r(t),n)};const i=new WeakMap;
 function reportOnce(e,t,n){if(!e.isErrorReported)f.error(t,n);e.isErrorReported=true}function maybeReportPassed(e){if(
 e.passedError&&(e.status??0)>=500)reportOnce(e,e.passedError,e.route)}function watch(t,n,e){const s=performance.now();
-const r={route:e,isErrorReported:false};i.set(n,r);const a=new Promise(e=>n.closed?e():n.once("close",e));d(a.then(()=>{
+const r={route:e,isErrorReported:false};i.set(n,r);const a=new Promise(e=>n.closed?e():n.once("close",e));l(a.then(()=>{
 const e=performance.now()-s;r.status=finalStatus(t,n,r.isErrorReported||Boolean(r.passedError),e);maybeReportPassed(r);
 f.request(r.route,r.status,e,t.method)}));return r}const o=(n,s)=>(...e)=>{const[t]=e;if(
 t&&t!=="route"&&t!=="router"&&!isSignal(t)){n.passedError=t;maybeReportPassed(n)}return s(...e)};function countAtClose(e
@@ -766,7 +794,7 @@ t&&t!=="route"&&t!=="router"&&!isSignal(t)){n.passedError=t;maybeReportPassed(n)
 async function countAtReturn([a,i],o,e){const c=performance.now();const u=honoContextOf(a);for(const t of u?[u.req,
 u.req.raw]:[a])watchBody(t);function count(n,s){const r=performance.now()-c;const e=e=>{const t=o??routeOf(String(
 Object(u?.req??a).url),Object(e));if(s&&n>=500&&!hasVisitorLeft(s.error))f.error(s.error,t);f.request(t,n,r,Object(
-u?.req??a).method)};const t=o===undefined&&Object(i).params;d((async()=>e(t?.then?await within(100,t,()=>({})):t))())}
+u?.req??a).method)};const t=o===undefined&&Object(i).params;l((async()=>e(t?.then?await within(100,t,()=>({})):t))())}
 try{const n=await e();const s=u&&(!n||n===u)?u.res:n;count(isBrokenBody(u?.error)?400:returnedStatus(s),u?.error?{
 error:u.error}:undefined);return n}catch(e){const r=thrownStatus(e,performance.now()-c);if(r)count(r,{error:e});throw e}
 }function withMetrics(a,i){return function(...t){const e=(e=t)=>a.apply(this,e);const n=outgoingOf(t[1]);if(!n
@@ -787,9 +815,9 @@ adminRoutes).find(e=>t.replace(/\/$/,"").endsWith(e));if(!s)return respond(404,{
 )?.startsWith("application/json")){return respond(415,{error:"Send Content-Type: application/json"})}try{
 const i=a?n.get("create"):null;const o=i===null?"":`?create=${encodeURIComponent(i||"true")}`;const c=await h(
 a?"POST":"GET",s+o,{patience:3e3,insist:true,...a&&{body:await e.text()}});if([401,403].includes(c.status)
-)throw problemOf(c);if(r)return respond(c.status,c.text);const{status:u,score:d}=JSON.parse(c.text);return respond(
-c.status,{status:d===undefined?"unknown":u,score:d})}catch(e){if(isSignal(e)||isNotImitated(e))throw e;const{message:l
-}=describe(e);p(`${s} cannot be served: ${l}`,s);return respond(503,{status:"unknown",...r&&{error:l}})}};
+)throw problemOf(c);if(r)return respond(c.status,c.text);const{status:u,score:l}=JSON.parse(c.text);return respond(
+c.status,{status:l===undefined?"unknown":u,score:l})}catch(e){if(isSignal(e)||isNotImitated(e))throw e;const{message:d
+}=describe(e);p(`${s} cannot be served: ${d}`,s);return respond(503,{status:"unknown",...r&&{error:d}})}};
 const valueTagsMax=32;const tagBytesMax=256;const ttlMax=inMilliseconds("36500d","ttl");const imitatedValuesMax=1e5;
 function spanIn({query:e},t,n){return e.has(t)?inMilliseconds(e.get(t),t):n}function checkKey(e){if(!e||utf8Of(e
 ).length>keyBytesMax){throw new Refusal(400,"invalid_key",`A key must be 1 to ${keyBytesMax} bytes long.`)}}
@@ -817,51 +845,55 @@ const a of c.values())a.invalidatedTags.add(t)}else if(n&&t===null){for(const s 
 s.startsWith(n))drop(s)}else{throw new Refusal(422,"invalid_parameter",
 "Give either a tag or a prefix that is not empty.")}return answerWith(200,{pending:[]})}}}const jobDefaults={
 queue:"default",priority:5,maxAttempts:20,base:15e3,max:36e5};const payloadBytesMax=1<<20;const planBytesMax=64<<10;
-const spawnBytesMax=5<<20;const jobTagsMax=10;const delayMax=inMilliseconds("3650d","delay");const spanBetween=(n,s)=>(e
-,t)=>/^\d+(\.\d+)?(ms|s|m|h|d)?$/.test(String(e))&&inMilliseconds(e,t)>=inMilliseconds(n,t)&&inMilliseconds(e,t
-)<=inMilliseconds(s,t);const tagsUpTo=t=>e=>Array.isArray(e)&&e.length<=t&&e.every(isJobName);
-const isQueueName=e=>isJobName(e)&&e!=="."&&e!=="..";const integerIn=(t,n)=>e=>Number.isInteger(e)&&e>=t&&e<=n;
-const oneOf=(...t)=>e=>t.includes(e);const objectOf=(i,...o)=>(e,t)=>{if(typeof e!=="object")return false;for(
-const n of[...o,...Object.keys(e)]){const[s,r]=[e[n],`${t}/${n}`];if(!Object.keys(i).includes(n))throw new Refusal(422,
-"invalid_body",`${r} is an unknown member`);const a=s===undefined||s===null?!o.includes(n):i[n](s,r);if(!a
-)throw new Refusal(422,"invalid_body",`${r} cannot be ${JSON.stringify(s)}`)}return true};const isLimit=(e,t)=>{
-const n=objectOf({count:integerIn(1,1e9),per:spanBetween("1ms","30d")},"count","per");return objectOf({key:isJobName,
-concurrency:integerIn(1,1e4),rate:n},"key")(e,t)&&Boolean(e.concurrency||e.rate)};const isBackoff=(e,t)=>objectOf({
-kind:oneOf("fixed","linear","exponential"),base:spanBetween("1ms","30d"),max:spanBetween("1ms","30d"),
-jitter:e=>typeof e==="number"&&e>=0&&e<=1})(e,t)&&backoffOf({backoff:e}).base<=backoffOf({backoff:e}).max;
-const isDebounce=(e,t)=>{const n={key:isJobName,for:spanBetween("1ms","365d"),max:spanBetween(0,`${delayMax}ms`)};
-return objectOf(n,"key","for")(e,t)&&debounceTimesOf(e).quiet<=debounceTimesOf(e).max};const isForbidden=()=>false;
-const followUpRules=()=>({type:isJobName,payload:()=>true,priority:integerIn(0,9),maxAttempts:integerIn(1,1e3),
-timeout:spanBetween("100ms","1d"),tags:tagsUpTo(jobTagsMax-1),limit:isLimit,backoff:isBackoff,expiresIn:spanBetween(
-"1ms","365d")});const payloadBytesOf=e=>e?utf8Of(JSON.stringify(e.payload??null)).length:0;function checkJob(n,t,e="",
-s=payloadBytesMax){const r=objectOf(followUpRules(),"type");objectOf({...followUpRules(),queue:isQueueName,
-tags:tagsUpTo(jobTagsMax),onComplete:r,onDead:r,delay:spanBetween(0,`${delayMax}ms`),runAt:e=>!n.delay&&timeOf(e
-)>=0&&timeOf(e)<=t+delayMax,unique:objectOf({key:isJobName,until:oneOf("finished","started","window"),
-window:spanBetween("1ms","365d")},"key"),debounce:(e,t)=>!n.unique&&!n.delay&&!n.runAt&&isDebounce(e,t),
-replace:e=>!n.unique&&!n.debounce&&isJobName(e),startBy:e=>!n.expiresIn&&timeOf(e)>=0&&timeOf(e)<=dueTimeOf(n,t
-)+delayMax},"type")(n,e);if(payloadBytesOf(n.onComplete)+payloadBytesOf(n.onDead)>planBytesMax){throw new Refusal(422,
-"invalid_body",`The follow-ups have more than ${planBytesMax} bytes.`)}if(payloadBytesOf(n)>s){throw new Refusal(413,
-"payload_too_large",`The payload has more than ${s} bytes.`)}}function checkChildren(e,c,u){if(utf8Of(JSON.stringify(e)
-).length>spawnBytesMax){throw new Refusal(413,"payload_too_large",`The jobs have more than ${spawnBytesMax} bytes.`)}
-const d=objectOf({tags:tagsUpTo(jobTagsMax-1),unique:isForbidden,debounce:isForbidden,replace:isForbidden,
-startBy:isForbidden});e.forEach((e,t)=>{const{queue:n,tags:s,unique:r,debounce:a,replace:i,startBy:o}=e;checkJob(e,u,
-`/jobs/${t}`);d({tags:s,unique:r,debounce:a,replace:i,startBy:o},`/jobs/${t}`);if(n&&n!==c)throw new Refusal(409,
-"conflict","A child belongs in its parent's queue.")})}function checkSchedule(e,t,n){checkJob(e,n);objectOf({
-misfire:oneOf("fire_once","skip"),overlap:e=>typeof e==="boolean"})(t,"");const{tags:s,runAt:r,debounce:a,replace:i,
-startBy:o}=e;objectOf({tags:tagsUpTo(jobTagsMax-2),runAt:isForbidden,debounce:isForbidden,replace:isForbidden,
-startBy:isForbidden})({tags:s,runAt:r,debounce:a,replace:i,startBy:o},"/job");if(payloadBytesOf(e)>planBytesMax){
-throw new Refusal(422,"invalid_body",`/job/payload has more than ${planBytesMax} bytes`)}}function checkLease({types:e,
-max:t,lease:n}){const s={types:e=>e.every(isJobName),max:integerIn(1,1e3),lease:spanBetween("100ms","1d")};objectOf(s)({
-types:e,max:t,lease:n},"")}function retryConditionOf(e){const{if:t,...n}=JSON.parse(e);const[s]=Object.keys(n);if(
-s!==undefined)throw new Refusal(422,"invalid_body",`/${s} is an unknown member`);return t}const jobStates=["scheduled",
-"ready","held","leased","retrying","completed","dead","cancelled"];function filtersOf(t){const[e,n,s,r,a
-]=listFilters.map(e=>t.get(e)??undefined);const i=[e,n,r].every(e=>e===undefined||isJobName(e))&&(
-s===undefined||jobStates.includes(s)||s==="unfinished"&&Boolean(r||a))&&(a===undefined||/^[0-9a-f]{16}$/.test(a));if(!i
-)throw new Refusal(422,"invalid_parameter","A filter needs a valid name, state or id.");return{queue:e,type:n,state:s,
-tag:r,parent:a}}function debounceTimesOf(e){const t=inMilliseconds(e.for,"for");return{quiet:t,max:e.max?inMilliseconds(
-e.max,"max"):10*t}}function dueTimeOf({runAt:e,debounce:t,delay:n},s){return e?Math.max(Date.parse(e),s
-):s+inMilliseconds(t?.for??n??0,"delay")}function startByOf({expiresIn:e,startBy:t},n){if(t)return Math.max(Date.parse(t
-),n);return e?n+inMilliseconds(e,"expiresIn"):undefined}function backoffOf({backoff:e}){const[t,n]=[e?.base,e?.max].map(
+const spawnBytesMax=5<<20;const sequenceKeyBytesMax=256;const jobTagsMax=10;const delayMax=inMilliseconds("3650d",
+"delay");const spanBetween=(n,s)=>(e,t)=>/^\d+(\.\d+)?(ms|s|m|h|d)?$/.test(String(e))&&inMilliseconds(e,t
+)>=inMilliseconds(n,t)&&inMilliseconds(e,t)<=inMilliseconds(s,t);const tagsUpTo=t=>e=>Array.isArray(e
+)&&e.length<=t&&e.every(isJobName);const isQueueName=e=>isJobName(e)&&e!=="."&&e!=="..";const integerIn=(t,n
+)=>e=>Number.isInteger(e)&&e>=t&&e<=n;const oneOf=(...t)=>e=>t.includes(e);const objectOf=(i,...o)=>(e,t)=>{if(
+typeof e!=="object")return false;for(const n of[...o,...Object.keys(e)]){const[s,r]=[e[n],`${t}/${n}`];if(!Object.keys(i
+).includes(n))throw new Refusal(422,"invalid_body",`${r} is an unknown member`);
+const a=s===undefined||s===null?!o.includes(n):i[n](s,r);if(!a)throw new Refusal(422,"invalid_body",
+`${r} cannot be ${JSON.stringify(s)}`)}return true};const isLimit=(e,t)=>{const n=objectOf({count:integerIn(1,1e9),
+per:spanBetween("1ms","30d")},"count","per");return objectOf({key:isJobName,concurrency:integerIn(1,1e4),rate:n},"key")(
+e,t)&&Boolean(e.concurrency||e.rate)};const isBackoff=(e,t)=>objectOf({kind:oneOf("fixed","linear","exponential"),
+base:spanBetween("1ms","30d"),max:spanBetween("1ms","30d"),jitter:e=>typeof e==="number"&&e>=0&&e<=1})(e,t)&&backoffOf({
+backoff:e}).base<=backoffOf({backoff:e}).max;const isDebounce=(e,t)=>{const n={key:isJobName,for:spanBetween("1ms",
+"365d"),max:spanBetween(0,`${delayMax}ms`)};return objectOf(n,"key","for")(e,t)&&debounceTimesOf(e
+).quiet<=debounceTimesOf(e).max};const isSequenceKey=e=>isJobName(e)&&utf8Of(e).length<=sequenceKeyBytesMax;
+const isSequence=(e,t)=>isSequenceKey(e,t)||objectOf({key:isSequenceKey,onDead:oneOf("continue","block")},"key")(e,t);
+const isForbidden=()=>false;const followUpRules=()=>({type:isJobName,payload:()=>true,priority:integerIn(0,9),
+maxAttempts:integerIn(1,1e3),timeout:spanBetween("100ms","1d"),tags:tagsUpTo(jobTagsMax-1),limit:isLimit,
+backoff:isBackoff,expiresIn:spanBetween("1ms","365d")});const payloadBytesOf=e=>e?utf8Of(JSON.stringify(e.payload??null)
+).length:0;function checkJob(n,t,e="",s=payloadBytesMax){const r=objectOf(followUpRules(),"type");objectOf({
+...followUpRules(),queue:isQueueName,tags:tagsUpTo(jobTagsMax),onComplete:r,onDead:r,delay:spanBetween(0,`${delayMax}ms`
+),runAt:e=>!n.delay&&timeOf(e)>=0&&timeOf(e)<=t+delayMax,unique:objectOf({key:isJobName,until:oneOf("finished","started"
+,"window"),window:spanBetween("1ms","365d")},"key"),debounce:(e,t)=>!n.unique&&!n.delay&&!n.runAt&&isDebounce(e,t),
+replace:e=>!n.unique&&!n.debounce&&isJobName(e),sequence:isSequence,startBy:e=>!n.expiresIn&&timeOf(e)>=0&&timeOf(e
+)<=dueTimeOf(n,t)+delayMax},"type")(n,e);if(payloadBytesOf(n.onComplete)+payloadBytesOf(n.onDead)>planBytesMax){
+throw new Refusal(422,"invalid_body",`The follow-ups have more than ${planBytesMax} bytes.`)}if(payloadBytesOf(n)>s){
+throw new Refusal(413,"payload_too_large",`The payload has more than ${s} bytes.`)}}function checkChildren(e,c,u){if(
+utf8Of(JSON.stringify(e)).length>spawnBytesMax){throw new Refusal(413,"payload_too_large",
+`The jobs have more than ${spawnBytesMax} bytes.`)}const l=objectOf({tags:tagsUpTo(jobTagsMax-1),unique:isForbidden,
+debounce:isForbidden,replace:isForbidden,startBy:isForbidden});e.forEach((e,t)=>{const{queue:n,tags:s,unique:r,
+debounce:a,replace:i,startBy:o}=e;checkJob(e,u,`/jobs/${t}`);l({tags:s,unique:r,debounce:a,replace:i,startBy:o},
+`/jobs/${t}`);if(n&&n!==c)throw new Refusal(409,"conflict","A child belongs in its parent's queue.")})}
+function checkSchedule(e,t,n){checkJob(e,n);objectOf({misfire:oneOf("fire_once","skip"),overlap:e=>typeof e==="boolean"}
+)(t,"");const{tags:s,runAt:r,debounce:a,replace:i,startBy:o}=e;objectOf({tags:tagsUpTo(jobTagsMax-2),runAt:isForbidden,
+debounce:isForbidden,replace:isForbidden,startBy:isForbidden})({tags:s,runAt:r,debounce:a,replace:i,startBy:o},"/job");
+if(payloadBytesOf(e)>planBytesMax){throw new Refusal(422,"invalid_body",
+`/job/payload has more than ${planBytesMax} bytes`)}}function checkLease({types:e,max:t,lease:n}){const s={
+types:e=>e.every(isJobName),max:integerIn(1,1e3),lease:spanBetween("100ms","1d")};objectOf(s)({types:e,max:t,lease:n},""
+)}function retryRequestOf(e){const{if:t,from:n,...s}=JSON.parse(e);const[r]=Object.keys(s);if(r!==undefined
+)throw new Refusal(422,"invalid_body",`/${r} is an unknown member`);return{seen:t,from:n}}const jobStates=["scheduled",
+"ready","held","leased","retrying","completed","dead","cancelled"];function filtersOf(t){const[e,n,s,r,a,i
+]=listFilters.map(e=>t.get(e)??undefined);const o=Boolean(r||a||i);const c=[e,n,r,i].every(e=>e===undefined||isJobName(e
+))&&(s===undefined||jobStates.includes(s)||s==="unfinished"&&o)&&(a===undefined||/^[0-9a-f]{16}$/.test(a));if(!c
+)throw new Refusal(422,"invalid_parameter","A filter needs a valid name, state or id.");if(i&&!e)throw new Refusal(422,
+"invalid_parameter","sequence needs queue.");return{queue:e,type:n,state:s,tag:r,parent:a,sequence:i}}
+function debounceTimesOf(e){const t=inMilliseconds(e.for,"for");return{quiet:t,max:e.max?inMilliseconds(e.max,"max"
+):10*t}}function dueTimeOf({runAt:e,debounce:t,delay:n},s){return e?Math.max(Date.parse(e),s):s+inMilliseconds(
+t?.for??n??0,"delay")}function startByOf({expiresIn:e,startBy:t},n){if(t)return Math.max(Date.parse(t),n);
+return e?n+inMilliseconds(e,"expiresIn"):undefined}function backoffOf({backoff:e}){const[t,n]=[e?.base,e?.max].map(
 e=>e==null?undefined:inMilliseconds(e,"backoff"));return{base:t??Math.min(jobDefaults.base,n??Infinity),max:n??Math.max(
 jobDefaults.max,t??0)}}function pauseAfter(e,t){const{base:n,max:s}=backoffOf(t);const r={fixed:1,linear:e,
 exponential:2**(e-1)}[t.backoff?.kind??"exponential"];return Math.min(n*r,s)}const traceTagPrefix="tribe:trace:";
@@ -878,67 +910,81 @@ onComplete:withoutTrace(e.onComplete)},...e.onDead&&{onDead:withoutTrace(e.onDea
 const resultBytesOf=e=>utf8Of(JSON.stringify(e)??"").length;const tooManySteps=()=>new Refusal(409,"conflict",
 "A job keeps up to 1,000 steps, and 1 MiB of names and results.");const waitEndAt=e=>({until:e,runAt:new Date(e
 ).toISOString()});function endWaitWith(e,t){t.state="notified";t.event=e.name;t.result=e.result}function endJoinWith(e,t
-){t.state="notified";t.result=e}function notificationOf(e){const{name:t,result:n}=JSON.parse(e);if(!isJobName(t)
-)throw new Refusal(422,"invalid_body",`/name cannot be ${JSON.stringify(t)}`);if(resultBytesOf(n)>resultMax
-)throw new Refusal(422,"invalid_body","/result has more than 64 KiB");return{name:t,result:n}}class ImitatedSteps{
-steps=new Map;bytes=0;list(){return[...this.steps.values()]}save(e,t){const n=this.steps.get(stepLabel(false,e));return{
-step:n??this.put({name:e,state:"done",result:t}),isNew:!n}}wait(e,n,s,{on:t,children:r}){if(n>s+delayMax
-)throw new Refusal(422,"invalid_body","A wait may last up to 3650 days.");const a=this.findWait(e,s);if(
-a&&a.children!==r)throw new Refusal(409,"conflict","Another kind of wait has this name.");if(
-t&&a?.state==="notified"&&!a.on)throw new Refusal(409,"conflict","This name was notified.");const i=({state:e,
-notifiedAt:t})=>e==="notified"&&t!==undefined&&Math.min(t,s)<=n;if(a&&a.until===undefined){if(!i(a)
-)this.dropNotification(a);return Object.assign(a,waitEndAt(n))}if(a)return a;const[o]=this.list().filter(e=>i(e
-)&&t?.includes(e.name)).sort((e,t)=>e.notifiedAt-t.notifiedAt);if(o&&this.list().reduce((e,t)=>e+(t.event?resultBytesOf(
-t.result):0),0)>=stepBytesMax){throw tooManySteps()}const c=n>s?"waiting":"elapsed";const u=this.put({name:e,state:c,
-...waitEndAt(n),...t&&{on:t},...r&&{children:r}});if(o)endWaitWith(o,u);return u}join(e,t,n,s){const r=!this.findWait(e,
-n);const a=this.wait(e,t,n,{children:true});if(s&&(r||a.state==="waiting"))endJoinWith(s,a);return a}endJoins(e,t){
-const n=this.list().filter(e=>e.children&&this.findWait(e.name,t).state==="waiting");for(const s of n)endJoinWith(e,s);
-return n.length>0}notify(t,e,n,s){const r=this.findWait(t,n);if(r?.on)throw new Refusal(409,"conflict",
-"This wait ends with one of its events.");if(r?.children)throw new Refusal(409,"conflict",
+){t.state="notified";t.result=e}const isNotification=e=>e.state==="notified"&&!e.on&&!e.children;const mayBeSpawn=({
+state:e,result:t})=>e==="done"&&/^\{"count":\d+\}$/.test(JSON.stringify(t)??"");const labelOf=e=>stepLabel(
+e.state!=="done",e.name);const nameBytesOf=e=>utf8Of(e.name+(e.on?.join("\n")??"")).length;function notificationOf(e){
+const{name:t,result:n}=JSON.parse(e);if(!isJobName(t))throw new Refusal(422,"invalid_body",
+`/name cannot be ${JSON.stringify(t)}`);if(resultBytesOf(n)>resultMax)throw new Refusal(422,"invalid_body",
+"/result has more than 64 KiB");return{name:t,result:n}}class ImitatedSteps{steps=new Map;bytes=0;list(){return[
+...this.steps.values()]}save(e,t){const n=this.steps.get(stepLabel(false,e));return{step:n??this.put({name:e,
+state:"done",result:t}),isNew:!n}}wait(e,n,s,{on:t,children:r}){if(n>s+delayMax)throw new Refusal(422,"invalid_body",
+"A wait may last up to 3650 days.");const a=this.findWait(e,s);if(a&&a.children!==r)throw new Refusal(409,"conflict",
+"Another kind of wait has this name.");if(t&&a?.state==="notified"&&!a.on)throw new Refusal(409,"conflict",
+"This name was notified.");const i=({state:e,notifiedAt:t})=>e==="notified"&&t!==undefined&&Math.min(t,s)<=n;if(
+a&&a.until===undefined){if(!i(a))this.dropNotification(a);return Object.assign(a,waitEndAt(n))}if(a)return a;const[o
+]=this.list().filter(e=>i(e)&&t?.includes(e.name)).sort((e,t)=>e.notifiedAt-t.notifiedAt);if(o&&this.list().reduce((e,t
+)=>e+(t.event?resultBytesOf(t.result):0),0)>=stepBytesMax){throw tooManySteps()}const c=n>s?"waiting":"elapsed";
+const u=this.put({name:e,state:c,...waitEndAt(n),...t&&{on:t},...r&&{children:r}});if(o)endWaitWith(o,u);return u}join(e
+,t,n,s){const r=!this.findWait(e,n);const a=this.wait(e,t,n,{children:true});if(s&&(r||a.state==="waiting"))endJoinWith(
+s,a);return a}endJoins(e,t){const n=this.list().filter(e=>e.children&&this.findWait(e.name,t).state==="waiting");for(
+const s of n)endJoinWith(e,s);return n.length>0}notify(t,e,n,s){const r=this.findWait(t,n);if(r?.on)throw new Refusal(
+409,"conflict","This wait ends with one of its events.");if(r?.children)throw new Refusal(409,"conflict",
 "This wait ends with the job's children.");if(r&&r.state!=="waiting")return{step:r,endsWait:false};if(s
 )throw new Refusal(409,"conflict","The job has ended.");const a=this.put({...r,name:t,state:"notified",result:e,
 notifiedAt:n});const i=this.list().filter(e=>e.on?.includes(t)&&this.findWait(e.name,n).state==="waiting");for(
 const o of i)endWaitWith(a,o);return{step:a,endsWait:r!==undefined||i.length>0}}hasOpenWait(t){return this.list().some(
 e=>e.state==="waiting"&&e.until>t)}endOpenWaits(){for(const e of this.steps.values())if(e.state==="waiting"
-)e.state="elapsed"}dropNotification(e){this.bytes-=resultBytesOf(e.result);e.state="elapsed";e.result=undefined}
-findWait(e,t){const n=this.steps.get(stepLabel(true,e));if(n?.state==="waiting"&&n.until<=t)n.state="elapsed";return n}
-put(e){const t=stepLabel(e.state!=="done",e.name);const n=!this.steps.has(t);const s=this.bytes+resultBytesOf(e.result
-)+(n?utf8Of(e.name+(e.on?.join("\n")??"")).length:0);if(s>stepBytesMax||n&&this.steps.size>=stepsMax)throw tooManySteps(
-);this.bytes=s;this.steps.set(t,e);return e}}const byId=(e,t)=>e.id<t.id?-1:1;const byTime=(e,t)=>e.runAt-t.runAt||byId(
-e,t);const byTurn=(e,t)=>e.keepsPlace||t.keepsPlace?Number(t.keepsPlace)-Number(e.keepsPlace)||byId(e,t
-):t.priority-e.priority||byTime(e,t);class TurnHeap{order;turns=[];indexes=new Map;constructor(e){this.order=e}
-get first(){return this.turns[0]}add(e){this.settle(e,this.turns.push(e)-1)}remove(e){const t=this.indexes.get(e);if(
-t===undefined)return false;this.indexes.delete(e);const n=this.turns.pop();if(n!==e)this.settle(n,t);return true}settle(
-e,t){const{turns:n,order:s}=this;for(;;){const r=t-1>>1;const a=2*t+1;const i=a+1<n.length&&s(n[a+1],n[a])<0?a+1:a;
-const o=t>0&&s(e,n[r])<0;const c=i<n.length&&s(n[i],e)<0;if(!o&&!c)return this.place(e,t);const u=o?r:i;this.place(n[u],
-t);t=u}}place(e,t){this.turns[t]=e;this.indexes.set(e,t)}}class ImitatedTurns{turns=new Map;later=new TurnHeap(byTime);
-due=new Map;put(e){this.remove(e.id);this.turns.set(e.id,e);this.later.add(e)}remove(e){const t=this.turns.get(e);
-this.turns.delete(e);if(!t||this.later.remove(t))return;const n=this.due.get(t.type);const s=n.get(t.queue);s.remove(t);
-if(!s.first)n.delete(t.queue)}next(e,t,n){while(this.later.first&&this.later.first.runAt<=e)this.makeDue(
-this.later.first);for(;;){const[s]=t.flatMap(e=>this.heapsOf(e,n)).map(e=>e.first).sort(byTurn);if(!s||s.runAt<=e
-)return s?.id;this.put(s)}}nextOfEachQueue(t,n){this.next(t,[]);const e=new Set(n.flatMap(e=>[...this.due.get(e)?.keys(
-)??[]]));return[...e].flatMap(e=>this.next(t,n,e)??[])}heapsOf(e,t){const n=this.due.get(e);if(t===undefined)return[
-...n?.values()??[]];const s=n?.get(t);return s?[s]:[]}makeDue(e){const t=this.due.get(e.type)??new Map;const n=t.get(
-e.queue)??new TurnHeap(byTurn);this.due.set(e.type,t.set(e.queue,n));this.later.remove(e);n.add(e)}}const keyIn=(e,...t
-)=>JSON.stringify([e,...t]);function replaceKeyOf(e,{type:t,debounce:n,replace:s}){const r=n?.key??s;return r?keyIn(e,t,
-r):undefined}const isOneAtATime=({given:e})=>!e.limit&&Boolean(e.debounce??e.replace);
+)e.state="elapsed"}forgetFrom(t,e){const n=this.list();const s=n.findIndex(e=>e.name===t&&!isNotification(e));if(s<0){
+const i="a step of this job, or a wait that no notification of its name has ended";throw new Refusal(422,"invalid_body",
+`/from: expected ${i}`)}const r=n.slice(0,s).map(e=>e.event);const a=n.slice(s).filter(e=>!isNotification(e)&&(
+e.state==="done"||!r.includes(e.name)));if(e&&a.some(mayBeSpawn)){throw new Refusal(422,"invalid_body",
+"/from: the job would add its children again: name a step after its spawn")}for(const o of a){this.steps.delete(labelOf(
+o));this.bytes-=nameBytesOf(o)+resultBytesOf(o.result)}}dropNotification(e){this.steps.delete(labelOf(e));
+this.steps.set(labelOf(e),e);this.bytes-=resultBytesOf(e.result);e.state="elapsed";e.result=undefined}findWait(e,t){
+const n=this.steps.get(stepLabel(true,e));if(n?.state==="waiting"&&n.until<=t)n.state="elapsed";return n}put(e){
+const t=labelOf(e);const n=!this.steps.has(t);const s=this.bytes+resultBytesOf(e.result)+(n?nameBytesOf(e):0);if(
+s>stepBytesMax||n&&this.steps.size>=stepsMax)throw tooManySteps();this.bytes=s;this.steps.set(t,e);return e}}
+const byId=(e,t)=>e.id<t.id?-1:1;const byTime=(e,t)=>e.runAt-t.runAt||byId(e,t);const byTurn=(e,t
+)=>e.keepsPlace||t.keepsPlace?Number(t.keepsPlace)-Number(e.keepsPlace)||byId(e,t):t.priority-e.priority||byTime(e,t);
+class TurnHeap{order;turns=[];indexes=new Map;constructor(e){this.order=e}get first(){return this.turns[0]}add(e){
+this.settle(e,this.turns.push(e)-1)}remove(e){const t=this.indexes.get(e);if(t===undefined)return false;
+this.indexes.delete(e);const n=this.turns.pop();if(n!==e)this.settle(n,t);return true}settle(e,t){const{turns:n,order:s
+}=this;for(;;){const r=t-1>>1;const a=2*t+1;const i=a+1<n.length&&s(n[a+1],n[a])<0?a+1:a;const o=t>0&&s(e,n[r])<0;
+const c=i<n.length&&s(n[i],e)<0;if(!o&&!c)return this.place(e,t);const u=o?r:i;this.place(n[u],t);t=u}}place(e,t){
+this.turns[t]=e;this.indexes.set(e,t)}}class ImitatedTurns{turns=new Map;later=new TurnHeap(byTime);due=new Map;put(e){
+this.remove(e.id);this.turns.set(e.id,e);this.later.add(e)}remove(e){const t=this.turns.get(e);this.turns.delete(e);if(
+!t||this.later.remove(t))return;const n=this.due.get(t.type);const s=n.get(t.queue);s.remove(t);if(!s.first)n.delete(
+t.queue)}next(e,t,n){while(this.later.first&&this.later.first.runAt<=e)this.makeDue(this.later.first);for(;;){const[s
+]=t.flatMap(e=>this.heapsOf(e,n)).map(e=>e.first).sort(byTurn);if(!s||s.runAt<=e)return s?.id;this.put(s)}}
+nextOfEachQueue(t,n){this.next(t,[]);const e=new Set(n.flatMap(e=>[...this.due.get(e)?.keys()??[]]));return[...e
+].flatMap(e=>this.next(t,n,e)??[])}heapsOf(e,t){const n=this.due.get(e);if(t===undefined)return[...n?.values()??[]];
+const s=n?.get(t);return s?[s]:[]}makeDue(e){const t=this.due.get(e.type)??new Map;const n=t.get(e.queue)??new TurnHeap(
+byTurn);this.due.set(e.type,t.set(e.queue,n));this.later.remove(e);n.add(e)}}const keyIn=(e,...t)=>JSON.stringify([e,
+...t]);function replaceKeyOf(e,{type:t,debounce:n,replace:s}){const r=n?.key??s;return r?keyIn(e,t,r):undefined}
+const isOneAtATime=({given:e})=>!e.limit&&Boolean(e.debounce??e.replace);
 const priorityOf=e=>e.given.priority??jobDefaults.priority;
 const attemptsMaxOf=e=>e.given.maxAttempts??jobDefaults.maxAttempts;const turnOf=e=>({id:e.id,queue:e.queue,
 type:e.given.type,priority:priorityOf(e),runAt:e.runAt,keepsPlace:e.keepsPlace??false});
 const deadlineToStart=e=>e.attempts.length&&e.steps.list().length?undefined:e.startBy;const isOutdated=e=>Boolean(
 e.isSuperseded)&&!e.steps.list().length;const isUnfinished=e=>e.state==="waiting"||e.state==="leased";
-function childCountsOf({childStates:e}){const{waiting:t=0,leased:n=0,completed:s=0,dead:r=0,cancelled:a=0}=e??{};return{
-unfinished:t+n,completed:s,dead:r,cancelled:a}}function joinResultOf(e){const{unfinished:t,...n}=childCountsOf(e);
-return t?undefined:n}function descendantsOf(e){const t=[e];for(const{children:n=[]}of t){for(const s of n)t.push(s)}
-return t.slice(1)}function shownParts(e){const{type:t,payload:n=null,queue:s,tags:r=[],...a}=JSON.parse(JSON.stringify(e
-));const i=r?.filter(e=>e!==typedTag);const o={...a,...i?.length&&{tags:i}};return{type:t,payload:payloadOf({payload:n,
-tags:r}),options:o}}function shownJob({id:e,queue:t,given:n,idempotencyKey:s,runAt:r,attempt:a}){const{type:i,payload:o,
-options:c}=shownParts(withoutTrace(n));const{trace:u}=splitTrace(n);const d={...c,...s&&{idempotencyKey:s}};return{id:e,
-type:i,payload:o,queue:t,options:d,runAt:new Date(r),attempt:a,...u&&{trace:u}}}const uniqueKeyOf=({queue:e,given:t}
-)=>keyIn(e,t.type,t.unique.key);function checkIdempotencyKey(e,t){if(!isJobName(e))throw new Refusal(422,t,
-"An Idempotency-Key has 1 to 512 bytes.")}class ImitatedKeys{now;uniqueKeys=new Map;replaceKeys=new Map;
-idempotencyKeys=new Map;constructor(e){this.now=e}once(e,t,n,s,r){const a=this.idempotencyKeys.get(keyIn(e,t));if(
-a&&this.now()<a.until){if(a.body===n)return a.answer;throw new Refusal(422,"idempotency_key_reused",
+const isInLine=e=>e.state==="waiting"&&!e.isBehind;const isReleased=e=>e.state==="waiting"&&e.attempts.at(-1
+)?.outcome==="released";function sequenceOf({given:e}){const t=sequenceKeyOf(e);return t===undefined?undefined:{key:t,
+onDead:Object(e.sequence).onDead??"continue"}}function saveStep(e,t,n){const s=e.steps.save(t,n);if(s.isNew){e.attempt=1
+e.attempts.at(-1).number=1;e.savedWith=e.token}return s}function childCountsOf({childStates:e}){const{waiting:t=0,
+leased:n=0,completed:s=0,dead:r=0,cancelled:a=0}=e??{};return{unfinished:t+n,completed:s,dead:r,cancelled:a}}
+function joinResultOf(e){const{unfinished:t,...n}=childCountsOf(e);return t?undefined:n}function descendantsOf(e){
+const t=[e];for(const{children:n=[]}of t){for(const s of n)t.push(s)}return t.slice(1)}const fieldsOf=e=>({id:e.id,
+queue:e.queue,type:e.given.type,payload:e.given.payload??null,...splitTrace(e.given),attempt:e.attempt,
+maxAttempts:attemptsMaxOf(e),priority:priorityOf(e),enqueuedAt:new Date(e.enqueuedAt),...e.cancelReason&&{[
+e.cancelReason]:true}});function shownParts(e){const{type:t,payload:n=null,queue:s,tags:r=[],...a}=JSON.parse(
+JSON.stringify(e));const i=r?.filter(e=>e!==typedTag);const o={...a,...i?.length&&{tags:i}};return{type:t,
+payload:payloadOf({payload:n,tags:r}),options:o}}function shownJob({id:e,queue:t,given:n,idempotencyKey:s,runAt:r,
+attempt:a}){const{type:i,payload:o,options:c}=shownParts(withoutTrace(n));const{trace:u}=splitTrace(n);const l={...c,
+...s&&{idempotencyKey:s}};return{id:e,type:i,payload:o,queue:t,options:l,runAt:new Date(r),attempt:a,...u&&{trace:u}}}
+const uniqueKeyOf=({queue:e,given:t})=>keyIn(e,t.type,t.unique.key);function checkIdempotencyKey(e,t){if(!isJobName(e)
+)throw new Refusal(422,t,"An Idempotency-Key has 1 to 512 bytes.")}class ImitatedKeys{now;uniqueKeys=new Map;
+replaceKeys=new Map;idempotencyKeys=new Map;constructor(e){this.now=e}once(e,t,n,s,r){const a=this.idempotencyKeys.get(
+keyIn(e,t));if(a&&this.now()<a.until){if(a.body===n)return a.answer;throw new Refusal(422,"idempotency_key_reused",
 "This Idempotency-Key was already used with a different body.")}const i=r();this.idempotencyKeys.set(keyIn(e,t),{body:n,
 answer:i,until:this.now()+inMilliseconds(s,"keyFor")});return i}uniqueHolder(e,{type:t,unique:n}){
 const s=n&&this.uniqueKeys.get(keyIn(e,t,n.key));return s&&this.now()<s.until?s.job:undefined}replaceable(e,t){
@@ -952,14 +998,20 @@ e.given.unique?.until==="started")this.freeUniqueKey(e)}noteEnd(e){if(e.given.un
 const t=replaceKeyOf(e.queue,e.given);if(t&&!this.replaceKeys.has(t))this.replaceKeys.set(t,e)}takeUniqueKey(e){const{
 unique:t}=e.given;if(!t||this.uniqueHolder(e.queue,e.given))return;const n=e.enqueuedAt+inMilliseconds(
 t.window??Infinity,"window");this.uniqueKeys.set(uniqueKeyOf(e),{job:e,until:n})}freeUniqueKey(e){if(this.uniqueHolder(
-e.queue,e.given)===e)this.uniqueKeys.delete(uniqueKeyOf(e))}}const byMoment=(e,t)=>e[0]-t[0]||e[1]-t[1];
-function limitOf(e){const{queue:t,given:n}=e;if(isOneAtATime(e))return{key:replaceKeyOf(t,n),concurrency:1};
-return n.limit&&{...n.limit,key:keyIn(t,n.limit.key)}}class ImitatedLimits{now;turns;keys=new Map;
-lines=new ImitatedTurns;waiting=new Map;changeCount=0;constructor(e,t){this.now=e;this.turns=t}noteChange(e){
-const t=limitOf(e);if(!t)return;const n=this.keyOf(e);const s=++this.changeCount;
+e.queue,e.given)===e)this.uniqueKeys.delete(uniqueKeyOf(e))}}class ImitatedSequences{lines=new Map;list(e,t){return[
+...this.lines.get(keyIn(e,t))??[]]}firstOf(e){const[t]=this.lines.get(this.nameOf(e))??[];return t}standingOf(e){return{
+sequence:sequenceOf(e),behind:e.isBehind?this.firstOf(e).id:undefined}}isOvertaken(e){return Boolean(e.given.sequence
+)&&!this.lines.get(this.nameOf(e))?.has(e)}maybeJoin(e){if(!this.isOvertaken(e))return;const t=this.lines.get(
+this.nameOf(e))??new Set;e.isBehind=t.size>0;this.lines.set(this.nameOf(e),t.add(e))}noteEnd(e){const t=this.lines.get(
+this.nameOf(e));if(!t||e.state==="dead"&&sequenceOf(e).onDead==="block")return false;const n=!e.isBehind;
+e.isBehind=false;t.delete(e);if(!t.size)this.lines.delete(this.nameOf(e));return n}nameOf(e){return keyIn(e.queue,
+sequenceOf(e)?.key??"")}}const byMoment=(e,t)=>e[0]-t[0]||e[1]-t[1];function limitOf(e){const{queue:t,given:n}=e;if(
+isOneAtATime(e))return{key:replaceKeyOf(t,n),concurrency:1};return n.limit&&{...n.limit,key:keyIn(t,n.limit.key)}}
+class ImitatedLimits{now;turns;keys=new Map;lines=new ImitatedTurns;waiting=new Map;changeCount=0;constructor(e,t){
+this.now=e;this.turns=t}noteChange(e){const t=limitOf(e);if(!t)return;const n=this.keyOf(e);const s=++this.changeCount;
 const r=e.state!=="leased"&&n.running.delete(e);if(r&&t.concurrency)n.freed.push([this.now(),s]);if(r)this.unpark(n);if(
-e.state==="waiting"){this.waiting.set(e.id,{job:e,due:[e.runAt,s],wasPassed:false});this.lines.put({...turnOf(e),
-queue:t.key})}else{this.waiting.delete(e.id);this.lines.remove(e.id)}}isHeld(e){if(!isOneAtATime(e))return false;
+isInLine(e)){this.waiting.set(e.id,{job:e,due:[e.runAt,s],wasPassed:false});this.lines.put({...turnOf(e),queue:t.key})
+}else{this.waiting.delete(e.id);this.lines.remove(e.id)}}isHeld(e){if(!isOneAtATime(e))return false;
 return!this.hasRoomFor(e)||this.lines.next(this.now(),[e.given.type],limitOf(e).key)!==e.id}maybePark(e){if(
 !isOneAtATime(e)||this.hasRoomFor(e))return false;this.keyOf(e).parked.add(e);this.turns.remove(e.id);return true}
 takeSlot(e){if(!limitOf(e))return;if(!this.hasRoomFor(e))throw notImitated(
@@ -976,65 +1028,65 @@ t?.count??Infinity)&&this.keyOf(e).running.size<(n??Infinity)}recentStartsOf(e){
 limitOf(e).rate?.per??0,"per");return this.keyOf(e).starts.filter(e=>e>t)}keyOf(e){const t=limitOf(e).key;if(
 !this.keys.has(t))this.keys.set(t,{running:new Set,parked:new Set,starts:[],freed:[]});return this.keys.get(t)}}
 const imitatedJobsMax=1e5;const attemptsShownMax=10;const jobWaitMax=6e4;let lastSerial=0;const nextSerial=()=>(
-++lastSerial).toString(16).padStart(16,"0");function imitatedJobs({now:l,waitFor:c}){const u=new Map;
-const a=new ImitatedTurns;const i=new ImitatedKeys(l);const o=new ImitatedLimits(l,a);const d=new Map;function setState(
-e,t){const{parent:n}=e;if(n){n.childStates[e.state]--;n.childStates[t]++}e.state=t;if(t==="waiting")a.put(turnOf(e)
-);else a.remove(e.id);o.noteChange(e)}function waitUntilDue(e,t){e.runAt=t;setState(e,"waiting")}function maybeReplace(e
-,t){const n=i.replaceable(e,t);if(!n)return undefined;const s=dueTimeOf(t,l());
-const r=t.debounce?n.enqueuedAt+debounceTimesOf(t.debounce).max:Infinity;const a=n.runAt>l()||t.replace&&s>l();n.given=t
-waitUntilDue(n,a?Math.min(s,r):n.runAt);n.startBy=startByOf(t,Math.max(n.runAt,l()));return n}const r=(e,t=l())=>t>=(
-deadlineToStart(e)??Infinity);function checkRoomFor(e){if(u.size+e>imitatedJobsMax)throw notImitated(
-`more than ${imitatedJobsMax} jobs`)}function add(e,t,n){checkRoomFor(1);const s=l();const r=dueTimeOf(t,s);const a={
+++lastSerial).toString(16).padStart(16,"0");function imitatedJobs({now:d,waitFor:c}){const l=new Map;
+const a=new ImitatedTurns;const o=new ImitatedKeys(d);const f=new ImitatedSequences;const i=new ImitatedLimits(d,a);
+const h=new Map;function setState(e,t){const{parent:n}=e;if(n){n.childStates[e.state]--;n.childStates[t]++}e.state=t;if(
+isInLine(e))a.put(turnOf(e));else a.remove(e.id);i.noteChange(e)}function waitUntilDue(e,t){e.runAt=t;setState(e,
+"waiting")}function maybeReplace(e,t){const n=o.replaceable(e,t);if(!n)return undefined;const s=dueTimeOf(t,d());
+const r=t.debounce?n.enqueuedAt+debounceTimesOf(t.debounce).max:Infinity;const a=n.runAt>d()||t.replace&&s>d();n.given=t
+waitUntilDue(n,a?Math.min(s,r):n.runAt);n.startBy=startByOf(t,Math.max(n.runAt,d()));return n}const r=(e,t=d())=>t>=(
+deadlineToStart(e)??Infinity);function checkRoomFor(e){if(l.size+e>imitatedJobsMax)throw notImitated(
+`more than ${imitatedJobsMax} jobs`)}function add(e,t,n){checkRoomFor(1);const s=d();const r=dueTimeOf(t,s);const a={
 id:nextSerial(),queue:e,given:t,idempotencyKey:n,state:"waiting",enqueuedAt:s,runAt:r,startBy:startByOf(t,r),attempt:0,
-attempts:[],steps:new ImitatedSteps};u.set(a.id,a);setState(a,"waiting");i.noteNew(a);return a}function maybeAbsorb(e,t
-){const n=i.uniqueHolder(e,t);if(!n||n.given.unique.until==="window")return n;if(n.state==="waiting"&&r(n)){cancel(n,
-"expired");return undefined}const s=startByOf(t,dueTimeOf(t,l()));n.startBy&&=s&&Math.max(s,n.startBy);return n}
-function enqueue(e,t,n){const s=e.queue??jobDefaults.queue;const r=withTrace(e,t);const a=maybeAbsorb(s,r
-)??maybeReplace(s,r);return a?{id:a.id,duplicate:true}:{id:add(s,r,n).id}}function enqueueOnce(t,n,{headers:s,query:e}){
-const r=e.get("keyFor");return i.once(t.queue??jobDefaults.queue,n,JSON.stringify(t),r??"24h",()=>{const e=enqueue(t,s,
-r||n.endsWith(fillerKeyEnd)?undefined:n);return answerWith(e.duplicate?200:202,e)})}function enqueueOne(e){
-const t=JSON.parse(e.body);const n=e.headers["Idempotency-Key"];checkJob(t,l());checkIdempotencyKey(n,
-"invalid_parameter");return enqueueOnce(t,n,e)}function enqueueBatch(n){const e=JSON.parse(n.body);const{jobs:t,keys:s,
-traces:r}=e;t.forEach((e,t)=>checkJob(e,l(),`/jobs/${t}`));s?.forEach(e=>checkIdempotencyKey(e,"invalid_body"));
-checkRoomFor(t.length);if(!s)return answerWith(202,{results:t.map(e=>enqueue(e,n.headers))});const a=t.map((e,t
-)=>batchResultOf(()=>enqueueOnce(e,s[t],askedWithTrace(n,r?.[t]))));const i=a.find(e=>e.problem);return answerWith(
-i?.status??202,{...i?.problem,results:a})}function maybeDiscard(e){const t=isOutdated(e)?"replaced":r(e
-)?"expired":undefined;if(t)cancel(e,t);return t!==undefined}function nextDue(t,n){for(let e;e=a.next(l(),t,n);){
-const s=u.get(e);if(o.maybePark(s))continue;const r=o.passerOf(s,t)??s;if(!maybeDiscard(r))return r}return undefined}
-function lease(e){o.takeSlot(e);i.noteStart(e);setState(e,"leased");e.keepsPlace=false;e.token=nextSerial();e.attempts=[
-...e.attempts,{number:++e.attempt,outcome:"running"}].slice(-attemptsShownMax);const{limit:t,timeout:n}=e.given;
-return JSON.parse(JSON.stringify({...f(e),token:e.token,limitKey:t?.key,...n&&{timeout:spanText(inMilliseconds(n,
-"timeout"))}}))}const f=e=>({id:e.id,queue:e.queue,type:e.given.type,payload:e.given.payload??null,...splitTrace(e.given
-),attempt:e.attempt,maxAttempts:attemptsMaxOf(e),priority:priorityOf(e),enqueuedAt:new Date(e.enqueuedAt),
-...e.cancelReason&&{[e.cancelReason]:true}});function stateOf(e){if(e.state!=="waiting")return e.state;if(e.runAt<=l()
-)return o.isHeld(e)?"held":"ready";return e.attempts.at(-1)?.outcome==="failed"?"retrying":"scheduled"}
-function stateTimeOf(e){if(["ready","held","leased"].includes(stateOf(e)))return{};return e.state==="waiting"?{
-runAt:new Date(e.runAt)}:{finishedAt:new Date(e.finishedAt)}}function isAsSeen(e,t){const{runAt:n,finishedAt:s
-}=stateTimeOf(e);return t.state===stateOf(e)&&t.at===(n??s)?.toISOString()}function known(e){const t=u.get(e);if(!t
-)throw new Refusal(404,"not_found","There is no such job.");return t}function end(e,t,n){setState(e,t);e.finishedAt=l();
-e.keepsPlace=false;i.noteEnd(e);if(e.parent)maybeWake(e.parent);const s={completed:e.given.onComplete,
-dead:e.given.onDead,cancelled:undefined}[t];if(!s)return;const r={payload:s.payload??null,parent:{id:e.id,state:t,
-attempt:e.attempt,...n}};add(e.queue,{...s,payload:r,tags:[...s.tags??[],`parent:${e.id}`]})}function cancel(e,t){if(
-e.state==="leased")e.attempts.at(-1).outcome="cancelled";e.cancelReason=t;end(e,"cancelled")}function maybeWake(e){if(
-e.state==="completed"||e.state==="cancelled")return;const t=joinResultOf(e);if(t&&e.steps.endJoins(t,l())&&p(e))h(e,0)}
-function addChildren(e,t){e.children??=[];e.childStates??={waiting:0,leased:0,completed:0,dead:0,cancelled:0};for(
-const n of t){const s=add(e.queue,{...n,tags:[...n.tags??[],`parent:${e.id}`]});s.parent=e;e.children.push(s);
-e.childStates.waiting++}}function matching(e){const{queue:t,type:n,state:s,tag:r,parent:a}=filtersOf(e);
-const i=s==="unfinished";const o=a?u.get(a)?.children??[]:[...u.values()];return o.filter(e=>e.queue===(t??e.queue
-)&&e.given.type===(n??e.given.type)&&(i?isUnfinished(e):!s||stateOf(e)===s)&&(!r||e.given.tags?.includes(r)))}
-function listed(e){const t=stateOf(e);const n=t==="dead"||t==="retrying"?e.attempts.at(-1)?.error:undefined;const s=n?{
-class:n.class,message:n.message}:null;return{...f(e),...stateTimeOf(e),state:t,result:e.result,lastError:s,
-trace:undefined}}function saveStep(e,t,n){const s=e.steps.save(t,n);if(s.isNew){e.attempt=1;e.attempts.at(-1).number=1;
-e.savedWith=e.token}return s}function heldWith(e,t){const n=known(t);if(n.state!=="leased"||n.token!==e
-)throw new Refusal(409,"lease_lost","The lease has ended.");return n}const e=(r,a)=>({body:e},t)=>{const n=JSON.parse(e)
-const s=heldWith(n.token,t);Object.assign(s.attempts.at(-1),{outcome:r},n.error&&{error:n.error});a(s,n);
-return answerWith(200,{state:stateOf(s)})};const h=(e,t)=>waitUntilDue(e,l()+t);function putBackOrExpire(e,t){if(r(e,l(
-)+t))cancel(e,"expired");else h(e,t)}const p=e=>e.state==="waiting"&&e.attempts.at(-1)?.outcome==="released";
-const t=e=>stateOf(e)==="scheduled"&&e.steps.hasOpenWait(l());function reasonToSpare(e){if(e.state==="completed"
-)return"The job has completed.";if(t(e))return"The job is in one of its waits.";return i.isTakenOver(e
+attempts:[],steps:new ImitatedSteps};l.set(a.id,a);f.maybeJoin(a);setState(a,"waiting");o.noteNew(a);return a}
+function maybeAbsorb(e,t){const n=o.uniqueHolder(e,t);if(!n||n.given.unique.until==="window")return n;if(
+n.state==="waiting"&&r(n)){cancel(n,"expired");return undefined}const s=startByOf(t,dueTimeOf(t,d()));
+n.startBy&&=s&&Math.max(s,n.startBy);return n}function enqueue(e,t,n){const s=e.queue??jobDefaults.queue;
+const r=withTrace(e,t);const a=maybeAbsorb(s,r)??maybeReplace(s,r);return a?{id:a.id,duplicate:true}:{id:add(s,r,n).id}}
+function enqueueOnce(t,n,{headers:s,query:e}){const r=e.get("keyFor");return o.once(t.queue??jobDefaults.queue,n,
+JSON.stringify(t),r??"24h",()=>{const e=enqueue(t,s,r||n.endsWith(fillerKeyEnd)?undefined:n);return answerWith(
+e.duplicate?200:202,e)})}function enqueueOne(e){const t=JSON.parse(e.body);const n=e.headers["Idempotency-Key"];
+checkJob(t,d());checkIdempotencyKey(n,"invalid_parameter");return enqueueOnce(t,n,e)}function enqueueBatch(n){
+const e=JSON.parse(n.body);const{jobs:t,keys:s,traces:r}=e;t.forEach((e,t)=>checkJob(e,d(),`/jobs/${t}`));s?.forEach(
+e=>checkIdempotencyKey(e,"invalid_body"));checkRoomFor(t.length);if(!s)return answerWith(202,{results:t.map(e=>enqueue(e
+,n.headers))});const a=t.map((e,t)=>batchResultOf(()=>enqueueOnce(e,s[t],askedWithTrace(n,r?.[t]))));const i=a.find(
+e=>e.problem);return answerWith(i?.status??202,{...i?.problem,results:a})}function maybeDiscard(e){const t=isOutdated(e
+)?"replaced":r(e)?"expired":undefined;if(t)cancel(e,t);return t!==undefined}function nextDue(t,n){for(let e;e=a.next(d()
+,t,n);){const s=l.get(e);if(i.maybePark(s))continue;const r=i.passerOf(s,t)??s;if(!maybeDiscard(r))return r}
+return undefined}function lease(e){i.takeSlot(e);o.noteStart(e);setState(e,"leased");e.keepsPlace=false;
+e.token=nextSerial();e.attempts=[...e.attempts,{number:++e.attempt,outcome:"running"}].slice(-attemptsShownMax);const{
+limit:t,timeout:n}=e.given;return JSON.parse(JSON.stringify({...fieldsOf(e),token:e.token,limitKey:t?.key,...n&&{
+timeout:spanText(inMilliseconds(n,"timeout"))}}))}function stateOf(e){if(e.state!=="waiting")return e.state;if(
+e.isBehind)return"held";if(e.runAt<=d())return i.isHeld(e)?"held":"ready";return e.attempts.at(-1
+)?.outcome==="failed"?"retrying":"scheduled"}function stateTimeOf(e){if(["ready","held","leased"].includes(stateOf(e))
+)return{};return e.state==="waiting"?{runAt:new Date(e.runAt)}:{finishedAt:new Date(e.finishedAt)}}function isAsSeen(e,t
+){const{runAt:n,finishedAt:s}=stateTimeOf(e);return t.state===stateOf(e)&&t.at===(n??s)?.toISOString()}function known(e
+){const t=l.get(e);if(!t)throw new Refusal(404,"not_found","There is no such job.");return t}function end(e,t,n){
+setState(e,t);e.finishedAt=d();e.keepsPlace=false;o.noteEnd(e);if(f.noteEnd(e))admitNextAfter(e);if(e.parent)maybeWake(
+e.parent);const s={completed:e.given.onComplete,dead:e.given.onDead,cancelled:undefined}[t];if(!s)return;const r={
+payload:s.payload??null,parent:{id:e.id,state:t,attempt:e.attempt,...n}};add(e.queue,{...s,payload:r,tags:[...s.tags??[]
+,`parent:${e.id}`]})}function admitNextAfter(e){let t=f.firstOf(e);for(;t&&r(t);t=f.firstOf(e))cancel(t,"expired");if(!t
+)return;t.isBehind=false;waitUntilDue(t,Math.max(t.runAt,d()))}function cancel(e,t){if(e.state==="leased")e.attempts.at(
+-1).outcome="cancelled";e.cancelReason=t;end(e,"cancelled")}function maybeWake(e){if(
+e.state==="completed"||e.state==="cancelled")return;const t=joinResultOf(e);if(t&&e.steps.endJoins(t,d())&&isReleased(e)
+)p(e,0)}function addChildren(e,t){e.children??=[];e.childStates??={waiting:0,leased:0,completed:0,dead:0,cancelled:0};
+for(const n of t){const s=add(e.queue,{...n,tags:[...n.tags??[],`parent:${e.id}`]});s.parent=e;e.children.push(s);
+e.childStates.waiting++}}function matching(e){const{queue:t,type:n,state:s,tag:r,parent:a,sequence:i}=filtersOf(e);
+const o=s==="unfinished";const c=a?l.get(a)?.children??[]:undefined;const u=i?c?[]:f.list(t,i):c??[...l.values()];
+return u.filter(e=>e.queue===(t??e.queue)&&e.given.type===(n??e.given.type)&&(o?isUnfinished(e):!s||stateOf(e)===s)&&(
+!r||e.given.tags?.includes(r)))}const u=e=>({...fieldsOf(e),...stateTimeOf(e),...f.standingOf(e),state:stateOf(e),
+result:e.result});function listed(e){const t=stateOf(e);const n=t==="dead"||t==="retrying"?e.attempts.at(-1
+)?.error:undefined;const s=n?{class:n.class,message:n.message}:null;return{...u(e),lastError:s,trace:undefined}}
+function heldWith(e,t){const n=known(t);if(n.state!=="leased"||n.token!==e)throw new Refusal(409,"lease_lost",
+"The lease has ended.");return n}const e=(r,a)=>({body:e},t)=>{const n=JSON.parse(e);const s=heldWith(n.token,t);
+Object.assign(s.attempts.at(-1),{outcome:r},n.error&&{error:n.error});a(s,n);return answerWith(200,{state:stateOf(s)})};
+const p=(e,t)=>waitUntilDue(e,d()+t);function putBackOrExpire(e,t){if(r(e,d()+t))cancel(e,"expired");else p(e,t)}
+const t=e=>stateOf(e)==="scheduled"&&e.steps.hasOpenWait(d());function reasonToSpare(e){if(e.state==="completed"
+)return"The job has completed.";if(t(e))return"The job is in one of its waits.";if(f.isOvertaken(e)
+)return"Its sequence has gone on, so later jobs may have run.";return o.isTakenOver(e
 )?"A newer job has taken its key.":undefined}function notify(e,{name:t,result:n}){const{step:s,endsWait:r
-}=e.steps.notify(t,n,l(),["completed","cancelled"].includes(e.state));if(r&&p(e))h(e,0);return answerWith(200,s)}
-function cancelWithChildren(e,t){const n=t.get("children")==="false"?[]:descendantsOf(e).filter(isUnfinished);if(
+}=e.steps.notify(t,n,d(),["completed","cancelled"].includes(e.state));if(r&&isReleased(e))p(e,0);return answerWith(200,s
+)}function cancelWithChildren(e,t){const n=t.get("children")==="false"?[]:descendantsOf(e).filter(isUnfinished);if(
 isUnfinished(e))cancel(e);for(const s of n)cancel(s);return n.length}const m=()=>new Refusal(409,"conflict",
 "The job's current state does not allow this.");const y={"POST /v1/jobs":enqueueOne,"POST /v1/jobs/batch":enqueueBatch,
 async"POST /v1/queues/*/lease"({body:e,signal:t},n){const s=JSON.parse(e);checkLease(s);const{types:r,max:a,wait:i}=s;
@@ -1051,46 +1103,47 @@ putBackOrExpire(e,n)}),"POST /v1/jobs/settle"(s){const e=JSON.parse(s.body).sett
 "GET /v1/jobs/*/steps":(e,t)=>answerWith(200,{steps:known(t).steps.list()}),"POST /v1/jobs/*/step"({body:e},t){const{
 token:n,name:s,result:r}=JSON.parse(e);return answerWith(200,saveStep(heldWith(n,t),s,r).step)},
 "POST /v1/jobs/*/children"({body:e,headers:t},n){const{token:s,name:r,jobs:a}=JSON.parse(e);const i=heldWith(s,n);
-checkChildren(a,i.queue,l());checkRoomFor(a.length);const{step:o,isNew:c}=saveStep(i,r,{count:a.length});if(c
+checkChildren(a,i.queue,d());checkRoomFor(a.length);const{step:o,isNew:c}=saveStep(i,r,{count:a.length});if(c
 )addChildren(i,a.map(e=>withTrace(e,t,true)));return answerWith(200,o)},"POST /v1/jobs/*/wait"({body:e},t){const{
-token:n,name:s,delay:r,runAt:a,on:i,children:o}=JSON.parse(e);const c=heldWith(n,t);const u=a?Date.parse(a):l(
-)+inMilliseconds(r,"delay");const d=o?c.steps.join(s,u,l(),joinResultOf(c)):c.steps.wait(s,u,l(),{on:i});if(
-d.state==="waiting"){c.attempts.at(-1).outcome="released";c.attempt--;waitUntilDue(c,d.until)}return answerWith(200,d)},
+token:n,name:s,delay:r,runAt:a,on:i,children:o}=JSON.parse(e);const c=heldWith(n,t);const u=a?Date.parse(a):d(
+)+inMilliseconds(r,"delay");const l=o?c.steps.join(s,u,d(),joinResultOf(c)):c.steps.wait(s,u,d(),{on:i});if(
+l.state==="waiting"){c.attempts.at(-1).outcome="released";c.attempt--;waitUntilDue(c,l.until)}return answerWith(200,l)},
 "POST /v1/jobs/*/notify":({body:e},t)=>notify(known(t),notificationOf(e)),"POST /v1/jobs/notify"({body:e,query:t}){
 const n=notificationOf(e);const s={unfinished:0,notified:0,notifiedFinished:0};for(const r of matching(t)){const{state:a
 }=Object(batchResultOf(()=>notify(r,n)));if(isUnfinished(r))s.unfinished++;if(a==="notified")s[isUnfinished(r
-)?"notified":"notifiedFinished"]++}return answerWith(200,{...s,next:null})},"GET /v1/jobs":({query:e})=>answerWith(200,{
-items:matching(e).map(listed).reverse(),next:null}),"GET /v1/jobs/*"({query:e},t){if(inMilliseconds(e.get("wait")??0,
-"wait")>jobWaitMax){throw new Refusal(422,"invalid_parameter","wait may be up to a minute")}const n=known(t);if(e.has(
-"wait")&&isUnfinished(n))throw notImitated("waiting for a job to end");const s=deadlineToStart(n);return answerWith(200,
-{...f(n),...stateTimeOf(n),state:stateOf(n),result:n.result,attempts:n.attempts,progress:n.progress,...s&&{
-startBy:new Date(s)},...isOneAtATime(n)&&{oneAtATime:true},...n.children&&{children:childCountsOf(n)}})},
-"POST /v1/jobs/*/cancel"({query:e},t){const n=known(t);const s=e.get("children");const r=cancelWithChildren(n,e);if(
-n.state!=="cancelled"&&!r&&s!=="true")throw m();return answerWith(200,{state:n.state,...s!=="false"&&{
-cancelledChildren:r}})},"POST /v1/jobs/cancel"({query:e}){const t=matching(e);const n=t.filter(isUnfinished).length;for(
-const s of t)cancelWithChildren(s,e);return answerWith(200,{jobs:n,next:null,parents:[]})},"POST /v1/jobs/*/retry"({
-body:e,query:t},n){const s=retryConditionOf(e);const r=known(n);if(r.state==="leased"||s&&!isAsSeen(r,s))throw m();
-const a=t.get("force")==="true"?undefined:reasonToSpare(r);if(a)throw new Refusal(409,"job_spared",a);if(p(r)
-)r.steps.endOpenWaits();if(r.state!=="waiting"){r.attempt=0;r.result=undefined}r.startBy=undefined;
-r.cancelReason=undefined;i.noteRetry(r);if(stateOf(r)!=="ready")h(r,0);return answerWith(200)},
-"PUT /v1/queues/*/schedules/*"({body:e},t,n){const{cron:s,timeZone:r="UTC",job:a,...i}=JSON.parse(e);checkSchedule(a,i,
-l());const{type:o,payload:c,options:u}=shownParts(a);d.set(keyIn(t,n),{id:n,cron:s,timeZone:r,type:o,payload:c,queue:t,
-options:{...u,...i}});return answerWith(200)},"DELETE /v1/queues/*/schedules/*":(e,t,n)=>answerWith(d.delete(keyIn(t,n)
-)?204:404)};return{routes:y,waiting:()=>[...u.values()].filter(e=>e.state==="waiting").map(shownJob),schedules:()=>[
-...d.values()],leaseNext(e){const t=nextDue(e);return t&&{leased:lease(t),shown:shownJob(t),isDead:()=>t.state==="dead"}
-}}}const eventBytesMax=16<<10;const eventKeyBytesMax=512;const eventKeyTime=864e5;const grantChannelsMax=32;
-const grantTimeMax=36e5;const imitatedRecordsMax=1e5;function imitatedChannels({now:o}){const c=[];const a=[];const s=[]
-const u=new Map;function record(e,t){const n=c.length+a.length+s.length;if(n>=imitatedRecordsMax)throw notImitated(
-`more than ${imitatedRecordsMax} events, grants and revocations`);e.push(t);return`${Math.floor(o())}-${n}`}const e={
-"POST /v1/channels/*/events"({body:e,headers:t},n){const s=t["Idempotency-Key"];if(utf8Of(e).length>eventBytesMax){
-throw new Refusal(413,"payload_too_large",`The event has more than ${eventBytesMax} bytes.`)}if(
-s.length>eventKeyBytesMax){throw new Refusal(422,"invalid_parameter",
-`Idempotency-Key has more than ${eventKeyBytesMax} bytes.`)}const r=JSON.stringify([n,s]);const a=u.get(r);if(a&&o(
-)<=a.until){if(a.body!==e)throw new Refusal(422,"idempotency_key_reused","This key was used with other data.");
-return answerWith(200,{id:a.id})}const i=record(c,{channel:n,data:JSON.parse(e)});u.set(r,{id:i,body:e,until:o(
-)+eventKeyTime});return answerWith(200,{id:i})},"POST /v1/channels/*/revoke":(e,t)=>answerWith(200,{id:record(s,t)}),
-"POST /v1/grants"({body:e}){const{channels:t,ttl:n="30m"}=JSON.parse(e);const s=inMilliseconds(n,"ttl");if(
-t.length<1||t.length>grantChannelsMax){throw new Refusal(422,"invalid_body",
+)?"notified":"notifiedFinished"]++}return answerWith(200,{...s,next:null})},"GET /v1/jobs"({query:e}){const t=matching(e
+).map(listed);return answerWith(200,{items:e.has("sequence")?t:t.reverse(),next:null})},"GET /v1/jobs/*"({query:e},t){
+if(inMilliseconds(e.get("wait")??0,"wait")>jobWaitMax){throw new Refusal(422,"invalid_parameter",
+"wait may be up to a minute")}const n=known(t);if(e.has("wait")&&isUnfinished(n))throw notImitated(
+"waiting for a job to end");const s=deadlineToStart(n);return answerWith(200,{...u(n),attempts:n.attempts,
+progress:n.progress,...s&&{startBy:new Date(s)},...isOneAtATime(n)&&{oneAtATime:true},...n.children&&{
+children:childCountsOf(n)}})},"POST /v1/jobs/*/cancel"({query:e},t){const n=known(t);const s=e.get("children");
+const r=cancelWithChildren(n,e);if(n.state!=="cancelled"&&!r&&s!=="true")throw m();return answerWith(200,{state:n.state,
+...s!=="false"&&{cancelledChildren:r}})},"POST /v1/jobs/cancel"({query:e}){const t=matching(e);const n=t.filter(
+isUnfinished).length;for(const s of t)cancelWithChildren(s,e);return answerWith(200,{jobs:n,next:null,parents:[]})},
+"POST /v1/jobs/*/retry"({body:e,query:t},n){const{seen:s,from:r}=retryRequestOf(e);const a=known(n);if(
+a.state==="leased"||a.isBehind||s&&!isAsSeen(a,s))throw m();if(r&&a.state!=="dead"&&a.state!=="cancelled")throw m();
+const i=t.get("force")==="true"?undefined:reasonToSpare(a);if(i)throw new Refusal(409,"job_spared",i);if(r
+)a.steps.forgetFrom(r,Boolean(a.children));if(isReleased(a))a.steps.endOpenWaits();if(a.state!=="waiting"){a.attempt=0;
+a.result=undefined}a.startBy=undefined;a.cancelReason=undefined;o.noteRetry(a);f.maybeJoin(a);if(stateOf(a)!=="ready")p(
+a,0);return answerWith(200)},"PUT /v1/queues/*/schedules/*"({body:e},t,n){const{cron:s,timeZone:r="UTC",job:a,...i
+}=JSON.parse(e);checkSchedule(a,i,d());const{type:o,payload:c,options:u}=shownParts(a);h.set(keyIn(t,n),{id:n,cron:s,
+timeZone:r,type:o,payload:c,queue:t,options:{...u,...i}});return answerWith(200)},"DELETE /v1/queues/*/schedules/*":(e,t
+,n)=>answerWith(h.delete(keyIn(t,n))?204:404)};return{routes:y,waiting:()=>[...l.values()].filter(e=>e.state==="waiting"
+).map(shownJob),schedules:()=>[...h.values()],leaseNext(e){const t=nextDue(e);return t&&{leased:lease(t),shown:shownJob(
+t),isDead:()=>t.state==="dead"}}}}const eventBytesMax=16<<10;const eventKeyBytesMax=512;const eventKeyTime=864e5;
+const grantChannelsMax=32;const grantTimeMax=36e5;const imitatedRecordsMax=1e5;function imitatedChannels({now:o}){
+const c=[];const a=[];const s=[];const u=new Map;function record(e,t){const n=c.length+a.length+s.length;if(
+n>=imitatedRecordsMax)throw notImitated(`more than ${imitatedRecordsMax} events, grants and revocations`);e.push(t);
+return`${Math.floor(o())}-${n}`}const e={"POST /v1/channels/*/events"({body:e,headers:t},n){const s=t["Idempotency-Key"]
+if(utf8Of(e).length>eventBytesMax){throw new Refusal(413,"payload_too_large",
+`The event has more than ${eventBytesMax} bytes.`)}if(s.length>eventKeyBytesMax){throw new Refusal(422,
+"invalid_parameter",`Idempotency-Key has more than ${eventKeyBytesMax} bytes.`)}const r=JSON.stringify([n,s]);
+const a=u.get(r);if(a&&o()<=a.until){if(a.body!==e)throw new Refusal(422,"idempotency_key_reused",
+"This key was used with other data.");return answerWith(200,{id:a.id})}const i=record(c,{channel:n,data:JSON.parse(e)});
+u.set(r,{id:i,body:e,until:o()+eventKeyTime});return answerWith(200,{id:i})},"POST /v1/channels/*/revoke":(e,t
+)=>answerWith(200,{id:record(s,t)}),"POST /v1/grants"({body:e}){const{channels:t,ttl:n="30m"}=JSON.parse(e);
+const s=inMilliseconds(n,"ttl");if(t.length<1||t.length>grantChannelsMax){throw new Refusal(422,"invalid_body",
 `/channels must have 1 to ${grantChannelsMax} names`)}if(s<=0||s>grantTimeMax)throw new Refusal(422,"invalid_body",
 `/ttl cannot be ${n}`);const r=new Date(o()+s);record(a,{channels:t,expiresAt:r});return answerWith(200,{
 grant:randomName(),expiresAt:r})}};return{events:c,grants:a,revocations:s,routes:e}}const imitatedWaitsMax=1e4;
@@ -1104,14 +1157,14 @@ function named(e){if(!n.has(e))n.set(e,ownBreaker(t));return n.get(e)}return{set
 state:"forced_open"});const{allow:n,isProbe:s}=named(t).acquire();return answerWith(200,{allow:n,
 state:!n?"open":s?"half_open":"closed"})},"POST /v1/breakers/*/report"({body:e},t){for(const{outcome:n,status:s
 }of JSON.parse(e).reports){if(n!=="ignored"||s)named(t).note(n==="failure"&&!isCallerError({status:s}))}
-return answerWith(204)}}}}function imitatedNode(){const l=testClock();const e=imitatedJobs(l);const t=imitatedChannels(l
-);const n=imitatedBreakers(l);const f=Object.entries({...imitatedCache(l),...e.routes,...t.routes,...n.routes,
+return answerWith(204)}}}}function imitatedNode(){const d=testClock();const e=imitatedJobs(d);const t=imitatedChannels(d
+);const n=imitatedBreakers(d);const f=Object.entries({...imitatedCache(d),...e.routes,...t.routes,...n.routes,
 "POST /v1/metrics/events":()=>answerWith(202)}).map(([e,t])=>({pattern:new RegExp(`^${e.replace(/\*/g,"([^/]*)")}$`),
-route:t}));return{jobs:e,channels:t,now:l.now,advance:l.advance,end:l.end,setBreaker:n.setBreaker,async answer(e,t,{
+route:t}));return{jobs:e,channels:t,now:d.now,advance:d.advance,end:d.end,setBreaker:n.setBreaker,async answer(e,t,{
 body:n="",headers:s={},signal:r}){const[a,i=""]=t.split("?");const o=`${e} ${a}`;const c=f.find(({pattern:e})=>e.test(o)
-);if(!c)throw notImitated(o);const u=new URLSearchParams(i.replace(/,/g,"&tags="));try{const d=c.pattern.exec(o).slice(1
-).map(decodeURIComponent);return await c.route({query:u,headers:s,body:n,signal:r},...d)}catch(e){if(
-e instanceof Refusal)return e.answer;throw e}finally{l.wake()}}}}const pageRowsMax=100;const pageBytesMax=256<<10;
+);if(!c)throw notImitated(o);const u=new URLSearchParams(i.replace(/,/g,"&tags="));try{const l=c.pattern.exec(o).slice(1
+).map(decodeURIComponent);return await c.route({query:u,headers:s,body:n,signal:r},...l)}catch(e){if(
+e instanceof Refusal)return e.answer;throw e}finally{d.wake()}}}}const pageRowsMax=100;const pageBytesMax=256<<10;
 const statementTime=1e4;const parkedErrorLengthMax=1e3;const missingTableCodes=["42P01","P2021","TableDoesNotExist"];
 const insertSQL=`
   INSERT INTO tribe_outbox (key, line, body, trace, created_at)
@@ -1121,7 +1174,8 @@ const insertSQL=`
     FROM (
       SELECT seq, key, line, body, trace FROM tribe_outbox own
       WHERE seq > $1::text::bigint AND CASE WHEN error IS NOT NULL THEN false WHEN line IS NULL THEN true ELSE seq = (
-        SELECT seq FROM tribe_outbox WHERE line >= own.line AND CASE WHEN error IS NULL THEN true END
+        SELECT seq FROM tribe_outbox WHERE line >= own.line
+          AND CASE WHEN error IS NULL OR substr(line, 1, 1) = 's' THEN true END
         ORDER BY line, seq LIMIT 1) END
       ORDER BY seq LIMIT ${pageRowsMax}) sendable
     WINDOW by_seq AS (ORDER BY seq)) measured
@@ -1129,7 +1183,8 @@ const insertSQL=`
   DELETE FROM tribe_outbox WHERE seq = ANY (ARRAY(
     SELECT seq FROM tribe_outbox WHERE seq = ANY ($1::text::bigint[] || ARRAY(
       SELECT parked.seq FROM tribe_outbox newer JOIN tribe_outbox parked ON parked.line = newer.line
-      WHERE newer.seq = ANY ($2::text::bigint[]) AND parked.seq < newer.seq AND parked.error IS NOT NULL))
+      WHERE newer.seq = ANY ($2::text::bigint[]) AND parked.seq < newer.seq AND parked.error IS NOT NULL
+        AND substr(parked.line, 1, 1) <> 's'))
     FOR UPDATE SKIP LOCKED))
   RETURNING seq::text AS seq`;const parkSQL=`
   UPDATE tribe_outbox SET error = $2::text
@@ -1153,15 +1208,16 @@ const s=Array.isArray(n)?n:Object(n).rows;if(!Array.isArray(s))throw optionError
 )=>typeof e==="object"&&e!==null&&(t===0||Object.values(e).some(e=>isDeeperThan(t-1,e)));const shortHashOf=e=>sha256Hex(
 e).slice(0,32);function outboxRowOf(e,t,{idempotencyKey:n,...s},r){const a=JSON.parse(JSON.stringify(jobOf(e,t,s,r.warn)
 ));checkOutboxJob(a,r);checkKeys(`the job '${e}'`,[n]);const i=sentKeyOf(n||newKey());if(!isJobName(i)
-)throw optionError("An idempotencyKey has 1 to 512 bytes");const o=[...a.tags??[],`outbox:${shortHashOf(i)}`];
-const c=a.debounce?.key??a.replace;return{key:i,line:c?shortHashOf([a.queue??jobDefaults.queue,a.type,c].join("\n")
-):null,body:JSON.stringify({...withFixedTimes(a,r.now),tags:o})}}function checkOutboxJob(e,{now:t,payloadMax:n}){if(
-Array.isArray(e.tags)&&e.tags.length>=jobTagsMax){const s=e.tags.includes(typedTag
+)throw optionError("An idempotencyKey has 1 to 512 bytes");const o=[...a.tags??[],`outbox:${shortHashOf(i)}`];return{
+key:i,line:outboxLineOf(a),body:JSON.stringify({...withFixedTimes(a,r.now),tags:o})}}function outboxLineOf(e){
+const t=e.queue??jobDefaults.queue;const n=sequenceKeyOf(e);if(n)return`s${shortHashOf([t,"",n].join("\n")).slice(0,-1
+)}`;const s=e.debounce?.key??e.replace;return s?shortHashOf([t,e.type,s].join("\n")):null}function checkOutboxJob(e,{
+now:t,payloadMax:n}){if(Array.isArray(e.tags)&&e.tags.length>=jobTagsMax){const s=e.tags.includes(typedTag
 )?`, and ${typedTag} is one of them`:"";throw optionError(`A job in an outbox has up to ${jobTagsMax-1} tags${s}`)}if(
 isDeeperThan(jobDepthMax,e))throw optionError(`A payload has up to ${jobDepthMax-1} levels`);try{checkJob(e,t,"",n)
-}catch(e){throw e instanceof Refusal?problemOf(e.answer):e}}function withFixedTimes(e,t){const{delay:n,expiresIn:s,...r
-}=e;const a=dueTimeOf(e,t);if(n&&a>t)r.runAt=new Date(a).toISOString();if(s)r.startBy=new Date(startByOf(e,a)
-).toISOString();return r}const pagePatience=5e3;const uploadRateMin=50;const parkingStatuses=[400,413,422];
+}catch(e){throw e instanceof Refusal?problemOf(e.answer):e}}function withFixedTimes(e,t){if(e.debounce)return e;const{
+delay:n,expiresIn:s,...r}=e;const a=dueTimeOf(e,t);if(n&&a>t)r.runAt=new Date(a).toISOString();if(s)r.startBy=new Date(
+startByOf(e,a)).toISOString();return r}const pagePatience=5e3;const uploadRateMin=50;const parkingStatuses=[400,413,422]
 function membersOf(e){try{return Object(JSON.parse(e))}catch{return{}}}function rowToSendOf(e){const{type:t,queue:n,
 startBy:s}=membersOf(e.body);const r=e.trace&&fitsTraceHeader(e.trace)?e.trace:null;return{...e,trace:r,type:t,
 queue:n??jobDefaults.queue,isExpired:timeOf(s)<=Date.now()}}function batchBodyOf(e){const t=e.some(e=>e.trace
@@ -1206,26 +1262,26 @@ t&&this.running===t&&t.sweep.isWanted()){await within(sweepCheckInterval,t.ended
 return this.running.ended}maybeAbort(){this.running?.sweep.maybeAbort()}startSweep(e){const t=new OutboxSweep(
 this.connection,this.table,e=>{this.sent+=e});t.callers.add(e);const n=t.run().catch(e=>this.connection.warnOfError(
 "the outbox failed",e)).finally(()=>{if(this.running?.sweep===t)this.running=undefined});this.running={sweep:t,ended:n};
-return n}}function gaugeReporterOver({askForVerdict:u,warnOfError:d}){let l={body:"",at:0};return async({database:n,
+return n}}function gaugeReporterOver({askForVerdict:u,warnOfError:l}){let d={body:"",at:0};return async({database:n,
 waiting:e,oldestSeconds:t,parked:s},r)=>{const a={outbox_waiting:e,outbox_oldest_seconds:t,outbox_parked:s};
 const i=Object.entries(a).map(([e,t])=>({kind:"gauge",name:e,value:t,labels:{database:n}}));const o=JSON.stringify({
-events:i});if(o===l.body&&clock()<l.at+gaugeInterval)return;const c=await u("POST","/v1/metrics/events",{body:o,
-patience:5e3,insist:true,signal:r}).catch(e=>d("the outbox failed",e));if(c)l={body:o,at:clock()}}}
+events:i});if(o===d.body&&clock()<d.at+gaugeInterval)return;const c=await u("POST","/v1/metrics/events",{body:o,
+patience:5e3,insist:true,signal:r}).catch(e=>l("the outbox failed",e));if(c)d={body:o,at:clock()}}}
 function pauseUnlessAborted(n,s){return new Promise(e=>{const t=after(s.aborted?0:n,end);s.addEventListener("abort",end)
 function end(){stopTimer(t);s.removeEventListener("abort",end);e()}})}function checkOutboxSettings(e){if(
 typeof e?.query!=="function"){throw optionError("createOutbox needs { query: (sql, values) => pool.query(sql, values) }"
 )}checkOptions("createOutbox",e,"query payloadMax");const{payloadMax:t=1}=e;if(!Number.isInteger(t)||t<1
 )throw optionError("payloadMax is a number of bytes")}function outboxOver(e,o){checkOutboxSettings(o);const{warn:c,
-warnOfError:t,inBackground:i,standIn:u}=e;const n=new OutboxTable(o.query);const d=new SharedSweeps(e,n);
+warnOfError:t,inBackground:i,standIn:u}=e;const n=new OutboxTable(o.query);const l=new SharedSweeps(e,n);
 const s=gaugeReporterOver(e);const r=()=>n.countRows().catch(e=>t("the outbox failed",e));async function countAndReport(
-e){const t=e?.aborted?undefined:await r();if(t)await s(t,e);return t}async function sweepWithin(e,t,n){const s=d.sent;
-const r=clock()+t;const a=d.sweepFor({wantsMore:e=>clock()<r&&e<n});i(a);await within(e,a,()=>undefined);return d.sent-s
+e){const t=e?.aborted?undefined:await r();if(t)await s(t,e);return t}async function sweepWithin(e,t,n){const s=l.sent;
+const r=clock()+t;const a=l.sweepFor({wantsMore:e=>clock()<r&&e<n});i(a);await within(e,a,()=>undefined);return l.sent-s
 }async function flushAfterCommit(){const[e,t]=u()?[Infinity,Infinity]:[commitFlushWait,commitFlushTime];return{
 sent:await sweepWithin(e,t,commitFlushPassedOverMax)}}async function flushOnSchedule(e){const t=await sweepWithin(e,e,
 Infinity);const n=await countAndReport();return n?{sent:t,waiting:n.waiting,parked:n.parked}:{sent:t}}
-async function relayOnce(t){const e=await r();if(!e||t.aborted)return;if(!e.waiting)return s(e,t);const n=d.sweepFor({
+async function relayOnce(t){const e=await r();if(!e||t.aborted)return;if(!e.waiting)return s(e,t);const n=l.sweepFor({
 wantsMore:()=>!t.aborted}).then(()=>true);for(let e=false;!e;){e=await within(gaugeInterval,n,()=>false);
-await countAndReport(t)}}async function relayUntilAborted(e){e.addEventListener("abort",()=>d.maybeAbort());while(
+await countAndReport(t)}}async function relayUntilAborted(e){e.addEventListener("abort",()=>l.maybeAbort());while(
 !e.aborted){await relayOnce(e);await pauseUnlessAborted(relayPause,e)}}return{async enqueue(e,t,n,{trace:s,...r}={}){if(
 typeof e!=="function"){throw optionError(
 "outbox.enqueue first takes the transaction's query: (sql, values) => tx.query(sql, values)")}const a=u()?.now(

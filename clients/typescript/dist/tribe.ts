@@ -65,7 +65,7 @@ export interface ReceiveOptions extends Pick<WorkOptions, 'timeout' | 'isFailure
 }
 
 export interface ScheduleOptions
-  extends Omit<EnqueueOptions, 'idempotencyKey' | 'runAt' | 'debounce' | 'replace' | 'trace'> {
+  extends Omit<EnqueueOptions, 'idempotencyKey' | 'runAt' | 'debounce' | 'replace' | 'sequence' | 'trace'> {
   /** A name like `'Europe/Brussels'`. Default: UTC. */
   timeZone?: string
   /** Ticks that were missed by over a minute get one job together (the default), or none. */
@@ -282,14 +282,17 @@ export interface Tribe {
   cancelJobs(jobs: { tag: string; queue?: string; children?: boolean }): Promise<number>
   /**
    * With `force`, also reruns a completed job, ends a wait as if its time were up, and runs a job that a newer one has
-   * taken over.
+   * taken over, or whose sequence has gone on. With `from`, a dead or cancelled job runs again from that step, and the
+   * result is false for a job in any other state.
    *
    * @example await retryJob(id, { force: true })
+   * @example await retryJob(id, { from: 'labelled' })
    */
   retryJob(id: string, options: RetryOptions | undefined): Promise<boolean>
   /**
    * Runs a dead, cancelled or delayed job now. A job that is ready or held only loses its deadline. False: the job has
-   * completed, is in a wait, is running or is unknown, or a newer job has taken its key. It fits `ids.map`.
+   * completed, is in a wait, is running or is unknown, a newer job has taken its key, or its sequence has gone on or
+   * holds it back. It fits `ids.map`.
    *
    * A job that changes during the call is left alone. The result is then true, unless the job has expired, was
    * replaced, or is due with its deadline.
@@ -434,6 +437,12 @@ export interface EnqueueOptions {
    * is added. Without a `limit`, the jobs of one key run one at a time. Not with `unique` or `debounce`.
    */
   replace?: string
+  /**
+   * The jobs of a queue with this key, of any type, start in the order of their enqueue, each once the one before has
+   * ended. A dead job lets the next one start, unless its `onDead` is `'block'`. A key has up to 256 bytes. Not with
+   * `debounce` or `replace`, and not in an ordered queue.
+   */
+  sequence?: string | { key: string; onDead?: 'continue' | 'block' }
   /** No attempt starts later than this after the job was first due. The job is cancelled instead. */
   expiresIn?: TimeSpan
   /** How long an attempt may take. Default: `'60s'` for a pushed call, and no limit at a worker. */
@@ -465,7 +474,7 @@ export interface FollowUp
 
 /** A job for `step.spawn`. It goes into its parent's queue. */
 export interface ChildJob
-  extends Omit<EnqueueOptions, 'queue' | 'unique' | 'debounce' | 'replace' | 'idempotencyKey' | 'trace'> {
+  extends Omit<EnqueueOptions, 'queue' | 'unique' | 'debounce' | 'replace' | 'sequence' | 'idempotencyKey' | 'trace'> {
   type: string
   payload?: unknown
   /** Up to 8. The node adds `parent:ID`. */
@@ -474,6 +483,8 @@ export interface ChildJob
 
 export interface RetryOptions {
   force?: boolean
+  /** For a dead or cancelled job: the name of a step that runs again, with all later ones. Notifications are kept. */
+  from?: string
   /** @deprecated The opposite of `force`. */
   safe?: boolean
 }
@@ -507,6 +518,9 @@ export interface JobDetails<Payload = unknown> {
   replaced?: boolean
   /** The job never runs beside another of its schedule, or of its `debounce` or `replace` key. */
   oneAtATime?: boolean
+  sequence?: { key: string; onDead: 'continue' | 'block' }
+  /** The id of the first job of its sequence, while this one is `held` behind it. */
+  behind?: string
   /** The context in which it was enqueued; see `traceJobs`. */
   trace?: TraceContext
   /** For a job that has spawned some. */
@@ -524,6 +538,8 @@ export interface JobFilter {
   tag?: string | undefined
   /** The id of a job. Its direct children match, and its follow-ups do not. */
   parent?: string | undefined
+  /** Needs `queue`. The unfinished jobs of this sequence match, and so does a dead one that blocks it, in order. */
+  sequence?: string | undefined
 }
 
 /** A job as `listJobs` finds it. A payload that QStash has redacted is the text `'REDACTED'`. */
@@ -2827,6 +2843,121 @@ class DebounceOrder {
   }
 }
 
+// ---- The order of calls for one sequence ----
+//
+// Here too each key has only one request under way, and every call sends its own. But no call can stand for another,
+// and one `enqueueMany` takes its place in many lines at once. After an outage nobody knows whether a call's jobs are
+// stored, so all calls that wait for it fail: sending any of them could leave a gap that a repeat would fill too late.
+
+/** A waiting call shows this often that the platform has not dropped it. */
+const sequenceHeartbeat = 5000
+
+interface SequenceOutage {
+  error: TribeError
+  /** The number of the last call that was made before it was known. A later one may be the caller's repeat. */
+  lastCall: number
+}
+
+interface SequenceCall {
+  number: number
+  /** When it last began a request or a round of waiting. `debounceWaitMax` later it has lost its place. */
+  aliveAt: number
+  /** Never rejects. With an outage, the calls that wait for this one are not sent. */
+  ended: Promise<{ outage: SequenceOutage | undefined }>
+}
+
+/** Exists until the last call for its key has ended. */
+interface SequenceLine {
+  last: SequenceCall
+  length: number
+}
+
+const timeLeftOf = (call: SequenceCall): number => call.aliveAt + debounceWaitMax - clock()
+
+const stalledError = () => new TribeError(`A call for this sequence had no answer in ${debounceWaitMax} ms`)
+
+function keepPlace(call: SequenceCall): void {
+  if (timeLeftOf(call) <= 0) throw stalledError()
+  call.aliveAt = clock()
+}
+
+/** Each call gets an error of its own, because `enqueueMany` adds its `ids`. */
+function unsentError({ error: { message, status, code } }: SequenceOutage): TribeError {
+  return new TribeError(`Not sent, because an earlier call for its sequence has failed: ${message}`, status, code)
+}
+
+class SequenceOrder {
+  private readonly lines = new Map<string, SequenceLine>()
+  private callCount = 0
+
+  isBusy(key: string): boolean {
+    return this.lineOf(key) !== undefined
+  }
+
+  /** Calls `work` once the earlier calls with any of these keys have ended. It calls `goOn` before each request. */
+  async send<Result>(keys: string[], work: (goOn: () => void) => Promise<Result>): Promise<Result> {
+    if (!keys.length) return work(() => undefined)
+    const found = new Map(keys.map(key => [key, this.lineOf(key)]))
+    const earlier = new Set([...found.values()].flatMap(line => line?.last ?? []))
+    if ([...found.values()].some(line => line && line.length >= debounceCallsMax)) {
+      throw new TribeError(`${debounceCallsMax} calls for this sequence are already waiting`)
+    }
+
+    let end: (outcome: Awaited<SequenceCall['ended']>) => void
+    const ended: SequenceCall['ended'] = new Promise(resolve => { end = resolve })
+    const call = { number: ++this.callCount, aliveAt: clock(), ended }
+    const joined = [...found].map(([key, line]) => ({ key, line: this.join(key, line, call) }))
+    let outage: SequenceOutage | undefined
+    try {
+      if (earlier.size) outage = await this.waitForAll(earlier, call)
+      if (outage) throw unsentError(outage)
+      return await work(() => keepPlace(call))
+    } catch (error) {
+      if (isPassing(error)) outage ??= this.outageOf(error as TribeError)
+      throw error
+    } finally {
+      for (const { key, line } of joined) {
+        line.length--
+        if (this.lines.get(key)?.last === call) this.lines.delete(key)
+      }
+      end!({ outage })
+    }
+  }
+
+  /** A line whose last call is presumed to be dropped holds up no new call. */
+  private lineOf(key: string): SequenceLine | undefined {
+    const line = this.lines.get(key)
+    return line && timeLeftOf(line.last) > 0 ? line : undefined
+  }
+
+  private join(key: string, found: SequenceLine | undefined, call: SequenceCall): SequenceLine {
+    const line = found ?? { last: call, length: 0 }
+    line.last = call
+    line.length++
+    this.lines.set(key, line)
+    return line
+  }
+
+  /** Goes on waiting after an outage in one line, or a new call could overtake those that remain in the others. */
+  private async waitForAll(earlier: Set<SequenceCall>, call: SequenceCall): Promise<SequenceOutage | undefined> {
+    let outage: SequenceOutage | undefined
+    for (const other of earlier) {
+      const giveUp = () => timeLeftOf(other) <= 0 ? { outage: this.outageOf(stalledError()) } : undefined
+      let outcome: Awaited<SequenceCall['ended']> | undefined
+      while (!outcome) {
+        outcome = await within(Math.min(timeLeftOf(other), sequenceHeartbeat), other.ended, giveUp)
+        keepPlace(call)
+      }
+      if (outcome.outage && call.number <= outcome.outage.lastCall) outage ??= outcome.outage
+    }
+    return outage
+  }
+
+  private outageOf(error: TribeError): SequenceOutage {
+    return { error, lastCall: this.callCount }
+  }
+}
+
 // ---- Many jobs in one request ----
 //
 // A `fetch` costs more CPU than all else that the client does for a job. So the jobs of `enqueueMany` share requests,
@@ -2848,6 +2979,8 @@ interface PreparedJob {
   text: string
   idempotencyKey: string | undefined
   isTraced: boolean
+  /** Its queue and sequence, if it has one. */
+  line: string | undefined
 }
 
 /** A request has one trace and one queue. Each queue's jobs keep their order. */
@@ -2966,7 +3099,7 @@ const waitEventsMax = 16
 /** Children that one step can spawn. */
 const spawnJobsMax = 1000
 
-const listFilters = ['queue', 'type', 'state', 'tag', 'parent']
+const listFilters = ['queue', 'type', 'state', 'tag', 'parent', 'sequence']
 
 /** Whether a node takes this as the name of a type, queue, tag or step. */
 const isJobName = (text: unknown): boolean => typeof text === 'string'
@@ -3015,17 +3148,34 @@ function debounceOf(debounce: NonNullable<EnqueueOptions['debounce']>): object {
   }
 }
 
+const sequenceKeyOf = ({ sequence }: Pick<EnqueueOptions, 'sequence'>): string | undefined =>
+  (typeof sequence === 'object' ? sequence?.key : sequence)
+
+/** Names a sequence across queues. */
+function sequenceLineOf(options: Pick<EnqueueOptions, 'queue' | 'sequence'>): string | undefined {
+  return options.sequence == null ? undefined : JSON.stringify([options.queue ?? 'default', sequenceKeyOf(options)])
+}
+
+/** Options are often shared with an `enqueue`, and a spread hides the member from the compiler. */
+function refuseSequence(what: string, job: object | undefined): void {
+  if (Object(job).sequence != null) throw optionError(`${what} cannot have a sequence`)
+}
+
 /** A job as a node takes it. */
 function jobOf(type: string, payload: unknown, options: EnqueueOptions, warn: (text: string) => void): object {
   const { delay, unique, debounce, expiresIn, ...rest } = options
   // JSON would turn it into null, which means now.
   if (rest.runAt instanceof Date && Number.isNaN(+rest.runAt)) throw optionError('runAt is an invalid Date')
+  if ((debounce ?? rest.replace) != null) refuseSequence('A job with debounce or replace', rest)
+  for (const followUp of [rest.onComplete, rest.onDead]) refuseSequence('A follow-up', followUp)
+
   const { text, hasTypes } = encode(payload, false, warn, refuse)
   // Until an upgrade is finished, a debounced or replaced job keeps its first tags, and may get a payload with marks.
   const isTyped = hasTypes || debounce != null || rest.replace != null
   reportLosses([rest.onComplete, rest.onDead], warn, refuse)
   const limitKeys = [rest, rest.onComplete, rest.onDead].map(job => job?.limit?.key)
-  checkKeys(`the job '${type}'`, [Object(unique).key ?? unique, debounce?.key, rest.replace, limitKeys, rest.tags])
+  const ownKeys = [Object(unique).key ?? unique, debounce?.key, rest.replace, sequenceKeyOf(rest)]
+  checkKeys(`the job '${type}'`, [...ownKeys, limitKeys, rest.tags])
   return {
     type, payload, ...rest,
     ...isTyped && { payload: JSON.parse(text ?? 'null'), tags: [...rest.tags ?? [], typedTag] },
@@ -3077,11 +3227,12 @@ function optionsOf<Given extends object>(call: string, options: Given | undefine
 }
 
 /** Like a node, it takes `safe` as the opposite of `force`. */
-function isForced(options: RetryOptions | undefined): boolean {
+function retryOptionsOf(options: RetryOptions | undefined): { force: boolean; from: string | undefined } {
   const { safe, ...rest }: RetryOptions = typeof options === 'object' ? options ?? {} : {}
-  const { force } = optionsOf('retryJob', typeof options === 'object' ? rest : options, 'force')
+  const { force, from } = optionsOf('retryJob', typeof options === 'object' ? rest : options, 'force from')
   if (safe && force) throw optionError('safe is the opposite of force; leave out safe')
-  return force ?? safe === false
+  if (from !== undefined && !isJobName(from)) throw optionError('from needs the name of a step')
+  return { force: force ?? safe === false, from }
 }
 
 /** Repeats `tryOnce` while its errors may pass. After `deadline` it throws what stood in the way. */
@@ -3151,6 +3302,7 @@ function jobsOver({ warn, standIn }: Connection, { insist, askQueue, hasOutage }
   const schedulePath = (id: string, queue = 'default') => `/v1/queues/${segment(queue)}/schedules/${segment(id)}`
 
   const debounceOrder = new DebounceOrder()
+  const sequenceOrder = new SequenceOrder()
 
   function post(route: string, queue: string, content: object, given: EnqueueHeaders, isEarly?: boolean) {
     const { idempotencyKey, trace } = given
@@ -3166,7 +3318,8 @@ function jobsOver({ warn, standIn }: Connection, { insist, askQueue, hasOutage }
   function prepare({ type, payload, idempotencyKey, trace, ...options }: JobToEnqueue, index: number): PreparedJob {
     const text = JSON.stringify(jobOf(type, payload, options, warn))
     checkKeys(`the job '${type}'`, [idempotencyKey])
-    return { index, type, queue: options.queue ?? 'default', text, idempotencyKey, isTraced: trace !== false }
+    const queue = options.queue ?? 'default'
+    return { index, type, queue, text, idempotencyKey, isTraced: trace !== false, line: sequenceLineOf(options) }
   }
 
   /** A key of a batch covers the bytes of its job, so it matches the key of an `enqueue` with the same job. */
@@ -3251,31 +3404,42 @@ function jobsOver({ warn, standIn }: Connection, { insist, askQueue, hasOutage }
       const queue = options.queue ?? 'default'
       // An imitated node takes each call at once, so none can overtake another.
       const send = (options.debounce ?? options.replace) != null && !standIn() ? addDebounced : add
-      return runInSpan(sendSpanOf(type, queue), async span => {
-        const answer = await send(queue, job, { idempotencyKey, trace: trace === false ? {} : traceHeader() })
+      const sendInSpan = (sent: object) => runInSpan(sendSpanOf(type, queue), async span => {
+        const answer = await send(queue, sent, { idempotencyKey, trace: trace === false ? {} : traceHeader() })
         span.set('messaging.message.id', answer.id)
         return answer
       })
+
+      const line = sequenceLineOf(options)
+      if (!line || standIn() && !sequenceOrder.isBusy(line)) return sendInSpan(job)
+      // The caller may change its objects while the call waits.
+      const copy = JSON.parse(JSON.stringify(job))
+      return sequenceOrder.send([line], () => sendInSpan(copy))
     },
 
     async enqueueMany(jobs: Iterable<JobToEnqueue>): Promise<Enqueued[]> {
       const prepared = [...jobs].map(prepare)
       const answers: Enqueued[] = []
-      for (const batch of splitIntoBatches(prepared)) {
-        const added = await addBatch(batch).catch(error => {
-          if (!(error instanceof TribeError)) throw error
-          const ids: (string | null)[] = prepared.map(({ index }) => answers[index]?.id ?? null)
-          batch.forEach(({ index }, place) => { ids[index] = error.ids?.[place] ?? null })
-          throw Object.assign(error, { ids })
-        })
-        batch.forEach(({ index }, place) => { answers[index] = added[place]! })
-      }
+      let batch: PreparedJob[] = []
+      await sequenceOrder.send(prepared.flatMap(job => job.line ?? []), async goOn => {
+        for (const next of splitIntoBatches(prepared)) {
+          goOn()
+          const added = await addBatch(batch = next)
+          batch.forEach(({ index }, place) => { answers[index] = added[place]! })
+        }
+      }).catch(error => {
+        if (!(error instanceof TribeError)) throw error
+        const ids: (string | null)[] = prepared.map(({ index }) => answers[index]?.id ?? null)
+        batch.forEach(({ index }, place) => { ids[index] ??= error.ids?.[place] ?? null })
+        throw Object.assign(error, { ids })
+      })
       return answers
     },
 
     async schedule(id: string, cron: string, type: string, payload?: unknown, options: ScheduleOptions = {}) {
       const { queue, timeZone, misfire, overlap, ...rest } = options
       checkKeys('schedule', [id])
+      refuseSequence('The job of a schedule', rest)
       const content = { cron, timeZone, misfire, overlap, job: jobOf(type, payload, rest, warn) }
       const { next } = await insist(schedulePath(id, queue), content, clock() + restartTime, { method: 'PUT' })
       return standIn() ? { get next(): string[] { throw notImitated('the ticks of a schedule') } } : { next }
@@ -3338,12 +3502,14 @@ function jobsOver({ warn, standIn }: Connection, { insist, askQueue, hasOutage }
     },
 
     async retryJob(id: string, options?: RetryOptions): Promise<boolean> {
-      const force = isForced(options)
+      const { force, from } = retryOptionsOf(options)
       const job = id ? await askAbout(id, '') : null
-      if (!job || job.state === 'leased') return false
+      // A node answers these with a conflict, which below means that the job has changed meanwhile.
+      if (!job || job.state === 'leased' || job.behind) return false
+      if (from !== undefined && job.state !== 'dead' && job.state !== 'cancelled') return false
 
       // Without the condition, a request that is sent again would also end the job's next wait.
-      const content = { if: { state: job.state, at: job.runAt ?? job.readyAt ?? job.finishedAt } }
+      const content = { if: { state: job.state, at: job.runAt ?? job.readyAt ?? job.finishedAt }, from }
       const path = `/v1/jobs/${segment(id)}/retry?${force ? 'force' : 'safe'}=true`
       return insist(path, content, clock() + restartTime).then(() => true, error => {
         if (!(error instanceof TribeError && [404, 409].includes(error.status))) throw error
@@ -3809,8 +3975,11 @@ class Run {
       if (!Array.isArray(children) || children.length > spawnJobsMax) {
         this.discard(`The ${label} needs a list of up to ${spawnJobsMax} jobs; spawn more in pages`)
       }
-      const jobs = this.orDiscard(`The ${label} has an invalid job`, () =>
-        children.map(({ type, payload, ...options }) => jobOf(type, payload, options, this.settings.warn)))
+      const childOf = ({ type, payload, ...options }: ChildJob): object => {
+        refuseSequence('A child', options)
+        return jobOf(type, payload, options, this.settings.warn)
+      }
+      const jobs = this.orDiscard(`The ${label} has an invalid job`, () => children.map(childOf))
       return this.store('children', label, { name, jobs })
     })
   }
@@ -4196,9 +4365,12 @@ function heartbeatOf(lease: number, newSettler: () => Settle): Heartbeat {
   }
 }
 
+type WaitingFor = 'limit' | 'sequence'
+
 /**
  * For one call of `processQueue`. After a lease without jobs, the returned function says whether some are worth waiting
- * for. Those behind a limit are; a pause or an open breaker may last for hours.
+ * for. Those behind a limit are; a pause or an open breaker may last for hours. So may a sequence, unless some job of
+ * the queue is running or ready.
  */
 function holdWatch(queue: string, type: string, insist: JobRequests['insist'], warn: Connection['warn']) {
   let blocked: { id: string; since: number } | undefined
@@ -4214,17 +4386,25 @@ function holdWatch(queue: string, type: string, insist: JobRequests['insist'], w
     return undefined
   }
 
-  async function hasOwnJob(rules: any): Promise<boolean> {
-    const isLimited = rules.rate || rules.concurrency || rules.breakerState === 'half_open'
-    for (const state of isLimited ? ['held', 'ready'] : ['held']) {
-      if (rules.counts?.[state] && await firstJob({ type, state })) return true
-    }
-    return false
+  /** What jobs of this type are waiting for. */
+  async function causeOfWait({ rate, concurrency, breakerState, counts }: any): Promise<WaitingFor | undefined> {
+    const held = counts?.held ? await firstJob({ type, state: 'held' }) : undefined
+    if (held && !held.behind) return 'limit'
+    const isLimited = rate || concurrency || breakerState === 'half_open'
+    if (isLimited && counts?.ready && await firstJob({ type, state: 'ready' })) return 'limit'
+    if (!held) return undefined
+
+    // Any number of parked jobs may be listed before one that a limit holds.
+    const { waiting } = await insist(`/v1/queues/${segment(queue)}/sequences`, undefined, 0)
+    if (counts.held > waiting) return 'limit'
+    return counts.leased || counts.ready ? 'sequence' : undefined
   }
 
-  /** The first ready job of an idle ordered queue with a free slot, if it has another type. */
-  async function blockingJob({ ordered, counts, concurrency }: any): Promise<JobDetails | undefined> {
-    if (!ordered || counts.leased || counts.retrying >= concurrency) return undefined
+  /** The first ready job, if it has another type, and if the queue is idle and keeps an order. */
+  async function blockingJob(rules: any, cause: WaitingFor): Promise<JobDetails | undefined> {
+    const { ordered, counts, concurrency } = rules
+    const isFirstFree = ordered ? !(counts.retrying >= concurrency) : cause === 'sequence'
+    if (!isFirstFree || counts.leased) return undefined
     const first = await firstJob({ state: 'ready' })
     return first?.type === type ? undefined : first
   }
@@ -4235,14 +4415,18 @@ function holdWatch(queue: string, type: string, insist: JobRequests['insist'], w
     const rules = await insist(`/v1/queues/${segment(queue)}`, undefined, 0).catch(error => {
       if (error.status !== 404) throw error
     })
-    if (!rules || rules.paused || rules.breakerState === 'open' || !await hasOwnJob(rules)) return false
+    if (!rules || rules.paused || rules.breakerState === 'open') return false
+    const cause = await causeOfWait(rules)
+    if (!cause) return false
 
-    const job = await blockingJob(rules)
+    const job = await blockingJob(rules, cause)
     if (!job) return true
     blocked = earlier?.id === job.id ? earlier : { id: job.id, since: clock() }
     // The rate may be keeping that job from its own worker.
     const rateTime = inMilliseconds(rules.rate?.per ?? 0, 'rate')
     if (clock() - blocked.since < rateTime + blockedTimeMax) return true
+    // That job need not belong to any sequence.
+    if (!rules.ordered) return false
 
     const reason = `they wait for job ${job.id}, and no worker takes '${job.type}'`
     warn(`jobs are left in the ordered queue '${queue}': ${reason}`, `blocked ${queue} ${job.type}`)
@@ -5353,6 +5537,7 @@ interface NewJob extends Pick<EnqueueOptions, 'queue' | 'delay' | 'priority' | '
   unique?: { key: string; until: 'finished' | 'started' | 'window'; window?: TimeSpan }
   debounce?: Debounce
   replace?: string
+  sequence?: NonNullable<EnqueueOptions['sequence']>
   expiresIn?: TimeSpan
   startBy?: string
   timeout?: TimeSpan
@@ -5367,6 +5552,7 @@ const payloadBytesMax = 1 << 20
 const planBytesMax = 64 << 10
 /** For the request of a `step.spawn`. */
 const spawnBytesMax = 5 << 20
+const sequenceKeyBytesMax = 256
 const jobTagsMax = 10
 const delayMax = inMilliseconds('3650d', 'delay')
 
@@ -5408,6 +5594,11 @@ const isDebounce: Rule = (debounce, pointer) => {
     && debounceTimesOf(debounce).quiet <= debounceTimesOf(debounce).max
 }
 
+const isSequenceKey: Rule = key => isJobName(key) && utf8Of(key).length <= sequenceKeyBytesMax
+
+const isSequence: Rule = (sequence, pointer) => isSequenceKey(sequence, pointer)
+  || objectOf({ key: isSequenceKey, onDead: oneOf('continue', 'block') }, 'key')(sequence, pointer)
+
 const isForbidden: Rule = () => false
 
 /** A node adds one tag to a follow-up. */
@@ -5428,7 +5619,7 @@ function checkJob(job: NewJob, now: number, pointer = '', payloadMax = payloadBy
     delay: spanBetween(0, `${delayMax}ms`), runAt: time => !job.delay && timeOf(time) >= 0 && timeOf(time) <= now + delayMax,
     unique: objectOf({ key: isJobName, until: oneOf('finished', 'started', 'window'), window: spanBetween('1ms', '365d') }, 'key'),
     debounce: (debounce, place) => !job.unique && !job.delay && !job.runAt && isDebounce(debounce, place),
-    replace: key => !job.unique && !job.debounce && isJobName(key),
+    replace: key => !job.unique && !job.debounce && isJobName(key), sequence: isSequence,
     startBy: time => !job.expiresIn && timeOf(time) >= 0 && timeOf(time) <= dueTimeOf(job, now) + delayMax,
   }, 'type')(job, pointer)
 
@@ -5479,24 +5670,26 @@ function checkLease({ types, max, lease }: Record<string, unknown>): void {
   objectOf(rules)({ types, max, lease }, '')
 }
 
-/** The `if` of a retry, which is its only member. */
-function retryConditionOf(body: string): { state: string; at?: string } | undefined {
-  const { if: seen, ...others } = JSON.parse(body)
+/** `seen` is the `if` of a retry. */
+function retryRequestOf(body: string): { seen?: { state: string; at?: string }; from?: string } {
+  const { if: seen, from, ...others } = JSON.parse(body)
   const [unknown] = Object.keys(others)
   if (unknown !== undefined) throw new Refusal(422, 'invalid_body', `/${unknown} is an unknown member`)
-  return seen
+  return { seen, from }
 }
 
 const jobStates = ['scheduled', 'ready', 'held', 'leased', 'retrying', 'completed', 'dead', 'cancelled']
 
 /** The filters of a request for many jobs. */
 function filtersOf(query: URLSearchParams): Record<string, string | undefined> {
-  const [queue, type, state, tag, parent] = listFilters.map(name => query.get(name) ?? undefined)
-  const isValid = [queue, type, tag].every(name => name === undefined || isJobName(name))
-    && (state === undefined || jobStates.includes(state) || state === 'unfinished' && Boolean(tag || parent))
+  const [queue, type, state, tag, parent, sequence] = listFilters.map(name => query.get(name) ?? undefined)
+  const isNarrow = Boolean(tag || parent || sequence)
+  const isValid = [queue, type, tag, sequence].every(name => name === undefined || isJobName(name))
+    && (state === undefined || jobStates.includes(state) || state === 'unfinished' && isNarrow)
     && (parent === undefined || /^[0-9a-f]{16}$/.test(parent))
   if (!isValid) throw new Refusal(422, 'invalid_parameter', 'A filter needs a valid name, state or id.')
-  return { queue, type, state, tag, parent }
+  if (sequence && !queue) throw new Refusal(422, 'invalid_parameter', 'sequence needs queue.')
+  return { queue, type, state, tag, parent, sequence }
 }
 
 /** Milliseconds. */
@@ -5619,6 +5812,16 @@ function endJoinWith(counts: ChildCounts, join: ImitatedStep): void {
   join.result = counts
 }
 
+const isNotification = (step: ImitatedStep): boolean => step.state === 'notified' && !step.on && !step.children
+
+/** Like a node, it tells a spawn from another step only by its result. */
+const mayBeSpawn = ({ state, result }: ImitatedStep): boolean =>
+  state === 'done' && /^\{"count":\d+\}$/.test(JSON.stringify(result) ?? '')
+
+const labelOf = (step: ImitatedStep): string => stepLabel(step.state !== 'done', step.name)
+
+const nameBytesOf = (step: ImitatedStep): number => utf8Of(step.name + (step.on?.join('\n') ?? '')).length
+
 function notificationOf(body: string): { name: string; result: unknown } {
   const { name, result } = JSON.parse(body)
   if (!isJobName(name)) throw new Refusal(422, 'invalid_body', `/name cannot be ${JSON.stringify(name)}`)
@@ -5704,7 +5907,32 @@ class ImitatedSteps {
     for (const step of this.steps.values()) if (step.state === 'waiting') step.state = 'elapsed'
   }
 
+  /** Deletes a step and all later ones. Notifications stay, because nobody would send them again. */
+  forgetFrom(name: string, hasChildren: boolean): void {
+    const steps = this.list()
+    const start = steps.findIndex(step => step.name === name && !isNotification(step))
+    if (start < 0) {
+      const expected = 'a step of this job, or a wait that no notification of its name has ended'
+      throw new Refusal(422, 'invalid_body', `/from: expected ${expected}`)
+    }
+
+    const usedEvents = steps.slice(0, start).map(step => step.event)
+    const forgotten = steps.slice(start)
+      .filter(step => !isNotification(step) && (step.state === 'done' || !usedEvents.includes(step.name)))
+    if (hasChildren && forgotten.some(mayBeSpawn)) {
+      throw new Refusal(422, 'invalid_body', '/from: the job would add its children again: name a step after its spawn')
+    }
+
+    for (const step of forgotten) {
+      this.steps.delete(labelOf(step))
+      this.bytes -= nameBytesOf(step) + resultBytesOf(step.result)
+    }
+  }
+
+  /** Its wait moves to the end of the list, which is where the handler has reached it. */
   private dropNotification(step: ImitatedStep): void {
+    this.steps.delete(labelOf(step))
+    this.steps.set(labelOf(step), step)
     this.bytes -= resultBytesOf(step.result)
     step.state = 'elapsed'
     step.result = undefined
@@ -5718,9 +5946,9 @@ class ImitatedSteps {
 
   /** Adds a step, or replaces an open wait. */
   private put(step: ImitatedStep): ImitatedStep {
-    const label = stepLabel(step.state !== 'done', step.name)
+    const label = labelOf(step)
     const isNew = !this.steps.has(label)
-    const bytes = this.bytes + resultBytesOf(step.result) + (isNew ? utf8Of(step.name + (step.on?.join('\n') ?? '')).length : 0)
+    const bytes = this.bytes + resultBytesOf(step.result) + (isNew ? nameBytesOf(step) : 0)
     if (bytes > stepBytesMax || isNew && this.steps.size >= stepsMax) throw tooManySteps()
     this.bytes = bytes
     this.steps.set(label, step)
@@ -5864,7 +6092,7 @@ interface StoredJob {
   queue: string
   given: NewJob
   idempotencyKey?: string | undefined
-  /** `waiting` is shown as `scheduled`, `retrying`, `ready` or `held`, by the clock and its limit. */
+  /** `waiting` is shown as `scheduled`, `retrying`, `ready` or `held`, by the clock, its limit and its sequence. */
   state: 'waiting' | 'leased' | 'completed' | 'dead' | 'cancelled'
   enqueuedAt: number
   runAt: number
@@ -5874,6 +6102,8 @@ interface StoredJob {
   cancelReason?: 'expired' | 'replaced' | undefined
   /** A newer job has taken its `debounce` or `replace` key. */
   isSuperseded?: boolean
+  /** It waits for an earlier job of its sequence. */
+  isBehind?: boolean
   /** When it last ended. */
   finishedAt?: number
   attempt: number
@@ -5922,6 +6152,27 @@ const isOutdated = (job: StoredJob): boolean => Boolean(job.isSuperseded) && !jo
 
 const isUnfinished = (job: StoredJob): boolean => job.state === 'waiting' || job.state === 'leased'
 
+/** Whether it waits for a worker, its time or its limit, and no longer for its sequence. */
+const isInLine = (job: StoredJob): boolean => job.state === 'waiting' && !job.isBehind
+
+const isReleased = (job: StoredJob): boolean =>
+  job.state === 'waiting' && job.attempts.at(-1)?.outcome === 'released'
+
+function sequenceOf({ given }: StoredJob): JobDetails['sequence'] {
+  const key = sequenceKeyOf(given)
+  return key === undefined ? undefined : { key, onDead: Object(given.sequence).onDead ?? 'continue' }
+}
+
+function saveStep(job: StoredJob, name: string, result: unknown): { step: StoredStep; isNew: boolean } {
+  const saved = job.steps.save(name, result)
+  if (saved.isNew) {
+    job.attempt = 1
+    job.attempts.at(-1)!.number = 1
+    job.savedWith = job.token!
+  }
+  return saved
+}
+
 function childCountsOf({ childStates }: StoredJob): ChildCounts & { unfinished: number } {
   const { waiting = 0, leased = 0, completed = 0, dead = 0, cancelled = 0 } = childStates ?? {}
   return { unfinished: waiting + leased, completed, dead, cancelled }
@@ -5941,6 +6192,13 @@ function descendantsOf(job: StoredJob): StoredJob[] {
   }
   return family.slice(1)
 }
+
+/** What leases, lists and details have in common. */
+const fieldsOf = (job: StoredJob): object => ({
+  id: job.id, queue: job.queue, type: job.given.type, payload: job.given.payload ?? null, ...splitTrace(job.given),
+  attempt: job.attempt, maxAttempts: attemptsMaxOf(job), priority: priorityOf(job),
+  enqueuedAt: new Date(job.enqueuedAt), ...job.cancelReason && { [job.cancelReason]: true },
+})
 
 /** A copy for a test to look at, without the marks of the encoding. */
 function shownParts(given: NewJob): Pick<TestJob, 'type' | 'payload' | 'options'> {
@@ -6046,6 +6304,58 @@ class ImitatedKeys {
   }
 }
 
+// ---- The sequences of the imitated node (docs/sequences.md) ----
+
+class ImitatedSequences {
+  /** The unfinished jobs of each sequence in order, after a dead one that blocks them. No set is empty. */
+  private readonly lines = new Map<string, Set<StoredJob>>()
+
+  list(queue: string, key: string): StoredJob[] {
+    return [...this.lines.get(keyIn(queue, key)) ?? []]
+  }
+
+  /** The first job of this job's sequence. */
+  firstOf(job: StoredJob): StoredJob | undefined {
+    const [first] = this.lines.get(this.nameOf(job)) ?? []
+    return first
+  }
+
+  /** What lists and details show. */
+  standingOf(job: StoredJob): object {
+    return { sequence: sequenceOf(job), behind: job.isBehind ? this.firstOf(job)!.id : undefined }
+  }
+
+  /** Whether its sequence has gone on without it. */
+  isOvertaken(job: StoredJob): boolean {
+    return Boolean(job.given.sequence) && !this.lines.get(this.nameOf(job))?.has(job)
+  }
+
+  /** Puts a new or retried job at the end, unless it still has its place. */
+  maybeJoin(job: StoredJob): void {
+    if (!this.isOvertaken(job)) return
+    const line = this.lines.get(this.nameOf(job)) ?? new Set()
+    job.isBehind = line.size > 0
+    this.lines.set(this.nameOf(job), line.add(job))
+  }
+
+  /** Returns whether the first place has become free. */
+  noteEnd(job: StoredJob): boolean {
+    const line = this.lines.get(this.nameOf(job))
+    if (!line || job.state === 'dead' && sequenceOf(job)!.onDead === 'block') return false
+
+    const wasFirst = !job.isBehind
+    job.isBehind = false
+    line.delete(job)
+    if (!line.size) this.lines.delete(this.nameOf(job))
+    return wasFirst
+  }
+
+  /** No sequence has the empty key, so a job without one finds no line. */
+  private nameOf(job: StoredJob): string {
+    return keyIn(job.queue, sequenceOf(job)?.key ?? '')
+  }
+}
+
 // ---- The limit keys of the imitated node (docs/queues.md) ----
 //
 // Only the hidden limits of `debounce` and `replace` hold a job back here, but all keys take turns as on a node. There,
@@ -6099,7 +6409,7 @@ class ImitatedLimits {
     if (hasStopped && limit.concurrency) key.freed.push([this.now(), change])
     if (hasStopped) this.unpark(key)
 
-    if (job.state === 'waiting') {
+    if (isInLine(job)) {
       this.waiting.set(job.id, { job, due: [job.runAt, change], wasPassed: false })
       this.lines.put({ ...turnOf(job), queue: limit.key })
     } else {
@@ -6206,6 +6516,7 @@ function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
   const jobs = new Map<string, StoredJob>()
   const turns = new ImitatedTurns()
   const keys = new ImitatedKeys(now)
+  const sequences = new ImitatedSequences()
   const limits = new ImitatedLimits(now, turns)
   const schedules = new Map<string, TestSchedule>()
 
@@ -6218,7 +6529,7 @@ function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
     }
     job.state = state
 
-    if (state === 'waiting') turns.put(turnOf(job))
+    if (isInLine(job)) turns.put(turnOf(job))
     else turns.remove(job.id)
     limits.noteChange(job)
   }
@@ -6258,6 +6569,7 @@ function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
       startBy: startByOf(given, runAt), attempt: 0, attempts: [], steps: new ImitatedSteps(),
     }
     jobs.set(job.id, job)
+    sequences.maybeJoin(job)
     setState(job, 'waiting')
     keys.noteNew(job)
     return job
@@ -6347,14 +6659,9 @@ function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
     }))
   }
 
-  const fieldsOf = (job: StoredJob): object => ({
-    id: job.id, queue: job.queue, type: job.given.type, payload: job.given.payload ?? null, ...splitTrace(job.given),
-    attempt: job.attempt, maxAttempts: attemptsMaxOf(job), priority: priorityOf(job), enqueuedAt: new Date(job.enqueuedAt),
-    ...job.cancelReason && { [job.cancelReason]: true },
-  })
-
   function stateOf(job: StoredJob): JobDetails['state'] {
     if (job.state !== 'waiting') return job.state
+    if (job.isBehind) return 'held'
     if (job.runAt <= now()) return limits.isHeld(job) ? 'held' : 'ready'
     return job.attempts.at(-1)?.outcome === 'failed' ? 'retrying' : 'scheduled'
   }
@@ -6381,11 +6688,20 @@ function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
     job.finishedAt = now()
     job.keepsPlace = false
     keys.noteEnd(job)
+    if (sequences.noteEnd(job)) admitNextAfter(job)
     if (job.parent) maybeWake(job.parent)
     const next = { completed: job.given.onComplete, dead: job.given.onDead, cancelled: undefined }[state]
     if (!next) return
     const payload = { payload: next.payload ?? null, parent: { id: job.id, state, attempt: job.attempt, ...outcome } }
     add(job.queue, { ...next, payload, tags: [...next.tags ?? [], `parent:${job.id}`] })
+  }
+
+  function admitNextAfter(ended: StoredJob): void {
+    let next = sequences.firstOf(ended)
+    for (; next && isTooLate(next); next = sequences.firstOf(ended)) cancel(next, 'expired')
+    if (!next) return
+    next.isBehind = false
+    waitUntilDue(next, Math.max(next.runAt, now()))
   }
 
   function cancel(job: StoredJob, reason?: StoredJob['cancelReason']): void {
@@ -6411,30 +6727,25 @@ function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
     }
   }
 
-  /** Oldest first. */
+  /** Oldest first, or in the order of their sequence. */
   function matching(query: URLSearchParams): StoredJob[] {
-    const { queue, type, state, tag, parent } = filtersOf(query)
+    const { queue, type, state, tag, parent, sequence } = filtersOf(query)
     const wantsUnfinished = state === 'unfinished'
-    const candidates = parent ? jobs.get(parent)?.children ?? [] : [...jobs.values()]
+    const children = parent ? jobs.get(parent)?.children ?? [] : undefined
+    // No child has a sequence.
+    const candidates = sequence ? (children ? [] : sequences.list(queue!, sequence)) : children ?? [...jobs.values()]
     return candidates.filter(job => job.queue === (queue ?? job.queue) && job.given.type === (type ?? job.given.type)
       && (wantsUnfinished ? isUnfinished(job) : !state || stateOf(job) === state) && (!tag || job.given.tags?.includes(tag)))
   }
+
+  const summaryOf = (job: StoredJob): object =>
+    ({ ...fieldsOf(job), ...stateTimeOf(job), ...sequences.standingOf(job), state: stateOf(job), result: job.result })
 
   function listed(job: StoredJob): object {
     const state = stateOf(job)
     const error = state === 'dead' || state === 'retrying' ? job.attempts.at(-1)?.error : undefined
     const lastError = error ? { class: error.class, message: error.message } : null
-    return { ...fieldsOf(job), ...stateTimeOf(job), state, result: job.result, lastError, trace: undefined }
-  }
-
-  function saveStep(job: StoredJob, name: string, result: unknown): { step: StoredStep; isNew: boolean } {
-    const saved = job.steps.save(name, result)
-    if (saved.isNew) {
-      job.attempt = 1
-      job.attempts.at(-1)!.number = 1
-      job.savedWith = job.token!
-    }
-    return saved
+    return { ...summaryOf(job), lastError, trace: undefined }
   }
 
   function heldWith(token: string, id: string): StoredJob {
@@ -6460,14 +6771,13 @@ function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
     else putBack(job, milliseconds)
   }
 
-  const isReleased = (job: StoredJob): boolean => job.state === 'waiting' && job.attempts.at(-1)?.outcome === 'released'
-
   const isParkedOnWait = (job: StoredJob): boolean => stateOf(job) === 'scheduled' && job.steps.hasOpenWait(now())
 
   /** Why only a forced retry may run the job, if that is so. */
   function reasonToSpare(job: StoredJob): string | undefined {
     if (job.state === 'completed') return 'The job has completed.'
     if (isParkedOnWait(job)) return 'The job is in one of its waits.'
+    if (sequences.isOvertaken(job)) return 'Its sequence has gone on, so later jobs may have run.'
     return keys.isTakenOver(job) ? 'A newer job has taken its key.' : undefined
   }
 
@@ -6577,8 +6887,11 @@ function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
       return answerWith(200, { ...counts, next: null })
     },
 
-    // One page has all jobs, the newest first.
-    'GET /v1/jobs': ({ query }) => answerWith(200, { items: matching(query).map(listed).reverse(), next: null }),
+    // One page has all jobs, the newest first unless it lists a sequence.
+    'GET /v1/jobs'({ query }) {
+      const items = matching(query).map(listed)
+      return answerWith(200, { items: query.has('sequence') ? items : items.reverse(), next: null })
+    },
 
     'GET /v1/jobs/*'({ query }, id) {
       if (inMilliseconds(query.get('wait') as TimeSpan ?? 0, 'wait') > jobWaitMax) {
@@ -6588,8 +6901,7 @@ function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
       if (query.has('wait') && isUnfinished(job)) throw notImitated('waiting for a job to end')
       const startBy = deadlineToStart(job)
       return answerWith(200, {
-        ...fieldsOf(job), ...stateTimeOf(job), state: stateOf(job), result: job.result, attempts: job.attempts,
-        progress: job.progress, ...startBy && { startBy: new Date(startBy) },
+        ...summaryOf(job), attempts: job.attempts, progress: job.progress, ...startBy && { startBy: new Date(startBy) },
         ...isOneAtATime(job) && { oneAtATime: true }, ...job.children && { children: childCountsOf(job) },
       })
     },
@@ -6610,12 +6922,14 @@ function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
     },
 
     'POST /v1/jobs/*/retry'({ body, query }, id) {
-      const seen = retryConditionOf(body)
+      const { seen, from } = retryRequestOf(body)
       const job = known(id)
-      if (job.state === 'leased' || seen && !isAsSeen(job, seen)) throw wrongState()
+      if (job.state === 'leased' || job.isBehind || seen && !isAsSeen(job, seen)) throw wrongState()
+      if (from && job.state !== 'dead' && job.state !== 'cancelled') throw wrongState()
       const reason = query.get('force') === 'true' ? undefined : reasonToSpare(job)
       if (reason) throw new Refusal(409, 'job_spared', reason)
 
+      if (from) job.steps.forgetFrom(from, Boolean(job.children))
       if (isReleased(job)) job.steps.endOpenWaits()
       if (job.state !== 'waiting') {
         job.attempt = 0
@@ -6624,6 +6938,7 @@ function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
       job.startBy = undefined
       job.cancelReason = undefined
       keys.noteRetry(job)
+      sequences.maybeJoin(job)
       if (stateOf(job) !== 'ready') putBack(job, 0)
       return answerWith(200)
     },
@@ -6865,7 +7180,7 @@ const missingTableCodes = ['42P01', 'P2021', 'TableDoesNotExist']
 interface NewOutboxRow {
   /** The job's idempotency key. */
   key: string
-  /** Shared by the jobs that replace each other. */
+  /** Shared by the jobs that replace each other, or by those of a sequence. It then begins with "s". */
   line: string | null
   /** The job as JSON. A repeat of a key must have the same bytes. */
   body: string
@@ -6892,6 +7207,8 @@ const insertSQL = `
  * The table is mostly empty, so a backlog meets a planner without statistics. That takes a plain `error IS NULL` to be
  * rare, and then scans the table once for each row. Each `CASE` hides that test, and the `>=` makes the index of lines
  * the only cheap way to a line's first row. `octet_length` does not read a large body.
+ *
+ * A parked row of a sequence stays the first of its line, because the later jobs must not run without it.
  */
 const pageSQL = `
   SELECT seq::text AS seq, key::text, line::text, body, trace, found::text FROM (
@@ -6899,7 +7216,8 @@ const pageSQL = `
     FROM (
       SELECT seq, key, line, body, trace FROM tribe_outbox own
       WHERE seq > $1::text::bigint AND CASE WHEN error IS NOT NULL THEN false WHEN line IS NULL THEN true ELSE seq = (
-        SELECT seq FROM tribe_outbox WHERE line >= own.line AND CASE WHEN error IS NULL THEN true END
+        SELECT seq FROM tribe_outbox WHERE line >= own.line
+          AND CASE WHEN error IS NULL OR substr(line, 1, 1) = 's' THEN true END
         ORDER BY line, seq LIMIT 1) END
       ORDER BY seq LIMIT ${pageRowsMax}) sendable
     WINDOW by_seq AS (ORDER BY seq)) measured
@@ -6910,7 +7228,8 @@ const deleteSQL = `
   DELETE FROM tribe_outbox WHERE seq = ANY (ARRAY(
     SELECT seq FROM tribe_outbox WHERE seq = ANY ($1::text::bigint[] || ARRAY(
       SELECT parked.seq FROM tribe_outbox newer JOIN tribe_outbox parked ON parked.line = newer.line
-      WHERE newer.seq = ANY ($2::text::bigint[]) AND parked.seq < newer.seq AND parked.error IS NOT NULL))
+      WHERE newer.seq = ANY ($2::text::bigint[]) AND parked.seq < newer.seq AND parked.error IS NOT NULL
+        AND substr(parked.line, 1, 1) <> 's'))
     FOR UPDATE SKIP LOCKED))
   RETURNING seq::text AS seq`
 
@@ -6949,7 +7268,7 @@ class OutboxTable {
     this.query = query
   }
 
-  /** The next rows that may be sent: not parked, and each the first such row of its line. */
+  /** The next rows that may be sent: not parked, and each the first of its line. */
   async readPage(afterSeq: string): Promise<{ rows: OutboxRow[]; isLast: boolean }> {
     const rows = await this.rowsOf<OutboxRow & { found: string }>(pageSQL, [afterSeq])
     return { rows, isLast: rows.length < pageRowsMax && rows.length === Number(rows[0]?.found ?? 0) }
@@ -7016,12 +7335,17 @@ function outboxRowOf(
   if (!isJobName(key)) throw optionError('An idempotencyKey has 1 to 512 bytes')
 
   const tags = [...job.tags ?? [], `outbox:${shortHashOf(key)}`]
-  const lineKey = job.debounce?.key ?? job.replace
-  return {
-    key,
-    line: lineKey ? shortHashOf([job.queue ?? jobDefaults.queue, job.type, lineKey].join('\n')) : null,
-    body: JSON.stringify({ ...withFixedTimes(job, context.now), tags }),
-  }
+  return { key, line: outboxLineOf(job), body: JSON.stringify({ ...withFixedTimes(job, context.now), tags }) }
+}
+
+/** A sequence counts across types. Its line begins with "s", which is no hex digit, so that SQL can recognise it. */
+function outboxLineOf(job: NewJob): string | null {
+  const queue = job.queue ?? jobDefaults.queue
+  const sequence = sequenceKeyOf(job)
+  if (sequence) return `s${shortHashOf([queue, '', sequence].join('\n')).slice(0, -1)}`
+
+  const key = job.debounce?.key ?? job.replace
+  return key ? shortHashOf([queue, job.type, key].join('\n')) : null
 }
 
 function checkOutboxJob(job: NewJob, { now, payloadMax }: RowContext): void {
@@ -7039,6 +7363,8 @@ function checkOutboxJob(job: NewJob, { now, payloadMax }: RowContext): void {
 
 /** A node would count `delay` and `expiresIn` from the moment at which the row reaches it. */
 function withFixedTimes(job: NewJob, now: number): NewJob {
+  // Its pause begins only at the node, and could outlast a fixed deadline.
+  if (job.debounce) return job
   const { delay, expiresIn, ...fixed } = job
   const dueAt = dueTimeOf(job, now)
   if (delay && dueAt > now) fixed.runAt = new Date(dueAt).toISOString()

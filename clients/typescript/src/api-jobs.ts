@@ -33,6 +33,12 @@ export interface EnqueueOptions {
    * is added. Without a `limit`, the jobs of one key run one at a time. Not with `unique` or `debounce`.
    */
   replace?: string
+  /**
+   * The jobs of a queue with this key, of any type, start in the order of their enqueue, each once the one before has
+   * ended. A dead job lets the next one start, unless its `onDead` is `'block'`. A key has up to 256 bytes. Not with
+   * `debounce` or `replace`, and not in an ordered queue.
+   */
+  sequence?: string | { key: string; onDead?: 'continue' | 'block' }
   /** No attempt starts later than this after the job was first due. The job is cancelled instead. */
   expiresIn?: TimeSpan
   /** How long an attempt may take. Default: `'60s'` for a pushed call, and no limit at a worker. */
@@ -64,7 +70,7 @@ export interface FollowUp
 
 /** A job for `step.spawn`. It goes into its parent's queue. */
 export interface ChildJob
-  extends Omit<EnqueueOptions, 'queue' | 'unique' | 'debounce' | 'replace' | 'idempotencyKey' | 'trace'> {
+  extends Omit<EnqueueOptions, 'queue' | 'unique' | 'debounce' | 'replace' | 'sequence' | 'idempotencyKey' | 'trace'> {
   type: string
   payload?: unknown
   /** Up to 8. The node adds `parent:ID`. */
@@ -73,6 +79,8 @@ export interface ChildJob
 
 export interface RetryOptions {
   force?: boolean
+  /** For a dead or cancelled job: the name of a step that runs again, with all later ones. Notifications are kept. */
+  from?: string
   /** @deprecated The opposite of `force`. */
   safe?: boolean
 }
@@ -106,6 +114,9 @@ export interface JobDetails<Payload = unknown> {
   replaced?: boolean
   /** The job never runs beside another of its schedule, or of its `debounce` or `replace` key. */
   oneAtATime?: boolean
+  sequence?: { key: string; onDead: 'continue' | 'block' }
+  /** The id of the first job of its sequence, while this one is `held` behind it. */
+  behind?: string
   /** The context in which it was enqueued; see `traceJobs`. */
   trace?: TraceContext
   /** For a job that has spawned some. */

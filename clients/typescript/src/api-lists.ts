@@ -9,6 +9,8 @@ export interface JobFilter {
   tag?: string | undefined
   /** The id of a job. Its direct children match, and its follow-ups do not. */
   parent?: string | undefined
+  /** Needs `queue`. The unfinished jobs of this sequence match, and so does a dead one that blocks it, in order. */
+  sequence?: string | undefined
 }
 
 /** A job as `listJobs` finds it. A payload that QStash has redacted is the text `'REDACTED'`. */

@@ -102,3 +102,118 @@ export class DebounceOrder {
     else this.lines.delete(key)
   }
 }
+
+// ---- The order of calls for one sequence ----
+//
+// Here too each key has only one request under way, and every call sends its own. But no call can stand for another,
+// and one `enqueueMany` takes its place in many lines at once. After an outage nobody knows whether a call's jobs are
+// stored, so all calls that wait for it fail: sending any of them could leave a gap that a repeat would fill too late.
+
+/** A waiting call shows this often that the platform has not dropped it. */
+const sequenceHeartbeat = 5000
+
+interface SequenceOutage {
+  error: TribeError
+  /** The number of the last call that was made before it was known. A later one may be the caller's repeat. */
+  lastCall: number
+}
+
+interface SequenceCall {
+  number: number
+  /** When it last began a request or a round of waiting. `debounceWaitMax` later it has lost its place. */
+  aliveAt: number
+  /** Never rejects. With an outage, the calls that wait for this one are not sent. */
+  ended: Promise<{ outage: SequenceOutage | undefined }>
+}
+
+/** Exists until the last call for its key has ended. */
+interface SequenceLine {
+  last: SequenceCall
+  length: number
+}
+
+const timeLeftOf = (call: SequenceCall): number => call.aliveAt + debounceWaitMax - clock()
+
+const stalledError = () => new TribeError(`A call for this sequence had no answer in ${debounceWaitMax} ms`)
+
+function keepPlace(call: SequenceCall): void {
+  if (timeLeftOf(call) <= 0) throw stalledError()
+  call.aliveAt = clock()
+}
+
+/** Each call gets an error of its own, because `enqueueMany` adds its `ids`. */
+function unsentError({ error: { message, status, code } }: SequenceOutage): TribeError {
+  return new TribeError(`Not sent, because an earlier call for its sequence has failed: ${message}`, status, code)
+}
+
+export class SequenceOrder {
+  private readonly lines = new Map<string, SequenceLine>()
+  private callCount = 0
+
+  isBusy(key: string): boolean {
+    return this.lineOf(key) !== undefined
+  }
+
+  /** Calls `work` once the earlier calls with any of these keys have ended. It calls `goOn` before each request. */
+  async send<Result>(keys: string[], work: (goOn: () => void) => Promise<Result>): Promise<Result> {
+    if (!keys.length) return work(() => undefined)
+    const found = new Map(keys.map(key => [key, this.lineOf(key)]))
+    const earlier = new Set([...found.values()].flatMap(line => line?.last ?? []))
+    if ([...found.values()].some(line => line && line.length >= debounceCallsMax)) {
+      throw new TribeError(`${debounceCallsMax} calls for this sequence are already waiting`)
+    }
+
+    let end: (outcome: Awaited<SequenceCall['ended']>) => void
+    const ended: SequenceCall['ended'] = new Promise(resolve => { end = resolve })
+    const call = { number: ++this.callCount, aliveAt: clock(), ended }
+    const joined = [...found].map(([key, line]) => ({ key, line: this.join(key, line, call) }))
+    let outage: SequenceOutage | undefined
+    try {
+      if (earlier.size) outage = await this.waitForAll(earlier, call)
+      if (outage) throw unsentError(outage)
+      return await work(() => keepPlace(call))
+    } catch (error) {
+      if (isPassing(error)) outage ??= this.outageOf(error as TribeError)
+      throw error
+    } finally {
+      for (const { key, line } of joined) {
+        line.length--
+        if (this.lines.get(key)?.last === call) this.lines.delete(key)
+      }
+      end!({ outage })
+    }
+  }
+
+  /** A line whose last call is presumed to be dropped holds up no new call. */
+  private lineOf(key: string): SequenceLine | undefined {
+    const line = this.lines.get(key)
+    return line && timeLeftOf(line.last) > 0 ? line : undefined
+  }
+
+  private join(key: string, found: SequenceLine | undefined, call: SequenceCall): SequenceLine {
+    const line = found ?? { last: call, length: 0 }
+    line.last = call
+    line.length++
+    this.lines.set(key, line)
+    return line
+  }
+
+  /** Goes on waiting after an outage in one line, or a new call could overtake those that remain in the others. */
+  private async waitForAll(earlier: Set<SequenceCall>, call: SequenceCall): Promise<SequenceOutage | undefined> {
+    let outage: SequenceOutage | undefined
+    for (const other of earlier) {
+      const giveUp = () => timeLeftOf(other) <= 0 ? { outage: this.outageOf(stalledError()) } : undefined
+      let outcome: Awaited<SequenceCall['ended']> | undefined
+      while (!outcome) {
+        outcome = await within(Math.min(timeLeftOf(other), sequenceHeartbeat), other.ended, giveUp)
+        keepPlace(call)
+      }
+      if (outcome.outage && call.number <= outcome.outage.lastCall) outage ??= outcome.outage
+    }
+    return outage
+  }
+
+  private outageOf(error: TribeError): SequenceOutage {
+    return { error, lastCall: this.callCount }
+  }
+}

@@ -4,7 +4,7 @@ import { jobDefaults, type NewJob } from './imitated-options.js'
 import type { ImitatedSteps } from './imitated-steps.js'
 import { splitTrace, withoutTrace } from './imitated-traces.js'
 import type { Turn } from './imitated-turns.js'
-import { payloadOf, typedTag } from './jobs.js'
+import { payloadOf, sequenceKeyOf, typedTag, type StoredStep } from './jobs.js'
 
 // ---- One job of the imitated node, and its family ----
 
@@ -13,7 +13,7 @@ export interface StoredJob {
   queue: string
   given: NewJob
   idempotencyKey?: string | undefined
-  /** `waiting` is shown as `scheduled`, `retrying`, `ready` or `held`, by the clock and its limit. */
+  /** `waiting` is shown as `scheduled`, `retrying`, `ready` or `held`, by the clock, its limit and its sequence. */
   state: 'waiting' | 'leased' | 'completed' | 'dead' | 'cancelled'
   enqueuedAt: number
   runAt: number
@@ -23,6 +23,8 @@ export interface StoredJob {
   cancelReason?: 'expired' | 'replaced' | undefined
   /** A newer job has taken its `debounce` or `replace` key. */
   isSuperseded?: boolean
+  /** It waits for an earlier job of its sequence. */
+  isBehind?: boolean
   /** When it last ended. */
   finishedAt?: number
   attempt: number
@@ -71,6 +73,27 @@ export const isOutdated = (job: StoredJob): boolean => Boolean(job.isSuperseded)
 
 export const isUnfinished = (job: StoredJob): boolean => job.state === 'waiting' || job.state === 'leased'
 
+/** Whether it waits for a worker, its time or its limit, and no longer for its sequence. */
+export const isInLine = (job: StoredJob): boolean => job.state === 'waiting' && !job.isBehind
+
+export const isReleased = (job: StoredJob): boolean =>
+  job.state === 'waiting' && job.attempts.at(-1)?.outcome === 'released'
+
+export function sequenceOf({ given }: StoredJob): JobDetails['sequence'] {
+  const key = sequenceKeyOf(given)
+  return key === undefined ? undefined : { key, onDead: Object(given.sequence).onDead ?? 'continue' }
+}
+
+export function saveStep(job: StoredJob, name: string, result: unknown): { step: StoredStep; isNew: boolean } {
+  const saved = job.steps.save(name, result)
+  if (saved.isNew) {
+    job.attempt = 1
+    job.attempts.at(-1)!.number = 1
+    job.savedWith = job.token!
+  }
+  return saved
+}
+
 export function childCountsOf({ childStates }: StoredJob): ChildCounts & { unfinished: number } {
   const { waiting = 0, leased = 0, completed = 0, dead = 0, cancelled = 0 } = childStates ?? {}
   return { unfinished: waiting + leased, completed, dead, cancelled }
@@ -90,6 +113,13 @@ export function descendantsOf(job: StoredJob): StoredJob[] {
   }
   return family.slice(1)
 }
+
+/** What leases, lists and details have in common. */
+export const fieldsOf = (job: StoredJob): object => ({
+  id: job.id, queue: job.queue, type: job.given.type, payload: job.given.payload ?? null, ...splitTrace(job.given),
+  attempt: job.attempt, maxAttempts: attemptsMaxOf(job), priority: priorityOf(job),
+  enqueuedAt: new Date(job.enqueuedAt), ...job.cancelReason && { [job.cancelReason]: true },
+})
 
 /** A copy for a test to look at, without the marks of the encoding. */
 export function shownParts(given: NewJob): Pick<TestJob, 'type' | 'payload' | 'options'> {

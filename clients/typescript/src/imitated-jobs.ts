@@ -2,19 +2,19 @@ import type { JobDetails } from './api-jobs.js'
 import type { TestJob, TestSchedule } from './api-testing.js'
 import type { TimeSpan } from './api-time.js'
 import { attemptsMaxOf, childCountsOf, descendantsOf, isUnfinished, joinResultOf } from './imitated-job.js'
-import { isOneAtATime, isOutdated } from './imitated-job.js'
-import { deadlineToStart, keyIn, priorityOf, shownJob, shownParts, turnOf, type StoredJob } from './imitated-job.js'
-import { checkIdempotencyKey, ImitatedKeys } from './imitated-keys.js'
+import { fieldsOf, isInLine, isOneAtATime, isOutdated, isReleased, saveStep } from './imitated-job.js'
+import { deadlineToStart, keyIn, shownJob, shownParts, turnOf, type StoredJob } from './imitated-job.js'
+import { checkIdempotencyKey, ImitatedKeys, ImitatedSequences } from './imitated-keys.js'
 import { ImitatedLimits } from './imitated-limits.js'
-import { checkChildren, checkJob, checkLease, checkSchedule, filtersOf, retryConditionOf } from './imitated-options.js'
+import { checkChildren, checkJob, checkLease, checkSchedule, filtersOf, retryRequestOf } from './imitated-options.js'
 import { debounceTimesOf, dueTimeOf, jobDefaults, pauseAfter, startByOf, type NewJob } from './imitated-options.js'
 import { ImitatedSteps, notificationOf } from './imitated-steps.js'
-import { askedWithTrace, splitTrace, withTrace } from './imitated-traces.js'
+import { askedWithTrace, withTrace } from './imitated-traces.js'
 import { ImitatedTurns } from './imitated-turns.js'
 import { answerWith, batchResultOf, notImitated, Refusal } from './imitation.js'
 import type { Asked, Routes, TestClock } from './imitation.js'
 import type { Settlement } from './job-batches.js'
-import { fillerKeyEnd, type StoredStep } from './jobs.js'
+import { fillerKeyEnd } from './jobs.js'
 import type { Answer } from './platform.js'
 import { inMilliseconds, spanText } from './time.js'
 import type { LeasedJob } from './workers.js'
@@ -44,6 +44,7 @@ export function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
   const jobs = new Map<string, StoredJob>()
   const turns = new ImitatedTurns()
   const keys = new ImitatedKeys(now)
+  const sequences = new ImitatedSequences()
   const limits = new ImitatedLimits(now, turns)
   const schedules = new Map<string, TestSchedule>()
 
@@ -56,7 +57,7 @@ export function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
     }
     job.state = state
 
-    if (state === 'waiting') turns.put(turnOf(job))
+    if (isInLine(job)) turns.put(turnOf(job))
     else turns.remove(job.id)
     limits.noteChange(job)
   }
@@ -96,6 +97,7 @@ export function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
       startBy: startByOf(given, runAt), attempt: 0, attempts: [], steps: new ImitatedSteps(),
     }
     jobs.set(job.id, job)
+    sequences.maybeJoin(job)
     setState(job, 'waiting')
     keys.noteNew(job)
     return job
@@ -185,14 +187,9 @@ export function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
     }))
   }
 
-  const fieldsOf = (job: StoredJob): object => ({
-    id: job.id, queue: job.queue, type: job.given.type, payload: job.given.payload ?? null, ...splitTrace(job.given),
-    attempt: job.attempt, maxAttempts: attemptsMaxOf(job), priority: priorityOf(job), enqueuedAt: new Date(job.enqueuedAt),
-    ...job.cancelReason && { [job.cancelReason]: true },
-  })
-
   function stateOf(job: StoredJob): JobDetails['state'] {
     if (job.state !== 'waiting') return job.state
+    if (job.isBehind) return 'held'
     if (job.runAt <= now()) return limits.isHeld(job) ? 'held' : 'ready'
     return job.attempts.at(-1)?.outcome === 'failed' ? 'retrying' : 'scheduled'
   }
@@ -219,11 +216,20 @@ export function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
     job.finishedAt = now()
     job.keepsPlace = false
     keys.noteEnd(job)
+    if (sequences.noteEnd(job)) admitNextAfter(job)
     if (job.parent) maybeWake(job.parent)
     const next = { completed: job.given.onComplete, dead: job.given.onDead, cancelled: undefined }[state]
     if (!next) return
     const payload = { payload: next.payload ?? null, parent: { id: job.id, state, attempt: job.attempt, ...outcome } }
     add(job.queue, { ...next, payload, tags: [...next.tags ?? [], `parent:${job.id}`] })
+  }
+
+  function admitNextAfter(ended: StoredJob): void {
+    let next = sequences.firstOf(ended)
+    for (; next && isTooLate(next); next = sequences.firstOf(ended)) cancel(next, 'expired')
+    if (!next) return
+    next.isBehind = false
+    waitUntilDue(next, Math.max(next.runAt, now()))
   }
 
   function cancel(job: StoredJob, reason?: StoredJob['cancelReason']): void {
@@ -249,30 +255,25 @@ export function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
     }
   }
 
-  /** Oldest first. */
+  /** Oldest first, or in the order of their sequence. */
   function matching(query: URLSearchParams): StoredJob[] {
-    const { queue, type, state, tag, parent } = filtersOf(query)
+    const { queue, type, state, tag, parent, sequence } = filtersOf(query)
     const wantsUnfinished = state === 'unfinished'
-    const candidates = parent ? jobs.get(parent)?.children ?? [] : [...jobs.values()]
+    const children = parent ? jobs.get(parent)?.children ?? [] : undefined
+    // No child has a sequence.
+    const candidates = sequence ? (children ? [] : sequences.list(queue!, sequence)) : children ?? [...jobs.values()]
     return candidates.filter(job => job.queue === (queue ?? job.queue) && job.given.type === (type ?? job.given.type)
       && (wantsUnfinished ? isUnfinished(job) : !state || stateOf(job) === state) && (!tag || job.given.tags?.includes(tag)))
   }
+
+  const summaryOf = (job: StoredJob): object =>
+    ({ ...fieldsOf(job), ...stateTimeOf(job), ...sequences.standingOf(job), state: stateOf(job), result: job.result })
 
   function listed(job: StoredJob): object {
     const state = stateOf(job)
     const error = state === 'dead' || state === 'retrying' ? job.attempts.at(-1)?.error : undefined
     const lastError = error ? { class: error.class, message: error.message } : null
-    return { ...fieldsOf(job), ...stateTimeOf(job), state, result: job.result, lastError, trace: undefined }
-  }
-
-  function saveStep(job: StoredJob, name: string, result: unknown): { step: StoredStep; isNew: boolean } {
-    const saved = job.steps.save(name, result)
-    if (saved.isNew) {
-      job.attempt = 1
-      job.attempts.at(-1)!.number = 1
-      job.savedWith = job.token!
-    }
-    return saved
+    return { ...summaryOf(job), lastError, trace: undefined }
   }
 
   function heldWith(token: string, id: string): StoredJob {
@@ -298,14 +299,13 @@ export function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
     else putBack(job, milliseconds)
   }
 
-  const isReleased = (job: StoredJob): boolean => job.state === 'waiting' && job.attempts.at(-1)?.outcome === 'released'
-
   const isParkedOnWait = (job: StoredJob): boolean => stateOf(job) === 'scheduled' && job.steps.hasOpenWait(now())
 
   /** Why only a forced retry may run the job, if that is so. */
   function reasonToSpare(job: StoredJob): string | undefined {
     if (job.state === 'completed') return 'The job has completed.'
     if (isParkedOnWait(job)) return 'The job is in one of its waits.'
+    if (sequences.isOvertaken(job)) return 'Its sequence has gone on, so later jobs may have run.'
     return keys.isTakenOver(job) ? 'A newer job has taken its key.' : undefined
   }
 
@@ -415,8 +415,11 @@ export function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
       return answerWith(200, { ...counts, next: null })
     },
 
-    // One page has all jobs, the newest first.
-    'GET /v1/jobs': ({ query }) => answerWith(200, { items: matching(query).map(listed).reverse(), next: null }),
+    // One page has all jobs, the newest first unless it lists a sequence.
+    'GET /v1/jobs'({ query }) {
+      const items = matching(query).map(listed)
+      return answerWith(200, { items: query.has('sequence') ? items : items.reverse(), next: null })
+    },
 
     'GET /v1/jobs/*'({ query }, id) {
       if (inMilliseconds(query.get('wait') as TimeSpan ?? 0, 'wait') > jobWaitMax) {
@@ -426,8 +429,7 @@ export function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
       if (query.has('wait') && isUnfinished(job)) throw notImitated('waiting for a job to end')
       const startBy = deadlineToStart(job)
       return answerWith(200, {
-        ...fieldsOf(job), ...stateTimeOf(job), state: stateOf(job), result: job.result, attempts: job.attempts,
-        progress: job.progress, ...startBy && { startBy: new Date(startBy) },
+        ...summaryOf(job), attempts: job.attempts, progress: job.progress, ...startBy && { startBy: new Date(startBy) },
         ...isOneAtATime(job) && { oneAtATime: true }, ...job.children && { children: childCountsOf(job) },
       })
     },
@@ -448,12 +450,14 @@ export function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
     },
 
     'POST /v1/jobs/*/retry'({ body, query }, id) {
-      const seen = retryConditionOf(body)
+      const { seen, from } = retryRequestOf(body)
       const job = known(id)
-      if (job.state === 'leased' || seen && !isAsSeen(job, seen)) throw wrongState()
+      if (job.state === 'leased' || job.isBehind || seen && !isAsSeen(job, seen)) throw wrongState()
+      if (from && job.state !== 'dead' && job.state !== 'cancelled') throw wrongState()
       const reason = query.get('force') === 'true' ? undefined : reasonToSpare(job)
       if (reason) throw new Refusal(409, 'job_spared', reason)
 
+      if (from) job.steps.forgetFrom(from, Boolean(job.children))
       if (isReleased(job)) job.steps.endOpenWaits()
       if (job.state !== 'waiting') {
         job.attempt = 0
@@ -462,6 +466,7 @@ export function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
       job.startBy = undefined
       job.cancelReason = undefined
       keys.noteRetry(job)
+      sequences.maybeJoin(job)
       if (stateOf(job) !== 'ready') putBack(job, 0)
       return answerWith(200)
     },

@@ -1,5 +1,5 @@
 import type { TimeSpan } from './api-time.js'
-import { isOutdated, isUnfinished, keyIn, replaceKeyOf, type StoredJob } from './imitated-job.js'
+import { isOutdated, isUnfinished, keyIn, replaceKeyOf, sequenceOf, type StoredJob } from './imitated-job.js'
 import type { NewJob } from './imitated-options.js'
 import { Refusal } from './imitation.js'
 import { isJobName } from './jobs.js'
@@ -92,5 +92,57 @@ export class ImitatedKeys {
 
   private freeUniqueKey(job: StoredJob): void {
     if (this.uniqueHolder(job.queue, job.given) === job) this.uniqueKeys.delete(uniqueKeyOf(job))
+  }
+}
+
+// ---- The sequences of the imitated node (docs/sequences.md) ----
+
+export class ImitatedSequences {
+  /** The unfinished jobs of each sequence in order, after a dead one that blocks them. No set is empty. */
+  private readonly lines = new Map<string, Set<StoredJob>>()
+
+  list(queue: string, key: string): StoredJob[] {
+    return [...this.lines.get(keyIn(queue, key)) ?? []]
+  }
+
+  /** The first job of this job's sequence. */
+  firstOf(job: StoredJob): StoredJob | undefined {
+    const [first] = this.lines.get(this.nameOf(job)) ?? []
+    return first
+  }
+
+  /** What lists and details show. */
+  standingOf(job: StoredJob): object {
+    return { sequence: sequenceOf(job), behind: job.isBehind ? this.firstOf(job)!.id : undefined }
+  }
+
+  /** Whether its sequence has gone on without it. */
+  isOvertaken(job: StoredJob): boolean {
+    return Boolean(job.given.sequence) && !this.lines.get(this.nameOf(job))?.has(job)
+  }
+
+  /** Puts a new or retried job at the end, unless it still has its place. */
+  maybeJoin(job: StoredJob): void {
+    if (!this.isOvertaken(job)) return
+    const line = this.lines.get(this.nameOf(job)) ?? new Set()
+    job.isBehind = line.size > 0
+    this.lines.set(this.nameOf(job), line.add(job))
+  }
+
+  /** Returns whether the first place has become free. */
+  noteEnd(job: StoredJob): boolean {
+    const line = this.lines.get(this.nameOf(job))
+    if (!line || job.state === 'dead' && sequenceOf(job)!.onDead === 'block') return false
+
+    const wasFirst = !job.isBehind
+    job.isBehind = false
+    line.delete(job)
+    if (!line.size) this.lines.delete(this.nameOf(job))
+    return wasFirst
+  }
+
+  /** No sequence has the empty key, so a job without one finds no line. */
+  private nameOf(job: StoredJob): string {
+    return keyIn(job.queue, sequenceOf(job)?.key ?? '')
   }
 }

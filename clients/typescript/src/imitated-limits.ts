@@ -1,4 +1,4 @@
-import { isOneAtATime, keyIn, priorityOf, replaceKeyOf, turnOf, type StoredJob } from './imitated-job.js'
+import { isInLine, isOneAtATime, keyIn, priorityOf, replaceKeyOf, turnOf, type StoredJob } from './imitated-job.js'
 import type { NewJob } from './imitated-options.js'
 import { ImitatedTurns } from './imitated-turns.js'
 import { notImitated } from './imitation.js'
@@ -57,7 +57,7 @@ export class ImitatedLimits {
     if (hasStopped && limit.concurrency) key.freed.push([this.now(), change])
     if (hasStopped) this.unpark(key)
 
-    if (job.state === 'waiting') {
+    if (isInLine(job)) {
       this.waiting.set(job.id, { job, due: [job.runAt, change], wasPassed: false })
       this.lines.put({ ...turnOf(job), queue: limit.key })
     } else {

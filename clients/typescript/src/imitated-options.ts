@@ -16,6 +16,7 @@ export interface NewJob extends Pick<EnqueueOptions, 'queue' | 'delay' | 'priori
   unique?: { key: string; until: 'finished' | 'started' | 'window'; window?: TimeSpan }
   debounce?: Debounce
   replace?: string
+  sequence?: NonNullable<EnqueueOptions['sequence']>
   expiresIn?: TimeSpan
   startBy?: string
   timeout?: TimeSpan
@@ -30,6 +31,7 @@ const payloadBytesMax = 1 << 20
 export const planBytesMax = 64 << 10
 /** For the request of a `step.spawn`. */
 const spawnBytesMax = 5 << 20
+const sequenceKeyBytesMax = 256
 export const jobTagsMax = 10
 export const delayMax = inMilliseconds('3650d', 'delay')
 
@@ -71,6 +73,11 @@ const isDebounce: Rule = (debounce, pointer) => {
     && debounceTimesOf(debounce).quiet <= debounceTimesOf(debounce).max
 }
 
+const isSequenceKey: Rule = key => isJobName(key) && utf8Of(key).length <= sequenceKeyBytesMax
+
+const isSequence: Rule = (sequence, pointer) => isSequenceKey(sequence, pointer)
+  || objectOf({ key: isSequenceKey, onDead: oneOf('continue', 'block') }, 'key')(sequence, pointer)
+
 const isForbidden: Rule = () => false
 
 /** A node adds one tag to a follow-up. */
@@ -91,7 +98,7 @@ export function checkJob(job: NewJob, now: number, pointer = '', payloadMax = pa
     delay: spanBetween(0, `${delayMax}ms`), runAt: time => !job.delay && timeOf(time) >= 0 && timeOf(time) <= now + delayMax,
     unique: objectOf({ key: isJobName, until: oneOf('finished', 'started', 'window'), window: spanBetween('1ms', '365d') }, 'key'),
     debounce: (debounce, place) => !job.unique && !job.delay && !job.runAt && isDebounce(debounce, place),
-    replace: key => !job.unique && !job.debounce && isJobName(key),
+    replace: key => !job.unique && !job.debounce && isJobName(key), sequence: isSequence,
     startBy: time => !job.expiresIn && timeOf(time) >= 0 && timeOf(time) <= dueTimeOf(job, now) + delayMax,
   }, 'type')(job, pointer)
 
@@ -142,24 +149,26 @@ export function checkLease({ types, max, lease }: Record<string, unknown>): void
   objectOf(rules)({ types, max, lease }, '')
 }
 
-/** The `if` of a retry, which is its only member. */
-export function retryConditionOf(body: string): { state: string; at?: string } | undefined {
-  const { if: seen, ...others } = JSON.parse(body)
+/** `seen` is the `if` of a retry. */
+export function retryRequestOf(body: string): { seen?: { state: string; at?: string }; from?: string } {
+  const { if: seen, from, ...others } = JSON.parse(body)
   const [unknown] = Object.keys(others)
   if (unknown !== undefined) throw new Refusal(422, 'invalid_body', `/${unknown} is an unknown member`)
-  return seen
+  return { seen, from }
 }
 
 const jobStates = ['scheduled', 'ready', 'held', 'leased', 'retrying', 'completed', 'dead', 'cancelled']
 
 /** The filters of a request for many jobs. */
 export function filtersOf(query: URLSearchParams): Record<string, string | undefined> {
-  const [queue, type, state, tag, parent] = listFilters.map(name => query.get(name) ?? undefined)
-  const isValid = [queue, type, tag].every(name => name === undefined || isJobName(name))
-    && (state === undefined || jobStates.includes(state) || state === 'unfinished' && Boolean(tag || parent))
+  const [queue, type, state, tag, parent, sequence] = listFilters.map(name => query.get(name) ?? undefined)
+  const isNarrow = Boolean(tag || parent || sequence)
+  const isValid = [queue, type, tag, sequence].every(name => name === undefined || isJobName(name))
+    && (state === undefined || jobStates.includes(state) || state === 'unfinished' && isNarrow)
     && (parent === undefined || /^[0-9a-f]{16}$/.test(parent))
   if (!isValid) throw new Refusal(422, 'invalid_parameter', 'A filter needs a valid name, state or id.')
-  return { queue, type, state, tag, parent }
+  if (sequence && !queue) throw new Refusal(422, 'invalid_parameter', 'sequence needs queue.')
+  return { queue, type, state, tag, parent, sequence }
 }
 
 /** Milliseconds. */

@@ -36,6 +36,16 @@ function endJoinWith(counts: ChildCounts, join: ImitatedStep): void {
   join.result = counts
 }
 
+const isNotification = (step: ImitatedStep): boolean => step.state === 'notified' && !step.on && !step.children
+
+/** Like a node, it tells a spawn from another step only by its result. */
+const mayBeSpawn = ({ state, result }: ImitatedStep): boolean =>
+  state === 'done' && /^\{"count":\d+\}$/.test(JSON.stringify(result) ?? '')
+
+const labelOf = (step: ImitatedStep): string => stepLabel(step.state !== 'done', step.name)
+
+const nameBytesOf = (step: ImitatedStep): number => utf8Of(step.name + (step.on?.join('\n') ?? '')).length
+
 export function notificationOf(body: string): { name: string; result: unknown } {
   const { name, result } = JSON.parse(body)
   if (!isJobName(name)) throw new Refusal(422, 'invalid_body', `/name cannot be ${JSON.stringify(name)}`)
@@ -121,7 +131,32 @@ export class ImitatedSteps {
     for (const step of this.steps.values()) if (step.state === 'waiting') step.state = 'elapsed'
   }
 
+  /** Deletes a step and all later ones. Notifications stay, because nobody would send them again. */
+  forgetFrom(name: string, hasChildren: boolean): void {
+    const steps = this.list()
+    const start = steps.findIndex(step => step.name === name && !isNotification(step))
+    if (start < 0) {
+      const expected = 'a step of this job, or a wait that no notification of its name has ended'
+      throw new Refusal(422, 'invalid_body', `/from: expected ${expected}`)
+    }
+
+    const usedEvents = steps.slice(0, start).map(step => step.event)
+    const forgotten = steps.slice(start)
+      .filter(step => !isNotification(step) && (step.state === 'done' || !usedEvents.includes(step.name)))
+    if (hasChildren && forgotten.some(mayBeSpawn)) {
+      throw new Refusal(422, 'invalid_body', '/from: the job would add its children again: name a step after its spawn')
+    }
+
+    for (const step of forgotten) {
+      this.steps.delete(labelOf(step))
+      this.bytes -= nameBytesOf(step) + resultBytesOf(step.result)
+    }
+  }
+
+  /** Its wait moves to the end of the list, which is where the handler has reached it. */
   private dropNotification(step: ImitatedStep): void {
+    this.steps.delete(labelOf(step))
+    this.steps.set(labelOf(step), step)
     this.bytes -= resultBytesOf(step.result)
     step.state = 'elapsed'
     step.result = undefined
@@ -135,9 +170,9 @@ export class ImitatedSteps {
 
   /** Adds a step, or replaces an open wait. */
   private put(step: ImitatedStep): ImitatedStep {
-    const label = stepLabel(step.state !== 'done', step.name)
+    const label = labelOf(step)
     const isNew = !this.steps.has(label)
-    const bytes = this.bytes + resultBytesOf(step.result) + (isNew ? utf8Of(step.name + (step.on?.join('\n') ?? '')).length : 0)
+    const bytes = this.bytes + resultBytesOf(step.result) + (isNew ? nameBytesOf(step) : 0)
     if (bytes > stepBytesMax || isNew && this.steps.size >= stepsMax) throw tooManySteps()
     this.bytes = bytes
     this.steps.set(label, step)

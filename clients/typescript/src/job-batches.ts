@@ -23,6 +23,8 @@ export interface PreparedJob {
   text: string
   idempotencyKey: string | undefined
   isTraced: boolean
+  /** Its queue and sequence, if it has one. */
+  line: string | undefined
 }
 
 /** A request has one trace and one queue. Each queue's jobs keep their order. */

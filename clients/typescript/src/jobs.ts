@@ -4,7 +4,7 @@ import type { TimeSpan } from './api-time.js'
 import { TribeError } from './api.js'
 import type { ScheduleOptions } from './api.js'
 import { problemOf, type Connection, type Question } from './connection.js'
-import { DebounceOrder, type Enqueued } from './debounce-order.js'
+import { DebounceOrder, SequenceOrder, type Enqueued } from './debounce-order.js'
 import { isPassing } from './failures.js'
 import { notImitated } from './imitation.js'
 import { splitIntoBatches, type PreparedJob } from './job-batches.js'
@@ -40,7 +40,7 @@ export const waitEventsMax = 16
 /** Children that one step can spawn. */
 export const spawnJobsMax = 1000
 
-export const listFilters = ['queue', 'type', 'state', 'tag', 'parent']
+export const listFilters = ['queue', 'type', 'state', 'tag', 'parent', 'sequence']
 
 /** Whether a node takes this as the name of a type, queue, tag or step. */
 export const isJobName = (text: unknown): boolean => typeof text === 'string'
@@ -89,17 +89,34 @@ function debounceOf(debounce: NonNullable<EnqueueOptions['debounce']>): object {
   }
 }
 
+export const sequenceKeyOf = ({ sequence }: Pick<EnqueueOptions, 'sequence'>): string | undefined =>
+  (typeof sequence === 'object' ? sequence?.key : sequence)
+
+/** Names a sequence across queues. */
+export function sequenceLineOf(options: Pick<EnqueueOptions, 'queue' | 'sequence'>): string | undefined {
+  return options.sequence == null ? undefined : JSON.stringify([options.queue ?? 'default', sequenceKeyOf(options)])
+}
+
+/** Options are often shared with an `enqueue`, and a spread hides the member from the compiler. */
+export function refuseSequence(what: string, job: object | undefined): void {
+  if (Object(job).sequence != null) throw optionError(`${what} cannot have a sequence`)
+}
+
 /** A job as a node takes it. */
 export function jobOf(type: string, payload: unknown, options: EnqueueOptions, warn: (text: string) => void): object {
   const { delay, unique, debounce, expiresIn, ...rest } = options
   // JSON would turn it into null, which means now.
   if (rest.runAt instanceof Date && Number.isNaN(+rest.runAt)) throw optionError('runAt is an invalid Date')
+  if ((debounce ?? rest.replace) != null) refuseSequence('A job with debounce or replace', rest)
+  for (const followUp of [rest.onComplete, rest.onDead]) refuseSequence('A follow-up', followUp)
+
   const { text, hasTypes } = encode(payload, false, warn, refuse)
   // Until an upgrade is finished, a debounced or replaced job keeps its first tags, and may get a payload with marks.
   const isTyped = hasTypes || debounce != null || rest.replace != null
   reportLosses([rest.onComplete, rest.onDead], warn, refuse)
   const limitKeys = [rest, rest.onComplete, rest.onDead].map(job => job?.limit?.key)
-  checkKeys(`the job '${type}'`, [Object(unique).key ?? unique, debounce?.key, rest.replace, limitKeys, rest.tags])
+  const ownKeys = [Object(unique).key ?? unique, debounce?.key, rest.replace, sequenceKeyOf(rest)]
+  checkKeys(`the job '${type}'`, [...ownKeys, limitKeys, rest.tags])
   return {
     type, payload, ...rest,
     ...isTyped && { payload: JSON.parse(text ?? 'null'), tags: [...rest.tags ?? [], typedTag] },
@@ -151,11 +168,12 @@ function optionsOf<Given extends object>(call: string, options: Given | undefine
 }
 
 /** Like a node, it takes `safe` as the opposite of `force`. */
-function isForced(options: RetryOptions | undefined): boolean {
+function retryOptionsOf(options: RetryOptions | undefined): { force: boolean; from: string | undefined } {
   const { safe, ...rest }: RetryOptions = typeof options === 'object' ? options ?? {} : {}
-  const { force } = optionsOf('retryJob', typeof options === 'object' ? rest : options, 'force')
+  const { force, from } = optionsOf('retryJob', typeof options === 'object' ? rest : options, 'force from')
   if (safe && force) throw optionError('safe is the opposite of force; leave out safe')
-  return force ?? safe === false
+  if (from !== undefined && !isJobName(from)) throw optionError('from needs the name of a step')
+  return { force: force ?? safe === false, from }
 }
 
 /** Repeats `tryOnce` while its errors may pass. After `deadline` it throws what stood in the way. */
@@ -225,6 +243,7 @@ export function jobsOver({ warn, standIn }: Connection, { insist, askQueue, hasO
   const schedulePath = (id: string, queue = 'default') => `/v1/queues/${segment(queue)}/schedules/${segment(id)}`
 
   const debounceOrder = new DebounceOrder()
+  const sequenceOrder = new SequenceOrder()
 
   function post(route: string, queue: string, content: object, given: EnqueueHeaders, isEarly?: boolean) {
     const { idempotencyKey, trace } = given
@@ -240,7 +259,8 @@ export function jobsOver({ warn, standIn }: Connection, { insist, askQueue, hasO
   function prepare({ type, payload, idempotencyKey, trace, ...options }: JobToEnqueue, index: number): PreparedJob {
     const text = JSON.stringify(jobOf(type, payload, options, warn))
     checkKeys(`the job '${type}'`, [idempotencyKey])
-    return { index, type, queue: options.queue ?? 'default', text, idempotencyKey, isTraced: trace !== false }
+    const queue = options.queue ?? 'default'
+    return { index, type, queue, text, idempotencyKey, isTraced: trace !== false, line: sequenceLineOf(options) }
   }
 
   /** A key of a batch covers the bytes of its job, so it matches the key of an `enqueue` with the same job. */
@@ -325,31 +345,42 @@ export function jobsOver({ warn, standIn }: Connection, { insist, askQueue, hasO
       const queue = options.queue ?? 'default'
       // An imitated node takes each call at once, so none can overtake another.
       const send = (options.debounce ?? options.replace) != null && !standIn() ? addDebounced : add
-      return runInSpan(sendSpanOf(type, queue), async span => {
-        const answer = await send(queue, job, { idempotencyKey, trace: trace === false ? {} : traceHeader() })
+      const sendInSpan = (sent: object) => runInSpan(sendSpanOf(type, queue), async span => {
+        const answer = await send(queue, sent, { idempotencyKey, trace: trace === false ? {} : traceHeader() })
         span.set('messaging.message.id', answer.id)
         return answer
       })
+
+      const line = sequenceLineOf(options)
+      if (!line || standIn() && !sequenceOrder.isBusy(line)) return sendInSpan(job)
+      // The caller may change its objects while the call waits.
+      const copy = JSON.parse(JSON.stringify(job))
+      return sequenceOrder.send([line], () => sendInSpan(copy))
     },
 
     async enqueueMany(jobs: Iterable<JobToEnqueue>): Promise<Enqueued[]> {
       const prepared = [...jobs].map(prepare)
       const answers: Enqueued[] = []
-      for (const batch of splitIntoBatches(prepared)) {
-        const added = await addBatch(batch).catch(error => {
-          if (!(error instanceof TribeError)) throw error
-          const ids: (string | null)[] = prepared.map(({ index }) => answers[index]?.id ?? null)
-          batch.forEach(({ index }, place) => { ids[index] = error.ids?.[place] ?? null })
-          throw Object.assign(error, { ids })
-        })
-        batch.forEach(({ index }, place) => { answers[index] = added[place]! })
-      }
+      let batch: PreparedJob[] = []
+      await sequenceOrder.send(prepared.flatMap(job => job.line ?? []), async goOn => {
+        for (const next of splitIntoBatches(prepared)) {
+          goOn()
+          const added = await addBatch(batch = next)
+          batch.forEach(({ index }, place) => { answers[index] = added[place]! })
+        }
+      }).catch(error => {
+        if (!(error instanceof TribeError)) throw error
+        const ids: (string | null)[] = prepared.map(({ index }) => answers[index]?.id ?? null)
+        batch.forEach(({ index }, place) => { ids[index] ??= error.ids?.[place] ?? null })
+        throw Object.assign(error, { ids })
+      })
       return answers
     },
 
     async schedule(id: string, cron: string, type: string, payload?: unknown, options: ScheduleOptions = {}) {
       const { queue, timeZone, misfire, overlap, ...rest } = options
       checkKeys('schedule', [id])
+      refuseSequence('The job of a schedule', rest)
       const content = { cron, timeZone, misfire, overlap, job: jobOf(type, payload, rest, warn) }
       const { next } = await insist(schedulePath(id, queue), content, clock() + restartTime, { method: 'PUT' })
       return standIn() ? { get next(): string[] { throw notImitated('the ticks of a schedule') } } : { next }
@@ -412,12 +443,14 @@ export function jobsOver({ warn, standIn }: Connection, { insist, askQueue, hasO
     },
 
     async retryJob(id: string, options?: RetryOptions): Promise<boolean> {
-      const force = isForced(options)
+      const { force, from } = retryOptionsOf(options)
       const job = id ? await askAbout(id, '') : null
-      if (!job || job.state === 'leased') return false
+      // A node answers these with a conflict, which below means that the job has changed meanwhile.
+      if (!job || job.state === 'leased' || job.behind) return false
+      if (from !== undefined && job.state !== 'dead' && job.state !== 'cancelled') return false
 
       // Without the condition, a request that is sent again would also end the job's next wait.
-      const content = { if: { state: job.state, at: job.runAt ?? job.readyAt ?? job.finishedAt } }
+      const content = { if: { state: job.state, at: job.runAt ?? job.readyAt ?? job.finishedAt }, from }
       const path = `/v1/jobs/${segment(id)}/retry?${force ? 'force' : 'safe'}=true`
       return insist(path, content, clock() + restartTime).then(() => true, error => {
         if (!(error instanceof TribeError && [404, 409].includes(error.status))) throw error

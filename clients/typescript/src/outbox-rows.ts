@@ -2,7 +2,7 @@ import type { EnqueueOptions } from './api-jobs.js'
 import { problemOf } from './connection.js'
 import { checkJob, dueTimeOf, jobDefaults, jobTagsMax, startByOf, type NewJob } from './imitated-options.js'
 import { Refusal } from './imitation.js'
-import { isJobName, jobOf, newKey, sentKeyOf, typedTag } from './jobs.js'
+import { isJobName, jobOf, newKey, sentKeyOf, sequenceKeyOf, typedTag } from './jobs.js'
 import type { NewOutboxRow } from './outbox-table.js'
 import { sha256Hex } from './signatures.js'
 import { optionError } from './time.js'
@@ -39,12 +39,17 @@ export function outboxRowOf(
   if (!isJobName(key)) throw optionError('An idempotencyKey has 1 to 512 bytes')
 
   const tags = [...job.tags ?? [], `outbox:${shortHashOf(key)}`]
-  const lineKey = job.debounce?.key ?? job.replace
-  return {
-    key,
-    line: lineKey ? shortHashOf([job.queue ?? jobDefaults.queue, job.type, lineKey].join('\n')) : null,
-    body: JSON.stringify({ ...withFixedTimes(job, context.now), tags }),
-  }
+  return { key, line: outboxLineOf(job), body: JSON.stringify({ ...withFixedTimes(job, context.now), tags }) }
+}
+
+/** A sequence counts across types. Its line begins with "s", which is no hex digit, so that SQL can recognise it. */
+function outboxLineOf(job: NewJob): string | null {
+  const queue = job.queue ?? jobDefaults.queue
+  const sequence = sequenceKeyOf(job)
+  if (sequence) return `s${shortHashOf([queue, '', sequence].join('\n')).slice(0, -1)}`
+
+  const key = job.debounce?.key ?? job.replace
+  return key ? shortHashOf([queue, job.type, key].join('\n')) : null
 }
 
 function checkOutboxJob(job: NewJob, { now, payloadMax }: RowContext): void {
@@ -62,6 +67,8 @@ function checkOutboxJob(job: NewJob, { now, payloadMax }: RowContext): void {
 
 /** A node would count `delay` and `expiresIn` from the moment at which the row reaches it. */
 function withFixedTimes(job: NewJob, now: number): NewJob {
+  // Its pause begins only at the node, and could outlast a fixed deadline.
+  if (job.debounce) return job
   const { delay, expiresIn, ...fixed } = job
   const dueAt = dueTimeOf(job, now)
   if (delay && dueAt > now) fixed.runAt = new Date(dueAt).toISOString()

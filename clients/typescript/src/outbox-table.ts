@@ -21,7 +21,7 @@ const missingTableCodes = ['42P01', 'P2021', 'TableDoesNotExist']
 export interface NewOutboxRow {
   /** The job's idempotency key. */
   key: string
-  /** Shared by the jobs that replace each other. */
+  /** Shared by the jobs that replace each other, or by those of a sequence. It then begins with "s". */
   line: string | null
   /** The job as JSON. A repeat of a key must have the same bytes. */
   body: string
@@ -48,6 +48,8 @@ const insertSQL = `
  * The table is mostly empty, so a backlog meets a planner without statistics. That takes a plain `error IS NULL` to be
  * rare, and then scans the table once for each row. Each `CASE` hides that test, and the `>=` makes the index of lines
  * the only cheap way to a line's first row. `octet_length` does not read a large body.
+ *
+ * A parked row of a sequence stays the first of its line, because the later jobs must not run without it.
  */
 const pageSQL = `
   SELECT seq::text AS seq, key::text, line::text, body, trace, found::text FROM (
@@ -55,7 +57,8 @@ const pageSQL = `
     FROM (
       SELECT seq, key, line, body, trace FROM tribe_outbox own
       WHERE seq > $1::text::bigint AND CASE WHEN error IS NOT NULL THEN false WHEN line IS NULL THEN true ELSE seq = (
-        SELECT seq FROM tribe_outbox WHERE line >= own.line AND CASE WHEN error IS NULL THEN true END
+        SELECT seq FROM tribe_outbox WHERE line >= own.line
+          AND CASE WHEN error IS NULL OR substr(line, 1, 1) = 's' THEN true END
         ORDER BY line, seq LIMIT 1) END
       ORDER BY seq LIMIT ${pageRowsMax}) sendable
     WINDOW by_seq AS (ORDER BY seq)) measured
@@ -66,7 +69,8 @@ const deleteSQL = `
   DELETE FROM tribe_outbox WHERE seq = ANY (ARRAY(
     SELECT seq FROM tribe_outbox WHERE seq = ANY ($1::text::bigint[] || ARRAY(
       SELECT parked.seq FROM tribe_outbox newer JOIN tribe_outbox parked ON parked.line = newer.line
-      WHERE newer.seq = ANY ($2::text::bigint[]) AND parked.seq < newer.seq AND parked.error IS NOT NULL))
+      WHERE newer.seq = ANY ($2::text::bigint[]) AND parked.seq < newer.seq AND parked.error IS NOT NULL
+        AND substr(parked.line, 1, 1) <> 's'))
     FOR UPDATE SKIP LOCKED))
   RETURNING seq::text AS seq`
 
@@ -105,7 +109,7 @@ export class OutboxTable {
     this.query = query
   }
 
-  /** The next rows that may be sent: not parked, and each the first such row of its line. */
+  /** The next rows that may be sent: not parked, and each the first of its line. */
   async readPage(afterSeq: string): Promise<{ rows: OutboxRow[]; isLast: boolean }> {
     const rows = await this.rowsOf<OutboxRow & { found: string }>(pageSQL, [afterSeq])
     return { rows, isLast: rows.length < pageRowsMax && rows.length === Number(rows[0]?.found ?? 0) }

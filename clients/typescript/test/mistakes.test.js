@@ -17,6 +17,7 @@ test('a name that was made from an object is refused', async () => {
     const options = [
       { unique: key }, { unique: { key } }, { debounce: { key, for: 1 } }, { replace: key }, { limit: { key } },
       { idempotencyKey: key }, { tags: ['a', key] }, { onDead: { type: 'b', limit: { key } } },
+      { sequence: key }, { sequence: { key } },
     ]
     await expectRefusals(/contains \[object /, [
       ...options.map(each => tribe => tribe.enqueue('a', 1, each)),
