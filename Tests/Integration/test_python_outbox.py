@@ -74,6 +74,10 @@ OPTIONS = [
                                       {"key": "k", "window": "1h"})),
     *({"debounce": value} for value in (
         {"key": "k"}, {"key": "k", "for": 1}, {"key": "k", "for": 0}, {"key": "k", "for": 2, "max": 1})),
+    *({"sequence": value} for value in (
+        "", 7, "é" * 128, "é" * 129, {"key": "k", "on_dead": "block"}, {"key": "k", "on_dead": "wait"}, {})),
+    {"sequence": "k", "replace": "k"}, {"sequence": "k", "debounce": {"key": "k", "for": 1}},
+    {"sequence": "k", "unique": "k"}, {"on_dead": FOLLOW_UP | {"sequence": "k"}},
     {"debounce": {"key": "k", "for": 1}, "delay": 1}, {"debounce": {"key": "k", "for": 1}, "replace": "k"},
     {"replace": "k", "unique": "k"}, {"replace": "k", "delay": 1}, {"replace": ""},
     *({"limit": value} for value in (

@@ -147,6 +147,8 @@ enum JobSamples {
             ("entry-postpone", .settle(outcomes.map { Settlement(id: id, token: JobToken(rawValue: 7), outcome: $0) })),
             ("entry-retry-sparing", .retry(id, if: SeenState(.dead, at: time), spares: true)),
             ("entry-redrive-sparing", .redrive(queue: "mail", type: nil, max: 500, spares: true)),
+            ("entry-sequence", .enqueue(EnqueueRequest(queue: "mail", jobs: [.sequenced("order:7", blocks: true)]))),
+            ("entry-retry-from", .retry(id, if: SeenState(.dead, at: time), spares: true, from: "charge")),
         ]
     }
 
@@ -157,10 +159,14 @@ enum JobSamples {
         leased.terms = LeasedJob.Terms(isSuspect: true, limitKey: "shop:7", timeout: 90_000)
         var replaced = summary
         (replaced.state, replaced.cause) = (.cancelled, .replaced)
+        var behind = summary
+        behind.standing = SequenceStanding(JobSequence(key: "order:7"), place: 2, behind: id)
+        let waiting = WaitingSequence(first: FoundJob(behind, lastError: nil), waiting: 3, since: time)
         return [
             ("answer-leased-terms", .leased([leased])), ("answer-cause", .jobs([replaced], next: nil)),
             ("answer-redriven", .redriven(count: 3, superseded: 2, hasMore: true)),
-            ("answer-superseded", .refused(.superseded)),
+            ("answer-superseded", .refused(.superseded)), ("answer-behind", .jobs([behind], next: nil)),
+            ("answer-sequences", .sequences(SequenceOverview(waiting: 3, oldest: [waiting]))),
         ]
     }
 
@@ -251,6 +257,12 @@ enum JobSamples {
         return filter
     }
 
+    private static var sequenceFilter: JobFilter {
+        var filter = filter
+        filter.sequence = "order:7"
+        return filter
+    }
+
     static let queries: [(String, JobQuery)] = [
         ("query-job", .job(id)),
         ("query-list", .list(filter, after: JobPosition(rank: 1, id: id), limit: 100)),
@@ -266,6 +278,8 @@ enum JobSamples {
         ("query-key", .key("k", queue: "mail")),
         ("query-suspect", .suspect(worker: "web-1")),
         ("query-ending", .ending(id)),
+        ("query-sequences", .sequences(queue: "mail")),
+        ("query-list-sequence", .list(sequenceFilter, after: nil, limit: 100)),
     ]
 
     /// By the names of their files.

@@ -61,7 +61,7 @@ struct NaiveJobs {
         case .lease(let request): return .leased(lease(request, token))
         case .settle(let all): return .settled(all.map { settle($0) })
         case .cancel(let id): return cancel(id)
-        case .retry(let id, _, _): return retry(id)
+        case .retry(let id, _, _, _): return retry(id)
         case .configure(let name, let change):
             var queue = queues[name] ?? Queue()
             queue.isPaused = change.isPaused ?? queue.isPaused

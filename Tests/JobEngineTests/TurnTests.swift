@@ -46,7 +46,9 @@ struct TurnTests {
         #expect(try machine.database.number(of: "user_version") == 58 && machine.last.number == 0)
         try machine.undo()
         #expect(machine.rules < .strictOrder)
-        #expect(try machine.retry(.lowest, if: SeenState(.dead, at: 1), spares: false) == .refused(.upgradePending))
+        #expect(
+            try machine.retry(.lowest, if: SeenState(.dead, at: 1), spares: false, from: nil)
+                == .refused(.upgradePending))
     }
 
     @Test func aJobThatIsHeldAtTheFrontDuringTheRaiseGoesOn() throws {

@@ -35,6 +35,10 @@ extension JobsCommand {
         @Option(help: ArgumentHelp("Only jobs with this tag.", valueName: "text"))
         var tag: String?
 
+        @Option(
+            help: ArgumentHelp("With --queue: the jobs that are still in this sequence, in order.", valueName: "key"))
+        var sequence: String?
+
         @Option(help: ArgumentHelp("Only jobs with this text in their payload or in an error.", valueName: "text"))
         var search: String?
 
@@ -50,7 +54,10 @@ extension JobsCommand {
         func run() throws {
             try reportingFailures {
                 let state = state.map(JobText.state(named:))
-                let given = [("queue", queue), ("state", state), ("type", type), ("tag", tag), ("search", search)]
+                let given = [
+                    ("queue", queue), ("state", state), ("type", type), ("tag", tag), ("sequence", sequence),
+                    ("search", search),
+                ]
                 let filters = given.compactMap { name, value in
                     value.map { "\(name)=\(NodeClient.percentEncoded($0))" }
                 }
@@ -176,7 +183,7 @@ enum JobText {
         var rows: [[String]] = []
         let names = [
             "id", "queue", "type", "state", "priority", "enqueuedAt", "runAt", "readyAt", "expiresAt", "finishedAt",
-            "startBy", "expired", "replaced", "oneAtATime", "payload", "progress", "result",
+            "startBy", "expired", "replaced", "oneAtATime", "sequence", "behind", "payload", "progress", "result",
         ]
         for name in names {
             guard let value = job.member(name) else { continue }

@@ -7,18 +7,23 @@ extension JobsCommand {
         static let configuration = CommandConfiguration(
             abstract: "Retry jobs that have failed, or run delayed ones now.",
             discussion: """
-                Leaves a job alone if it has completed, is in a wait, or a newer job has taken its key.
+                Leaves a job alone if it has completed, is in a wait, a newer job has taken its key, or its sequence \
+                has gone on.
 
                 EXAMPLES
                   tribe jobs retry 019b4c2f8a100003
                   tribe jobs retry --force 019b4c2f8a100003
+                  tribe jobs retry --from ship 019b4c2f8a100003
                 """)
 
         @Argument(help: "Ids of the jobs.")
         var ids: [String]
 
-        @Flag(help: "Also rerun a completed job, end a wait, or run a job that a newer one has replaced.")
+        @Flag(help: "Also rerun a completed job, end a wait, or run a job that a newer one has replaced or overtaken.")
         var force = false
+
+        @Option(help: ArgumentHelp("Forget this step and all later ones, so that they run again.", valueName: "step"))
+        var from: String?
 
         @Flag(help: .hidden)
         var safe = false
@@ -32,10 +37,12 @@ extension JobsCommand {
         func run() throws {
             try reportingFailures {
                 let client = try options.client()
+                var json = JSONWriter()
+                json.object { json in if let from { json.member("from", from) } }
                 // The jobs of an ordered queue may run in the order of their retries.
-                try JobsCommand.forEach(ids, isInOrder: true) { [force] path in
+                try JobsCommand.forEach(ids, isInOrder: true) { [force, body = json.bytes] path in
                     // Nodes of the previous release know only `safe`, and force by default.
-                    try client.ask("POST", path + "/retry?safe=\(!force)")
+                    try client.ask("POST", path + "/retry?safe=\(!force)", body: body)
                 } show: { id, answer in
                     guard !answer.hasProblem(.jobSpared) else { return try reportSpared(id, answer) }
                     guard answer.status == 200 else { throw NodeClient.failure(answer) }

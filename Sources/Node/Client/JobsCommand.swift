@@ -77,6 +77,12 @@ extension JobsCommand {
         @Option(help: ArgumentHelp("Give this payload and time to the waiting job with this key.", valueName: "key"))
         var replace: String?
 
+        @Option(help: ArgumentHelp("Start only after all earlier jobs with this key have ended.", valueName: "key"))
+        var sequence: String?
+
+        @Flag(help: "If the job dies, keep the later jobs of its sequence waiting.")
+        var blockSequence = false
+
         @Option(
             help: ArgumentHelp("Start no attempt later than this after the job is due.", valueName: "duration"),
             transform: ClientOptions.summed)
@@ -92,6 +98,7 @@ extension JobsCommand {
             guard (debounce == nil) == (debounceFor == nil), debounce != nil || debounceMax == nil else {
                 throw ValidationError("To debounce, give both --debounce KEY and --debounce-for DURATION.")
             }
+            if blockSequence, sequence == nil { throw ValidationError("--block-sequence needs --sequence KEY.") }
         }
 
         func run() throws {
@@ -115,6 +122,12 @@ extension JobsCommand {
                     if let priority { json.member("priority", priority) }
                     if let maxAttempts { json.member("maxAttempts", maxAttempts) }
                     if let unique { json.object("unique") { $0.member("key", unique) } }
+                    if let sequence {
+                        json.object("sequence") { json in
+                            json.member("key", sequence)
+                            if blockSequence { json.member("onDead", "block") }
+                        }
+                    }
                     if let debounce, let debounceFor {
                         json.object("debounce") { json in
                             json.member("key", debounce)

@@ -33,7 +33,7 @@ struct QueueStandstill {
         if let name = queue.member("breaker")?.string, let state = breakerStates[name], state.hasSuffix("open") {
             return "breaker \(Terminal.cut(name, to: 40)) is \(state == "half_open" ? "half open" : "open")"
         }
-        guard count("ready") > 0 else { return count("held") > 0 ? "jobs wait for the limits of their keys" : nil }
+        guard count("ready") > 0 else { return count("held") > 0 ? "jobs wait for their limits or sequences" : nil }
         if queue.member("ordered")?.boolean == true, count("leased") == 0, count("retrying") > 0 {
             return "ordered, and a job waits for its retry"
         }

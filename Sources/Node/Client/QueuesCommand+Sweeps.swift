@@ -95,7 +95,8 @@ extension QueuesCommand {
         static let configuration = CommandConfiguration(
             abstract: "Retry the dead jobs of a queue, with a full set of attempts.",
             discussion: """
-                A job whose unique, debounce or replace key a newer job has taken is cancelled instead.
+                A job whose unique, debounce or replace key a newer job has taken is cancelled instead. One whose \
+                sequence has gone on stays dead.
 
                 EXAMPLES
                   tribe queues redrive mail --dry-run
@@ -114,7 +115,7 @@ extension QueuesCommand {
         @Flag(help: "Only count the jobs.")
         var dryRun = false
 
-        @Flag(help: "Also retry jobs whose key a newer job has taken.")
+        @Flag(help: "Also retry jobs whose key a newer job has taken, or whose sequence has gone on.")
         var force = false
 
         @OptionGroup var options: ClientOptions
@@ -142,6 +143,7 @@ extension QueuesCommand {
         let client = try options.client()
         var count: Int64 = 0
         var superseded: Int64 = 0
+        var overtaken: Int64 = 0
         var hasMore = true
         var query = ""
         while hasMore {
@@ -149,6 +151,7 @@ extension QueuesCommand {
             let document = try JSONDocument(answer.body)
             count += document.root.member("jobs")?.int64 ?? 0
             superseded += document.root.member("superseded")?.int64 ?? 0
+            overtaken += document.root.member("overtaken")?.int64 ?? 0
             hasMore = (document.root.member("more")?.boolean ?? false) && !once
             if let time = document.root.member("diedBy")?.string {
                 query = "?diedBy=" + NodeClient.percentEncoded(time)
@@ -158,9 +161,14 @@ extension QueuesCommand {
             return Terminal.print { json in
                 json.member("jobs", Int(count))
                 if superseded > 0 { json.member("superseded", Int(superseded)) }
+                if overtaken > 0 { json.member("overtaken", Int(overtaken)) }
             }
         }
         HostProcess.writeToStandardOutput("\(count) \(count == 1 ? "job" : "jobs") \(what)\n")
+        if overtaken > 0 {
+            let advice = "left dead, because later jobs of their sequences may have run; add --force to run them"
+            HostProcess.writeToStandardOutput("\(overtaken) \(overtaken == 1 ? "job" : "jobs") \(advice)\n")
+        }
         guard superseded > 0 else { return }
         HostProcess.writeToStandardOutput(
             "\(superseded) \(superseded == 1 ? "job" : "jobs") cancelled, because newer jobs have taken over\n")

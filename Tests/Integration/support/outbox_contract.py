@@ -102,6 +102,16 @@ def check_a_page_holds_few_large_rows(app, queue):
     assert queue.payloads() == payloads
 
 
+def check_a_parked_row_holds_up_only_its_sequence(app, queue):
+    leave_rows(app, *(queue.job(f"{key}{number}", sequence=key) for number in range(3) for key in "ab"))
+    app.sql(f"UPDATE tribe_outbox SET error = '422' WHERE seq = {app.sql('SELECT min(seq) FROM tribe_outbox')[0][0]}")
+    app.table.flush()
+    assert queue.payloads() == ["b0", "b1", "b2"]
+    app.sql("UPDATE tribe_outbox SET error = NULL")
+    app.table.flush()
+    assert [job["payload"] for job in tribe.list_jobs(queue=queue.name, sequence="a")] == ["a0", "a1", "a2"]
+
+
 def check_rows_outlast_an_outage_and_keep_their_order(app, queue):
     numbers = list(range(2 * PAGE_ROWS + 1))
     leave_rows(app, *map(queue.job, numbers))

@@ -29,7 +29,7 @@ struct QueueStandstillTests {
                 #""name":"idle","rate":{"count":2,"per":"1m"},\#(old)"#,
                 "no worker is waiting, or its rate of 2 per 1m is used up"
             ),
-            (#""name":"asked","counts":{"held":2}"#, "jobs wait for the limits of their keys"),
+            (#""name":"asked","counts":{"held":2}"#, "jobs wait for their limits or sequences"),
             (
                 #""name":"asked","ordered":true,"counts":{"ready":1,"retrying":1}"#,
                 "ordered, and a job waits for its retry"

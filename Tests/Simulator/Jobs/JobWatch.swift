@@ -59,6 +59,7 @@ final class JobWatch {
     /// The outcome of each step, as it was first answered.
     private var outcomes: [JobID: [String: JobStep]] = [:]
     private var families = FamilyWatch()
+    private var sequences = SequenceWatch()
     private var rewinds: [LogIndex] = []
     /// The highest term of a history that a restore has undone. Nil: there was no restore.
     private var lostTerm: Term?
@@ -136,6 +137,7 @@ final class JobWatch {
             begin(.enqueue(EnqueueRequest(queue: queue, jobs: [expiring])), world)
         }
         if serial % 5 == 0 { begin(FamilyWatch.opening(serial), world) }
+        if serial % 11 == 0 { begin(SequenceWatch.opening(serial), world) }
     }
 
     private func begin(_ command: JobCommand, after time: UInt64, _ world: JobWorld) {
@@ -184,7 +186,7 @@ final class JobWatch {
         }
         switch (command, answer) {
         case (.enqueue(let request), .enqueued(let all)) where request.jobs[0].expiresIn == nil:
-            acknowledged.insert(all[0].id)
+            acknowledged.formUnion(all.map(\.id))
             if request.jobs[0].start != .now { delayed.insert(all[0].id) }
             lastEnqueuedAt = world.now
             if let next = families.next(after: request.jobs[0]) { begin(next, world) }
@@ -302,6 +304,9 @@ final class JobWatch {
             check(twin == job.id, .doneOnce, world, "one request has made the jobs \(twin) and \(job.id)")
             tokens[job.id] = job.token
             check(families.noteLease(of: job), .exactJoins, world, "job \(job.id) runs after its parent's join")
+            // After a restore, the watch has not seen the earlier jobs run.
+            let isInTurn = sequences.noteLease(of: job) || lostTerm != nil
+            check(isInTurn, .sequenceOrder, world, "job \(job.id) runs out of turn")
         }
     }
 

@@ -23,6 +23,12 @@ class Unique(TypedDict):
 Debounce = TypedDict("Debounce", {"key": str, "for": Span, "max": NotRequired[Span]})
 
 
+class JobSequence(TypedDict):
+    key: str
+    on_dead: NotRequired[Literal["continue", "block"]]
+    """With "block", a dead job holds up the later ones until it is retried or deleted."""
+
+
 class Rate(TypedDict):
     count: int
     per: Span
@@ -65,6 +71,8 @@ class Options(TypedDict, total=False):
     """Runs the job once no other of its type has come with this key `for` some time, and as the newest call says."""
     replace: str | None
     """If a job of this type has this key and has not started, it gets this payload and these options instead."""
+    sequence: str | JobSequence | None
+    """The job starts only once all earlier jobs of its queue with this key have ended."""
     expires_in: Span | None
     """No attempt starts later than this after the job was first due. The job is cancelled instead."""
     limit: Limit | None
@@ -125,9 +133,17 @@ def _unique_of(unique: object) -> dict[str, Any]:
     return members | {"until": "window", "window": span_text(until)}
 
 
-def _replace_key_of(key: object) -> str:
+def _sequence_of(sequence: object) -> dict[str, Any]:
+    members = dict(sequence) if isinstance(sequence, Mapping) else {"key": sequence}
+    on_dead = members.pop("on_dead", None) or "continue"
+    if members.keys() != {"key"} or on_dead not in ("continue", "block"):
+        raise ValueError('expected a key, or {"key": ..., "on_dead": "continue" or "block"}')
+    return {"key": _key_of(members["key"]), "onDead": on_dead}
+
+
+def _key_of(key: object) -> str:
     # `replace=True` would make all jobs of the type replace each other.
-    if isinstance(key, bool | Mapping):
+    if key is None or isinstance(key, bool | Mapping):
         raise TypeError(f"expected a key, got {type(key).__name__}")
     return str(key)
 
@@ -146,6 +162,7 @@ _FORMS: dict[str, Callable[[Any], Any]] = {
     "unique": _unique_of,
     "tags": _tags_of,
     "key": str,
-    "replace": _replace_key_of,
+    "replace": _key_of,
+    "sequence": _sequence_of,
     "payload": encode_plain,
 }

@@ -28,6 +28,8 @@ class JobFilter(TypedDict, total=False):
     type: str | None
     state: str | None
     tag: str | None
+    sequence: str | None
+    """With `queue`: the unfinished jobs of this sequence in their order, and a dead one that blocks it."""
     parent: str | None
     """The id of a job. Its direct children match, and its follow-ups do not."""
 
@@ -168,28 +170,36 @@ def _check_all_searched(steps: Pages, tag: str) -> None:
         raise Unavailable(f"Some queues could not be searched for the tag '{tag}'", 503, "no_quorum")
 
 
-async def _retry_job(io: IO, id: str, *, force: bool = False, safe: bool | None = None) -> bool:
+async def _retry_job(
+    io: IO, id: str, *, from_step: str | None = None, force: bool = False, safe: bool | None = None,
+) -> bool:
     """Runs a job now that is dead, cancelled or delayed. False: it is running, is unknown, or was spared.
 
         tribe.retry_job(id)
 
-    It spares a job that has completed, is in a wait, or whose key a newer job has taken. `force` runs those too, and
-    ends a wait as if its time were up. A retry removes the deadline of `expires_in`, also from a job that is due.
+    It spares a job that has completed, is in a wait, whose key a newer job has taken, or whose sequence has gone on.
+    `force` runs those too, and ends a wait as if its time were up. Nothing lets a job pass others of its sequence. A
+    retry removes the deadline of `expires_in`, also from a job that is due.
+
+    With `from_step`, it takes only a dead or cancelled job, and runs that step and all later ones again.
     """
     if safe and force:
         raise ValueError("safe is the opposite of force; leave out safe")
     force = force or safe is False
 
     job = await _ask_about_job(io, "GET", id, "")
-    if job is None or job["state"] == "leased":
+    if job is None or job["state"] == "leased" or "behind" in job:
+        return False
+    if from_step is not None and job["state"] not in ("dead", "cancelled"):
         return False
 
     # Without the condition, a request that is sent again would also end the job's next wait.
     condition = {"state": job["state"]}
     if since := job.get("runAt") or job.get("readyAt") or job.get("finishedAt"):
         condition["at"] = since
+    content = {"if": condition} if from_step is None else {"if": condition, "from": from_step}
     try:
-        await insist(io, "POST", f"/v1/jobs/{segment(id)}/retry?{'force' if force else 'safe'}=true", {"if": condition})
+        await insist(io, "POST", f"/v1/jobs/{segment(id)}/retry?{'force' if force else 'safe'}=true", content)
     except TribeError as error:
         if error.status not in (404, 409):
             raise

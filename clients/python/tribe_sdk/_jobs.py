@@ -67,7 +67,7 @@ class Prepared:
     def body(self) -> dict[str, Any]:
         """The job as a node takes it. Raises TypeError if a key or tag contains a memory address."""
         members = members_of(self.options)
-        keys = [members.get(name) for name in ("unique", "debounce", "replace", "limit", "tags")]
+        keys = [members.get(name) for name in ("unique", "debounce", "replace", "sequence", "limit", "tags")]
         for name in members.keys() & _FOLLOW_UPS:
             keys.append(members[name].get("limit"))
         refuse_addresses(f"The job '{self.type}'", [*keys, self.idempotency_key])
@@ -191,7 +191,7 @@ def _check_scheduled(job_name: str, signature: inspect.Signature, options: Mappi
     for parameter in signature.parameters.values():
         if parameter.default is parameter.empty:
             raise TypeError(f"The job '{job_name}' has cron=, so its parameter '{parameter.name}' needs a default")
-    for option in ("debounce", "replace", "idempotency_key", "run_at"):
+    for option in ("debounce", "replace", "sequence", "idempotency_key", "run_at"):
         if options.get(option) is not None:
             raise ValueError(f"The job '{job_name}' has cron=, so it cannot have {option}=")
     if is_name(job_name) and not is_name(SCHEDULE_PREFIX + job_name, SCHEDULE_ID_BYTES_MAX):

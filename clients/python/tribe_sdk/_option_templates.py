@@ -4,8 +4,8 @@ from typing import Any
 
 from ._key_templates import KeyTemplate
 
-_TEXT_NAMES = ("unique", "replace", "idempotency_key", "key", "tags")
-_GROUP_NAMES = ("unique", "debounce", "limit", "on_complete", "on_dead")
+_TEXT_NAMES = ("unique", "replace", "sequence", "idempotency_key", "key", "tags")
+_GROUP_NAMES = ("unique", "debounce", "sequence", "limit", "on_complete", "on_dead")
 
 
 def find_templates(options: Mapping[str, Any], parameters: Collection[str]) -> dict[str, Any]:

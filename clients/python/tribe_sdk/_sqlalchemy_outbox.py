@@ -14,7 +14,7 @@ from sqlalchemy.exc import DBAPIError
 from sqlalchemy.util import await_only, greenlet_spawn
 
 from ._io import ASYNC, IO, T
-from ._outbox.rows import DIGEST_LENGTH, NewRow
+from ._outbox.rows import DIGEST_LENGTH, SEQUENCE_MARK, NewRow
 from ._outbox.table import (
     LISTED_BODY_BYTES_MAX,
     PAGE_ROWS,
@@ -189,12 +189,13 @@ class _Page(Page):
 def _is_sendable(table: sql.Table, dialect: sql.Dialect) -> sql.ColumnElement[bool]:
     own = table.c
     other = table.alias("other").c
+    holds_up = other.error.is_(None) | (sql.func.substr(other.line, 1, 1) == SEQUENCE_MARK)
     if dialect.name != "postgresql":
-        has_earlier = sql.exists().where(other.line == own.line, other.seq < own.seq, other.error.is_(None))
+        has_earlier = sql.exists().where(other.line == own.line, other.seq < own.seq, holds_up)
         return own.error.is_(None) & (own.line.is_(None) | ~has_earlier)
 
     first_seq = (
-        sql.select(other.seq).where(other.line >= own.line, sql.case((other.error.is_(None), sql.true())))
+        sql.select(other.seq).where(other.line >= own.line, sql.case((holds_up, sql.true())))
         .order_by(other.line, other.seq).limit(sql.literal_column("1")).scalar_subquery())
     return sql.case((own.error.is_not(None), sql.false()), (own.line.is_(None), sql.true()), else_=own.seq == first_seq)
 

@@ -223,8 +223,8 @@ def _child_body(job: Run, label: str, child: Prepared) -> dict[str, Any]:
         job.discard(f"The {label} has a job that cannot be enqueued", error)
     if body.pop("queue", job.queue) != job.queue:
         job.discard(f"The {label} has a job for the queue '{child.queue}', but children go into their parent's")
-    if child.idempotency_key or body.keys() & {"unique", "debounce", "replace"}:
-        options = "idempotency_key, unique, debounce or replace"
+    if child.idempotency_key or body.keys() & {"unique", "debounce", "replace", "sequence"}:
+        options = "idempotency_key, unique, debounce, replace or sequence"
         job.discard(f"The {label} has a job with {options}, which children cannot have")
     return body
 

@@ -107,6 +107,11 @@ groups:
         for: 0s
         labels: {severity: warning}
         annotations: {summary: "Jobs of {{ $labels.queue }} have expired before they could run"}
+      - alert: TribeSequenceStuck
+        expr: "max by (queue) (tribe_jobs_sequence_stuck) > 0"
+        for: 0s
+        labels: {severity: critical}
+        annotations: {summary: "Jobs of {{ $labels.queue }} wait behind an earlier one of their sequence"}
       - alert: TribeOutboxLate
         expr: "max by (database) (tribe_app_outbox_late) > 0"
         for: 0s

@@ -23,6 +23,7 @@ import bench_pauses
 import bench_push
 import bench_python
 import bench_resp
+import bench_sequences
 import bench_services
 import bench_snapshot
 import bench_tails
@@ -40,10 +41,11 @@ BENCHES = {"http": bench_http, "resp": bench_resp, "upstash": bench_upstash, "me
            "forwarding": bench_forwarding, "count": bench_count, "push": bench_push, "types": bench_types,
            "groups": bench_groups, "writes": bench_writes, "channels": bench_channels, "hits": bench_hits,
            "commands": bench_commands, "tails": bench_tails, "python": bench_python, "costs": bench_costs,
-           "flow": bench_flow, "typescript": bench_typescript, "operations": bench_operations, "outbox": bench_outbox}
+           "flow": bench_flow, "typescript": bench_typescript, "operations": bench_operations, "outbox": bench_outbox,
+           "sequences": bench_sequences}
 # These help a user choose. The others are for contributors.
 COMPARISONS = {"resp", "cluster", "types", "groups", "jobs", "http", "memory", "pauses", "hits", "commands", "python",
-               "tails", "costs", "typescript", "operations", "outbox"}
+               "tails", "costs", "typescript", "operations", "outbox", "sequences"}
 
 
 def page(name: str) -> str:

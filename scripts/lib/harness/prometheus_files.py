@@ -89,6 +89,8 @@ ALERTS = [
           "warning", "{{ $value }} jobs of {{ $labels.queue }} died in the last 5 minutes"),
     Alert("TribeJobsExpired", "max by (queue) (tribe_jobs_expiring) > 0", "0s",
           "warning", "Jobs of {{ $labels.queue }} have expired before they could run"),
+    Alert("TribeSequenceStuck", "max by (queue) (tribe_jobs_sequence_stuck) > 0", "0s",
+          "critical", "Jobs of {{ $labels.queue }} wait behind an earlier one of their sequence"),
     Alert("TribeOutboxLate", "max by (database) (tribe_app_outbox_late) > 0", "0s",
           "critical", "Jobs are stuck in the outbox of {{ $labels.database }}"),
     Alert("TribeAlertTargetFailing", "max by (target) (tribe_alert_target_failing) > 0", "0s",

@@ -40,9 +40,12 @@ extension WorkerPlan {
         guard queue.root.member("paused")?.boolean != true, breaker != "open" else { return nil }
         let isLimited =
             breaker == "half_open" || ["rate", "concurrency"].contains { queue.root.member($0)?.isNull == false }
-        guard try hasOwnJob(in: encoded, states: isLimited ? ["held", "ready"] : ["held"]) else { return nil }
-
         func count(_ state: String) -> Int64 { queue.root.member("counts")?.member(state)?.int64 ?? 0 }
+        // A sequence in which nothing runs may stand still for hours too.
+        let standing = count("held") > 0 && count("leased") == 0 ? try countBehind(in: encoded) : 0
+        let states = (count("held") > standing ? ["held"] : []) + (isLimited ? ["ready"] : [])
+        guard try hasOwnJob(in: encoded, states: states) else { return nil }
+
         let isIdle = count("leased") == 0 && count("retrying") < queue.root.member("concurrency")?.int64 ?? 1
         guard isIdle, queue.root.member("ordered")?.boolean == true, !types.isEmpty,
             let first = try firstJob("queue=\(encoded)&state=ready"), !types.contains(first.type)
@@ -50,6 +53,13 @@ extension WorkerPlan {
         let rateTime = queue.root.member("rate")?.member("per")?.string.flatMap { DurationText.milliseconds(ofSum: $0) }
         return .blocked(
             queue: name, id: first.id, type: first.type, rateTime: .milliseconds(UInt64(clamping: rateTime ?? 0)))
+    }
+
+    /// The jobs that wait in sequences. A node of the previous release has none, and does not know the route.
+    private func countBehind(in queue: String) throws(CommandFailure) -> Int64 {
+        let answer = try client.ask("GET", "/v1/queues/\(queue)/sequences")
+        guard let overview = try? JSONDocument(answer.body) else { return 0 }
+        return overview.root.member("waiting")?.int64 ?? 0
     }
 
     private func hasOwnJob(in queue: String, states: [String]) throws(CommandFailure) -> Bool {

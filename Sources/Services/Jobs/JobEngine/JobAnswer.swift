@@ -28,6 +28,7 @@ package enum JobAnswer: Hashable, Sendable {
     indirect case leftovers(QueueLeftovers)
     /// Like `changed`. `superseded` more jobs were cancelled.
     case redriven(count: Int, superseded: Int, hasMore: Bool)
+    case sequences(SequenceOverview)
 
     /// The answer to `JobQuery.suspect` if the worker runs one.
     package static let runsSuspect = JobAnswer.changed(count: 1, hasMore: false)
@@ -86,6 +87,18 @@ package enum JobRefusal: UInt8, CaseIterable, Sendable {
     case upgradeUnfinished = 16
     /// A newer job has taken over this one's work.
     case superseded = 17
+    /// The request needs the rules of version 11, which wait for gate 14.
+    case awaitsFinish = 18
+    /// The job waits behind an earlier one of its sequence.
+    case behindInSequence = 19
+    /// The job's sequence has gone on without it.
+    case overtaken = 20
+    /// An ordered queue is one sequence already.
+    case sequenceInOrderedQueue = 21
+    /// The job has no step of that name from which it could run again.
+    case noSuchStep = 22
+    /// A rerun from that step would add the job's children again.
+    case rerunsSpawn = 23
 }
 
 /// A piece of a partition's file as it was at one moment, and the figures of that moment.
@@ -192,6 +205,7 @@ package struct JobSummary: Hashable, Sendable {
     package var tags: [String]
     /// Nil unless the job is cancelled, and version 11 of the tables has recorded why.
     package var cause: CancelCause?
+    @Boxed package var standing: SequenceStanding?
 
     package init(
         id: JobID, queue: String, type: String, state: JobState, priority: UInt8, attempt: UInt32,
@@ -290,6 +304,10 @@ package struct QueueFigures: Hashable, Sendable {
     package var failed: UInt64 = 0
     /// Without the secrets of its target.
     package var setup: QueueSetup?
+    /// The earliest `WaitingSequence.since`. This and the next member are for the leader's metrics, and not encoded.
+    package var oldestSequenceAt: WallTime?
+    /// Sequences whose first job is dead; at most 1,000 are counted.
+    package var blockedSequences = 0
 
     package init(name: String, retention: JobRetention, counts: [Int]) {
         self.name = name

@@ -7,7 +7,7 @@ extension JobCommand {
         case .enqueue(let request): return .enqueue(request.beforeFinish)
         case .many(let requests): return .many(requests.map(\.beforeFinish))
         case .settle(let settlements): return .settle(settlements.map(\.beforeFinish))
-        case .retry(let id, let seen, _): return .retry(id, if: seen)
+        case .retry(let id, let seen, _, let step): return .retry(id, if: seen, from: step)
         case .redrive(let queue, let type, let max, _): return .redrive(queue: queue, type: type, max: max)
         case .schedule(var request):
             guard case .put(var schedule, let isPaused, let rules) = request.change else { return self }

@@ -9,9 +9,12 @@ extension JobFilter {
         case rank
         /// For settled jobs: the most recently settled comes first.
         case fallingRank
+        /// That of a sequence.
+        case place
     }
 
     private var order: Order {
+        guard sequence == nil else { return .place }
         guard tag == nil, let state else { return .id }
         return state.isSettled ? .fallingRank : .rank
     }
@@ -21,6 +24,7 @@ extension JobFilter {
         let rank =
             switch order {
             case .id: UInt64(0)
+            case .place: job.standing?.place ?? 0
             case .rank, .fallingRank:
                 job.state == .ready ? JobRank.ready(job.priority, at: job.stateAt) : job.stateAt.milliseconds
             }
@@ -31,7 +35,7 @@ extension JobFilter {
     package func isInOrder(_ left: JobPosition, _ right: JobPosition) -> Bool {
         switch order {
         case .id: left.id > right.id
-        case .rank: (left.rank, left.id) < (right.rank, right.id)
+        case .rank, .place: (left.rank, left.id) < (right.rank, right.id)
         case .fallingRank: (left.rank, left.id) > (right.rank, right.id)
         }
     }

@@ -51,6 +51,7 @@ extension JobSummary {
         json.member(timeName, time: shownAt)
         if cause == .expired { json.member("expired", true) }
         if cause == .replaced { json.member("replaced", true) }
+        standing?.write(to: &json)
         json.member("tags", texts: JobTrace.split(tags).tags)
     }
 

@@ -70,6 +70,7 @@ struct JobBody: Sendable {
             }
             job.unique = UniqueKey(key: key, until: .replaced)
         }
+        readSequence(&fields, into: &job, as: place)
         readDeadline(&fields, into: &job, as: place)
         if job.isDebounced, let key = job.unique?.key { job.limitByDefault(.serial(type: job.type, key: key)) }
         if place == .followUp || place == .scheduled, fields.optional("queue", .source) != nil {
@@ -79,6 +80,16 @@ struct JobBody: Sendable {
             fields.addFault("runAt", "cron says when it runs: leave it out")
         }
         return type == nil ? nil : job
+    }
+
+    private static func readSequence(_ fields: inout JSONFields, into job: inout NewJob, as place: Place) {
+        guard let sequence = fields.optional("sequence", JobSequence.shape) else { return }
+        if place != .enqueued {
+            fields.addFault("sequence", "a child, a follow-up or the job of a schedule cannot have a sequence")
+        } else if job.isDebounced {
+            fields.addFault("sequence", "give it without debounce and replace")
+        }
+        job.sequence = sequence
     }
 
     /// Turns `startBy` into `expiresIn`, which every release can store. A job that is too late already is stored as

@@ -12,8 +12,8 @@ enum JobPaging {
 /// The parameters of `GET /v1/jobs`.
 enum JobListParameters {
     static let all: [Operation.Parameter] = [
-        .query(queue), .query(state), .query(type), .query(tag), .query(parent), .query(from), .query(to),
-        .query(search), .query(extras), .query(JobPaging.limit), .query(JobPaging.cursor),
+        .query(queue), .query(state), .query(type), .query(tag), .query(sequence), .query(parent), .query(from),
+        .query(to), .query(search), .query(extras), .query(JobPaging.limit), .query(JobPaging.cursor),
     ]
 
     /// Nil stands for `unfinished`.
@@ -33,6 +33,8 @@ enum JobListParameters {
     static let queue = QueryParameter("queue", name, "Only jobs of this queue.")
     private static let type = QueryParameter("type", name, "Only jobs of this type.")
     static let tag = QueryParameter("tag", name, "Only jobs with this tag.")
+    static let sequence = QueryParameter(
+        "sequence", name, "With queue: the unfinished jobs of this sequence, and a dead one that blocks it, in order.")
     private static let from = QueryParameter("from", .time, "Only jobs enqueued at or after this time.")
     private static let to = QueryParameter("to", .time, "Only jobs enqueued at or before this time.")
 
@@ -45,6 +47,7 @@ enum JobListParameters {
         filter.state = exchange[state] ?? nil
         filter.type = exchange[type]
         filter.tag = exchange[tag]
+        filter.sequence = exchange[sequence]
         filter.from = exchange[from]
         filter.to = exchange[to]
         return filter

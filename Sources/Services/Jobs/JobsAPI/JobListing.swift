@@ -39,8 +39,11 @@ struct JobListing: Sendable {
         let family = exchange[JobListParameters.parent].map { (parent: $0, tag: filter.tag) }
         if let family { filter.tag = family.parent.parentTag }
         // Otherwise it would scan every finished job that is kept.
-        guard !isUnfinishedOnly || filter.tag != nil else {
+        guard !isUnfinishedOnly || filter.tag != nil || filter.sequence != nil else {
             return exchange.respond(invalid: [JobListParameters.state.fault("unfinished needs parent or tag.")])
+        }
+        guard filter.sequence == nil || filter.queue != nil else {
+            return exchange.respond(invalid: [JobListParameters.sequence.fault("This needs queue.")])
         }
         let text = exchange[JobListParameters.search]
         var extras = exchange[JobListParameters.extras] ?? []

@@ -99,7 +99,7 @@ extension JobSearch {
     fileprivate var words: String {
         let names = [filter.queue, filter.state?.word, filter.type, filter.tag].map { $0 ?? "" }
         let times = [filter.from, filter.to].map { $0.map(String.init) ?? "" }
-        return (names + times + [text].compactMap(\.self)).joined(separator: "\u{0}")
+        return (names + times + [text, filter.sequence.map { "\n" + $0 }].compactMap(\.self)).joined(separator: "\u{0}")
     }
 }
 

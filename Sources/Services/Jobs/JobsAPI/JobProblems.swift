@@ -78,6 +78,17 @@ extension Problem {
             self.init(.conflict, "A job in an ordered queue cannot have children, because it would block them.")
         case .otherQueue: self.init(.conflict, "Children join the queue of their parent: leave out their queue.")
         case .superseded: self.init(.jobSpared, "A newer job with its key has taken over its work.")
+        case .awaitsFinish:
+            self.init(.upgradePending, "Sequences, and a retry from a step, work after `tribe upgrade finish`.")
+        case .behindInSequence: self.init(.conflict, "The job waits behind an earlier one of its sequence.")
+        case .overtaken: self.init(.jobSpared, "Its sequence has gone on, so later jobs may have run.")
+        case .sequenceInOrderedQueue:
+            self.init(member: "/sequence", "an ordered queue keeps all its jobs in order: leave it out")
+        case .noSuchStep:
+            self.init(
+                member: "/from", "expected a step of this job, or a wait that no notification of its name has ended")
+        case .rerunsSpawn:
+            self.init(member: "/from", "the job would add its children again: name a step after its spawn")
         case .busy: self.init(.overloaded, "Too many requests are waiting for the disk.")
         case .restoring:
             self.init(.overloaded, "A backup is being restored, or awaited (jobs.awaitRestore). Try again afterwards.")

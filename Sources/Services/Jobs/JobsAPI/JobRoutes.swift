@@ -86,6 +86,7 @@ extension JobService {
         APIRoute(Route(.get, "/v1/queues", .listQueues, .anywhere(QueueListing.handle))),
         APIRoute(Route(.get, "/v1/queues/{queue}", .getQueue, .anywhere(QueueHandlers.get))),
         APIRoute(Route(.get, "/v1/queues/{queue}/times", .getRunTimes, .anywhere(QueueHandlers.runTimes))),
+        APIRoute(Route(.get, "/v1/queues/{queue}/sequences", .getSequences, .anywhere(QueueHandlers.sequences))),
         APIRoute(Route(.put, "/v1/queues/{queue}", .putQueue, .anywhere(QueueHandlers.put))),
         APIRoute(Route(.delete, "/v1/queues/{queue}", .deleteQueue, .anywhere(QueueHandlers.delete))),
         APIRoute(Route(.post, "/v1/queues/{queue}/pause", .pauseQueue, .anywhere(QueueHandlers.pause))),

@@ -10,6 +10,7 @@ package import Web
 extension JobService {
     /// At most this many queues get their own metrics. The rest are combined under the name `(others)`.
     private static let queuesMax = 100
+    private static let sequenceWaitMax = Interval.minutes(15)
 
     /// The queues that are reported under one value of the label `queue`.
     private struct Row {
@@ -132,7 +133,26 @@ extension JobService {
             let isRecent = row.queues.contains { queue in expiries.contains { $0.isRecent(in: queue.name, at: now) } }
             expiring.add(isRecent ? 1 : 0, ("queue", row.name))
         }
-        return failing(rows) + [expiring]
+        return failing(rows) + [expiring] + Self.sequences(rows, now: loop.now)
+    }
+
+    private static func sequences(_ rows: [Row], now: WallTime) -> [MetricFamily] {
+        var ages = MetricFamily(
+            "tribe_jobs_oldest_sequence_seconds", .gauge,
+            "How long a job of a queue has waited at most to become the first of its sequence.", merging: .highest)
+        var stuck = MetricFamily(
+            MetricName.jobsSequenceStuck, .gauge,
+            "1 while a dead job blocks a sequence, or a job has waited 15 minutes in one of an unpaused queue.",
+            merging: .highest)
+        func age(of queue: QueueFigures) -> Interval { queue.oldestSequenceAt.map(now.since) ?? .zero }
+        for row in rows {
+            ages.add(Double(row.queues.map(age).max()?.milliseconds ?? 0) / 1e3, ("queue", row.name))
+            let isStuck = row.queues.contains {
+                $0.blockedSequences > 0 || (age(of: $0) > sequenceWaitMax && !$0.isPaused)
+            }
+            stuck.add(isStuck ? 1 : 0, ("queue", row.name))
+        }
+        return [ages, stuck]
     }
 
     private func failing(_ rows: [Row]) -> [MetricFamily] {

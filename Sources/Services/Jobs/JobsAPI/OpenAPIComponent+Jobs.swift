@@ -32,6 +32,9 @@ extension OpenAPIComponent {
                 "unique", .object(unique), "While a job holds the key, no other of its type with it is enqueued."),
             .optional("debounce", .object(debounce), "Runs the newest payload once the enqueues of a key pause."),
             .optional("replace", .string, "A key. The waiting job that has it gets this payload and these options."),
+            .optional(
+                "sequence", .oneOf([.string, .object(sequence)]),
+                "A key. The job starts only once all earlier jobs of its queue with that key have ended."),
             .optional("expiresIn", .component(.duration), "No attempt starts later than this after the job is due."),
             .optional("startBy", .formatted("date-time"), "No attempt starts from then on, in place of expiresIn."),
             .optional("tags", .array(.string), "Up to 10 tags to search by."),
@@ -51,6 +54,13 @@ extension OpenAPIComponent {
             "until", .words(["started", "finished", "window"]),
             "When the key is free again: once a worker has the job, once it has ended, or after the window."),
         .optional("window", .component(.duration), "With window: how long the key is held."),
+    ]
+
+    private static let sequence: [Schema.Member] = [
+        .required("key", .string, "Within the queue, for all types. Up to \(JobSequence.keyBytesMax) bytes."),
+        .optional(
+            "onDead", .words(["continue", "block"]),
+            "If this job dies, the next one starts (the default), or waits until this one is retried or deleted."),
     ]
 
     private static let debounce: [Schema.Member] = [
@@ -175,6 +185,8 @@ extension OpenAPIComponent {
         .optional("finishedAt", .formatted("date-time"), "When it finished, if it has."),
         .optional("expired", .boolean, "true: it was cancelled because it could not start before its deadline."),
         .optional("replaced", .boolean, "true: it was cancelled because a newer job has taken over its work."),
+        .optional("sequence", .object(sequence), "If it was enqueued with one."),
+        .optional("behind", .string, "The id of the first job of its sequence, while it waits behind that one."),
         .required("tags", .array(.string), "Its tags."),
     ]
 

@@ -8,6 +8,7 @@ extension OpenAPIComponent {
     static let queuePage = OpenAPIComponent("QueuePage") { queuePageSchema }
     static let queueSweep = OpenAPIComponent("QueueSweep") { queueSweepSchema }
     static let runTimes = OpenAPIComponent("RunTimes") { runTimesSchema }
+    static let sequences = OpenAPIComponent("Sequences") { sequencesSchema }
     static let workerPage = OpenAPIComponent("WorkerPage") { workerPageSchema }
 
     static func page(of item: OpenAPIComponent) -> Schema {
@@ -68,6 +69,18 @@ extension OpenAPIComponent {
         .required("longest", .component(.duration), "The time of the slowest."),
     ]
 
+    static let sequencesSchema = Schema.object([
+        .required("waiting", .integer, "The jobs of the queue that wait behind an earlier one of their sequence."),
+        .required("items", .array(.object(waitingSequence)), "Up to ten."),
+    ])
+
+    private static let waitingSequence: [Schema.Member] = [
+        .required("key", .string, "The sequence's key."),
+        .required("waiting", .integer, "The jobs behind its first one."),
+        .required("since", .formatted("date-time"), "When its next job was due, or its first died if that is earlier."),
+        .required("first", .component(.jobSummary), "Its first job, with lastError."),
+    ]
+
     static let workerPageSchema = Schema.object([
         .required("items", .array(.object(worker)), "The complete list."),
         .required("next", .null, "There is no other page."),
@@ -86,6 +99,7 @@ extension OpenAPIComponent {
     static let queueSweepSchema = Schema.object([
         .required("jobs", .integer, "Number of jobs affected."),
         .optional("superseded", .integer, "Jobs that a redrive has cancelled, since a newer job has their key."),
+        .optional("overtaken", .integer, "In a redrive's last answer: jobs left dead, since their sequences went on."),
         .required("more", .boolean, "Whether there are more: ask again."),
         .optional("diedBy", .formatted("date-time"), "If a redrive has more to do: send it in the next query."),
         .optional("dryRun", .boolean, "true: nothing was changed."),

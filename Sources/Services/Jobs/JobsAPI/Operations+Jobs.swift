@@ -120,15 +120,17 @@ extension Operation {
     static let retryJob = Operation(
         "retryJob", "Rerun a job, or run it now",
         detail: """
-            A dead or cancelled job starts over with all its attempts, and a delayed one becomes ready. Steps stay. \
-            Without force, the answer is 409 job_spared if the job has completed, is in a wait, or a newer job has its \
-            key.
+            A dead or cancelled job starts over with all its attempts, and a delayed one becomes ready. Steps stay, \
+            unless you give from. Without force, the answer is 409 job_spared if the job has completed, is in a wait, \
+            a newer job has its key, or its sequence has gone on.
             """,
         tag: .jobs, role: .jobs,
         parameters: [job, .query(RetryRequest.force), .query(RetryRequest.safe)],
         body: .json(
-            .object([.optional("if", .object(seenState), "Answer 409 unless the job is still as the caller saw it.")]),
-            "A condition that makes the request safe to repeat.", isRequired: false),
+            .object([
+                .optional("if", .object(seenState), "Answer 409 unless the job is still as the caller saw it."),
+                .optional("from", .string, "For a dead or cancelled job: this step and all later ones run again."),
+            ]), "A condition that makes the request safe to repeat, and a step to begin with.", isRequired: false),
         answers: [Answer(200, "The job as it is now.", [.json(.component(.jobSummary))])],
         problems: [.notFound, .conflict, .jobSpared] + jobProblems)
 

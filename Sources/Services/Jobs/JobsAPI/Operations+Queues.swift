@@ -36,6 +36,13 @@ extension Operation {
         answers: [Answer(200, "The run times by job type.", [.json(.component(.runTimes))])],
         problems: [.invalidKey, .notFound] + jobProblems)
 
+    static let getSequences = Operation(
+        "getSequences", "Get the sequences of a queue that have waited longest",
+        detail: "Up to ten in which jobs wait, or that a dead job blocks. The blocked ones come first.",
+        tag: .jobs, role: [.read, .jobs], parameters: [queue],
+        answers: [Answer(200, "The sequences.", [.json(.component(.sequences))])],
+        problems: [.invalidKey, .notFound, .conflict] + jobProblems)
+
     static let putQueue = Operation(
         "putQueue", "Change the settings of a queue",
         detail: "Members you leave out keep their values, and null removes a setting.",

@@ -21,6 +21,15 @@ enum QueueHandlers {
         }
     }
 
+    static let sequences: APIRoute.Handler = { service, exchange, _ in
+        let call = JobExchange(service, exchange)
+        guard let queue = call.queueInPath() else { return }
+        call.ask(.sequences(queue: queue), in: call.jobs.partition(of: queue)) { answer in
+            guard case .sequences(let overview) = answer else { return call.unexpected(answer) }
+            call.answer(.ok, overview.write)
+        }
+    }
+
     static let delete: APIRoute.Handler = { service, exchange, _ in
         let call = JobExchange(service, exchange)
         guard let queue = call.queueInPath() else { return }

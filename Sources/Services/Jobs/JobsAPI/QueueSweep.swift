@@ -41,28 +41,29 @@ extension JobExchange {
     func redrive(_ queue: String, _ asked: RedriveBody, diedBy: WallTime?) {
         perform {
             let end = exchange.loop.monotonicNow + time / 2
-            var left = try await deadJobs(in: queue, asked, after: diedBy.map(JobPosition.init(diedBy:))).jobs
-            let diedBy = diedBy ?? left.first?.stateAt ?? .zero
+            var page = try await deadJobs(in: queue, asked, after: diedBy.map(JobPosition.init(diedBy:)))
+            let diedBy = diedBy ?? page.newestAt ?? .zero
             var count = 0
             // These are among `count`.
             var superseded = 0
             // An unknown queue has an empty list, but gets 404.
-            if left.isEmpty { _ = try await ask(.queue(queue), in: jobs.partition(of: queue)) }
+            if page.jobs.isEmpty { _ = try await ask(.queue(queue), in: jobs.partition(of: queue)) }
 
-            while !left.isEmpty, count < asked.max, count == 0 || mayGoOn(until: end) {
-                let max = min(left.count, asked.max - count)
+            while !page.jobs.isEmpty, count < asked.max, count == 0 || mayGoOn(until: end) {
+                let max = min(page.jobs.count, asked.max - count)
                 let step = try await change(
                     queue, .redrive(queue: queue, type: asked.type, max: max, spares: !asked.isForced))
                 count += step.count + step.superseded
                 superseded += step.superseded
-                left = step.hasMore ? try await deadJobs(in: queue, asked, after: JobPosition(diedBy: diedBy)).jobs : []
+                page = try await deadJobs(in: queue, asked, after: JobPosition(diedBy: diedBy))
             }
 
             answer { json in
                 json.member("jobs", count - superseded)
                 json.member("superseded", superseded)
-                json.member("more", !left.isEmpty)
-                if !left.isEmpty { json.member("diedBy", time: diedBy) }
+                if page.jobs.isEmpty, page.overtaken > 0 { json.member("overtaken", page.overtaken) }
+                json.member("more", !page.jobs.isEmpty)
+                if !page.jobs.isEmpty { json.member("diedBy", time: diedBy) }
             }
         }
     }
@@ -98,19 +99,35 @@ extension JobExchange {
         return (count, 0, hasMore)
     }
 
-    /// One page, newest first.
-    private func deadJobs(
-        in queue: String, _ asked: RedriveBody, after position: JobPosition?
-    ) async throws -> (jobs: [JobSummary], next: JobPosition?) {
+    private struct DeadPage {
+        /// Those that the redrive takes, newest first.
+        var jobs: [JobSummary] = []
+        /// The number of those that it leaves dead, because their sequences have gone on.
+        var overtaken = 0
+        /// When the first job of either kind has died.
+        var newestAt: WallTime?
+        var next: JobPosition?
+    }
+
+    /// Reads on until it has a job for the redrive, or there is none.
+    private func deadJobs(in queue: String, _ asked: RedriveBody, after position: JobPosition?) async throws -> DeadPage
+    {
         var filter = JobFilter()
         filter.queue = queue
         filter.state = .dead
         filter.type = asked.type
-        let page = JobQuery.list(filter, after: position, limit: JobLimits.rowsPerPageMax)
-        guard case .jobs(let found, let next) = try await ask(page, in: jobs.partition(of: queue)) else {
-            throw Problem.unexpectedAnswer
-        }
-        return (found, next)
+        var page = DeadPage(next: position)
+        repeat {
+            let query = JobQuery.list(filter, after: page.next, limit: JobLimits.rowsPerPageMax)
+            guard case .jobs(let found, let next) = try await ask(query, in: jobs.partition(of: queue)) else {
+                throw Problem.unexpectedAnswer
+            }
+            page.jobs = asked.isForced ? found : found.filter { $0.standing == nil || $0.standing?.place != nil }
+            page.overtaken += found.count - page.jobs.count
+            page.newestAt = page.newestAt ?? found.first?.stateAt
+            page.next = next
+        } while page.jobs.isEmpty && page.next != nil
+        return page
     }
 }
 

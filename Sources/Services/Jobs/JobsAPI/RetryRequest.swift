@@ -3,15 +3,19 @@ import JobEngine
 import Reactor
 import Web
 
-/// A request to retry one job. Unless it is forced, it spares a job that has completed, is in a wait, or whose work a
-/// newer job has taken over. Its caller may have seen the job fail a moment ago, and would get its effect twice.
+/// A request to retry one job. Unless it is forced, it spares a job that has completed, is in a wait, whose work a
+/// newer job has taken over, or whose sequence has gone on. Its caller may have seen the job fail a moment ago, and
+/// would get its effect twice.
 struct RetryRequest: Sendable {
     /// Retry only while the job is in this state.
     var seen: SeenState?
     var isForced = false
+    /// The first step that is to run again.
+    var step: String?
 
     static let force = QueryParameter(
-        "force", .boolean, "true: also rerun a completed job, end a wait, or run a job that a newer one has replaced.")
+        "force", .boolean,
+        "true: also rerun a completed job, end a wait, or run a job that a newer one has replaced or overtaken.")
     static let safe = QueryParameter("safe", .boolean, "The opposite of force; true by default.")
 
     static let handler: APIRoute.Handler = { service, exchange, body in
@@ -19,7 +23,9 @@ struct RetryRequest: Sendable {
             return exchange.respond(invalid: [force.fault("safe says the opposite: leave it out.")])
         }
         let request = exchange.readJSON(body, isOptional: true) { fields in
-            RetryRequest(seen: fields.optional("if", seenState), isForced: exchange[force] ?? (exchange[safe] == false))
+            RetryRequest(
+                seen: fields.optional("if", seenState), isForced: exchange[force] ?? (exchange[safe] == false),
+                step: fields.optional("from", .jobName))
         }
         if let request { JobHandlers.change(service, exchange, request.perform) }
     }
@@ -38,8 +44,15 @@ struct RetryRequest: Sendable {
 
 extension RetryRequest {
     private func perform(_ call: JobExchange, _ id: JobID) async throws -> JobAnswer {
-        guard !isForced else { return try await retry(id, if: seen, call) }
         let job = try await read(id, call)
+        if step != nil, job.summary.state != .dead, job.summary.state != .cancelled {
+            throw Problem(.conflict, "Only a dead or cancelled job can run again from a step.")
+        }
+        if let first = job.summary.standing?.behind {
+            throw Problem(.conflict, "The job waits behind job \(first), which comes first in its sequence.")
+        }
+        guard !isForced else { return try await retry(id, if: seen, call) }
+
         guard job.summary.state != .completed else { throw Problem(.jobSpared, "The job has completed.") }
         guard try await !isParkedOnWait(job, call) else {
             throw Problem(.jobSpared, "The job is in one of its waits, which a retry would end.")
@@ -70,6 +83,6 @@ extension RetryRequest {
     }
 
     private func retry(_ id: JobID, if condition: SeenState?, _ call: JobExchange) async throws -> JobAnswer {
-        try await call.run(.retry(id, if: condition, spares: !isForced), in: call.jobPartition(of: id))
+        try await call.run(.retry(id, if: condition, spares: !isForced, from: step), in: call.jobPartition(of: id))
     }
 }

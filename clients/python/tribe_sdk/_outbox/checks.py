@@ -9,6 +9,7 @@ from .._time import seconds_of
 TAGS_MAX = 9
 """A job has ten, and the tenth is the outbox's own, or a follow-up's `parent:ID`."""
 DELAY_DAYS_MAX = 3650
+SEQUENCE_KEY_BYTES_MAX = 256
 LEVELS_MAX = 64
 """Of lists and dicts inside each other, including the job itself."""
 
@@ -39,8 +40,8 @@ def _expect(is_met: object, wanted: str) -> None:
         raise ValueError(f"expected {wanted}")
 
 
-def _check_name(text: object) -> None:
-    _expect(is_name(text), f"text of 1 to {NAME_BYTES_MAX} bytes without control characters, got {text!r:.80}")
+def _check_name(text: object, bytes_max: int = NAME_BYTES_MAX) -> None:
+    _expect(is_name(text, bytes_max), f"text of 1 to {bytes_max} bytes without control characters, got {text!r:.80}")
 
 
 def _check_tags(tags: list[object]) -> None:
@@ -110,7 +111,7 @@ def _check_window(unique: Mapping[str, Any]) -> None:
 
 _EXCLUSIVE_OPTIONS = (
     ("delay", "runAt"), ("debounce", "delay"), ("debounce", "runAt"), ("debounce", "unique"), ("replace", "unique"),
-    ("replace", "debounce"))
+    ("replace", "debounce"), ("sequence", "debounce"), ("sequence", "replace"))
 _DELAY = _span("0s", f"{DELAY_DAYS_MAX}d")
 _WINDOW = _span("1ms", "365d")
 _PAUSE = _span("1ms", "30d")
@@ -141,6 +142,7 @@ _check_job = _group({
     "queue": _check_name,
     "replace": _check_name,
     "debounce": _group({"key": _check_name, "for": _WINDOW, "max": _DELAY}, "key", "for", rule=_max_from("for")),
+    "sequence": _group({"key": lambda key: _check_name(key, SEQUENCE_KEY_BYTES_MAX), "onDead": _check_name}),
     "onComplete": _group(_SHARED_CHECKS, "type", rule=_check_combination),
     "onDead": _group(_SHARED_CHECKS, "type", rule=_check_combination),
 }, rule=_check_combination)

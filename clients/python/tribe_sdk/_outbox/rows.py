@@ -13,6 +13,8 @@ PAYLOAD_BYTES_MAX = 1 << 20
 """The default of a node's `jobs.payloadMax`."""
 FOLLOW_UP_BYTES_MAX = 64 << 10
 DIGEST_LENGTH = 32
+SEQUENCE_MARK = "s"
+"""Begins the line of a sequence. No digest has this letter."""
 
 
 class NewRow(TypedDict):
@@ -76,7 +78,9 @@ def _check_sizes(body: dict[str, Any], payload_bytes_max: int) -> None:
 
 
 def _line_of(job: Prepared, body: dict[str, Any]) -> str | None:
-    """`replace` and `debounce` share their keys."""
+    """`replace` and `debounce` share their keys. A sequence counts across types."""
+    if "sequence" in body:
+        return SEQUENCE_MARK + _digest_of(f"{job.queue}\n\n{body['sequence']['key']}")[:-1]
     key = body["debounce"]["key"] if "debounce" in body else body.get("replace")
     return None if key is None else _digest_of(f"{job.queue}\n{job.type}\n{key}")
 

@@ -11,6 +11,7 @@ from .._io import BLOCKING, IO, HurriedIO, T, finish
 from .._log import log
 from .._text import head_of
 from .delivery import BATCH_CHARACTERS_MAX, Delivery, Row, Verdicts
+from .rows import SEQUENCE_MARK
 
 TABLE = "tribe_outbox"
 PAGE_ROWS = 100
@@ -94,6 +95,8 @@ class OutboxTable(abc.ABC):
     @abc.abstractmethod
     def open_page(self, first_seq: int) -> contextlib.AbstractContextManager[Page]:
         """Up to PAGE_ROWS rows in order, each unparked and the first such row of its line.
+
+        In a sequence's line, a parked row holds up the later ones too.
 
         Where the database can, it locks them until the page is closed, and skips those that others have locked.
 
@@ -183,7 +186,7 @@ class OutboxTable(abc.ABC):
 
         seqs = [row.seq for row in verdicts.done]
         # Otherwise an operator who retries a parked row would bring its old payload back.
-        if newest := {row.line: row.seq for row in verdicts.done if row.line}:
+        if newest := {row.line: row.seq for row in verdicts.done if row.line and row.line[0] != SEQUENCE_MARK}:
             seqs += [seq for seq, line in page.list_parked(list(newest)) if seq < newest[line]]
         if page.deletes_singly:
             for seq in seqs:

@@ -15,7 +15,7 @@ from django.db.models.signals import pre_migrate
 from django.dispatch import Signal
 from django.utils import timezone
 
-from .._outbox.rows import NewRow
+from .._outbox.rows import SEQUENCE_MARK, NewRow
 from .._outbox.table import (
     LISTED_BODY_BYTES_MAX,
     PAGE_ROWS,
@@ -27,12 +27,13 @@ from .._outbox.table import (
 )
 from .models import OutboxRow
 
+_HOLDS_UP = f"(e.error IS NULL OR substr(e.line, 1, 1) = '{SEQUENCE_MARK}')"
 _SENDABLE = (
     "error IS NULL AND (line IS NULL OR NOT EXISTS"
-    f" (SELECT 1 FROM {TABLE} e WHERE e.line = o.line AND e.seq < o.seq AND e.error IS NULL))")
+    f" (SELECT 1 FROM {TABLE} e WHERE e.line = o.line AND e.seq < o.seq AND {_HOLDS_UP}))")
 _SENDABLE_IN_POSTGRESQL = (
     "CASE WHEN error IS NOT NULL THEN false WHEN line IS NULL THEN true ELSE seq ="
-    f" (SELECT e.seq FROM {TABLE} e WHERE e.line >= o.line AND CASE WHEN e.error IS NULL THEN true END"
+    f" (SELECT e.seq FROM {TABLE} e WHERE e.line >= o.line AND CASE WHEN {_HOLDS_UP} THEN true END"
     " ORDER BY e.line, e.seq LIMIT 1) END")
 _READ_ONLY_QUERIES = {
     "postgresql": "SELECT current_setting('transaction_read_only') = 'on'", "mysql": "SELECT @@read_only"}

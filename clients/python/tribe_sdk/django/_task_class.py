@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Any
 from django.tasks import Task
 
 from .._hints import signature_of
-from .._job_options import Backoff, Limit, Unique
+from .._job_options import Backoff, JobSequence, Limit, Unique
 from .._option_templates import fill_templates, find_templates
 from .._time import Span
 
@@ -16,7 +16,8 @@ if TYPE_CHECKING:  # Task takes type arguments only in django-stubs.
 else:
     AnyTask = Task
 
-_OPTION_NAMES = ("max_attempts", "backoff", "timeout", "tags", "limit", "unique", "expires_in", "wait_for_commit")
+_OPTION_NAMES = (
+    "max_attempts", "backoff", "timeout", "tags", "limit", "unique", "sequence", "expires_in", "wait_for_commit")
 
 
 @dataclasses.dataclass(frozen=True, slots=True, kw_only=True)
@@ -29,6 +30,7 @@ class TribeTask(AnyTask):
     tags: Sequence[str] | None = dataclasses.field(default=None, hash=False)
     limit: Limit | None = dataclasses.field(default=None, hash=False)
     unique: str | Unique | None = dataclasses.field(default=None, hash=False)
+    sequence: str | JobSequence | None = dataclasses.field(default=None, hash=False)
     expires_in: Span | None = None
     wait_for_commit: bool | None = None
     cron: str | None = None

@@ -54,7 +54,7 @@ class Backend(BaseTaskBackend):
 
     `OPTIONS` may have `max_attempts`, `backoff`, `timeout`, `tags` and `limit`, as for `@job`. By default, a task has
     one attempt. With `"wait_for_commit": False`, it starts at once inside a transaction too. `@task` takes the same
-    options, and `unique`, `expires_in`, `cron` and `time_zone`.
+    options, and `unique`, `sequence`, `expires_in`, `cron` and `time_zone`.
     """
 
     task_class = TribeTask

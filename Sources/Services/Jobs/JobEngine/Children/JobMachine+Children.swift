@@ -13,7 +13,7 @@ extension JobMachine {
 
         var counts = try families.counts(of: parent)
         parent.extras.insert(.parent)
-        let answer = try finishStep(request.name, Array(#"{"count":\#(children.count)}"#.utf8), of: parent)
+        let answer = try finishStep(request.name, JobStep.spawnResult(count: children.count), of: parent)
         guard case .steps = answer else { return answer }
 
         let queueIndex = queues.index(of: parent.queue)

@@ -7,7 +7,8 @@ import Reactor
 /// *released*, and go first. Memory holds only what follows from the tables.
 ///
 /// A finished job also stays for its own children, because a cancellation reaches them through it. Its row then has
-/// `ownChildren` in place of a parent, and `nobody` once the last of them is gone.
+/// `ownChildren` in place of a parent, and `nobody` once the last of them is gone. A dead job that blocks its sequence
+/// is listed with `ownChildren` too.
 final class SparedChildren {
     /// The part of a queue's completed and cancelled jobs that is spared.
     struct Share {
@@ -121,7 +122,7 @@ extension SparedChildren {
         adjustCounts(by: 1, for: child)
     }
 
-    /// Call it before a parent or a child changes its state, or is removed if `state` is nil.
+    /// Call it before a job that may be listed changes its state, or is removed if `state` is nil.
     func noteChange(of job: JobRow, to state: JobState?) throws(DatabaseFault) {
         guard count > 0 else { return }
         if job.extras.contains(.parent) {

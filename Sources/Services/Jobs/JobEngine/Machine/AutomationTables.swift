@@ -52,12 +52,16 @@ final class AutomationTables {
     /// The jobs whose plans are missing, cannot be decoded, or disagree with the job about a limit.
     static func unreadablePlans(in database: Database) throws(DatabaseFault) -> [JobID] {
         let flags: JobRow.Extras = [.plan, .limit]
+        // A job gets its limit key only when its sequence lets it in, which may never happen.
+        let ungated: JobRow.Extras = [.behind, .overtaken]
         let select = """
-            SELECT id, plan, extras & \(flags.rawValue) AS flags FROM jobs LEFT JOIN plans USING (id) WHERE flags
+            SELECT id, plan, extras & \(flags.rawValue) AS flags, extras & \(ungated.rawValue)
+            FROM jobs LEFT JOIN plans USING (id) WHERE flags
             """
         let ids = try database.ids(of: select) { row in
             guard let plan = plan(in: row.blob(1)) else { return false }
-            return row.int(2) == Int((plan.limit == nil ? .plan : flags).rawValue)
+            if row.int(2) == Int(JobRow.Extras.plan.rawValue) { return plan.limit == nil || row.int(3) != 0 }
+            return row.int(2) == Int(flags.rawValue) && plan.limit != nil
         }
         return ids.map(JobID.init(rawValue:))
     }

@@ -17,7 +17,7 @@ package enum EntryRules: Int, Comparable, CaseIterable, Sendable {
     case families
     /// Job rules 84 to 87.
     case fairTurns
-    /// Job rules 90 to 96.
+    /// Job rules 90 to 96, 99 and 100.
     case safeDefaults
 
     package static let latest = safeDefaults

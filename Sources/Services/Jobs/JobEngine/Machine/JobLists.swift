@@ -8,6 +8,8 @@ final class JobLists {
     private let falling: Statement
     private let risingOfType: Statement
     private let fallingOfType: Statement
+    private let dead: Statement
+    private let deadOfType: Statement
 
     /// The most jobs of a queue that a page may sort by id. That takes a few milliseconds.
     static let sortedMax = 20_000
@@ -28,6 +30,9 @@ final class JobLists {
         falling = try database.prepare("\(byState) \(downwards)")
         risingOfType = try database.prepare("\(byType) \(upwards)")
         fallingOfType = try database.prepare("\(byType) \(downwards)")
+        let unflagged = "AND extras & ? = 0 ORDER BY rank, id LIMIT ?"
+        dead = try database.prepare("\(byState) \(unflagged)")
+        deadOfType = try database.prepare("\(byType) \(unflagged)")
     }
 
     /// Returns up to `max` jobs with ids in `lowest..<id`, newest first. With a queue, it reads all its ids.
@@ -36,6 +41,15 @@ final class JobLists {
     ) throws(DatabaseFault) -> [JobPosition] {
         let statement = queue.map { byIDInQueue.bind($0.rawValue) } ?? byID
         return try statement.bind(id.rawValue).bind(lowest.rawValue).bind(max).all { JobPosition($0) }
+    }
+
+    /// Returns the dead jobs that have none of these flags, in the order of their deaths.
+    func firstDead(
+        _ max: Int, in queue: QueueID, type: String?, without flags: JobRow.Extras
+    ) throws(DatabaseFault) -> [JobPosition] {
+        let statement = (type == nil ? dead : deadOfType).bind(queue.rawValue).bind(Int(JobState.dead.rawValue))
+        if let type { statement.bind(type) }
+        return try statement.bind(Int(flags.rawValue)).bind(max).all { JobPosition($0) }
     }
 
     /// Returns a queue's jobs in one state, in that state's order. `type` works only for ready and dead jobs.

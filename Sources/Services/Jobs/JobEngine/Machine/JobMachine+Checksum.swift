@@ -43,6 +43,7 @@ extension JobMachine {
         if let last = ids.last {
             try families.writeRows(from: first.rawValue, through: last, to: &writer)
             try automation.keys.turns?.writeRows(from: first.rawValue, through: last, to: &writer)
+            try sequences?.writeRows(from: first.rawValue, through: last, to: &writer)
         }
         let next = ids.count == Self.checksumRows ? JobID(rawValue: ids[ids.count - 1] &+ 1) : .lowest
         return (XXH3.hash(writer.bytes.span, seed: 0), next)

@@ -101,13 +101,16 @@ extension JobMachine {
         try automation.keys.reset(in: database)
     }
 
-    /// Makes held jobs ready for each key whose jobs have changed.
+    /// Makes held jobs ready for each sequence and key whose jobs have changed.
     func admitHeld() throws(DatabaseFault) {
-        let touched = automation.keys.takeTouched()
         var budget = JobLimits.jobsPerEntryMax
-        for key in touched { try admitHeld(of: key, &budget) }
-        // Making jobs ready has touched the same keys again.
-        _ = automation.keys.takeTouched()
+        // A job that expires in either step lets in the next of its sequence. Each expiry spends some of the budget.
+        repeat {
+            try admitFirstOfSequences(&budget)
+            for key in automation.keys.takeTouched() { try admitHeld(of: key, &budget) }
+            // Making jobs ready has touched the same keys again.
+            _ = automation.keys.takeTouched()
+        } while sequences?.touched.isEmpty == false
         // A child that has expired may have been the last, and its parent may have a key.
         guard !families.finished.isEmpty else { return }
         try endJoins()

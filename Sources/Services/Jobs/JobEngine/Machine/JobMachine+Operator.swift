@@ -21,11 +21,22 @@ extension JobMachine {
         return answer
     }
 
-    func retry(_ id: JobID, if seen: SeenState?, spares: Bool) throws(DatabaseFault) -> JobAnswer {
+    func retry(_ id: JobID, if seen: SeenState?, spares: Bool, from step: String?) throws(DatabaseFault) -> JobAnswer {
+        guard step == nil || rules >= .safeDefaults else { return .refused(.awaitsFinish) }
         guard seen == nil || rules >= .strictTurns else { return .refused(.upgradePending) }
         guard var job = try findJob(id) else { return .refused(.notFound) }
         guard seen?.matches(job.summary(queue: "")) != false else { return .refused(.conflict) }
         if spares, job.state != .leased, try isTakenOver(job) { return .refused(.superseded) }
+        guard !job.extras.contains(.behind) else { return .refused(.behindInSequence) }
+        guard !spares || !job.extras.contains(.overtaken) else { return .refused(.overtaken) }
+
+        var forgotten: [StepRow] = []
+        if let step {
+            switch try planRerun(of: job, from: step) {
+            case .refuse(let refusal): return .refused(refusal)
+            case .forget(let rows): forgotten = rows
+            }
+        }
 
         switch job.state {
         case .leased: return .refused(.conflict)
@@ -42,6 +53,7 @@ extension JobMachine {
         case .completed, .dead, .cancelled:
             beginChange()
             try restart(&job)
+            if !forgotten.isEmpty { try forget(forgotten, of: &job) }
         }
         try admitHeld()
         return try details(of: id)
@@ -75,7 +87,7 @@ extension JobMachine {
         job.extras.subtract([.expired, .replaced])
         job.lostCount = 0
         try tables.setDeadline(nil, of: &job)
-        try makeReady(&job, at: time)
+        if job.extras.contains(.overtaken) { try rejoinSequence(&job) } else { try makeReady(&job, at: time) }
         if job.extras.contains(.notes) {
             job.size -= try notes.notes(of: job.id).result?.count ?? 0
             try notes.deleteNotes(of: job.id)
@@ -117,7 +129,7 @@ extension JobMachine {
         guard let queueIndex = queues.index(of: name) else { return .refused(.notFound) }
         let queue = queues.rows[queueIndex].id
         let max = min(max, JobLimits.jobsPerEntryMax)
-        let dead = try firstDead(max, type, in: queue)
+        let dead = try firstDead(max, type, in: queue, spares: spares)
         if !dead.isEmpty { beginChange() }
         var superseded = 0
         for position in dead {
@@ -134,7 +146,7 @@ extension JobMachine {
             try restart(&job)
         }
 
-        let hasMore = try !firstDead(1, type, in: queue).isEmpty
+        let hasMore = try !firstDead(1, type, in: queue, spares: spares).isEmpty
         guard spares else { return .changed(count: dead.count, hasMore: hasMore) }
         return .redriven(count: dead.count - superseded, superseded: superseded, hasMore: hasMore)
     }
@@ -155,8 +167,9 @@ extension JobMachine {
         return .changed(count: 1, hasMore: false)
     }
 
-    private func firstDead(_ max: Int, _ type: String?, in queue: QueueID) throws(DatabaseFault) -> [JobPosition] {
-        guard let type else { return try tables.first(max, .dead, in: queue) }
-        return try tables.first(max, .dead, in: queue, type: type)
+    private func firstDead(
+        _ max: Int, _ type: String?, in queue: QueueID, spares: Bool
+    ) throws(DatabaseFault) -> [JobPosition] {
+        try lists.firstDead(max, in: queue, type: type, without: spares ? .overtaken : [])
     }
 }

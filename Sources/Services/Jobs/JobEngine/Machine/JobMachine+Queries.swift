@@ -26,7 +26,14 @@ extension JobMachine {
         case .suspect(let worker):
             return try suspects.runningSince(at: worker) == nil ? .changed(count: 0, hasMore: false) : .runsSuspect
         case .ending(let id): return try findJob(id)?.state.isSettled == false ? .hasNotEnded : .hasEnded
+        case .sequences(let queue): return try sequenceOverview(of: queue)
         }
+    }
+
+    func summary(of job: JobRow) throws(DatabaseFault) -> JobSummary {
+        var summary = job.summary(queue: queues.name(of: job.queue))
+        if job.head.$sequence { summary.standing = try standing(of: job) }
+        return summary
     }
 
     /// Only for queries. The answers to commands are stored, and must equal those of the previous release's copies.
@@ -36,6 +43,7 @@ extension JobMachine {
         if row[.held] > 0, let since = try automation.keys.oldestSerial(in: row.id) {
             figures.oldestReadyAt = min(since, figures.oldestReadyAt ?? .never)
         }
+        try addSequenceFigures(of: row, to: &figures)
         return figures
     }
 
@@ -64,7 +72,7 @@ extension JobMachine {
         var attempts = job.extras.contains(.attempts) ? try notes.attempts(of: id) : []
         if let latest = latestAttempt(of: job) { attempts.append(latest) }
         var details = JobDetails(
-            summary: job.summary(queue: queues.name(of: job.queue)),
+            summary: try summary(of: job),
             payload: try tables.payload(of: id) ?? Array("null".utf8),
             progress: progress, result: result, attempts: attempts.suffix(JobLimits.attemptsKeptMax))
         details.startBy = job.startBy
@@ -97,8 +105,7 @@ extension JobMachine {
         let positions = try positions(filter, after: position, max: rowsMax)
         var jobs: [JobSummary] = []
         for position in positions {
-            let job = try namedJob(position.id)
-            let summary = job.summary(queue: queues.name(of: job.queue))
+            let summary = try summary(of: try namedJob(position.id))
             if filter.admits(summary) { jobs.append(summary) }
             if jobs.count == limit { return .jobs(jobs, next: position) }
         }
@@ -108,6 +115,12 @@ extension JobMachine {
     func positions(
         _ filter: JobFilter, after position: JobPosition?, max: Int
     ) throws(DatabaseFault) -> [JobPosition] {
+        if let name = filter.sequence {
+            guard let queueIndex = filter.queue.flatMap(queues.index) else { return [] }
+            let key = SequenceTable.Key(queue: queues.rows[queueIndex].id, name: name)
+            return try sequences?.jobs(max, of: key, after: position?.rank ?? 0) ?? []
+        }
+
         let above = filter.to.map { JobID(firstAfter: $0) } ?? JobID.highest
         let before = min(position?.id ?? above, above)
         if let tag = filter.tag {
@@ -150,7 +163,7 @@ extension JobMachine {
 extension JobFilter {
     /// Whether the matching jobs form one contiguous range of an index in each queue.
     var isOneRange: Bool {
-        tag == nil && type == indexedType && (state == nil ? queue == nil : from == nil && to == nil)
+        tag == nil && sequence == nil && type == indexedType && (state == nil ? queue == nil : from == nil && to == nil)
     }
 
     /// The type, if `jobs_by_type` covers the state.

@@ -101,6 +101,8 @@ extension JobMachine {
 
     /// For whom the job has to stay. A dead job never stays for its children, because they stay for it.
     private func keeper(of job: JobRow, _ spared: SparedChildren) throws(DatabaseFault) -> JobID? {
+        // It blocks its sequence. Like a job that stays for its children, it has no parent to release it.
+        if job.extras.contains(.sequence) { return SparedChildren.ownChildren }
         if job.extras.contains(.child), let parent = try findJob(try families.parent(of: job.id)),
             SparedChildren.areNeeded(byParentIn: parent.state)
         {

@@ -50,8 +50,18 @@ struct JobRow: Sendable {
         /// See `CancelCause`.
         static let expired = Extras(rawValue: 1_024)
         static let replaced = Extras(rawValue: 2_048)
+        /// It has a row in `sequences`.
+        static let sequence = Extras(rawValue: 4_096)
+        /// Its sequence has not let it in yet. It is `held`, and not in `keyed`, even if its plan has a limit.
+        static let behind = Extras(rawValue: 8_192)
+        /// It is behind, and may not start before the time in its rank.
+        static let delayed = Extras(rawValue: 16_384)
+        /// It has ended, and its sequence has gone on without it.
+        static let overtaken = Extras(rawValue: 32_768)
 
         var isInFamily: Bool { !isDisjoint(with: [.child, .parent]) }
+        /// Whether it can have a row in `spared`.
+        var mayBeSpared: Bool { !isDisjoint(with: [.child, .parent, .sequence]) }
     }
 
     var enqueuedAt: WallTime { WallTime(milliseconds: id.milliseconds) }
@@ -122,6 +132,10 @@ struct JobHead: Sendable {
     let tags: [String]
     /// No attempt starts from then on (Job rule 89). It is written only if there is one, which needs version 10.
     var startBy: WallTime?
+    @Boxed private(set) var sequence: JobSequence?
+
+    /// Comes first, with the sequence. No priority has this value, so other heads keep their layout.
+    private static let sequenceMark: UInt8 = 255
 
     init(_ job: NewJob, startBy: WallTime? = nil) {
         self.startBy = startBy
@@ -131,10 +145,15 @@ struct JobHead: Sendable {
         backoff = job.backoff
         unique = job.unique
         tags = job.tags
+        if job.$sequence { sequence = job.sequence }
     }
 
     var bytes: [UInt8] {
         var writer = WireWriter(capacity: 64)
+        if $sequence {
+            writer.append(Self.sequenceMark)
+            sequence?.write(to: &writer)
+        }
         writer.append(priority)
         writer.append(attemptsMax)
         writer.append(timeout)
@@ -147,7 +166,10 @@ struct JobHead: Sendable {
 
     init(reading bytes: Span<UInt8>) throws(WireFault) {
         var reader = WireReader(bytes)
-        priority = try reader.number()
+        let first: UInt8 = try reader.number()
+        let sequence = first == Self.sequenceMark ? try JobSequence(reading: &reader) : nil
+        _sequence = Boxed(wrappedValue: sequence)
+        priority = sequence == nil ? first : try reader.number()
         attemptsMax = try reader.number()
         timeout = try reader.interval()
         backoff = try Backoff(reading: &reader)

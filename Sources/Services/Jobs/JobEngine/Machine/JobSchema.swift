@@ -107,6 +107,11 @@ enum JobSchema {
             rank INTEGER NOT NULL, size INTEGER NOT NULL);
         CREATE INDEX spared_by_rank ON spared (queue, state, rank);
         CREATE INDEX spared_by_parent ON spared (parent);
+        CREATE TABLE sequences (
+            job INTEGER PRIMARY KEY, queue INTEGER NOT NULL, key TEXT NOT NULL, place INTEGER NOT NULL,
+            is_dead INTEGER NOT NULL, since INTEGER);
+        CREATE INDEX sequences_by_place ON sequences (queue, key, place);
+        CREATE INDEX sequences_by_wait ON sequences (queue, is_dead, since) WHERE since IS NOT NULL;
         """,
     ]
 

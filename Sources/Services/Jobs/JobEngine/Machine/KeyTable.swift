@@ -21,9 +21,8 @@ final class KeyTable {
         var wake: WallTime?
     }
 
-    /// Keys whose jobs have changed in this entry, in that order.
-    private var touched: [Key] = []
-    private var isTouched: Set<Key> = []
+    /// Keys whose jobs have changed in this entry.
+    private var touched = TouchedKeys()
     private var knownWake: WallTime??
     /// Nil until the tables have version 10.
     private(set) var turns: TurnTable?
@@ -81,16 +80,9 @@ final class KeyTable {
 
     func prepareTurns(_ database: Database) throws(DatabaseFault) { turns = try TurnTable(database) }
 
-    func touch(_ key: Key) { if isTouched.insert(key).inserted { touched.append(key) } }
+    func touch(_ key: Key) { touched.add(key) }
 
-    func takeTouched() -> [Key] {
-        guard !touched.isEmpty else { return [] }
-        defer {
-            touched = []
-            isTouched = []
-        }
-        return touched
-    }
+    func takeTouched() -> [Key] { touched.take() }
 }
 
 // MARK: - Limits

@@ -20,6 +20,7 @@ struct PendingRows {
     var keys: [Key] = []
 
     /// Whether the request's rows may wait. Rules, plans and unique keys make the machine read earlier jobs.
+    /// A sequence does so only at the end of the entry.
     static func accepts(_ request: EnqueueRequest) -> Bool {
         !request.$rules
             && request.jobs.allSatisfy { !$0.$plan && $0.unique == nil && $0.payload.count <= payloadBytesMax }

@@ -13,7 +13,7 @@ extension JobMachine {
         var bytesRead = 0
         for position in positions {
             let job = try namedJob(position.id)
-            let summary = job.summary(queue: queues.name(of: job.queue))
+            let summary = try summary(of: job)
             guard filter.admits(summary) else { continue }
             if try contains(job, text, &bytesRead) {
                 found.append(FoundJob(summary, lastError: try lastError(of: job, &bytesRead)))
@@ -39,7 +39,7 @@ extension JobMachine {
         return errors.contains { text.occurs(in: $0.kind) || text.occurs(in: $0.message) || text.occurs(in: $0.detail) }
     }
 
-    private func lastError(of job: JobRow, _ bytesRead: inout Int) throws(DatabaseFault) -> JobError? {
+    func lastError(of job: JobRow, _ bytesRead: inout Int) throws(DatabaseFault) -> JobError? {
         guard job.state == .dead || job.state == .retrying, let attempt = try notes.lastFailure(of: job.id) else {
             return nil
         }

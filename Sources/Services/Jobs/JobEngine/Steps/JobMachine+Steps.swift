@@ -170,6 +170,8 @@ extension JobMachine {
         let number = beginChange()
         var row = old ?? StepRow(job: job.id, number: number, step: step)
         row.step = step
+        // A notification that came too late is no longer one. A rerun needs its wait where the handler has reached it.
+        if isProgress, step.state == .elapsed { row.number = number }
         try steps.save(row)
 
         var job = job

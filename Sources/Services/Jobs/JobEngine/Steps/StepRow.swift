@@ -5,7 +5,7 @@ import Reactor
 struct StepRow {
     let job: JobID
     /// The change that created it, which orders it among the job's steps and lease tokens.
-    let number: UInt64
+    var number: UInt64
     var step: JobStep
     /// False if the row fails its checksum, or makes no sense.
     private(set) var isSound = true

@@ -15,6 +15,7 @@ final class StepTable {
     private let countFinished: Statement
     private let measure: Statement
     private let deleteAll: Statement
+    private let deleteOne: Statement
 
     private static let isWaiting = "steps.state = \(JobStep.State.waiting.rawValue)"
     private static let isFinished = "NOT \(isWaiting) AND (steps.is_wait = 0 OR steps.until IS NOT NULL)"
@@ -28,7 +29,7 @@ final class StepTable {
             """
             INSERT INTO steps VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)
             ON CONFLICT DO UPDATE SET state = excluded.state, at = excluded.at, result = excluded.result,
-                checksum = excluded.checksum, event = excluded.event, until = excluded.until
+                checksum = excluded.checksum, event = excluded.event, until = excluded.until, number = excluded.number
             """)
         let select = "SELECT * FROM steps WHERE job = ?"
         selectResult = try database.prepare("\(select) AND is_wait = 0 AND name = ?")
@@ -47,6 +48,7 @@ final class StepTable {
                 + total(length(CAST(events AS BLOB))) FROM steps WHERE job = ?
             """)
         deleteAll = try database.prepare("DELETE FROM steps WHERE job = ?")
+        deleteOne = try database.prepare("DELETE FROM steps WHERE job = ? AND is_wait = ? AND name = ?")
     }
 
     func result(_ name: String, of id: JobID) throws(DatabaseFault) -> StepRow? {
@@ -88,7 +90,7 @@ final class StepTable {
         try measure.bind(id.rawValue).first { ($0.int(0), $0.int(1)) } ?? (0, 0)
     }
 
-    /// To update a step, pass its original number and events. A damaged row stays damaged.
+    /// To update a step, pass its original events. A damaged row stays damaged.
     func save(_ row: StepRow) throws(DatabaseFault) {
         let step = row.step
         upsert.bind(row.job.rawValue).bind(step.state == .done ? 0 : 1).bind(step.name).bind(row.number)
@@ -105,6 +107,10 @@ final class StepTable {
     }
 
     func delete(of id: JobID) throws(DatabaseFault) { try deleteAll.bind(id.rawValue).run() }
+
+    func delete(_ row: StepRow) throws(DatabaseFault) {
+        try deleteOne.bind(row.job.rawValue).bind(row.step.state == .done ? 0 : 1).bind(row.step.name).run()
+    }
 
     /// Moves back the open waits that began while the clock was wrong. Returns the jobs that are parked on them, with
     /// their new deadlines, so call it before those jobs' ranks change.

@@ -33,6 +33,9 @@ package struct JobDamage: Sendable, CustomStringConvertible {
         guard try FamilyTable(database).isSound(), try SparedChildren(database)?.isSound() != false else {
             throw DatabaseFault(.corrupt, "the counts of children disagree with the jobs")
         }
+        guard try SequenceTable(database)?.isSound() != false else {
+            throw DatabaseFault(.corrupt, "the order of sequences disagrees with the jobs")
+        }
 
         let tables = try JobTables(database)
         let withoutPayload = Set(try tables.damagedPayloads(in: database))

@@ -23,6 +23,7 @@ extension JobSalvage {
         try remove(unreadable, from: copy.machine)
         if try copy.machine.families.repair(copy.machine.tables) { partialTables.insert("families") }
         try pauseQueues(isRulesTablePartial ? nil : unreadable.rules, in: new)
+        try copy.machine.sequences?.repair(copy.machine.tables, copy.machine.automation)
         try Self.repairPlans(without: unreadable.plans, in: new, copy.machine.tables)
 
         let states = JobState.allCases.map { "\($0)" }.joined(separator: " + ")
@@ -162,7 +163,7 @@ extension JobSalvage {
             guard var job = try tables.job(id) else { continue }
             try automation.deletePlan(of: id)
             job.extras.subtract([.plan, .limit])
-            if job.state == .held {
+            if job.state == .held, !job.extras.contains(.behind) {
                 job.state = .ready
                 job.rank = JobRank.ready(job.head.priority, at: WallTime(milliseconds: job.rank))
             }

@@ -34,6 +34,7 @@ extension JobAnswer {
         case expiringJob = 23
         case leasedWithTerms = 24
         case redriven = 25
+        case sequences = 26
     }
 
     package var bytes: [UInt8] {
@@ -99,10 +100,7 @@ extension JobAnswer {
         case .timings(let timings):
             writer.append(Kind.timings.rawValue)
             writer.append(list: timings) { $1.write(to: &$0) }
-        case .key(let figures):
-            writer.append(Kind.key.rawValue)
-            figures.limit.write(to: &writer)
-            for count in [figures.running, figures.waiting, figures.recent] { writer.append(count: count) }
+        case .key(let figures): Self.write(figures, to: &writer)
         case .found(let jobs, let next):
             writer.append(Kind.found.rawValue)
             writer.append(list: jobs) { $1.write(to: &$0) }
@@ -116,8 +114,10 @@ extension JobAnswer {
         case .many(let answers):
             writer.append(Kind.many.rawValue)
             writer.append(list: answers) { $1.write(to: &$0) }
-        case .steps(let steps):
-            Self.write(steps, to: &writer)
+        case .steps(let steps): Self.write(steps, to: &writer)
+        case .sequences(let overview):
+            writer.append(Kind.sequences.rawValue)
+            overview.write(to: &writer)
         }
     }
 
@@ -133,6 +133,12 @@ extension JobAnswer {
         for index in jobs.indices { jobs[index].terms = try LeasedJob.Terms(reading: &reader) }
         guard jobs.contains(where: { $0.terms != LeasedJob.Terms() }) else { throw .invalid }
         return jobs
+    }
+
+    private static func write(_ figures: KeyFigures, to writer: inout WireWriter) {
+        writer.append(Kind.key.rawValue)
+        figures.limit.write(to: &writer)
+        for count in [figures.running, figures.waiting, figures.recent] { writer.append(count: count) }
     }
 
     private static func write(_ queues: [QueueFigures], to writer: inout WireWriter) {
@@ -232,6 +238,7 @@ extension JobAnswer {
             let jobs = try reader.list(max: JobLimits.rowsPerPageMax, FoundJob.init(reading:))
             self = .found(jobs, next: try reader.optional(JobPosition.init(reading:)))
         case .runTimes: self = .runTimes(try reader.list(max: JobLimits.rowsPerPageMax, RunTimes.init(reading:)))
+        case .sequences: self = .sequences(try SequenceOverview(reading: &reader))
         case .durable: self = .durable(try DurableLogAnswer(reading: &reader))
         case .steps: self = .steps(try reader.list(max: JobLimits.stepsMax, JobStep.init(reading:)))
         case .stepsWithEvents:

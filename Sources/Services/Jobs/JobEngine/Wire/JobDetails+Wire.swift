@@ -74,12 +74,15 @@ extension Settled {
 extension JobSummary {
     /// The cause shares the state's byte, so summaries without one keep their layout.
     private static let stateBits: UInt8 = 4
+    /// In that byte too. The job's standing in its sequence follows.
+    private static let standingBit: UInt8 = 0x80
 
     func write(to writer: inout WireWriter) {
         writer.append(id.rawValue)
         writer.append(text: queue)
         writer.append(text: type)
-        writer.append((cause?.rawValue ?? 0) << Self.stateBits | state.rawValue)
+        writer.append((cause?.rawValue ?? 0) << Self.stateBits | state.rawValue | ($standing ? Self.standingBit : 0))
+        standing?.write(to: &writer)
         writer.append(priority)
         writer.append(attempt)
         writer.append(attemptsMax)
@@ -92,7 +95,9 @@ extension JobSummary {
         id = try reader.jobID()
         queue = try reader.text()
         type = try reader.text()
-        let byte: UInt8 = try reader.number()
+        let marked: UInt8 = try reader.number()
+        let byte = marked & ~Self.standingBit
+        let standing = byte == marked ? nil : try SequenceStanding(reading: &reader)
         cause = CancelCause(rawValue: byte >> Self.stateBits)
         guard let state = JobState(rawValue: byte ^ ((cause?.rawValue ?? 0) << Self.stateBits)) else { throw .invalid }
         self.state = state
@@ -102,6 +107,7 @@ extension JobSummary {
         enqueuedAt = try reader.time()
         stateAt = try reader.time()
         tags = try reader.tags()
+        self.standing = standing
     }
 }
 

@@ -20,7 +20,7 @@ package struct JobEntry: Hashable, Sendable {
         .automation: 11, .summedSteps: 21, .strictTurns: 23, .strictOrder: 25, .families: 26, .fairTurns: 31,
         .safeDefaults: 32,
     ]
-    static let kindMax: UInt8 = 34
+    static let kindMax: UInt8 = 35
     private static let noID = WriteID(high: 0, low: 0)
 
     enum Kind: UInt8 {
@@ -54,6 +54,7 @@ package struct JobEntry: Hashable, Sendable {
         // 31 and 32 raise the rules to versions 10 and 11.
         case retrySparing = 33
         case redriveSparing = 34
+        case retryFrom = 35
     }
 
     package init(_ command: JobCommand, id: WriteID? = nil, time: WallTime = .zero) {
@@ -102,7 +103,8 @@ extension JobCommand {
         case .lease: .lease
         case .settle: .settle
         case .cancel: .cancel
-        case .retry(_, let seen, let spares): spares ? .retrySparing : seen == nil ? .retry : .retryIf
+        case .retry(_, _, _, from: .some): .retryFrom
+        case .retry(_, let seen, let spares, from: nil): spares ? .retrySparing : seen == nil ? .retry : .retryIf
         case .configure: .configure
         case .purge: .purge
         case .redrive(_, _, _, let spares): spares ? .redriveSparing : .redrive
@@ -129,10 +131,13 @@ extension JobCommand {
         case .lease(let request): request.write(to: &writer)
         case .settle(let settlements): writer.append(list: settlements) { $1.write(to: &$0) }
         case .cancel(let id): writer.append(id.rawValue)
-        case .retry(let id, let seen, let spares):
+        case .retry(let id, let seen, let spares, let step):
             writer.append(id.rawValue)
-            if spares { writer.append(seen != nil) }
+            if spares || step != nil { writer.append(seen != nil) }
             seen?.write(to: &writer)
+            guard let step else { return }
+            writer.append(spares)
+            writer.append(text: step)
         case .configure(let queue, let change):
             writer.append(text: queue)
             writer.append(optional: change.isPaused) { $0.append($1) }
@@ -173,6 +178,10 @@ extension JobCommand {
         case .retryIf: self = .retry(try reader.jobID(), if: try SeenState(reading: &reader))
         case .retrySparing:
             self = .retry(try reader.jobID(), if: try reader.optional(SeenState.init(reading:)), spares: true)
+        case .retryFrom:
+            self = .retry(
+                try reader.jobID(), if: try reader.optional(SeenState.init(reading:)), spares: try reader.flag(),
+                from: try reader.text())
         case .configure:
             let queue = try reader.text()
             var change = QueueChange()

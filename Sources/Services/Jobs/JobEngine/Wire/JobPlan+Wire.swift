@@ -42,6 +42,8 @@ extension NewJob {
 
     init(readingWithPlan reader: inout WireReader, isFollowUp: Bool = false) throws(WireFault) {
         try self.init(reading: &reader)
+        // Children, follow-ups and the jobs of schedules have no sequence.
+        guard !$sequence else { throw .invalid }
         plan = try reader.optional { reader throws(WireFault) in
             try JobPlan(reading: &reader, isOfFollowUp: isFollowUp)
         }

@@ -22,6 +22,7 @@ extension JobQuery {
         case steps = 12
         case suspect = 13
         case ending = 14
+        case sequences = 15
     }
 
     package var bytes: [UInt8] {
@@ -71,6 +72,9 @@ extension JobQuery {
         case .ending(let id):
             writer.append(Kind.ending.rawValue)
             writer.append(id.rawValue)
+        case .sequences(let queue):
+            writer.append(Kind.sequences.rawValue)
+            writer.append(text: queue)
         }
         return writer.bytes
     }
@@ -96,13 +100,21 @@ extension JobQuery {
         case .steps: self = .steps(try reader.jobID())
         case .suspect: self = .suspect(worker: try reader.text())
         case .ending: self = .ending(try reader.jobID())
+        case .sequences: self = .sequences(queue: try reader.text())
         }
         try reader.finish()
     }
 }
 
 extension JobFilter {
+    /// Comes first, with the sequence. Other filters begin with a flag, and keep their layout.
+    private static let sequenceMark: UInt8 = 2
+
     func write(to writer: inout WireWriter) {
+        if let sequence {
+            writer.append(Self.sequenceMark)
+            writer.append(text: sequence)
+        }
         for text in [queue, type, tag] { writer.append(optional: text) { $0.append(text: $1) } }
         writer.append(optional: state) { $0.append($1.rawValue) }
         for time in [from, to] { writer.append(optional: time) { $0.append($1) } }
@@ -110,7 +122,14 @@ extension JobFilter {
 
     init(reading reader: inout WireReader) throws(WireFault) {
         self.init()
-        queue = try reader.optionalText()
+        switch try reader.number(UInt8.self) {
+        case 0: break
+        case 1: queue = try reader.text()
+        case Self.sequenceMark:
+            sequence = try reader.text()
+            queue = try reader.optionalText()
+        default: throw .invalid
+        }
         type = try reader.optionalText()
         tag = try reader.optionalText()
         state = try reader.optional { reader throws(WireFault) in try reader.state() }

@@ -29,10 +29,16 @@ extension NewJob {
     private static let expiryMark: UInt8 = 3
     /// Comes before that, for `hasOwnTimeout`.
     private static let timeoutMark: UInt8 = 4
+    /// Comes before that, with the sequence.
+    private static let sequenceMark: UInt8 = 5
 
     func write(to writer: inout WireWriter) {
         writer.append(text: type)
         writer.append(data: payload)
+        if $sequence {
+            writer.append(Self.sequenceMark)
+            sequence?.write(to: &writer)
+        }
         if hasOwnTimeout { writer.append(Self.timeoutMark) }
         if let expiresIn {
             writer.append(Self.expiryMark)
@@ -51,6 +57,11 @@ extension NewJob {
         type = try reader.text()
         payload = try reader.data()
         var word: UInt8 = try reader.number()
+        var sequence: JobSequence?
+        if word == Self.sequenceMark {
+            sequence = try JobSequence(reading: &reader)
+            word = try reader.number()
+        }
         if word == Self.timeoutMark {
             hasOwnTimeout = true
             word = try reader.number()
@@ -66,7 +77,10 @@ extension NewJob {
         timeout = try reader.interval()
         unique = try reader.optional { reader throws(WireFault) in try UniqueKey(reading: &reader) }
         tags = try reader.list(max: JobLimits.tagsMax) { reader throws(WireFault) in try reader.text() }
-        guard priority <= JobLimits.priorityMax, attemptsMax > 0 else { throw .invalid }
+        guard priority <= JobLimits.priorityMax, attemptsMax > 0, sequence == nil || !isDebounced else {
+            throw .invalid
+        }
+        if let sequence { self.sequence = sequence }
     }
 }
 

@@ -20,7 +20,7 @@ extension JobCommand {
 extension JobQuery {
     var answerWithoutJobs: JobAnswer {
         switch self {
-        case .job, .queue, .key, .runTimes, .steps: .refused(.notFound)
+        case .job, .queue, .key, .runTimes, .steps, .sequences: .refused(.notFound)
         case .suspect: .changed(count: 0, hasMore: false)
         case .ending: .hasEnded
         case .schedules: .schedules([])

@@ -113,7 +113,7 @@ extension JobForwarder {
     /// `completion` is called on this loop within `time`.
     func begin(_ work: Work, in partition: JobPartitionID, time: Interval, completion: @escaping (JobReply) -> Void) {
         let index = Int(partition.rawValue)
-        if case .command(let command, let id) = work, index < gathered.count {
+        if case .command(let command, let id) = work, index < gathered.count, !mayBeRefused(command) {
             if gathered[index]?.add(command, time: time, completion) == true { return }
             sendGathered(to: partition)
             var new = Gathered(id: id, time: time)
@@ -124,6 +124,9 @@ extension JobForwarder {
         }
         _ = begin(work, partition, time, isPatient: false) { $0.map(completion) }
     }
+
+    /// Such a command shares no entry with those of other callers, which would be refused with it.
+    private func mayBeRefused(_ command: JobCommand) -> Bool { !held.isUpgradeFinished && command.needsFinish }
 
     private func sendGathered(to partition: JobPartitionID) {
         guard let all = gathered[Int(partition.rawValue)].take() else { return }
@@ -142,10 +145,15 @@ extension JobForwarder {
         func close() { if let all = open.take() { entries.append((all.bundle.command, all.complete)) } }
         for (index, command) in commands.enumerated() {
             let completion = { completion(index, $0) }
-            if open?.add(command, time: time, completion) == true { continue }
+            let mayShare = !mayBeRefused(command)
+            if mayShare, open?.add(command, time: time, completion) == true { continue }
             close()
             var new = Gathered(bundle: JobBundle(bytesMax: .max), id: nil, time: time)
-            if new.add(command, time: time, completion) { open = new } else { entries.append((command, completion)) }
+            if mayShare, new.add(command, time: time, completion) {
+                open = new
+            } else {
+                entries.append((command, completion))
+            }
         }
         close()
 
@@ -240,6 +248,11 @@ extension JobForwarder {
     private func dispatch(_ number: UInt64, to node: NodeID) {
         guard var call = calls[number] else { return }
         if !held.isUpgradeFinished, case .command(let command, let id) = call.work {
+            // A copy of the previous release could not read its entry.
+            guard !command.needsFinish else {
+                let isKnown = held.shutGates != nil
+                return end(number, at: node, with: isKnown ? .answer(.refused(.awaitsFinish)) : .notBegun(missing: []))
+            }
             call.work = .command(command.beforeFinish, id: id)
         }
         if node == own { return runHere(number, call) }
@@ -263,10 +276,14 @@ extension JobForwarder {
         }
 
         guard bytes.count - JobMessage.size <= JobMessage.entryBytesMax else {
-            if table.acceptAnswer(number, by: node) { calls.removeValue(forKey: number)?.completion(.full) }
-            return
+            return end(number, at: node, with: .full)
         }
         send([call.isInSeries ? PeerMessage(.jobs, bytes, to: node, over: .bulk) : Self.message(bytes, to: node)])
+    }
+
+    /// Ends a call in place of sending it.
+    private func end(_ number: UInt64, at node: NodeID, with reply: JobReply) {
+        if table.acceptAnswer(number, by: node) { calls.removeValue(forKey: number)?.completion(reply) }
     }
 
     static func message(_ bytes: [UInt8], to node: NodeID) -> PeerMessage {

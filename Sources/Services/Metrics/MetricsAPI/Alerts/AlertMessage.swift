@@ -54,7 +54,7 @@ struct AlertMessage: Equatable, Sendable {
         MetricName.breakerState, MetricName.clusterMemberState, MetricName.condition, MetricName.diskFull,
         MetricName.durableDown,
         MetricName.jobsAutomationStalled, MetricName.jobsFailing, MetricName.jobsPaused, MetricName.pushFailing,
-        MetricName.jobsExpiring, MetricName.appOutboxLate, ApplicationFailures.flagName,
+        MetricName.jobsExpiring, MetricName.jobsSequenceStuck, MetricName.appOutboxLate, ApplicationFailures.flagName,
     ]
 
     /// With the unit that the name of its metric gives it. Nil: the metric only says yes or no.

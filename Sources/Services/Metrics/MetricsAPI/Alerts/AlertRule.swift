@@ -159,6 +159,9 @@ extension AlertRule {
             "push-failing", "The pushes of a queue keep failing", severity: .critical,
             series: MetricName.pushFailing, threshold: 0, for: .seconds(30)),
         AlertRule(
+            "sequence-stuck", "Jobs wait behind an earlier one of their sequence", severity: .critical,
+            series: MetricName.jobsSequenceStuck, threshold: 0),
+        AlertRule(
             "slow-responses", "Applications respond slowly",
             series: MetricName.appResponseAverageSeconds, threshold: 1, for: .minutes(1), endLevel: 0.8),
     ]

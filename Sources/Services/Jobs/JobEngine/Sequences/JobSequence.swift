@@ -1,0 +1,49 @@
+package import Reactor
+
+/// Jobs of one queue and sequence start in the order of their enqueue, each once the one before has ended (Job rule
+/// 99).
+package struct JobSequence: Hashable, Sendable {
+    package static let keyBytesMax = 256
+
+    package var key: String
+    /// If the job dies, it stays first until it is retried or deleted.
+    package var blocksOnDeath: Bool
+
+    package init(key: String, blocksOnDeath: Bool = false) {
+        self.key = key
+        self.blocksOnDeath = blocksOnDeath
+    }
+}
+
+/// Where a job stands in its sequence.
+package struct SequenceStanding: Hashable, Sendable {
+    package var sequence: JobSequence
+    /// It sorts the jobs of a sequence. Nil once the sequence has gone on without this job.
+    package var place: UInt64?
+    /// The first job of the sequence, while this one waits behind it.
+    package var behind: JobID?
+
+    package init(_ sequence: JobSequence, place: UInt64? = nil, behind: JobID? = nil) {
+        self.sequence = sequence
+        self.place = place
+        self.behind = behind
+    }
+}
+
+/// A sequence in which jobs wait, or that a dead job blocks.
+package struct WaitingSequence: Hashable, Sendable {
+    package var first: FoundJob
+    /// The number of jobs behind it.
+    package var waiting: Int
+    /// When the next job was due, or when the first has died, whichever is earlier.
+    package var since: WallTime
+}
+
+package struct SequenceOverview: Hashable, Sendable {
+    package static let oldestMax = 10
+
+    /// The jobs of a queue that wait behind another.
+    package var waiting: Int
+    /// Blocked sequences come first.
+    package var oldest: [WaitingSequence]
+}

@@ -1,0 +1,110 @@
+import Cluster
+import Reactor
+
+/// The order of each sequence's jobs. A job has a row from its enqueue until it ends, or for longer if it blocks.
+///
+/// Only the first row of a sequence has a `since`, and only while it holds others up or is dead. So the index of those
+/// has one entry for each waiting sequence, however many jobs wait.
+final class SequenceTable {
+    typealias Key = KeyTable.Key
+
+    /// Sequences whose first or second job may have changed in this entry.
+    var touched = TouchedKeys()
+
+    let database: Database
+    private let insert: Statement
+    private let delete: Statement
+    private let selectPlace: Statement
+    private let selectLastPlace: Statement
+    private let selectJobs: Statement
+    private let countJobs: Statement
+    private let updateWait: Statement
+    private let selectOldest: Statement
+    private let countBlocked: Statement
+    private let countWaiting: Statement
+
+    /// Nil if the tables are older than version 11.
+    init?(_ database: Database) throws(DatabaseFault) {
+        guard try JobSchema.rules(of: database) >= .safeDefaults else { return nil }
+        self.database = database
+        let ofKey = "FROM sequences INDEXED BY sequences_by_place WHERE queue = ? AND key = ?"
+        let waiting = "FROM sequences INDEXED BY sequences_by_wait WHERE queue = ? AND since IS NOT NULL"
+        insert = try database.prepare("INSERT INTO sequences VALUES (?, ?, ?, ?, 0, NULL)")
+        delete = try database.prepare("DELETE FROM sequences WHERE job = ?")
+        selectPlace = try database.prepare("SELECT place FROM sequences WHERE job = ?")
+        selectLastPlace = try database.prepare("SELECT place \(ofKey) ORDER BY place DESC LIMIT 1")
+        selectJobs = try database.prepare("SELECT place, job \(ofKey) AND place > ? ORDER BY place LIMIT ?")
+        countJobs = try database.prepare("SELECT count(*) \(ofKey)")
+        updateWait = try database.prepare(
+            "UPDATE sequences SET is_dead = ?1, since = ?2 WHERE job = ?3 AND (is_dead, since) IS NOT (?1, ?2)")
+        selectOldest = try database.prepare("SELECT since, job \(waiting) AND is_dead = ? ORDER BY since, job LIMIT ?")
+        countBlocked = try database.prepare("SELECT count(*) FROM (SELECT 1 \(waiting) AND is_dead = 1 LIMIT ?)")
+        countWaiting = try database.prepare(
+            """
+            SELECT count(*) FROM (SELECT queue, key, place \(waiting)) AS first
+            CROSS JOIN sequences AS later INDEXED BY sequences_by_place
+            WHERE later.queue = first.queue AND later.key = first.key AND later.place > first.place
+            """)
+    }
+
+    // MARK: Changes
+
+    func append(_ id: JobID, to key: Key) throws(DatabaseFault) {
+        let last = try selectLastPlace.bind(key).first { $0.uint(0) } ?? 0
+        guard last < StoredNumber.counts.upperBound else { throw StoredNumber.impossible(in: "the table sequences") }
+        try insert.bind(id.rawValue).bind(key).bind(last + 1).run()
+        touched.add(key)
+    }
+
+    func remove(_ id: JobID, from key: Key) throws(DatabaseFault) {
+        try delete.bind(id.rawValue).run()
+        touched.add(key)
+    }
+
+    /// - Parameter second: the job behind `first`, if there is one.
+    func noteWait(behind first: JobRow, of second: JobRow?) throws(DatabaseFault) {
+        let isDead = first.state == .dead
+        let since = [isDead ? first.stateAt : nil, second?.stateAt].compactMap(\.self).min()
+        try updateWait.bind(isDead ? 1 : 0).bind(since).bind(first.id.rawValue).run()
+    }
+
+    // MARK: Reading
+
+    func place(of id: JobID) throws(DatabaseFault) -> UInt64 {
+        guard let place = try selectPlace.bind(id.rawValue).first({ $0.uint(0) }) else { throw JobTables.damaged(id) }
+        return place
+    }
+
+    /// In order. The rank of each position is the job's place.
+    func jobs(_ max: Int, of key: Key, after place: UInt64 = 0) throws(DatabaseFault) -> [JobPosition] {
+        try selectJobs.bind(key).bind(place).bind(max).all { JobPosition($0) }
+    }
+
+    func count(of key: Key) throws(DatabaseFault) -> Int { try countJobs.bind(key).first { $0.int(0) } ?? 0 }
+
+    /// The first jobs of the sequences that have waited longest. The rank of each position is since when.
+    func oldest(_ max: Int, in queue: QueueID, areDead: Bool) throws(DatabaseFault) -> [JobPosition] {
+        try selectOldest.bind(queue.rawValue).bind(areDead ? 1 : 0).bind(max).all { JobPosition($0) }
+    }
+
+    func blockedCount(in queue: QueueID, max: Int) throws(DatabaseFault) -> Int {
+        try countBlocked.bind(queue.rawValue).bind(max).first { $0.int(0) } ?? 0
+    }
+
+    /// The jobs that wait behind another.
+    func waitingCount(in queue: QueueID) throws(DatabaseFault) -> Int {
+        try countWaiting.bind(queue.rawValue).first { $0.int(0) } ?? 0
+    }
+
+    /// Writes the rows of a range of jobs, for the comparison of copies.
+    func writeRows(from first: UInt64, through last: UInt64, to writer: inout WireWriter) throws(DatabaseFault) {
+        let select = try database.prepare("SELECT job, place FROM sequences WHERE job BETWEEN ? AND ? ORDER BY job")
+        _ = try select.bind(first).bind(last).all { row in
+            for column: Int32 in 0...1 { writer.append(row.uint(column)) }
+        }
+    }
+}
+
+extension JobRow {
+    var sequenceKey: SequenceTable.Key? { head.sequence.map { SequenceTable.Key(queue: queue, name: $0.key) } }
+}

@@ -1,0 +1,56 @@
+import Reactor
+
+// A retry from a step (Job rule 100).
+
+extension JobMachine {
+    enum RerunPlan {
+        case forget([StepRow])
+        case refuse(JobRefusal)
+    }
+
+    /// Finds the step with this name and all later ones. Notifications stay, because nobody would send them again. Nor
+    /// can a rerun begin at one: it may have come before steps that its wait follows.
+    func planRerun(of job: JobRow, from name: String) throws(DatabaseFault) -> RerunPlan {
+        guard job.state == .dead || job.state == .cancelled else { return .refuse(.conflict) }
+        let rows = try steps.all(of: job.id)
+        guard try !hasDamagedSteps(job.id), rows.allSatisfy(\.isSound) else { return .refuse(.damagedSteps) }
+        guard let start = rows.firstIndex(where: { $0.step.isNamed(name) && !$0.step.isNotification }) else {
+            return .refuse(.noSuchStep)
+        }
+
+        let usedEvents = rows[..<start].compactMap(\.step.event)
+        let forgotten = rows[start...].filter { row in
+            !row.step.isNotification && (row.step.state == .done || !usedEvents.contains(where: row.step.isNamed))
+        }
+        // The children exist, and a second spawn would add them again.
+        guard !job.extras.contains(.parent) || !forgotten.contains(where: \.step.mayBeSpawn) else {
+            return .refuse(.rerunsSpawn)
+        }
+        return .forget(forgotten)
+    }
+
+    /// The job must not be settled, because then its size would be part of its queue's `settledBytes`.
+    func forget(_ rows: [StepRow], of job: inout JobRow) throws(DatabaseFault) {
+        for row in rows {
+            try steps.delete(row)
+            job.size -= row.step.size
+        }
+        if try steps.totals(of: job.id).count == 0 { job.extras.remove(.steps) }
+        try tables.update(job)
+    }
+}
+
+extension JobStep {
+    private static let spawnPrefix = #"{"count":"#
+
+    static func spawnResult(count: Int) -> [UInt8] { Array("\(spawnPrefix)\(count)}".utf8) }
+
+    /// Only its result tells a spawn from another step.
+    fileprivate var mayBeSpawn: Bool {
+        guard state == .done, let result else { return false }
+        let digits = result.dropFirst(Self.spawnPrefix.utf8.count).dropLast()
+        return Int(String(decoding: digits, as: UTF8.self)).map(Self.spawnResult) == result
+    }
+
+    fileprivate var isNotification: Bool { state == .notified && events.isEmpty }
+}

@@ -1,0 +1,59 @@
+import JobEngine
+import Reactor
+import Web
+
+// Sequences in requests and in answers.
+
+extension JobSequence {
+    private enum DeathWord: String, CaseIterable {
+        case `continue`, block
+    }
+
+    private static let keyShape = JSONShape<String>.text("text of 1 to \(keyBytesMax) bytes without control characters")
+    {
+        JobName.isValid($0) && $0.utf8.count <= keyBytesMax ? $0 : nil
+    }
+
+    private static let objectShape = JSONShape<JobSequence>.object { fields in
+        let key = fields.required("key", keyShape)
+        let onDead = fields.optional("onDead", .word as JSONShape<DeathWord>)
+        return key.map { JobSequence(key: $0, blocksOnDeath: onDead == .block) }
+    }
+
+    /// A key, or an object with one.
+    static let shape = JSONShape<JobSequence> { value, faults in
+        value.kind == .object
+            ? objectShape.read(value, faults) : keyShape.read(value, faults).map { JobSequence(key: $0) }
+    }
+
+    fileprivate func write(to json: inout JSONWriter) {
+        json.member("key", key)
+        json.member("onDead", (blocksOnDeath ? DeathWord.block : .continue).rawValue)
+    }
+}
+
+extension SequenceStanding {
+    func write(to json: inout JSONWriter) {
+        json.object("sequence", sequence.write)
+        if let behind { json.member("behind", behind.description) }
+    }
+}
+
+extension SequenceOverview {
+    func write(to json: inout JSONWriter) {
+        json.member("waiting", waiting)
+        json.array("items") { json in for sequence in oldest { json.object(sequence.write) } }
+    }
+}
+
+extension WaitingSequence {
+    fileprivate func write(to json: inout JSONWriter) {
+        json.member("key", first.summary.standing?.sequence.key ?? "")
+        json.member("waiting", waiting)
+        json.member("since", time: since)
+        json.object("first") { json in
+            first.summary.write(to: &json)
+            first.writeLastError(to: &json)
+        }
+    }
+}
