@@ -1,5 +1,6 @@
 """Sequences and a retry from a step, over HTTP and on the command line. SequenceTests has the rules of the tables."""
 import json
+import os
 import random
 import threading
 from collections import defaultdict
@@ -14,7 +15,8 @@ from job_commands import tribe
 from job_groups import groups
 from waiting import wait_until
 
-KEYS = 200
+# The default keeps the test short; it is meant to pass with 1,000 too.
+KEYS = int(os.environ.get("TRIBE_SEQUENCES", "100"))
 FOR_GOOD = {"error": {"class": "Timeout", "message": "no answer"}, "retry": False}
 
 
@@ -70,6 +72,7 @@ def test_a_dead_job_that_was_overtaken_runs_again_only_by_force(node, client, qu
     settle(client, *lease(client, queue, types=["plain"]), "fail", **FOR_GOOD)
 
     expect_problem(post_json(client, f"/v1/jobs/{ids[0]}/retry", {}), 409, "job_spared")
+    assert "1 job left dead" in tribe(node, "queues", "redrive", queue, "--dry-run").stdout
     redriven = post_json(client, f"/v1/queues/{queue}/redrive", {}).json()
     assert (redriven["overtaken"], redriven["more"]) == (1, False)
     assert (state(client, ids[0]), state(client, plain)) == ("dead", "ready")
@@ -97,7 +100,7 @@ def test_a_retry_from_a_step_forgets_it_and_the_later_ones(node, client, queue):
 
     assert post_json(client, f"/v1/jobs/{id}/retry", {"from": "typo"}).status == 422
     assert tribe(node, "jobs", "retry", id, "--from", "label").returncode == 0
-    assert [step["name"] for step in node.get(f"/v1/jobs/{id}/steps")["items"]] == ["charge"]
+    assert [step["name"] for step in node.get(f"/v1/jobs/{id}/steps")["steps"]] == ["charge"]
     assert state(client, id) == "ready"
 
 
@@ -113,7 +116,7 @@ def test_both_wait_for_the_finish_of_an_upgrade(queue):
 
 
 class Workers:
-    """A fifth of their runs fail. They note each start, and go on at another node if one does not answer."""
+    """A fifth of their runs fail, and a few are abandoned as in a crash. They note each start."""
 
     def __init__(self, queue):
         self.queue = queue
@@ -133,6 +136,8 @@ class Workers:
         for job in answer.json().get("jobs", []):
             key, place = job["payload"]
             self.starts[key].append((int(job["token"], 16), place))
+            if random.random() < 0.002:
+                continue
             if random.random() < 0.2:
                 settle(client, job, "fail", error={"class": "Timeout"}, retryIn="10ms")
             else:

@@ -308,6 +308,6 @@ struct JobDiskViewTests {
                 #expect(reports.view.state == .ok)
             }
         }
-        #expect(reports.mark?.index(for: b.id) == 1_000 + 200 * 17)
+        #expect(reports.mark?.index(for: b.id) == 4_400)
     }
 }

@@ -57,6 +57,15 @@ struct RerunTests {
         #expect(try names() == ["a", "spawn", "paid"] && jobs.state(of: job.id) == .ready)
     }
 
+    @Test(arguments: [false, true]) func aStepThatCountsIsNoSpawnIfAllChildrenAreOlder(spawnsAgain: Bool) throws {
+        let spawn = StepRequest.Action.spawn(job.token, jobs: [.make("child")], queue: nil)
+        try step("spawn", spawn)
+        try jobs.pass(1)
+        try step("tally", spawnsAgain ? spawn : .save(job.token, result: JobStep.spawnResult(count: 1)))
+        try jobs.settle(job, .death)
+        #expect(try (rerun(from: "tally") == .refused(.rerunsSpawn)) == spawnsAgain)
+    }
+
     @Test func aWaitThatHasRunOutBeginsAnew() throws {
         try step("pause", .wait(job.token, until: .after(1_000)))
         try jobs.pass(1_000)

@@ -94,6 +94,32 @@ struct SequenceTests {
         #expect(try leasedIDs() == [ids[action == "purge" ? 1 : 0]] && jobs.rows(in: "spared") == 0)
     }
 
+    @Test(arguments: [UniqueKey.Until.finished, .started])
+    func aDuplicateDoesNotDisplaceABlockingJob(until: UniqueKey.Until) throws {
+        let paid = NewJob.sequenced(blocks: true) { $0.unique = UniqueKey(key: "paid", until: until) }
+        let ids = try jobs.enqueue([paid, .sequenced()])
+        try jobs.settle(try jobs.lease()[0], .death)
+        #expect(try (jobs.enqueue([paid]) == [ids[0]]) == (until == .finished))
+        try jobs.apply(.redrive(queue: "q", type: nil, max: 9, spares: true))
+        #expect(try leasedIDs() == [ids[0]])
+    }
+
+    @Test func onlyTheTimeForWhichOneJobIsNotScheduledCountsAsStuck() throws {
+        func stuckSince() throws -> WallTime? {
+            if case .queues(let all) = try jobs.machine.answer(.queues) { all[0].oldestSequenceAt } else { 0 }
+        }
+        try jobs.enqueue([.sequenced { $0.start = .after(.days(1)) }, .sequenced(), .sequenced()])
+        #expect(try stuckSince() == nil && overview()?.oldest.count == 1)
+        try jobs.pass(.days(1))
+        let wokenAt = jobs.time
+        try jobs.settle(try jobs.lease()[0], .failure(retryIn: 9_000))
+        try jobs.pass(9_000)
+        try jobs.enqueue([.sequenced()])
+        #expect(try stuckSince() == wokenAt)
+        try jobs.settle(try jobs.lease()[0])
+        #expect(try stuckSince() == jobs.time)
+    }
+
     @Test func aCancellationStartsTheNextJobOnlyIfItHitsTheFirst() throws {
         let ids = try jobs.enqueue([.sequenced { $0.start = .after(9_000) }, .sequenced(), .sequenced()])
         try jobs.apply(.cancel(ids[1]))

@@ -73,12 +73,12 @@ const namesMax = 20
 /** Nobody would send a notification again, so a rerun keeps it. */
 const isNotification = ({ state, on, children }) => state === 'notified' && !on && !children
 
-/** Only its result tells a spawn from another step. */
+/** Other steps can have such a result too, so only the first is sure not to follow the last spawn. */
 const mayBeSpawn = ({ state, result }) => state === 'done' && /^{"count":\d+}$/.test(JSON.stringify(result))
 
 /**
- * The saved steps that a rerun from this row deletes. Null if the node would refuse it, or begin at another row of the
- * same name. These are the rules of the node's `planRerun`. They follow its order of steps, not that of the rows.
+ * The saved steps that a rerun from this row deletes. Null if the node would surely refuse it, or begin at another
+ * row of that name. These are the rules of the node's `planRerun`. They follow its order of steps, not the rows'.
  * @param {{ state: string, steps: object[], children?: object }} job
  * @param {Row} row
  * @returns {?object[]}
@@ -91,7 +91,7 @@ function stepsToRerun({ state, steps, children }, { name, isWait }) {
   const usedEvents = new Set(steps.slice(0, start).map(({ event }) => event))
   const isKept = (step) => isNotification(step) || (step.state !== 'done' && usedEvents.has(step.name))
   const deleted = steps.slice(start).filter((step) => !isKept(step))
-  return deleted[0] !== steps[start] || (children && deleted.some(mayBeSpawn)) ? null : deleted
+  return deleted[0] !== steps[start] || (children && deleted.includes(steps.find(mayBeSpawn))) ? null : deleted
 }
 
 /**

@@ -304,7 +304,8 @@ package struct QueueFigures: Hashable, Sendable {
     package var failed: UInt64 = 0
     /// Without the secrets of its target.
     package var setup: QueueSetup?
-    /// The earliest `WaitingSequence.since`. This and the next member are for the leader's metrics, and not encoded.
+    /// The earliest `WaitingSequence.since` whose first job is not scheduled. This and the next member are for the
+    /// leader's metrics, and not encoded.
     package var oldestSequenceAt: WallTime?
     /// Sequences whose first job is dead; at most 1,000 are counted.
     package var blockedSequences = 0

@@ -139,10 +139,10 @@ extension JobService {
     private static func sequences(_ rows: [Row], now: WallTime) -> [MetricFamily] {
         var ages = MetricFamily(
             "tribe_jobs_oldest_sequence_seconds", .gauge,
-            "How long a job of a queue has waited at most to become the first of its sequence.", merging: .highest)
+            "The longest time for which a first job that is not scheduled has held up its sequence.", merging: .highest)
         var stuck = MetricFamily(
             MetricName.jobsSequenceStuck, .gauge,
-            "1 while a dead job blocks a sequence, or a job has waited 15 minutes in one of an unpaused queue.",
+            "1 while a dead job blocks a sequence, or one job has held it up for 15 minutes outside a pause.",
             merging: .highest)
         func age(of queue: QueueFigures) -> Interval { queue.oldestSequenceAt.map(now.since) ?? .zero }
         for row in rows {

@@ -77,7 +77,7 @@ extension OpenAPIComponent {
     private static let waitingSequence: [Schema.Member] = [
         .required("key", .string, "The sequence's key."),
         .required("waiting", .integer, "The jobs behind its first one."),
-        .required("since", .formatted("date-time"), "When its next job was due, or its first died if that is earlier."),
+        .required("since", .formatted("date-time"), "Since when its first job is dead, or holds up one that is due."),
         .required("first", .component(.jobSummary), "Its first job, with lastError."),
     ]
 

@@ -73,15 +73,18 @@ extension JobExchange {
         perform {
             let end = exchange.loop.monotonicNow + time / 2
             var count = 0
+            var overtaken = 0
             var position = diedBy.map(JobPosition.init(diedBy:))
             repeat {
                 let page = try await deadJobs(in: queue, asked, after: position)
                 count = min(count + page.jobs.count, asked.max)
+                overtaken += page.overtaken
                 position = page.next
             } while position != nil && count < asked.max && mayGoOn(until: end)
 
             answer { json in
                 json.member("jobs", count)
+                if overtaken > 0 { json.member("overtaken", overtaken) }
                 json.member("more", position != nil)
                 json.member("dryRun", true)
             }

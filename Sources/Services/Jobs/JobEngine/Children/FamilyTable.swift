@@ -49,6 +49,15 @@ final class FamilyTable {
         return row
     }
 
+    /// Whether the job has all its children still, and added them before this time.
+    func hasSpawnedAll(_ job: JobRow, before time: WallTime) throws(DatabaseFault) -> Bool {
+        let counts = try counts(of: job)
+        let select = try database.prepare("SELECT count(*) FROM children WHERE job > ?1 AND job < ?2 AND parent = ?1")
+        let end = JobID(firstAfter: WallTime(milliseconds: max(time.milliseconds, 1) - 1))
+        let earlier = try select.bind(job.id.rawValue).bind(end.rawValue).first { $0.int(0) }
+        return earlier == counts.unfinished + counts.completed + counts.dead + counts.cancelled
+    }
+
     func set(_ counts: ChildCounts, of parent: JobID) throws(DatabaseFault) {
         insertCounts.bind(parent.rawValue).bind(counts.unfinished).bind(counts.completed)
         try insertCounts.bind(counts.dead).bind(counts.cancelled).run()

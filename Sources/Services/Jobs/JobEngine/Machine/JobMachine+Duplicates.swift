@@ -86,9 +86,9 @@ extension JobMachine {
     }
 
     /// Whether a retry would run an old payload after a newer one, or two jobs with one key. An unfinished job that has
-    /// saved steps runs to its end in any case.
+    /// saved steps runs to its end in any case, and one that is still in its sequence keeps its place.
     func isTakenOver(_ job: JobRow) throws(DatabaseFault) -> Bool {
-        guard let key = job.head.unique else { return false }
+        guard let key = job.head.unique, !job.extras.contains(.sequence) else { return false }
         guard job.state.isSettled else { return job.extras.contains(.steps) ? false : try isSuperseded(job) }
         if try job.extras.contains(.replaced) ? true : isSuperseded(job) { return true }
         return try keys.holder(of: key, type: job.type, in: job.queue, at: time) ?? job.id != job.id

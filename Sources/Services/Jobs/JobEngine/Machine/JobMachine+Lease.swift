@@ -243,7 +243,8 @@ extension JobMachine {
 
     /// Makes a job dead that has used up its attempts or was given up. The caller writes the row.
     func bury(_ job: inout JobRow, _ error: JobError) throws(DatabaseFault) {
-        try releaseUniqueKey(of: &job)
+        // A duplicate of a job that blocks its sequence would run after the later ones.
+        if job.head.sequence?.blocksOnDeath != true { try releaseUniqueKey(of: &job) }
         try move(&job, to: .dead, at: time)
         try followUp(job, error: error)
     }

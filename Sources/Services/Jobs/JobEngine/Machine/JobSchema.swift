@@ -109,9 +109,9 @@ enum JobSchema {
         CREATE INDEX spared_by_parent ON spared (parent);
         CREATE TABLE sequences (
             job INTEGER PRIMARY KEY, queue INTEGER NOT NULL, key TEXT NOT NULL, place INTEGER NOT NULL,
-            is_dead INTEGER NOT NULL, since INTEGER);
+            cause INTEGER NOT NULL, since INTEGER);
         CREATE INDEX sequences_by_place ON sequences (queue, key, place);
-        CREATE INDEX sequences_by_wait ON sequences (queue, is_dead, since) WHERE since IS NOT NULL;
+        CREATE INDEX sequences_by_wait ON sequences (queue, cause, since) WHERE since IS NOT NULL;
         """,
     ]
 

@@ -34,6 +34,8 @@ extension JobMachine {
             job.extras.insert(.overtaken)
         } else if blocks || job.state == .dead {
             sequences.touched.add(key)
+        } else if let state, (state == .scheduled) != (job.state == .scheduled) {
+            try sequences.noteCause(SequenceTable.Cause(state), of: job.id, at: time)
         }
     }
 
@@ -52,7 +54,7 @@ extension JobMachine {
                 }
                 try letIn(&first)
             }
-            try sequences.noteWait(behind: first, of: front.count > 1 ? try namedJob(front[1].id) : nil)
+            try sequences.noteWait(behind: first, of: front.count > 1 ? try namedJob(front[1].id) : nil, at: time)
         }
     }
 
@@ -92,7 +94,7 @@ extension JobMachine {
     func addSequenceFigures(of queue: QueueRow, to figures: inout QueueFigures) throws(DatabaseFault) {
         guard let sequences, queue[.held] > 0 || queue[.dead] > 0 else { return }
         let oldest =
-            try sequences.oldest(1, in: queue.id, areDead: false) + sequences.oldest(1, in: queue.id, areDead: true)
+            try sequences.oldest(1, in: queue.id, for: .unfinished) + sequences.oldest(1, in: queue.id, for: .dead)
         figures.oldestSequenceAt = oldest.map { WallTime(milliseconds: $0.rank) }.min()
         figures.blockedSequences = try sequences.blockedCount(in: queue.id, max: JobLimits.rowsPerPageMax)
     }
@@ -104,9 +106,9 @@ extension JobMachine {
 
         overview.waiting = try sequences.waitingCount(in: queue)
         var bytesRead = 0
-        for areDead in [true, false] {
+        for cause in SequenceTable.Cause.allCases {
             let room = SequenceOverview.oldestMax - overview.oldest.count
-            for position in try sequences.oldest(room, in: queue, areDead: areDead) {
+            for position in try sequences.oldest(room, in: queue, for: cause) {
                 let job = try namedJob(position.id)
                 guard let key = job.sequenceKey else { throw JobTables.damaged(job.id) }
                 let first = FoundJob(try summary(of: job), lastError: try lastError(of: job, &bytesRead))

@@ -35,7 +35,7 @@ package struct WaitingSequence: Hashable, Sendable {
     package var first: FoundJob
     /// The number of jobs behind it.
     package var waiting: Int
-    /// When the next job was due, or when the first has died, whichever is earlier.
+    /// Since when the first job is dead, or holds up a job that is due. A wait between its steps begins this anew.
     package var since: WallTime
 }
 

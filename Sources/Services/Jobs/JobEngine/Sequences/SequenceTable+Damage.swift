@@ -34,10 +34,10 @@ extension SequenceTable {
             guard let key else { continue }
             try append(id, to: key)
             if let first = firsts[key] {
-                if followed.insert(key).inserted { try noteWait(behind: first, of: job) }
+                if followed.insert(key).inserted { try noteWait(behind: first, of: job, at: .zero) }
             } else {
                 firsts[key] = job
-                try noteWait(behind: job, of: nil)
+                try noteWait(behind: job, of: nil, at: .zero)
             }
         }
         touched = TouchedKeys()

@@ -8,6 +8,15 @@ import Reactor
 final class SequenceTable {
     typealias Key = KeyTable.Key
 
+    /// Why a sequence waits, most urgent first.
+    enum Cause: Int, CaseIterable {
+        case dead, unfinished
+        /// Its first job has a delay or is in a wait between steps, as the application has asked.
+        case scheduled
+
+        init(_ state: JobState) { self = state == .dead ? .dead : state == .scheduled ? .scheduled : .unfinished }
+    }
+
     /// Sequences whose first or second job may have changed in this entry.
     var touched = TouchedKeys()
 
@@ -19,6 +28,7 @@ final class SequenceTable {
     private let selectJobs: Statement
     private let countJobs: Statement
     private let updateWait: Statement
+    private let updateCause: Statement
     private let selectOldest: Statement
     private let countBlocked: Statement
     private let countWaiting: Statement
@@ -36,9 +46,14 @@ final class SequenceTable {
         selectJobs = try database.prepare("SELECT place, job \(ofKey) AND place > ? ORDER BY place LIMIT ?")
         countJobs = try database.prepare("SELECT count(*) \(ofKey)")
         updateWait = try database.prepare(
-            "UPDATE sequences SET is_dead = ?1, since = ?2 WHERE job = ?3 AND (is_dead, since) IS NOT (?1, ?2)")
-        selectOldest = try database.prepare("SELECT since, job \(waiting) AND is_dead = ? ORDER BY since, job LIMIT ?")
-        countBlocked = try database.prepare("SELECT count(*) FROM (SELECT 1 \(waiting) AND is_dead = 1 LIMIT ?)")
+            """
+            UPDATE sequences SET cause = ?1, since = ?2
+            WHERE job = ?3 AND (cause != ?1 OR coalesce(since > ?2, since IS NOT ?2))
+            """)
+        updateCause = try database.prepare(
+            "UPDATE sequences SET cause = ?, since = max(since, ?) WHERE job = ? AND since IS NOT NULL")
+        selectOldest = try database.prepare("SELECT since, job \(waiting) AND cause = ? ORDER BY since, job LIMIT ?")
+        countBlocked = try database.prepare("SELECT count(*) FROM (SELECT 1 \(waiting) AND cause = 0 LIMIT ?)")
         countWaiting = try database.prepare(
             """
             SELECT count(*) FROM (SELECT queue, key, place \(waiting)) AS first
@@ -61,11 +76,16 @@ final class SequenceTable {
         touched.add(key)
     }
 
+    /// A wait that goes on for the same cause keeps its beginning.
+    ///
     /// - Parameter second: the job behind `first`, if there is one.
-    func noteWait(behind first: JobRow, of second: JobRow?) throws(DatabaseFault) {
-        let isDead = first.state == .dead
-        let since = [isDead ? first.stateAt : nil, second?.stateAt].compactMap(\.self).min()
-        try updateWait.bind(isDead ? 1 : 0).bind(since).bind(first.id.rawValue).run()
+    func noteWait(behind first: JobRow, of second: JobRow?, at time: WallTime) throws(DatabaseFault) {
+        let since = first.state == .dead ? first.stateAt : second.map { max($0.stateAt, time) }
+        try updateWait.bind(Cause(first.state).rawValue).bind(since).bind(first.id.rawValue).run()
+    }
+
+    func noteCause(_ cause: Cause, of first: JobID, at time: WallTime) throws(DatabaseFault) {
+        try updateCause.bind(cause.rawValue).bind(time).bind(first.rawValue).run()
     }
 
     // MARK: Reading
@@ -83,8 +103,8 @@ final class SequenceTable {
     func count(of key: Key) throws(DatabaseFault) -> Int { try countJobs.bind(key).first { $0.int(0) } ?? 0 }
 
     /// The first jobs of the sequences that have waited longest. The rank of each position is since when.
-    func oldest(_ max: Int, in queue: QueueID, areDead: Bool) throws(DatabaseFault) -> [JobPosition] {
-        try selectOldest.bind(queue.rawValue).bind(areDead ? 1 : 0).bind(max).all { JobPosition($0) }
+    func oldest(_ max: Int, in queue: QueueID, for cause: Cause) throws(DatabaseFault) -> [JobPosition] {
+        try selectOldest.bind(queue.rawValue).bind(cause.rawValue).bind(max).all { JobPosition($0) }
     }
 
     func blockedCount(in queue: QueueID, max: Int) throws(DatabaseFault) -> Int {

@@ -23,7 +23,9 @@ extension JobMachine {
             !row.step.isNotification && (row.step.state == .done || !usedEvents.contains(where: row.step.isNamed))
         }
         // The children exist, and a second spawn would add them again.
-        guard !job.extras.contains(.parent) || !forgotten.contains(where: \.step.mayBeSpawn) else {
+        if job.extras.contains(.parent), let time = forgotten.filter(\.step.mayBeSpawn).map(\.step.at).min(),
+            try !families.hasSpawnedAll(job, before: time)
+        {
             return .refuse(.rerunsSpawn)
         }
         return .forget(forgotten)
@@ -45,7 +47,7 @@ extension JobStep {
 
     static func spawnResult(count: Int) -> [UInt8] { Array("\(spawnPrefix)\(count)}".utf8) }
 
-    /// Only its result tells a spawn from another step.
+    /// A spawn has no mark, and other steps can have such a result too.
     fileprivate var mayBeSpawn: Bool {
         guard state == .done, let result else { return false }
         let digits = result.dropFirst(Self.spawnPrefix.utf8.count).dropLast()
