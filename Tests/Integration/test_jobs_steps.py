@@ -152,7 +152,7 @@ def behind_shut_gates():
             database.executescript("DROP INDEX keyed_by_turn; DROP INDEX keyed_by_type;")
             database.executescript("ALTER TABLE keyed DROP COLUMN turn; ALTER TABLE keyed DROP COLUMN type;")
             database.executescript("DROP TABLE spared; DROP TABLE children; DROP TABLE families;")
-            database.executescript("DROP TABLE steps; PRAGMA user_version = 4;")
+            database.executescript("DROP TABLE sequences; DROP TABLE steps; PRAGMA user_version = 4;")
         first.start()
         wait_until(lambda: run(first, "jobs", "begin", "--without", "n2").returncode == 0, "n1 goes on alone")
         yield cluster
