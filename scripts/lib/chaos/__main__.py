@@ -1,7 +1,7 @@
 """scripts/chaos [NAME...] [--short]: plays scenarios on real nodes and judges what a recording client was answered.
 
-Without a name all but `narrow`. Results are printed and, without --short and with two copies, noted in
-docs/internals/results.md. Exits with 1 if a check failed; what this machine does not allow is reported as not shown.
+Without a name all but `narrow`. Prints the results, and exits with 1 if a check failed. A check that the machine does
+not allow is reported as not shown.
 """
 import argparse
 import importlib
@@ -45,7 +45,7 @@ def parse_arguments() -> argparse.Namespace:
     parser = argparse.ArgumentParser(prog="scripts/chaos", description=__doc__.partition("\n")[0])
     parser.add_argument("names", nargs="*", metavar="NAME",
                         help=f"scenarios, of {', '.join(SCENARIOS)} (all but narrow)")
-    parser.add_argument("--short", action="store_true", help="fewer rounds; docs/internals/results.md stays as it is")
+    parser.add_argument("--short", action="store_true", help="fewer rounds")
     parser.add_argument("--replicas", type=int, choices=(2, 3), default=REPLICAS,
                         help=f"copies of each key, only for {' and '.join(WITH_REPLICAS)} ({REPLICAS})")
     arguments = parser.parse_args()
@@ -81,8 +81,6 @@ def main() -> int:
         section = report.section(f"scripts/chaos {name}{options}", text)
         verdict = "passed" if verdicts[name] else "FAILED"
         print(f"== {name}: {verdict} in {time.monotonic() - began:.0f} s\n\n{section}\n", flush=True)
-        if not options:
-            report.write_result(f"scripts/chaos {name}", verdicts[name], text)
     return 0 if all(verdicts.values()) else 1
 
 

@@ -84,18 +84,3 @@ def write_section(document: str, name: str, text: str):
     if not found_begin or not found_end:
         raise RuntimeError(f"docs/{document} has no markers {begin} and {end}")
     file.write_text(with_shared_origin(f"{before}{begin}\n{condensed(text, before, version())}\n{end}{after}"))
-
-
-def write_result(command: str, is_good: bool, text: str) -> None:
-    """Puts verdict, commit and the first paragraph of `text` into the row of `command` in the page of results."""
-    file = REPOSITORY / "docs/internals/results.md"
-    lines = file.read_text().splitlines()
-    rows = [number for number, line in enumerate(lines) if line.startswith(f"| `{command}` |")]
-    if len(rows) != 1:
-        raise RuntimeError(f"{file} has {len(rows)} rows for {command}")
-    summary = "" if text.startswith("|") else " " + " ".join(text.partition("\n\n")[0].split())
-    verdict = "passed" if is_good else "**failed**"
-    result = f"{verdict} on {version()} at `{revision()}`.{summary}"
-    cells = lines[rows[0]].split(" | ")
-    lines[rows[0]] = " | ".join([*cells[:-1], result]) + " |"
-    file.write_text("\n".join(lines) + "\n")

@@ -1,5 +1,4 @@
-"""scripts/soak NAME: long proofs. Each prints what it found, notes its result in docs/internals/results.md, and fails
-on a fault."""
+"""scripts/soak NAME: long proofs. Each prints what it found, and fails on a fault."""
 import argparse
 import sys
 
@@ -40,7 +39,6 @@ def parse_arguments() -> argparse.Namespace:
     for name, soak in SOAKS.items():
         summary = soak.__doc__.partition("\n")[0]
         subparser = names.add_parser(name, help=summary, description=summary)
-        subparser.set_defaults(part=None)
         soak.add_arguments(subparser)
     return parser.parse_args()
 
@@ -51,9 +49,6 @@ def main() -> int:
     result, is_clean = SOAKS[arguments.name].prove(arguments)
     text = report.section(" ".join(["scripts/soak", *sys.argv[1:]]), result)
     print(text)
-    # A part of a proof does not stand for all of it.
-    if not arguments.part:
-        report.write_result(f"scripts/soak {arguments.name}", is_clean, "|")
     return 0 if is_clean else 1
 
 

@@ -107,7 +107,6 @@ def running(activities: list[Activity], cluster: Cluster) -> Iterator[None]:
 
 
 def prove(arguments: argparse.Namespace) -> tuple[str, bool]:
-    arguments.part = arguments.minutes < MINUTES
     cluster, jobs, breaker = deployed_cluster(), Jobs(), operations.Breaker()
     run, spared, worker = Run(cluster), cluster.nodes[0], jobs.worker()
     load = [*cache.activities(), *jobs.producers(), *operations.activities(breaker, spared.folder / "backup")]

@@ -31,17 +31,16 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("--runs", type=int, default=10_000_000, help="inputs for each subject (10000000)")
     parser.add_argument("--seconds", type=int, default=600,
                         help="processor time after which a subject stops with fewer inputs (600)")
-    parser.add_argument("--subject", dest="part", action="append",
-                        help="only this one; may be given again, and is printed only (all)")
+    parser.add_argument("--subject", action="append", help="only this one; may be given again (all)")
 
 
 def prove(arguments: argparse.Namespace) -> tuple[str, bool]:
     program = build()
     lengths = subjects(program)
-    if unknown := set(arguments.part or []) - set(lengths):
+    if unknown := set(arguments.subject or []) - set(lengths):
         sys.exit(f"no subject {', '.join(sorted(unknown))}; there are {', '.join(lengths)}")
     outcomes = {}
-    for name in arguments.part or lengths:
+    for name in arguments.subject or lengths:
         outcomes[name] = fuzz(program, name, lengths[name], arguments.runs, arguments.seconds)
         print(name, outcomes[name], file=sys.stderr, flush=True)
     rows = [[name, f"{outcome.inputs:,}", f"{outcome.seconds:,.0f}", outcome.edges, outcome.fault or "none"]

@@ -27,7 +27,7 @@ class Fault(Exception):
 
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:
-    parser.add_argument("--without-hook", dest="part", action="store_const", const="without-hook",
+    parser.add_argument("--without-hook", action="store_true",
                         help="remove the preStop hook, to see that the test then fails")
 
 
@@ -41,7 +41,7 @@ def prove(arguments: argparse.Namespace) -> tuple[str, bool]:
             try:
                 kubernetes.kubectl("default", "create", "namespace", "shop")
                 with running_kubelet(kubernetes, engine, "shop") as kubelet:
-                    result = prove_files(kubelet, folder / "files", has_hook=not arguments.part)
+                    result = prove_files(kubelet, folder / "files", has_hook=not arguments.without_hook)
             except (Fault, TimeoutError, RuntimeError) as error:
                 print(engine.last_words(), file=sys.stderr)
                 return str(error), False

@@ -83,7 +83,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("--steps", type=int, default=150, help="how many to draw (150)")
     parser.add_argument("--seed", type=int, default=Random().randrange(1_000_000), help="of steps and writes (random)")
     parser.add_argument("--previous", type=Path, metavar="PROGRAM", help="begin on this release, and upgrade from it")
-    parser.add_argument("--replay", dest="part", nargs="+", type=steps.parse, metavar="STEP",
+    parser.add_argument("--replay", nargs="+", type=steps.parse, metavar="STEP",
                         help=f"take these steps, such as add:17+kill:4, and draw none. Names: {', '.join(KINDS)}")
 
 
@@ -96,7 +96,7 @@ def prove(arguments: argparse.Namespace) -> tuple[str, bool]:
     with (Network(NODES_MAX) as network, closing(Fleet(network, previous, evidence)) as fleet,
           closing(Traffic(fleet, arguments.seed)) as traffic):
         walk = Walk(fleet, traffic)
-        walk.run(arguments.part or (steps.draw(random, fleet.shape) for _ in range(arguments.steps)))
+        walk.run(arguments.replay or (steps.draw(random, fleet.shape) for _ in range(arguments.steps)))
     summary = f"Seed {arguments.seed}: {walk.summary()}"
     if not walk.faults:
         shutil.rmtree(evidence)

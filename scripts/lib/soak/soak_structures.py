@@ -144,7 +144,6 @@ class Trial:
 
 
 def prove(arguments: argparse.Namespace) -> tuple[str, bool]:
-    arguments.part = arguments.elements < 10_000_000
     cluster = Cluster(3, {"cache": {"memory": max(64 << 20, arguments.elements * MEMORY_BYTES)}})
     try:
         cluster.start().wait_until_copied()

@@ -36,7 +36,7 @@ class Outcome:
 
 
 def add_arguments(parser: argparse.ArgumentParser):
-    parser.add_argument("--suite", dest="part", choices=SUITES, help="only this one, which is printed only (all)")
+    parser.add_argument("--suite", dest="part", choices=SUITES, help="only this one (all)")
 
 
 def prove(arguments: argparse.Namespace) -> tuple[str, bool]:

@@ -34,7 +34,6 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 
 
 def prove(arguments: argparse.Namespace) -> tuple[str, bool]:
-    arguments.part = arguments.minutes < MINUTES or arguments.kills < KILLS
     cluster = Cluster(NODES, secret=True)
     try:
         wait_until_at_rest(cluster.start(settled=False).nodes, SETTLE_SECONDS)
