@@ -60,7 +60,10 @@ def parse_arguments() -> argparse.Namespace:
         subparser = names.add_parser(name, help=summary, description=summary)
         bench.add_arguments(subparser)
         subparser.add_argument("--write", action="store_true", help=f"put the result into docs/{page(name)}")
-    return parser.parse_args()
+    arguments = parser.parse_args()
+    if arguments.write and getattr(arguments, "previous", None):
+        parser.error("the pages hold only today's figures: use --previous or --write, not both")
+    return arguments
 
 
 def main() -> int:
@@ -70,11 +73,12 @@ def main() -> int:
     targets = aims.with_floors(arguments.name, targets)
     words = [word for word in sys.argv[1:] if word != "--write"]
     command = " ".join(["scripts/bench", *words])
-    text = report.section(command, result, report.verdicts(targets))
+    text = report.section(command, result, *([report.verdicts(targets)] if targets else []))
     print(text)
-    if arguments.write and arguments.name in (*COMPARISONS, "count"):
+    if arguments.write and arguments.name in (*COMPARISONS, "count", "writes"):
         # Their targets only repeat or divide their tables.
-        sections = bench_groups.sections(result) if arguments.name == "groups" else {arguments.name: result}
+        bench = BENCHES[arguments.name]
+        sections = bench.sections(result) if hasattr(bench, "sections") else {arguments.name: result}
         for name, part in sections.items():
             report.write_section(page(arguments.name), name, report.section(command, part))
     elif arguments.write:

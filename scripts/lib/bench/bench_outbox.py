@@ -1,7 +1,7 @@
 """What the outbox costs Django on PostgreSQL: a commit with its job, a backlog, and an idle relay.
 
-A sale saves one model and enqueues one job in a transaction. `--previous` is a release whose client sends the job after
-the commit without a row.
+A sale saves one model and enqueues one job in a transaction. `--previous` compares that with the client of another
+commit, such as d4cb7a5, which has no outbox and sends the job after the commit.
 """
 import argparse
 import subprocess
@@ -24,7 +24,7 @@ IDLE_SECONDS = 10
 
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:
-    parser.add_argument("--previous", default="d4cb7a5", metavar="COMMIT", help="of the other client (0.10.0)")
+    parser.add_argument("--previous", metavar="COMMIT", help="also measure a sale with the client of this commit")
     parser.add_argument("--runs", type=int, default=5, help="rounds; the result is their median (5)")
 
 
@@ -33,24 +33,25 @@ def measure(arguments: argparse.Namespace) -> tuple[str, list[Target]]:
         with Connection(node.port) as probe:
             wait_until(lambda: probe.request("GET", "/readyz").status == 200, "the node is ready")
         shop = Shop(database, f"http://127.0.0.1:{node.port}")
-        clients = (CLIENT, unpack_client(arguments.previous, Path(folder)))
-        rounds = [[float(shop.run("time", str(SALES), PYTHONPATH=str(client))) for client in clients]
+        clients = {"tribe": CLIENT}
+        if arguments.previous:
+            clients["previous"] = unpack_client(arguments.previous, Path(folder))
+        rounds = [[float(shop.run("time", str(SALES), PYTHONPATH=str(client))) for client in clients.values()]
                   for _ in range(arguments.runs)]
         rate = median([time_backlog(shop) for _ in range(arguments.runs)])
         queries = count_idle_queries(shop, database)
 
-    sale, previous = (median(each) for each in zip(*rounds))
+    sales = [median(each) for each in zip(*rounds)]
+    blanks = [""] * (len(clients) - 1)
     rows = [
-        ["the client's CPU for a sale, µs", f"{sale:,.0f}", f"{previous:,.0f}"],
-        ["rows that one relay sends in a second", f"{rate:,.0f}", ""],
-        ["queries of an idle relay in a second", f"{queries:.1f}", ""],
+        ["the client's CPU for a sale, µs", *(f"{sale:,.0f}" for sale in sales)],
+        ["rows that one relay sends in a second", f"{rate:,.0f}", *blanks],
+        ["queries of an idle relay in a second", f"{queries:.1f}", *blanks],
     ]
-    targets = [
-        Target("CPU of a sale, vs previous", sale / previous, 2, True, "×"),
-        Target("rows a second", round(rate), 2000),
-        Target("idle queries a second", queries, 1.1, True),
-    ]
-    return report.table(["", "tribe", "previous"], rows), targets
+    targets = [Target("rows a second", round(rate), 2000), Target("idle queries a second", queries, 1.1, True)]
+    if arguments.previous:
+        targets.append(Target("CPU of a sale, vs previous", sales[0] / sales[1], 2, True, "×"))
+    return report.table(["", *clients], rows), targets
 
 
 def unpack_client(commit: str, folder: Path) -> Path:

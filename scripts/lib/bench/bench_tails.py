@@ -1,8 +1,9 @@
-"""The slowest enqueues, and what their cure costs, beside an earlier program of Tribe, RQ and RabbitMQ in one run.
+"""The slowest enqueues, beside RQ and RabbitMQ, and with `--previous` beside an earlier program of Tribe.
 
 Clients that wait for their answers send nothing during a pause, so only a few of their requests see it. Users' requests
-keep arriving. The rows with a fixed rate show that: jobs fall due at a quarter of the earlier program's highest rate,
-or of the peer's own if that is lower. Each run has a new cluster, and rounds visit all sides in turn.
+keep arriving. The rows with a fixed rate show that: jobs fall due at a quarter of Tribe's highest rate, or of the
+earlier program's if there is one. A peer gets a quarter of its own if that is lower.
+Each run has a new cluster, and rounds visit all sides in turn.
 """
 import argparse
 from collections import defaultdict
@@ -24,9 +25,9 @@ WAITING = f"{CLIENTS} clients"
 RANDOM = "random keys"
 LARGE = "10 KiB"
 PEERS = {1: "RQ", 3: "RabbitMQ"}
-# Ratios to the earlier program, for 0.8.0.
-FIXED_P99_MAX = 0.4
-P999_MAX = 0.5
+# Ratios to the earlier program. They allow for noise, and catch a regression.
+FIXED_P99_MAX = 1.25
+P999_MAX = 1.25
 RATE_MIN = 0.85
 
 # A row, a side and one run.
@@ -34,13 +35,13 @@ Runs = Iterator[tuple[str, str, Load]]
 
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:
-    parser.add_argument("--previous", type=Path, required=True, help="the program to compare with")
+    parser.add_argument("--previous", type=Path, help="an earlier program of Tribe to compare with")
     parser.add_argument("--runs", type=int, default=3, help="rounds; the result is their median (3)")
     parser.add_argument("--seconds", type=float, default=4, help="of one run; twice that at a fixed rate (4)")
 
 
 def measure(arguments: argparse.Namespace) -> Part:
-    programs = {"previous": arguments.previous.resolve(), "tribe": TRIBE}
+    programs = ({"previous": arguments.previous.resolve()} if arguments.previous else {}) | {"tribe": TRIBE}
     loads: dict[tuple[int, str], dict[str, list[Load]]] = defaultdict(lambda: defaultdict(list))
     for count in list(PEERS) * arguments.runs:
         for row, side, load in run_round(programs, count, arguments.seconds):
@@ -56,7 +57,7 @@ def measure(arguments: argparse.Namespace) -> Part:
              *(f"{figure(count, row, side, name):.1f}" for name in ("median_ms", "p99_ms", "p999_ms"))]
             for (count, row), sides in loads.items() for side in sides]
     targets = []
-    for count in PEERS:
+    for count in PEERS if arguments.previous else ():
         nodes = "1 node" if count == 1 else f"{count} nodes"
         targets += [
             Target(f"p99 {FIXED}, {nodes}, vs previous", ratio(count, FIXED, "p99_ms"), FIXED_P99_MAX, True),
@@ -72,7 +73,7 @@ def run_round(programs: dict[str, Path], count: int, seconds: float) -> Runs:
             return run(nodes, "tribe", "put", payload(size), seconds * (2 if rate else 1), keys=keys, fixed_rate=rate)
 
     highest = {side: enqueue(side) for side in programs}
-    rate = highest["previous"].rate / 4
+    rate = highest.get("previous", highest["tribe"]).rate / 4
     for side in programs:
         yield WAITING, side, highest[side]
         yield FIXED, side, enqueue(side, rate=rate)

@@ -1,4 +1,4 @@
-"""Synced writes beside an earlier program of Tribe and beside Redis with `appendfsync always`, in one run.
+"""Synced writes beside Redis with `appendfsync always`, and with `--previous` beside an earlier program of Tribe.
 
 SET is measured as in bench_groups.py, but in database 8, which is durable in earlier releases too. Enqueues are
 measured as in bench_jobs.py. Rounds visit all sides in turn.
@@ -22,7 +22,6 @@ from report import Target, median
 from resp_client import encode
 from servers import TRIBE, Redis, Server
 
-SIDES = ("tribe", "previous", "redis")
 SETS = [encode("SET", f"key:{number}", VALUE) for number in range(10_000)]
 WRITTEN = "KB written for a lone SET, 1 node"
 TAIL = f"p99 in ms of {CLIENTS} enqueuers, 1 node"
@@ -34,29 +33,39 @@ GOALS = {
     "enqueues/s, 64 at a time, 3 nodes": ("previous", 1.35), TAIL: ("previous", 1.1),
 }
 KILOBYTES_MAX = 7
+# The manual has the other rows under `groups`, `jobs` and `tails`.
+PUBLISHED = (WRITTEN, "enqueues/s, 1 at a time, 1 node")
 
 # A row, a side and one measurement.
 Figures = Iterator[tuple[str, str, float]]
 
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:
-    parser.add_argument("--previous", type=Path, required=True, help="the program to compare with")
+    parser.add_argument("--previous", type=Path, help="an earlier program of Tribe to compare with")
     parser.add_argument("--runs", type=int, default=3, help="rounds; the result is their median (3)")
     parser.add_argument("--seconds", type=float, default=2, help="of one run (2)")
 
 
 def measure(arguments: argparse.Namespace) -> Part:
-    programs = {"tribe": TRIBE, "previous": arguments.previous.resolve()}
+    programs = {"tribe": TRIBE} | ({"previous": arguments.previous.resolve()} if arguments.previous else {})
+    columns = [*programs, "redis"]
     runs: dict[str, dict[str, list[float]]] = defaultdict(lambda: defaultdict(list))
     for part, count in [(part, count) for part in (sets, enqueues) for count in (1, 3)] * arguments.runs:
         for row, side, figure in part(programs, count, arguments.seconds):
             runs[row][side].append(figure)
     found = {row: {side: median(figures) for side, figures in sides.items()} for row, sides in runs.items()}
     rows = [[row, *(f"{sides[side]:,.{1 if row in (WRITTEN, TAIL) else 0}f}" if side in sides else ""
-                    for side in SIDES)] for row, sides in found.items()]
+                    for side in columns)] for row, sides in found.items()]
     targets = [Target(f"{row}, vs {side}", found[row]["tribe"] / found[row][side], goal, row == TAIL)
-               for row, (side, goal) in GOALS.items()]
-    return report.table(["", *SIDES], rows), [*targets, Target(WRITTEN, found[WRITTEN]["tribe"], KILOBYTES_MAX, True)]
+               for row, (side, goal) in GOALS.items() if side in columns]
+    targets.append(Target(WRITTEN, found[WRITTEN]["tribe"], KILOBYTES_MAX, True))
+    return report.table(["", *columns], rows), targets
+
+
+def sections(result: str) -> dict[str, str]:
+    """The part of the table that docs/internals/measurements.md keeps, by its marker."""
+    header, rule, *rows = result.splitlines()
+    return {"writes": "\n".join([header, rule, *(row for row in rows if row.split("|")[1].strip() in PUBLISHED)])}
 
 
 def name(what: str, clients: int, count: int) -> str:

@@ -7,7 +7,7 @@ import subprocess
 from dataclasses import dataclass
 from pathlib import Path
 
-from condensed import condensed, with_origin_in_sections, with_shared_origin
+from condensed import condensed
 from servers import REPOSITORY, TRIBE
 
 
@@ -48,7 +48,7 @@ def verdicts(targets: list[Target]) -> str:
 def section(command: str, *parts: str) -> str:
     """The text of a result: when, where and by what it was made, then its parts."""
     today = datetime.date.today().isoformat()
-    origin = f"{today}, `{command}`, on {machine()}. Revision `{revision()}`."
+    origin = f"{today}, `{command}`, on {machine()}, commit `{revision()}`."
     return "\n\n".join([origin, *parts])
 
 
@@ -69,18 +69,19 @@ def revision() -> str:
 
 
 def version() -> str:
-    """The version of the program that was measured. The sanitizers build their own, from the sources."""
-    if not TRIBE.exists():
-        return (REPOSITORY / "Sources/Services/Shared/Settings/TribeVersion.swift").read_text().split('"')[1]
+    """The version of the program under test."""
     return subprocess.run([TRIBE, "--version"], capture_output=True, text=True, check=True).stdout.strip()
 
 
 def write_section(document: str, name: str, text: str):
-    """Replaces what stands between the two markers of `name` in a file of docs/, in a shorter form."""
+    """Puts a shorter form of `text` between the markers of `name` in a file of docs/. A new name goes at the end."""
     file = REPOSITORY / "docs" / document
     begin, end = f"<!-- begin {name} -->", f"<!-- end {name} -->"
-    before, found_begin, rest = with_origin_in_sections(file.read_text()).partition(begin)
+    page = file.read_text()
+    if begin not in page and end not in page:
+        page += f"\n{begin}\n{end}\n"
+    before, _, rest = page.partition(begin)
     _, found_end, after = rest.partition(end)
-    if not found_begin or not found_end:
-        raise RuntimeError(f"docs/{document} has no markers {begin} and {end}")
-    file.write_text(with_shared_origin(f"{before}{begin}\n{condensed(text, before, version())}\n{end}{after}"))
+    if not found_end:
+        raise RuntimeError(f"docs/{document} needs the marker {begin}, and {end} after it")
+    file.write_text(f"{before}{begin}\n{condensed(text)}\n{end}{after}")
