@@ -65,7 +65,7 @@ struct PushTests {
 
     /// The vector that the libraries of Standard Webhooks share.
     @Test func signaturesFollowStandardWebhooks() throws {
-        let keys = try PushKeys(Array(" whsec_MfKQ9r8GKYqrTwjUPD8ILPZIo2LaLaSw\r\n\r\n".utf8), path: "keys")
+        let keys = try PushKeys(" whsec_MfKQ9r8GKYqrTwjUPD8ILPZIo2LaLaSw\r\n\r\n", path: "keys")
         let headers = keys.webhookHeaders(
             id: "msg_p5jXN8AQM9LWM0D4loKWxJek", time: 1_614_265_330, body: Array(#"{"test": 2432232314}"#.utf8))
         #expect(headers[2].value == "v1,g0hM9SsE+OTPJTGt/tmIKtSyZlE3uFJELVlNIOLJ1OE=")
@@ -73,7 +73,7 @@ struct PushTests {
 
     @Test(arguments: ["", "hunter2", "whsec_aHVudGVyMg==", String(repeating: "whsec_hunter2 ", count: 3)])
     func aWrongKeyIsRefusedWithoutBeingQuoted(_ text: String) {
-        let fault = #expect(throws: HostFile.Fault.self) { try PushKeys(Array(text.utf8), path: "keys") }
+        let fault = #expect(throws: HostFile.Fault.self) { try PushKeys(text, path: "keys") }
         #expect(fault?.description.contains("hunter2") == false)
     }
 

@@ -18,6 +18,7 @@ COLUMNS_MAX = 120
 LAYERS = ["C", "Reactor", "Cluster", "Services", "Node"]
 LAYER_OF_C_MODULES = "Reactor"
 LAYERS_WITHOUT_FOUNDATION = ["Reactor", "Cluster", "Services"]
+TEXT_DECODER = "Sources/Reactor/Process/HostFile+Text.swift"
 
 DEBT_WORDS = ["TO" + "DO", "FIX" + "ME", "X" * 3, "HA" + "CK"]
 FORBIDDEN_SWIFT = ["-O" + "unchecked", "nonisolated(" + "unsafe)"]
@@ -163,8 +164,13 @@ def layers_import_only_earlier_ones(files: list[File]) -> list[str]:
 
 
 def lower_layers_do_without_foundation(files: list[File]) -> list[str]:
+    """No layer imports all of Foundation, which would add about 45 MB to the program."""
+    def is_allowed(file: File, module: str) -> bool:
+        may_import = file.layer not in LAYERS_WITHOUT_FOUNDATION or file.path == TEXT_DECODER
+        return may_import and module == "FoundationEssentials"
+
     return [f"{file.path}: imports {module}" for file in swift_files(files, "Sources/")
-            if file.layer in LAYERS_WITHOUT_FOUNDATION for module in imports(file) if module.startswith("Foundation")]
+            for module in imports(file) if module.startswith("Foundation") and not is_allowed(file, module)]
 
 
 def tests_never_sleep(files: list[File]) -> list[str]:

@@ -42,6 +42,7 @@ BREAKS = [
     (rules.layers_import_only_earlier_ones, [MANIFEST, *swift("import Host", "Sources/Cluster/A.swift")]),
     (rules.layers_import_only_earlier_ones, swift("", "Sources/Sixth/A.swift")),
     (rules.lower_layers_do_without_foundation, swift("import FoundationEssentials")),
+    (rules.lower_layers_do_without_foundation, swift("import Foundation", "Sources/Node/A.swift")),
     (rules.tests_never_sleep, swift(NAP, "Tests/NodeTests/A.swift")),
     (rules.tests_never_sleep, swift("usl" + "eep(10)\n" + POLLING, "Tests/NodeTests/A.swift")),
     (rules.tests_never_sleep, [File("Tests/Integration/test_a.py", "import time\ntime.sl" + "eep(1)\n")]),
@@ -66,7 +67,8 @@ KEEPS = [
     (rules.unchecked_sendable_states_its_reason, swift(f"// Not {rules.UNCHECKED}.\nstruct A {{}}\n")),
     (rules.only_the_reactor_imports_c, [MODULE_MAP, *swift("import CLibuv")]),
     (rules.layers_import_only_earlier_ones, [MANIFEST, *swift("import Host", "Sources/Node/A.swift")]),
-    (rules.lower_layers_do_without_foundation, swift("import Foundation", "Sources/Node/A.swift")),
+    (rules.lower_layers_do_without_foundation, swift("import FoundationEssentials", "Sources/Node/A.swift")),
+    (rules.lower_layers_do_without_foundation, swift("import FoundationEssentials", rules.TEXT_DECODER)),
     (rules.tests_never_sleep, swift(POLLING, "Tests/TestSupport/A.swift")),
     (rules.nothing_built_is_tracked, [File("Package.swift", "")]),
     (rules.links_lead_somewhere, [

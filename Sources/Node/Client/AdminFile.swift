@@ -13,14 +13,14 @@ package struct AdminFile {
     /// The id of this server's node, whose URL `tribe init` puts first.
     package static var ownNode: String? {
         let nodes = nodes
-        let first = AdminFile()?.urls.first
+        let first = (try? read())?.urls.first
         return nodes.count == 1 ? nodes[0].id : nodes.first { $0.url == first }?.id
     }
 
     /// From the settings file, with URLs in lower case.
     private static var nodes: [(id: String, url: String)] {
-        guard let path = settingsPath, let bytes = try? HostFile.text(of: path, bytesMax: 4 << 20),
-            let settings = try? JSONDocument(bytes)
+        guard let path = settingsPath, let text = try? HostFile.text(of: path, bytesMax: 4 << 20),
+            let settings = try? JSONDocument(Array(text.utf8))
         else { return [] }
         let scheme = settings.root.member("tls")?.member("cert")?.string == nil ? "http" : "https"
         var nodes = [(id: String, url: String)]()
@@ -37,9 +37,14 @@ package struct AdminFile {
     private let lines: [Substring]
 
     /// Nil: there is none that this user may read.
-    init?() {
-        guard let bytes = try? HostFile.text(of: Self.folder + "/admin.env", bytesMax: 64 << 10) else { return nil }
-        self.init(text: String(decoding: bytes, as: UTF8.self))
+    static func read() throws(CommandFailure) -> AdminFile? {
+        let path = folder + "/admin.env"
+        guard (try? HostFile.check(path, .regular)) != nil else { return nil }
+        do {
+            return AdminFile(text: try HostFile.text(of: path, bytesMax: 64 << 10))
+        } catch {
+            throw CommandFailure(kind: .usage, message: "\(error)")
+        }
     }
 
     package init(text: String) {

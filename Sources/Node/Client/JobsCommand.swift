@@ -147,9 +147,8 @@ extension JobsCommand {
     /// Reads an argument, or with - standard input. Nil if none is given.
     static func readJSON(_ payload: String?, called noun: String) throws -> [UInt8]? {
         guard let payload else { return nil }
-        var bytes = Array(payload.utf8)
-        if payload == "-" { bytes = try HostFile.contents(of: "/dev/stdin", bytesMax: Self.payloadMax, []) }
-        bytes = PlainText.utf8(bytes)
+        let text = payload == "-" ? try HostFile.pipedText(of: "/dev/stdin", bytesMax: Self.payloadMax) : payload
+        let bytes = Array(text.utf8)
         if let fault = Self.fault(in: bytes) {
             throw CommandFailure(kind: .usage, message: "the \(noun) is not valid JSON: \(fault)")
         }

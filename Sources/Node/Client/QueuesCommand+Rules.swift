@@ -57,13 +57,13 @@ extension QueuesCommand {
         }
 
         private static func read(_ path: String) throws -> [(String, String)] {
-            let text: [UInt8]
+            let text: String
             do {
-                text = try HostFile.text(of: path, bytesMax: 32 << 10, [])
+                text = try HostFile.pipedText(of: path, bytesMax: 32 << 10)
             } catch {
                 throw CommandFailure(kind: .usage, message: "\(error)")
             }
-            let lines = String(decoding: text, as: UTF8.self).split(whereSeparator: \.isNewline)
+            let lines = text.split(whereSeparator: \.isNewline)
             return try lines.filter { !$0.allSatisfy(\.isWhitespace) }.map { line in
                 let parts = line.split(separator: ":", maxSplits: 1).map { String($0.drop(while: \.isWhitespace)) }
                 guard parts.count == 2 else {

@@ -70,9 +70,14 @@ struct NamedFiles: Sendable {
         } catch {
             note("jobs.push.keysFile", "\(error)", hint: "Make one: \(PushKeys.recipe)")
         }
-        slackURL = reading.settings.alerts.slackWebhookFile.flatMap(AlertTarget.slackURL)
-        if reading.settings.alerts.slackWebhookFile != nil, slackURL == nil {
-            note("alerts.slackWebhookFile", "the file has no URL", hint: "Its first line is the URL of the webhook")
+        if let path = reading.settings.alerts.slackWebhookFile {
+            let hint = "Its first line is the URL of the webhook"
+            do {
+                slackURL = try AlertTarget.slackURL(inFile: path)
+                if slackURL == nil { note("alerts.slackWebhookFile", "the file has no URL", hint: hint) }
+            } catch {
+                note("alerts.slackWebhookFile", "\(error)", hint: hint)
+            }
         }
         guard faults.isEmpty else { throw SettingFaults(all: faults) }
     }

@@ -96,13 +96,23 @@ package enum HostFile {
     package struct Fault: Error, CustomStringConvertible {
         package let path: String
         package let reason: String
+        package let description: String
 
         package init(path: String, reason: String) {
             self.path = path
             self.reason = reason
+            description = "\(path): \(reason)"
         }
 
-        package var description: String { "\(path): \(reason)" }
+        init(path: String, exceeding bytesMax: Int) {
+            self.init(path: path, reason: "it has more than \(ByteSize.render(bytesMax))")
+        }
+
+        init(notText path: String) {
+            self.path = path
+            reason = "is not text: save it as UTF-8"
+            description = "\(path) \(reason)"
+        }
     }
 
     /// The error of the call that has just failed.
@@ -137,15 +147,8 @@ package enum HostFile {
             guard count >= 0 else { throw fault(path) }
             guard count > 0 else { return bytes }
             bytes += piece[..<count]
-            guard bytes.count <= bytesMax else {
-                throw Fault(path: path, reason: "it has more than \(ByteSize.render(bytesMax))")
-            }
+            guard bytes.count <= bytesMax else { throw Fault(path: path, exceeding: bytesMax) }
         }
-    }
-
-    /// Like `contents`, for hand-edited text. Returns UTF-8 without a byte order mark.
-    package static func text(of path: String, bytesMax: Int, _ demand: Demand = .regular) throws(Fault) -> [UInt8] {
-        PlainText.utf8(try contents(of: path, bytesMax: bytesMax, demand))
     }
 
     /// Throws if the file cannot be opened or does not meet `demand`.

@@ -37,13 +37,13 @@ package struct PeerSecrets: Equatable, Sendable {
     /// Reads the file, and blocks. Ignores a byte order mark, surrounding blanks, carriage returns and empty lines,
     /// which editors may add.
     package static func read(_ path: String) throws(Fault) -> PeerSecrets {
-        let text: [UInt8]
+        let text: String
         do throws(HostFile.Fault) {
             text = try HostFile.text(of: path, bytesMax: bytesMax, [.regular, .ownerOnly])
         } catch {
             throw .file("\(error)")
         }
-        return try PeerSecrets(text, path: path)
+        return try PeerSecrets(Array(text.utf8), path: path)
     }
 
     package static func random() -> PeerSecrets {

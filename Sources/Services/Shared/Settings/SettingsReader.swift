@@ -110,7 +110,7 @@ package struct SettingsReader: Sendable {
         settings.dataDir = "{id}"
 
         do {
-            let bytes = try HostFile.text(of: file, bytesMax: Self.fileBytesMax)
+            let bytes = Array(try HostFile.text(of: file, bytesMax: Self.fileBytesMax).utf8)
             let document = try JSONDocument(
                 bytes, limits: JSONLimits(bytesMax: Self.fileBytesMax, repeatedNames: .leftToFields))
             return read(document.root, of: file, over: settings)

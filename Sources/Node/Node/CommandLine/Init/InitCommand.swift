@@ -92,14 +92,13 @@ struct InitCommand: ParsableCommand {
         }
     }
 
-    private static func read(_ path: String) throws -> [UInt8] {
-        try HostFile.text(of: path == "-" ? "/dev/stdin" : path, bytesMax: inputBytesMax, [])
+    private static func read(_ path: String) throws -> String {
+        try HostFile.pipedText(of: path == "-" ? "/dev/stdin" : path, bytesMax: inputBytesMax)
     }
 
     private func draw() throws -> ServerFiles {
         let slack = try slackWebhookFile.map { path in
-            String(decoding: try Self.read(path), as: UTF8.self).split(whereSeparator: \.isWhitespace).joined(
-                separator: " ")
+            try Self.read(path).split(whereSeparator: \.isWhitespace).joined(separator: " ")
         }
         return ServerFiles(cluster: cluster ?? "", hosts: hosts, listen: listen, slackURL: slack)
     }

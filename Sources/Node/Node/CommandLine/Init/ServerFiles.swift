@@ -82,10 +82,12 @@ struct ServerFiles {
     }
 
     /// Files travel under their usual names. `ServerLayout` decides where they are written.
-    init(join bytes: [UInt8]) throws(CommandFailure) {
+    init(join json: String) throws(CommandFailure) {
         let fault = CommandFailure(
             kind: .usage, message: "this is not a whole join file: pass the output of `tribe join-file`")
-        guard let document = try? JSONDocument(bytes), var members = document.root.members else { throw fault }
+        guard let document = try? JSONDocument(Array(json.utf8)), var members = document.root.members else {
+            throw fault
+        }
         while let member = members.next() {
             guard let name = member.name.string.flatMap(Name.init), name != .join, let text = member.value.string else {
                 throw fault

@@ -69,8 +69,7 @@ struct ServerFolder {
         for name in ServerFiles.Name.allCases where name != .join {
             if paths[name] == nil, !name.isRequired, HostFile.status(of: self[name]) == nil { continue }
             do {
-                let bytes = try HostFile.text(of: paths[name] ?? self[name], bytesMax: Self.fileBytesMax)
-                texts[name] = String(decoding: bytes, as: UTF8.self)
+                texts[name] = try HostFile.text(of: paths[name] ?? self[name], bytesMax: Self.fileBytesMax)
             } catch {
                 throw CommandFailure(
                     kind: .usage, message: "\(error). Run this as root on a server that `tribe init` has set up")

@@ -17,8 +17,8 @@ package struct PushKeys: Equatable, Sendable {
     }
 
     /// Whitespace and empty lines are ignored. Error messages never quote a key.
-    init(_ text: [UInt8], path: String) throws(HostFile.Fault) {
-        texts = String(decoding: text, as: UTF8.self).split(whereSeparator: \.isWhitespace).map(String.init)
+    init(_ text: String, path: String) throws(HostFile.Fault) {
+        texts = text.split(whereSeparator: \.isWhitespace).map(String.init)
         guard (1...2).contains(texts.count) else {
             throw HostFile.Fault(path: path, reason: "expected one key, or two during a rotation, got \(texts.count)")
         }

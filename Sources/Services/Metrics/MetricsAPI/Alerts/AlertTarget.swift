@@ -1,4 +1,4 @@
-import Reactor
+package import Reactor
 import Settings
 
 /// Where messages of alerts go.
@@ -36,10 +36,9 @@ package struct AlertTarget: Equatable, Sendable {
         return targets
     }
 
-    /// The first line that has text, without blanks or a byte order mark. Nil if it is no URL.
-    package static func slackURL(inFile path: String) -> String? {
-        guard let bytes = try? HostFile.contents(of: path, bytesMax: fileBytesMax) else { return nil }
-        let text = String(decoding: bytes, as: UTF8.self).drop { $0 == "\u{FEFF}" || $0.isWhitespace }
+    /// The first line that has text, without blanks. Nil if it is no URL.
+    package static func slackURL(inFile path: String) throws(HostFile.Fault) -> String? {
+        let text = try HostFile.text(of: path, bytesMax: fileBytesMax).drop(while: \.isWhitespace)
         let line = text.prefix { !$0.isNewline }.split(whereSeparator: \.isWhitespace).joined(separator: " ")
         return SettingForm<String>.isURL(line) ? line : nil
     }

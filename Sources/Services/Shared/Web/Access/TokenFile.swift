@@ -6,7 +6,7 @@ package enum TokenFile {
     package static func read(_ path: String) throws(Faults) -> [TokenEntry] {
         let contents: [UInt8]
         do throws(HostFile.Fault) {
-            contents = try HostFile.text(of: path, bytesMax: TokenTable.fileMax, [.regular, .ownerOnly])
+            contents = Array(try HostFile.text(of: path, bytesMax: TokenTable.fileMax, [.regular, .ownerOnly]).utf8)
         } catch {
             throw Faults(lines: ["\(error)"])
         }
