@@ -101,6 +101,25 @@ def test_settings_and_tokens_are_read_however_an_editor_saved_them(lone_node, en
     assert ask(node.port, "/livez") == 200
 
 
+@pytest.mark.parametrize("settings", [
+    {"secretFile": "saved"}, {"tokensFile": "saved"}, {"alerts": {"slackWebhookFile": "saved"}},
+    {"jobs": {"push": {"keysFile": "saved"}}}], ids=str)
+def test_a_file_that_is_not_text_is_named(lone_node, settings):
+    node, cluster = lone_node
+    (node.folder / "saved").write_bytes("é".encode("latin-1") * 40)
+    (node.folder / "saved").chmod(0o600)
+    cluster.give_settings(node, **settings)
+    checked = tribe("config", "check", str(node.settings_file), "--node", "n1")
+    assert checked.returncode != 0 and "saved is not text: save it as UTF-8" in checked.stdout + checked.stderr
+
+
+def test_a_url_with_an_impossible_port_is_refused_before_the_first_alert(lone_node):
+    node, cluster = lone_node
+    cluster.give_settings(node, alerts={"webhooks": ["https://example.com:99999/hook"]})
+    checked = tribe("config", "check", str(node.settings_file), "--node", "n1")
+    assert checked.returncode != 0 and "a URL such as" in checked.stdout + checked.stderr
+
+
 @pytest.mark.parametrize("text", ["[\n// web\n]", "[{},]"])
 def test_comments_and_commas_in_the_tokens_file_are_named(lone_node, text):
     node, cluster = lone_node

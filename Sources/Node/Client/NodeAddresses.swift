@@ -13,6 +13,7 @@ final class NodeAddresses: Sendable {
         // A URL that was copied from the dashboard has a fragment.
         let urls = list.split { $0 == "," || $0.isWhitespace }.map { $0.prefix { $0 != "#" } }
             .map { String($0.hasSuffix("/") ? $0.dropLast() : $0) }
+            .map { $0.contains("://") ? $0 : "http://" + $0 }
         all = urls.isEmpty ? [list] : urls
     }
 

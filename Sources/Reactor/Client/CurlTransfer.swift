@@ -39,7 +39,7 @@ final class CurlTransfer {
             if let reason = receiver.refusal, !receiver.hasDialled { throw .forbidden("\(request.name): \(reason)") }
             let words = unsafe String(cString: curl_easy_strerror(code))
             switch code {
-            case CURLE_UNSUPPORTED_PROTOCOL where isHTTP:
+            case CURLE_UNSUPPORTED_PROTOCOL where HTTPURL(request.url) != nil:
                 throw .malformedURL("\(request.name): this is not an HTTP port")
             case CURLE_URL_MALFORMAT, CURLE_UNSUPPORTED_PROTOCOL: throw .malformedURL("\(request.name): \(words)")
             case CURLE_ABORTED_BY_CALLBACK: throw .noAnswer("\(request.name): the connection closed without an answer")
@@ -50,12 +50,6 @@ final class CurlTransfer {
         unsafe tribe_curl_get_long(handle, CURLINFO_RESPONSE_CODE, &status)
         receiver.response.status = status
         return receiver.response
-    }
-
-    /// libcurl takes a URL without a scheme for HTTP.
-    private var isHTTP: Bool {
-        let parts = request.url.lowercased().split(separator: "://", maxSplits: 1)
-        return parts.count == 1 || parts.first == "http" || parts.first == "https"
     }
 
     private func setOptions() {

@@ -4,6 +4,9 @@ import CCURL
 package struct HTTPURL: Sendable {
     /// Scheme, host and port, without credentials.
     package let origin: String
+    /// An IPv6 address keeps its brackets.
+    package let host: String
+    package let isSecure: Bool
     /// Set if the host is an IP address, in any spelling that libcurl takes for one.
     package let address: SocketAddress?
 
@@ -24,7 +27,9 @@ package struct HTTPURL: Sendable {
             scheme == "http" || scheme == "https", let host = part(CURLUPART_HOST)
         else { return nil }
         let port = part(CURLUPART_PORT).flatMap { UInt16($0) }
+        self.host = host
+        isSecure = scheme == "https"
         origin = "\(scheme)://\(host)" + (port.map { ":\($0)" } ?? "")
-        address = try? SocketAddress(parsing: "\(host):\(port ?? (scheme == "https" ? 443 : 80))")
+        address = try? SocketAddress(parsing: "\(host):\(port ?? (isSecure ? 443 : 80))")
     }
 }

@@ -55,12 +55,10 @@ extension NodeClient {
             "POST", "/", headers: [("Content-Type", "application/json"), ("Upstash-Response-Format", "resp2")],
             body: #"["INFO","server"]"#.word)
         let base = try addresses.choose { _ throws(CommandFailure) in true }
-        let parts = (base.contains("://") ? base : "http://" + base).split(separator: "/")
         guard let port = RedisReply(response.body)?.informationFields["tcp_port"].flatMap({ UInt16($0) }), port > 0,
-            parts.count > 1
+            let node = HTTPURL(base)
         else { throw CommandFailure(kind: .usage, message: "the node names no Redis port: pass one with \(option)") }
-        let host = parts[1].split(separator: "@").last ?? ""
-        var url = try RedisURL((parts[0].lowercased() == "https:" ? "rediss://" : "redis://") + host, name: "--url")
+        var url = try RedisURL((node.isSecure ? "rediss://" : "redis://") + node.host, name: "--url")
         url.port = port
         return url
     }

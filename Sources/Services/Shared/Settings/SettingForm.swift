@@ -259,12 +259,7 @@ extension SettingForm where Value == String {
         string("a URL such as \"https://example.com/hook\"") { Self.isURL($0) }
     }
 
-    package static func isURL(_ text: String) -> Bool {
-        guard let scheme = ["https://", "http://"].first(where: text.hasPrefix) else { return false }
-        let rest = text.dropFirst(scheme.count)
-        let host = rest.prefix { $0 != "/" && $0 != "?" && $0 != "#" }
-        return !host.isEmpty && text.utf8.allSatisfy { $0 > 0x20 && $0 < 0x7F }
-    }
+    package static func isURL(_ text: String) -> Bool { HTTPURL(text) != nil }
 }
 
 extension SettingForm where Value == String? {
