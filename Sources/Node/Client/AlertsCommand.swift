@@ -36,10 +36,9 @@ private struct ListAlerts: ParsableCommand {
     func run() throws {
         try reportingFailures {
             let answer = try options.client().request("GET", AlertsCommand.path)
-            guard let document = try? JSONDocument(answer.body), var alerts = document.root.member("alerts")?.elements
-            else { throw CommandFailure(kind: .negative, message: "the answer cannot be read") }
-            var rows = [["ALERT", "SINCE", "VALUE", "LABELS", "WHAT"]]
-            while let alert = alerts.next() { rows.append(Self.cells(alert)) }
+            let rows =
+                [["ALERT", "SINCE", "VALUE", "LABELS", "WHAT"]]
+                + (try Answer(answer: answer.body).alerts.map(Self.cells))
             if options.json {
                 HostProcess.writeToStandardOutput(answer.line)
             } else {
@@ -49,30 +48,34 @@ private struct ListAlerts: ParsableCommand {
         }
     }
 
-    private static func cells(_ alert: JSONValue) -> [String] {
-        let cells = AlertCells(alert)
-        let isSilenced = alert.member("silenced")?.boolean == true
-        let value = alert.member("value")?.double.map { "\(($0 * 1_000).rounded() / 1_000)" } ?? "-"
-        return [cells.rule, cells.since, value, cells.labels, cells.summary + (isSilenced ? " (silenced)" : "")]
+    private struct Answer: Decodable {
+        let alerts: [AlertReport]
+    }
+
+    private static func cells(_ alert: AlertReport) -> [String] {
+        alert.cells(third: alert.value.map { "\(($0 * 1_000).rounded() / 1_000)" })
     }
 }
 
-/// An alert's members, ready for a terminal.
-private struct AlertCells {
-    let (rule, since, endedAt, labels, summary): (String, String, String, String, String)
+private struct AlertReport: Decodable {
+    let rule: String
+    let severity: String
+    let since: String
+    let labels: [String: String]
+    let summary: String
+    let endedAt: String?
+    /// These two are not in the history.
+    let value: Double?
+    let silenced: Bool?
 
-    init(_ alert: JSONValue) {
-        func text(_ name: String) -> String { Terminal.plain(alert.member(name)?.string ?? "-") }
-        var pairs = [String]()
-        var members = alert.member("labels")?.members
-        while let member = members?.next() {
-            pairs.append(Terminal.plain("\(member.name.string ?? "")=\(member.value.string ?? "")"))
-        }
-        rule = Terminal.coloured(text("rule"), text("severity") == "critical" ? .red : .yellow)
-        since = text("since")
-        endedAt = text("endedAt")
-        summary = text("summary")
-        labels = pairs.isEmpty ? "-" : pairs.joined(separator: " ")
+    /// Ready for a terminal.
+    func cells(third: String?) -> [String] {
+        let pairs = labels.sorted { $0.key < $1.key }.map { "\($0.key)=\($0.value)" }.joined(separator: " ")
+        let texts = [
+            since, third ?? "-", pairs.isEmpty ? "-" : pairs, summary + (silenced == true ? " (silenced)" : ""),
+        ]
+        return [Terminal.coloured(Terminal.plain(rule), severity == "critical" ? .red : .yellow)]
+            + texts.map { Terminal.plain($0) }
     }
 }
 
@@ -94,19 +97,19 @@ private struct ListEndedAlerts: ParsableCommand {
             let path = AlertsCommand.path + "/history?range=" + NodeClient.percentEncoded(ClientOptions.shortest(range))
             let answer = try options.client().request("GET", path)
             guard !options.json else { return HostProcess.writeToStandardOutput(answer.line) }
-            guard let document = try? JSONDocument(answer.body), var alerts = document.root.member("items")?.elements
-            else { throw CommandFailure(kind: .negative, message: "the answer cannot be read") }
-            var rows = [["ALERT", "SINCE", "UNTIL", "LABELS", "WHAT"]]
-            while let alert = alerts.next() {
-                let cells = AlertCells(alert)
-                rows.append([cells.rule, cells.since, cells.endedAt, cells.labels, cells.summary])
-            }
+            let history = try Answer(answer: answer.body)
+            let rows =
+                [["ALERT", "SINCE", "UNTIL", "LABELS", "WHAT"]] + history.items.map { $0.cells(third: $0.endedAt) }
             HostProcess.writeToStandardOutput(rows.count == 1 ? "no alert ended in \(range)\n" : Terminal.table(rows))
-            var missing = document.root.member("missing")?.elements
-            while let id = missing?.next()?.string {
+            for id in history.missing ?? [] {
                 HostProcess.writeToStandardError("tribe: \(Terminal.plain(id)) did not answer, and may know of more\n")
             }
         }
+    }
+
+    private struct Answer: Decodable {
+        let items: [AlertReport]
+        let missing: [String]?
     }
 }
 
@@ -139,16 +142,18 @@ private struct SilenceAlerts: ParsableCommand {
                 if let reason { json.member("reason", reason) }
             }
             let answer = try options.client().send("POST", AlertsCommand.path + "/silences" + unknown.query, json.bytes)
-            guard let document = try? JSONDocument(answer.body), let until = document.root.member("until")?.string
-            else {
-                throw CommandFailure(kind: .negative, message: "the answer cannot be read")
-            }
-            if let warning = document.root.member("warning")?.string {
+            let silence = try Answer(answer: answer.body)
+            if let warning = silence.warning {
                 HostProcess.writeToStandardError("tribe: \(Terminal.plain(warning))\n")
             }
             HostProcess.writeToStandardOutput(
-                options.json ? answer.line : Array("\(rule) is silenced until \(until)\n".utf8))
+                options.json ? answer.line : Array("\(rule) is silenced until \(silence.until)\n".utf8))
         }
+    }
+
+    private struct Answer: Decodable {
+        let until: String
+        let warning: String?
     }
 }
 
@@ -166,18 +171,22 @@ private struct TestAlerts: ParsableCommand {
     func run() throws {
         try reportingFailures {
             let answer = try options.client().request("POST", AlertsCommand.path + "/test")
-            guard let document = try? JSONDocument(answer.body), var targets = document.root.member("targets")?.elements
-            else { throw CommandFailure(kind: .negative, message: "the answer cannot be read") }
-            var lines = ""
-            var isWell = targets.count > 0
-            while let target = targets.next() {
-                let failure = target.member("failure")?.string
-                isWell = isWell && failure == nil
-                lines += "\(target.member("name")?.string ?? "?"): \(Terminal.plain(failure ?? "taken"))\n"
-            }
+            let targets = try Answer(answer: answer.body).targets
+            var lines = targets.map { "\($0.name): \(Terminal.plain($0.failure ?? "taken"))\n" }.joined()
             if lines.isEmpty { lines = "no alert target is configured, so alerts only go to the log\n" }
             HostProcess.writeToStandardOutput(options.json ? answer.line : Array(lines.utf8))
-            if !isWell { throw ExitCode(CommandFailure.Kind.negative.rawValue) }
+            if targets.isEmpty || targets.contains(where: { $0.failure != nil }) {
+                throw ExitCode(CommandFailure.Kind.negative.rawValue)
+            }
         }
+    }
+
+    private struct Answer: Decodable {
+        struct Target: Decodable {
+            let name: String
+            let failure: String?
+        }
+
+        let targets: [Target]
     }
 }

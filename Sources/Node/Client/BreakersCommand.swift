@@ -32,10 +32,9 @@ package struct BreakersCommand: ParsableCommand {
 
     static func printBreaker(_ answer: [UInt8], _ options: ClientOptions) throws {
         guard !options.json else { return Terminal.print(json: answer) }
-        guard let document = try? JSONDocument(answer) else {
-            throw CommandFailure(kind: .negative, message: "the node's answer cannot be read")
-        }
-        HostProcess.writeToStandardOutput(BreakerReport(document.root).text)
+        let breaker = try BreakerReport(answer: answer)
+        let document = try JSONDocument(answer)
+        HostProcess.writeToStandardOutput(breaker.text(settings: BreakerReport.settings("settings", of: document.root)))
     }
 
     package init() {}
@@ -57,22 +56,11 @@ extension BreakersCommand {
 
         func run() throws {
             try reportingFailures {
-                let client = try options.client()
                 var rows = [[String]]()
-                var cursor: String?
-                repeat {
-                    let query = cursor.map { "&cursor=\($0)" } ?? ""
-                    let answer = try client.request("GET", "/v1/breakers?limit=1000\(query)")
-                    let document = try JSONDocument(answer.body, limits: JSONLimits(nodesMax: 1 << 20))
-                    let page = document.root
-                    if var items = page.member("items")?.elements {
-                        while let item = items.next() {
-                            if options.json { Terminal.print(json: Array(item.sourceText.utf8)) }
-                            rows.append(BreakerReport(item).row)
-                        }
-                    }
-                    cursor = page.member("next")?.string
-                } while cursor != nil
+                _ = try options.client().list("/v1/breakers", []) { item in
+                    if options.json { Terminal.print(json: Array(item.sourceText.utf8)) }
+                    rows.append(try BreakerReport(item: item).row)
+                }
                 guard !options.json else { return }
                 let heads = [["STATE", "FAILED", "PROBE IN", "NAME"]]
                 HostProcess.writeToStandardOutput(

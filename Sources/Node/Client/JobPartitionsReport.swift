@@ -1,44 +1,44 @@
 import Reactor
 
-/// The job partitions in an answer of `/v1/cluster/partitions`, as a table.
-struct JobPartitionsReport {
-    private var rows: [[String]] = []
-    /// Each once, however many partitions have it.
-    private var troubles: [String] = []
-
-    init(_ bytes: [UInt8], movingOnly: Bool) {
-        guard let document = try? JSONDocument(bytes), var partitions = document.root.member("jobs")?.elements else {
-            return
-        }
-        while let partition = partitions.next() {
-            if !movingOnly || partition.member("moving")?.boolean == true { add(partition) }
-        }
+/// The job partitions in an answer of `/v1/cluster/partitions`.
+struct JobPartitionsReport: Decodable {
+    private struct Partition: Decodable {
+        let id: Int
+        let state: String
+        let leader: String?
+        let moving: Bool
+        let copies: [Copy]
     }
 
-    /// Empty if there are none.
-    var text: String {
-        guard !rows.isEmpty else { return "" }
-        let table = Terminal.table([["JOB PARTITION", "STATE", "LEADER", "VOTERS", "LEARNERS", "BEHIND"]] + rows)
-        return table + (troubles.isEmpty ? "" : "\n" + troubles.joined())
+    private struct Copy: Decodable {
+        let node: String
+        let voter: Bool
+        /// Nil if it is not known.
+        let behind: Int?
+        let trouble: String?
     }
 
-    private mutating func add(_ partition: JSONValue) {
-        var voters: [String] = []
-        var learners: [String] = []
-        var behind: [String] = []
-        guard var copies = partition.member("copies")?.elements else { return }
-        while let copy = copies.next() {
-            let node = copy.member("node")?.string ?? "?"
-            if copy.member("voter")?.boolean == true { voters.append(node) } else { learners.append(node) }
-            let count = copy.member("behind")?.integer(as: Int.self)
-            if count != 0 { behind.append("\(node):\(count.map(String.init) ?? "?")") }
-            if let trouble = copy.member("trouble")?.string, !troubles.contains("\(node): \(trouble)\n") {
-                troubles.append("\(node): \(trouble)\n")
-            }
+    private let jobs: [Partition]?
+
+    /// A table, and then each trouble once, however many partitions have it. Empty if there are no partitions.
+    func text(movingOnly: Bool) -> String {
+        let shown = (jobs ?? []).filter { !movingOnly || $0.moving }
+        guard !shown.isEmpty else { return "" }
+
+        var troubles: [String] = []
+        for copy in shown.flatMap(\.copies) {
+            guard let line = copy.trouble.map({ "\(copy.node): \($0)\n" }), !troubles.contains(line) else { continue }
+            troubles.append(line)
         }
-        let number = "\(partition.member("id")?.integer(as: Int.self) ?? 0)"
-        rows.append(
-            [number, partition.member("state")?.string ?? "?", partition.member("leader")?.string ?? "-"]
-                + [voters, learners, behind].map { $0.isEmpty ? "-" : $0.joined(separator: ",") })
+        let header = ["JOB PARTITION", "STATE", "LEADER", "VOTERS", "LEARNERS", "BEHIND"]
+        return Terminal.table([header] + shown.map(Self.cells)) + (troubles.isEmpty ? "" : "\n" + troubles.joined())
+    }
+
+    private static func cells(of partition: Partition) -> [String] {
+        let voters = partition.copies.filter(\.voter).map(\.node)
+        let learners = partition.copies.filter { !$0.voter }.map(\.node)
+        let behind = partition.copies.filter { $0.behind != 0 }.map { "\($0.node):\($0.behind?.description ?? "?")" }
+        return ["\(partition.id)", partition.state, partition.leader ?? "-"]
+            + [voters, learners, behind].map { $0.isEmpty ? "-" : $0.joined(separator: ",") }
     }
 }

@@ -89,7 +89,7 @@ extension NodeClient {
     /// - Parameter extras: parameters that only add detail. They are dropped if the node is too old to know them.
     func list(
         _ path: String, _ parameters: [String], extras: [String] = [], max: Int = .max, pageMax: Int = 1_000,
-        _ body: (JSONValue) -> Void
+        _ body: (JSONValue) throws -> Void
     ) throws -> String? {
         var left: Int = max
         var cursor: String?
@@ -105,7 +105,7 @@ extension NodeClient {
             if var items = page.root.member("items")?.elements {
                 while let item = items.next() {
                     left -= 1
-                    body(item)
+                    try body(item)
                 }
             }
             if let parts = page.root.member("missing")?.elements {

@@ -34,11 +34,9 @@ package struct PartitionsCommand: ParsableCommand {
             guard !options.json else {
                 return HostProcess.writeToStandardOutput(answer.line)
             }
-            guard let report = PartitionsReport(answer.body) else {
-                throw CommandFailure(kind: .negative, message: "the answer to /v1/cluster/partitions cannot be read")
-            }
-            let jobs = JobPartitionsReport(answer.body, movingOnly: moving).text
-            let onlyJobsMove = moving && !jobs.isEmpty && !report.partitions.contains(where: \.isMoving)
+            let report = try PartitionsReport(answer: answer.body)
+            let jobs = try JobPartitionsReport(answer: answer.body).text(movingOnly: moving)
+            let onlyJobsMove = moving && !jobs.isEmpty && !report.partitions.contains(where: \.moving)
             let cache = onlyJobsMove ? "" : moving ? report.movingLines : all ? report.lines : report.summary
             // The list of all cache partitions stays one table, for scripts.
             let tables = all && !moving ? [cache] : [cache, jobs]
@@ -48,33 +46,22 @@ package struct PartitionsCommand: ParsableCommand {
 }
 
 /// The nodes that hold each partition.
-struct PartitionsReport: Equatable {
-    struct Partition: Equatable {
-        let number: Int
+struct PartitionsReport: Decodable {
+    struct Partition: Decodable {
+        let id: Int
         /// Nil: nobody reigns at the moment.
         let primary: String?
+        let copies: [String]
         let complete: [String]
-        /// The nodes that should have a complete copy but do not yet.
-        let unfilled: [String]
         let reign: UInt64
-        let isMoving: Bool
+        let moving: Bool
+
+        /// The nodes that should have a complete copy but do not yet.
+        var unfilled: [String] { copies.filter { !complete.contains($0) } }
     }
 
-    /// By number.
+    /// By id.
     let partitions: [Partition]
-
-    /// Nil: it is no such document.
-    init?(_ bytes: [UInt8]) {
-        guard let document = try? JSONDocument(bytes),
-            var elements = document.root.member("partitions")?.elements
-        else { return nil }
-        var partitions: [Partition] = []
-        while let element = elements.next() {
-            guard let partition = Partition(element) else { return nil }
-            partitions.append(partition)
-        }
-        self.partitions = partitions
-    }
 
     /// How many each node holds.
     var summary: String {
@@ -86,7 +73,7 @@ struct PartitionsReport: Equatable {
                 "\(partitions.count { $0.unfilled.contains(id) })",
             ]
         }
-        let moving = partitions.count(where: \.isMoving)
+        let moving = partitions.count(where: \.moving)
         return Terminal.table([["NODE", "PRIMARY OF", "COPY OF", "TO FILL"]] + rows)
             + (moving == 1 ? "\n1 partition is not yet where it belongs\n" : "")
             + (moving > 1 ? "\n\(moving) partitions are not yet where they belong\n" : "")
@@ -95,7 +82,7 @@ struct PartitionsReport: Equatable {
     var lines: String { lines(partitions) }
 
     var movingLines: String {
-        let moving = partitions.filter(\.isMoving)
+        let moving = partitions.filter(\.moving)
         return moving.isEmpty ? "every partition is where it belongs\n" : lines(moving)
     }
 
@@ -103,32 +90,11 @@ struct PartitionsReport: Equatable {
         func names(_ ids: [String]) -> String { ids.isEmpty ? "-" : ids.joined(separator: ",") }
         let rows = partitions.map { partition in
             [
-                "\(partition.number)", partition.primary ?? "-",
+                "\(partition.id)", partition.primary ?? "-",
                 names(partition.complete.filter { $0 != partition.primary }), names(partition.unfilled),
                 "\(partition.reign)",
             ]
         }
         return Terminal.table([["PARTITION", "PRIMARY", "COPIES", "TO FILL", "REIGN"]] + rows)
-    }
-}
-
-extension PartitionsReport.Partition {
-    fileprivate init?(_ value: JSONValue) {
-        func names(_ member: String) -> [String]? {
-            guard var elements = value.member(member)?.elements else { return nil }
-            var names: [String] = []
-            while let name = elements.next() { names.append(name.string ?? "") }
-            return names
-        }
-        guard let number = value.member("id")?.integer(as: Int.self), let copies = names("copies"),
-            let complete = names("complete"), let reign = value.member("reign")?.integer(as: UInt64.self),
-            let isMoving = value.member("moving")?.boolean
-        else { return nil }
-        self.number = number
-        primary = value.member("primary")?.string
-        self.complete = complete
-        unfilled = copies.filter { !complete.contains($0) }
-        self.reign = reign
-        self.isMoving = isMoving
     }
 }

@@ -32,11 +32,11 @@ struct PushTrial {
     }
 
     private func enqueue() throws -> String {
-        let rules = try JSONDocument(client.request("GET", "/v1/queues/\(NodeClient.percentEncoded(queue))").body)
-        guard rules.root.member("push")?.member("origin")?.string != nil else {
+        let rules = try client.get("/v1/queues/" + NodeClient.percentEncoded(queue), as: QueueReport.self)
+        guard rules.push?.origin != nil else {
             throw CommandFailure(kind: .negative, message: "the queue '\(queue)' has no URL to push to")
         }
-        guard rules.root.member("paused")?.boolean != true else {
+        guard !rules.paused else {
             throw CommandFailure(kind: .negative, message: "the queue '\(queue)' is paused")
         }
         var json = JSONWriter()

@@ -1,65 +1,50 @@
 import Reactor
 
-/// Says why a queue's jobs do not start, for `tribe queues list`.
-struct QueueStandstill {
-    /// By queue. Only the hundred busiest queues of each node are there.
-    private var waitingWorkers: [String: Int64] = [:]
-    private var breakerStates: [String: String] = [:]
+/// Says why a queue's jobs do not start, for `tribe queues list`. It is the answer of `GET /v1/metrics/figures`.
+/// Without those figures, which need the role `read`, it names only the causes that the queue itself shows.
+struct QueueStandstill: Decodable {
+    private struct Queue: Decodable {
+        let name: String
+        let waitingWorkers: Int?
+    }
+
+    private struct Breaker: Decodable {
+        let name: String
+        let state: String
+    }
+
+    /// Only the hundred busiest queues of each node are there.
+    private var queues: [Queue] = []
+    private var breakers: [Breaker] = []
 
     /// Workers that poll are not waiting all the time, so younger jobs say nothing of them.
     private static let patienceMilliseconds: Int64 = 5_000
 
-    /// Without figures, which need the role `read`, it names only the causes that the queue itself shows.
-    init() {}
-
-    /// `figures`: the answer of `GET /v1/metrics/figures`.
-    init(figures: JSONValue) {
-        if var queues = figures.member("queues")?.elements {
-            while let queue = queues.next() {
-                waitingWorkers[queue.member("name")?.string ?? ""] = queue.member("waitingWorkers")?.int64 ?? 0
-            }
-        }
-        if var breakers = figures.member("breakers")?.elements {
-            while let breaker = breakers.next() {
-                breakerStates[breaker.member("name")?.string ?? ""] = breaker.member("state")?.string
-            }
-        }
-    }
-
     /// Returns nil if the queue moves, has nothing to do, or the cause is not known.
-    func cause(of queue: JSONValue) -> String? {
-        func count(_ state: String) -> Int64 { queue.member("counts")?.member(state)?.int64 ?? 0 }
-        if queue.member("paused")?.boolean == true { return "paused" }
-        if let name = queue.member("breaker")?.string, let state = breakerStates[name], state.hasSuffix("open") {
-            return "breaker \(Terminal.cut(name, to: 40)) is \(state == "half_open" ? "half open" : "open")"
+    func cause(of queue: QueueReport) -> String? {
+        let counts = queue.counts
+        if queue.paused { return "paused" }
+        if let breaker = breakers.first(where: { $0.name == queue.breaker }), breaker.state.hasSuffix("open") {
+            let state = breaker.state == "half_open" ? "half open" : "open"
+            return "breaker \(Terminal.cut(breaker.name, to: 40)) is \(state)"
         }
-        guard count("ready") > 0 else { return count("held") > 0 ? "jobs wait for their limits or sequences" : nil }
-        if queue.member("ordered")?.boolean == true, count("leased") == 0, count("retrying") > 0 {
+        guard counts.ready > 0 else { return counts.held > 0 ? "jobs wait for their limits or sequences" : nil }
+        if queue.ordered == true, counts.leased == 0, counts.retrying > 0 {
             return "ordered, and a job waits for its retry"
         }
-        if let limit = queue.member("concurrency")?.int64, count("leased") >= limit {
-            return "at its concurrency limit of \(limit)"
-        }
+        if let limit = queue.concurrency, counts.leased >= limit { return "at its concurrency limit of \(limit)" }
 
-        let age = queue.member("oldestAge")?.string.flatMap { try? DurationText.parse($0.utf8.span) }
-        guard age?.milliseconds ?? 0 >= Self.patienceMilliseconds else { return nil }
-        guard queue.member("push") == nil, let workers = waitingWorkers[queue.member("name")?.string ?? ""] else {
-            return nil
-        }
-        let isUnserved = workers == 0 && count("leased") == 0
-        guard let rate = Self.rateText(of: queue) else {
+        guard queue.ageMilliseconds ?? 0 >= Self.patienceMilliseconds, queue.push == nil,
+            let figures = queues.first(where: { $0.name == queue.name })
+        else { return nil }
+        let workers = figures.waitingWorkers ?? 0
+        let isUnserved = workers == 0 && counts.leased == 0
+        guard let rate = queue.rate.map({ "\($0.count) per \(Terminal.printable($0.per))" }) else {
             if isUnserved { return "no worker asks for jobs" }
-            return count("leased") == 0 ? "its workers ask for other types" : nil
+            return counts.leased == 0 ? "its workers ask for other types" : nil
         }
         // A worker that polls while the rate is used up looks the same as none.
         if isUnserved { return "no worker is waiting, or its rate of \(rate) is used up" }
         return workers > 0 ? "limited to \(rate)" : nil
-    }
-
-    private static func rateText(of queue: JSONValue) -> String? {
-        guard let count = queue.member("rate")?.member("count")?.int64,
-            let period = queue.member("rate")?.member("per")?.string
-        else { return nil }
-        return "\(count) per \(Terminal.printable(period))"
     }
 }

@@ -41,10 +41,11 @@ extension QueuesCommand {
                 var rows = [["QUEUE", "READY", "LEASED", "LATER", "COMPLETED", "DEAD", "OLDEST", ""]]
                 let client = try options.client()
                 let standstill = options.json ? QueueStandstill() : try Self.standstill(client)
-                let missing = try client.list("/v1/queues", []) { queue in
+                let missing = try client.list("/v1/queues", []) { item in
                     if options.json {
-                        HostProcess.writeToStandardOutput(queue.sourceText + "\n")
+                        HostProcess.writeToStandardOutput(item.sourceText + "\n")
                     } else {
+                        let queue = try QueueReport(item: item)
                         rows.append(Self.row(queue, cause: standstill.cause(of: queue)))
                     }
                 }
@@ -56,30 +57,17 @@ extension QueuesCommand {
         /// The list is shown even if the figures are refused.
         private static func standstill(_ client: NodeClient) throws -> QueueStandstill {
             let answer = try client.ask("GET", "/v1/metrics/figures")
-            guard answer.status == 200, let figures = try? JSONDocument(answer.body, limits: .payloads) else {
-                return QueueStandstill()
-            }
-            return QueueStandstill(figures: figures.root)
+            return answer.status == 200 ? try QueueStandstill(answer: answer.body) : QueueStandstill()
         }
 
-        private static func row(_ queue: JSONValue, cause: String?) -> [String] {
-            func count(_ states: String...) -> String {
-                let counts = states.map { queue.member("counts")?.member($0)?.int64 ?? 0 }
-                return CountText.short(counts.reduce(0, +))
-            }
-            let age = queue.member("oldestAge")?.string.flatMap { try? DurationText.parse($0.utf8.span) }
-            return [
-                Terminal.cut(queue.member("name")?.string ?? "", to: 24), count("ready"), count("leased"),
-                count("scheduled", "retrying", "held"), count("completed"), count("dead"),
-                age.map { CountText.age($0.milliseconds) } ?? "-",
-                [pushNote(on: queue), cause].compactMap(\.self).joined(separator: "; "),
-            ]
-        }
-
-        private static func pushNote(on queue: JSONValue) -> String? {
-            guard queue.member("push") != nil else { return nil }
-            return "pushed"
-                + (queue.member("push")?.member("origin")?.string.map { " to " + Terminal.cut($0, to: 40) } ?? "")
+        private static func row(_ queue: QueueReport, cause: String?) -> [String] {
+            let counts = queue.counts
+            let later = counts.scheduled + counts.retrying + counts.held
+            let numbers = [counts.ready, counts.leased, later, counts.completed, counts.dead]
+            let push = queue.push.map { "pushed" + ($0.origin.map { " to " + Terminal.cut($0, to: 40) } ?? "") }
+            let notes = [push, cause].compactMap(\.self).joined(separator: "; ")
+            return [Terminal.cut(queue.name, to: 24)] + numbers.map { CountText.short(Int64($0)) }
+                + [queue.ageMilliseconds.map(CountText.age) ?? "-", notes]
         }
     }
 

@@ -6,7 +6,7 @@ import Testing
 
 @Suite struct PartitionsReportTests {
     private func report(_ partitions: String...) throws -> PartitionsReport {
-        try #require(PartitionsReport(Array(#"{"partitions":[\#(partitions.joined(separator: ","))]}"#.utf8)))
+        try PartitionsReport(answer: Array(#"{"partitions":[\#(partitions.joined(separator: ","))]}"#.utf8))
     }
 
     private let atHome = """
@@ -33,12 +33,17 @@ import Testing
         #expect(try report(atHome).movingLines == "every partition is where it belongs\n")
     }
 
+    @Test func aMissingMemberIsNamed() {
+        let failure = #expect(throws: CommandFailure.self) { try report(atHome.replacing("reign", with: "term")) }
+        #expect(failure?.message.contains("reign") == true)
+    }
+
     @Test func aNodeByItselfHasEverything() throws {
         var json = JSONWriter()
         ClusterDocument(try makeView()).writePartitions(nil, to: &json)
-        let report = try #require(PartitionsReport(json.bytes))
+        let report = try PartitionsReport(answer: json.bytes)
         #expect(report.partitions.count == 1_024)
         #expect(report.partitions.allSatisfy { $0.primary == "n1" && $0.complete == ["n1"] && $0.unfilled.isEmpty })
-        #expect(!report.partitions.contains { $0.isMoving || $0.reign != 1 })
+        #expect(!report.partitions.contains { $0.moving || $0.reign != 1 })
     }
 }

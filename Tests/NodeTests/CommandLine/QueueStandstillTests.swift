@@ -1,5 +1,4 @@
-import Reactor
-import TestSupport
+import Foundation
 import Testing
 
 @testable import Client
@@ -36,9 +35,15 @@ struct QueueStandstillTests {
             ),
         ] as [(String, String?)])
     func aCauseIsNamedOnlyIfItIsKnown(members: String, cause: String?) throws {
-        let figures = try JSONDocument(Array(Self.figures.utf8))
-        let queue = try JSONDocument(Array("{\(members)}".utf8))
-        let found = QueueStandstill(figures: figures.root).cause(of: queue.root)
-        #expect(found == cause)
+        var queue = try #require(try JSONSerialization.jsonObject(with: Data("{\(members)}".utf8)) as? [String: Any])
+        var counts = queue["counts"] as? [String: Any] ?? [:]
+        for state in ["scheduled", "ready", "held", "leased", "retrying", "completed", "dead"] {
+            counts[state] = counts[state] ?? 0
+        }
+        queue["counts"] = counts
+        queue["paused"] = members.contains("paused")
+
+        let report = try QueueReport(answer: Array(try JSONSerialization.data(withJSONObject: queue)))
+        #expect(try QueueStandstill(answer: Array(Self.figures.utf8)).cause(of: report) == cause)
     }
 }

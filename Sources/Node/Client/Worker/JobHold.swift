@@ -35,31 +35,31 @@ extension WorkerPlan {
         let encoded = NodeClient.percentEncoded(name)
         let answer = try client.ask("GET", "/v1/queues/" + encoded)
         guard answer.status != 404 else { return nil }
-        guard answer.status == 200, let queue = try? JSONDocument(answer.body) else { throw NodeClient.failure(answer) }
-        let breaker = queue.root.member("breakerState")?.string
-        guard queue.root.member("paused")?.boolean != true, breaker != "open" else { return nil }
-        let isLimited =
-            breaker == "half_open" || ["rate", "concurrency"].contains { queue.root.member($0)?.isNull == false }
-        func count(_ state: String) -> Int64 { queue.root.member("counts")?.member(state)?.int64 ?? 0 }
+        guard answer.status == 200 else { throw NodeClient.failure(answer) }
+        let queue = try QueueReport(answer: answer.body)
+        let counts = queue.counts
+        guard !queue.paused, queue.breakerState != "open" else { return nil }
+
+        let isLimited = queue.breakerState == "half_open" || queue.rate != nil || queue.concurrency != nil
         // A sequence in which nothing runs may stand still for hours too.
-        let standing = count("held") > 0 && count("leased") == 0 ? try countBehind(in: encoded) : 0
-        let states = (count("held") > standing ? ["held"] : []) + (isLimited ? ["ready"] : [])
+        let standing = counts.held > 0 && counts.leased == 0 ? try countBehind(in: encoded) : 0
+        let states = (counts.held > standing ? ["held"] : []) + (isLimited ? ["ready"] : [])
         guard try hasOwnJob(in: encoded, states: states) else { return nil }
 
-        let isIdle = count("leased") == 0 && count("retrying") < queue.root.member("concurrency")?.int64 ?? 1
-        guard isIdle, queue.root.member("ordered")?.boolean == true, !types.isEmpty,
+        let isIdle = counts.leased == 0 && counts.retrying < queue.concurrency ?? 1
+        guard isIdle, queue.ordered == true, !types.isEmpty,
             let first = try firstJob("queue=\(encoded)&state=ready"), !types.contains(first.type)
         else { return .limit }
-        let rateTime = queue.root.member("rate")?.member("per")?.string.flatMap { DurationText.milliseconds(ofSum: $0) }
+        let rateTime = queue.rate.flatMap { DurationText.milliseconds(ofSum: $0.per) }
         return .blocked(
             queue: name, id: first.id, type: first.type, rateTime: .milliseconds(UInt64(clamping: rateTime ?? 0)))
     }
 
     /// The jobs that wait in sequences. A node of the previous release has none, and does not know the route.
-    private func countBehind(in queue: String) throws(CommandFailure) -> Int64 {
+    private func countBehind(in queue: String) throws(CommandFailure) -> Int {
+        struct Sequences: Decodable { let waiting: Int }
         let answer = try client.ask("GET", "/v1/queues/\(queue)/sequences")
-        guard let overview = try? JSONDocument(answer.body) else { return 0 }
-        return overview.root.member("waiting")?.int64 ?? 0
+        return answer.status == 200 ? try Sequences(answer: answer.body).waiting : 0
     }
 
     private func hasOwnJob(in queue: String, states: [String]) throws(CommandFailure) -> Bool {
@@ -72,16 +72,23 @@ extension WorkerPlan {
     }
 
     /// A page may be empty before the end of its list.
-    private func firstJob(_ filter: String) throws(CommandFailure) -> (id: String, type: String)? {
+    private func firstJob(_ filter: String) throws(CommandFailure) -> JobPage.Job? {
         var cursor: String? = ""
         while let more = cursor {
-            let answer = try client.request("GET", "/v1/jobs?limit=1&" + filter + more)
-            guard let page = try? JSONDocument(answer.body) else { throw NodeClient.failure(answer) }
-            if var items = page.root.member("items")?.elements, let job = items.next() {
-                return (job.member("id")?.string ?? "", job.member("type")?.string ?? "")
-            }
-            cursor = page.root.member("next")?.string.map { "&cursor=" + NodeClient.percentEncoded($0) }
+            let page = try client.get("/v1/jobs?limit=1&" + filter + more, as: JobPage.self)
+            if let job = page.items.first { return job }
+            cursor = page.next.map { "&cursor=" + NodeClient.percentEncoded($0) }
         }
         return nil
     }
+}
+
+private struct JobPage: Decodable {
+    struct Job: Decodable {
+        let id: String
+        let type: String
+    }
+
+    let items: [Job]
+    let next: String?
 }
