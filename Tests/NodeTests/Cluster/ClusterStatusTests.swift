@@ -71,7 +71,7 @@ private func text(_ status: ClusterStatus) -> [UInt8] {
         census.count(offered, 1, isDurableHome: true)
         view.partitions.census = census
         func issues(full: NodeID) -> [String] {
-            status(view) { $0[full]?.warnings = [Finding(.keptMemoryFull, "90").text] }.issues
+            status(view) { $0[full]?.warnings = [Finding(.keptMemoryFull, "90")].sent(.warns) }.issues
         }
         #expect(issues(full: owners[0]).isEmpty && issues(full: owners[1]).count == 1)
 

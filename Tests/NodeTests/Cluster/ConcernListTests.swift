@@ -64,8 +64,8 @@ struct ConcernListTests {
         }
         let text = trouble.text.replacing("…", with: "7")
         switch trouble.effect {
-        case .warns: test.nodes[Self.second]?.warnings = [text]
-        case .degradesNode: test.nodes[Self.second]?.issues = [text]
+        case .warns: test.nodes[Self.second]?.warnings = [SentFinding(name: trouble.name, text: text)]
+        case .degradesNode: test.nodes[Self.second]?.issues = [SentFinding(name: trouble.name, text: text)]
         case .degradesCluster, .hindersGrowth, .informs:
             test.findings = [Finding(trouble, details: trouble.text.filter { $0 == "…" }.map { _ in "7" })]
         }
@@ -86,14 +86,14 @@ struct ConcernListTests {
 
     @Test func aTextOfAnotherReleaseIsShownWithoutARemedy() throws {
         var test = self
-        test.nodes[Self.second]?.warnings = ["has a trouble of tomorrow: mend it"]
+        test.nodes[Self.second]?.warnings = [SentFinding(name: "tomorrow", text: "has a trouble of tomorrow: mend it")]
         #expect(test.list() == [Concern(.warning, "n2 has a trouble of tomorrow: mend it")])
     }
 
     @Test func aFailingCheckIsInEveryViewAndDoesNotDegradeTheStatus() throws {
         var test = self
         test.figures.families = [MetricFamily(MetricName.jobsOldestReadySeconds, .gauge, "", 7_200)]
-        test.nodes[Self.second]?.warnings = ["has a warning"]
+        test.nodes[Self.second]?.warnings = [SentFinding(name: nil, text: "has a warning")]
         let list = test.list()
         #expect(list.map(\.severity) == [.critical, .warning] && test.status.issues.isEmpty)
         #expect(try test.views(of: list).texts.allSatisfy { $0.contains("has been waiting for 120 minutes") })
@@ -129,7 +129,7 @@ struct ConcernListTests {
 
     @Test func anAlertRaisesTheSeverityOfTheWarningBehindIt() {
         var test = self
-        test.nodes[Self.second]?.warnings = [Finding(.cacheFull, "90").text]
+        test.nodes[Self.second]?.warnings = [Finding(.cacheFull, "90")].sent(.warns)
         test.fire("needs-attention", ("name", "cache_full"))
         #expect(test.list().map(\.severity) == [.critical] && test.list()[0].text.hasPrefix("n2 has used"))
     }

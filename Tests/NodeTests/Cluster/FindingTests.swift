@@ -1,4 +1,5 @@
 import Foundation
+import Reactor
 import Testing
 import Web
 
@@ -28,6 +29,18 @@ struct FindingTests {
         #expect(Finding(.jobNotice, "n…", "a … b").text == "n…: a … b")
     }
 
+    @Test func onlyOtherNodesGetTheNamesOfFindings() throws {
+        var figures = NodeFigures()
+        figures.warnings = [Finding(.cacheFull, "90"), Finding(.keptUnsaved)].sent(.warns)
+        figures.issues = [SentFinding(name: "unlinked", text: "has no link to n2")]
+        #expect(NodeFigures(bytes: figures.bytes) == figures)
+
+        var status = JSONWriter()
+        status.object(figures.write)
+        let unnamed = try #require(NodeFigures(bytes: status.bytes)).warnings
+        #expect(unnamed.map(\.text) == figures.warnings.map(\.text) && unnamed.allSatisfy { $0.trouble == nil })
+    }
+
     @Test func aConditionIsOneHoweverManyFindingsSetIt() {
         let findings = [Finding(.databaseTooLarge, "8"), Finding(.databasesSwitching), Finding(.keptUnsaved)]
         #expect(Self.lines(findings).filter { !$0.hasSuffix(" 0") } == ["group_refuses 1"])
@@ -46,7 +59,7 @@ struct FindingTests {
     @Test func theListHasEveryTroubleAndEveryCondition() throws {
         let file = Self.root.appending(path: "Sources/Services/Shared/Host/Status/TroubleCatalogue.swift")
         let count = try String(contentsOf: file, encoding: .utf8).ranges(of: "= Trouble(").count
-        #expect(Set(Trouble.all.map(\.text)).count == count)
+        #expect(Set(Trouble.all.map(\.text)).count == count && Set(Trouble.all.map(\.name)).count == count)
         #expect(Set(Trouble.all.flatMap(\.conditions)) == Set(Trouble.Condition.allCases))
     }
 

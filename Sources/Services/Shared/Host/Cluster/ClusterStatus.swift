@@ -35,7 +35,7 @@ package struct ClusterStatus: Sendable {
     var moving: Int {
         guard let census = view.partitions.census else { return 0 }
         let declined = census.homesOffered.filter {
-            figures[$0.key]?.warnings.contains(where: Trouble.keptMemoryFull.matches) == true
+            figures[$0.key]?.warnings.contains { $0.name == Trouble.keptMemoryFull.name } == true
         }
         return census.moving - declined.values.reduce(0, +)
     }

@@ -16,9 +16,9 @@ package struct NodeFigures: Equatable, Sendable {
     /// Why it is not ready.
     var reasons: [String] = []
     /// See `Trouble.Effect.warns`.
-    package var warnings: [String] = []
+    var warnings: [SentFinding] = []
     /// See `Trouble.Effect.degradesNode`.
-    var issues: [String] = []
+    var issues: [SentFinding] = []
     /// Optional on the wire.
     var hashes: [Compared: String] = [:]
     /// A hash of each setting in its file, by key. Optional on the wire.
@@ -47,6 +47,8 @@ package struct NodeFigures: Equatable, Sendable {
         var json = JSONWriter()
         json.object { json in
             write(to: &json)
+            json.member("warningNames", texts: warnings.map { $0.name ?? "" })
+            json.member("issueNames", texts: issues.map { $0.name ?? "" })
             json.object("settingHashes") { json in for (key, hash) in settingHashes { json.member(key, hash) } }
         }
         return json.bytes
@@ -64,8 +66,8 @@ package struct NodeFigures: Equatable, Sendable {
         json.member("connections", connections)
         json.member("generation", generation)
         json.member("rosterHash", rosterHash)
-        if !warnings.isEmpty { json.member("warnings", texts: warnings) }
-        if !issues.isEmpty { json.member("issues", texts: issues) }
+        if !warnings.isEmpty { json.member("warnings", texts: warnings.map(\.text)) }
+        if !issues.isEmpty { json.member("issues", texts: issues.map(\.text)) }
         for kind in Compared.allCases { if let hash = hashes[kind] { json.member(kind.rawValue + "Hash", hash) } }
         if let needing { json.member("needing", needing) }
         if !waitsFor.isEmpty { json.member("waitsFor", texts: waitsFor) }
@@ -82,6 +84,10 @@ extension NodeFigures {
             while let element = elements.next() { all.append(element.string ?? "") }
             return all
         }
+        func findings(_ member: String, namedIn namesMember: String) -> [SentFinding] {
+            var names = texts(namesMember)[...]
+            return texts(member).map { SentFinding(name: names.popFirst(), text: $0) }
+        }
 
         guard let version = value.member("version")?.string, let isReady = value.member("ready")?.boolean,
             let uptimeSeconds = number("uptimeSeconds"), let keys = number("keys"),
@@ -93,8 +99,8 @@ extension NodeFigures {
         self.version = version
         self.isReady = isReady
         reasons = texts("reasons")
-        warnings = texts("warnings")
-        issues = texts("issues")
+        warnings = findings("warnings", namedIn: "warningNames")
+        issues = findings("issues", namedIn: "issueNames")
         for kind in Compared.allCases { hashes[kind] = value.member(kind.rawValue + "Hash")?.string }
         var settings = value.member("settingHashes")?.members
         while let setting = settings?.next() { settingHashes[setting.name.string ?? ""] = setting.value.string }
@@ -128,10 +134,11 @@ extension NodeFigures {
         figures.isReady = readiness.isReady
         figures.reasons = readiness.reasons
         let findings = node.services.findings
-        figures.warnings = findings.texts(.warns)
-        figures.issues = findings.texts(.degradesNode)
+        figures.warnings = findings.sent(.warns)
+        figures.issues = findings.sent(.degradesNode)
         for case (.unlinked, let text) in view.snapshot.conditions {
-            figures.issues.append(String(text.trimmingPrefix("\(view.snapshot.own.id) ")))
+            let text = String(text.trimmingPrefix("\(view.snapshot.own.id) "))
+            figures.issues.append(SentFinding(name: ClusterCondition.unlinked.rawValue, text: text))
         }
         for (kind, text) in node.services.enterEach({ $0.comparedTexts }).joined() {
             figures.hashes[kind] = shortHash(of: text)

@@ -46,9 +46,10 @@ extension ClusterStatus {
             let remedy = figures.isLeaving ? "if it should stay, run `tribe undrain \(id)`" : "wait, or read its log"
             issues.append(Self.issue("\(id) is not ready (\(Self.explain(figures.reasons)))", remedy))
         }
-        issues += figures.issues.map { text in
-            text.hasPrefix(Self.unlinkedStart)
-                ? Concern(.unlinked, "\(id) \(text)") : Concern("\(id) \(text)", of: .sent(as: text), .degradesNode)
+        issues += figures.issues.map { issue in
+            let text = "\(id) \(issue.text)"
+            let condition = issue.name.flatMap(ClusterCondition.init)
+            return condition.map { Concern($0, text) } ?? Concern(text, of: issue.trouble, .degradesNode)
         }
         if figures.rosterHash != view.snapshot.roster.hashText {
             let text = "\(id) has another roster, of generation \(figures.generation)"
@@ -56,8 +57,6 @@ extension ClusterStatus {
         }
         return issues
     }
-
-    private static let unlinkedStart = "has no link to "
 
     private func absence(of member: Member) -> Concern? {
         let id = member.id
@@ -121,7 +120,7 @@ extension Concern {
 extension ClusterStatus {
     private var warningConcerns: [Concern] {
         let ofNodes = figures.sorted { $0.key < $1.key }.flatMap { id, figures in
-            figures.warnings.map { Concern("\(id) \($0)", of: .sent(as: $0), .warns) }
+            figures.warnings.map { Concern("\(id) \($0.text)", of: $0.trouble, .warns) }
         }
         return ofNodes + (view.snapshot.members.count == 1 ? concerns(.hindersGrowth) : []) + differences + zoneWarnings
     }

@@ -23,7 +23,21 @@ package struct Finding: Sendable {
     }
 }
 
+/// A finding as nodes tell it to each other.
+package struct SentFinding: Equatable, Sendable {
+    /// That of its trouble or its `ClusterCondition`. Nil from a node of the previous release.
+    let name: String?
+    let text: String
+
+    /// Another release may know troubles that this one does not.
+    var trouble: Trouble? { Trouble.all.first { $0.name == name } }
+}
+
 extension [Finding] {
+    func sent(_ effect: Trouble.Effect) -> [SentFinding] {
+        filter { $0.effect == effect }.map { SentFinding(name: $0.trouble.name, text: $0.text) }
+    }
+
     package func texts(_ effect: Trouble.Effect) -> [String] { filter { $0.effect == effect }.map(\.text) }
 
     /// Their samples of `tribe_condition`. A condition that does not hold is 0, unless it has labels or cannot occur.

@@ -30,6 +30,8 @@ package struct Trouble: Sendable {
         case certificateEnding = "certificate_ending"
     }
 
+    /// Nodes know each other's findings by it, so it never changes.
+    let name: String
     let effect: Effect
     /// The text in `tribe status`. Each `…` stands for one detail of a `Finding`.
     let text: String
@@ -42,9 +44,10 @@ package struct Trouble: Sendable {
     let topic: Concern.Topic?
 
     init(
-        _ effect: Effect, _ text: String, sets conditions: Condition..., example: String? = nil,
+        _ name: String, _ effect: Effect, _ text: String, sets conditions: Condition..., example: String? = nil,
         topic: Concern.Topic? = nil, remedy: String
     ) {
+        self.name = name
         self.effect = effect
         self.text = text
         self.conditions = conditions
@@ -57,22 +60,5 @@ package struct Trouble: Sendable {
     var plainRemedy: String {
         let parts = remedy.split(separator: "](").map { $0.filter { $0 != "[" } }
         return String(parts.joined(separator: " (docs/"))
-    }
-
-    /// Finds the trouble behind a text that a node has sent. Another release may know troubles that this one does not.
-    static func sent(as finding: String) -> Trouble? {
-        all.first { ($0.effect == .warns || $0.effect == .degradesNode) && $0.matches(finding) }
-    }
-
-    /// Whether the text of a `Finding` is one of this trouble.
-    func matches(_ finding: String) -> Bool {
-        let parts = text.split(separator: "…", omittingEmptySubsequences: false)
-        guard let first = parts.first, finding.hasPrefix(first) else { return false }
-        var rest = finding.dropFirst(first.count)
-        for part in parts.dropFirst() where !part.isEmpty {
-            guard let found = rest.firstRange(of: part) else { return false }
-            rest = rest[found.upperBound...]
-        }
-        return true
     }
 }

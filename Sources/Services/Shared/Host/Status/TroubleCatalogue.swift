@@ -18,32 +18,33 @@ extension Trouble {
     // MARK: Settings and access
 
     package static let settingsRejected = Trouble(
-        .degradesNode,
+        "settingsRejected", .degradesNode,
         "has rejected its settings, and reads no new tokens file or certificate until a reload passes: …",
         sets: .settingsRejected,
         remedy: "fix the mistake that it names, and run `tribe reload`")
     /// `certificate_ending` stays on, or the moment of the expiry would bring an all-clear.
     package static let certificateExpired = Trouble(
-        .degradesNode, "has an expired certificate, so clients cannot connect: renew it", sets: .certificateExpired,
+        "certificateExpired", .degradesNode, "has an expired certificate, so clients cannot connect: renew it",
+        sets: .certificateExpired,
         .certificateEnding,
         remedy: "run `certbot renew`")
     package static let certificateEnding = Trouble(
-        .warns, "has a certificate that ends in …: renew it", sets: .certificateEnding,
+        "certificateEnding", .warns, "has a certificate that ends in …: renew it", sets: .certificateEnding,
         remedy: "run `certbot renew`. The warning begins 14 days before the end, or at the last sixth of a short "
             + "lifetime")
     package static let registryLost = Trouble(
-        .degradesNode,
+        "registryLost", .degradesNode,
         "has lost its registry, so it accepts no token and may lack alert rules: it fetches them from the other "
             + "nodes; on a single node, set them again, delete registry.lost in its data directory and restart it",
         remedy: "in a cluster, keep the other nodes running. On a single node, set the rules again, delete "
             + "`registry.lost` in its data directory, and restart it")
     package static let revokedTokenListed = Trouble(
-        .warns,
+        "revokedTokenListed", .warns,
         "still lists the revoked token … in its tokens file: remove it there, or a replaced server accepts "
             + "it",
         remedy: "delete the token's entry from the file, and run `tribe reload`")
     package static let revokedTokenUsed = Trouble(
-        .warns,
+        "revokedTokenUsed", .warns,
         "keeps refusing a client that has the revoked token …: give it a new one, or see docs/security.md "
             + "if the token has leaked", sets: .revokedTokenUsed,
         remedy: "find the application that still sends it, and [replace its token](security.md#rare-cases)")
@@ -51,111 +52,121 @@ extension Trouble {
     // MARK: The cache
 
     package static let keptUnsaved = Trouble(
-        .warns,
+        "keptUnsaved", .warns,
         "holds never-evicted entries, such as lists in a cache, that are not saved to disk: set "
             + "cache.snapshot.every",
         remedy:
-            "give the node a `dataDir`, and [finish the upgrade or set that](operations.md#the-cache-on-disk)"
-    )
+            "give the node a `dataDir`, and [finish the upgrade](operations.md#the-cache-on-disk) or set "
+            + "`cache.snapshot.every`")
     package static let snapshotFailed = Trouble(
-        .warns, "could not save its last snapshot: its log says why", sets: .snapshotFailed,
+        "snapshotFailed", .warns, "could not save its last snapshot: its log says why", sets: .snapshotFailed,
         remedy: "remove the cause, such as a full disk. Until then the old snapshot stays")
     package static let snapshotUnusable = Trouble(
-        .warns, "started without its snapshot, which it could not use: its log says why",
+        "snapshotUnusable", .warns, "started without its snapshot, which it could not use: its log says why",
         sets: .snapshotIncomplete,
         remedy:
             "check the disk and the clock, and whether a later release wrote the file. The warning ends after an hour")
     package static let snapshotDamaged = Trouble(
-        .warns, "started from a damaged snapshot, so entries may be missing", sets: .snapshotIncomplete,
+        "snapshotDamaged", .warns, "started from a damaged snapshot, so entries may be missing",
+        sets: .snapshotIncomplete,
         remedy: "check the disk. The warning ends after an hour")
     package static let snapshotTooLarge = Trouble(
-        .warns, "had no room for … never-evicted entries of its snapshot: raise cache.memory",
+        "snapshotTooLarge", .warns, "had no room for … never-evicted entries of its snapshot: raise cache.memory",
         sets: .snapshotIncomplete,
         remedy: "[give the node more memory](memory.md#size-a-server). The warning ends after an hour")
     package static let copiesAway = Trouble(
-        .warns, "serves … partitions whose newest data may be only on nodes that are away", sets: .copiesAway,
+        "copiesAway", .warns, "serves … partitions whose newest data may be only on nodes that are away",
+        sets: .copiesAway,
         remedy: "start the missing nodes. Until then, keys of those partitions may be missing")
     package static let cacheInMinority = Trouble(
-        .warns,
+        "cacheInMinority", .warns,
         "refuses cache requests, because it cannot reach most nodes: start them, or remove them from cluster.json",
         remedy: "start the missing nodes. Once they are removed instead, the cache begins empty")
     /// `ClusterStatus` recognises this text in the figures of other releases.
     package static let keptMemoryFull = Trouble(
-        .warns,
+        "keptMemoryFull", .warns,
         "has used over …% of its memory for never-evicted entries, and refuses additions with OOM when that "
             + "is full: remove keys, or raise cache.memory", sets: .keptMemoryFull,
         remedy: "see [which entries are never evicted](memory.md#what-is-evicted). All durable databases count")
     package static let cacheFull = Trouble(
-        .warns, "has used over …% of cache.memory with eviction off, and refuses all writes with OOM when that is full",
+        "cacheFull", .warns,
+        "has used over …% of cache.memory with eviction off, and refuses all writes with OOM when that is full",
         sets: .cacheFull,
         remedy: "remove keys, raise `cache.memory`, or set `cache.eviction` to `evict`. If `CONFIG SET` switched "
             + "eviction off, undo that with `CONFIG SET maxmemory-policy allkeys-lfu`")
     package static let versionsAhead = Trouble(
-        .warns,
+        "versionsAhead", .warns,
         "has cache versions from a clock that was ahead: until …, it cannot load them after a restart",
         sets: .versionsAhead, remedy: "until that time, restart one node at a time, or the cache starts empty")
 
     // MARK: Durable databases
 
     package static let databasesSwitching = Trouble(
-        .degradesCluster, "databases 8 to 15 are not served yet", sets: .databaseRefuses,
+        "databasesSwitching", .degradesCluster, "databases 8 to 15 are not served yet", sets: .databaseRefuses,
         remedy: "wait while the nodes switch them to the disk")
     package static let standbyLoading = Trouble(
-        .degradesNode, "is still loading its standby of database …",
+        "standbyLoading", .degradesNode, "is still loading its standby of database …",
         remedy: "wait. A standby is the node's copy in memory, with which it can take over at once")
     package static let databasesAwaitSwitch = Trouble(
-        .warns, "does not serve databases 8 to 15…",
+        "databasesAwaitSwitch", .warns, "does not serve databases 8 to 15…",
         remedy: "start or upgrade the nodes that it names")
     package static let databasesNotSwitched = Trouble(
-        .warns, "keeps databases 8 to 15 only in memory…",
+        "databasesNotSwitched", .warns, "keeps databases 8 to 15 only in memory…",
         remedy: "upgrade the nodes that it names, or give them a `dataDir`")
     package static let switchUnsaved = Trouble(
-        .warns, "cannot record that databases 8 to 15 are durable: …",
+        "switchUnsaved", .warns, "cannot record that databases 8 to 15 are durable: …",
         remedy: "free disk space, or repair the disk. It serves them, but has to ask its peers again after a "
             + "restart")
     package static let databaseZeroWaits = Trouble(
-        .degradesCluster, "database 0 is not served until …", sets: .databaseRefuses,
+        "databaseZeroWaits", .degradesCluster, "database 0 is not served until …", sets: .databaseRefuses,
         remedy: "start or upgrade the other nodes")
     package static let databaseZeroMoving = Trouble(
-        .degradesNode, "answers LOADING while database 0 is moving to disk…", sets: .databaseRefuses,
+        "databaseZeroMoving", .degradesNode, "answers LOADING while database 0 is moving to disk…",
+        sets: .databaseRefuses,
         remedy: "wait, and start any node that it names. See [the move](operations.md#upgrade-to-a-durable-database-0)")
     package static let databaseZeroUnsaved = Trouble(
-        .warns, "cannot record whether database 0 is durable: …", remedy: "free disk space, or repair the disk")
+        "databaseZeroUnsaved", .warns, "cannot record whether database 0 is durable: …",
+        remedy: "free disk space, or repair the disk")
     package static let databaseZeroLeftKeys = Trouble(
-        .warns, "had no room for … keys of database 0 when it moved them to disk, and dropped them",
+        "databaseZeroLeftKeys", .warns,
+        "had no room for … keys of database 0 when it moved them to disk, and dropped them",
         remedy: "raise `cache.memory`. Only keys that the cache could have evicted are dropped. The warning ends after "
             + "an hour")
     package static let databaseZeroFull = Trouble(
-        .warns,
+        "databaseZeroFull", .warns,
         "has used over …% of the memory that database 0 may fill, and refuses additions there with OOM when that is "
             + "full. If database 0 is a cache, end its URL with /1", sets: .keptMemoryFull,
         remedy: "otherwise remove keys, or [raise `cache.memory`](memory.md#durable-databases)")
     package static let databaseLoading = Trouble(
-        .warns, "is still loading database …",
+        "databaseLoading", .warns, "is still loading database …",
         remedy: "wait. This happens when no standby was ready, as after a restart of all nodes")
     package static let databaseLogless = Trouble(
-        .warns, "cannot serve database …: the job partition with its log does not answer…", sets: .databaseRefuses,
+        "databaseLogless", .warns, "cannot serve database …: the job partition with its log does not answer…",
+        sets: .databaseRefuses,
         remedy: "bring back the nodes with copies of that job partition. A node that reaches it then [takes "
             + "over](durable-databases.md#watching-it)")
     package static let databaseCannotMoveIn = Trouble(
-        .warns, "cannot serve database … until the nodes that may have its newest keys are back",
+        "databaseCannotMoveIn", .warns,
+        "cannot serve database … until the nodes that may have its newest keys are back",
         sets: .databaseRefuses,
         remedy: "start those nodes")
     package static let databaseTooLarge = Trouble(
-        .warns, "cannot load database …, which does not fit: raise cache.memory and restart the node",
+        "databaseTooLarge", .warns,
+        "cannot load database …, which does not fit: raise cache.memory and restart the node",
         sets: .databaseRefuses,
         remedy: "see [how much memory durable databases need](memory.md#durable-databases)")
     package static let databaseMemoryShort = Trouble(
-        .warns, "has too little memory to take over database …: raise cache.memory", sets: .databaseRefuses,
+        "databaseMemoryShort", .warns, "has too little memory to take over database …: raise cache.memory",
+        sets: .databaseRefuses,
         remedy: "see [how much memory durable databases need](memory.md#durable-databases). Until then it leaves "
             + "the database to other nodes")
     package static let databaseUnreadable = Trouble(
-        .warns,
+        "databaseUnreadable", .warns,
         "cannot load database …, whose log has a record that this release cannot read: run the release that "
             + "wrote it, or restore a backup into empty data directories", sets: .databaseRefuses,
         remedy: "upgrade the node, or [restore a backup](backup.md#a-real-restore)")
     package static let databaseDiskShort = Trouble(
-        .warns,
+        "databaseDiskShort", .warns,
         "refuses additions to database …: the disks of its log have less free space than jobs.diskReserve "
             + "plus twice the size of all durable databases", sets: .databaseRefuses,
         remedy: "[free disk space](durable-databases.md#limits), or delete keys")
@@ -163,34 +174,34 @@ extension Trouble {
     // MARK: Redis commands and channels
 
     package static let callsRefused = Trouble(
-        .warns,
+        "callsRefused", .warns,
         "has refused calls in the last hour whose keys may be on several nodes: …. Give their keys the same "
             + "{hash tag}, or …", sets: .commandsRefused,
         remedy: "let that client use [database 0](redis.md#databases), which runs such calls. The alert fires "
             + "after three refusals")
     package static let scriptsEnded = Trouble(
-        .warns,
+        "scriptsEnded", .warns,
         "has ended and undone scripts in the last hour that met their time or memory limit: …. Give each "
             + "call less work; a queue library may be deleting too many old jobs at once", sets: .commandsRefused,
         remedy: "see the [limits of scripts](redis.md#scripts)")
     package static let commandsMissing = Trouble(
-        .warns,
+        "commandsMissing", .warns,
         "was sent commands in the last hour that Tribe lacks: …. A library may need them; see "
             + "docs/redis-differences.md",
         remedy: "check that the library works without [the missing "
             + "commands](redis-differences.md#what-is-missing)")
     package static let subscriberDeaf = Trouble(
-        .warns,
+        "subscriberDeaf", .warns,
         "has had a subscriber to … in the last hour whose token starts in database …, so it may hear "
             + "nothing of its keys: set the program's database to …",
         remedy: "keyspace events belong to one database, so subscribe to those of the token's database")
     package static let singleNodeCalls = Trouble(
-        .hindersGrowth,
+        "singleNodeCalls", .hindersGrowth,
         "a cluster would refuse these calls, whose keys are in several partitions: …. Give their keys the "
             + "same {hash tag}, or …",
         remedy: "change these calls before you add a second node")
     package static let listenersFull = Trouble(
-        .warns,
+        "listenersFull", .warns,
         "has turned listeners of channels away in the last hour: it holds …, which is three quarters of "
             + "limits.connections",
         remedy: "raise `limits.connections`, which [limits listeners](limits.md#channels)")
@@ -198,44 +209,46 @@ extension Trouble {
     // MARK: Jobs
 
     package static let jobsWithoutMajority = Trouble(
-        .degradesCluster, "… lost … majority", example: "… job partitions have lost their majority",
+        "jobsWithoutMajority", .degradesCluster, "… lost … majority",
+        example: "… job partitions have lost their majority",
         topic: .jobMajority,
         remedy: "start the missing nodes. If they are gone, [recover the "
             + "jobs](job-store.md#when-most-copies-are-lost)")
     package static let jobsAwaitUnlisted = Trouble(
-        .degradesCluster,
+        "jobsAwaitUnlisted", .degradesCluster,
         "jobs wait for …, which the roster no longer lists: put each back into cluster.json with a higher "
             + "generation, and start it", topic: .jobMajority,
         remedy: "once they are back, [remove one node at a time](operations.md#remove-a-node)")
     package static let soleVoterDoubted = Trouble(
-        .degradesCluster, "nodes disagree about the jobs: …", topic: .jobMajority,
+        "soleVoterDoubted", .degradesCluster, "nodes disagree about the jobs: …", topic: .jobMajority,
         remedy: "find out whether a node started from [an old disk](job-store.md#a-node-on-an-old-disk)")
     package static let jobsAwaitPeer = Trouble(
-        .degradesCluster, "jobs wait for a second node: …", topic: .jobMajority,
+        "jobsAwaitPeer", .degradesCluster, "jobs wait for a second node: …", topic: .jobMajority,
         remedy: "start another node, which can tell whether this one has [an old "
             + "disk](job-store.md#a-node-on-an-old-disk)")
     package static let jobsAtRisk = Trouble(
-        .degradesCluster, "… too few sound copies", example: "… job partitions have too few sound copies",
+        "jobsAtRisk", .degradesCluster, "… too few sound copies", example: "… job partitions have too few sound copies",
         topic: .jobCopies,
         remedy: "if a node is down, bring it back or remove it, since another failure may stop jobs. If one is "
             + "catching up, wait")
     package static let jobsMoving = Trouble(
-        .degradesCluster, "… not yet where …", example: "… job partitions are not yet where they belong",
+        "jobsMoving", .degradesCluster, "… not yet where …", example: "… job partitions are not yet where they belong",
         remedy: "wait")
     /// Each node words these itself (`JobNotices`), and sends them to its peers.
     package static let jobNotice = Trouble(
-        .degradesCluster, "…: …", example: "n2: …", topic: .jobStore,
+        "jobNotice", .degradesCluster, "…: …", example: "n2: …", topic: .jobStore,
         remedy: "see the manual of the [job store](job-store.md)")
     package static let upgradeUnfinished = Trouble(
-        .informs,
+        "upgradeUnfinished", .informs,
         "the upgrade is not finished, so the cluster can still go back to the previous release, and Redis database 0 "
             + "is still a cache. Once all nodes run well on this release: tribe upgrade finish",
         remedy: "see [Finish the upgrade](operations.md#finish-the-upgrade)")
     /// Only a warning, because the operator waits for a healthy cluster before restoring.
     package static let restoreAwaited = Trouble(
-        .warns, "takes no jobs and serves no durable database until `tribe restore` has run (jobs.awaitRestore)",
+        "restoreAwaited", .warns,
+        "takes no jobs and serves no durable database until `tribe restore` has run (jobs.awaitRestore)",
         remedy: "[restore a backup](backup.md#a-real-restore), or switch the setting off")
     package static let redoFilesFailing = Trouble(
-        .warns, "cannot write … of its redo files (…). Writes are safe, but slower: check the disk",
+        "redoFilesFailing", .warns, "cannot write … of its redo files (…). Writes are safe, but slower: check the disk",
         remedy: "see [When a disk is in trouble](job-store.md#when-a-disk-is-in-trouble)")
 }
