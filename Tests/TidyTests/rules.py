@@ -33,6 +33,9 @@ POLLING_HELPER = "waitUntil"
 IMPORT = re.compile(
     r"^\s*(?:@\w+(?:\(\w+\))?\s+)*(?:(?:package|public|internal|private|fileprivate)\s+)?"
     r"import\s+(?:(?:struct|class|enum|protocol|func|var|let|typealias)\s+)?(\w+)", re.MULTILINE)
+VERSION_FILE = "Sources/Services/Shared/Settings/TribeVersion.swift"
+UPGRADE_PAGE = "docs/operations.md"
+RELEASE = re.compile(r"(?<![\d.=])0\.([1-9]\d*)\.0(?!\.?\d)")
 MARKDOWN_LINK = re.compile(r"(?<!!)\[[^\]]*\]\(([^)\s]+)\)")
 MARKDOWN_FENCE = re.compile(r"^```.*?^```", re.MULTILINE | re.DOTALL)
 MARKDOWN_CODE = re.compile(r"^```.*?^```|`[^`\n]*`", re.MULTILINE | re.DOTALL)
@@ -210,6 +213,20 @@ def links_lead_somewhere(files: list[File]) -> list[str]:
     return found
 
 
+def old_releases_are_not_named(files: list[File]) -> list[str]:
+    """The manual and the code tell of today. Only the page on upgrades names the previous release."""
+    (current,) = (int(minor) for file in files if file.path == VERSION_FILE for minor in RELEASE.findall(file.text))
+    found = []
+    for file in files:
+        is_page = file.suffix == ".md" and file.path.startswith(("docs/", "clients/", "README.md"))
+        if not is_page and not file.path.startswith("Sources/"):
+            continue
+        oldest = current - 1 if file.path == UPGRADE_PAGE else current
+        found += [f"{file.path}:{number}: {match.group()}" for number, line in numbered(file.text)
+                  for match in RELEASE.finditer(line) if int(match[1]) < oldest]
+    return found
+
+
 def scripts_are_executable(files: list[File]) -> list[str]:
     found = []
     for file in files:
@@ -228,7 +245,7 @@ RULES: list[Rule] = [
     unchecked_sendable_states_its_reason, tasks_prefer_a_loop,
     only_the_reactor_imports_c, layers_import_only_earlier_ones, lower_layers_do_without_foundation,
     tests_never_sleep, nothing_built_is_tracked, links_lead_somewhere,
-    scripts_are_executable, each_line_has_one_assignment,
+    scripts_are_executable, each_line_has_one_assignment, old_releases_are_not_named,
 ]
 
 

@@ -18,12 +18,17 @@ def function(line_count: int) -> str:
 
 MODULE_MAP = File("Sources/C/CLibuv/module.modulemap", "module CLibuv {}")
 MANIFEST = File("Package.swift", 'module("Services/Shared", "Host", [])')
+VERSION = File(rules.VERSION_FILE, 'let text = "0.11.0"')
 REASONED = f"final class Box: {rules.UNCHECKED} {{\n    // Used on its loop only.\n}}\n"
 UNREASONED = f"final class Box: {rules.UNCHECKED} {{\n    var value = 1\n}}\n"
 NAP = "try await Task.sl" + "eep(for: .milliseconds(1))"
 POLLING = f"func waitUntil(_ what: String) async {{\n    {NAP}\n}}\n"
 
 BREAKS = [
+    (rules.old_releases_are_not_named, [VERSION, File("docs/jobs.md", "Since 0.10.0.")]),
+    (rules.old_releases_are_not_named, [VERSION, File(rules.UPGRADE_PAGE, "Go back to 0.9.0")]),
+    (rules.old_releases_are_not_named, [VERSION, File("clients/python/README.md", "At a node of 0.8.0, it waits")]),
+    (rules.old_releases_are_not_named, [VERSION, *swift("// 0.10.0 refuses it.")]),
     (rules.each_line_has_one_assignment, swift("(self.a, b[0]) = (\n    make(1), 2\n)")),
     (rules.each_line_has_one_assignment, swift("var (a, b): (Int?, Int) = (nil, 0)")),
     (rules.each_line_has_one_assignment, swift("case .some: (a, b) = try (read(), read())")),
@@ -55,6 +60,9 @@ BREAKS = [
 ] + [(rules.nothing_is_left_for_later, swift(f"// {word}: later")) for word in rules.DEBT_WORDS]
 
 KEEPS = [
+    (rules.old_releases_are_not_named, [
+        VERSION, File("CHANGELOG.md", "## 0.9.0"), File(rules.UPGRADE_PAGE, "Go back to 0.10.0."),
+        File("docs/a.md", "0.11.0 listens on 10.0.1.0 or 0.0.0.0, with httptools>=0.6.0")]),
     (rules.each_line_has_one_assignment, swift("let (a, b) = pair(1, 2)\nlet (c, d) = (max(a, b)).split(1, 2)")),
     (rules.each_line_has_one_assignment, swift("var last: (time: Int, count: Int) = (0, 0)")),
     (rules.each_line_has_one_assignment, swift("(a, b) = (1, 2)", "Tests/NodeTests/A.swift")),

@@ -34,7 +34,7 @@ package struct SavedReplicaState: Hashable, Sendable {
 }
 
 /// `confirmedAt` (8), `floor` (8) and `mayBeStale` (1). The `TermMemory` follows only once there is something to
-/// remember, because 0.10.0 reads no more than these.
+/// remember, because the previous release reads no more than these.
 extension SavedReplicaState {
     package var remembersTerms: Bool { memory != TermMemory(past: .presumed) }
 

@@ -120,7 +120,7 @@ extension WaitingLeases {
     /// them still waiting.
     ///
     /// The node may only seem gone, so each request is answered, and the node can then resend it. Jobs that a look in
-    /// progress grants are not released, because a resent request gets the same jobs (Job rule 31).
+    /// progress grants are not released, because a resent request gets the same jobs (Job rule 101).
     func dropAbsentNodes(_ isPresent: (NodeID) -> Bool) {
         for (asker, id) in ids where !isPresent(asker.node) {
             if waits[id]?.isLooking == true { waits[id]?.isEnding = true } else { remove(id)?.completion(nil) }
@@ -187,7 +187,7 @@ extension WaitingLeases {
         }
     }
 
-    /// Releases jobs whose worker has gone. Others can lease them at once, and no attempt is counted (Job rule 31).
+    /// Releases jobs whose worker has gone. Others can lease them at once, and no attempt is counted (Job rule 101).
     private func releaseJobs(_ jobs: [LeasedJob]) {
         guard let first = jobs.first else { return }
         partitions.run(.settle(jobs.map(\.givenBack)), in: first.id.jobPartition, id: nil) { _ in }
