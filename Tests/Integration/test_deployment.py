@@ -115,7 +115,7 @@ def test_a_file_that_is_not_text_is_named(lone_node, settings):
 
 def test_a_url_with_an_impossible_port_is_refused_before_the_first_alert(lone_node):
     node, cluster = lone_node
-    cluster.give_settings(node, alerts={"webhooks": ["https://example.com:99999/hook"]})
+    cluster.give_settings(node, alerts={"webhooks": [{"url": "https://example.com:99999/hook"}]})
     checked = tribe("config", "check", str(node.settings_file), "--node", "n1")
     assert checked.returncode != 0 and "a URL such as" in checked.stdout + checked.stderr
 
