@@ -6,6 +6,7 @@ from datetime import UTC, datetime, timedelta
 import pytest
 import tokens
 import tribe_sdk as tribe
+from job_clusters import planned
 from outbox_contract import Queue, outage
 from python_client import *
 from python_client import SILENCE, DevNode, problem, reply
@@ -187,6 +188,16 @@ def test_a_node_that_refuses_batches_with_keys_gets_each_row_alone(scripted, sho
     assert (shop.outbox.flush(), shop.counts()) == (3, (0, 0))
     batch, *singles = [request for request in node.requests if "/v1/jobs" in request.path]
     assert [each.headers["Idempotency-Key"] for each in singles] == batch.json()["keys"]
+
+
+@pytest.mark.full
+@pytest.mark.parametrize("other_queue", [False, True])
+def test_a_sequence_that_waits_for_the_finish_holds_up_no_other_job(shop, queue, other_queue):
+    with planned(1, jobPartitions=1) as cluster:
+        tribe.configure(url=cluster.as_upgraded().start()["n1"].url)
+        shop.leave(queue.job("in turn", sequence="k"), queue.job("plain"), *[Queue().job("other")] * other_queue)
+        assert shop.table.flush().problem.code == "upgrade_pending"
+        assert (queue.payloads(), shop.counts()) == (["plain"], (1, 0))
 
 
 def test_large_rows_go_in_requests_that_a_slow_link_can_carry(scripted, shop, queue):

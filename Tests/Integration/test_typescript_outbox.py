@@ -347,6 +347,16 @@ def test_rows_wait_after_any_answer_that_is_no_verdict(app):
             [[2, 1], [2, 2], [2, 2], [2, 1], [2, 1], [2, 1]], {"sent": 1, "waiting": 1, "parked": 0}]
 
 
+def test_a_sequence_that_waits_for_the_finish_holds_up_no_other_job(app):
+    assert app.run("""
+        await commit('in turn', { sequence: 'k' })
+        await commit('plain')
+        kept.answer = ({ body }) =>
+          body?.includes('"sequence"') ? Response.json({ code: 'upgrade_pending' }, { status: 503 }) : undefined
+        return drain()""") == {"sent": 1, "waiting": 1, "parked": 0}
+    assert payloads_of(app) == ["plain"]
+
+
 def test_a_locked_row_is_neither_awaited_nor_sent_again_and_again(app, database):
     app.run("await commitMany(2, { replace: 'locked', delay: '1h' }); await commitMany(3, { replace: 'free' })")
     with database.connect() as python_relay:

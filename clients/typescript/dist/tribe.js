@@ -1232,24 +1232,24 @@ const s=t.map(rowToSendOf).filter(e=>!this.isHeld(e));this.passedOver+=t.length-
 await this.sendPage(s));if(n)return;e=t.at(-1).seq}}isHeld(e){return this.heldQueues.has(e.queue
 )||this.leftToOthers.has(e.seq)}async sendPage(e){const t={stored:[],dropped:[],refused:[]};if(
 e.length>1&&await this.sendBatch(e,t))return t;for(const[n,s]of e.entries()){if(n>0&&!this.isWanted())break;if(
-!this.isHeld(s))this.judgeRow(s,await this.sendRow(s),t)}return t}async sendBatch(e,a){const t=await this.post(
-"/v1/jobs/batch",batchBodyOf(e),{});const{results:i}=t instanceof TribeError?{results:undefined}:membersOf(t.text);if(
-Array.isArray(i)&&i.length===e.length){e.forEach((e,t)=>{const{id:n,status:s,problem:r}=Object(i[t]);this.judgeRow(e,
-n?undefined:problemOf({status:s,text:JSON.stringify(r)}),a)});return true}const n=t instanceof TribeError?t:problemOf(t)
-if(n.status>=400&&n.status<500&&![401,429].includes(n.status))return false;for(const s of e)this.holdQueue(s.queue,n);
-return true}async sendRow({key:e,body:t,trace:n}){if(/[^ -~]/.test(e))return new TribeError(
-"The key has a character that no header can hold",422,"invalid_key");const s={"Idempotency-Key":e,...n&&{[
-traceHeaderName]:n}};const r=await this.post("/v1/jobs",t,s);if(r instanceof TribeError)return r;
-return r.status<300&&membersOf(r.text).id?undefined:problemOf(r)}async post(e,t,n){const s=Math.floor(
-t.length/uploadRateMin);const r={body:t,headers:n,patience:pagePatience,wait:s,insist:true,signal:this.controller.signal
-};return this.connection.ask("POST",e,r).catch(e=>{if(e instanceof TribeError)return e;throw e})}judgeRow(e,t,n){if(!t
-)n.stored.push(e);else if(t.code==="idempotency_key_reused")n.dropped.push(e);else if(parkingStatuses.includes(t.status)
-)n.refused.push({row:e,reason:t.message});else this.holdQueue(e.queue,t)}holdQueue(e,{status:t,code:n,message:s}){
-this.heldQueues.add(e);if(t===0||t===401)this.isCutOff=true;if(!this.controller.signal.aborted)this.connection.warn(
-`jobs wait in the outbox: ${s}`,`outbox ${n}`)}async recordOutcome({stored:e,dropped:t,refused:n}){const{warn:s
-}=this.connection;for(const{type:a}of e.filter(e=>e.isExpired)){s(
-`a job '${a}' has waited in the outbox beyond its expiresIn, and will not run`)}for(const{type:a}of t){s(
-`the outbox drops a job '${a}', because its idempotencyKey already belongs to a job that differs`)}for(const{row:i,
+!this.isHeld(s))this.judgeRow(s,await this.sendRow(s),t)}return t}async sendBatch(e,n){const t=await this.post(
+"/v1/jobs/batch",batchBodyOf(e),{});const{results:s}=t instanceof TribeError?{results:undefined}:membersOf(t.text);if(
+Array.isArray(s)&&s.length===e.length){const a=s.map(Object).map(({id:e,status:t,problem:n})=>e?undefined:problemOf({
+status:t,text:JSON.stringify(n)}));if(a.some(awaitsUpgrade))return false;e.forEach((e,t)=>this.judgeRow(e,a[t],n));
+return true}const r=t instanceof TribeError?t:problemOf(t);if(r.status>=400&&r.status<500&&![401,429].includes(r.status)
+)return false;if(awaitsUpgrade(r))return false;for(const i of e)this.holdQueue(i.queue,r);return true}async sendRow({
+key:e,body:t,trace:n}){if(/[^ -~]/.test(e))return new TribeError("The key has a character that no header can hold",422,
+"invalid_key");const s={"Idempotency-Key":e,...n&&{[traceHeaderName]:n}};const r=await this.post("/v1/jobs",t,s);if(
+r instanceof TribeError)return r;return r.status<300&&membersOf(r.text).id?undefined:problemOf(r)}async post(e,t,n){
+const s=Math.floor(t.length/uploadRateMin);const r={body:t,headers:n,patience:pagePatience,wait:s,insist:true,
+signal:this.controller.signal};return this.connection.ask("POST",e,r).catch(e=>{if(e instanceof TribeError)return e;
+throw e})}judgeRow(e,t,n){if(!t)n.stored.push(e);else if(t.code==="idempotency_key_reused")n.dropped.push(e);else if(
+parkingStatuses.includes(t.status))n.refused.push({row:e,reason:t.message});else this.holdQueue(e.queue,t)}holdQueue(e,t
+){const{status:n,code:s,message:r}=t;if(!awaitsUpgrade(t))this.heldQueues.add(e);if(n===0||n===401)this.isCutOff=true;
+if(!this.controller.signal.aborted)this.connection.warn(`jobs wait in the outbox: ${r}`,`outbox ${s}`)}
+async recordOutcome({stored:e,dropped:t,refused:n}){const{warn:s}=this.connection;for(const{type:a}of e.filter(
+e=>e.isExpired)){s(`a job '${a}' has waited in the outbox beyond its expiresIn, and will not run`)}for(const{type:a}of t
+){s(`the outbox drops a job '${a}', because its idempotencyKey already belongs to a job that differs`)}for(const{row:i,
 reason:o}of n){const c=await this.table.parkRow(i,o);this.noteEnd(i,c);if(c)console.warn(
 `Tribe: the outbox has parked row ${i.seq}, a job '${i.type}': ${o}`)}if(!e.length&&!t.length)return;
 const r=await this.table.deleteRows(e,t);for(const i of[...e,...t])this.noteEnd(i,r.has(i.seq));this.onSent(e.filter(

@@ -7500,15 +7500,16 @@ class OutboxSweep {
     const answer = await this.post('/v1/jobs/batch', batchBodyOf(rows), {})
     const { results } = answer instanceof TribeError ? { results: undefined } : membersOf(answer.text)
     if (Array.isArray(results) && results.length === rows.length) {
-      rows.forEach((row, index) => {
-        const { id, status, problem } = Object(results[index])
-        this.judgeRow(row, id ? undefined : problemOf({ status, text: JSON.stringify(problem) }), outcome)
-      })
+      const errors = results.map(Object).map(
+        ({ id, status, problem }) => id ? undefined : problemOf({ status, text: JSON.stringify(problem) }))
+      if (errors.some(awaitsUpgrade)) return false
+      rows.forEach((row, index) => this.judgeRow(row, errors[index], outcome))
       return true
     }
 
     const error = answer instanceof TribeError ? answer : problemOf(answer)
     if (error.status >= 400 && error.status < 500 && ![401, 429].includes(error.status)) return false
+    if (awaitsUpgrade(error)) return false
     for (const row of rows) this.holdQueue(row.queue, error)
     return true
   }
@@ -7540,8 +7541,10 @@ class OutboxSweep {
     else this.holdQueue(row.queue, error)
   }
 
-  private holdQueue(queue: string, { status, code, message }: TribeError): void {
-    this.heldQueues.add(queue)
+  private holdQueue(queue: string, error: TribeError): void {
+    const { status, code, message } = error
+    // That refusal concerns only the job's options.
+    if (!awaitsUpgrade(error)) this.heldQueues.add(queue)
     if (status === 0 || status === 401) this.isCutOff = true
     if (!this.controller.signal.aborted) this.connection.warn(`jobs wait in the outbox: ${message}`, `outbox ${code}`)
   }

@@ -115,12 +115,14 @@ class Delivery:
             for row, result in zip(rows, error._results):
                 if "id" in result:
                     self._note_stored(row, verdicts)
+                elif awaits_upgrade(own := error_of(result["status"], result["problem"])):
+                    self._send_batch([row], verdicts)
                 else:
-                    self._note_error(row, error_of(result["status"], result["problem"]), verdicts)
+                    self._note_error(row, own, verdicts)
         elif error.status in _GENERAL_STATUSES:
             self.problem = error
             self.is_given_up = True
-        elif error.status < 500 and len(rows) > 1:
+        elif (error.status < 500 or awaits_upgrade(error)) and len(rows) > 1:
             # One job can make a node refuse the whole batch.
             for row in rows:
                 self._send_batch([row], verdicts)
