@@ -113,9 +113,15 @@ def test_a_file_that_is_not_text_is_named(lone_node, settings):
     assert checked.returncode != 0 and "saved is not text: save it as UTF-8" in checked.stdout + checked.stderr
 
 
-def test_a_url_with_an_impossible_port_is_refused_before_the_first_alert(lone_node):
+def test_a_piped_payload_that_is_not_text_is_a_mistake_of_usage():
+    refused = subprocess.run([TRIBE, "jobs", "enqueue", "t", "-"], input=b'"\xe9"', capture_output=True, check=False)
+    assert (refused.returncode, refused.stderr) == (2, b"tribe: /dev/stdin is not text: save it as UTF-8\n")
+
+
+@pytest.mark.parametrize("url", ["https://example.com:99999/hook", "https://example.com/hook\u200b"], ids=ascii)
+def test_a_url_that_cannot_work_is_refused_before_the_first_alert(lone_node, url):
     node, cluster = lone_node
-    cluster.give_settings(node, alerts={"webhooks": [{"url": "https://example.com:99999/hook"}]})
+    cluster.give_settings(node, alerts={"webhooks": [{"url": url}]})
     checked = tribe("config", "check", str(node.settings_file), "--node", "n1")
     assert checked.returncode != 0 and "a URL such as" in checked.stdout + checked.stderr
 

@@ -28,12 +28,11 @@ package struct ClientOptions: ParsableArguments {
 
     package func client() throws -> NodeClient {
         let named = url ?? Self.variable("TRIBE_URL")
-        let token = Self.variable("TRIBE_TOKEN")
-        let file = try (named != nil && token != nil ? nil : AdminFile.read()).flatMap {
-            named.map($0.covers) ?? true ? $0 : nil
-        }
+        // A named node may belong to another cluster, so a broken file must not stop that command.
+        let admin = named == nil ? try AdminFile.read() : try? AdminFile.read()
+        let file = admin.flatMap { named.map($0.covers) ?? true ? $0 : nil }
         var client = NodeClient(base: named ?? file?["TRIBE_URL"] ?? Self.urlDefault)
-        client.token = token ?? file?["TRIBE_TOKEN"]
+        client.token = Self.variable("TRIBE_TOKEN") ?? file?["TRIBE_TOKEN"]
         client.certificatesFile = Self.variable("TRIBE_CA_FILE")
         if let timeout { client.timeout = try Self.milliseconds(timeout, of: "--timeout") }
         return client

@@ -147,8 +147,13 @@ extension JobsCommand {
     /// Reads an argument, or with - standard input. Nil if none is given.
     static func readJSON(_ payload: String?, called noun: String) throws -> [UInt8]? {
         guard let payload else { return nil }
-        let text = payload == "-" ? try HostFile.pipedText(of: "/dev/stdin", bytesMax: Self.payloadMax) : payload
-        let bytes = Array(text.utf8)
+        let bytes: [UInt8]
+        do {
+            bytes = Array(
+                (payload == "-" ? try HostFile.pipedText(of: "/dev/stdin", bytesMax: payloadMax) : payload).utf8)
+        } catch {
+            throw CommandFailure(kind: .usage, message: "\(error)")
+        }
         if let fault = Self.fault(in: bytes) {
             throw CommandFailure(kind: .usage, message: "the \(noun) is not valid JSON: \(fault)")
         }

@@ -259,7 +259,10 @@ extension SettingForm where Value == String {
         string("a URL such as \"https://example.com/hook\"") { Self.isURL($0) }
     }
 
-    package static func isURL(_ text: String) -> Bool { HTTPURL(text) != nil }
+    /// libcurl would encode an invisible character that came along from a web page, and so call another URL.
+    package static func isURL(_ text: String) -> Bool {
+        HTTPURL(text) != nil && text.unicodeScalars.allSatisfy(\.isASCII)
+    }
 }
 
 extension SettingForm where Value == String? {
