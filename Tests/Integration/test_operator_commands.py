@@ -50,7 +50,9 @@ def test_a_queue_shows_its_limits_and_an_unknown_breaker_gets_a_warning(run):
 @pytest.mark.parametrize("name", ["bank", "mail.*"])
 def test_breaker_settings_name_the_omitted_values_that_were_reset(run, name):
     assert "reset" not in run("breakers", "settings", name, "minimumCalls=50", "openFor=12s", "probes=3").stderr
-    assert run("breakers", "settings", name, "minimumCalls=60").stderr.endswith("reset: openFor (was 12s)\n")
+    changed = run("breakers", "settings", name, "minimumCalls=60")
+    assert changed.stderr.endswith("reset: openFor (was 12s)\n")
+    assert "minimumCalls 60" in " ".join(changed.stdout.split())
     assert "reset" not in run("breakers", "settings", "mail.eu.*").stderr, "inherited values stay"
 
 

@@ -41,13 +41,13 @@ struct BreakerReport: Decodable {
         ]
     }
 
-    func text(settings: [(String, String)]) -> String {
+    var statusRows: [[String]] {
         var rows = [["name", Terminal.plain(name)], ["state", state]]
         if let probeTime { rows.append(["next probe", "in \(probeTime)"]) }
         if let until = override?.until { rows.append(["until", until]) }
         if let reason = override?.reason ?? reason, !reason.isEmpty { rows.append(["reason", Terminal.plain(reason)]) }
         rows.append(["failed", "\(window.failures) of \(window.calls) calls"])
-        return Terminal.table(rows + settings.map { [$0.0, $0.1] })
+        return rows
     }
 
     private var probeTime: String? { nextProbe.map { DurationText.approximate($0) } }

@@ -32,9 +32,11 @@ package struct BreakersCommand: ParsableCommand {
 
     static func printBreaker(_ answer: [UInt8], _ options: ClientOptions) throws {
         guard !options.json else { return Terminal.print(json: answer) }
-        let breaker = try BreakerReport(answer: answer)
         let document = try JSONDocument(answer)
-        HostProcess.writeToStandardOutput(breaker.text(settings: BreakerReport.settings("settings", of: document.root)))
+        let settings = BreakerReport.settings("settings", of: document.root).map { [$0.0, $0.1] }
+        // A prefix, or a breaker that was only just named, has settings and no state.
+        let status = document.root.member("state") == nil ? [] : try BreakerReport(answer: answer).statusRows
+        HostProcess.writeToStandardOutput(Terminal.table(status + settings))
     }
 
     package init() {}
