@@ -39,6 +39,7 @@ RECORDED: dict[str, dict[str, float]] = {
         "three nodes, enqueues, tribe / RabbitMQ": 1.69,
         "three nodes, enqueues, tribe / NATS without syncs": 0.72,
     },
+    "tails": {"p99 at a fixed rate, 3 nodes, vs previous": 0.58},
     "http": {"GET, CPU per request, two loops / one": 1.16},
     "count": {"enqueue, thousands of instructions": 315},
     "writes": {

@@ -25,9 +25,9 @@ WAITING = f"{CLIENTS} clients"
 RANDOM = "random keys"
 LARGE = "10 KiB"
 PEERS = {1: "RQ", 3: "RabbitMQ"}
-# Ratios to the earlier program. They allow for noise, and catch a regression.
-FIXED_P99_MAX = 1.25
-P999_MAX = 1.25
+# Ratios to the program of commit 03c75853, given as `--previous`.
+FIXED_P99_MAX = 0.4
+P999_MAX = 0.5
 RATE_MIN = 0.85
 
 # A row, a side and one run.
