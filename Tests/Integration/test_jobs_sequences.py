@@ -54,11 +54,16 @@ def test_an_operator_finds_a_blocked_sequence_and_lets_it_go_on(node, client, qu
     last = look(client, ids[-1])
     assert (last["state"], last["behind"], last["sequence"]) == ("held", ids[0], {"key": "o:1", "onDead": "continue"})
     assert listed(node, queue, "o:1", limit=2) == ids
+    shown = tribe(node, "jobs", "list", "--queue", queue, "--sequence", "o:1", "--json").stdout
+    assert [json.loads(line)["id"] for line in shown.splitlines()] == ids
     assert ids[0] in post_json(client, f"/v1/jobs/{ids[1]}/retry?force=true", {}).json()["detail"]
     overview = node.get(f"/v1/queues/{queue}/sequences")
     (stuck,) = overview["items"]
     assert (overview["waiting"], stuck["key"], stuck["first"]["lastError"]["class"]) == (4, "o:1", "Timeout")
     wait_until(lambda: "sequence-stuck" in tribe(node, "alerts").stdout, "the alert fires", 30, 0.3)
+    metrics = client.request("GET", "/metrics").body.decode()
+    (age,) = [line for line in metrics.splitlines() if "oldest_sequence_seconds" in line and queue in line]
+    assert float(age.split()[-1]) > 0
     assert tribe(node, "worker", "--queue", queue, "--until-empty", "--exec", "true").returncode == 0
 
     assert tribe(node, "jobs", "retry", ids[0]).returncode == 0

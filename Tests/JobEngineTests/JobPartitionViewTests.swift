@@ -308,6 +308,7 @@ struct JobDiskViewTests {
                 #expect(reports.view.state == .ok)
             }
         }
+        // The last index of tick 17. As a sum, it would be compared as an `AnyHashable`.
         #expect(reports.mark?.index(for: b.id) == 4_400)
     }
 }
