@@ -111,7 +111,7 @@ class Cluster:
     def members(self, nodes: list[ClusterMember] | None = None) -> dict:
         entries = [node.entry for node in nodes or self.nodes]
         return {"cluster": NAME, "generation": self.generation, "loops": 1, "cache": {"memory": "32MiB"},
-                "dataDir": "data", "nodes": entries} | self.settings
+                "dataDir": "data", "nodes": entries} | Tribe.file_defaults | self.settings
 
     def give_settings(self, node: ClusterMember, **more):
         if self.secret and "secretFile" not in more:

@@ -18,7 +18,7 @@ class ClusterNode(Tribe):
             "cluster": "test", "generation": 1, "loops": 2, "cache": {"memory": "64MiB"},
             "nodes": [{"id": "n1", "host": "127.0.0.1", "peer": free_port(), "http": self.http_port,
                        "resp": self.redis_port}],
-        } | (members or {})
+        } | self.file_defaults | (members or {})
         self.write(self.members)
 
     @property

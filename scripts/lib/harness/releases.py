@@ -7,7 +7,7 @@ from servers import REPOSITORY
 
 RELEASES = REPOSITORY / "Tests/Releases"
 SETTINGS: dict[str, object] = {
-    "cluster": "released", "cache": {"memory": "64MiB", "snapshot": {"every": "1h"}},
+    "cluster": "released", "jobPartitions": 16, "cache": {"memory": "64MiB", "snapshot": {"every": "1h"}},
     "jobs": {"retention": {"age": "3650d"}}}
 # Releases before 0.11.0 need it to keep databases 8 to 15 on disk.
 DURABLE: dict[str, object] = {"groups": {"durable": True}}

@@ -179,6 +179,8 @@ class Tribe(Server):
     """`tribe dev` as built by `swift build -c release`. `settings` are TRIBE_… variables, `tokens` a file of tokens."""
 
     name = "tribe"
+    # Settings that every settings file has, unless its author gives others. Benchmarks keep the program's defaults.
+    file_defaults: dict = {}
 
     def __init__(self, cores: str | None = None, loops: int = 1, memory: str | None = None,
                  settings: dict[str, str] | None = None, tokens: Path | None = None,
