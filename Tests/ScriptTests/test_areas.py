@@ -19,6 +19,11 @@ def test_the_areas_have_all_integration_tests():
     assert set().union(*matches.values()) == set(TESTS.glob("Integration/test_*.py"))
 
 
+def test_the_list_of_ci_names_files_that_exist():
+    names = [line for line in (TESTS / "ci").read_text().splitlines() if not line.startswith("#")]
+    assert names and [name for name in names if not (TESTS / "Integration" / name).is_file()] == []
+
+
 def test_the_everyday_list_names_tests_that_exist_and_would_run():
     for line in (TESTS / "everyday").read_text().splitlines():
         if not line or line.startswith("#"):
