@@ -63,10 +63,11 @@ class Recorder:
         self.store_steps()
         replaced = self.store_replaced_job()
         turns = self.store_turns()
+        sequence = self.store_sequence()
         parent = self.store_family()
         self.store_rules()
         self.store_entries()
-        for database in (0, 1, 8):
+        for database in (0, 1, 7, 8):
             self.store_structures(database)
         self.store_compacted_database()
         events = self.store_events()
@@ -76,7 +77,8 @@ class Recorder:
             "answers": {path: self.read(path, members) for path, members in self.paths.items()},
             "dead": {dead: self.read(dead)},
             "redis": [[words, redis_output(self.node, words)] for words in self.commands],
-            "order": order, "events": events, "parent": parent, "replaced": replaced, "turns": turns}
+            "order": order, "events": events, "parent": parent, "replaced": replaced, "turns": turns,
+            "sequence": sequence}
 
     def store_jobs(self) -> list[str]:
         """Returns the jobs of the queue `ready`, in the order in which they are leased."""
@@ -166,6 +168,10 @@ class Recorder:
         quiet = self.enqueue("turns", limit={"key": "quiet", "concurrency": 1})
         return [busy[0], quiet, *busy[1:]]
 
+    def store_sequence(self) -> list[str]:
+        """Returns the jobs of one sequence in their order, which their priorities would reverse."""
+        return [self.enqueue("sequence", sequence="order:7", priority=priority) for priority in (1, 5, 9)]
+
     def store_running_jobs(self) -> dict[str, str]:
         """Makes entries whose effect depends on the version of the rules. Returns the tokens of the open leases."""
         self.store_turns()
@@ -213,7 +219,7 @@ class Recorder:
     def store_entries(self) -> None:
         self.ask("PUT", "/v1/cache/user:1?tags=vip", {"name": "Ada"}, **{"Content-Type": "application/json"})
         self.paths["/v1/cache/user:1"] = ()
-        for database in (0, 1, 9):
+        for database in (0, 1, 7, 9):
             self.write(database, ["SET", "where", f"database {database}", "EXAT", YEAR_2100])
             self.note_reads(database, "GET where", "EXPIRETIME where")
         self.note_reads(1, "DBSIZE")
