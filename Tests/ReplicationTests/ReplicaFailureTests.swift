@@ -38,7 +38,8 @@ struct ReplicaFailureTests {
 
     /// Hazelcast #11542, #11999: the merge after a split collided with a migration, and entries were dropped.
     @Test func aSplitThatHealsDuringAMigrationLosesNothing() throws {
-        let network = try ReplicaNetwork.settled(nodes: 4)
+        // Under terms, the node that is cut off would refuse these writes.
+        let network = try ReplicaNetwork.settled(nodes: 4, termRules: .off)
         for key in 1...40 as ClosedRange<UInt64> { _ = try network.write(.put(key), key: key << 56) }
         for other in 0..<3 { network.cut(other, 3) }
         network.run(for: 4_000)
@@ -54,10 +55,9 @@ struct ReplicaFailureTests {
 
     /// Olric has no tombstones: deleted keys come back.
     @Test func keysRemovedOnOneSideOfASplitDoNotReturn() throws {
-        let network = try ReplicaNetwork.settled()
+        let network = try ReplicaNetwork.settled(nodes: 2)
         for key in 1...4 as ClosedRange<UInt64> { _ = try network.write(.put(key), key: key) }
         network.cut(0, 1)
-        network.cut(0, 2)
         network.run(for: 4_000)
         #expect(network[1].replica.route(isRead: false) == .execute)
         _ = try network.write(.delete, key: 1)

@@ -10,34 +10,34 @@ import Testing
 struct ReplicaHealingTests {
     /// Cache rules 2, 17, 18: both sides of a split serve, and on healing the newest wins and deletes stay deleted.
     @Test func theSidesOfASplitComeTogether() throws {
-        let network = try ReplicaNetwork.settled()
+        let network = try ReplicaNetwork.settled(nodes: 2, copies: 1)
         for key in 1...4 as ClosedRange<UInt64> { _ = try network.write(.put(key), key: key) }
-        network.cut(0, 2)
-        network.cut(1, 2)
+        network.cut(0, 1)
         network.run(for: 4_000)
-        #expect(network[2].replica.record?.isPartial == true)
-        _ = try network.write(.put(100), key: 1, at: 2)
-        _ = try network.write(.delete, key: 2, at: 2)
-        _ = try network.write(.put(300), key: 9, at: 2)
+        #expect(network[1].replica.record?.isPartial == true)
+        _ = try network.write(.put(100), key: 1, at: 1)
+        _ = try network.write(.delete, key: 2, at: 1)
+        _ = try network.write(.put(300), key: 9, at: 1)
         _ = try network.write(.delete, key: 3, at: 0)
         _ = try network.write(.put(400), key: 4, at: 0)
         network.heal()
         #expect(network.run(atMost: 6_000) { network.isSettled })
         #expect(network[0].replica.record?.primary == network[0].copy)
-        #expect([1, 2, 3, 4, 9].map { network[1].store.value($0) } == [100, nil, nil, 400, 300])
-        #expect(network[2].store.entryCount == 0)
+        #expect([1, 2, 3, 4, 9].map { network[0].store.value($0) } == [100, nil, nil, 400, 300])
+        #expect(network[1].store.entryCount == 0)
     }
 
     /// Cache rule 41.
     @Test(arguments: [1, 2]) func aPrimaryThatKeptItsMajorityOverrulesACopyThatWasCutOff(_ away: Int) throws {
         let network = try ReplicaNetwork.settled(copies: 3)
+        _ = try network.write(.put(100), key: 1)
         network.cut(away, 0)
         network.cut(away, 3 - away)
         network.run(for: 4_000)
         #expect(
             network[away].replica.isServing
                 && network[away].replica.mayHaveRival(at: MonotonicTime(milliseconds: .max - 1)))
-        _ = try network.write(.put(100), key: 1, at: away)
+        #expect(network[away].replica.cacheGrant.access == .noMajority)
         _ = try network.write(.put(200), key: 2, at: 0)
         network.heal()
         network.run(for: 3_000) { #expect(network[0].replica.isServing) }
@@ -146,14 +146,13 @@ struct ReplicaHealingTests {
 
     /// Cache rule 19 ◆: with owners only, a value written at an isolated non-owner came back.
     @Test func aLaterDeleteBeatsAWriteOnAnIsolatedNode() throws {
-        let network = try ReplicaNetwork.settled {
+        let network = try ReplicaNetwork.settled(nodes: 2, copies: 1) {
             $0.settlingTime = 2_000
             $0.compareInterval = 1_000
         }
-        network.cut(0, 2)
-        network.cut(1, 2)
+        network.cut(0, 1)
         network.run(for: 4_000)
-        _ = try network.write(.put(1), at: 2)
+        _ = try network.write(.put(1), at: 1)
         _ = try network.write(.delete)
         network.run(for: 15_000)
         network.heal()
@@ -163,36 +162,34 @@ struct ReplicaHealingTests {
 
     /// Cache rule 24: one tombstone for everything, also against a copy that reigned by itself and a node that is no
     /// owner.
-    @Test(arguments: [1, 2]) func clearedKeysDoNotReturnFromANodeThatWasAway(_ away: Int) throws {
-        let network = try ReplicaNetwork.settled { $0.compareInterval = 1_000 }
+    @Test(arguments: [1, 2]) func clearedKeysDoNotReturnFromANodeThatWasAway(copies: Int) throws {
+        let network = try ReplicaNetwork.settled(nodes: 2, copies: copies) { $0.compareInterval = 1_000 }
         for key in 1...40 as ClosedRange<UInt64> { _ = try network.write(.put(key), key: key << 56) }
-        network.cut(away, 0)
-        network.cut(away, 3 - away)
+        network.cut(0, 1)
         network.run(for: 4_000)
-        for key in 41...80 as ClosedRange<UInt64> { _ = try network.write(.put(key), key: key << 56, at: away) }
+        for key in 41...80 as ClosedRange<UInt64> { _ = try network.write(.put(key), key: key << 56, at: 1) }
         network.run(for: 100)
         network.clear()
         network.run(for: 100)
         #expect(network[0].store.entryCount == 0 && network[0].store.tombstoneCount == 1)
-        _ = try network.write(.put(7), key: 7 << 56, at: away)
+        _ = try network.write(.put(7), key: 7 << 56, at: 1)
         _ = try network.write(.put(8), key: 8 << 56, at: 0)
         network.heal()
         #expect(network.run(atMost: 8_000) { network.isSettled })
         #expect(network[0].store.entryCount == 2 && network[0].store.value(7 << 56) == 7)
-        #expect(network[1].store.value(8 << 56) == 8)
+        #expect(network[copies - 1].store.value(8 << 56) == 8)
     }
 
     /// Cache rule 19: past the share of the budget, absent nodes are void.
     @Test func aNodeThatReturnsAfterTombstonesWereForgottenWithoutItIsEmptyHanded() throws {
-        let network = try ReplicaNetwork.settled {
+        let network = try ReplicaNetwork.settled(nodes: 2, copies: 1) {
             $0.settlingTime = 5_000
             $0.compareInterval = 1_000
         }
         _ = try network.write(.put(1))
-        network.cut(0, 2)
-        network.cut(1, 2)
+        network.cut(0, 1)
         network.run(for: 4_000)
-        let lost = try network.write(.put(50), key: 7, at: 2)
+        let lost = try network.write(.put(50), key: 7, at: 1)
         network.run(for: 100)
         _ = try network.write(.delete)
         network.run(for: 1_500)
@@ -205,7 +202,7 @@ struct ReplicaHealingTests {
         network.run(for: 8_000) { wasKnown = wasKnown || network[0].replica.knows(id) }
         #expect(!wasKnown, "its client would be told that it is done")
         #expect(network.isSettled)
-        #expect(network[0].store.entryCount == 0 && network[2].store.entryCount == 0)
+        #expect(network[0].store.entryCount == 0 && network[1].store.entryCount == 0)
     }
 
     /// Cache rule 19: those who are there are asked at once.
@@ -330,7 +327,8 @@ struct ReplicaHealingTests {
 
     /// Cache rule 19: a tombstone that comes late is older than those that all know of already.
     @Test(.optimisedOnly) func aTombstoneThatCameLateIsKeptForThoseWhoAreAway() throws {
-        let network = try ReplicaNetwork.settled(nodes: 4) {
+        // Under terms, the node that is cut off would refuse the delete.
+        let network = try ReplicaNetwork.settled(nodes: 4, termRules: .off) {
             $0.compareInterval = 1_000
             $0.settlingTime = 3_000
         }
@@ -398,7 +396,7 @@ struct ReplicaHealingTests {
             let isServed = (0..<2).contains { network[$0].replica.route(isRead: false) == .execute }
             waited += isServed ? 0 : 1
         }
-        #expect(network.isSettled)
+        #expect(network.run(atMost: 5_000) { network.isSettled })
         #expect(waited <= 50)
         #expect(network[0].store.entryCount == 40)
     }

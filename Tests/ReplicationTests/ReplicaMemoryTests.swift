@@ -132,9 +132,8 @@ struct ReplicaMemoryTests {
 
     /// Cache rule 18: what was written on its side of a split is nowhere else yet.
     @Test func aCopyWithoutRoomKeepsWhatNobodyElseHolds() throws {
-        let network = try ReplicaNetwork.settled()
+        let network = try ReplicaNetwork.settled(nodes: 2)
         network.cut(0, 1)
-        network.cut(1, 2)
         network.run(for: 4_000)
         _ = try network.write(.put(7), key: 7, at: 1)
         network.heal()

@@ -46,8 +46,12 @@ extension ReplicaNetwork {
         settledAt.append((now, order.filter { node($0).isRunning && !node($0).isLeaving }.prefix(copies).count))
     }
 
-    /// An acknowledged write, or a newer one, survives unless as many nodes failed as held it.
+    /// An acknowledged write, or a newer one, survives unless as many nodes failed as held it. Terms may also clear
+    /// it after a crash, but then leave no older value.
     func checkAcknowledged(_ comment: String) {
+        if let clear = clears.first {
+            #expect(kills.contains { $0.at <= clear }, "\(comment): cleared without a crash")
+        }
         var newest: [UInt64: ReplicaClients.Acknowledged] = [:]
         for written in clients.acknowledged where !mayBeLost(written) {
             if newest[written.request.key].map({ $0.version < written.version }) ?? true {
@@ -57,7 +61,8 @@ extension ReplicaNetwork {
         let primary = nodes.first { $0.isRunning && $0.replica.route(isRead: true) == .execute }
         for (key, written) in newest.sorted(by: { $0.key < $1.key }) {
             let entry = primary?.store.held[key]
-            if written.request.operation == .delete, entry == nil { continue }
+            let wasCleared = clears.contains { $0 >= written.request.startedAt }
+            if entry == nil, written.request.operation == .delete || wasCleared { continue }
             #expect(
                 entry.map { $0.version >= written.version } ?? false,
                 "\(comment): \(written) is lost or undone: \(String(describing: entry))")

@@ -7,11 +7,15 @@ import Testing
 
 /// Helpers for writing scenarios.
 extension ReplicaNetwork {
+    /// Under terms, both sides of a split take writes only if there are two nodes. Nodes with old data have no terms.
     static func settled(
-        nodes: Int = 3, copies: Int = 2, seed: UInt64 = 1, _ change: (inout ReplicationSettings) -> Void = { _ in }
+        nodes: Int = 3, copies: Int = 2, seed: UInt64 = 1, termRules: TermRules = .on,
+        _ change: (inout ReplicationSettings) -> Void = { _ in }
     ) throws -> ReplicaNetwork {
-        let network = ReplicaNetwork(nodes: nodes, copies: copies, seed: seed, change)
-        try #require(network.run(atMost: 3_000) { network.isSettled })
+        let network = ReplicaNetwork(nodes: nodes, copies: copies, seed: seed, termRules: termRules, change)
+        try #require(network.run(atMost: 3_000) { network.isSettled && network[0].replica.cacheGrant.access == .open })
+        // The attestation has to reach the other nodes.
+        network.run(for: 20)
         return network
     }
 

@@ -83,7 +83,7 @@ final class ReplicaNetwork {
 
     let copies: Int
     var settings = ReplicationSettings()
-    var termRules = TermRules.off
+    var termRules: TermRules
     private(set) var now: MonotonicTime = 10_000
     var random: SeededRandom
     private(set) var nodes: [Node] = []
@@ -118,16 +118,19 @@ final class ReplicaNetwork {
     private(set) var messagesSent = 0
     let clients = ReplicaClients()
     private(set) var kills: [(at: MonotonicTime, id: NodeID)] = []
+    /// When a primary cleared contents that it could not prove (Cache rule 44).
+    private(set) var clears: [MonotonicTime] = []
     /// Pauses in which others may take over.
     private(set) var sleeps: [(at: MonotonicTime, id: NodeID)] = []
     /// When all was well, and on how many nodes everything was.
     var settledAt: [(at: MonotonicTime, holders: Int)] = []
 
     init(
-        nodes count: Int = 3, copies: Int = 2, seed: UInt64 = 1,
+        nodes count: Int = 3, copies: Int = 2, seed: UInt64 = 1, termRules: TermRules = .on,
         _ change: (inout ReplicationSettings) -> Void = { _ in }
     ) {
         self.copies = copies
+        self.termRules = termRules
         random = SeededRandom(seed: seed)
         order = (0..<count).map { NodeID("n\($0)")! }
         change(&settings)
@@ -420,7 +423,8 @@ final class ReplicaNetwork {
             case .release(let token, let copies): clients.release(token, copies: copies, node, self)
             case .refuse(let token, let refusal): clients.refuse(token, refusal, node, self)
             case .merge(let time): _ = node.clock.merge(Version(time: time, node: 0), now: moment(at: node).wall)
-            case .routeChanged, .dropped, .cleared: break
+            case .cleared: clears.append(now)
+            case .routeChanged, .dropped: break
             }
         }
     }

@@ -211,7 +211,8 @@ struct ReplicaReignTests {
 
     /// Cache rule 2 ◆: without edit numbers an old copy of the record makes a struck copy complete again.
     @Test func aStruckCopyIsNotMadeCompleteByAnEarlierEdit() throws {
-        let network = try ReplicaNetwork.settled()
+        // Terms would clear the partition whatever the record says, because its only complete copy has crashed.
+        let network = try ReplicaNetwork.settled(termRules: .off)
         let before = try #require(network[0].replica.record)
         network.pause(1, for: 4_000)
         network.run(for: 3_000)
@@ -231,7 +232,8 @@ struct ReplicaReignTests {
 
     /// Cache rules 2, 17: two complete copies began a whole reign of the same number.
     @Test func ofTwoWholeReignsOneIsLeftAndNothingIsLost() throws {
-        let network = try ReplicaNetwork.settled(copies: 3)
+        // Under terms, neither of the two would take a write.
+        let network = try ReplicaNetwork.settled(copies: 3, termRules: .off)
         network.kill(0)
         network.cut(1, 2)
         network.run(for: 4_000)

@@ -74,16 +74,16 @@ struct ReplicaRestartTests {
 
     /// Cache rules 18, 34: the writes of its new reign are nowhere else.
     @Test func aReleasedCopyThatReignsAgainIsNeededAgain() throws {
-        let network = try ReplicaNetwork.settled { $0.compareInterval = 1_000 }
+        let network = try ReplicaNetwork.settled(nodes: 2) { $0.compareInterval = 1_000 }
         _ = try network.write(.put(1))
         try network.release(0)
-        for other in [1, 2] { network.cut(0, other) }
+        network.cut(0, 1)
         try #require(network.run(atMost: 10_000) { network[0].replica.isServing })
         _ = try network.write(.put(2))
         network.heal()
         try #require(network.run(atMost: 5_000) { network.isNeeded(0) })
         #expect(network.run(atMost: 10_000) { !network.isNeeded(0) })
-        #expect((0..<3).map { network[$0].store.value(1) } == [2, 2, 2])
+        #expect((0..<2).map { network[$0].store.value(1) } == [2, 2])
     }
 
     /// They are not stopped in the same moment: who goes on for longer knows better.

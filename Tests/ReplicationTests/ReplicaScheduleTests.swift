@@ -8,8 +8,11 @@ import Testing
 struct ReplicaScheduleTests {
     static let seeds = Seeds.upTo(60)
 
-    @Test(.optimisedOnly, arguments: Self.seeds) func nothingAcknowledgedIsLost(_ seed: UInt64) {
-        ReplicaSchedule(seed: seed, withSplits: seed % 3 == 0).run()
+    /// Old data has no terms until it has moved. It holds queues, so nothing may clear it.
+    @Test(.optimisedOnly, arguments: Self.seeds, [TermRules.on, .off])
+    func nothingAcknowledgedIsLost(_ seed: UInt64, termRules: TermRules) {
+        let network = ReplicaSchedule(seed: seed, withSplits: seed % 3 == 0).run { $0.termRules = termRules }
+        #expect(termRules == .on || network.clears.isEmpty)
     }
 
     /// Any write reveals a broken stream. Most partitions of a small cluster get none.

@@ -174,7 +174,8 @@ struct ReplicaWriteTests {
     /// There it is not done again, nor answered before what it has written is held: at once where the receipt names the
     /// key, and otherwise when all is there. Nor is it done again by who takes over next.
     @Test(arguments: [nil, TouchedKey.several]) func aWriteElsewhereIsKnownOnceItIsHere(touched: TouchedKey?) throws {
-        let network = try ReplicaNetwork.settled()
+        // Under terms, the node that is cut off would refuse the write.
+        let network = try ReplicaNetwork.settled(termRules: .off)
         network.clients.touched = touched
         network.cut(0, 2)
         network.cut(1, 2)

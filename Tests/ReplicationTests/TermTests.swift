@@ -7,10 +7,9 @@ import Testing
 
 /// Cache rules 42 to 46. n0 and n1 are the roster owners, n0 the first. Key 1 has the value 1.
 struct TermTests {
-    private func upgraded(nodes: Int = 3, copies: Int = 2) throws -> ReplicaNetwork {
+    private func written(nodes: Int = 3, copies: Int = 2) throws -> ReplicaNetwork {
         let network = try ReplicaNetwork.settled(nodes: nodes, copies: copies)
         _ = try network.write(.put(1))
-        network.termRules = .on
         network.run(for: 600)
         #expect(try read(network) == 1)
         return network
@@ -48,21 +47,21 @@ struct TermTests {
     }
 
     @Test func theHeirOfAKilledPrimaryServesAtOnce() throws {
-        let network = try upgraded()
+        let network = try written()
         network.kill(0)
         #expect(network.run(atMost: 30) { isOpen(network[1], network) })
         #expect(try read(network) == 1)
     }
 
     @Test func aNodeThatIsCutOffTakesOverButRefusesRequests() throws {
-        let network = try upgraded()
+        let network = try written()
         for other in [0, 2] { network.cut(1, other) }
         network.run(for: 5_000) { #expect(!isOpen(network[1], network)) }
         #expect(network[1].replica.isServing && network[1].replica.cacheGrant.access == .noMajority)
     }
 
     @Test func aStruckCopyIsClearedOnceThePrimaryHasCrashed() throws {
-        let network = try upgraded()
+        let network = try written()
         try strikeTheCopy(network)
         network.kill(0)
         network.loses = { _, _ in false }
@@ -72,7 +71,7 @@ struct TermTests {
     }
 
     @Test(arguments: [false, true]) func aStruckCopyIsHiddenUntilThePrimaryIsBack(isLate: Bool) throws {
-        let network = try upgraded()
+        let network = try written()
         network.run(for: 10)
         try strikeTheCopy(network)
         network.pause(0, for: isLate ? 66_000 : 6_000)
@@ -84,7 +83,7 @@ struct TermTests {
     }
 
     @Test func aWriteIsAnsweredOnlyOnceAMajorityKnowsOfTheStrike() throws {
-        let network = try upgraded()
+        let network = try written()
         network.loses = { _, _ in true }
         let id = network.clients.issue(.put(2), key: 1, at: 0, network)
         network.run(for: 900)
@@ -92,7 +91,7 @@ struct TermTests {
     }
 
     @Test func aNodeThatHasCrashedIsNoWitness() throws {
-        let network = try upgraded(copies: 3)
+        let network = try written(copies: 3)
         for other in [0, 1] { network.cut(2, other) }
         _ = try network.write(.put(2))
         for index in [0, 1] { network.kill(index) }
@@ -102,7 +101,7 @@ struct TermTests {
     }
 
     @Test func aMajorityOnEmptyDisksTakesNoOldValueFromTheThird() throws {
-        let network = try upgraded(copies: 3)
+        let network = try written(copies: 3)
         let kept = stop(2, network)
         _ = try network.write(.put(2))
         for index in [0, 1] { network.kill(index) }
@@ -119,7 +118,7 @@ struct TermTests {
     }
 
     @Test(arguments: [2, 3]) func nodesThatStopInTurnKeepTheLastValue(count: Int) throws {
-        let network = try upgraded(nodes: count)
+        let network = try written(nodes: count)
         var kept = [stop(0, network)]
         _ = try network.write(.put(2), at: 1)
         for index in 1..<count { kept.append(stop(index, network)) }
@@ -132,7 +131,7 @@ struct TermTests {
     }
 
     @Test func ofTwoNodesASnapshotIsClearedIfTheOtherWentOnAndCrashed() throws {
-        let network = try upgraded(nodes: 2)
+        let network = try written(nodes: 2)
         let kept = stop(0, network)
         _ = try network.write(.put(2), at: 1)
         network.kill(1)
@@ -144,7 +143,7 @@ struct TermTests {
     }
 
     @Test func ofTwoNodesOneThatCrashesDuringACutClearsNothingOfTheOther() throws {
-        let network = try upgraded(nodes: 2)
+        let network = try written(nodes: 2)
         network.cut(0, 1)
         network.kill(1)
         network.start(1)
@@ -155,7 +154,7 @@ struct TermTests {
     }
 
     @Test func theLastOfThreeServesAgainOnceTheOthersAreRemoved() throws {
-        let network = try upgraded()
+        let network = try written()
         for index in [0, 2] { network.kill(index) }
         network.run(for: 2_000)
         #expect(network[1].replica.cacheGrant.access == .noMajority)

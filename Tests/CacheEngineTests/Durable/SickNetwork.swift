@@ -31,6 +31,7 @@ final class SickNetwork {
             self.node = node
             self.cluster = cluster
             replication = ReplicationCore(own: CopyID(cluster.own), settings: ReplicationSettings(), at: moment)
+            _ = replication.setTermRules(.on)
         }
 
         func route(hops: Int = 0) -> ReplicaRoute { replica?.route(isRead: false, hops: hops) ?? .wait }

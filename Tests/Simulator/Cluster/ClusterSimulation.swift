@@ -123,8 +123,7 @@ package struct ClusterSimulation {
             entriesMoved: 0, story: trace.story, lines: trace.lines)
     }
 
-    /// Every seventh cluster has not finished its upgrade. Terms would hide most mutants of the other rules.
-    private var followsTermRules: Bool { mutant.map(Mutant.ofTerms.contains) ?? (seed % 7 != 0) }
+    private var followsTermRules: Bool { mutant.map(Mutant.withoutTerms.contains) != true }
 
     private func runCluster() -> Outcome {
         let machines = nodes + Self.spares

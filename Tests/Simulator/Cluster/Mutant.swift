@@ -99,8 +99,8 @@ package enum Mutant: String, CaseIterable, Sendable {
     /// A node that has crashed loads the snapshot of an earlier stop.
     case loadAfterCrash = "load-after-crash"
 
-    /// The mutants that need the rules for terms.
-    static let ofTerms: [Mutant] = [.serveWithoutLease, .showUnproven, .loadAfterCrash]
+    /// The mutants that run without the rules for terms.
+    static let withoutTerms: [Mutant] = [.skipTerms]
 
     // Structure mutants.
 
