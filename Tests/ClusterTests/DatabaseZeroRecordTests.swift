@@ -7,11 +7,11 @@ struct DatabaseZeroRecordTests {
     @discardableResult
     private func update(
         _ record: inout DatabaseZeroRecord, id: UInt64 = 7, isOpen: Bool = false, hasMoved: Bool = false,
-        isComplete: Bool = true, hasDisk: Bool = true, at now: WallTime = 100
+        isComplete: Bool = true, at now: WallTime = 100
     ) -> DatabaseZeroStage {
         let news = DatabaseZeroRecord.News(
             manifestID: id, isGateOpen: isOpen, hasMoved: hasMoved, isComplete: isComplete)
-        record.update(with: news, hasDisk: hasDisk, now: now)
+        record.update(with: news, now: now)
         return record.stage
     }
 
@@ -37,12 +37,6 @@ struct DatabaseZeroRecordTests {
         update(&record, isOpen: true, hasMoved: true)
         #expect(update(&record, id: 8, isComplete: false) == .waiting)
         #expect(update(&record, id: 8) == .cache && record == DatabaseZeroRecord(.cache))
-    }
-
-    @Test func aNodeWithoutADiskKeepsTheCacheUnlessOthersHaveMoved() {
-        var record = DatabaseZeroRecord(.cache)
-        #expect(update(&record, isOpen: true, hasDisk: false) == .cache)
-        #expect(update(&record, isOpen: true, hasMoved: true, hasDisk: false) == .moved)
     }
 
     @Test func theFileIsOneLine() {

@@ -155,24 +155,4 @@ struct TakenOverTests {
         try jobs.enqueue([tick])
         #expect(try jobs.lease().isEmpty && oldestReadyAt() == jobs.time)
     }
-
-    @Test func beforeTheFinishACommandLosesWhatThePreviousReleaseCannotRead() {
-        var timed = NewJob.make { $0.hasOwnTimeout = true }
-        var plain = NewJob.make()
-        (timed.plan, plain.plan) = (JobPlan(), JobPlan())
-        timed.plan?.followUps = [FollowUp(on: .dead, .make { $0.hasOwnTimeout = true })]
-        plain.plan?.followUps = [FollowUp(on: .dead, .make())]
-        func commands(_ job: NewJob, spares: Bool, _ outcome: Settlement.Outcome) -> [JobCommand] {
-            let (request, token) = (EnqueueRequest(queue: "q", jobs: [job]), JobToken(rawValue: 1))
-            let put = ScheduleRequest.Change.put(Schedule(cron: "", zone: "", job: job), isPaused: nil, rules: nil)
-            return [
-                .enqueue(request), .many([request]), .schedule(ScheduleRequest(ScheduleName(queue: "q", id: "s"), put)),
-                .step(StepRequest(id: .lowest, name: "n", .spawn(token, jobs: [job], queue: nil))),
-                .retry(.lowest, spares: spares), .redrive(queue: "q", type: nil, max: 1, spares: spares),
-                .settle([Settlement(id: .lowest, token: token, outcome: outcome)]),
-            ]
-        }
-        let new = commands(timed, spares: true, .postpone(JobError(kind: "E"), atLeast: 7))
-        #expect(new.map(\.beforeFinish) == commands(plain, spares: false, .failure(retryIn: 7)))
-    }
 }

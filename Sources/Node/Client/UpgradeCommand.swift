@@ -15,9 +15,6 @@ package struct UpgradeCommand: ParsableCommand {
                 Run it once, at any node, when all nodes have run well on this release. It is refused while a node is \
                 absent or older, and names those. A new cluster does not need it. The token needs the role admin.
 
-                Redis database 0 then moves to disk, and evicts nothing. If you use it as a cache, end its URL with /1 \
-                first.
-
                 EXAMPLES
                   tribe upgrade finish
                 """)
@@ -29,10 +26,6 @@ package struct UpgradeCommand: ParsableCommand {
 
         private static let warning =
             "Afterwards there is no way back: the previous release can no longer join this cluster.\n"
-            + "Redis database 0 pauses while its keys move to disk, and then evicts nothing. If it is a cache, end its "
-            + "URL with /1 first.\n"
-        /// Milliseconds for the node to weigh the keys of database 0.
-        private static let weighingTime = 600_000
 
         func run() throws {
             try reportingFailures {
@@ -55,8 +48,7 @@ package struct UpgradeCommand: ParsableCommand {
             var json = JSONWriter()
             json.object { $0.member("confirm", isConfirmed) }
             return try options.client().request(
-                "POST", "/v1/cluster/upgrade/finish", headers: [("Content-Type", "application/json")], body: json.bytes,
-                waitingFor: Self.weighingTime
+                "POST", "/v1/cluster/upgrade/finish", headers: [("Content-Type", "application/json")], body: json.bytes
             ).body
         }
     }

@@ -20,19 +20,15 @@ import Testing
         try FileManager.default.createDirectory(at: folder, withIntermediateDirectories: true)
     }
 
-    /// Begins to write, and has `then` called on the loop of the run.
-    private func write(
-        _ cache: TestCache, isLast: Bool = true, seed: PlacementSeed? = nil,
-        then: @escaping @Sendable (SnapshotRun) -> Void = { _ in }
-    ) -> SnapshotRun.Outcome? {
+    private func write(_ cache: TestCache, isLast: Bool = true, seed: PlacementSeed? = nil) -> SnapshotRun.Outcome? {
         let outcome = Monitor<SnapshotRun.Outcome?>(nil)
         let (path, loop) = (path, cache.directory.shards[0].loop)
         let header = SnapshotHeader(seed: seed ?? cache.directory.seed, boot: Self.boot, time: 1, isLast: isLast)
         loop.wait {
-            then(
-                SnapshotRun(
-                    path, header, of: cache.directory, on: loop, savedState: { _ in Self.savedState }
-                ) { ended in outcome.withLock { $0 = ended } })
+            _ = SnapshotRun(path, header, of: cache.directory, on: loop, savedState: { _ in Self.savedState }) {
+                ended in
+                outcome.withLock { $0 = ended }
+            }
         }
         #expect(outcome.wait { $0 != nil })
         return outcome.now
@@ -225,15 +221,5 @@ import Testing
         guard case .failed(let reason) = write(cache) else { return #expect(Bool(false), "it was written") }
         #expect(reason.contains("snapshot.new"))
         #expect(try Data(contentsOf: URL(fileURLWithPath: path)) == before)
-    }
-
-    @Test func aRunThatIsCancelledLeavesNothing() throws {
-        defer { try? FileManager.default.removeItem(at: folder) }
-        let cache = try TestCache(loops: 4)
-        for number in 0..<5_000 { cache.put("key \(number)", Self.text(number)) }
-        guard case .cancelled = write(cache, then: { $0.cancel() }) else {
-            return #expect(Bool(false), "it was not cancelled")
-        }
-        #expect(try FileManager.default.contentsOfDirectory(atPath: folder.path).isEmpty)
     }
 }

@@ -40,42 +40,49 @@ struct LinkTableTests {
         #expect(network.nodes[a]!.dials.count + network.nodes[b]!.dials.count >= 3)
     }
 
-    /// Cache rule 33.
-    @Test func olderNodesAreRefusedOnceAPeerOffersNoOlderVersion() {
+    /// Returns the versions that the table offers, or nil if it refuses the peer.
+    @discardableResult
+    private func greet(_ table: inout LinkTable, as id: NodeID, _ number: UInt64, _ versions: ClosedRange<UInt16>)
+        -> ClosedRange<UInt16>?
+    {
         var random = SeededRandom(seed: 1)
-        let roster = LinkNetwork.roster(["a", "b", "c"])
         let moment = Moment(monotonic: 1_000, wall: 1_000)
-        var table = LinkTable(own: LinkNetwork.identity(a), roster: roster)
-        for (id, number, versions) in [(b, 2, 5...13), (c, 4, 1...4)] as [(NodeID, UInt64, ClosedRange<UInt16>)] {
-            let hello = Hello(
-                versions: versions, cluster: "test", identity: LinkNetwork.identity(id), kind: .control, round: 1,
-                roster: roster.version)
-            _ = table.step(.accepted(ConnectionID(rawValue: number), claimed: nil), at: moment, using: &random)
-            _ = table.step(.received(ConnectionID(rawValue: number), hello.frame), at: moment, using: &random)
-        }
-        #expect(table.version(of: b) == 13 && table.version(of: c) == nil && table.versions == 5...14)
+        let hello = Hello(
+            versions: versions, cluster: "test", identity: LinkNetwork.identity(id), kind: .control,
+            round: UInt32(number), roster: table.roster.version)
+        _ = table.step(.accepted(ConnectionID(rawValue: number), claimed: id), at: moment, using: &random)
+        _ = table.step(.received(ConnectionID(rawValue: number), hello.frame), at: moment, using: &random)
+        return table.version(of: id) == nil ? nil : table.versions
     }
 
-    @Test(arguments: [13, 14])
-    func anOpenGateRefusesOlderPeers(required: UInt16) {
-        var random = SeededRandom(seed: 1)
-        let (roster, moment) = (LinkNetwork.roster(["a", "b", "c"]), Moment(monotonic: 1_000, wall: 1_000))
-        var table = LinkTable(own: LinkNetwork.identity(a), roster: roster)
-        table.versionRequired = required
-        func greet(_ id: NodeID, _ number: UInt64, _ versions: ClosedRange<UInt16>) {
-            let hello = Hello(
-                versions: versions, cluster: "test", identity: LinkNetwork.identity(id), kind: .control,
-                round: UInt32(number), roster: roster.version)
-            _ = table.step(.accepted(ConnectionID(rawValue: number), claimed: nil), at: moment, using: &random)
-            _ = table.step(.received(ConnectionID(rawValue: number), hello.frame), at: moment, using: &random)
-        }
-        greet(b, 2, 4...14)
-        greet(c, 4, 4...13)
-        #expect(table.version(of: b) == 14 && table.version(of: c) == (required == 13 ? 13 : nil))
-        table.versionRequired = 14
-        #expect(table.outdatedPeers == (required == 13 ? [c] : []))
-        greet(c, 6, 4...14)
-        #expect(table.version(of: c) == 14 && table.versions == 4...14)
+    private func makeTable() -> LinkTable {
+        LinkTable(own: LinkNetwork.identity(a), roster: LinkNetwork.roster(["a", "b", "c"]))
+    }
+
+    @Test func aNodeWorksBesideThePreviousReleaseAndAdoptsNoPeersLowestVersion() {
+        var table = makeTable()
+        #expect(greet(&table, as: b, 2, 15...15) == 4...15)
+        #expect(greet(&table, as: c, 4, 4...13) == nil)
+        #expect(greet(&table, as: c, 6, 5...14) == 4...15 && table.version(of: c) == 14)
+    }
+
+    @Test func anOpenGateRefusesOlderPeers() {
+        var table = makeTable()
+        greet(&table, as: b, 2, 5...14)
+        table.versionRequired = 15
+        #expect(table.outdatedPeers == [b])
+        #expect(greet(&table, as: c, 4, 5...14) == nil && greet(&table, as: c, 6, 4...15) == 4...15)
+    }
+
+    /// Durable rule 12.
+    @Test func aNodeWithOldDataOffersOnlyTheLatestVersionUntilThatHasMoved() {
+        var table = makeTable()
+        greet(&table, as: b, 2, 4...14)
+        table.offersOnlyLatest = true
+        #expect(table.outdatedPeers == [b] && table.versions == 15...15)
+        #expect(greet(&table, as: c, 4, 4...14) == nil && table.incompatiblePeers == [c])
+        table.offersOnlyLatest = false
+        #expect(greet(&table, as: c, 6, 4...14) == 4...15 && table.outdatedPeers.isEmpty)
     }
 
     /// The secret of a link goes, at one end or at both at once.
@@ -180,7 +187,7 @@ struct LinkTableTests {
     }
 
     private func makeHello(
-        _ identity: PeerIdentity, cluster: String = "test", versions: ClosedRange<UInt16> = 4...13,
+        _ identity: PeerIdentity, cluster: String = "test", versions: ClosedRange<UInt16> = 4...14,
         kind: LinkKind = .control, round: UInt32 = 1, generation: Int = 1
     ) -> Hello {
         Hello(
@@ -208,15 +215,15 @@ struct LinkTableTests {
 
     @Test(
         arguments: [
-            ("x", "test", 4...13, LinkKind.control, nil, GoodbyeReason.notInRoster),
-            ("a", "other", 4...13, .control, nil, .wrongCluster),
+            ("x", "test", 4...14, LinkKind.control, nil, GoodbyeReason.notInRoster),
+            ("a", "other", 4...14, .control, nil, .wrongCluster),
             ("a", "test", 1...3, .control, nil, .version),
-            ("a", "test", 15...16, .control, nil, .version),
-            ("a", "test", 4...13, .bulk, nil, .noControl),
-            ("a", "test", 4...13, .control, "c", .wrongIdentity),
+            ("a", "test", 16...17, .control, nil, .version),
+            ("a", "test", 4...14, .bulk, nil, .noControl),
+            ("a", "test", 4...14, .control, "c", .wrongIdentity),
             ("a", "test", 4...9, .control, nil, .version),
-            ("a", "test", 4...12, .control, nil, .version),
-            ("b", "test", 4...13, .control, nil, .wrongIdentity),
+            ("a", "test", 4...13, .control, nil, .version),
+            ("b", "test", 4...14, .control, nil, .wrongIdentity),
         ] as [(String, String, ClosedRange<UInt16>, LinkKind, String?, GoodbyeReason)])
     func aRejectedPeerIsToldTheReason(
         id: String, cluster: String, versions: ClosedRange<UInt16>, kind: LinkKind, claimed: String?,

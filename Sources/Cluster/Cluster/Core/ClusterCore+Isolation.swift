@@ -84,7 +84,7 @@ extension LinkRejection {
         switch reason {
         case .wrongCluster: "it belongs to another cluster; compare \"cluster\" in the settings of both nodes"
         case .notInRoster, .rosterOutdated: "the two rosters differ; give both nodes the newest cluster.json"
-        case .version: "it speaks another version of the protocol; upgrade the older node"
+        case .version: "it speaks another version of the protocol; compare the releases of both nodes"
         case .unknown, .leaving, .replaced, .uidConflict, .bootSuperseded, .wrongIdentity, .noControl, .closed,
             .malformed:
             detail

@@ -25,7 +25,7 @@ package enum ClusterInput: Sendable {
     case send([PeerMessage])
     /// This node was removed from the roster, and its data is no longer needed.
     case depart
-    /// `LinkTable.versionRequired` has risen, so the links to older nodes must be closed.
+    /// The links to `LinkTable.outdatedPeers` must be closed.
     case versionRaised
     /// The node was told to stop.
     case leave

@@ -1,15 +1,19 @@
 package import Reactor
 
-/// What a node gives Redis clients in database 0 (Durable rule 12).
+/// How far a node's Redis database 0 has come from the cache to the disk (Durable rule 12).
 package enum DatabaseZeroStage: UInt8, Sendable {
-    /// The node has no keys of its own there, and does not know its cluster's gate yet. Commands wait.
+    /// The node has no keys of its own there, and does not know its cluster's stage yet.
     case waiting = 0
-    /// Database 0 is the HTTP cache, as in the previous release.
+    /// The keys are in the HTTP cache, where earlier releases kept them.
     case cache = 1
-    /// Gate 14 is open, and the keys are on their way to the log. Commands are refused.
+    /// Gate 14 is open, and the keys are on their way to the log.
     case closed = 2
-    /// Database 0 is durable.
+    /// No keys are left to move.
     case moved = 3
+
+    /// Whether the cache may hold keys of durable databases. No client may reach it then, because it has no terms.
+    package var hasOldData: Bool { self == .cache || self == .closed }
+    package var isGateOpen: Bool { self == .closed || self == .moved }
 }
 
 /// A node's stage, as its data directory keeps it: the node must know it before it hears from any peer. A pure core.
@@ -41,8 +45,8 @@ package struct DatabaseZeroRecord: Equatable, Sendable {
 
     package init(_ stage: DatabaseZeroStage) { self.stage = stage }
 
-    package mutating func update(with news: News, hasDisk: Bool, now: WallTime) {
-        if stage == .closed || stage == .moved, manifestID != news.manifestID { self = DatabaseZeroRecord(.waiting) }
+    package mutating func update(with news: News, now: WallTime) {
+        if stage.isGateOpen, manifestID != news.manifestID { self = DatabaseZeroRecord(.waiting) }
         if news.hasMoved {
             stage = .moved
             manifestID = news.manifestID
@@ -52,7 +56,7 @@ package struct DatabaseZeroRecord: Equatable, Sendable {
         // A node that has lost its registry must not go back.
         guard stage == .cache || (stage == .waiting && news.isComplete) else { return }
         stage = .cache
-        guard news.isGateOpen, hasDisk else { return }
+        guard news.isGateOpen else { return }
         stage = .closed
         manifestID = news.manifestID
         closedAt = now

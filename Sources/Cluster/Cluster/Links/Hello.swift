@@ -29,12 +29,11 @@ package struct Hello: Hashable, Sendable {
         self.introduction = introduction
     }
 
-    /// The versions that this program offers. Never raise the lower bound: a peer takes a bound of 5 or more to
-    /// mean that the cluster has switched to durable databases.
-    package static let versionsSpoken: ClosedRange<UInt16> = 4...14
-    package static let versionWithDurableDatabases: UInt16 = 5
+    /// The versions that this program offers. The lower bound is below `versionOldest`, because the previous release
+    /// takes any higher one to mean that its cluster has switched to durable databases, and adopts it as its own.
+    package static let versionsSpoken: ClosedRange<UInt16> = 4...15
     /// Peers that do not speak this version are always refused.
-    package static let versionOldest: UInt16 = 13
+    package static let versionOldest: UInt16 = 14
 
     /// Higher rounds are rejected, so that further dials cannot soon overflow the counter.
     private static let roundMax = UInt32.max / 2

@@ -27,7 +27,6 @@ extension LinkTable {
         }
         guard let peerIndex = peerIndex(of: hello.identity.id), let connection = connections[id] else { return }
         guard let version = hello.version(with: versions) else { return }
-        versionMin = max(versionMin, hello.versions.lowerBound)
         let greeted = Session(peer: hello.identity, version: version)
         let kind = hello.kind
         let round = id.isDialled ? connection.round : hello.round

@@ -43,7 +43,7 @@ actor BackupService: NodeService {
             cluster: settings.cluster, version: TribeVersion.text, time: exchange.loop.now,
             jobPartitions: settings.jobPartitions, hasCache: hasCache)
         let check = DatabaseZeroCheck(node)
-        header.hasDurableZero = check.stage == .moved
+        header.hasDurableZero = true
         BackupStream(node: node, exchange: exchange).start(with: header) { () throws(Problem) in
             let sources: [any BackupSource] =
                 [try JobBackup(node), RegistryBackup(node)] + (hasCache ? [CacheBackup(node)] : [])

@@ -15,10 +15,7 @@ extension CacheService {
 
     package var findings: [Finding] {
         var findings: [Finding] = []
-        let isSaved =
-            settings.snapshotInterval != nil
-            || (begin.dataDirectory != nil && LoopParts.of(loop).node.live.zeroStage != .cache)
-        if directory.account.hasUnloggedEntries, !isSaved, !settings.isDevelopment {
+        if directory.account.hasUnloggedEntries, begin.dataDirectory == nil, !settings.isDevelopment {
             findings.append(Finding(.keptUnsaved))
         }
         if snapshotStatistics?.isFailing == true { findings.append(Finding(.snapshotFailed)) }

@@ -23,7 +23,7 @@ extension CacheService {
         let live = LoopParts.of(loop).node.live
         for database in DatabaseID.all {
             let count = shards.reduce(0) { $0 + $1[database.index] }
-            if !live.isOutdated(database) {
+            if live.isSelectable(database) {
                 if count > 0 { family.add(count, ("database", "\(database.number)")) }
             } else if database == .httpCache {
                 family.add(count, ("database", MetricName.httpCacheLabel))

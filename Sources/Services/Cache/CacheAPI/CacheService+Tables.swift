@@ -24,9 +24,21 @@ extension CacheService {
         bodyMax: @escaping @Sendable (NodeContext) -> Int = { _ in APIRoute.unusedBodyMax },
         wait: (@Sendable (_ query: Span<UInt8>) -> Interval)? = nil
     ) -> (action: KeyedAction, route: APIRoute) {
-        let route = Route<RouteHandler>(method, pattern, operation, .anywhere(action.handler))
+        let route = Route<RouteHandler>(method, pattern, operation, guarded(action.handler))
         let names = operation.parameters.compactMap { CacheQuery.Name(rawValue: $0.name) }
         return (action, APIRoute(route, bodyMax: bodyMax, wait: wait, refuse: { refuse($0, $1, allowed: names) }))
+    }
+
+    /// Refuses requests while the cache has old data, which they could change.
+    @inline(__always)
+    private static func guarded(_ handle: @escaping APIRoute.Handler) -> RouteHandler {
+        .anywhere { service, exchange, body in
+            if service.node.live.hasOldData {
+                exchange.respond(Problem.oldData)
+            } else {
+                handle(service, exchange, body)
+            }
+        }
     }
 
     /// Adds the faults of the values, which only `CacheQuery` reads, so that one answer names them all.
@@ -42,13 +54,13 @@ extension CacheService {
     }
 
     private static let otherRoutes: [APIRoute] = [
-        APIRoute(Route(.post, "/v1/cache/batch", .runCacheBatch, .anywhere(CacheBatch.handle))) { _ in
+        APIRoute(Route(.post, "/v1/cache/batch", .runCacheBatch, guarded(CacheBatch.handle))) { _ in
             APIRoute.batchBodyMax
         },
-        APIRoute(Route(.get, "/v1/cache", .listCacheKeys, .anywhere(CacheListing.handle))),
-        APIRoute(Route(.get, "/v1/prefixes", .surveyPrefixes, .anywhere(PrefixSurvey.handle))),
-        APIRoute(Route(.get, "/v1/hot-keys", .listHotKeys, .anywhere(HotKeyReport.handle))),
-        APIRoute(Route(.delete, "/v1/cache", .invalidateCache, .anywhere(CacheHandlers.deleteMany))),
+        APIRoute(Route(.get, "/v1/cache", .listCacheKeys, guarded(CacheListing.handle))),
+        APIRoute(Route(.get, "/v1/prefixes", .surveyPrefixes, guarded(PrefixSurvey.handle))),
+        APIRoute(Route(.get, "/v1/hot-keys", .listHotKeys, guarded(HotKeyReport.handle))),
+        APIRoute(Route(.delete, "/v1/cache", .invalidateCache, guarded(CacheHandlers.deleteMany))),
     ]
 
     package static let settings: [Setting] = [

@@ -15,9 +15,7 @@ package actor CacheService: NodeService {
     /// Nil if the node has no data directory.
     private var snapshots: SnapshotKeeper?
     private var trimmer: MemoryTrimmer?
-    /// Runs the cluster's switch of databases 8 to 15 to the disk. Nil if the node has no peer port.
-    private(set) var durableSwitch: DurableSwitchKeeper?
-    /// Nil until the service has started.
+    /// Nil until the service has started, and without a data directory.
     private(set) var databaseZero: DatabaseZeroKeeper?
     private let zeroAtStart: DatabaseZeroRecord
     /// Identifies the last restore of a backup into this cluster, by the version of its record in the cluster's
@@ -38,7 +36,7 @@ package actor CacheService: NodeService {
     private(set) lazy var tags = makeTagInvalidator()
 
     package static let questions: [PeerQuestion] = [
-        .hotKeys, .clock, .invalidate, .durableSwitch, .databaseZero, .keyCount,
+        .hotKeys, .clock, .invalidate, .durableDatabases, .databaseZero, .keyCount,
     ]
     package static let messages: [FrameType] = [.exchange, .replication, .records, .state, .tags]
 
@@ -47,9 +45,9 @@ package actor CacheService: NodeService {
         directory = try CacheDirectory(
             loopSet: start.loopSet, memory: settings.memory, seed: settings.placementSeed, node: settings.clockNode,
             policy: CacheTable.Policy(settings.eviction), valueMax: settings.valueMax)
-        let zero = try start.dataDirectory?.openDatabaseZero() ?? DatabaseZeroRecord(.cache)
+        let zero = try start.dataDirectory?.openDatabaseZero() ?? DatabaseZeroRecord(.moved)
         zeroAtStart = zero
-        loaded = SnapshotKeeper.load(settings, start.dataDirectory, stage: zero.stage, into: directory, start.logger)
+        loaded = SnapshotKeeper.load(start.dataDirectory, stage: zero.stage, into: directory, start.logger)
         begin = start
         self.settings = settings
     }
@@ -67,15 +65,10 @@ package actor CacheService: NodeService {
         if zeroAtStart.stage == .moved { replication.setTermRules(.on) }
         cluster.watch(replication)
         trimmer = MemoryTrimmer(loop: loop, account: directory.account)
-        if begin.settings.ownNode != nil {
-            durableSwitch = DurableSwitchKeeper(begin, cluster) { [replication] in
-                replication.serve(DatabaseID.allDurable.filter { $0 != .durableZero })
-            }
-        }
-        snapshots = begin.dataDirectory.map {
-            SnapshotKeeper(node, $0, isDue: loaded.isDamaged, logger: begin.logger)
-        }
-        databaseZero = DatabaseZeroKeeper(zeroAtStart, begin, cluster, replication, snapshots, durableSwitch)
+        guard let data = begin.dataDirectory else { return }
+        let snapshots = SnapshotKeeper(node, data, loaded, logger: begin.logger)
+        self.snapshots = snapshots
+        databaseZero = DatabaseZeroKeeper(zeroAtStart, data, cluster, replication, snapshots, logger: begin.logger)
         cluster.databaseZero = databaseZero
     }
 
@@ -94,13 +87,6 @@ package actor CacheService: NodeService {
         if settings.valueMax != self.settings.valueMax { directory.account.valueMax = settings.valueMax }
         if settings.eviction != self.settings.eviction { cluster.node.adopt(settings.eviction) }
         self.settings = settings
-        snapshots?.adopt(settings.snapshotInterval)
-    }
-
-    package func clusterChanged(_ view: ClusterView) {
-        if view.partitions.isFilled { snapshots?.noteFilled() }
-        durableSwitch?.advanceSwitch()
-        databaseZero?.reviewPeers()
     }
 
     package func registryChanged(_ view: RegistryView) {
@@ -117,8 +103,9 @@ package actor CacheService: NodeService {
             loop.run { [node = cluster.node] in completion(await HotKeyReport.answerPeer(node, prefix: payload)) }
         } else if question == .keyCount {
             loop.run { [node = cluster.node] in completion(await KeyCount.answerPeer(node, payload)) }
-        } else if question == .durableSwitch {
-            completion(durableSwitch?.answer(payload, from: peer.id) ?? [])
+        } else if question == .durableDatabases {
+            // Any earlier, the answer would make an unfinished cluster switch these databases under its clients.
+            completion(cluster.node.live.zeroStage == .moved ? [3] : [])
         } else if question == .databaseZero {
             loop.run { [databaseZero] in completion(await databaseZero?.makeReport().bytes ?? []) }
         } else if question == .invalidate {
@@ -152,15 +139,9 @@ package actor CacheService: NodeService {
         replication.handleUnsent(payload, to: peer)
     }
 
-    package func handleLinkLost(_ peer: NodeID) {
-        replication.handleLinkLost(peer)
-        durableSwitch?.handleLinkLost(peer)
-    }
+    package func handleLinkLost(_ peer: NodeID) { replication.handleLinkLost(peer) }
 
-    package func handleReconnect(_ peer: NodeID) {
-        replication.handleReconnect(peer)
-        durableSwitch?.handleReconnect(peer)
-    }
+    package func handleReconnect(_ peer: NodeID) { replication.handleReconnect(peer) }
 
     package func stop() async {
         trimmer?.close()

@@ -83,11 +83,11 @@ package enum JobRefusal: UInt8, CaseIterable, Sendable {
     case orderedParent = 14
     /// A child names a queue that is not its parent's.
     case otherQueue = 15
-    /// The request needs the rules of version 10, which wait for gate 13.
+    /// The request needs the rules of version 10.
     case upgradeUnfinished = 16
     /// A newer job has taken over this one's work.
     case superseded = 17
-    /// The request needs the rules of version 11, which wait for gate 14.
+    /// The request needs rules that begin when an upgrade is finished.
     case awaitsFinish = 18
     /// The job waits behind an earlier one of its sequence.
     case behindInSequence = 19

@@ -36,8 +36,8 @@ package enum JobLimits {
     /// The type of the job that `tribe queues push --test` sends.
     package static let pushTestType = "tribe.test"
     package static let typesPerLeaseMax = 1_000
-    /// The previous release cannot read a lease with more types.
-    package static let typesPerOldLeaseMax = 100
+    /// A lease with more types first looks up which of them have ready jobs.
+    package static let typesQueriedMax = 100
     package static let queuesPerLeaseMax = 100
     /// The longest queue name, type, key, tag, worker name or search text, in UTF-8 bytes.
     package static let nameBytesMax = 512

@@ -36,7 +36,7 @@ extension Problem {
         case .notBegun(let missing):
             let names =
                 missing.isEmpty
-                ? ""
+                ? " If they have, see tribe status."
                 : " Not seen yet: \(missing.phrase). To begin without: \(JobNotices.beginning(without: missing))"
             self.init(.noQuorum, "Jobs begin once all nodes of the cluster have been up together.\(names)")
         case .draining:
@@ -61,12 +61,8 @@ extension Problem {
             self.init(.storageFailed, detail + " A change may still take effect.")
         case .tooManyQueues: self.init(.conflict, "The maximum number of queues has been reached.")
         case .tooManySchedules: self.init(.conflict, "The maximum number of schedules has been reached: delete some.")
-        case .upgradePending:
+        case .upgradePending, .upgradeUnfinished:
             self.init(.upgradePending, "The queue's partition has not upgraded its tables for this feature yet.")
-        case .upgradeUnfinished:
-            let detail = "The options replace and expiresIn work once all nodes of cluster.json have been up together. "
-            // Clients of the previous release look for the command's name.
-            self.init(.upgradePending, detail + "They do not need `tribe upgrade finish`.")
         case .tooManySteps:
             let size = ByteSize.render(JobLimits.stepBytesMax)
             self.init(.conflict, "A job has at most \(JobLimits.stepsMax) steps, with \(size) of names and results.")
@@ -79,7 +75,7 @@ extension Problem {
         case .otherQueue: self.init(.conflict, "Children join the queue of their parent: leave out their queue.")
         case .superseded: self.init(.jobSpared, "A newer job with its key has taken over its work.")
         case .awaitsFinish:
-            self.init(.upgradePending, "Sequences, and a retry from a step, work after `tribe upgrade finish`.")
+            self.init(.upgradePending, "This feature works after `tribe upgrade finish`.")
         case .behindInSequence: self.init(.conflict, "The job waits behind an earlier one of its sequence.")
         case .overtaken: self.init(.jobSpared, "Its sequence has gone on, so later jobs may have run.")
         case .sequenceInOrderedQueue:

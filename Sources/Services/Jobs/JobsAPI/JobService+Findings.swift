@@ -24,7 +24,7 @@ extension JobService {
         }
 
         if held.awaitsRestore { findings.append(Finding(.restoreAwaited)) }
-        if held.shutGates?.contains(.finish) == true { findings.append(Finding(.upgradeUnfinished)) }
+        if held.isUpgradeFinished == false, held.zeroStage == .moved { findings.append(Finding(.upgradeUnfinished)) }
         let rings = held.statuses.compactMap { $0.copy?.ringTrouble }
         if let example = rings.first { findings.append(Finding(.redoFilesFailing, "\(rings.count)", example)) }
         return findings

@@ -246,11 +246,7 @@ extension JobService {
         completion: @escaping (JobReply) -> Void
     ) {
         guard let parts else { return completion(.draining) }
-        var shares = request.parts(by: partition)
-        if request.types.count > JobLimits.typesPerOldLeaseMax, !parts.partitions.isUpgradeFinished {
-            var random = LoopRandom()
-            shares = shares.flatMap { $0.splitTypes(turn: random.next()) }
-        }
+        let shares = request.parts(by: partition)
         let search = WorkerSearch(shares, wait: isDraining ? .zero : wait, time: time, parts.searching) {
             [self] reply in
             searches[ticket] = nil

@@ -42,8 +42,7 @@ extension Operation {
         "finishUpgrade", "Finish an upgrade, after which no node can go back",
         detail: """
             Until then, the cluster stores nothing that the previous release cannot read. It is refused while a node \
-            is absent or runs an older release, and names those. It moves the keys of Redis database 0 to disk, and is \
-            refused if they do not fit. A new cluster does not need it.
+            is absent or runs an older release, and names those. A new cluster does not need it.
             """,
         tag: .jobs, role: .admin,
         body: .json(

@@ -236,23 +236,6 @@ package final class DataDirectory: Sendable {
     /// Blocking.
     func forgetDepartures() { HostFile.remove(departuresFile) }
 
-    private var durableModeFile: String { "\(folder)/groups" }
-
-    /// An unreadable file counts as `switched`: the node then does not serve the old, non-durable databases 8 to 15,
-    /// and asks its peers.
-    package var durableMode: DurableMode {
-        guard HostFile.status(of: durableModeFile) != nil else { return .off }
-        let bytes = try? HostFile.contents(of: durableModeFile, bytesMax: Self.sectorBytes)
-        return DurableMode.allCases.first { Self.line(of: $0) == bytes } ?? .switched
-    }
-
-    /// Blocking.
-    package func save(_ mode: DurableMode) throws(HostFile.Fault) {
-        try HostFile.replace(durableModeFile, with: Self.line(of: mode))
-    }
-
-    private static func line(of mode: DurableMode) -> [UInt8] { Array("\(mode.rawValue)\n".utf8) }
-
     // MARK: Database 0
 
     private var zeroFile: String { "\(folder)/zero" }
@@ -277,7 +260,14 @@ package final class DataDirectory: Sendable {
 
     /// Blocking.
     package func save(_ record: DatabaseZeroRecord) throws(HostFile.Fault) {
+        if record.stage != .cache { try noteDurableDatabases(areSwitched: record.stage.isGateOpen) }
         try HostFile.replace(zeroFile, with: record.line)
+    }
+
+    /// Only the previous release reads this file, after a step back. Without it, that would serve databases 8 to 15
+    /// from memory. With 3 it serves their logs, and with 1 it waits for its peers. Blocking.
+    package func noteDurableDatabases(areSwitched: Bool = true) throws(HostFile.Fault) {
+        try HostFile.replace("\(folder)/groups", with: Array((areSwitched ? "3\n" : "1\n").utf8))
     }
 
     // MARK: The record

@@ -10,10 +10,10 @@ package final class LiveSettings: Sendable {
     private let latencyThreshold = Atomic<Int64>(0)
     private let silentMilliseconds = Atomic<UInt64>(0)
     private let latestSlowID = Atomic<UInt64>(0)
-    private let groupsSwitched = Atomic(false)
-    private let stageOfZero = Atomic(DatabaseZeroStage.cache.rawValue)
+    private let stageOfZero = Atomic(DatabaseZeroStage.moved.rawValue)
     private let jobManifest = Atomic(false)
-    private let volatileDatabasesServed = Atomic(false)
+    /// Whether the node has a data directory. Without one, all databases are in memory, and 0 is the HTTP cache.
+    package let hasDurableDatabases: Bool
 
     private let clients: Atomic<Int>
     private let output: Atomic<Int>
@@ -36,6 +36,7 @@ package final class LiveSettings: Sendable {
     static let measuringAllBelow: Int64 = 1_000
 
     init(_ settings: NodeSettings) {
+        hasDurableDatabases = settings.dataDir != nil
         clients = Atomic(settings.limits.connections)
         output = Atomic(settings.outputMax)
         upstashBody = Atomic(settings.upstashBodyMax)
@@ -50,20 +51,17 @@ package final class LiveSettings: Sendable {
         fileGeneration = Atomic(settings.generation)
     }
 
-    /// Whether clients' databases 8 to 15 are the durable ones.
-    package var hasDurableDatabases: Bool {
-        get { groupsSwitched.load(ordering: .sequentiallyConsistent) }
-        set { groupsSwitched.store(newValue, ordering: .sequentiallyConsistent) }
-    }
-
-    /// What Redis clients get in database 0.
+    /// Always `moved` without a data directory.
     package var zeroStage: DatabaseZeroStage {
         get { DatabaseZeroStage(rawValue: stageOfZero.load(ordering: .sequentiallyConsistent)) ?? .waiting }
         set { stageOfZero.store(newValue.rawValue, ordering: .sequentiallyConsistent) }
     }
 
+    /// See `DatabaseZeroStage.hasOldData`.
+    package var hasOldData: Bool { zeroStage.hasOldData }
+
     /// The durable databases that clients reach, in the order of their numbers.
-    package var durableDatabases: [DatabaseID] { DatabaseID.allDurable.filter { !isOutdated($0) } }
+    package var durableDatabases: [DatabaseID] { hasDurableDatabases ? DatabaseID.allDurable : [] }
 
     /// Whether this node has a job manifest that another node has confirmed, or under which it has stored data.
     package var hasJobManifest: Bool {
@@ -72,22 +70,10 @@ package final class LiveSettings: Sendable {
     }
 
     /// The database that a client means by this number.
-    package func database(_ shown: DatabaseID) -> DatabaseID {
-        guard shown != .zero else { return zeroStage == .cache ? .httpCache : .durableZero }
-        if shown.hasOnePartition, !hasDurableDatabases {
-            volatileDatabasesServed.store(true, ordering: .sequentiallyConsistent)
-        }
-        return hasDurableDatabases ? shown.durable : shown
-    }
+    package func database(_ shown: DatabaseID) -> DatabaseID { hasDurableDatabases ? shown.durable : shown }
 
-    /// Whether `database(_:)` may have returned one of the old, non-durable databases 8 to 15.
-    package var hasServedVolatileDatabases: Bool { volatileDatabasesServed.load(ordering: .sequentiallyConsistent) }
-
-    /// Whether the database's Redis number no longer selects it, but its durable or in-memory counterpart.
-    package func isOutdated(_ database: DatabaseID) -> Bool {
-        guard database.shown != .zero else { return database.isDurable == (zeroStage == .cache) }
-        return database.hasOnePartition && database.isDurable != hasDurableDatabases
-    }
+    /// Whether Redis clients reach the database. Otherwise its number selects its durable or in-memory counterpart.
+    package func isSelectable(_ stored: DatabaseID) -> Bool { database(stored.shown) == stored }
 
     /// Applies reloaded settings, except `clientsMax` and `eviction`, which CONFIG SET may have changed.
     package func adopt(_ settings: NodeSettings) {

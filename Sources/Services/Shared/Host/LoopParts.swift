@@ -11,8 +11,6 @@ package protocol LoopPart: AnyObject {
     func adopt(_ tls: TLSContext?)
     /// The loop has a new token table, so clients that are logged in need checking again.
     func tokensChanged()
-    /// `LiveSettings.database` now gives another database for some number.
-    func databasesSwitched()
     /// Called every 100 ms with the lateness of the loop's timer.
     func tick(lateness: Interval)
     func add(to reading: inout LoopReading)
@@ -25,7 +23,6 @@ extension LoopPart {
     package func adopt(_ settings: NodeSettings) {}
     package func adopt(_ tls: TLSContext?) {}
     package func tokensChanged() {}
-    package func databasesSwitched() {}
     package func tick(lateness: Interval) {}
     package func add(to reading: inout LoopReading) {}
     package func drain(time: Interval, completion: @escaping (_ cut: Int) -> Void) { completion(0) }
@@ -107,14 +104,5 @@ package final class LoopParts {
         loop.assertInLoop()
         guard let parts = loop.occupant as? LoopParts else { preconditionFailure("loop \(loop.index) has no parts") }
         return parts
-    }
-}
-
-extension NodeContext {
-    /// Calls `LoopPart.databasesSwitched` on every loop.
-    package func announceDatabaseSwitch() {
-        for loop in loopSet.loops {
-            loop.execute { for part in LoopParts.of(loop).services { part.databasesSwitched() } }
-        }
     }
 }

@@ -119,6 +119,12 @@ struct SettingsRules {
                 "cache.valueMax (\(ByteSize.render(settings.valueMax))) is more than nodes can send each other",
                 hint: "A message holds at most \(ByteSize.render(settings.valueMaxLimit))", code: .outOfRange)
         }
+
+        if settings.dataDir == nil, settings.roster.count > 1 {
+            add(
+                "dataDir", root, "dataDir is required: there is more than one node",
+                hint: "Name a folder, or leave the setting out")
+        }
         checkMembership(root)
     }
 

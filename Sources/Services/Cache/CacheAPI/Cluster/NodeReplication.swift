@@ -48,7 +48,7 @@ final class NodeReplication: ReplicatedPartitions, @unchecked Sendable {
 
     var durableLog: (any DurableLog)? { node.services.all.lazy.compactMap { $0 as? any DurableLog }.first }
 
-    /// Starts serving durable databases. Call it when the whole cluster has switched to them.
+    /// Starts the hosts of these durable databases.
     func serve(_ databases: [DatabaseID]) {
         guard let log = durableLog else { return }
         let cache = CacheService.of(node)

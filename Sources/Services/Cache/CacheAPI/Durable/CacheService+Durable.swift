@@ -11,18 +11,12 @@ extension CacheService {
         var findings = troubleFindings(areDown: true) + troubleFindings(areDown: false)
         let cold = served.filter { durableReports[$0].isCold }.map(\.shown.number)
         if !cold.isEmpty { findings.append(Finding(.standbyLoading, Self.list(cold))) }
-        if isSwitching { findings.append(Finding(.databasesSwitching)) }
-        if let finding = durableSwitch?.finding { findings.append(finding) }
         if isZeroNearlyFull { findings.append(Finding(.databaseZeroFull, "\(MemoryLimits.keptWarningPercent)")) }
         return findings + (databaseZero?.findings ?? [])
     }
 
-    /// The durable databases that have a host on this node.
-    private var served: [DatabaseID] {
-        DatabaseID.allDurable.filter {
-            $0 == .durableZero ? LoopParts.of(loop).node.live.zeroStage == .moved : durableSwitch?.isComplete == true
-        }
-    }
+    /// Until a new node knows its stage, no log answers it, and `databaseZeroWaits` says why.
+    private var served: [DatabaseID] { databaseZero?.record.stage == .waiting ? [] : databaseZero?.served ?? [] }
 
     private var isZeroNearlyFull: Bool {
         durableReports[.durableZero].size.keys > 0
@@ -84,10 +78,6 @@ extension CacheService {
     }
 
     private var awaitsRestore: Bool { settings.jobs.awaitsRestore && lastRestore == nil }
-
-    private var isSwitching: Bool {
-        durableSwitch?.isComplete == false && LoopParts.of(loop).node.live.hasDurableDatabases
-    }
 
     /// A database that is down makes the cluster degraded, whatever the cause.
     private func troubleFindings(areDown: Bool) -> [Finding] {

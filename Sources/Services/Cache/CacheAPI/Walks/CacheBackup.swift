@@ -90,7 +90,7 @@ package final class CacheRestore: RestoreSink {
     package func restoreBlock(_ block: BackupBlock, completion: @escaping (Problem?) -> Void) {
         if case .header(let header) = block {
             keepsTagged = header.cluster == node.settings.cluster
-            movesZero = !header.hasDurableZero && node.live.zeroStage == .moved
+            movesZero = !header.hasDurableZero && node.live.hasDurableDatabases
         }
         guard case .cache(let entries) = block else { return completion(nil) }
 
@@ -106,7 +106,7 @@ package final class CacheRestore: RestoreSink {
                 if place?.isKept == true { keptSkipped += 1 }
             }
             guard let place, keepsTagged || !place.hasTags else { continue }
-            if place.database.hasOnePartition, node.live.isOutdated(place.database), !place.isKept { continue }
+            if place.database.hasOnePartition, !node.live.isSelectable(place.database), !place.isKept { continue }
             if let rank = rank(of: place), let partition = place.database.durable.partition {
                 later[rank, default: [:]][partition, default: []].append(CacheShard.madeDurable(entry))
             } else if place.isKept {
@@ -126,7 +126,7 @@ package final class CacheRestore: RestoreSink {
     /// Nil unless the entry belongs in a durable database.
     private func rank(of place: CacheShard.EntryPlace) -> MoveRank? {
         guard place.database.hasOnePartition else { return movesZero ? place.moveRank : nil }
-        return node.live.isOutdated(place.database) ? .kept : nil
+        return node.live.isSelectable(place.database) ? nil : .kept
     }
 
     /// Holds no more than could be stored, and drops the last rank first.

@@ -15,7 +15,6 @@ package final class SnapshotRun: @unchecked Sendable {
         case written(bytes: Int)
         /// Writing failed. The previous snapshot is still on disk.
         case failed(reason: String)
-        case cancelled
     }
 
     /// Returns the state to save with a partition, if any. Called on the partition's loop.
@@ -35,7 +34,6 @@ package final class SnapshotRun: @unchecked Sendable {
     private var open = 0
     /// Whether a file operation is running on the pool.
     private var isBusy = true
-    private var isCancelled = false
     private var hasEnded = false
 
     /// Starts writing the snapshot. Call on `loop`, where `completion` is later called once.
@@ -54,13 +52,6 @@ package final class SnapshotRun: @unchecked Sendable {
         }
     }
 
-    /// Discards the partial file, then calls `completion`.
-    package func cancel() {
-        loop.assertInLoop()
-        isCancelled = true
-        writeNextPiece()
-    }
-
     /// Queues a piece from one of the loops.
     fileprivate func queueBlocks(_ blocks: [SnapshotBlock], from part: SnapshotPart, isLast: Bool) {
         loop.execute { [self] in
@@ -72,7 +63,6 @@ package final class SnapshotRun: @unchecked Sendable {
 
     private func writeNextPiece() {
         guard !isBusy, !hasEnded else { return }
-        guard !isCancelled else { return end(.cancelled) }
         guard let file else { return }
         if let piece = waiting.popFirst() {
             work { () throws(HostFile.Fault) in

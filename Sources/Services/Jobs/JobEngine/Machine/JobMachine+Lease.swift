@@ -71,7 +71,7 @@ extension JobMachine {
 
     /// Each type costs a query, so a long list is cut to the types that have ready jobs. Nil if none is left.
     private func narrow(_ types: [String], to queue: QueueID) throws(DatabaseFault) -> [String]? {
-        guard types.count > JobLimits.typesPerOldLeaseMax else { return types }
+        guard types.count > JobLimits.typesQueriedMax else { return types }
         var present: Set<String> = []
         var last = ""
         for _ in types {

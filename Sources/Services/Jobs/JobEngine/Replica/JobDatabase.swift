@@ -68,7 +68,7 @@ package final class JobDatabase {
         machine.tables.hasOtherCopies = false
         var results = JobResults()
         if let last = log.unapplied.last { try apply(through: last.index, .all, &results) }
-        // A new log has no other copy yet, and a node of the previous release could not open a file with older rules.
+        // A new log has no other copy yet, so it needs no entry to raise its rules.
         try machine.raise(to: .families)
         log.state.logID = id
         log.state.members = RaftMembersRecord(RaftMembers(voters: [own]), since: log.state.applied.index)

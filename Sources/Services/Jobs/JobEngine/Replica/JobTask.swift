@@ -71,7 +71,4 @@ package struct JobDatabaseStatus: Sendable {
     /// The rows of the durable databases that have been queried.
     var databases: [UInt8: DurableTables.Row] = [:]
     var rules = EntryRules.families
-
-    /// The tables have a version that only a finished upgrade allows.
-    package var provesFinish: Bool { rules >= .safeDefaults }
 }

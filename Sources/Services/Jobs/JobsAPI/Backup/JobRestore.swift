@@ -33,12 +33,11 @@ package final class JobRestore: RestoreSink {
     }
 
     private var held: HeldPartitions { parts.partitions }
-    private var hasDurableDatabases: Bool { (parts.cluster.protocolFloor ?? 0) >= Hello.versionWithDurableDatabases }
 
     package func restoreBlock(_ block: BackupBlock, completion: @escaping (Problem?) -> Void) {
         switch block {
         case .header(let header):
-            movesKeys = header.hasCache && !header.hasDurableZero && parts.cluster.node.live.zeroStage == .moved
+            movesKeys = header.hasCache && !header.hasDurableZero
             guard header.jobPartitions == files.count else {
                 let detail =
                     "The backup has \(header.jobPartitions) job partitions and this cluster \(files.count). Set "
@@ -98,8 +97,7 @@ package final class JobRestore: RestoreSink {
             return completion(Problem(.noQuorum, "A restore needs all nodes, and \(missing.phrase) can't be reached."))
         }
 
-        let logCalls =
-            hasDurableDatabases ? DatabaseID.allDurable.map { DurableLogCall(database: $0.shown.number, .figures) } : []
+        let logCalls = DatabaseID.allDurable.map { DurableLogCall(database: $0.shown.number, .figures) }
         let queries =
             held.all.map { ($0.id, JobQuery.queues) }
             + logCalls.map { ($0.partition(of: held.all.count), .durable($0)) }
@@ -139,16 +137,6 @@ package final class JobRestore: RestoreSink {
             }
         } completion: { [self] result in
             durableKeys[piece.partition] = file.durableKeys
-            guard durableKeys.isEmpty || hasDurableDatabases else {
-                let detail = "The backup has durable databases, so all nodes need this release and a data directory."
-                return completion(Problem(.conflict, detail))
-            }
-            guard file.rules <= held.storeSettings.readableVersion else {
-                let condition =
-                    file.rules >= .safeDefaults
-                    ? "after `tribe upgrade finish`" : "once all nodes of cluster.json have been up together"
-                return completion(Problem(.conflict, "This backup can be restored \(condition)."))
-            }
             guard case .failure(let fault) = result else { return completion(nil) }
             let cause = fault.isDamage ? "was damaged when the backup was made" : "cannot be restored"
             completion(Problem(.storageFailed, "Job partition \(id.rawValue) \(cause): \(fault)."))

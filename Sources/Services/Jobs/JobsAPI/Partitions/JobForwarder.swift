@@ -126,7 +126,7 @@ extension JobForwarder {
     }
 
     /// Such a command shares no entry with those of other callers, which would be refused with it.
-    private func mayBeRefused(_ command: JobCommand) -> Bool { !held.isUpgradeFinished && command.needsFinish }
+    private func mayBeRefused(_ command: JobCommand) -> Bool { held.isUpgradeFinished != true && command.needsFinish }
 
     private func sendGathered(to partition: JobPartitionID) {
         guard let all = gathered[Int(partition.rawValue)].take() else { return }
@@ -246,15 +246,8 @@ extension JobForwarder {
     }
 
     private func dispatch(_ number: UInt64, to node: NodeID) {
-        guard var call = calls[number] else { return }
-        if !held.isUpgradeFinished, case .command(let command, let id) = call.work {
-            // A copy of the previous release could not read its entry.
-            guard !command.needsFinish else {
-                let isKnown = held.shutGates != nil
-                return end(number, at: node, with: isKnown ? .answer(.refused(.awaitsFinish)) : .notBegun(missing: []))
-            }
-            call.work = .command(command.beforeFinish, id: id)
-        }
+        guard let call = calls[number] else { return }
+        if let refusal = refusal(of: call.work) { return end(number, at: node, with: refusal) }
         if node == own { return runHere(number, call) }
         calls[number]?.copies += 1
 
@@ -279,6 +272,19 @@ extension JobForwarder {
             return end(number, at: node, with: .full)
         }
         send([call.isInSeries ? PeerMessage(.jobs, bytes, to: node, over: .bulk) : Self.message(bytes, to: node)])
+    }
+
+    /// Nil unless a gate holds the work back.
+    private func refusal(of work: Work) -> JobReply? {
+        switch work {
+        case .query: return nil
+        // Old keys of databases 8 to 15 move into their logs before gate 14 opens.
+        case .command(.durable, _) where held.zeroStage == .cache: return nil
+        case .command(let command, _) where mayBeRefused(command) && held.isUpgradeFinished == false:
+            return .answer(.refused(.awaitsFinish))
+        case .command(let command, _) where mayBeRefused(command): return .notBegun(missing: [])
+        case .command, .lease: return held.zeroStage.isGateOpen ? nil : .notBegun(missing: [])
+        }
     }
 
     /// Ends a call in place of sending it.

@@ -168,18 +168,3 @@ extension LeaseRequest {
         return parts
     }
 }
-
-extension LeaseCall.Part {
-    /// Splits the types into lists that the previous release can read. `turn` picks the list that goes first, so that a
-    /// backlog in one does not starve the others.
-    func splitTypes(turn: UInt64) -> [LeaseCall.Part] {
-        let size = JobLimits.typesPerOldLeaseMax
-        let count = max(1, (request.types.count + size - 1) / size)
-        return (0..<count).map { offset in
-            let index = (offset + Int(turn % UInt64(count))) % count
-            var part = self
-            part.request.types = Array(request.types.dropFirst(index * size).prefix(size))
-            return part
-        }
-    }
-}

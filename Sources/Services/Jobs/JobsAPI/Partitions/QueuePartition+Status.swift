@@ -30,7 +30,6 @@ extension QueuePartition {
         let timeAhead: Interval?
         let ringTrouble: String?
         let isUsed: Bool
-        let provesFinish: Bool
     }
 
     /// Must be read on the partition's loop.
@@ -49,7 +48,7 @@ extension QueuePartition {
                 statistics: statistics,
                 hasCaughtUp: $0.hasCaughtUp, isDiskHung: $0.isDiskHung,
                 isDisputed: $0.isDisputed, timeAhead: $0.timeAhead, ringTrouble: ringTrouble,
-                isUsed: $0.status.isUsed, provesFinish: $0.status.provesFinish)
+                isUsed: $0.status.isUsed)
         }
     }
 }

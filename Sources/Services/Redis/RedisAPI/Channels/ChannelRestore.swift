@@ -16,7 +16,6 @@ package final class ChannelRestore: RestoreSink {
     package func restoreBlock(_ block: BackupBlock, completion: @escaping (Problem?) -> Void) { completion(nil) }
 
     package func finish(completion: @escaping (Problem?) -> Void) {
-        guard node.live.hasDurableDatabases else { return completion(nil) }
         let loop = node.loopSet.loops[0]
         loop.run { [completion = LoopBound(completion, on: loop)] in
             let problem = await ChannelRestore.deleteLog(on: loop)

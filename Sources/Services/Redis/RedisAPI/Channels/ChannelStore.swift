@@ -67,11 +67,11 @@ struct ChannelStore: Sendable {
     /// nothing, so is exempt.
     private func database() throws(Problem) -> DatabaseID {
         let node = executor.node
-        if node.live.hasDurableDatabases || node.settings.isDevelopment { return node.live.database(Self.database) }
-        guard node.settings.dataDir != nil else {
-            throw Problem(.conflict, "Channels need durable databases: give every node a dataDir.")
+        guard !node.live.hasOldData else { throw .oldData }
+        guard node.live.hasDurableDatabases || node.settings.isDevelopment else {
+            throw Problem(.conflict, "Channels need durable databases: give the node a dataDir.")
         }
-        throw Problem(.noQuorum, "Channels wait for the switch to durable databases; see tribe status.")
+        return node.live.database(Self.database)
     }
 
     private static func problem(_ error: CommandError) -> Problem {

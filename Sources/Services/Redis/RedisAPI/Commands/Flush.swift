@@ -11,8 +11,6 @@ enum Flush {
     /// - Parameter database: nil for all of them.
     static func run(_ database: DatabaseID?, _ context: CommandContext, _ list: ArgumentList) async throws -> Reply {
         try check(list.arguments)
-        // Keys that have been copied already would survive.
-        if database == nil, context.node.live.zeroStage == .closed { throw CommandError.loading }
         // Whatever one partition says, others may already have been emptied.
         guard (try? await remove(database, context)) != nil else { throw CommandError.outcomeUnknown }
         return .ok

@@ -147,8 +147,8 @@ extension [QueuedCommand] {
     ]
 
     /// Whether a transaction of these commands may be divided by partition. Caches wrap their bulk reads and writes in
-    /// MULTI without needing it. Database 0 divides all of them while it is still the cache, as the previous release
-    /// does. An unspread database divides only at commands such as DBSIZE.
+    /// MULTI without needing it. An unspread database divides only at commands such as DBSIZE. So does the database 0
+    /// of a node without a data directory, which would be unspread in a cluster.
     var mayRunInParts: Bool {
         let commands = lazy.filter { $0.command.isKeyed || $0.command.asksEveryNode }
         guard let database = commands.first?.database else { return true }

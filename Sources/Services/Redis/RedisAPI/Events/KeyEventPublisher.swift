@@ -87,7 +87,7 @@ final class KeyEventPublisher {
         let key = event.key
         let stored = DatabaseID(of: key.span)
         // No Redis client reaches the HTTP cache once database 0 is durable.
-        guard !LoopParts.of(hub.loop).node.live.isOutdated(stored) else { return }
+        guard LoopParts.of(hub.loop).node.live.isSelectable(stored) else { return }
         let database = stored.shown.number
         let name = [UInt8](span: DatabaseID.name(of: key.span))
         if types.contains(.byKey) { send(Array(event.name.utf8), to: Array("__keyspace@\(database)__:".utf8) + name) }

@@ -69,7 +69,7 @@ extension UpstashFront {
         }
 
         guard (command.target(of: arguments) ?? database.shown) == database.shown else { throw .noSuchDatabase }
-        if let refusal = executor.refusal(of: command, arguments, in: database) { throw refusal }
+        if let refusal = executor.refusal(of: command, arguments) { throw refusal }
         executor.noteIfClusterWouldRefuse(command, arguments, in: database)
         return command
     }

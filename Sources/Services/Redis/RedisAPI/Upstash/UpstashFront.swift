@@ -184,6 +184,7 @@ extension UpstashFront {
 
     /// The database that the URL names, or else the default of the caller's token.
     private func database(of exchange: HTTPExchange) throws(CommandError) -> DatabaseID {
+        guard !executor.node.live.hasOldData else { throw .loading }
         let head = exchange.head
         return executor.node.live.database(try UpstashPath.database(in: head.path) ?? caller(of: exchange).database)
     }

@@ -60,8 +60,7 @@ extension Caller {
 
 extension CommandError {
     /// Ends every error that a durable database would avoid.
-    static let databaseAdvice =
-        "use database 0, which keeps its keys together (after an upgrade, run `tribe upgrade finish` first)"
+    static let databaseAdvice = "use database 0, which keeps its keys together"
 
     var hasDatabaseAdvice: Bool { text.hasSuffix(Self.databaseAdvice) }
 }

@@ -52,8 +52,8 @@ package struct BackupHeader: Hashable, Sendable {
     package let time: WallTime
     package let jobPartitions: Int
     package let hasCache: Bool
-    /// Whether Redis database 0 was durable. The file's format number says so, since the previous release would
-    /// restore the rest and never serve that database.
+    /// Whether Redis database 0 was durable. The file's format number says so. Otherwise its keys are among
+    /// the cache's entries.
     package var hasDurableZero = false
 
     package init(cluster: String, version: String, time: WallTime, jobPartitions: Int, hasCache: Bool) {

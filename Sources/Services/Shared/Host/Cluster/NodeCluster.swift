@@ -23,7 +23,7 @@ package final class NodeCluster: @unchecked Sendable {
     package var replication: (any ReplicatedPartitions)?
     /// Nil until the services have started.
     var watch: PartitionWatch?
-    /// Nil until the services have started.
+    /// Nil until the services have started, and without a data directory.
     package var databaseZero: (any DatabaseZeroKeeping)?
     /// The roster no longer has this node.
     var isRemoved = false
@@ -65,7 +65,7 @@ package final class NodeCluster: @unchecked Sendable {
         }
         self.shell = shell
         self.links = links
-        if (dataDirectory?.durableMode ?? .off) >= .switched { shell.protocolFloor = Hello.versionWithDurableDatabases }
+        reviewVersions()
         enforceRegistry()
         shell.start(links)
     }
@@ -75,17 +75,18 @@ package final class NodeCluster: @unchecked Sendable {
         changed(view.snapshot, [], rosterChanged: false)
     }
 
-    /// The oldest peer protocol version that this node accepts, which it also learns from peers. Nil before `start`.
-    package var protocolFloor: UInt16? { shell?.protocolFloor }
+    /// Call it when `LiveSettings.hasOldData` has changed. A node of the previous release would go on changing that data.
+    package func reviewVersions() { shell?.offerOnlyLatestVersion(node.live.hasOldData) }
+
+    /// See `LinkTable.incompatiblePeers`.
+    package var incompatiblePeers: [NodeID] { shell?.incompatiblePeers ?? [] }
 
     /// See `LinkTable.version(of:)`.
     package func linkVersion(of peer: NodeID) -> UInt16? { shell?.version(of: peer) }
 
     /// After a restore, refuses the peers that the roster does not list. They may be the lost cluster, whose roster is
-    /// newer and whose data is older.
-    func enforceRegistry() { shell?.acceptsIntroductions = registry.view.lastRestore == nil }
-
-    package func refusePeers(below version: UInt16) { shell?.protocolFloor = version }
+    /// newer and whose data is older. So does a node without a data directory, which cannot be part of a cluster.
+    func enforceRegistry() { shell?.acceptsIntroductions = dataDirectory != nil && registry.view.lastRestore == nil }
 
     /// Applies reloaded secrets.
     package func adopt(_ secrets: PeerSecrets?) {
@@ -226,8 +227,7 @@ package final class NodeCluster: @unchecked Sendable {
         case .undrain: completion([drain(false).rawValue])
         case .registry: completion(registry.answer(Array(payload.dropFirst())))
         case .clock, .invalidate, .breakers, .metrics, .jobs, .workers, .scripts, .hotKeys, .subscribers,
-            .durableSwitch, .databaseZero,
-            .keyCount, .slowCommands, nil:
+            .durableDatabases, .databaseZero, .keyCount, .slowCommands, nil:
             completion([])
         }
     }

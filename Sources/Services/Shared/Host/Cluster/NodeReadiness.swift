@@ -29,6 +29,8 @@ package struct NodeReadiness {
             }
         let isFilled = view.partitions.isFilled
         let absent = snapshot.members.filter { !$0.isPresent }
+        let migration =
+            node.live.hasOldData ? Check(name: "data", detail: "migrating", isMet: false, decides: true) : nil
         let isolation = snapshot.conditions.first { $0.0 == .isolated }.map {
             Check(name: "isolated", detail: $0.1, isMet: false, decides: false)
         }
@@ -46,7 +48,7 @@ package struct NodeReadiness {
                         ? "\(snapshot.members.count) present"
                         : absent.map { "\($0.id) \($0.state.phrase)" }.joined(separator: ", "),
                     isMet: absent.isEmpty, decides: false),
-            ] + [isolation].compactMap(\.self)
+            ] + [migration, isolation].compactMap(\.self)
     }
 
     /// Also demands that the node hears most members. Not the default, which would take a last survivor out of service.

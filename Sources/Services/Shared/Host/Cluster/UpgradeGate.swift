@@ -1,17 +1,23 @@
 package import Cluster
 import Reactor
+package import Web
 
 /// A gate keeps off what an earlier release cannot read (Job rule 88). Its raw value is the version of the peer
 /// protocol that it waits for. It is open on each node whose registry has its key, and never shuts again.
 ///
 /// The key names the id of the jobs' manifest. The package starts every server alone, and the registry merges all keys,
 /// so without the id a server that joins would open the gate of its new cluster.
-package enum UpgradeGate: UInt16, CaseIterable, Sendable {
-    /// Job tables 10. The previous release reads them, so this gate opens as soon as a node has met all others.
+package enum UpgradeGate: UInt16, Sendable {
+    /// Job tables 10. Only the previous release reads this key.
     case fairTurns = 13
+    /// Job tables 11, and the move of database 0. A cluster with old data opens it by itself (Durable rule 12).
+    case durableZero = 14
     /// All that the previous release cannot read. It opens only with `tribe upgrade finish`, or when a cluster of new
     /// nodes begins its jobs. Until then, the cluster can go back.
-    case finish = 14
+    case finish = 15
+
+    /// The gates that are open in a finished cluster of the previous release.
+    package static let earlier: [UpgradeGate] = [.fairTurns, .durableZero]
 
     fileprivate func key(manifestID: UInt64) -> String {
         "\(RegistryView.gateKeyPrefix)-\(rawValue)-\(String(manifestID, radix: 16))"
@@ -55,13 +61,10 @@ extension NodeCluster {
         )
     }
 
-    package func mayOpen(_ gate: UpgradeGate) -> Bool { obstacles(to: gate) == ([], []) }
-
     package func open(
-        _ gates: [UpgradeGate], manifestID: UInt64, by author: String, completion: @escaping (RegistryOutcome) -> Void
+        _ gate: UpgradeGate, manifestID: UInt64, by author: String, completion: @escaping (RegistryOutcome) -> Void
     ) {
-        let shut = gates.filter { !registry.view.isOpen($0, manifestID: manifestID) }
-        registry.change(shut.map { $0.record(manifestID: manifestID) }, by: author, completion: completion)
+        registry.change([gate.record(manifestID: manifestID)], by: author, completion: completion)
     }
 
     /// Writes the keys even of gates that are open. With `hasMoved`, it also records that database 0 is durable.
@@ -71,17 +74,15 @@ extension NodeCluster {
         return await awaitCallback { registry.change(records, by: "upgrade", completion: $0) }
     }
 
-    /// Opens the gates for a cluster's first manifest. A new cluster has no release to go back to, unless a node runs
-    /// that or has its data. An absent node has been given up with `tribe jobs begin`.
+    /// Opens the gates for a cluster's first manifest, unless a node has old data. A new cluster has no release to go
+    /// back to, unless a node runs that. An absent node has been given up with `tribe jobs begin`.
     ///
-    /// Returns once every linked node has the keys: one that saw the manifest first would take database 0 for a cache.
+    /// Returns once every linked node has the keys: one that saw the manifest first would take the data for old.
     package func openGates(ofNewManifest id: UInt64) async {
-        let origin = await databaseZero?.findOrigin() ?? .withoutDisks
-        let gates = UpgradeGate.allCases.filter {
-            obstacles(to: $0).older.isEmpty && ($0 != .finish || origin != .upgraded)
-        }
+        guard await databaseZero?.isClusterNew() ?? true else { return }
+        let gates = UpgradeGate.earlier + (obstacles(to: .finish).older.isEmpty ? [.finish] : [])
         while !node.isDraining {
-            let outcome = await open(gates, hasMoved: gates.contains(.finish) && origin == .new, manifestID: id)
+            let outcome = await open(gates, hasMoved: true, manifestID: id)
             guard case .done(let pending) = outcome, pending.contains(where: { view.snapshot.links[$0] != nil }) else {
                 return
             }
@@ -98,16 +99,11 @@ package protocol DatabaseZeroKeeping: AnyObject {
     /// Call it whenever the registry or the manifest may have changed. The id is nil unless this node's manifest is
     /// that of the cluster.
     func review(manifestID: UInt64?)
-    /// Asks all linked nodes.
-    func findOrigin() async -> ClusterOrigin
-    /// Why database 0 cannot become durable now, if so.
-    func findObjection() async throws -> String?
+    /// Whether no linked node has old data.
+    func isClusterNew() async -> Bool
 }
 
-package enum ClusterOrigin: Sendable {
-    /// Every node has a data directory, and database 0 has been a cache on none.
-    case new
-    /// No node has a data directory, so database 0 stays the cache.
-    case withoutDisks
-    case upgraded
+extension Problem {
+    /// The answer of a node that has `LiveSettings.hasOldData`.
+    package static let oldData = Problem(.overloaded, "This node has old data to migrate: see tribe status.")
 }

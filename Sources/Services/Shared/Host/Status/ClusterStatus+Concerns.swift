@@ -90,7 +90,7 @@ extension ClusterStatus {
     private static func explain(_ reasons: [String]) -> String {
         let phrases = [
             "serving draining": "it is stopping or was drained", "joined joining": "it is still looking for the others",
-            "cache filling": "it is still copying the cache",
+            "cache filling": "it is still copying the cache", "data migrating": "it has old data",
         ]
         return reasons.map { phrases[$0] ?? String($0.trimmingPrefix("joined ")) }.joined(separator: ", ")
     }

@@ -5,9 +5,8 @@ extension Trouble {
         settingsRejected, certificateExpired, certificateEnding, registryLost, revokedTokenListed, revokedTokenUsed,
         keptUnsaved, snapshotFailed, snapshotUnusable, snapshotDamaged, snapshotTooLarge, copiesAway, cacheInMinority,
         keptMemoryFull,
-        cacheFull, versionsAhead, databasesSwitching,
-        standbyLoading, databasesAwaitSwitch, databasesNotSwitched, switchUnsaved,
-        databaseZeroWaits, databaseZeroMoving, databaseZeroUnsaved, databaseZeroLeftKeys, databaseZeroFull,
+        cacheFull, versionsAhead, standbyLoading,
+        databaseZeroWaits, oldDataBesideOlderNodes, oldDataMigrating, databaseZeroUnsaved, databaseZeroFull,
         databaseLoading, databaseLogless, databaseCannotMoveIn,
         databaseTooLarge, databaseMemoryShort, databaseUnreadable, databaseDiskShort, callsRefused, scriptsEnded,
         commandsMissing, subscriberDeaf, singleNodeCalls, listenersFull, jobsWithoutMajority, jobsAwaitUnlisted,
@@ -53,11 +52,8 @@ extension Trouble {
 
     package static let keptUnsaved = Trouble(
         "keptUnsaved", .warns,
-        "holds never-evicted entries, such as lists in a cache, that are not saved to disk: set "
-            + "cache.snapshot.every",
-        remedy:
-            "give the node a `dataDir`, and [finish the upgrade](operations.md#the-cache-on-disk) or set "
-            + "`cache.snapshot.every`")
+        "holds never-evicted entries, such as lists in a cache, that are not saved to disk: it has no dataDir",
+        remedy: "give the node a `dataDir`")
     package static let snapshotFailed = Trouble(
         "snapshotFailed", .warns, "could not save its last snapshot: its log says why", sets: .snapshotFailed,
         remedy: "remove the cause, such as a full disk. Until then the old snapshot stays")
@@ -101,37 +97,24 @@ extension Trouble {
 
     // MARK: Durable databases
 
-    package static let databasesSwitching = Trouble(
-        "databasesSwitching", .degradesCluster, "databases 8 to 15 are not served yet", sets: .databaseRefuses,
-        remedy: "wait while the nodes switch them to the disk")
     package static let standbyLoading = Trouble(
         "standbyLoading", .degradesNode, "is still loading its standby of database …",
         remedy: "wait. A standby is the node's copy in memory, with which it can take over at once")
-    package static let databasesAwaitSwitch = Trouble(
-        "databasesAwaitSwitch", .warns, "does not serve databases 8 to 15…",
-        remedy: "start or upgrade the nodes that it names")
-    package static let databasesNotSwitched = Trouble(
-        "databasesNotSwitched", .warns, "keeps databases 8 to 15 only in memory…",
-        remedy: "upgrade the nodes that it names, or give them a `dataDir`")
-    package static let switchUnsaved = Trouble(
-        "switchUnsaved", .warns, "cannot record that databases 8 to 15 are durable: …",
-        remedy: "free disk space, or repair the disk. It serves them, but has to ask its peers again after a "
-            + "restart")
     package static let databaseZeroWaits = Trouble(
-        "databaseZeroWaits", .degradesCluster, "database 0 is not served until …", sets: .databaseRefuses,
-        remedy: "start or upgrade the other nodes")
-    package static let databaseZeroMoving = Trouble(
-        "databaseZeroMoving", .degradesNode, "answers LOADING while database 0 is moving to disk…",
-        sets: .databaseRefuses,
-        remedy: "wait, and start any node that it names. See [the move](operations.md#upgrade-to-a-durable-database-0)")
+        "databaseZeroWaits", .degradesCluster,
+        "databases 0 and 8 to 15 are not served until this node knows the cluster's jobs", sets: .databaseRefuses,
+        remedy: "start the other nodes")
+    package static let oldDataBesideOlderNodes = Trouble(
+        "oldDataBesideOlderNodes", .degradesNode,
+        "has the data of an unfinished upgrade, so it serves nothing, and cannot work with …. Go back to … on this "
+            + "node, run `tribe upgrade finish`, and upgrade again", sets: .databaseRefuses,
+        remedy: "upgrade no other node until then. See [Old data](operations.md#old-data)")
+    package static let oldDataMigrating = Trouble(
+        "oldDataMigrating", .degradesNode, "serves nothing until its old data is migrated…", sets: .databaseRefuses,
+        remedy: "wait, and start any node that it names. See [Old data](operations.md#old-data)")
     package static let databaseZeroUnsaved = Trouble(
         "databaseZeroUnsaved", .warns, "cannot record whether database 0 is durable: …",
         remedy: "free disk space, or repair the disk")
-    package static let databaseZeroLeftKeys = Trouble(
-        "databaseZeroLeftKeys", .warns,
-        "had no room for … keys of database 0 when it moved them to disk, and dropped them",
-        remedy: "raise `cache.memory`. Only keys that the cache could have evicted are dropped. The warning ends after "
-            + "an hour")
     package static let databaseZeroFull = Trouble(
         "databaseZeroFull", .warns,
         "has used over …% of the memory that database 0 may fill, and refuses additions there with OOM when that is "
@@ -240,8 +223,8 @@ extension Trouble {
         remedy: "see the manual of the [job store](job-store.md)")
     package static let upgradeUnfinished = Trouble(
         "upgradeUnfinished", .informs,
-        "the upgrade is not finished, so the cluster can still go back to the previous release, and Redis database 0 "
-            + "is still a cache. Once all nodes run well on this release: tribe upgrade finish",
+        "the upgrade is not finished, so the cluster can still go back to the previous release. Once all nodes "
+            + "run well on this release: tribe upgrade finish",
         remedy: "see [Finish the upgrade](operations.md#finish-the-upgrade)")
     /// Only a warning, because the operator waits for a healthy cluster before restoring.
     package static let restoreAwaited = Trouble(

@@ -30,30 +30,33 @@ struct DatabaseZeroMove {
         return bytes
     }
 
-    /// Writes and seals the first base, unless the log has one. Returns the number of keys that did not fit `room`.
-    func copy(to log: any DurableLog, room: Int) async throws -> Int {
+    /// Returns once the primaries have read every node's old keys of these databases.
+    func gatherOldKeys(of databases: [DatabaseID]) async throws {
+        _ = try await ask(databases.compactMap(\.volatileTwin?.partition).map { ($0, .count) })
+    }
+
+    /// Returns once these durable databases are served, and so have their old keys in their logs.
+    func load(_ databases: [DatabaseID]) async throws {
+        _ = try await node.askPrimaries(databases.compactMap(\.partition).map { WalkWork(partition: $0, task: .count) })
+    }
+
+    /// Writes and seals the first base, unless the log has one.
+    func copy(to log: any DurableLog) async throws {
         let claimed = try await call(.claim, log)
-        guard claimed.sealed == 0 else { return 0 }
+        guard claimed.sealed == 0 else { return }
         let version = await node.cache.shards[0].stamp()
         var base = MovedBase(after: claimed, seed: node.settings.placementSeed, version: version)
         // This empty append tells any later mover that all nodes have closed.
         _ = try await call(.append(base.takeAppend()), log)
 
-        var left = 0
         for rank in MoveRank.allCases {
             try await walk(.export(rank)) { partition, answer in
-                let keys = answer.entries.count + answer.rows.count
-                guard rank == .kept || base.size.bytes + answer.count <= room else {
-                    left += keys
-                    return
-                }
-                base.count(keys: keys, bytes: answer.count)
+                base.count(keys: answer.entries.count + answer.rows.count, bytes: answer.count)
                 try await add(answer.entries, to: &base, log)
                 for row in answer.rows { try await copyParts(of: row.key, in: partition, to: &base, log) }
             }
         }
         _ = try await call(.append(base.takeAppend(isLast: true)), log)
-        return left
     }
 
     /// Call it only once the log is sealed.
