@@ -35,7 +35,7 @@ import Testing
         Wrong("cache", "[]"), Wrong("cache.memory", "\"1MiB\""), Wrong("cache.memory", "\"64k\""),
         Wrong("cache.memory", "\"101%\""), Wrong("cache.memory", "\"8388607TiB\""), Wrong("cache.memory", "null"),
         Wrong("cache.valueMax", "\"2GiB\""), Wrong("cache.valueMax", "\"50%\""), Wrong("cache.eviction", "\"lru\""),
-        Wrong("cache.snapshot", "\"15m\""), Wrong("cache.snapshot.every", "\"15x\""),
+        
         Wrong("limits.idleTimeout", "true"), Wrong("limits.idleTimeout", "\"0s\""),
         Wrong("limits.idleTimeout", "\"1h30m\""), Wrong("limits.fieldsMax", "255"),
         Wrong("limits.bodyRateMin", "9223372036854775807"), Wrong("limits.outputMax", "\"1KiB\""),

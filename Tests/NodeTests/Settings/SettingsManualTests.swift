@@ -10,7 +10,7 @@ import Testing
 
     @Test func theManualIsWhatTheTableSays() throws {
         let file = Self.root.appending(path: "docs/settings.md")
-        let text = SettingsManual(settings: ServiceList.settings.listed).text
+        let text = SettingsManual(settings: ServiceList.settings.all).text
         if ProcessInfo.processInfo.environment["TRIBE_WRITE_MANUAL"] != nil {
             try Data(text.utf8).write(to: file)
         }
@@ -18,7 +18,7 @@ import Testing
     }
 
     @Test func everySettingIsDescribedAndHasNamesOfItsOwn() {
-        let table = ServiceList.settings.listed
+        let table = ServiceList.settings.all
         #expect(Set(table.map(\.key)).count == table.count)
         #expect(Set(table.map(\.variable)).count == table.count)
         for setting in table {

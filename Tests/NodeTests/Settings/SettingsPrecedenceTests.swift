@@ -38,7 +38,7 @@ import Testing
         Sample("jobReplicas", numbers: 1, 2, 5), Sample("dataDir", "/a", "/b", "/c"), Sample("loops", numbers: 3, 4, 5),
         Sample("insecure", "true", "false", "true", quoted: false), Sample("tls.minVersion", "1.3", "1.2", "1.3"),
         Sample("cache.memory", "17MiB", "18MiB", "19MiB"), Sample("cache.eviction", "refuse", "evict", "refuse"),
-        Sample("cache.valueMax", "1KiB", "2KiB", "3KiB"), Sample("cache.snapshot.every", "1m", "2m", "3m"),
+        Sample("cache.valueMax", "1KiB", "2KiB", "3KiB"),
         Sample("cache.keyspaceEvents", "KA", "Ex", "Kg"),
         Sample("alerts.errorText", "true", "false", "true", quoted: false),
         Sample("jobs.awaitRestore", "true", "false", "true", quoted: false),
@@ -73,7 +73,7 @@ import Testing
     ]
 
     @Test func everyKeyIsTried() {
-        #expect(Set(Self.samples.map(\.key) + Self.special) == Set(ServiceList.settings.listed.map(\.key)))
+        #expect(Set(Self.samples.map(\.key) + Self.special) == Set(ServiceList.settings.all.map(\.key)))
     }
 
     @Test(arguments: samples)

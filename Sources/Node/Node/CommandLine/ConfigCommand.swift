@@ -110,7 +110,7 @@ struct ConfigCommand: ParsableCommand {
         }
 
         private func table(_ reading: SettingsReading) -> String {
-            let rows = reading.table.listed.map { setting in
+            let rows = reading.table.all.map { setting in
                 (
                     setting.key, setting.shownValue(reading.settings).text,
                     reading.origin(of: setting).text(setting, file: config ?? AdminFile.settingsPath)
@@ -128,7 +128,7 @@ struct ConfigCommand: ParsableCommand {
         private func document(_ reading: SettingsReading) -> String {
             var writer = JSONWriter()
             writer.object { writer in
-                for setting in reading.table.listed {
+                for setting in reading.table.all {
                     writer.key(setting.key)
                     let value = setting.shownValue(reading.settings)
                     guard origin else {

@@ -75,15 +75,5 @@ extension CacheService {
         Setting(
             "cache.valueMax", \.valueMax, .size(1...NodeSettings.valueMaxCeiling), .live,
             "Largest value. At most 64MiB with a settings file, since values travel between nodes."),
-        Setting(
-            "cache.snapshot.every", \.snapshotInterval, .optionalTime(.seconds(1) ... .days(30)), .live,
-            """
-            Only until `tribe upgrade finish`: how often the cache is saved to `dataDir`. Afterwards it is saved at \
-            each clean stop, and only then.
-            """),
-        Setting(
-            "groups.durable", \.areGroupsDurable,
-            .onlyTrue("databases 8 to 15 are always on disk, so remove this setting and give a cache one of 1 to 7"),
-            .live, is: .retired, "Every file that an earlier release shipped has it."),
     ]
 }

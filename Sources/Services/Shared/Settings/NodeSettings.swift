@@ -51,9 +51,6 @@ package struct NodeSettings: Sendable {
     package var keyspaceEvents = ""
     /// The size of the largest allowed value.
     package var valueMax = 64 << 20
-    /// The time between snapshots on disk. Nil disables them.
-    package var snapshotInterval: Interval?
-    package var areGroupsDurable = true
     /// An IP address for all three ports. If nil, the node listens on its host in the roster.
     package var listen: String?
 

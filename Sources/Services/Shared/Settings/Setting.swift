@@ -20,8 +20,6 @@ package struct Setting: Sendable {
     let isRequired: Bool
     /// Whether the value names a file that only its owner may read.
     let isPrivateFile: Bool
-    /// It has no effect, and is read only because existing files have it.
-    let isRetired: Bool
     /// Whether the value names a file that must exist.
     package let isFile: Bool
     /// Parses and stores the text of a variable or flag. Returns the problem if the text is invalid.
@@ -61,7 +59,6 @@ package struct Setting: Sendable {
         package static let secret = Traits(rawValue: 2)
         package static let privateFile = Traits(rawValue: 4)
         static let file = Traits(rawValue: 8)
-        package static let retired = Traits(rawValue: 16)
     }
 
     package init<Value: Sendable>(
@@ -79,7 +76,6 @@ package struct Setting: Sendable {
         let isSecret = traits.contains(.secret)
         self.isSecret = isSecret
         isRequired = traits.contains(.required)
-        isRetired = traits.contains(.retired)
         isPrivateFile = traits.contains(.privateFile)
         isFile = !traits.isDisjoint(with: [.file, .privateFile])
 
@@ -100,7 +96,9 @@ package struct Setting: Sendable {
     }
 
     /// The setting's environment variable, such as `TRIBE_CACHE_MEMORY`.
-    var variable: String {
+    var variable: String { Self.variable(of: key) }
+
+    static func variable(of key: String) -> String {
         key == SettingsTable.slackKey
             ? "TRIBE_SLACK_WEBHOOK_URL" : "TRIBE_" + key.uppercased().replacing(".", with: "_")
     }

@@ -171,14 +171,6 @@ extension SettingForm where Value == Bool {
             },
             show: { .boolean($0) })
     }
-
-    /// For a switch that can no longer be turned off. `reason` says why.
-    package static func onlyTrue(_ reason: String) -> SettingForm {
-        SettingForm(
-            noun: "true", phrase: "true", bounds: "", kinds: [.boolean],
-            parse: { text, _ in text == "true" ? .success(true) : .failure(SettingProblem(.invalidValue, reason)) },
-            show: { .boolean($0) })
-    }
 }
 
 extension SettingForm {

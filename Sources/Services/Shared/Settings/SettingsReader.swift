@@ -90,7 +90,7 @@ package struct SettingsReader: Sendable {
     /// The size limit of the settings file.
     static let fileBytesMax = 4 << 20
     /// Variables that have our prefix but are not settings.
-    private static let foreignVariables = ["TRIBE_URL", "TRIBE_TOKEN"]
+    private static let foreignVariables = ["TRIBE_URL", "TRIBE_TOKEN"] + SettingsTable.ignored.map(Setting.variable)
 
     package func read() -> SettingsReading {
         var stamps = sources.file.map { [FileStamp(of: $0)] } ?? []
@@ -183,7 +183,7 @@ package struct SettingsReader: Sendable {
         for variable in sources.variables where !services.contains(variable.name) {
             apply(variable, context, to: &reading)
         }
-        for flag in sources.flags { apply(flag, context, to: &reading) }
+        for flag in sources.flags where !SettingsTable.ignored.contains(flag.key) { apply(flag, context, to: &reading) }
     }
 
     private func apply(

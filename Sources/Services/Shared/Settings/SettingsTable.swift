@@ -12,8 +12,8 @@ package struct SettingsTable: Sendable {
         byKey = Dictionary(uniqueKeysWithValues: all.map { ($0.key, $0) })
     }
 
-    /// The settings that the manual and `tribe config show` list.
-    package var listed: [Setting] { all.filter { !$0.isRetired } }
+    /// Keys that have no effect. They are accepted, because the files of earlier releases have them.
+    static let ignored = ["cache.snapshot.every", "groups.durable"]
 
     package subscript(_ key: String) -> Setting {
         guard let setting = byKey[key] else { preconditionFailure("no setting is called \(key)") }

@@ -4,6 +4,8 @@ import Reactor
 struct SettingsTree: Sendable {
     /// The last part of the key. Empty for the root.
     let name: String
+    /// The start of the keys below, such as `cache.`.
+    let below: String
     /// Nil if this object only groups other settings.
     let setting: Setting?
     let branches: [SettingsTree]
@@ -15,6 +17,7 @@ struct SettingsTree: Sendable {
         self.name = name
         setting = keys.first { $0.key == prefix }
         let below = prefix.isEmpty ? "" : prefix + "."
+        self.below = below
         var names: [String] = []
         for key in keys where key.key.hasPrefix(below) && key.key != prefix {
             let part = String(key.key.dropFirst(below.count).prefix { $0 != "." })
@@ -58,7 +61,7 @@ struct SettingsFileReading {
         var seen: Set<String> = []
         while let member = members.next() {
             guard let name = member.name.string, let branch = tree.branches.first(where: { $0.name == name }) else {
-                reportUnknown(member.name, in: tree)
+                if !Self.isIgnored(member.value, at: tree.below, member.name) { reportUnknown(member.name, in: tree) }
                 continue
             }
             guard seen.insert(name).inserted else {
@@ -82,6 +85,17 @@ struct SettingsFileReading {
         }
         places[setting.key] = value.position
         _ = setting.read(value, context, faults, &settings)
+    }
+
+    /// Whether the member is a key of `SettingsTable.ignored`, or an object that has only those.
+    private static func isIgnored(_ value: JSONValue, at prefix: String, _ name: JSONValue) -> Bool {
+        let key = prefix + (name.string ?? "")
+        guard var members = value.members else { return SettingsTable.ignored.contains(key) }
+        guard SettingsTable.ignored.contains(where: { $0.hasPrefix(key + ".") }) else { return false }
+        while let member = members.next() {
+            guard isIgnored(member.value, at: key + ".", member.name) else { return false }
+        }
+        return true
     }
 
     private func reportUnknown(_ name: JSONValue, in tree: SettingsTree) {

@@ -136,7 +136,7 @@ struct ServerFiles {
             #""tls": {"cert": "cert.pem", "key": "key.pem"}"#,
             #""jobs": {"push": {"keysFile": "push.keys"}}"#,
             #""alerts": {\#(hasSlack ? #""slackWebhookFile": "slack", "# : "")"backupEvery": "1d"}"#,
-            #""cache": {"memory": "50%", "snapshot": {"every": "15m"}}"#,
+            #""cache": {"memory": "50%"}"#,
         ]
         return "{\n    " + members.compactMap(\.self).joined(separator: ",\n    ") + "\n}\n"
     }

@@ -9,11 +9,11 @@ struct ServerFolder {
 
     private static let fileBytesMax = 1 << 20
 
-    /// scripts/deploy/debian/cluster.json without its whitespace.
-    private static let packaged = """
-        {"cluster":"tribe","generation":1,"nodes":[{"id":"n1","host":"127.0.0.1","peer":7400,"http":8080,"resp":6380}],\
-        "cache":{"snapshot":{"every":"15m"}}}
-        """
+    /// scripts/deploy/debian/cluster.json without its whitespace, and that of earlier packages, which an upgrade may keep.
+    private static let packaged = ["}", #","cache":{"snapshot":{"every":"15m"}}}"#].map { end in
+        #"{"cluster":"tribe","generation":1,"#
+            + #""nodes":[{"id":"n1","host":"127.0.0.1","peer":7400,"http":8080,"resp":6380}]"# + end
+    }
 
     /// Reads the files as their node would, in a scratch folder. The certificate does not exist yet.
     ///
@@ -101,7 +101,7 @@ struct ServerFolder {
     /// Replaces no file but the package's own cluster.json. Calls `beforeWriting` once the package's node has stopped.
     func fill(with files: ServerFiles, _ layout: ServerLayout, beforeWriting: () throws -> Void) throws {
         let present = (try? HostFile.contents(of: self[.settings], bytesMax: 4 << 10)) ?? []
-        let isPackaged = present.filter { $0 > 0x20 }.elementsEqual(Self.packaged.utf8)
+        let isPackaged = Self.packaged.contains(String(decoding: present.filter { $0 > 0x20 }, as: UTF8.self))
         let taken = ServerFiles.Name.allCases.filter {
             files[$0] != nil && HostFile.status(of: "\(path)/\(layout[$0])") != nil && !($0 == .settings && isPackaged)
         }
