@@ -34,7 +34,7 @@ package struct SavedReplicaState: Hashable, Sendable {
 }
 
 /// `confirmedAt` (8), `floor` (8) and `mayBeStale` (1). The `TermMemory` follows only once there is something to
-/// remember, because the previous release reads no more than these.
+/// remember. A state without one, as in every snapshot of old data, counts as `presumed`.
 extension SavedReplicaState {
     package var remembersTerms: Bool { memory != TermMemory(past: .presumed) }
 

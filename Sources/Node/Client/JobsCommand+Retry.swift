@@ -25,14 +25,7 @@ extension JobsCommand {
         @Option(help: ArgumentHelp("Forget this step and all later ones, so that they run again.", valueName: "step"))
         var from: String?
 
-        @Flag(help: .hidden)
-        var safe = false
-
         @OptionGroup var options: ClientOptions
-
-        func validate() throws {
-            if force, safe { throw ValidationError("Give --force or --safe, not both.") }
-        }
 
         func run() throws {
             try reportingFailures {
@@ -41,8 +34,7 @@ extension JobsCommand {
                 json.object { json in if let from { json.member("from", from) } }
                 // The jobs of an ordered queue may run in the order of their retries.
                 try JobsCommand.forEach(ids, isInOrder: true) { [force, body = json.bytes] path in
-                    // Nodes of the previous release know only `safe`, and force by default.
-                    try client.ask("POST", path + "/retry?safe=\(!force)", body: body)
+                    try client.ask("POST", path + (force ? "/retry?force=true" : "/retry"), body: body)
                 } show: { id, answer in
                     guard !answer.hasProblem(.jobSpared) else { return try reportSpared(id, answer) }
                     guard answer.status == 200 else { throw NodeClient.failure(answer) }

@@ -251,7 +251,7 @@ extension JobsCommand {
                 let familyTime = options.timeout == nil ? Self.familyTime : 0
                 try JobsCommand.forEach(ids) { [keepChildren] path in
                     let hasFamily = keepChildren ? false : try Self.mayHaveChildren(path, client)
-                    // A node of the previous release leaves the children unless it is asked.
+                    // With `true`, a family that has finished is no conflict.
                     let query = hasFamily || keepChildren ? "?children=\(hasFamily)" : ""
                     return try client.request("POST", path + "/cancel" + query, waitingFor: hasFamily ? familyTime : 0)
                 } show: { _, answer in

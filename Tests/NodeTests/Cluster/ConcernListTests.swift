@@ -93,7 +93,7 @@ struct ConcernListTests {
     @Test func aFailingCheckIsInEveryViewAndDoesNotDegradeTheStatus() throws {
         var test = self
         test.figures.families = [MetricFamily(MetricName.jobsOldestReadySeconds, .gauge, "", 7_200)]
-        test.nodes[Self.second]?.warnings = [SentFinding(name: nil, text: "has a warning")]
+        test.nodes[Self.second]?.warnings = [SentFinding(name: "unknown", text: "has a warning")]
         let list = test.list()
         #expect(list.map(\.severity) == [.critical, .warning] && test.status.issues.isEmpty)
         #expect(try test.views(of: list).texts.allSatisfy { $0.contains("has been waiting for 120 minutes") })

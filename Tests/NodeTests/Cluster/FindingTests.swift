@@ -37,8 +37,8 @@ struct FindingTests {
 
         var status = JSONWriter()
         status.object(figures.write)
-        let unnamed = try #require(NodeFigures(bytes: status.bytes)).warnings
-        #expect(unnamed.map(\.text) == figures.warnings.map(\.text) && unnamed.allSatisfy { $0.trouble == nil })
+        let text = String(decoding: status.bytes, as: UTF8.self)
+        #expect(text.contains("has no link to n2") && !text.contains("unlinked"))
     }
 
     @Test func aConditionIsOneHoweverManyFindingsSetIt() {

@@ -100,11 +100,9 @@ package enum RegistryMessage: Hashable, Sendable {
         return writer.bytes
     }
 
-    /// A node of the previous release sends no standing.
     package static func decode(digest bytes: [UInt8]) -> (digest: UInt64, standing: RegistryStanding)? {
         var reader = WireReader(bytes.span)
-        guard let digest = try? reader.number(UInt64.self) else { return nil }
-        return RegistryStanding(rawValue: (try? reader.number(UInt8.self)) ?? 0).map { (digest, $0) }
+        return try? (reader.number(), reader.word())
     }
 }
 

@@ -55,11 +55,10 @@ extension WorkerPlan {
             queue: name, id: first.id, type: first.type, rateTime: .milliseconds(UInt64(clamping: rateTime ?? 0)))
     }
 
-    /// The jobs that wait in sequences. A node of the previous release has none, and does not know the route.
+    /// The jobs that wait in sequences.
     private func countBehind(in queue: String) throws(CommandFailure) -> Int {
         struct Sequences: Decodable { let waiting: Int }
-        let answer = try client.ask("GET", "/v1/queues/\(queue)/sequences")
-        return answer.status == 200 ? try Sequences(answer: answer.body).waiting : 0
+        return try client.get("/v1/queues/\(queue)/sequences", as: Sequences.self).waiting
     }
 
     private func hasOwnJob(in queue: String, states: [String]) throws(CommandFailure) -> Bool {

@@ -189,7 +189,7 @@ function processMemory({ memoryUsed, memoryLimit } = {}) {
   return figure('Process memory', bytes(memoryUsed), note)
 }
 
-/** Nodes of older versions do not report their disk. */
+/** A node without a data directory reports no disk. */
 function disk({ diskFree, diskTotal } = {}) {
   if (diskTotal == null) return figure('Disk', 'Unknown')
   if (diskTotal === 0) return figure('Disk', 'None', 'no data directory')

@@ -27,7 +27,7 @@ const ZERO_SHARE = 2 / 3 / (3 / 4)
 
 export const HTTP = 'http'
 
-/** Where the keys of /v1/cache are: `HTTP`, or `'0'` under `tribe dev` and until an upgrade is finished. */
+/** Where the keys of /v1/cache are: `HTTP`, or `'0'` without a data directory, as under `tribe dev`. */
 export const homeOfHTTP = () => (live.now?.databases.some(({ name }) => name === HTTP) ? HTTP : '0')
 
 /** A database as the value of a query parameter. Without one, routes and addresses mean the keys of /v1/cache. */

@@ -219,8 +219,7 @@ async function loadWithSequences(name, signal) {
   try {
     return { ...found, sequences: await get(`${path}/sequences`, signal) }
   } catch (error) {
-    // The previous release has no sequences. It answers 404, or 409 if a newer node has passed the request on.
-    return [404, 409].includes(error.status) ? found : { ...found, sequencesProblem: error }
+    return { ...found, sequencesProblem: error }
   }
 }
 

@@ -61,7 +61,7 @@ package actor CacheService: NodeService {
 
     package func start(_ node: NodeContext, _ cluster: NodeCluster) {
         replication.start()
-        // Before the first view, or the replicas would take their empty contents for those of an older release.
+        // Before the first view, or the replicas would take their empty contents for old data.
         if zeroAtStart.stage == .moved { replication.setTermRules(.on) }
         cluster.watch(replication)
         trimmer = MemoryTrimmer(loop: loop, account: directory.account)

@@ -63,7 +63,7 @@ enum JobHandlers {
 }
 
 extension JobExchange {
-    /// The pause before the job is read again if its leader takes no watch, as one of the previous release does not.
+    /// The pause before the job is read again if its leader takes no watch.
     private static let watchPause = Interval.milliseconds(250)
 
     /// Responds with the job once it has finished, or with its current state after `wait`.

@@ -35,7 +35,7 @@ struct NodeVitals: Equatable, Sendable {
     /// Reads of its cache in the last minute.
     var cacheHits = 0
     var cacheMisses = 0
-    /// Where its data directory is; see `DiskWatch.space`. Older versions do not send it.
+    /// Where its data directory is; see `DiskWatch.space`. Nil if it has none.
     var disk: DiskSpace?
 
     /// 0 to 1.

@@ -12,9 +12,8 @@ package enum CopyMessage: Hashable, Sendable {
     case part(SnapshotPart)
     case receipt(transfer: UInt64, SnapshotReceipt)
     /// The receipt for a part that had been stored before. It names the part, because the first receipt may arrive too.
-    /// The previous release repeats no part, and so never gets it.
     case repeated(transfer: UInt64, offset: UInt64)
-    /// A leader asks for a checksum. This and the next two need version 4 of the peer protocol.
+    /// A leader asks for a checksum.
     case probe(StateProbe)
     case checksum(StateChecksum)
     /// The leader reports that this checksum differs from that of most voters.
@@ -83,8 +82,7 @@ extension CopyMessage {
     private enum Kind: UInt8 {
         case raft = 1
         case noCopy = 2
-        /// With its pages of zeros. The previous release sends these through a relay.
-        case part = 3
+        // 3 is retired.
         case receipt = 4
         case probe = 5
         case checksum = 6
@@ -141,7 +139,7 @@ extension CopyMessage {
             let length = Int(try reader.number(UInt32.self))
             self = .raft(try RaftMessage(reading: try reader.span(length)))
         case .noCopy: self = .noCopy(logID: try reader.number())
-        case .part, .sparsePart:
+        case .sparsePart:
             var part = SnapshotPart()
             part.logID = try reader.number()
             part.transfer = try reader.number()
@@ -152,7 +150,7 @@ extension CopyMessage {
             part.isLast = try reader.flag()
             let length = Int(try reader.number(UInt32.self))
             guard length <= SnapshotPart.bytesMax else { throw .tooLong }
-            part.bytes = kind == .sparsePart ? try reader.sparse(length) : try reader.raw(length)
+            part.bytes = try reader.sparse(length)
             self = .part(part)
         case .receipt: self = .receipt(transfer: try reader.number(), try reader.word())
         case .repeated: self = .repeated(transfer: try reader.number(), offset: try reader.number())

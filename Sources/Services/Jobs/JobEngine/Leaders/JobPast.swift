@@ -1,7 +1,7 @@
 package import Cluster
 
 /// The parts of a `JobReport` that tell whether a node runs on old or copied files. They travel in a message of their
-/// own, before the report, because the previous release refuses a longer report.
+/// own, before the report, whose layout is fixed.
 package struct JobPast: Hashable, Sendable {
     private let directory: CopyCheck.Standing
     private var histories: [JobPartitionID: LogHistory] = [:]

@@ -61,7 +61,7 @@ package struct JobReport: Hashable, Sendable {
         package var trouble: String?
         /// Sent in a message of its own. Nil until it is measured.
         package var room: JobRoom?
-        /// Sent as part of the `JobPast`. Nil unless the file is open, and for nodes of the previous release.
+        /// Sent as part of the `JobPast`. Nil unless the file is open.
         package var history: LogHistory?
 
         package init(logID: UInt64, _ state: State) {

@@ -36,7 +36,7 @@ extension JobMachine {
         return summary
     }
 
-    /// Only for queries. The answers to commands are stored, and must equal those of the previous release's copies.
+    /// Only for queries. The answers to commands are stored, and must be equal on the copies of all releases.
     private func figuresWithHeld(_ queueIndex: Int) throws(DatabaseFault) -> QueueFigures {
         var figures = try figures(queueIndex)
         let row = queues.rows[queueIndex]

@@ -34,7 +34,7 @@ struct Alert: Equatable, Sendable {
     var notices: [Notice] = []
     /// Such as a job's error. It may hold users' data, so only admins see it, unless `alerts.errorText` is set.
     var detail: String?
-    /// The detail without the message of any error. Nil if it came from a node of the previous release.
+    /// The detail without the message of any error. Nil if no node has sent one.
     var brief: String?
 
     var detailedSummary: String { summary(with: detail) }

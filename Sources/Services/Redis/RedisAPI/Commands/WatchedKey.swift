@@ -7,7 +7,7 @@ struct WatchedKey: Sendable {
     let key: [UInt8]
     /// Nil if the key was absent.
     let version: Version?
-    /// If it was absent: the time of the latest version on its loop. Nil from a primary of an older release.
+    /// If it was absent: the time of the latest version on its loop.
     let absentAt: UInt64?
 
     /// No real version has this bit before the year 6429.
@@ -30,8 +30,7 @@ struct WatchedKey: Sendable {
         }
     }
 
-    /// The value sent between nodes. It has the form of a version so that older releases can pass it on; as primaries
-    /// they find no such version and abort the transaction, which is safe.
+    /// The value sent between nodes. The time of an absence takes the form of a version, and so needs no other field.
     var stamp: Version? { version ?? absentAt.map { Version(time: $0 | Self.absentBit, node: 0) } }
 
     /// Comparing versions misses a key that was created and removed again.

@@ -35,7 +35,7 @@ struct SubscriberQuestion: Sendable {
         return writer.bytes
     }
 
-    /// Returns nil for the empty answer of an earlier release.
+    /// Returns nil for an answer that is empty or malformed.
     fileprivate static func counts(in answer: [UInt8]) -> [Int]? {
         var reader = WireReader(answer.span)
         return try? reader.list(max: bytesMax) { reader throws(WireFault) in Int(try reader.number(UInt32.self)) }

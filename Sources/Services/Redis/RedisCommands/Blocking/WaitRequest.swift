@@ -3,7 +3,7 @@ package import Cluster
 
 /// A blocked client's question to the primary of one partition: which of these keys is worth a try?
 ///
-/// It travels as a hidden command with one argument, which an older node refuses like any command it does not know.
+/// It travels as a hidden command with one argument.
 package struct WaitRequest: Sendable {
     package enum Mode: UInt8 {
         /// Names the first key that exists, whatever its type, so that a try can report a wrong one.

@@ -75,7 +75,7 @@ package final class NodeCluster: @unchecked Sendable {
         changed(view.snapshot, [], rosterChanged: false)
     }
 
-    /// Call it when `LiveSettings.hasOldData` has changed. A node of the previous release would go on changing that data.
+    /// Call it when `LiveSettings.hasOldData` has changed. The previous release would let clients change that data.
     package func reviewVersions() { shell?.offerOnlyLatestVersion(node.live.hasOldData) }
 
     /// See `LinkTable.incompatiblePeers`.

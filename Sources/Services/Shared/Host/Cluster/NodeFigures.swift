@@ -42,13 +42,13 @@ package struct NodeFigures: Equatable, Sendable {
     /// Whether the node is drained or stopping.
     package var isLeaving: Bool { reasons.contains("serving draining") }
 
-    /// The JSON that members exchange. Older nodes ignore figures that they do not know.
+    /// The JSON that members exchange. Nodes ignore figures that they do not know.
     var bytes: [UInt8] {
         var json = JSONWriter()
         json.object { json in
             write(to: &json)
-            json.member("warningNames", texts: warnings.map { $0.name ?? "" })
-            json.member("issueNames", texts: issues.map { $0.name ?? "" })
+            json.member("warningNames", texts: warnings.map(\.name))
+            json.member("issueNames", texts: issues.map(\.name))
             json.object("settingHashes") { json in for (key, hash) in settingHashes { json.member(key, hash) } }
         }
         return json.bytes
@@ -85,8 +85,7 @@ extension NodeFigures {
             return all
         }
         func findings(_ member: String, namedIn namesMember: String) -> [SentFinding] {
-            var names = texts(namesMember)[...]
-            return texts(member).map { SentFinding(name: names.popFirst(), text: $0) }
+            zip(texts(namesMember), texts(member)).map(SentFinding.init)
         }
 
         guard let version = value.member("version")?.string, let isReady = value.member("ready")?.boolean,

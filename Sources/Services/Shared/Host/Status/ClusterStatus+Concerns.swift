@@ -48,7 +48,7 @@ extension ClusterStatus {
         }
         issues += figures.issues.map { issue in
             let text = "\(id) \(issue.text)"
-            let condition = issue.name.flatMap(ClusterCondition.init)
+            let condition = ClusterCondition(rawValue: issue.name)
             return condition.map { Concern($0, text) } ?? Concern(text, of: issue.trouble, .degradesNode)
         }
         if figures.rosterHash != view.snapshot.roster.hashText {

@@ -25,8 +25,8 @@ package struct Finding: Sendable {
 
 /// A finding as nodes tell it to each other.
 package struct SentFinding: Equatable, Sendable {
-    /// That of its trouble or its `ClusterCondition`. Nil from a node of the previous release.
-    let name: String?
+    /// That of its trouble or its `ClusterCondition`.
+    let name: String
     let text: String
 
     /// Another release may know troubles that this one does not.

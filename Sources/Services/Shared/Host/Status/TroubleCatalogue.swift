@@ -78,7 +78,6 @@ extension Trouble {
         "cacheInMinority", .warns,
         "refuses cache requests, because it cannot reach most nodes: start them, or remove them from cluster.json",
         remedy: "start the missing nodes. Once they are removed instead, the cache begins empty")
-    /// `ClusterStatus` recognises this text in the figures of other releases.
     package static let keptMemoryFull = Trouble(
         "keptMemoryFull", .warns,
         "has used over …% of its memory for never-evicted entries, and refuses additions with OOM when that "
