@@ -98,13 +98,25 @@ def test_it_starts_nodes_and_stops_them(start_demo):
     for index in range(3):
         with Connection(demo.http + index) as client:
             assert client.request("GET", "/readyz").status == 200
-    prefixes = {line.partition(" | ")[0] for line in demo.errors().splitlines()}
-    assert prefixes == {"n1", "n2", "n3"}
-    command = re.search(r"curl -X PUT --data-binary hello '(http://[^']+)'", demo.output())
-    subprocess.run(["curl", "-sSf", "-X", "PUT", "--data-binary", "hello", command[1]], check=True, timeout=20)
     assert demo.end() == 0, demo.errors()
+    assert '"listening"' not in demo.errors()
+    assert {line.partition(" | ")[0] for line in demo.errors().splitlines()} == {"n1", "n2", "n3"}
     assert all(map(is_gone, nodes))
     assert list(demo.temporary.iterdir()) == []
+
+
+def test_the_commands_of_the_welcome_work_as_printed(start_demo):
+    demo = start_demo().wait_until_ready()
+    commands = demo.output().partition("Try:\n\n")[2].partition("\n\n")[0].splitlines()
+    environment = os.environ | {"PATH": f"{TRIBE.parent}:{os.environ['PATH']}"}
+
+    def run(command: str) -> str:
+        return subprocess.run(command, shell=True, env=environment, capture_output=True, text=True, timeout=30,
+                              check=False).stdout.strip()
+
+    *others, status = commands
+    assert [run(command) for command in others][1:] == ["hello", "1"]
+    wait_until(lambda: "all is well" in run(status), "the status is green", 30, 0.2)
 
 
 def test_a_terminals_interrupt_drains_all_and_a_second_one_ends_them(start_demo):

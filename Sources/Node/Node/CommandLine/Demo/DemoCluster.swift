@@ -74,9 +74,10 @@ final class DemoCluster: @unchecked Sendable {
         let words = [
             "start", "--config", file, "--node", id, "--parent", "\(HostProcess.identifier)", "--log", style.rawValue,
         ]
-        return try ChildProcess(loop: loop, program: program, arguments: words + arguments) { source, line in
-            // Where a node listens is what the demo says itself, of all.
-            if source == .errors { HostProcess.writeToStandardError("\(id) | \(line)\n") }
+        return try ChildProcess(loop: loop, program: program, arguments: words + arguments) { [self] source, line in
+            // The welcome says where the nodes listen, and the log of an ordinary start would bury it.
+            guard source == .errors, state != .starting || !style.isInfo(line) else { return }
+            HostProcess.writeToStandardError("\(id) | \(line)\n")
         } onEnd: { [self] how in
             handleExit(index, how)
         }

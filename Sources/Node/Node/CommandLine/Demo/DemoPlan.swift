@@ -82,7 +82,7 @@ struct DemoPlan: Equatable {
 
               curl -X PUT --data-binary hello '\(url(of: first))/v1/cache/greeting?ttl=60s'
               curl \(url(of: first))/v1/cache/greeting
-              redis-cli -p \(first.resp) GET greeting
+              redis-cli -p \(first.resp) INCR visits
               tribe status --url \(url(of: first))
 
             The dashboard is at \(url(of: first))
