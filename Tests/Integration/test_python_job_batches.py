@@ -1,35 +1,49 @@
-"""The Python client's calls for many jobs: `enqueue_many` with keys, and cancelling and notifying by tag."""
+"""The Python client's calls for many jobs: `enqueue_many` with keys, and cancelling and notifying by tag.
+
+recorded/python_keyed_jobs.jsonl has the key and the body that the released client of 0.11.0 sent for each of
+`KEYED_JOBS`. A key covers the bytes of its job, so with other bytes an enqueue that is repeated after an upgrade would
+fail. Never record the file again to make a test pass.
+"""
 import asyncio
-from types import ModuleType
+import json
+from pathlib import Path
 
 import pytest
 import tribe_sdk as tribe
 from python_client import *
 from python_client import DevNode, reply
-from python_release import *
+
+RECORDED = Path(__file__).parent / "recorded/python_keyed_jobs.jsonl"
+
+
+def keyed(key: str | None, payload: object, **options: object) -> tribe.Prepared:
+    return tribe.Prepared("keyed", payload, {"idempotency_key": key, "delay": "1h", "tags": ["é"], **options})
+
 
 KEY_ENDS = ["", " é€😀", "\n\t", "%C3%A9", ' "\\ ', "\ud800"]
+KEYED_JOBS = [
+    *(keyed(f" recorded{end}", {"text": "é\n$set:", "share": 0.1}) for end in KEY_ENDS),
+    keyed("replaced", 1, replace="r"), keyed("debounced", 1, delay=None, debounce={"key": "d", "for": "1h"}),
+]
 
 
-def keyed(client: ModuleType, key: str | None, payload: object) -> tribe.Prepared:
-    return client.Prepared("keyed", payload, {"idempotency_key": key, "delay": "1h", "tags": ["é"]})
+def test_a_batch_and_enqueue_repeat_the_recorded_requests(dev: DevNode) -> None:
+    requests = [json.loads(line) for line in RECORDED.read_text(encoding="utf-8").splitlines()]
+    earlier = [
+        dev.request("POST", "/v1/jobs", each["body"].encode(), {"Idempotency-Key": each["key"]}).json()["id"]
+        for each in requests]
+    assert tribe.enqueue_many(KEYED_JOBS) == earlier
+    assert [job.enqueue() for job in KEYED_JOBS] == earlier
 
 
-def test_a_key_is_the_same_in_a_batch_in_enqueue_and_in_0_10_0(dev: DevNode, released: ModuleType, key: str) -> None:
-    released.configure(url=dev.url)
-    keys = [f" {key}{end}" for end in KEY_ENDS]
-    payload = {"text": "é\n$set:", "share": 0.1}
-
-    earlier = [keyed(released, each, payload).enqueue() for each in keys]
-    assert tribe.enqueue_many(keyed(tribe, each, payload) for each in keys) == earlier
-
-    later = [keyed(tribe, f"later{each}", payload) for each in keys]
-    assert tribe.enqueue_many(later) == [each.enqueue() for each in later]
+def test_enqueue_repeats_the_keys_of_a_batch(dev: DevNode, key: str) -> None:
+    jobs = [keyed(f"{key}{end}", {"text": "é\n$set:", "share": 0.1}) for end in KEY_ENDS]
+    assert tribe.enqueue_many(jobs) == [job.enqueue() for job in jobs]
 
 
 def test_jobs_with_and_without_keys_share_a_request(scripted) -> None:
     node = scripted(reply(202, {"results": [{"status": 202, "id": id} for id in "123"]}))
-    assert tribe.enqueue_many(keyed(tribe, key, 1) for key in (None, "é", None)) == ["1", "2", "3"]
+    assert tribe.enqueue_many(keyed(key, 1) for key in (None, "é", None)) == ["1", "2", "3"]
 
     (request,) = node.requests
     first, own, last = request.json()["keys"]
@@ -38,21 +52,21 @@ def test_jobs_with_and_without_keys_share_a_request(scripted) -> None:
 
 
 def test_a_repeated_batch_adds_only_its_jobs_without_keys(dev: DevNode, key: str) -> None:
-    jobs = [keyed(tribe, each, 1) for each in (key, None, key, f"{key}2")]
+    jobs = [keyed(each, 1) for each in (key, None, key, f"{key}2")]
     first, second = tribe.enqueue_many(jobs), asyncio.run(tribe.aenqueue_many(jobs))
     assert first[0] == first[2] and len(set(first)) == 3
     assert [a == b for a, b in zip(first, second)] == [True, False, True, True]
 
 
 def test_a_reused_key_fails_only_its_job(dev: DevNode, key: str) -> None:
-    keyed(tribe, key, "first").enqueue()
+    keyed(key, "first").enqueue()
     with pytest.raises(tribe.TribeError) as raised:
-        tribe.enqueue_many([keyed(tribe, f"{key}a", "a"), keyed(tribe, key, "other"), keyed(tribe, None, "b")])
+        tribe.enqueue_many([keyed(f"{key}a", "a"), keyed(key, "other"), keyed(None, "b")])
     assert raised.value.code == "idempotency_key_reused"
     assert [id and tribe.get_job(id)["payload"] for id in raised.value.ids] == ["a", None, "b"]
 
     with pytest.raises(tribe.TribeError) as raised:
-        tribe.enqueue_many([keyed(tribe, key, "other"), keyed(tribe, f"{key}a", "other")])
+        tribe.enqueue_many([keyed(key, "other"), keyed(f"{key}a", "other")])
     assert raised.value.ids == [None, None]
 
 

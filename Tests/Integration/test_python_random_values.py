@@ -1,65 +1,103 @@
-"""Random values travel as they did in 0.10.0: in the Python client, and between it and the TypeScript client."""
-import collections
+"""Random values travel as they did in 0.11.0: in the Python client, and between it and the TypeScript client.
+
+recorded/python_values.txt and recorded/python_texts.txt have what the released client of 0.11.0 made of each case.
+Nodes still hold such texts, and idempotency keys cover their bytes. Never record them again to make a test pass: a
+difference means that today's client has broken the encoding.
+"""
 import json
 import random
-import re
 from collections.abc import Callable, Iterator
 from datetime import UTC, datetime, timedelta
-from types import ModuleType
+from pathlib import Path
 from typing import Any
 
+import pydantic_core
 import pytest
 import tribe_sdk as tribe
 from application import Application
 from python_client import *
 from python_client import DevNode
-from python_random_values import OTHER_HINTS, TEXTS, Values
-from python_release import *
+from python_random_values import (
+    OTHER_HINTS,
+    PLAIN,
+    RICH,
+    TEXTS,
+    UNFIT,
+    Values,
+    show,
+    show_hint,
+    typed_leaf,
+)
+from tribe_sdk._jobs import payload_of
+from tribe_sdk._text import to_json
+from tribe_sdk._values import decode, encode, encode_plain
 
+RECORDED = Path(__file__).parent / "recorded"
 SEEDS = [20_270_108, 20_270_109]
-VALUE_COUNT = 1500
+VALUE_COUNT = 400
+TEXT_COUNT = 250
 SHARED_VALUE_COUNT = 100
 
-ENCODINGS: dict[str, Callable[[ModuleType, Any, Any], Any]] = {
-    "a cached result or a step": lambda values, value, hint: values.encode(value, hint),
-    "a job's argument": lambda values, value, hint: values.encode(value, hint, marks_dates=False),
-    "a changed step": lambda values, value, hint: values.encode(value, hint, is_exact=False),
-    "set or notify": lambda values, value, _: values.encode(value, is_exact=False),
-    "a job's result": lambda values, value, hint: values.encode_plain(value, hint),
+ENCODINGS: dict[str, Callable[[Any, Any], Any]] = {
+    "cached": encode,
+    "argument": lambda value, hint: encode(value, hint, marks_dates=False),
+    "changed step": lambda value, hint: encode(value, hint, is_exact=False),
+    "set": lambda value, _: encode(value, is_exact=False),
+    "result": encode_plain,
 }
 
 
-def outcome_of(work: Callable[..., Any], *arguments: Any) -> tuple[str, str]:
-    """`repr` tells 1 from 1.0 and True, and shows the order of keys. Memory addresses are left out."""
+def expect_recorded(name: str, cases: list[str]) -> None:
+    recorded = (RECORDED / name).read_text(encoding="utf-8").removesuffix("\n").split("\n\n")
+    for case, expected in zip(cases, recorded, strict=True):
+        assert case == expected
+
+
+def show_read(read: Callable[..., Any], *arguments: Any) -> str:
+    """Of several bad marks, either may be found first. No caller shows that message."""
     try:
-        kind, text = "value", repr(work(*arguments))
-    except (TypeError, ValueError) as error:
-        kind, text = type(error).__name__, str(error)
-    return kind, re.sub("0x[0-9a-f]+", "", text)
+        return show(read(*arguments))
+    except ValueError:
+        return "ValueError"
 
 
-def body_of(client: ModuleType, payload: Any) -> str:
-    return client._text.to_json(client.Prepared("a", payload).body())
+def show_sent(use: str, value: Any, hint: Any) -> str:
+    """The body of a job with the value's text, and how that text is read if it gives something else. Or the refusal."""
+    given = show(value)
+    try:
+        data = ENCODINGS[use](value, hint)
+    except TypeError as error:
+        # Pydantic may change its words in any version.
+        if isinstance(error.__cause__, pydantic_core.ValidationError | pydantic_core.PydanticSerializationError):
+            return "refused by Pydantic"
+        return f"refused: {str(error).replace(str(hint), show_hint(hint))}"
+
+    body = to_json(tribe.Prepared("a", data).body())
+    read = show_read(decode, to_json(data), hint)
+    return body if read == given else f"{body} is read as {read}"
+
+
+def show_uses(draw: Callable[[], tuple[Any, Any]]) -> str:
+    """A line for the value, and one for each outcome. Each use gets a new value, in case another has changed it."""
+    uses: dict[str, list[str]] = {}
+    for use in ENCODINGS:
+        uses.setdefault(show_sent(use, *draw()), []).append(use)
+
+    value, hint = draw()
+    lines = [f"  {'all' if len(uses) == 1 else ', '.join(names)}: {outcome}" for outcome, names in uses.items()]
+    return "\n".join([f"{show(value)} as {show_hint(hint)}", *lines])
 
 
 @pytest.mark.filterwarnings("ignore::UserWarning")
-@pytest.mark.parametrize("seed", SEEDS)
-@pytest.mark.parametrize("use", ENCODINGS)
-def test_a_value_gets_the_text_or_the_refusal_of_0_10_0(released: ModuleType, use: str, seed: int) -> None:
-    def send(client: ModuleType, value: Any, hint: Any) -> tuple[str, tuple[str, str]]:
-        data = ENCODINGS[use](client._values, value, hint)
-        text = client._text.to_json(data)
-        return body_of(client, data), outcome_of(client._values.decode, text, hint)
-
-    kinds: collections.Counter[str] = collections.Counter()
-    for case in (f"{seed} {use} {number}" for number in range(VALUE_COUNT)):
-        expected = outcome_of(send, released, *Values(case).draw())
-        assert outcome_of(send, tribe, *Values(case).draw()) == expected, (case, Values(case).draw())
-        kinds[expected[0]] += 1
-    assert kinds["value"] > VALUE_COUNT / 4 and kinds["TypeError"] > VALUE_COUNT / 50, kinds
+def test_a_value_gets_its_recorded_text_or_refusal() -> None:
+    leaves = [show_uses(lambda leaf=leaf: typed_leaf(leaf)) for leaf in [*PLAIN, *RICH, *UNFIT]]
+    nested = [show_uses(lambda leaf=leaf: ([leaf], Any)) for leaf in [*RICH, *UNFIT]]
+    keys = [show_uses(lambda key=key: ({key: 1}, dict[type(key), int])) for key in [None, True, 1, 2.5, *RICH[:12]]]
+    drawn = [show_uses(lambda seed=seed: Values(str(seed)).draw()) for seed in range(VALUE_COUNT)]
+    expect_recorded("python_values.txt", leaves + nested + keys + drawn)
 
 
-def draw_data(dice: random.Random, depth: int = 4) -> Any:
+def draw_data(dice: random.Random, depth: int = 3) -> Any:
     """JSON data with marks in any place, also where no client would write one."""
     if not depth or dice.random() < 0.25:
         return dice.choice([*TEXTS, "$bigint:x", None, True, 1, 2.5] if dice.random() < 0.4 else ["a", "b", 7])
@@ -69,24 +107,28 @@ def draw_data(dice: random.Random, depth: int = 4) -> Any:
     return dice.choices([parts, members, ["$set:", *parts], ["$map:", *pairs], ["$map:", *parts]], [8, 8, 2, 2, 1])[0]
 
 
-@pytest.mark.parametrize("seed", SEEDS)
-def test_any_text_is_read_as_in_0_10_0(released: ModuleType, seed: int) -> None:
-    dice = random.Random(seed)
-    for _ in range(4 * VALUE_COUNT):
-        data = draw_data(dice)
-        text = json.dumps(data, ensure_ascii=dice.random() < 0.2, indent=dice.choice([None, None, 1]))
-        text = dice.choices([text, text[:-1], text.replace("$d", "\\u0024d"), text.replace("t:", "\\u0074:")],
-                            [7, 1, 1, 1])[0]
-        hint = dice.choice(OTHER_HINTS) if dice.random() < 0.2 else Any
+def show_readings(dice: random.Random, data: Any) -> str:
+    """A line for a text of `data`, one for its reading from the cache, and one for `data` as a typed payload."""
+    text = json.dumps(data, ensure_ascii=dice.random() < 0.2, indent=dice.choice([None, None, None, 0]))
+    text = dice.choices([text, text[:-1], text.replace("$d", "\\u0024d"), text.replace("t:", "\\u0074:")],
+                        [7, 1, 1, 1])[0]
+    # An annotation that made a list of a set would give it another order in each process.
+    is_set = isinstance(data, list) and data[:1] == ["$set:"]
+    hint = dice.choice(OTHER_HINTS) if dice.random() < 0.2 and not is_set else Any
 
-        # Of several bad marks, either may be found first. No caller shows that message.
-        now, before = (outcome_of(client._values.decode, text, hint) for client in (tribe, released))
-        assert now == before or now[0] == before[0] == "ValueError", text
+    job = {"payload": data, "tags": ["tribe:typed"]}
+    unchanged = repr(job)
+    cached, payload = show_read(decode, text, hint), show_read(payload_of, job)
+    assert repr(job) == unchanged
 
-        job = {"payload": data, "tags": ["tribe:typed"]}
-        unchanged = repr(job)
-        assert outcome_of(tribe._jobs.payload_of, job) == outcome_of(released._jobs.payload_of, job), data
-        assert repr(job) == unchanged
+    readings = f"both: {cached}" if cached == payload else f"cached: {cached}\n  payload: {payload}"
+    return f"{text!r} as {show_hint(hint)}\n  {readings}"
+
+
+def test_any_text_is_read_as_recorded() -> None:
+    dice = random.Random(SEEDS[0])
+    data = [*TEXTS, "$bigint:x", ["$map:", [{}, 1]], *(draw_data(dice) for _ in range(TEXT_COUNT))]
+    expect_recorded("python_texts.txt", [show_readings(dice, each) for each in data])
 
 
 def draw_shared(dice: random.Random, has_dates: bool, depth: int = 3) -> Any:

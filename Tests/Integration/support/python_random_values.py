@@ -1,11 +1,15 @@
-"""Random Python values with annotations, of which many fit and travel, and many do not."""
+"""Random Python values with annotations, of which many fit and travel, and many do not.
+
+Tests/Integration/recorded has the texts of these very values, so a change to the lists or the draws fails the tests.
+"""
 import collections
 import enum
 import functools
 import math
 import random
+import re
 from collections.abc import Callable
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, is_dataclass
 from datetime import UTC, date, datetime, time, timedelta, timezone
 from decimal import Decimal
 from pathlib import PurePosixPath
@@ -118,6 +122,44 @@ Typed = tuple[Any, Any]
 """A value and its annotation."""
 
 
+def typed_leaf(value: Any) -> Typed:
+    return value, Any if isinstance(value, Word | Count | Share) or callable(value) else type(value)
+
+
+def _is_unordered(value: Any) -> bool:
+    """Such a value must not get an annotation that makes a list of it, whose order would differ in each process."""
+    return isinstance(value, set | frozenset) and len(value) > 1
+
+
+def show(value: Any) -> str:
+    """Like `repr`, it tells 1 from 1.0 and True, and shows the order of keys. But it is the same in every process."""
+    name = type(value).__name__
+    if isinstance(value, pydantic.BaseModel):
+        members = vars(value) | (value.model_extra or {}) | (value.__pydantic_private__ or {})
+        return f"{name}({', '.join(f'{key}={show(each)}' for key, each in members.items())})"
+    if is_dataclass(value):
+        return f"{name}({', '.join(map(show, vars(value).values()))})"
+    if isinstance(value, set | frozenset):
+        return f"{name}({', '.join(sorted(map(show, value)))})"
+
+    if isinstance(value, dict):
+        text = "{" + ", ".join(f"{show(key)}: {show(each)}" for key, each in value.items()) + "}"
+    elif isinstance(value, list | tuple | collections.deque):
+        text = f"[{', '.join(map(show, value))}]"
+    elif isinstance(value, date | time):
+        text = f"({value.isoformat()})"
+    elif isinstance(value, Word | Count | Share):
+        text = f"({value!r})"
+    else:
+        return re.sub(" at 0x[0-9a-f]+", "", repr(value))
+    return text if type(value) in (dict, list) else name + text
+
+
+def show_hint(hint: Any) -> str:
+    text = hint.__name__ if isinstance(hint, type) else str(hint)
+    return re.sub(r"\b(?:[a-z_]+\.)+", "", text.replace(str(Spoiling), "Spoiling"))
+
+
 class Values:
     """The same seed gives equal values, which share no part that could be changed."""
 
@@ -128,23 +170,25 @@ class Values:
         dice = self._dice
         makers: list[Callable[[int], Typed]] = [self._sequence, self._mapping, self._set, self._instance]
         value, hint = dice.choice(makers)(depth - 1) if depth and dice.random() < 0.7 else self._leaf()
-        return value, dice.choice(OTHER_HINTS) if dice.random() < 0.1 else hint
+        return value, dice.choice(OTHER_HINTS) if dice.random() < 0.1 and not _is_unordered(value) else hint
 
     def _leaf(self) -> Typed:
-        value = self._dice.choice(self._dice.choices([PLAIN, RICH, UNFIT], [80, 18, 2])[0])
-        return value, Any if isinstance(value, Word | Count | Share) or callable(value) else type(value)
+        return typed_leaf(self._dice.choice(self._dice.choices([PLAIN, RICH, UNFIT], [80, 18, 2])[0]))
 
     def _several(self, draw: Callable[[], Typed]) -> tuple[list[Any], Any]:
         """Some values, and an annotation for all of them."""
         drawn = [draw() for _ in range(self._dice.randrange(4))]
         hints = tuple(hint for _, hint in drawn)
         is_loose = not hints or Any in hints or self._dice.random() < 0.3
+        is_loose |= len(drawn) > 1 and any(_is_unordered(value) for value, _ in drawn)
         return [value for value, _ in drawn], Any if is_loose else functools.reduce(lambda a, b: a | b, hints)
 
     def _sequence(self, depth: int) -> Typed:
         values, hint = self._several(lambda: self.draw(depth))
+        # Pydantic writes a set inside a deque as a list, whose order would differ in each process.
+        deque = collections.deque(each for each in values if "set(" not in show(each))
         return self._dice.choices([
-            (values, list[hint]), (tuple(values), tuple[hint, ...]), (collections.deque(values), Any),
+            (values, list[hint]), (tuple(values), tuple[hint, ...]), (deque, Any),
             (iter(values), list[hint]), (bytearray(b"a"), bytes),
         ], [80, 16, 2, 1, 1])[0]
 

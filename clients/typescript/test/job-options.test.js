@@ -1,7 +1,11 @@
 // `replace`, `expiresIn`, `enqueueMany` and `cancelJobs`, where no real node can be made to answer as needed.
+//
+// recorded/keyed-jobs.jsonl has the keys and bodies that the released client of 0.11.0 sent. A key covers the bytes of
+// its job, so with other bytes an enqueue that is repeated after an upgrade would fail. Never record the file again to
+// make a test pass.
 import assert from 'node:assert/strict'
+import { readFileSync } from 'node:fs'
 import { test } from 'node:test'
-import { released } from './released.js'
 import { connect, gate, stubNode, warnings } from './scripted-node.js'
 
 const pending = { status: 503, body: { code: 'upgrade_pending', detail: 'Any words.' } }
@@ -87,20 +91,25 @@ test('a batch is repeated under its key, and a failure tells which jobs are stor
   assert.equal(first, second)
 })
 
-test('a job of a batch has the key and the bytes that enqueue sends, as in the last release', async () => {
+test('enqueue and a batch send the recorded key and bytes of a job', async () => {
+  const payload = { b: 'é', 2: new Set([1n]), at: new Date(5) }
+  const jobs = [
+    ...['plain', ' clé\t😀 ', 'half \ud83d', '"%41"', 7].map(idempotencyKey =>
+      ({ type: 'a', payload, delay: 3, unique: 'u', idempotencyKey })),
+    { type: 'a', payload: 1, replace: 'r', idempotencyKey: 'replaced' },
+    { type: 'a', payload: 1, debounce: { key: 'd', for: 30 }, idempotencyKey: 'debounced' },
+  ]
   const node = stubNode(accept)
-  const jobs = ['plain', ' clé\t😀 ', 'half \ud83d', '"%41"', 7].map(idempotencyKey =>
-    ({ type: 'a', payload: { b: 'é', 2: new Set([1n]), at: new Date(5) }, delay: 3, unique: 'u', idempotencyKey }))
-  await connect(node).enqueueMany(jobs)
-  const batch = node.requests.pop()
-  assert.deepEqual([batch.headers['idempotency-key'], batch.query], [undefined, {}])
+  for (const { type, payload, ...options } of jobs) await connect(node).enqueue(type, payload, options)
+  const singles = node.requests.map(({ headers, text }) => ({ key: headers['idempotency-key'], body: text }))
+  const lines = readFileSync(new URL('recorded/keyed-jobs.jsonl', import.meta.url), 'utf8').trimEnd().split('\n')
+  assert.deepEqual(singles, lines.map(line => JSON.parse(line)))
 
-  for (const { enqueue } of [connect(node), released.createTribe({ url: node.url })]) {
-    for (const { type, payload, ...options } of jobs) await enqueue(type, payload, options)
-    const singles = node.requests.splice(0)
-    const keys = JSON.stringify(singles.map(({ headers }) => headers['idempotency-key']))
-    assert.equal(batch.text, `{"jobs":[${singles.map(({ text }) => text)}],"keys":${keys}}`)
-  }
+  await connect(node).enqueueMany(jobs)
+  const batch = node.requests.at(-1)
+  const keys = JSON.stringify(singles.map(({ key }) => key))
+  assert.deepEqual([batch.headers['idempotency-key'], batch.query], [undefined, {}])
+  assert.equal(batch.text, `{"jobs":[${singles.map(({ body }) => body)}],"keys":${keys}}`)
 })
 
 test('the other jobs of such a batch get keys too, and its results tell which are stored', async () => {
