@@ -45,10 +45,10 @@ def test_only_a_forced_retry_runs_a_job_that_a_newer_one_has_taken_over(dev, key
 
 def test_a_retry_takes_safe_as_the_opposite_of_force(scripted) -> None:
     node = scripted(reply(200, {"state": "dead"}))
-    assert tribe.retry_job("1", safe=True) and tribe.retry_job("1", safe=False)
+    assert tribe.retry_job("1") and tribe.retry_job("1", safe=True) and tribe.retry_job("1", safe=False)
     with pytest.raises(ValueError, match="leave out safe"):
         tribe.retry_job("1", safe=True, force=True)
-    assert node.lines("retry") == ["POST /v1/jobs/1/retry?safe=true", "POST /v1/jobs/1/retry?force=true"]
+    assert node.lines("retry") == ["POST /v1/jobs/1/retry"] * 2 + ["POST /v1/jobs/1/retry?force=true"]
 
 
 def test_a_retry_asks_the_node_about_a_job_that_is_due(dev, key) -> None:

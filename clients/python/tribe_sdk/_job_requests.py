@@ -199,7 +199,7 @@ async def _retry_job(
         condition["at"] = since
     content = {"if": condition} if from_step is None else {"if": condition, "from": from_step}
     try:
-        await insist(io, "POST", f"/v1/jobs/{segment(id)}/retry?{'force' if force else 'safe'}=true", content)
+        await insist(io, "POST", f"/v1/jobs/{segment(id)}/retry{'?force=true' if force else ''}", content)
     except TribeError as error:
         if error.status not in (404, 409):
             raise

@@ -71,7 +71,7 @@ class Prepared:
         for name in members.keys() & _FOLLOW_UPS:
             keys.append(members[name].get("limit"))
         refuse_addresses(f"The job '{self.type}'", [*keys, self.idempotency_key])
-        # Until a cluster's upgrade is finished, a duplicate brings its payload to the first job, but not its tags.
+        # Released clients tag every debounced or replaced job, and an idempotency key covers the bytes of a request.
         if "debounce" in members or "replace" in members or has_marks(self.payload):
             members["tags"] = [*members.get("tags", []), TYPED_TAG]
         return {"type": self.type, "payload": self.payload, **members}

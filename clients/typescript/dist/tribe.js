@@ -477,8 +477,8 @@ let t=0;for await(const n of stepThroughTagged("cancel",e,{},e.children??true?""
 const s of n.parents)await cancelFamily(s)}return t},async retryJob(t,e){const{force:n,from:s}=retryOptionsOf(e);
 const r=t?await c(t,""):null;if(!r||r.state==="leased"||r.behind)return false;if(
 s!==undefined&&r.state!=="dead"&&r.state!=="cancelled")return false;const a={if:{state:r.state,
-at:r.runAt??r.readyAt??r.finishedAt},from:s};const i=`/v1/jobs/${segment(t)}/retry?${n?"force":"safe"}=true`;return p(i,
-a,clock()+restartTime).then(()=>true,e=>{if(!(e instanceof TribeError&&[404,409].includes(e.status)))throw e;if(
+at:r.runAt??r.readyAt??r.finishedAt},from:s};const i=`/v1/jobs/${segment(t)}/retry${n?"?force=true":""}`;return p(i,a,
+clock()+restartTime).then(()=>true,e=>{if(!(e instanceof TribeError&&[404,409].includes(e.status)))throw e;if(
 e.status===404||e.code==="job_spared")return false;return hasGoneOn(t)})},async notifyJob(e,t,n){const s={name:t,
 result:stepResultOf(n,f,refuse)};if(typeof e==="string")return e!==""&&(await c(e,"/notify",s))?.state==="notified";if(
 !isJobName(e?.tag))throw optionError("notifyJob needs a job's id, or { tag }");checkOptions("notifyJob",e,"tag queue");

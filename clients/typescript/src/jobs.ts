@@ -111,7 +111,7 @@ export function jobOf(type: string, payload: unknown, options: EnqueueOptions, w
   for (const followUp of [rest.onComplete, rest.onDead]) refuseSequence('A follow-up', followUp)
 
   const { text, hasTypes } = encode(payload, false, warn, refuse)
-  // Until an upgrade is finished, a debounced or replaced job keeps its first tags, and may get a payload with marks.
+  // Released clients tag every debounced or replaced job, and an idempotency key covers the bytes of a request.
   const isTyped = hasTypes || debounce != null || rest.replace != null
   reportLosses([rest.onComplete, rest.onDead], warn, refuse)
   const limitKeys = [rest, rest.onComplete, rest.onDead].map(job => job?.limit?.key)
@@ -451,7 +451,7 @@ export function jobsOver({ warn, standIn }: Connection, { insist, askQueue, hasO
 
       // Without the condition, a request that is sent again would also end the job's next wait.
       const content = { if: { state: job.state, at: job.runAt ?? job.readyAt ?? job.finishedAt }, from }
-      const path = `/v1/jobs/${segment(id)}/retry?${force ? 'force' : 'safe'}=true`
+      const path = `/v1/jobs/${segment(id)}/retry${force ? '?force=true' : ''}`
       return insist(path, content, clock() + restartTime).then(() => true, error => {
         if (!(error instanceof TribeError && [404, 409].includes(error.status))) throw error
         if (error.status === 404 || error.code === 'job_spared') return false

@@ -116,9 +116,9 @@ test('retryJob repeats the condition that it first read, and takes a conflict as
 
 test('retryJob leaves the verdict on a due job to the node, and forces only when told to', async () => {
   for (const [state, options, queries] of [
-    ['leased', { force: true }, []], ['ready', undefined, [{ safe: 'true' }]],
-    ['held', { force: false }, [{ safe: 'true' }]], ['ready', { force: true }, [{ force: 'true' }]],
-    ['dead', { safe: true }, [{ safe: 'true' }]], ['dead', { safe: false }, [{ force: 'true' }]],
+    ['leased', { force: true }, []], ['ready', undefined, [{}]],
+    ['held', { force: false }, [{}]], ['ready', { force: true }, [{ force: 'true' }]],
+    ['dead', { safe: true }, [{}]], ['dead', { safe: false }, [{ force: 'true' }]],
   ]) {
     const spared = { status: 409, body: { code: 'job_spared' } }
     const node = stubNode(({ method }) => method === 'GET' ? { body: { state } } : spared)
