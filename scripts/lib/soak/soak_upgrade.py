@@ -1,6 +1,6 @@
 """Three nodes go from the previous release to this one and back under load, and the previous one restores a backup.
 
-`upgrade_finish` then tries the gates, and an upgrade that is finished. `upgrade_zero` follows the keys of database 0.
+`upgrade_finish` then tries `tribe upgrade finish`, and `upgrade_old_data` a cluster that has skipped the last one.
 """
 import argparse
 import copy
@@ -9,7 +9,8 @@ import shutil
 import signal
 import subprocess
 import tempfile
-from collections.abc import Iterator
+import traceback
+from collections.abc import Callable, Iterator
 from contextlib import closing, contextmanager, suppress
 from pathlib import Path
 
@@ -28,7 +29,7 @@ from upgrade_load import (
     Load,
     Session,
 )
-from upgrade_zero import database_zero_moves
+from upgrade_old_data import old_data_is_sent_back
 from waiting import wait_until
 
 LOOPS = 2
@@ -75,9 +76,9 @@ def prove(arguments: argparse.Namespace) -> tuple[str, bool]:
         nodes[0].wait_until_whole()
         faults += [f"after the restore: {fault}" for fault in check_cluster(nodes, backed_up, revoked)]
 
-    for trial in (*FINISH_TRIALS, database_zero_moves):
+    for trial in (*FINISH_TRIALS, old_data_is_sent_back):
         say(trial.__name__.replace("_", " "))
-        faults += [f"{trial.__name__}: {fault}" for fault in trial(previous)]
+        faults += [f"{trial.__name__}: {fault}" for fault in run_trial(trial, previous, evidence / trial.__name__)]
 
     summary = (f"From {version(previous)} to {version(TRIBE)} and back: {ledger.summary()}. The backup had "
                f"{waiting_count:,} unfinished parents. Faults found: {len(faults)}.")
@@ -85,6 +86,15 @@ def prove(arguments: argparse.Namespace) -> tuple[str, bool]:
         shutil.rmtree(evidence)
         return summary, True
     return "\n\n".join([summary, "\n".join(faults[:FINDINGS_TOLD_MAX]), f"The logs are in {evidence}."]), False
+
+
+def run_trial(trial: Callable[[Path, Path], Iterator[str]], previous: Path, logs: Path) -> Iterator[str]:
+    """A trial that cannot go on is one more fault, and the others still run."""
+    logs.mkdir()
+    try:
+        yield from trial(previous, logs)
+    except (AssertionError, OSError, RuntimeError):
+        yield traceback.format_exc()
 
 
 @contextmanager
@@ -156,6 +166,9 @@ def check_keys(session: Session, ledger: Ledger) -> Iterator[str]:
         answer = session.send("GET", f"/v1/cache/{key}")
         if (answer.status, answer.body) != (200, value.encode()):
             yield f"{key} is {answer.status} {answer.body[:100]!r}, not {value}"
+    for (database, key), value in ledger.strings.items():
+        if (found := session.command(database, "GET", key)) != value:
+            yield f"{key} of database {database} is {found}, not {value}"
     for key, elements in ledger.lists.items():
         if session.command(DURABLE, "LRANGE", key, 0, -1) != elements:
             yield f"{key} differs from its {len(elements)} acknowledged elements"

@@ -19,9 +19,9 @@ CLIENTS = 6
 PAUSE_SECONDS = 0.005
 PATIENCE_SECONDS = 120
 QUEUES = 20
-# Until the upgrade is finished, this database is the cache of /v1/cache, and the checks read its strings there.
-CACHE = 0
 DURABLE = 8
+# Database 1 is a cache, which loses nothing either while one node restarts at a time.
+DATABASES = (0, 1, DURABLE)
 # No lease runs out during a test.
 LEASE = "1h"
 FAMILY_QUEUE = "family"
@@ -38,7 +38,8 @@ class Ledger:
 
     entries: dict[str, str] = field(default_factory=dict)
     lists: defaultdict[str, list[str]] = field(default_factory=lambda: defaultdict(list))
-    # By database and key.
+    # Both by database and key.
+    strings: dict[tuple[int, str], str] = field(default_factory=dict)
     documents: dict[tuple[int, str], dict[str, list[str]]] = field(default_factory=dict)
     jobs: dict[str, str] = field(default_factory=dict)
     completed: set[str] = field(default_factory=set)
@@ -50,8 +51,9 @@ class Ledger:
     def summary(self) -> str:
         elements = sum(map(len, self.lists.values()))
         edits = sum(len(document["items"]) for document in self.documents.values())
-        return (f"{len(self.entries):,} entries, {elements:,} list elements, {edits:,} writes of JSON documents, "
-                f"{len(self.jobs):,} jobs, {len(self.steps):,} steps and {len(self.parents):,} parents")
+        return (f"{len(self.entries):,} entries, {len(self.strings):,} strings, {elements:,} list elements, "
+                f"{edits:,} writes of JSON documents, {len(self.jobs):,} jobs, {len(self.steps):,} steps and "
+                f"{len(self.parents):,} parents")
 
 
 class Session:
@@ -69,9 +71,9 @@ class Session:
         self.ask("PUT", f"/v1/cache/{key}", value)
         self.ledger.entries[key] = json.dumps(value)
 
-    def set_entry(self, key: str, value: str) -> None:
-        self.command(CACHE, "SET", key, value)
-        self.ledger.entries[key] = value
+    def set_string(self, database: int, key: str, value: str) -> None:
+        self.command(database, "SET", key, value)
+        self.ledger.strings[database, key] = value
 
     def push_element(self, key: str, value: str) -> None:
         self.command(DURABLE, "RPUSH", key, value)
@@ -201,12 +203,12 @@ class Load:
 def act(session: Session, client: str, random: Random) -> None:
     value = random.randbytes(8).hex()
     queue = f"q{random.randrange(QUEUES)}"
+    database = random.choice(DATABASES)
     random.choice([
         lambda: session.put_entry(f"entry:{value}", value),
-        lambda: session.set_entry(f"entry:{value}", value),
+        lambda: session.set_string(database, f"string:{value}", value),
         lambda: session.push_element(f"list:{client}", value),
-        lambda: session.extend_document(CACHE, f"document:{client}:{random.randrange(10)}", value),
-        lambda: session.extend_document(DURABLE, f"document:{client}:{random.randrange(10)}", value),
+        lambda: session.extend_document(database, f"document:{client}:{random.randrange(10)}", value),
         lambda: session.enqueue_job(queue, value),
         lambda: session.run_step(queue, f"step:{value}", value, random),
         session.start_family,
