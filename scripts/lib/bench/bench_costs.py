@@ -1,8 +1,7 @@
 """Server CPU for scripts, structures and queue libraries, beside Redis and an earlier program of Tribe, in one run.
 
 Each node has one loop. The cache's rows use database 1. The durable rows use database 0, where Redis syncs each write
-too, and database 8 of the earlier program, whose database 0 may be a cache. Servers have one core and clients the
-other. Rounds visit all sides in turn, so that a slow minute hits them alike.
+too. Servers have one core and clients the other. Rounds visit all sides in turn, so that a slow minute hits them alike.
 """
 import argparse
 import csv
@@ -29,7 +28,7 @@ from bench_resp import (
     SERVER_CORE,
     BenchmarkError,
 )
-from bench_types import DURABLE, GROUP, VALUE, Contestant, Part, call
+from bench_types import DURABLE, VALUE, Contestant, Part, call
 from replicated_queue import running
 from report import Target, median
 from servers import REPOSITORY, TRIBE, Redis, pinned
@@ -83,10 +82,6 @@ def sidekiq(port: int, database: int, count: int) -> None:
 
 def rest(_port: int, _database: int, seconds: int) -> None:
     time.sleep(seconds)
-
-
-def database_at(side: str, database: int) -> int:
-    return GROUP if (side, database) == ("previous", DURABLE) else database
 
 
 @dataclass(frozen=True)
@@ -175,10 +170,10 @@ def sides(programs: dict[str, Path], database: int, nodes: int) -> Iterator[dict
         replicate(redis[0], redis[1:])
         found["redis"] = redis
 
-        for side, (first_server, *_) in found.items():
+        for first_server, *_ in found.values():
             for text in (SCRIPT, LIMITER):
                 call(first_server, "SCRIPT", "LOAD", text)
-            commands(SET)(first_server.resp_port, database_at(side, database), 400_000)
+            commands(SET)(first_server.resp_port, database, 400_000)
         yield found
 
 
@@ -191,7 +186,7 @@ def compare(row: Row, servers: dict[str, Sequence[Contestant]], runs: int) -> tu
             for pid in pids:
                 wait_until_idle(pid)
             before = sum(map(cpu_nanoseconds, pids))
-            p99 = row.load(group[0].resp_port, database_at(side, row.database), row.count)
+            p99 = row.load(group[0].resp_port, row.database, row.count)
             figures[side].append(((sum(map(cpu_nanoseconds, pids)) - before) / 1_000 / row.count, p99 or 0))
     return ({side: median(cpu for cpu, _ in found) for side, found in figures.items()},
             {side: median(p99 for _, p99 in found) for side, found in figures.items()})

@@ -54,8 +54,7 @@ def measure(arguments: argparse.Namespace) -> Part:
 
 @contextmanager
 def durable(count: int, program: Path = TRIBE, cores: str | None = None) -> Iterator[Cluster]:
-    # An earlier release needs `groups.durable`.
-    cluster = Cluster(count, {"replicas": 3, "cache": {"memory": "1GiB"}, "groups": {"durable": True}})
+    cluster = Cluster(count, {"replicas": 3, "cache": {"memory": "1GiB"}})
     for node in cluster.nodes:
         node.program = program
         node.cores = cores

@@ -29,7 +29,7 @@ Part = tuple[str, list[Target]]
 Contestant = Tribe | Redis
 
 DURABLE = 0
-# A durable database that earlier releases have too. Its partition also names the primary of database 0.
+# Another durable database. Its partition also names the primary of database 0.
 GROUP = 8
 MEMBERS = 100_000
 VALUE = "x" * 20

@@ -1,7 +1,7 @@
 """Synced writes beside Redis with `appendfsync always`, and with `--previous` beside an earlier program of Tribe.
 
-SET is measured as in bench_groups.py, but in database 8, which is durable in earlier releases too. Enqueues are
-measured as in bench_jobs.py. Rounds visit all sides in turn.
+SET is measured as in bench_groups.py, but in database 8. Enqueues are measured as in bench_jobs.py. Rounds visit all
+sides in turn.
 """
 import argparse
 from collections import defaultdict

@@ -1,4 +1,4 @@
-"""All three nodes, with snapshots, are stopped and started in random order while clients push to lists and count."""
+"""All three nodes are stopped and started in random order while clients push to lists and count."""
 import itertools
 import random
 import threading
@@ -17,7 +17,6 @@ from chaos.results import Check
 from chaos.stage import CACHE, Stage, say
 from chaos.structures import GROUP, Client
 
-SETTINGS = {"cache": {"memory": "256MiB", "snapshot": {"every": "15m"}}}
 # Enough for each node to be the primary of some.
 DATABASES = (*[CACHE] * 6, 0, GROUP, GROUP + 1)
 PAUSE_SECONDS = 0.05
@@ -85,7 +84,7 @@ class Traffic:
 
 def run(is_short: bool) -> tuple[str, bool]:
     form, traffic = SHORT if is_short else FULL, Traffic()
-    with Stage(settings=SETTINGS) as stage, ThreadPoolExecutor(3 * len(DATABASES)) as threads:
+    with Stage() as stage, ThreadPoolExecutor(3 * len(DATABASES)) as threads:
         first = stage.until_home("every partition at home at the start", 30)
         try:
             writers = [threads.submit(traffic.write, *place) for place in itertools.product(stage.nodes, traffic.pairs)]

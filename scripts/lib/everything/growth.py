@@ -37,7 +37,7 @@ class Sample:
 def sample(node: ClusterMember) -> Sample:
     logs, others = [0], [0]
     for file in (node.folder / "data").rglob("*"):
-        # A snapshot's draft may be gone by now.
+        # A draft may be gone by now.
         with suppress(FileNotFoundError):
             (logs if file.match("jobs-*.sqlite-wal") else others).append(file.stat().st_size)
     pid = node.pids[0]

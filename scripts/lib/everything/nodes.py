@@ -11,7 +11,7 @@ from http_client import Connection
 
 # Little enough that the job files reach their final size within minutes.
 FINISHED_JOBS_KEPT = 100
-SETTINGS = {"loops": 2, "tokensFile": "tokens.json", "cache": {"memory": "64MiB", "snapshot": {"every": "1m"}},
+SETTINGS = {"loops": 2, "tokensFile": "tokens.json", "cache": {"memory": "64MiB"},
             "jobs": receiver.SETTINGS["jobs"] | {"retention": {"count": FINISHED_JOBS_KEPT}}}
 
 

@@ -10,8 +10,7 @@ from receiver import send
 from servers import TRIBE
 from waiting import wait_until
 
-# A trial may run an earlier release, which needs `groups.durable`.
-SETTINGS = {"jobPartitions": 4, "loops": 2, "replicas": 3, "groups": {"durable": True}}
+SETTINGS = {"jobPartitions": 4, "loops": 2, "replicas": 3}
 # These reach all partitions.
 QUEUES = [f"q{number}" for number in range(16)]
 PATIENCE_SECONDS = 90

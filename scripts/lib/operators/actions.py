@@ -7,7 +7,7 @@ from typing import TypeVar
 from chaos.stage import say
 from servers import TRIBE
 
-from operators.fleet import HOSTS, PORTS, Fleet, Node
+from operators.fleet import DATABASES, HOSTS, PORTS, Fleet, Node
 from operators.steps import NODES_MAX, Step
 from operators.traffic import Traffic
 
@@ -181,7 +181,7 @@ class Operator:
 
     def flush(self) -> None:
         self.traffic.stop()
-        self.traffic.flush(self.any_node(), self._choose("database", self.fleet.databases))
+        self.traffic.flush(self.any_node(), self._choose("database", DATABASES))
         self.traffic.start()
 
     def _victims(self, count: int = 1, among: Sequence[Node] = ()) -> list[Node]:

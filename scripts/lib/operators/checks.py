@@ -7,7 +7,7 @@ from dataclasses import dataclass
 from chaos.list_ledger import Outcome
 from chaos.stage import CACHE
 
-from operators.fleet import Fleet, Node
+from operators.fleet import DATABASES, Fleet, Node
 from operators.job_client import QUEUES, connect
 from operators.key_clients import Journal, Session
 from operators.steps import KINDS, REDUNDANT_MIN, Shape, Step
@@ -23,7 +23,7 @@ class Primary:
 def unserved(fleet: Fleet, journal: Journal) -> Iterator[str]:
     """Call it as soon as status has passed. Every node must then serve everything at the first attempt."""
     for node in fleet.nodes:
-        for database in sorted({*fleet.databases, 0, CACHE}):
+        for database in (*DATABASES, CACHE):
             with closing(Session(database, journal)) as session:
                 outcome, replies = session.send(node, [("SET", "probe", node.id)])
             if outcome is not Outcome.DONE:
@@ -38,7 +38,7 @@ def unserved(fleet: Fleet, journal: Journal) -> Iterator[str]:
 def primaries(fleet: Fleet) -> list[Primary]:
     pages = {node: metrics(node) for node in fleet.nodes}
     return [Primary(node, database, figure(page, "loads_total", database))
-            for node, page in pages.items() for database in fleet.databases if figure(page, "keys", database)]
+            for node, page in pages.items() for database in DATABASES if figure(page, "keys", database)]
 
 
 def spares_primaries(step: Step, before: Shape, victims: int) -> bool:

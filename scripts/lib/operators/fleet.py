@@ -14,8 +14,9 @@ from operators.steps import NODES_MAX, Shape
 PATIENCE_SECONDS = 180
 HOSTS = range(1, NODES_MAX + 1)
 PORTS = {"peer": 7400, "http": 8080, "resp": 6380}
-# The previous release may need `groups.durable`.
-SETTINGS = {"insecure": True, "dataDir": "data", "groups": {"durable": True}, "jobPartitions": 4}
+SETTINGS = {"insecure": True, "dataDir": "data", "jobPartitions": 4}
+# The durable databases that clients write to.
+DATABASES = (8, 9, 0)
 
 
 class Broken(Exception):
@@ -75,8 +76,6 @@ class Node(ClusterMember):
 class Fleet:
     def __init__(self, network: Network, previous: Path | None, evidence: Path) -> None:
         self.network, self.previous, self.evidence = network, previous, evidence
-        # The durable ones. A walk never finishes its upgrade, and until then database 0 is a cache.
-        self.databases = (8, 9) if previous else (8, 9, 0)
         # The roster. Client threads read it, so it is replaced and never changed in place.
         self.nodes: list[Node] = []
         # Removed from the roster, and kept until the others have their data.
@@ -101,8 +100,7 @@ class Fleet:
     def settings(self) -> dict[str, object]:
         return SETTINGS | {
             "cluster": self.name, "generation": self.generation, "nodes": [node.entry for node in self.nodes],
-            "replicas": self.replicas, "loops": self.loops,
-            "cache": {"memory": self.memory, "snapshot": {"every": "15m"}}}
+            "replicas": self.replicas, "loops": self.loops, "cache": {"memory": self.memory}}
 
     def write_settings(self) -> None:
         for node in self.nodes:

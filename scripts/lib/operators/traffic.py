@@ -9,7 +9,7 @@ from chaos.group_ledger import CounterLedger
 from chaos.list_ledger import Outcome
 from waiting import wait_until
 
-from operators.fleet import PATIENCE_SECONDS, Broken, Fleet, Node
+from operators.fleet import DATABASES, PATIENCE_SECONDS, Broken, Fleet, Node
 from operators.job_client import Producer
 from operators.key_clients import Journal, Session, Watcher, Writer
 from operators.model import KeyModel
@@ -27,7 +27,7 @@ class Traffic:
         self.fleet = fleet
         self.journal = Journal()
         self.writers = [Writer(database, number, seed, self.journal)
-                        for database in fleet.databases for number in range(WRITERS_PER_DATABASE)]
+                        for database in DATABASES for number in range(WRITERS_PER_DATABASE)]
         self.producer = Producer(seed, self.journal)
         # Each start moves the clients on to the next node, and gives the watchers a new counter.
         self.starts = 0

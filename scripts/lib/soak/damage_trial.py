@@ -13,7 +13,7 @@ from harm import PAGES, Harm
 from job_groups import groups
 from waiting import wait_until
 
-SETTINGS = {"jobPartitions": 2, "loops": 2, "cache": {"memory": "64MiB", "snapshot": {"every": "1s"}}}
+SETTINGS = {"jobPartitions": 2, "loops": 2, "cache": {"memory": "64MiB"}}
 # The larger number gives each partition a ring.
 ROUNDS = (10, 100)
 # Leaders report the progress of their copies once a second.
@@ -68,8 +68,7 @@ class Trial:
         self.lost: Counter[str] = Counter()
 
     def fill(self) -> None:
-        nodes = self.cluster.start().nodes
-        node = nodes[0]
+        node = self.cluster.start().nodes[0]
         self.ledger.configure(node)
         self.ledger.write(node, self.rng, 10)
         self.ledger.work(node, self.rng, STEP_NAMES[0])
@@ -77,7 +76,6 @@ class Trial:
         # A backup moves these first writes into the database files.
         assert tribe("backup", str(self.backup), "--url", node.url).returncode == 0
         self.backed_up = copy.deepcopy(self.ledger)
-        wait_until(lambda: all((each.folder / "data/snapshot").exists() for each in nodes), "snapshots", 30)
 
         self.ledger.write(node, self.rng, 2 * self.rng.choice(ROUNDS))
         self.ledger.work(node, self.rng, STEP_NAMES[1])

@@ -34,7 +34,10 @@ def harm_one_file(folder: Path, rng: random.Random, is_alone: bool) -> Harm:
     files = sorted(folder.iterdir())
     kinds = sorted({kind_of(file) for file in files})
     (kind,) = rng.choices(kinds, [JOB_FILE_WEIGHT if kind.startswith("jobs-") else 1 for kind in kinds])
-    file = rng.choice([file for file in files if kind_of(file) == kind])
+    return harm_file(rng.choice([file for file in files if kind_of(file) == kind]), rng, is_alone)
+
+
+def harm_file(file: Path, rng: random.Random, is_alone: bool) -> Harm:
     content = file.read_bytes()
     # Most of a ring is unused, and most of each batch is padding.
     used = [match.span() for match in re.finditer(rb"[^\0]+", content)]
@@ -52,7 +55,7 @@ def harm_one_file(folder: Path, rng: random.Random, is_alone: bool) -> Harm:
         file.write_bytes(content[:start])
     else:
         file.unlink()
-    return Harm(file, way, start, blind_spot(kind, way, content, end, is_alone))
+    return Harm(file, way, start, blind_spot(kind_of(file), way, content, end, is_alone))
 
 
 def flip_in_used_page(folder: Path, rng: random.Random) -> Harm:

@@ -1,6 +1,7 @@
 """One file of a stopped node is harmed. Every acknowledged write is kept, or Tribe names the trouble and recovers.
 
-Odd seeds harm any file of a killed node. Even seeds flip a bit in a used page of a job file, mostly after a clean stop.
+Even seeds flip a bit in a used page of a job file, mostly after a clean stop. Those that end in 5 harm the snapshot of
+the cache, which only a clean stop writes. The others harm any file of a killed node.
 """
 import argparse
 import random
@@ -12,7 +13,7 @@ from subprocess import TimeoutExpired
 
 import report
 from damage_trial import Trial
-from harm import flip_in_used_page, harm_one_file, kind_of
+from harm import flip_in_used_page, harm_file, harm_one_file, kind_of
 from http_client import BrokenAnswer
 from resp_client import BrokenReply
 
@@ -27,7 +28,8 @@ def run_trial(seed: int) -> tuple[str, str]:
     """Returns the kind of file and the outcome."""
     rng = random.Random(seed)
     aims_at_page = seed % 2 == 0
-    is_clean = aims_at_page and rng.random() < CLEAN_STOP_SHARE
+    aims_at_snapshot = seed % 10 == 5
+    is_clean = aims_at_snapshot or (aims_at_page and rng.random() < CLEAN_STOP_SHARE)
     trial = Trial(rng)
     kind = "none"
     action = "before any harm"
@@ -35,7 +37,12 @@ def run_trial(seed: int) -> tuple[str, str]:
         trial.fill()
         trial.stop(is_clean)
         folder = trial.victim.folder / "data"
-        harm = flip_in_used_page(folder, rng) if aims_at_page else harm_one_file(folder, rng, trial.is_alone)
+        if aims_at_page:
+            harm = flip_in_used_page(folder, rng)
+        elif aims_at_snapshot:
+            harm = harm_file(folder / "snapshot", rng, trial.is_alone)
+        else:
+            harm = harm_one_file(folder, rng, trial.is_alone)
         kind = kind_of(harm.file)
         action = f"{harm.way} of {harm.file.name} at {harm.start}"
         outcome, detail = trial.judge(harm)

@@ -50,6 +50,7 @@ class Trial:
         self.primary = cluster[str(partition["primary"])]
         self.follower, self.third = sorted(
             cluster.others(self.primary), key=lambda node: node.id not in self.holders(self.primary))
+        self.follower.start_seconds = STEP_SECONDS
         self.client = connect(self.third)
 
     def partition(self, node: ClusterMember) -> dict[str, object]:
@@ -91,6 +92,9 @@ class Trial:
         """The third node stands in for the follower, which returns empty. Both pull all four structures."""
         self.follower.kill()
         wait_until(lambda: self.third.id in self.holders(self.primary), "a stand-in has a copy", STEP_SECONDS, 0.5)
+        self.restart_follower()
+
+    def restart_follower(self) -> None:
         self.follower.start()
         self.cluster.wait_until_well()
         wait_until(lambda: self.follower.id in self.holders(self.primary), "the follower has a copy", STEP_SECONDS, 0.5)
@@ -101,15 +105,14 @@ class Trial:
         expect(lengths, [OK, self.count, self.count, self.count - 1, self.count - 1], "the follower's copies")
 
     def save(self) -> None:
-        """A node writes its first snapshot as soon as it has the setting."""
-        self.cluster.settings["cache"] |= {"snapshot": {"every": "1d"}}
-        self.cluster.generation += 1
-        for node in self.cluster.nodes:
-            self.cluster.give_settings(node)
-        wait_until(lambda: all(node.has_logged("cache written to disk") for node in self.cluster.nodes),
-                   "every node has saved its cache", STEP_SECONDS, 0.5)
-        saved = next(line for line in self.primary.log() if line["message"] == "cache written to disk")
+        """The follower saves its copies at a clean stop, and loads them at its next start."""
+        assert self.follower.process is not None
+        self.follower.process.terminate()
+        expect(self.follower.process.wait(STEP_SECONDS), 0, "the follower's exit code")
+        saved = next(line for line in self.follower.log() if line["message"] == "cache written to disk")
         expect(int(saved["bytes"]) > self.count * len(element(0)), True, "the snapshot has the structures")
+        self.restart_follower()
+        expect(self.follower.has_logged("cache read from disk"), True, "the follower has loaded its snapshot")
 
     def delete(self) -> None:
         expect(self.client.call("DEL", LIST, HASH, f"{LIST}:copy", f"{HASH}:copy"), 4, "DEL")
@@ -123,7 +126,7 @@ class Trial:
     def play(self, step: Callable[[], None]) -> tuple[float, float, int]:
         """The step's seconds, the longest PING at the primary, and how often a running node was suspected."""
         print(step.__name__, file=sys.stderr)
-        is_follower_excused = step == self.replicate
+        is_follower_excused = step in (self.replicate, self.save)
         began, before, ended = time.monotonic(), self.suspicions(is_follower_excused), threading.Event()
         with ThreadPoolExecutor(1) as threads:
             longest = threads.submit(self.probe, ended)
@@ -150,7 +153,8 @@ def prove(arguments: argparse.Namespace) -> tuple[str, bool]:
         trial = Trial(cluster, arguments.elements)
         reign = trial.partition(trial.primary)["reign"]
         steps = {"filled": trial.fill, "read in ranges": trial.read, "copied": trial.copy,
-                 "replicated to a restarted node": trial.replicate, "saved": trial.save, "deleted": trial.delete}
+                 "replicated to a restarted node": trial.replicate, "saved and loaded": trial.save,
+                 "deleted": trial.delete}
         figures = {name: trial.play(step) for name, step in steps.items()}
         has_kept_primary = all(trial.partition(node)["reign"] == reign for node in cluster.nodes)
     finally:
