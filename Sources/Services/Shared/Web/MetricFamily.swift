@@ -96,7 +96,7 @@ extension MetricFamily {
         }
     }
 
-    /// Brief details travel under a name that no metric has, so the previous release passes over them.
+    /// Brief details travel under a name that no metric has, so they are never taken for one.
     package static func briefSeries(of series: String) -> String { "brief " + series }
 
     package var isShown: Bool { name != Self.alertDetails.name }

@@ -4,7 +4,7 @@ package struct PrometheusText {
         case counter
         case gauge
         case histogram
-        /// Percentiles, in the label `quantile`. Older nodes cannot read this kind, so reports must not carry it.
+        /// Percentiles, in the label `quantile`. Percentiles cannot be merged, so reports must not carry it.
         case summary
     }
 

@@ -9,7 +9,7 @@ struct ServerFolder {
 
     private static let fileBytesMax = 1 << 20
 
-    /// scripts/deploy/debian/cluster.json without its whitespace, and that of earlier packages, which an upgrade may keep.
+    /// scripts/deploy/debian/cluster.json without its whitespace, and that of earlier packages.
     private static let packaged = ["}", #","cache":{"snapshot":{"every":"15m"}}}"#].map { end in
         #"{"cluster":"tribe","generation":1,"#
             + #""nodes":[{"id":"n1","host":"127.0.0.1","peer":7400,"http":8080,"resp":6380}]"# + end

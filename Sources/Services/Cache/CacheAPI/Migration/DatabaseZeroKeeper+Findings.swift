@@ -21,7 +21,7 @@ extension DatabaseZeroKeeper {
     }
 
     private var obstacleText: String {
-        if snapshots.lacksKeptEntries { return ": its snapshot does not fit, so raise cache.memory and restart it" }
+        if snapshots.lacksOldKeys { return ": its snapshot does not fit, so raise cache.memory and restart it" }
         let absent = cluster.obstacles(to: .finish).absent
         guard absent.isEmpty else { return ": waiting for \(absent.phrase)" }
         return switch obstacle {

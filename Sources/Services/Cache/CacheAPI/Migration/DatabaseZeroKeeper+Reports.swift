@@ -18,7 +18,7 @@ extension DatabaseZeroKeeper {
         let diskRoom = (free - (await service.settings.jobs.diskReserve)) / 2
         let isLoaded = Self.others.allSatisfy { served.contains($0) && !service.durableReports[$0].isCold }
         return DatabaseZeroReport(
-            stage: record.stage, manifestID: record.manifestID, isPrepared: isLoaded && !snapshots.lacksKeptEntries,
+            stage: record.stage, manifestID: record.manifestID, isPrepared: isLoaded && !snapshots.lacksOldKeys,
             isQuiet: isQuiet, room: max(0, cache.account.limits.keptMaxOfZero - (cache.account.kept - moving)),
             diskRoom: max(0, diskRoom - node.durableBytes.load(ordering: .relaxed)))
     }

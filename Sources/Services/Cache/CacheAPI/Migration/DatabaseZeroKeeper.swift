@@ -7,7 +7,7 @@ import Replication
 import Settings
 
 /// Starts a node's durable databases, and first migrates its old data, if it has any (Durable rule 12).
-/// `DatabaseZeroRecord` decides the stage. This class applies it, saves it, and does the work of each stage in one task:
+/// `DatabaseZeroRecord` decides the stage. This class applies it, saves it, and does its work in one task:
 ///
 /// 1. `cache`: once all nodes are linked, the old keys of databases 8 to 15 move into their logs. The *mover*, which is
 ///    the primary of database 0's home, then opens gate 14, unless it finds an objection.
@@ -71,7 +71,7 @@ final class DatabaseZeroKeeper: @unchecked Sendable {
 
     var node: NodeContext { cluster.node }
     var loop: EventLoop { cluster.loop }
-    var isQuiet: Bool { record.stage == .closed && loop.monotonicNow >= quietAt && !snapshots.lacksKeptEntries }
+    var isQuiet: Bool { record.stage == .closed && loop.monotonicNow >= quietAt && !snapshots.lacksOldKeys }
 
     private func beginStage() {
         node.live.zeroStage = record.stage
@@ -182,7 +182,7 @@ extension DatabaseZeroKeeper: DatabaseZeroKeeping {
     }
 
     private func openGate() async throws {
-        guard let id = manifestID, mayMigrate, !snapshots.lacksKeptEntries else { return }
+        guard let id = manifestID, mayMigrate, !snapshots.lacksOldKeys else { return }
         if served.isEmpty {
             try await DatabaseZeroMove(node: node).gatherOldKeys(of: Self.others)
             try await write { directory throws(HostFile.Fault) in try directory.noteDurableDatabases() }

@@ -14,8 +14,8 @@ final class SnapshotKeeper: @unchecked Sendable {
     private let path: String
     private let logger: Logger
     private let isDamaged: Bool
-    /// Whether the file has old data, and never-evicted entries of it did not fit into memory.
-    let lacksKeptEntries: Bool
+    /// Whether the file has old data, and keys that have to move did not fit into memory.
+    let lacksOldKeys: Bool
     private var run: SnapshotRun?
     private(set) var statistics = SnapshotStatistics()
 
@@ -26,7 +26,7 @@ final class SnapshotKeeper: @unchecked Sendable {
         self.logger = logger
         path = dataDirectory.snapshotFile
         isDamaged = loaded.isDamaged
-        lacksKeptEntries = loaded.lacksKeptEntries
+        lacksOldKeys = loaded.lacksOldKeys
     }
 
     /// Writes the snapshot, and calls `completion`. The cache must no longer change.
@@ -101,7 +101,7 @@ extension SnapshotKeeper {
     struct Loaded {
         var savedStates: [PartitionID: SavedReplicaState] = [:]
         var isDamaged = false
-        var lacksKeptEntries = false
+        var lacksOldKeys = false
         var isOfCleanStop = false
         /// The warning to show if some or all of the snapshot could not be loaded.
         var loss: Finding?
@@ -124,7 +124,7 @@ extension SnapshotKeeper {
             log(loading, milliseconds: (EventLoop.nanoseconds - began) / 1_000_000, logger)
             return Loaded(
                 savedStates: loading.savedStates, isDamaged: !loading.isWhole,
-                lacksKeptEntries: stage.hasOldData && loading.tally.keptUnfitting > 0,
+                lacksOldKeys: stage.hasOldData && loading.tally.durableUnfitting > 0,
                 isOfCleanStop: loading.isOfCleanStop,
                 loss: loss(in: loading))
         } catch SnapshotLoading.Fault.ofAnotherCluster {

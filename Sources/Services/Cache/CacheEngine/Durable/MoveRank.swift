@@ -6,7 +6,7 @@ import Structures
 /// database 0 (Durable rule 12). Only `/v1/cache` stores a content type, an encoding, tags or a stale time, so strings
 /// with any of those have no rank, and stay.
 package enum MoveRank: UInt8, CaseIterable, Sendable {
-    /// Structures without a deadline. They were never evicted, so they move even if they do not fit.
+    /// Structures without a deadline. They were never evicted, so a restore gives them its room first.
     case kept = 0
     /// Other structures, and strings without a deadline.
     case lasting = 1

@@ -11,6 +11,8 @@ package struct SnapshotTally: Hashable, Sendable {
     package internal(set) var unfitting = 0
     /// The number of never-evicted entries among `unfitting`.
     package internal(set) var keptUnfitting = 0
+    /// Those among `unfitting` that a migration has to keep: the never-evicted ones, and all with a `MoveRank`.
+    package internal(set) var durableUnfitting = 0
     /// Entries and tombstones that were skipped because their versions are in the future by this machine's clock.
     package internal(set) var ahead = 0
 
@@ -19,6 +21,7 @@ package struct SnapshotTally: Hashable, Sendable {
         expired += other.expired
         unfitting += other.unfitting
         keptUnfitting += other.keptUnfitting
+        durableUnfitting += other.durableUnfitting
         ahead += other.ahead
     }
 
@@ -127,6 +130,7 @@ final class SnapshotIntake: @unchecked Sendable {
         let outcome = restoreEntry(entry, version, of: block.partition, at: localPartition)
         guard outcome == .full, let parts = try? EntryCodec.Parts(entry) else { return (version, outcome) }
         if parts.isKept { tally.keptUnfitting += 1 }
+        if parts.isKept || MoveRank(parts) != nil { tally.durableUnfitting += 1 }
         if version.time > 0, savedStates[block.partition]?.memory.attestation?.voters.count ?? 1 > 1 {
             // Another node may have an older value, which must not take this one's place.
             let keyHash = keyspace.box.contents.table.keyHash(of: parts.key)
