@@ -100,19 +100,6 @@ final class RefillTests {
         #expect(spare.count == 1 && spare[0] < 1 << 20)
     }
 
-    @Test func aPartWithItsPagesOfZerosIsRead() throws {
-        var part = SnapshotPart()
-        part.bytes = [0, 0, 7]
-        var writer = WireWriter()
-        CopyMessage.part(part).write(TestJobStore.partition, to: &writer)
-        // The dense kind has no flag before its page.
-        var dense = writer.bytes
-        dense[2] = 3
-        dense.remove(at: dense.count - 4)
-        let messages = try CopyMessage.all(in: dense.span)
-        #expect(messages.map(\.1) == [.part(part)])
-    }
-
     @Test func entriesThatAnotherFollowerLacksStay() {
         trim(through: LogIndex(rawValue: 5))
         #expect([fetch(from: 5), fetch(from: 6)] == [0, 1])

@@ -396,7 +396,8 @@ struct ReplicaHealingTests {
             let isServed = (0..<2).contains { network[$0].replica.route(isRead: false) == .execute }
             waited += isServed ? 0 : 1
         }
-        #expect(network.run(atMost: 5_000) { network.isSettled })
+        // The stand-in may have offered its copy too early, and repeats that only after `compareInterval`.
+        #expect(network.run(atMost: network.settings.compareInterval) { network.isSettled })
         #expect(waited <= 50)
         #expect(network[0].store.entryCount == 40)
     }

@@ -235,7 +235,7 @@ struct LinkTableTests {
         network.give(.accepted(ConnectionID(rawValue: 2), claimed: claimed.flatMap { NodeID($0) }), to: b)
         network.give(.received(ConnectionID(rawValue: 2), hello.frame), to: b)
         #expect(network.nodes[b]!.rejections.map(\.reason) == [reason])
-        #expect(network.nodes[b]!.rejections[0].detail.contains("older release") == (versions.upperBound < 13))
+        #expect(network.nodes[b]!.rejections[0].detail.contains("older release") == (versions.upperBound < 14))
         #expect(network.nodes[b]!.written.map(\.frame) == [reason.frame])
         #expect(network.nodes[b]!.ups(kind).isEmpty)
         #expect(network.nodes[b]!.table.connections.isEmpty)

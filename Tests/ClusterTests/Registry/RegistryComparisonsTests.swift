@@ -30,9 +30,9 @@ struct RegistryComparisonsTests {
         #expect(comparisons.informsNewNode(members: members, links: links) == (peer != .lost))
     }
 
-    @Test func aDigestWithoutAStandingIsSound() {
+    @Test func aDigestNeedsItsStanding() {
         let bytes = RegistryMessage.encode(digest: 7, .lost)
         #expect(RegistryMessage.decode(digest: bytes).map { $0 == (7, .lost) } == true)
-        #expect(RegistryMessage.decode(digest: bytes.dropLast()).map { $0 == (7, .sound) } == true)
+        #expect(RegistryMessage.decode(digest: bytes.dropLast()) == nil)
     }
 }

@@ -44,7 +44,7 @@ struct FindingTests {
     @Test func aConditionIsOneHoweverManyFindingsSetIt() {
         let findings = [Finding(.databaseTooLarge, "8"), Finding(.databaseZeroWaits), Finding(.keptUnsaved)]
         #expect(Self.lines(findings).filter { !$0.hasSuffix(" 0") } == ["group_refuses 1"])
-        #expect(findings.texts(.degradesCluster) == ["databases 8 to 15 are not served yet"])
+        #expect(findings.texts(.degradesCluster) == [Trouble.databaseZeroWaits.text])
     }
 
     @Test func onlyConditionsThatCanOccurWithoutLabelsAreShownAsZero() {

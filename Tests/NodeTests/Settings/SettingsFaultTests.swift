@@ -35,7 +35,7 @@ import Testing
         Wrong("cache", "[]"), Wrong("cache.memory", "\"1MiB\""), Wrong("cache.memory", "\"64k\""),
         Wrong("cache.memory", "\"101%\""), Wrong("cache.memory", "\"8388607TiB\""), Wrong("cache.memory", "null"),
         Wrong("cache.valueMax", "\"2GiB\""), Wrong("cache.valueMax", "\"50%\""), Wrong("cache.eviction", "\"lru\""),
-        
+        Wrong("cache.snapshot", "\"15m\""), Wrong("groups", #"{"durable": true, "other": 1}"#),
         Wrong("limits.idleTimeout", "true"), Wrong("limits.idleTimeout", "\"0s\""),
         Wrong("limits.idleTimeout", "\"1h30m\""), Wrong("limits.fieldsMax", "255"),
         Wrong("limits.bodyRateMin", "9223372036854775807"), Wrong("limits.outputMax", "\"1KiB\""),
@@ -82,6 +82,15 @@ import Testing
         #expect(reading.faults.count == 1)
         #expect(reading.faults.first?.description.contains("/nodes/0/\(member): ") == true, "\(reading.faults)")
         #expect(reading.faults.first?.hint.isEmpty == false)
+    }
+
+    @Test(arguments: [("cache.snapshot.every", "\"15m\""), ("groups.durable", "true")])
+    func aSettingOfAnEarlierReleaseIsIgnored(key: String, value: String) throws {
+        #expect(try SettingsFixture().read(SettingsFixture.text(key, value)).faults.isEmpty)
+        let sources = SettingsSources(
+            variables: [("TRIBE_" + key.uppercased().replacing(".", with: "_"), "1")],
+            flags: [SettingsSources.Flag(name: "--set", key: key, text: "1")])
+        #expect(SettingsReader(sources: sources).read().faults.isEmpty)
     }
 
     @Test func nodesShareNeitherIDsNorPorts() throws {

@@ -99,8 +99,9 @@ package enum Mutant: String, CaseIterable, Sendable {
     /// A node that has crashed loads the snapshot of an earlier stop.
     case loadAfterCrash = "load-after-crash"
 
-    /// The mutants that run without the rules for terms.
-    static let withoutTerms: [Mutant] = [.skipTerms]
+    /// The mutants that run without terms, as a node with old data does. A term repeats the checks that all but the
+    /// first leave out: its ballot reads a complete copy and waits for read leases, and its lease needs a majority.
+    static let withoutTerms: [Mutant] = [.skipTerms, .skipFetch, .trustAfterStall, .reignWithoutWait, .changeInMinority]
 
     // Structure mutants.
 
