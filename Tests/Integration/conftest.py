@@ -1,6 +1,5 @@
 """Nodes to test: release binaries on free ports, driven from outside and looked at again when they have ended."""
 import sys
-import tarfile
 import uuid
 from pathlib import Path
 
@@ -9,7 +8,6 @@ import pytest
 sys.path.insert(0, str(Path(__file__).resolve().parents[2] / "scripts/lib"))
 sys.path.insert(0, str(Path(__file__).resolve().parents[2] / "scripts/lib/harness"))
 
-import earlier_release  # noqa: E402
 import tokens  # noqa: E402
 from application import Application  # noqa: E402
 from cluster import Cluster  # noqa: E402
@@ -39,7 +37,6 @@ def pytest_configure(config):
     config.addinivalue_line("markers", "clustered: these tests run against three nodes too (of a file: pytestmark)")
     config.addinivalue_line("markers", "alone: but not this one, for the reason it gives")
     config.addinivalue_line("markers", "grouped: these tests run with durable groups too")
-    config.addinivalue_line("markers", "upgraded: in this file, database 0 of `node` is still the cache of /v1/cache")
     config.addinivalue_line("markers", "libraries: this file drives real clients, so its three nodes have two loops")
     config.addinivalue_line("markers", "memory: weighs the node, which means nothing of an instrumented one")
     config.addinivalue_line("markers", "heavy: gives nodes more work than instrumented ones do within their deadlines")
@@ -83,10 +80,8 @@ def finish(server: Tribe):
 class AsOneNode:
     """A cluster that is used as one node: HTTP is spoken with one of them, the Redis protocol with another."""
 
-    def __init__(self, count: int = 3, is_upgraded: bool = False, **settings):
+    def __init__(self, count: int = 3, **settings):
         self.cluster = Cluster(count, settings={"cache": {"memory": "256MiB"}} | settings)
-        if is_upgraded:
-            self.cluster.as_upgraded()
         self.cluster.start()
         self.port = self.cluster["n1"].port
         self.resp_port = self.cluster.nodes[count // 2].entry["resp"]
@@ -104,17 +99,14 @@ class AsOneNode:
 def node(request):
     """A node under `tribe start`, shared by the tests of a file: each takes keys of its own. Its `database` is the
     number that Redis clients should select: 0, which is durable, for the variants of DURABLE, else 1, a cache."""
-    is_upgraded = request.node.get_closest_marker("upgraded") is not None
     if request.param in (THREE_NODES, *DURABLE):
         count, loops = DURABLE.get(request.param, (3, 2 if request.node.get_closest_marker("libraries") else 1))
-        nodes = AsOneNode(count, is_upgraded, loops=loops)
+        nodes = AsOneNode(count, loops=loops)
         nodes.database = 0 if request.param in DURABLE else 1
         yield nodes
         nodes.end()
     else:
         server = ClusterNode({"loops": request.param, "cache": {"memory": "256MiB"}})
-        if is_upgraded:
-            earlier_release.leave_directory(server.data, "n1")
         server.start()
         server.database = 1
         with Connection(server.port) as probe:
@@ -142,10 +134,8 @@ def start_cluster():
     """Starts clusters with settings of the test's choice."""
     clusters = []
 
-    def start(count: int = 3, settled: bool = True, upgraded: bool = False, **options) -> Cluster:
+    def start(count: int = 3, settled: bool = True, **options) -> Cluster:
         clusters.append(Cluster(count, **options))
-        if upgraded:
-            clusters[-1].as_upgraded()
         return clusters[-1].start(settled)
 
     yield start
@@ -198,12 +188,8 @@ def path(key) -> str:
     return f"/v1/cache/{key}"
 
 
-@pytest.fixture(params=["near", "far", "released"])
-def way(request, monkeypatch, tmp_path):
-    """How an `Application` gets to its nodes: directly, with 100 ms of delay each way, or with e5bb77d's client."""
+@pytest.fixture(params=["near", "far"])
+def way(request, monkeypatch):
+    """How an `Application` gets to its nodes: directly, or with 100 ms of delay each way."""
     if request.param == "far":
         monkeypatch.setattr(Application, "delay", 0.1)
-    if request.param == "released":
-        with tarfile.open(Path(__file__).with_name("tribe_client_e5bb77d.tgz")) as package:
-            (tmp_path / "tribe.mjs").write_bytes(package.extractfile("package/dist/tribe.js").read())
-        monkeypatch.setattr(Application, "client", tmp_path / "tribe.mjs")

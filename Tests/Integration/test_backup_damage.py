@@ -9,22 +9,18 @@ import socket
 import pytest
 from cluster import ClusterMember, tribe
 from durable_groups import ask
-from job_clusters import data, planned, running, set_roster, status_says
+from job_clusters import data, running, set_roster, status_says
 from node_jobs import enqueue, lease
 from node_requests import run, succeed
 
 SETTINGS = {"jobPartitions": 1, "loops": 2}
+PAGE_BYTES = 4_096
 
 
 @pytest.fixture
 def origin(tmp_path):
-    """A cluster of one, whose first backup has moved all data into the database file.
-
-    Its upgrade is not finished, so its pages have no checksums. With those, the node itself would find the damage.
-    """
-    with planned(1, **SETTINGS) as cluster:
-        cluster.as_upgraded()
-        cluster.start()
+    """A cluster of one, whose first backup has moved all data into the database file."""
+    with running(1, **SETTINGS) as cluster:
         (node,) = cluster.nodes
         ask(node, ("SET", "name", "frail value"))
         ask(node, ("SET", "name", "sound value"), number=9)
@@ -34,11 +30,13 @@ def origin(tmp_path):
 
 
 def flip(node, text: bytes):
+    """Also takes the pages' checksums away, as in a large old file, or the node itself would find the damage."""
     with (data(node) / "jobs-00.sqlite").open("r+b") as file:
         places = [match.start() for match in re.finditer(text, file.read())]
         assert places
         for place in places:
             os.pwrite(file.fileno(), bytes([text[0] ^ 1]), place)
+            os.pwrite(file.fileno(), bytes(8), place - place % PAGE_BYTES + PAGE_BYTES - 8)
 
 
 def test_a_damaged_backup_replaces_nothing_and_a_restore_keeps_the_rest(origin, tmp_path):

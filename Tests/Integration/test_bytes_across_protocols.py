@@ -1,6 +1,6 @@
 """One value, whichever way it goes in and comes out: the Redis protocol, HTTP, and the Upstash front.
 
-/v1/cache shares its keys with the other two until an upgrade is finished, and in `tribe dev`.
+/v1/cache shares its keys with the other two only in `tribe dev`.
 """
 import base64
 import json
@@ -13,12 +13,17 @@ from upstash_redis import Redis as Upstash
 from expectations import expect_value, put
 from http_client import Connection
 from resp_client import OK, RESPConnection
-
-pytestmark = [pytest.mark.clustered, pytest.mark.upgraded]
+from servers import Tribe
 
 SIZES = [0] + [1 << power for power in range(27)]
 MARKED_SIZES = [pytest.param(size, marks=[pytest.mark.heavy] if size >= 16 << 20 else []) for size in SIZES]
 UPSTASH_BODY_MAX = 10_000_000
+
+
+@pytest.fixture(scope="module", params=[1, 4], ids=["1-loop", "4-loops"])
+def node(request):
+    with Tribe(loops=request.param, memory="256MiB") as server:
+        yield server
 
 
 @pytest.fixture
@@ -78,6 +83,20 @@ def test_a_value_by_upstash_is_read_by_all(client, resp, key, path, size):
     assert resp.call("GET", key) == value
     expect_value(client.request("GET", path), value)
     resp.call("DEL", key)
+
+
+@pytest.mark.parametrize("size", MARKED_SIZES[::3])
+def test_a_value_crosses_a_cluster_by_each_protocol(shared_cluster, key, path, size):
+    value = random.Random(size).randbytes(size)
+    first, second, third = shared_cluster.nodes
+    with Connection(first.port) as one, Connection(second.port) as other:
+        assert put(one, path, value).status == 201
+        expect_value(other.request("GET", path), value)
+        one.request("DELETE", path)
+        with RESPConnection(third.resp_port, timeout=60, database=1) as redis:
+            assert redis.call("SET", key, value) == OK and redis.call("GET", key) == value
+            assert base64.b64decode(upstash(one, b"db", b"1", b"get", key.encode())) == value
+            redis.call("DEL", key)
 
 
 def test_a_key_of_every_byte_is_the_same_everywhere(client, resp, key):

@@ -81,7 +81,7 @@ def test_a_restarted_node_replaces_and_invalidates_versions_from_the_future(wron
 
 
 def test_versions_in_the_future_are_reported_and_end_with_a_restart_of_all(wrong):
-    with planned(3, loops=2, replicas=3, cache={"memory": "32MiB", "snapshot": {"every": "1h"}}) as cluster:
+    with planned(3, loops=2, replicas=3, cache={"memory": "32MiB"}) as cluster:
         first = cluster["n1"]
         for node in cluster.nodes:
             node.prefix, switch = wrong

@@ -4,10 +4,10 @@ import base64
 import pytest
 
 from expectations import expect_problem, post_json, put
+from http_client import Connection
 from resp_client import RESPConnection
 
-# Only before the upgrade is finished can Redis clients put structures into this cache.
-pytestmark = [pytest.mark.clustered, pytest.mark.upgraded]
+pytestmark = pytest.mark.clustered
 
 
 def list_page(client, query: str) -> dict:
@@ -45,11 +45,14 @@ def test_a_key_is_listed_with_what_it_has(client, key, path):
     assert item["ttl"]
 
 
-def test_structures_are_listed_with_their_type_and_size(node, client, key):
+def test_structures_are_listed_with_their_type_and_size(start_node, key):
+    """Only in `tribe dev` can Redis clients put structures into this cache."""
+    node = start_node(loops=4)
     with RESPConnection(node.resp_port) as redis:
         assert redis.pipeline([["RPUSH", f"{key}:list", *["x" * 100] * 100], ["HSET", f"{key}:hash", "a", "b"],
                                ["SADD", f"{key}:set", "a"], ["ZADD", f"{key}:zset", 1, "a"]]) == [100, 1, 1, 1]
-    items = {item["type"]: item for item in list_all(client, key)}
+    with Connection(node.port) as client:
+        items = {item["type"]: item for item in list_all(client, key)}
     assert {kind: item["key"] for kind, item in items.items()} == {
         kind: f"{key}:{kind}" for kind in ("list", "hash", "set", "zset")}
     assert 10_000 <= items["list"]["size"] < 11_000

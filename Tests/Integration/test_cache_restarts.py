@@ -1,5 +1,4 @@
 """A clean restart keeps the cache, and a crash brings nothing old back (Cache rules 34 to 36, 38, 43 and 44)."""
-import json
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
 
@@ -9,7 +8,6 @@ from cluster import tribe
 from durable_groups import ask
 from job_clusters import planned
 from resp_client import OK
-from servers import REPOSITORY
 from test_snapshot import client, folder, metric, said
 from waiting import wait_until
 
@@ -21,8 +19,8 @@ def saved_lists(node) -> int:
 
 
 @pytest.fixture
-def cluster(start_cluster, request):
-    cluster = start_cluster(3, upgraded=getattr(request, "param", None) == "unfinished", settings=saving())
+def cluster(start_cluster):
+    cluster = start_cluster(3, settings=saving())
     cluster.wait_until_copied()
     assert ask_each_list(cluster["n1"], "RPUSH", *range(LENGTH)) == [LENGTH] * COUNT
     return cluster
@@ -85,30 +83,6 @@ def test_growing_from_one_node_to_three_refuses_nothing_and_keeps_the_cache():
         assert ask_each_list(others[0], "LLEN") == [4] * COUNT
 
 
-@pytest.mark.parametrize("cluster", ["unfinished"], indirect=True)
-def test_nodes_that_stop_in_turn_keep_their_lists_and_wait_for_the_last(cluster):
-    first, second, last = cluster.nodes
-    counters = [("INCR", f"counter-{number}") for number in range(COUNT)]
-    for value, node in enumerate(cluster.nodes, 1):
-        with client(last) as redis:
-            assert redis.pipeline(counters) == [value] * COUNT
-        assert node.stop() == 0
-        assert "the drain took too long" not in node.output()
-    assert saved_lists(first) > COUNT / 3 and saved_lists(second) == saved_lists(last) == COUNT
-    first.start()
-    second.start()
-    wait_until(lambda: ask_each_list(first, "EXISTS") == [1] * COUNT, "two nodes have every list", 20)
-    with client(first) as redis:
-        replies = redis.pipeline(counters) + ask_each_list(first, "RPUSH", "new") + ask_each_list(first, "LLEN")
-    assert {getattr(reply, "code", reply) for reply in replies} == {"CLUSTERDOWN"}
-    last.start()
-    cluster.wait_until_well()
-    cluster.wait_until_copied()
-    assert ask_each_list(last, "LLEN") == [LENGTH] * COUNT
-    with client(first) as redis:
-        assert redis.pipeline(counters) == [4] * COUNT
-
-
 def test_the_copy_of_a_stopped_node_brings_no_deleted_list_back(cluster):
     node = cluster["n1"]
     assert node.stop() == 0 and saved_lists(node) > 0
@@ -119,21 +93,15 @@ def test_the_copy_of_a_stopped_node_brings_no_deleted_list_back(cluster):
     assert ask_each_list(node, "EXISTS") == [0] * COUNT
 
 
-@pytest.mark.parametrize("cluster", ["unfinished"], indirect=True)
-def test_a_drained_node_saves_once_it_is_filled_again(cluster):
-    for node in cluster.nodes:
-        assert tribe("drain", node.id, "--url", node.url).returncode == 0
-        # A drain ends once the others have enough copies. The node drops its own a moment later.
-        wait_until(lambda node=node: metric(node, "tribe_cache_entries") == 0, f"{node.id} holds no entries", 20)
-        assert node.stop() == 0 and saved_lists(node) == 0
-        node.start()
-        wait_until(lambda node=node: saved_lists(node) > COUNT / 3, f"{node.id} has saved its lists", 30)
-        cluster.wait_until_copied()
-    assert cluster["n1"].output().count("cache written to disk") == 1
-    for node in cluster.nodes:
-        node.kill()
-    cluster.start().wait_until_copied()
-    assert ask_each_list(cluster["n2"], "LLEN") == [LENGTH] * COUNT
+def test_a_drained_node_saves_no_copies(cluster):
+    node = cluster["n1"]
+    assert tribe("drain", node.id, "--url", node.url).returncode == 0
+    # A drain ends once the others have enough copies. The node drops its own a moment later.
+    wait_until(lambda: metric(node, "tribe_cache_entries") == 0, "it holds no entries", 20)
+    assert node.stop() == 0 and saved_lists(node) == 0
+    node.start()
+    cluster.wait_until_settled()
+    assert ask_each_list(node, "LLEN") == [LENGTH] * COUNT
 
 
 @pytest.mark.parametrize("loops", [1, 3])
@@ -173,16 +141,6 @@ def test_never_evicted_entries_overdraw_by_a_quarter_at_most(start_cluster):
     lengths = ask_each_list(node, "LLEN")
     assert set(lengths) == {0, 64} and 32 < lengths.count(64) <= 40
     assert int(said(node, "cache read from disk")["unfitting"]) == lengths.count(0)
-
-
-@pytest.mark.parametrize("file", ["cluster.json", "scripts/deploy/debian/cluster.json"])
-def test_the_shipped_settings_keep_lists_across_a_restart(start_cluster, file):
-    cluster = start_cluster(1, settings={"cache": json.loads((REPOSITORY / file).read_text())["cache"]})
-    node = cluster["n1"]
-    assert ask_each_list(node, "RPUSH", "job") == [1] * COUNT
-    assert node.stop() == 0
-    cluster.start(settled=False)
-    assert ask_each_list(node, "LLEN") == [1] * COUNT
 
 
 def test_a_single_node_takes_any_keys_from_its_first_moment(start_cluster):

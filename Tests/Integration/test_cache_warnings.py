@@ -1,7 +1,5 @@
 """The operator is told when cache data is missing or at risk."""
 import json
-import time
-from contextlib import suppress
 
 import pytest
 from alerting import put_rule
@@ -19,19 +17,18 @@ def readiness(node) -> list[int]:
         return [http.request("GET", f"/readyz{query}").status for query in ("", "?majority", "?verbose&majority")]
 
 
-def test_unsaved_entries_of_any_node_are_a_warning(start_cluster):
-    cluster = start_cluster(3, upgraded=True, settings={"jobPartitions": 1})
-    node = cluster["n1"]
+def test_unsaved_entries_are_a_warning(start_cluster):
+    node = start_cluster(1, settings={"dataDir": None})["n1"]
     with client(node) as redis:
         assert redis.call("SET", "page", "cached") == OK
     assert "all is well" in status(node, "--wait", "all")
     source = start_cluster(1)["n1"]
     assert ask_each_list(source, "RPUSH", "job") == [1] * COUNT
     imported = tribe("import", f"redis://127.0.0.1:{source.resp_port}/1", "--keep-extra", "--url", node.url)
-    assert imported.returncode == 0 and "cache.snapshot.every" in imported.stderr
+    assert imported.returncode == 0 and "no dataDir" in imported.stderr
     text = status(node, "--wait", "all")
     assert "serving, with warnings" in text and "all is well" not in text
-    assert all(f"warning: {each.id} holds never-evicted entries" in text for each in cluster.nodes)
+    assert "warning: n1 holds never-evicted entries" in text
     assert ask_each_list(node, "DEL") == [1] * COUNT
     wait_until(lambda: "all is well" in status(node, "--wait", "all"), "the warning ends")
 
@@ -89,26 +86,3 @@ def test_a_restore_fails_if_lists_find_no_room(start_cluster, tmp_path):
     result = tribe("restore", file, "--json", "--url", small.url)
     assert result.returncode == 1 and "raise cache.memory" in result.stderr
     assert 0 < json.loads(result.stdout)["keptEntriesSkipped"] == ask_each_list(small, "LLEN").count(0) < COUNT
-
-
-def test_info_persistence_follows_the_snapshots(start_cluster):
-    began = int(time.time())
-    settings = {"loops": 2, "cache": {"memory": "32MiB", "snapshot": {"every": "1s"}}}
-    node = start_cluster(1, upgraded=True, settings=settings)["n1"]
-    with client(node) as redis:
-        def field(name: str) -> str:
-            return redis.call("INFO", "persistence").decode().split(f"rdb_{name}:")[1].split()[0]
-
-        def block_the_file() -> bool:
-            file = folder(node) / "snapshot"
-            file.unlink(missing_ok=True)
-            with suppress(FileExistsError):
-                file.mkdir()
-            return file.is_dir()
-
-        wait_until(lambda: began <= int(field("last_save_time")) <= time.time(), "a snapshot is written")
-        assert (field("last_bgsave_status"), field("changes_since_last_save")) == ("ok", "0")
-        assert redis.call("SET", "page", "cached") == OK and field("changes_since_last_save") == "1"
-        wait_until(block_the_file, "a folder is in the way")
-        wait_until(lambda: field("last_bgsave_status") == "err", "a snapshot fails")
-    assert "could not save its last snapshot" in status(node, "--wait", "all")

@@ -5,7 +5,6 @@ import json
 import pytest
 from channels import LOG, SETTINGS, Listener, command, grant, publish
 from cluster import tribe, write_secret
-from durable_groups import unswitched
 from job_clusters import planned, running
 from receiver import send
 from waiting import wait_until
@@ -42,12 +41,6 @@ def test_listeners_leave_a_quarter_of_the_connections_and_end_at_a_stop():
         wait_until(lambda: "listeners" in str(node.get("/v1/cluster/status").get("warnings")), "status warns")
         assert node.stop() == 0 and {each.next() for each in listeners[:30]} == {"unavailable"}
         assert granted not in node.output()
-
-
-def test_channels_wait_for_durable_databases():
-    with unswitched() as cluster:
-        answer = send(cluster["n1"], "POST", "/v1/channels/a/events", 1)
-        assert answer.status == 503 and "durable databases" in answer.json()["detail"]
 
 
 def test_a_grant_outlasts_a_new_secret_and_ends_with_the_rights_of_its_token():

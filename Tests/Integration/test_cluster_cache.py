@@ -167,7 +167,7 @@ def test_commands_that_need_one_partition_say_so(cluster):
         client.call("MSET", "cross-1", "1", "cross-2", "2")
         assert client.call("MSETNX", "cross-1", "1", "cross-2", "2") == Error(
             b"CROSSSLOT Keys in request don't hash to the same slot: give them the same {hash tag}, or use "
-            b"database 0, which keeps its keys together (after an upgrade, run `tribe upgrade finish` first)")
+            b"database 0, which keeps its keys together")
         client.call("SET", "{one}a", "1")
         assert client.call("RENAME", "{one}a", "{one}b") == OK
         client.call("MULTI")

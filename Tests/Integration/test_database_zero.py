@@ -4,6 +4,7 @@ import subprocess
 import pytest
 import upstash
 from cache_snapshots import saving
+from cluster import tribe
 from durable_groups import ask, crash_and_restart, primary
 from http_client import Connection
 from job_clusters import planned, running, set_roster, wait_until_all_is_well
@@ -100,7 +101,7 @@ def test_commands_wait_until_a_new_cluster_has_begun_and_never_reach_the_cache()
         with connect(first.start()) as redis:
             second.start()
             assert isinstance(redis.call("SET", "early", 1), Error)
-            assert "database 0 is not served" in status(first, code=1)
+            assert "databases 0 and 8 to 15 are not served" in status(first, code=1)
         wait_until(lambda: run(first, "jobs", "begin", "--without", "n3").returncode == 0, "jobs begin", 30, 0.2)
         assert ask(second, ("SET", "a", 1), number=0) == [OK]
         assert ask(late.start(), ("MGET", "a", "early"), number=0) == [[b"1", None]]
@@ -133,9 +134,12 @@ def test_a_node_that_has_lost_its_registry_still_tells_joiners_that_0_is_durable
         assert ask(second.start(), ("GET", "a"), number=0) == [b"1"]
 
 
-def test_without_data_directories_0_is_a_cache_that_needs_no_other_node():
-    with planned(3, dataDir=None) as cluster:
-        first, second, _ = cluster.nodes
-        first.start()
-        assert ask(second.start(), ("SET", "a", 1), number=0) == [OK]
+def test_without_a_data_directory_0_is_the_cache_and_no_node_can_be_added():
+    with planned(2, dataDir=None) as cluster:
+        first, _ = cluster.nodes
+        refused = tribe("config", "check", str(first.settings_file), "--node", "n1")
+        assert refused.returncode == 2 and "dataDir is required" in refused.stderr
+
+        set_roster(cluster, [first])
+        assert ask(first.start(), ("SET", "a", 1), number=0) == [OK]
         assert request(first, "GET", "/v1/cache/a").body == b"1"

@@ -197,7 +197,7 @@ def test_a_group_pushes_other_keys_out_and_is_never_evicted(start_node, select, 
 
 
 def test_databases_come_back_from_a_snapshot(start_cluster, select):
-    node = start_cluster(1, settings={"loops": 2, "cache": {"memory": "32MiB", "snapshot": {"every": "1h"}}})["n1"]
+    node = start_cluster(1, settings={"loops": 2, "cache": {"memory": "32MiB"}})["n1"]
     for number in (0, 1, 2, 3, 8):
         names = fill(select(node, number), range(20), number)
     assert select(node, 2).pipeline([["MULTI"], ["FLUSHDB"], ["SWAPDB", 1, 8], ["EXEC"]])[-1] == [OK, OK]

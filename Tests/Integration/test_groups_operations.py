@@ -1,5 +1,4 @@
 """Durable groups at their limits, in backups, and in a damaged file."""
-from contextlib import contextmanager
 
 import pytest
 from cluster import tribe
@@ -11,9 +10,8 @@ from durable_groups import (
     durable,
     group,
     primary,
-    unswitched,
 )
-from job_clusters import data, planned, remove_page_checksums, running
+from job_clusters import data, remove_page_checksums, running
 from node_requests import run, succeed
 from node_status import condition
 from resp_client import OK, Error
@@ -65,34 +63,24 @@ def test_a_disk_below_its_reserve_refuses_additions_but_not_pops():
         wait_until(lambda: not is_refused(node), "additions work again", 30, 0.2)
 
 
-@contextmanager
-def unswitched_with_jobs():
-    with unswitched() as cluster:
-        wait_until(lambda: run(cluster["n1"], "jobs", "begin", "--without", "n3").returncode == 0, "jobs begin", 30)
-        yield cluster
-
-
 @pytest.mark.heavy
-@pytest.mark.parametrize("was_durable", [True, False])
-def test_a_backup_from_either_side_of_the_switch_fills_empty_groups(tmp_path, was_durable):
+def test_a_backup_fills_empty_groups(tmp_path):
     file = tmp_path / "backup"
-    with running(1, **durable()) if was_durable else unswitched_with_jobs() as origin:
+    with running(1, **durable()) as origin:
         before = ask(origin["n1"], *WRITES, *READS)[len(WRITES):]
-        succeed(origin["n1"], "backup", file, *["--cache"] * (not was_durable))
+        succeed(origin["n1"], "backup", file)
     with running(**durable()) as cluster:
         node = cluster["n2"]
         ask(node, ("SET", "in the way", 1))
         assert "1 keys in durable databases" in run(node, "restore", file).stderr
         ask(node, ("FLUSHDB",))
-        assert succeed(node, "restore", file)["groupKeys" if was_durable else "cacheEntries"] == before[-1]
+        assert succeed(node, "restore", file)["groupKeys"] == before[-1]
         assert ask(node, *READS) == before
         crash_and_restart(cluster)
         assert ask(node, *READS) == before
         other, line = cluster.others(primary(cluster))[0], b"db8:keys=%d," % before[-1]
         wait_until(lambda: line in ask(other, ("INFO", "keyspace"))[0], "INFO counts the keys at another node", 30)
-    with planned(1, **durable()) as upgraded:
-        result = run(upgraded.as_upgraded().start()["n1"], "restore", file)
-        assert (result.returncode, "tribe upgrade finish" in result.stderr) == (int(was_durable), was_durable), result
+
 
 
 def test_a_salvage_keeps_a_group_whole_or_reports_it_lost():

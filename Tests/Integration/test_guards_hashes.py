@@ -26,7 +26,7 @@ Command = tuple[Word, ...]
 def cluster(request: pytest.FixtureRequest) -> Iterator[Cluster]:
     seed = placement.xxh3(NAME.encode())
     assert placement.xxh3(HELD, seed) == placement.xxh3(TWIN, seed)
-    with running(request.param, jobPartitions=1, loops=2, cache={"snapshot": {"every": "1h"}}) as cluster:
+    with running(request.param, jobPartitions=1, loops=2) as cluster:
         yield cluster
 
 

@@ -50,7 +50,6 @@ CALLERS = {
     "route, forced": lambda node, client, job: client.request("POST", f"/v1/jobs/{job}/retry?force=true"),
     "route, unsafe, so forced": lambda node, client, job: client.request("POST", f"/v1/jobs/{job}/retry?safe=false"),
     "command": lambda node, client, job: tribe(node, "jobs", "retry", job),
-    "command, safe": lambda node, client, job: tribe(node, "jobs", "retry", "--safe", job),
     "command, forced": lambda node, client, job: tribe(node, "jobs", "retry", "--force", job)}
 # The payouts after one forced retry, and after two.
 PAYOUTS = {

@@ -10,7 +10,7 @@ import pytest
 from expectations import expect_problem, post_json
 from http_client import BrokenAnswer, Connection
 from job_client import enqueue, lease, look, new_queue, settle, state
-from job_clusters import count, planned, running, wait_until_all_is_well
+from job_clusters import count, running, wait_until_all_is_well
 from job_commands import tribe
 from job_groups import groups
 from waiting import wait_until
@@ -107,17 +107,6 @@ def test_a_retry_from_a_step_forgets_it_and_the_later_ones(node, client, queue):
     assert tribe(node, "jobs", "retry", id, "--from", "label").returncode == 0
     assert [step["name"] for step in node.get(f"/v1/jobs/{id}/steps")["steps"]] == ["charge"]
     assert state(client, id) == "ready"
-
-
-def test_both_wait_for_the_finish_of_an_upgrade(queue):
-    with planned(jobPartitions=1) as cluster:
-        for node in cluster.as_upgraded().start().nodes:
-            with Connection(node.port) as client:
-                refused = post_json(client, "/v1/jobs", {"type": "t", "queue": queue, "sequence": "k"})
-                expect_problem(refused, 503, "upgrade_pending")
-                id = enqueue(client, queue)
-                post_json(client, f"/v1/jobs/{id}/cancel", {})
-                expect_problem(post_json(client, f"/v1/jobs/{id}/retry", {"from": "a"}), 503, "upgrade_pending")
 
 
 class Workers:

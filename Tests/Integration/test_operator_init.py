@@ -40,7 +40,7 @@ def test_a_server_that_joins_gets_the_same_private_files(tmp_path):
     assert [modes.pop(name) for name in ("cluster.json", "admin.env", "app.env", "join.json")] == [0o644] + [0o600] * 3
     assert len(modes) == 4 and set(modes.values()) <= {0o600, 0o440}
     settings = json.loads((second / "cluster.json").read_text())
-    assert "groups" not in settings and settings["cache"]["snapshot"] and settings["listen"] == "::"
+    assert "groups" not in settings and "snapshot" not in settings["cache"] and settings["listen"] == "::"
     assert settings["replicas"] == 3
     Certificate(second)
     assert tribe("config", "check", str(second / "cluster.json"), "--node", "n2").returncode == 0

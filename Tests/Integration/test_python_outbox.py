@@ -6,7 +6,6 @@ from datetime import UTC, datetime, timedelta
 import pytest
 import tokens
 import tribe_sdk as tribe
-from job_clusters import planned
 from outbox_contract import Queue, outage
 from python_client import *
 from python_client import SILENCE, DevNode, problem, reply
@@ -181,7 +180,7 @@ def test_each_job_of_a_batch_has_its_own_verdict(scripted, shop, queue):
 
 
 def test_a_node_that_refuses_batches_with_keys_gets_each_row_alone(scripted, shop, queue):
-    """As one of 0.10.0 does, to which a cluster can go back."""
+    """One invalid row makes a node refuse its whole batch."""
     refusal = problem(422, "invalid_body")
     node = scripted(lambda request: refusal if "batch" in request.path else reply(202, {"id": "1"}))
     shop.leave(*map(queue.job, range(3)))
@@ -190,14 +189,12 @@ def test_a_node_that_refuses_batches_with_keys_gets_each_row_alone(scripted, sho
     assert [each.headers["Idempotency-Key"] for each in singles] == batch.json()["keys"]
 
 
-@pytest.mark.full
-@pytest.mark.parametrize("other_queue", [False, True])
-def test_a_sequence_that_waits_for_the_finish_holds_up_no_other_job(shop, queue, other_queue):
-    with planned(1, jobPartitions=1) as cluster:
-        tribe.configure(url=cluster.as_upgraded().start()["n1"].url)
-        shop.leave(queue.job("in turn", sequence="k"), queue.job("plain"), *[Queue().job("other")] * other_queue)
-        assert shop.table.flush().problem.code == "upgrade_pending"
-        assert (queue.payloads(), shop.counts()) == (["plain"], (1, 0))
+def test_a_job_that_waits_for_the_finish_of_an_upgrade_holds_up_no_other(scripted, shop, queue):
+    pending = problem(503, "upgrade_pending")
+    scripted(lambda request: pending if b'"sequence"' in request.body else reply(202, {"id": "1"}))
+    shop.leave(queue.job("in turn", sequence="k"), queue.job("plain"))
+    flushed = shop.table.flush()
+    assert (flushed.problem.code, flushed.sent, shop.counts()) == ("upgrade_pending", 1, (1, 0))
 
 
 def test_large_rows_go_in_requests_that_a_slow_link_can_carry(scripted, shop, queue):

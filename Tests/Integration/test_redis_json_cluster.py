@@ -133,7 +133,7 @@ def kept(node, database: int) -> dict:
 def test_documents_survive_a_backup_a_restart_and_a_crash(cluster, start_cluster, tmp_path):
     before = [fill(cluster["n1"], database) for database in (1, 0)]
     assert tribe("backup", str(tmp_path / "backup"), "--cache", "--url", cluster["n1"].url).returncode == 0
-    other = start_cluster(1, settings=durable(cache={"memory": "128MiB", "snapshot": {"every": "1h"}}))
+    other = start_cluster(1, settings=durable(cache={"memory": "128MiB"}))
     node = other["n1"]
     restored = tribe("restore", str(tmp_path / "backup"), "--url", node.url)
     assert restored.returncode == 0, restored

@@ -4,7 +4,7 @@ import signal
 
 import placement
 import pytest
-from cluster import NAME, Cluster, tribe
+from cluster import NAME, tribe
 from http_client import Connection
 from resp_client import OK, Error, RESPConnection, encode
 from waiting import wait_until
@@ -85,7 +85,7 @@ def test_every_kind_of_change_reaches_the_copy(start_cluster):
 
 
 def test_a_stand_in_pulls_a_list_that_it_lacks(start_cluster):
-    cluster = start_cluster(upgraded=True, settings={"cache": {"memory": "128MiB"}})
+    cluster = start_cluster(settings={"cache": {"memory": "128MiB"}})
     cluster.wait_until_copied()
     first, second = primary(cluster)
     (third,) = set(cluster.nodes) - {first, second}
@@ -95,10 +95,7 @@ def test_a_stand_in_pulls_a_list_that_it_lacks(start_cluster):
         assert tree_bytes(third) == 0
         wait_until(lambda: redis.call("RPOPLPUSH", "{q}list-long", "{q}list-long") and tree_bytes(third), "a pull")
         assert redis.call("LPUSH", "{q}list-long", "last") == 8_001
-        before = redis.call("LRANGE", "{q}list-long", 0, -1)
-        first.kill()
-        cluster.wait_until_seen(first.id, "unreachable", [third])
-        assert redis.call("LRANGE", "{q}list-long", 0, -1) == before
+        assert tree_bytes(third) > 8_000 * len(ITEM)
 
 
 def test_pipelined_pushes_keep_their_order_while_the_new_primary_waits_for_its_lease(start_cluster):
@@ -117,43 +114,8 @@ def test_pipelined_pushes_keep_their_order_while_the_new_primary_waits_for_its_l
         assert [redis.read() for _ in range(1, 30)] == list(range(2, 31))
 
 
-def test_before_the_finish_a_lone_survivor_serves_strings_and_changes_no_structure(start_cluster):
-    cluster = start_cluster(upgraded=True)
-    cluster.wait_until_copied()
-    survivor, _ = primary(cluster)
-    with client(survivor) as redis:
-        assert redis.pipeline([("RPUSH", "{q}queue", "a", "b"), ("SET", "{q}id", 1)]) == [2, OK]
-        for node in cluster.others(survivor):
-            node.kill()
-            cluster.wait_until_seen(node.id, "unreachable", [survivor])
-
-    def call(*command):
-        with client(survivor) as redis:
-            return redis.call(*command)
-
-    wait_until(lambda: b"cluster.json" in getattr(call("SADD", "{q}probe", "c"), "text", b""), "the refusal", 15)
-    script = "redis.call('INCR', '{q}id') return redis.call('RPUSH', '{q}queue', 'c')"
-    for command in (("LPOP", "{q}queue"), ("DEL", "{q}queue"), ("EXPIRE", "{q}queue", 5),
-                    ("RENAME", "{q}queue", "{q}other"), ("SET", "{q}queue", "string"), ("EVAL", script, 1, "{q}")):
-        assert call(*command).code == "CLUSTERDOWN", command
-    # These write only to another partition, where no key tells that a structure is coming.
-    assert call("COPY", "{q}id", "target", "DB", 2) == 1
-    assert call("COPY", "{q}queue", "target", "DB", 2, "REPLACE").code == "CLUSTERDOWN"
-    with client(survivor) as redis:
-        replies = redis.pipeline([("MULTI",), ("INCR", "{q}id"), ("RPUSH", "{q}queue", "c"), ("EXEC",)])
-    assert replies[-1].code == "CLUSTERDOWN"
-    assert call("LRANGE", "{q}queue", 0, -1) == [b"a", b"b"]
-    assert call("EVAL", "return redis.call('INCRBY', '{q}id', redis.call('LLEN', '{q}queue'))", 1, "{q}") == 3
-    assert call("INCR", "{q}id") == 4
-
-    cluster.generation += 1
-    survivor.write(cluster.members([survivor]))
-    survivor.process.send_signal(signal.SIGHUP)
-    wait_until(lambda: call("RPUSH", "{q}queue", "c") == 3, "a roster of one", 15)
-
-
 def test_a_snapshot_and_a_backup_hold_every_type(start_cluster, tmp_path):
-    settings = {"loops": 2, "cache": {"memory": "128MiB", "snapshot": {"every": "1h"}}}
+    settings = {"loops": 2, "cache": {"memory": "128MiB"}}
     node = start_cluster(1, settings=settings).nodes[0]
     with client(node, 3) as redis:
         fill(redis)
@@ -194,20 +156,15 @@ def test_a_queue_is_never_evicted_and_drains_when_memory_is_full(start_cluster, 
         assert redis.call("HSET", "locks", 2, ITEM) == 1
 
 
-def test_http_refuses_to_read_a_structure_at_any_node(request):
-    """Until an upgrade is finished, database 0 has the keys of /v1/cache."""
-    cluster = Cluster(3)
-    request.addfinalizer(cluster.end)
-    cluster.as_upgraded().start()
-    with client(cluster.nodes[0], 0) as redis:
+def test_http_refuses_to_read_a_structure(start_node):
+    """In `tribe dev`, database 0 has the keys of /v1/cache."""
+    node = start_node(loops=4)
+    with Connection(node.port) as http, RESPConnection(node.resp_port) as redis:
         assert redis.call("RPUSH", "short", "a") == 1 and redis.call("RPUSH", "long", *[ITEM] * 50) == 50
-    for node in cluster.nodes:
-        with Connection(node.port) as http, client(node, 0) as redis:
-            for key in ("short", "long"):
-                for path, body in (("", None), ("?refresh=5s", None), ("/touch", b'{"ttl": "1m"}'),
-                                   ("/increment", b"{}")):
-                    answer = http.request("POST" if body else "GET", f"/v1/cache/{key}{path}",
-                                          {"Content-Type": "application/json"}, body)
-                    assert (answer.status, answer.json()["code"]) == (409, "wrong_type"), path
-                assert http.request("GET", f"/get/{key}").json()["error"].startswith("WRONGTYPE")
-                assert redis.call("GET", key).code == "WRONGTYPE"
+        for key in ("short", "long"):
+            for path, body in (("", None), ("?refresh=5s", None), ("/touch", b'{"ttl": "1m"}'), ("/increment", b"{}")):
+                answer = http.request("POST" if body else "GET", f"/v1/cache/{key}{path}",
+                                      {"Content-Type": "application/json"}, body)
+                assert (answer.status, answer.json()["code"]) == (409, "wrong_type"), path
+            assert http.request("GET", f"/get/{key}").json()["error"].startswith("WRONGTYPE")
+            assert redis.call("GET", key).code == "WRONGTYPE"

@@ -1,35 +1,20 @@
-"""Whatever a release has stored opens, whole, in this one. Tests/Releases/README.md describes the files.
-
-Jobs, leases and entries expire, so the nodes' clocks are set to the day after the recording.
-"""
+"""Whatever a release has stored opens, whole and by itself, in this one. Tests/Releases/README.md has the files."""
 import json
 import lzma
 import subprocess
-import tarfile
-import time
 from contextlib import closing, contextmanager
-from pathlib import Path
 
 import pytest
 from channels import Listener, grant
 from cluster import Cluster
-from job_clusters import data
 from receiver import send
-from releases import (
-    CRASHED_SETTINGS,
-    CRASHED_WRITES,
-    LARGE_ABBREVIATION,
-    LARGE_PAYLOAD,
-    RELEASES,
-    SETTINGS,
-    redis_output,
-)
-from support_files import SUPPORT
+from recordings import *
+from recordings import expect_replies
+from releases import CRASHED_SETTINGS, CRASHED_WRITES, RELEASES, SETTINGS, redis_output
 from waiting import wait_until
 
 pytestmark = pytest.mark.full
 
-DAY_SECONDS = 86_400
 FINISH = "/v1/cluster/upgrade/finish"
 
 
@@ -40,36 +25,15 @@ def each_release_with(name: str):
 
 
 @pytest.fixture
-def expected(file) -> dict:
-    return json.loads(file.with_name("expected.json").read_text().replace(LARGE_ABBREVIATION, LARGE_PAYLOAD))
-
-
-@pytest.fixture(scope="module")
-def clock_library(tmp_path_factory) -> Path:
-    library = tmp_path_factory.mktemp("clock") / "wrong_clock.so"
-    subprocess.run(["clang", "-shared", "-fPIC", "-o", library, SUPPORT / "wrong_clock.c"], check=True)
-    return library
-
-
-@pytest.fixture
-def started(expected, clock_library, tmp_path):
-    """Starts a cluster on the day after the recording, with the data directories of an archive or with empty ones."""
+def started(prepared):
     @contextmanager
-    def start(count: int, settings: dict, archive: Path | None = None, at: int = expected["recorded"] + DAY_SECONDS,
-              absent: str | None = None):
-        offset = at - int(time.time())
-        # The stored roster names other ports, and a higher generation replaces it.
-        cluster = Cluster(count, settings | {"generation": 10}, secret=True)
-        try:
-            if archive:
-                unpack(archive, cluster, tmp_path)
+    def start(*arguments, **options):
+        with prepared(*arguments, **options) as cluster:
             for node in cluster.nodes:
-                node.prefix = ("env", f"LD_PRELOAD={clock_library}", f"WRONG_BY={offset}")
-                if absent and node.id != absent:
-                    node.start()
-            yield cluster if absent else cluster.start()
-        finally:
-            cluster.end()
+                node.start()
+            run(cluster["n1"], "status", "--wait", "all", "--timeout", "100s")
+            cluster.wait_until_settled()
+            yield cluster
 
     return start
 
@@ -83,21 +47,8 @@ def test_data_directories_open(file, expected, started):
         expect_migrated_tables(cluster)
         expect_upgrade_to_finish(cluster)
         expect_unique_key_to_hold(cluster["n2"])
-        # The keys of database 0 have moved to its log, and those of /v1/cache have stayed.
         expect_replies(cluster["n2"], expected["redis"])
         expect_answers(cluster, {path: answer for path, answer in expected["answers"].items() if "/v1/cache/" in path})
-
-
-@pytest.mark.parametrize("file", [RELEASES / "0.9.0/data.tar.xz"], ids=["0.9.0"])
-def test_gate_13_waits_for_an_absent_node(file, expected, started):
-    job = {"type": "t", "replace": "k"}
-    with started(3, SETTINGS | expected["settings"], file, absent="n3") as cluster:
-        wait_until(lambda: send(cluster["n1"], "POST", "/v1/jobs", {"type": "t"}).status == 202, "jobs are taken", 30)
-        refusal = send(cluster["n1"], "POST", "/v1/jobs", job).json()
-        assert refusal["code"] == "upgrade_pending" and "tribe upgrade finish" in refusal["detail"]
-
-        cluster["n3"].start()
-        wait_until(lambda: send(cluster["n1"], "POST", "/v1/jobs", job).status == 202, "gate 13 opens", 30, 0.1)
 
 
 @each_release_with("backup.xz")
@@ -136,23 +87,18 @@ def test_leases_are_replayed_by_the_rules_of_their_time(file, started):
 def test_the_first_snapshot_opens(file, expected, started):
     with started(1, SETTINGS | {"loops": 2}, file) as cluster:
         (node,) = cluster.nodes
+        # A counter is a plain string, and so has moved to database 0.
+        assert redis_output(node, ["GET", "visits"]) == str(expected["answers"].pop("/v1/cache/visits"))
         expect_answers(cluster, expected["answers"])
         expect_replies(node, expected["redis"])
         for path, headers in expected["headers"].items():
             assert narrowed(send(node, "HEAD", path).headers, headers) == headers
-        assert len(send(node, "GET", "/v1/cache/large").body) == 300_000
+        assert redis_output(node, ["STRLEN", "large"]) == "300000"
         assert len(redis_output(node, ["KEYS", "many:*"]).split()) == 500
         assert send(node, "GET", "/v1/cache/tagged-and-invalidated").status == 404
 
         assert send(node, "DELETE", "/v1/cache?tag=vip").status == 200
         assert send(node, "GET", "/v1/cache/user:1").status == 404
-
-
-def unpack(archive: Path, cluster: Cluster, scratch: Path):
-    with tarfile.open(archive) as files:
-        files.extractall(scratch)
-    for node in cluster.nodes:
-        (scratch / "data" / node.id).rename(data(node))
 
 
 def run(node, *words):
@@ -184,10 +130,12 @@ def expect_contents(cluster: Cluster, expected: dict):
     if "replaced" in expected:
         again = {"type": "mail", "queue": "replaced", "delay": "1h", "replace": "booking:7"}
         assert ask(first, "POST", "/v1/jobs", again)["id"] == expected["replaced"]
-    for next_id in expected.get("turns", []):
-        (job,) = ask(third, "POST", "/v1/queues/turns/lease", {"max": 1})["jobs"]
-        assert job["id"] == next_id
-        ask(third, "POST", f"/v1/jobs/{next_id}/complete", {"token": job["token"]})
+    # A sequence hands out one job, however many are asked for.
+    for queue, most in (("turns", 1), ("sequence", 9)):
+        for next_id in expected.get(queue, []):
+            (job,) = ask(third, "POST", f"/v1/queues/{queue}/lease", {"max": most})["jobs"]
+            assert job["id"] == next_id
+            ask(third, "POST", f"/v1/jobs/{next_id}/complete", {"token": job["token"]})
 
 
 def expect_unique_key_to_hold(node):
@@ -200,10 +148,6 @@ def expect_answers(cluster: Cluster, answers: dict):
     for number, (path, answer) in enumerate(answers.items()):
         node = cluster.nodes[number % len(cluster.nodes)]
         assert narrowed(ask(node, "GET", path), answer) == answer, path
-
-
-def expect_replies(node, replies: list):
-    assert [[words, redis_output(node, words)] for words, _ in replies] == replies
 
 
 def narrowed(answer, recorded):
@@ -234,10 +178,7 @@ def expect_events_to_resume(cluster: Cluster, first: str, *later: str):
 
 
 def expect_upgrade_to_finish(cluster):
-    job = {"type": "t", "replace": "k"}
     for node in cluster.nodes:
-        wait_until(lambda node=node: send(node, "POST", "/v1/jobs", job).status in (200, 202),
-                   "gate 13 opens by itself", 20, 0.1)
         assert "tribe upgrade finish" in node.get("/v1/cluster/status")["notes"][0]
 
     first, _, last = cluster.nodes
@@ -253,7 +194,6 @@ def expect_upgrade_to_finish(cluster):
 
 
 def expect_migrated_tables(cluster):
-    """Old jobs can be read without the later migrations. A debounced job needs version 9."""
-    jobs = [{"type": "t", "queue": f"new-{number}", "debounce": {"key": "k", "for": "1h"}} for number in range(16)]
-    wait_until(lambda: all(send(cluster["n1"], "POST", "/v1/jobs", job).status in (200, 202) for job in jobs),
-               "the migrated partitions take debounced jobs", 20, 0.1)
+    """Old jobs can be read without the later migrations. A sequence needs version 11."""
+    for number in range(16):
+        ask(cluster["n1"], "POST", "/v1/jobs", {"type": "t", "queue": f"new-{number}", "sequence": "k"})

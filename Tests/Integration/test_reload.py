@@ -239,13 +239,6 @@ def test_a_file_that_comes_back_is_noticed(start):
     wait_until(lambda: config(node, b"maxmemory") == b"%d" % (80 << 20), "the change is in force")
 
 
-def test_a_reload_cannot_switch_durable_databases_off(start):
-    node = start({"groups": {"durable": True}})
-    node.change(groups={"durable": False})
-    refused = reload(node)
-    assert refused.returncode != 0 and "8 to 15" in refused.stderr, refused
-
-
 def test_a_hangup_reloads(start):
     node = start()
     node.process.send_signal(signal.SIGHUP)

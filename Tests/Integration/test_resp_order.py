@@ -1,11 +1,12 @@
 """A connection's commands keep their order and their meaning beside pauses, slow work and rate limits."""
+import re
 import threading
 
 import pytest
 import tokens
 from background import repeating
 from durable_groups import ask, durable, group, primary
-from job_clusters import planned
+from job_clusters import running
 from node_requests import request
 from resp_client import OK, Error, NullArray, RESPConnection, encode
 from test_groups_batches import busy_for
@@ -13,13 +14,12 @@ from test_groups_batches import busy_for
 
 @pytest.fixture(scope="module")
 def cluster():
-    """Its upgrade is unfinished, so database 0 is the cache of /v1/cache, whose tags some of these tests need."""
-    with planned(3, **durable(loops=2, replicas=3)) as cluster:
-        ask(cluster.as_upgraded().start()["n1"])
+    with running(3, **durable(loops=2, replicas=3)) as cluster:
+        ask(cluster["n1"])
         yield cluster
 
 
-@pytest.mark.parametrize("number", [0, 8])
+@pytest.mark.parametrize("number", [1, 8])
 def test_a_lock_behind_slow_work_gets_its_whole_time(cluster, number):
     for node in cluster.nodes:
         with group(node, number) as redis:
@@ -45,17 +45,19 @@ def test_a_ttl_in_the_url_counts_unless_the_body_has_one(cluster):
         for path, body, seconds in [("increment?ttl=60s", None, 60), ("touch?ttl=1h", None, 3_600),
                                     ("touch?ttl=1m", b'{"ttl":"2h"}', 7_200)]:
             assert request(node, "POST", f"/v1/cache/logins/{path}", body).status < 300
-            assert seconds - 30 < ask(node, ("TTL", "logins"), number=0)[0] <= seconds
+            (item,) = node.get("/v1/cache?prefix=logins")["items"]
+            count, unit = re.fullmatch(r"(\d+)(\w+)", item["ttl"]).groups()
+            assert seconds - 30 < int(count) * {"ms": 0.001, "s": 1, "m": 60, "h": 3_600}[unit] <= seconds
         for path in ("increment?ttl=soon", "increment?ttl=60s&other=1", "touch?ttl=0s", "touch"):
             assert request(node, "POST", f"/v1/cache/logins/{path}").status in (400, 422)
-        assert ask(node, ("GETDEL", "logins"), number=0) == [b"1"]
+        assert request(node, "GET", "/v1/cache/logins").body == b"1"
+        request(node, "DELETE", "/v1/cache/logins")
 
 
 def test_a_value_that_keeps_changing_goes_with_its_tag(cluster):
     node = cluster["n1"]
     keys = [f"rights:{number}" for number in range(6)]
-    renewals = [("GETEX", key, "EX", 900) for key in keys]
-    with group(cluster["n2"], 0) as redis, repeating(lambda: redis.pipeline(renewals)):
+    with repeating(lambda: [request(cluster["n2"], "POST", f"/v1/cache/{key}/touch?ttl=15m") for key in keys]):
         for _ in range(15):
             assert all(request(node, "PUT", f"/v1/cache/{key}?tags=staff", b"admin").status < 300 for key in keys)
             if request(node, "DELETE", "/v1/cache?tag=staff").json() == {"pending": []}:
@@ -66,7 +68,7 @@ def test_a_member_that_resumes_voids_no_later_value(cluster):
     node, paused = cluster["n1"], cluster["n3"]
     key = node.own_keys("later", 100)[0]
     request(node, "PUT", f"/v1/cache/{key}?tags=late", b"old")
-    with group(node, 0) as redis, repeating(lambda: redis.call("GETEX", key, "EX", 900)):
+    with repeating(lambda: request(node, "POST", f"/v1/cache/{key}/touch?ttl=15m")):
         paused.pause()
         try:
             assert request(node, "DELETE", "/v1/cache?tag=late").json() == {"pending": ["n3"]}
@@ -85,7 +87,7 @@ def test_a_steady_stream_keeps_its_order_through_pauses_and_a_kill(cluster):
     key = victim.own_keys("stream", 100)[0]
     faults = {20: victim.pause, 90: third.pause, 91: victim.resume, 125: third.resume, 250: victim.kill}
     pace = threading.Event()
-    with group(node, 0) as cache, group(node, 8) as kept:
+    with group(node, 1) as cache, group(node, 8) as kept:
         for number in range(350):
             faults.get(number, lambda: None)()
             for redis in (cache, kept):

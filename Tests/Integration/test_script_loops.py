@@ -124,7 +124,7 @@ def test_a_script_that_keeps_one_loop_busy_can_be_killed_while_another_waits_for
 
 
 def test_status_and_reload_name_what_a_cluster_would_refuse(start_cluster):
-    cluster = start_cluster(1, settings={"cache": {"memory": "32MiB", "snapshot": {"every": "1h"}}})
+    cluster = start_cluster(1, settings={"cache": {"memory": "32MiB"}})
     first = cluster["n1"]
 
     def tribe(command: str) -> str:

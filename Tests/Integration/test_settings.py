@@ -97,14 +97,10 @@ def test_what_is_shown_says_where_it_comes_from(tmp_path):
     assert re.search(r"^cache\.memory +1GiB +" + re.escape(file) + ":1$", text, re.MULTILINE)
 
 
-def test_groups_durable_is_ignored_if_true_and_refused_if_false(tmp_path):
-    file = write(tmp_path, GOOD | {"groups": {"durable": True}})
+def test_the_settings_of_earlier_releases_are_ignored(tmp_path):
+    file = write(tmp_path, GOOD | {"groups": {"durable": True}, "cache": {"snapshot": {"every": "15m"}}})
     shown = run("config", "show", "--config", file, "--node", "n1", TRIBE_GROUPS_DURABLE="true")
-    assert shown.returncode == 0 and "groups.durable" not in shown.stdout + shown.stderr
-    by_variable = run("config", "check", file, "--node", "n1", TRIBE_GROUPS_DURABLE="false")
-    write(tmp_path, GOOD | {"groups": {"durable": False}})
-    for refused in (by_variable, run("config", "check", file), run("start", "--config", file, "--node", "n1")):
-        assert refused.returncode == 2 and "8 to 15" in refused.stderr, refused
+    assert shown.returncode == 0 and not {"groups.durable", "cache.snapshot.every"} & set(shown.stdout.split())
 
 
 def test_secrets_are_not_shown(tmp_path):

@@ -7,8 +7,7 @@ from cluster import Cluster
 from job_client import new_queue
 from waiting import wait_until
 
-pytestmark = [
-    pytest.mark.full, pytest.mark.usefixtures("way"), pytest.mark.parametrize("way", ["near", "far"], indirect=True)]
+pytestmark = [pytest.mark.full, pytest.mark.usefixtures("way")]
 
 # Work that takes so many milliseconds.
 SLOW = "const slowWork = time => new Promise(resolve => setTimeout(resolve, time));"

@@ -60,7 +60,7 @@ def test_the_sliding_window_of_upstash_works_with_the_plain_url(node, key):
 
 @alone
 def test_errors_name_the_way_out_on_both_fronts(start_cluster):
-    advice = "use database 0, which keeps its keys together (after an upgrade, run `tribe upgrade finish` first)"
+    advice = "use database 0, which keeps its keys together"
     member = start_cluster(2).nodes[0]
     with Connection(member.port) as client, RESPConnection(member.entry["resp"], database=1) as db:
         for words in (["RPOPLPUSH", "cross-1", "cross-2"], ["EVAL", "return 1", 2, "cross-1", "cross-2"],

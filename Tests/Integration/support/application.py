@@ -25,8 +25,7 @@ class Application:
     `kept` for what later calls need, and `values` by their names. `begin` does not wait; `finish` does.
     """
 
-    # The fixture `way` sets them.
-    client = CLIENT
+    # The fixture `way` sets it.
     delay = 0.0
 
     def __init__(self, *urls: str, **variables: str):
@@ -36,7 +35,7 @@ class Application:
             variables["TRIBE_URL"] = ",".join([relay.url for relay in self.relays] or urls)
         self.process = subprocess.Popen(
             ["node", SCRIPT], stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True,
-            env=inherited | {"TRIBE_CLIENT": str(self.client)} | variables)
+            env=inherited | {"TRIBE_CLIENT": str(CLIENT)} | variables)
         self.begun = 0
         self.answers: dict[int, dict] = {}
 

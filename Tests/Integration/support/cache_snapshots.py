@@ -6,7 +6,7 @@ COUNT = 60
 
 
 def saving(memory: str = "32MiB", **more) -> dict:
-    return {"jobPartitions": 1, "cache": {"memory": memory, "snapshot": {"every": "1h"}}} | more
+    return {"jobPartitions": 1, "cache": {"memory": memory}} | more
 
 
 def ask_each_list(node, command: str, *words) -> list:

@@ -1,10 +1,7 @@
 """Durable groups: their settings, their primaries, and commands that fill and read them."""
-from contextlib import contextmanager
-
 from cluster import tribe
 from expectations import metrics, total
 from http_client import Connection
-from job_clusters import planned
 from resp_client import OK, Error, RESPConnection
 from waiting import wait_until
 
@@ -24,16 +21,6 @@ READS = [
 
 def durable(**more) -> dict:
     return {"jobPartitions": 2} | more
-
-
-@contextmanager
-def unswitched(**settings):
-    """Three upgraded nodes. n1 and n2 keep databases 8 to 15 in memory, because n3 has not started yet."""
-    with planned(**durable(**settings)) as cluster:
-        for node in cluster.as_upgraded().nodes[:2]:
-            node.start()
-        wait_until(lambda: all(node.takes_traffic() for node in cluster.running()), "two nodes are ready", 60)
-        yield cluster
 
 
 def group(node, number: int = 8) -> RESPConnection:

@@ -7,7 +7,6 @@ import subprocess
 import time
 from pathlib import Path
 
-import earlier_release
 import placement
 from http_client import Connection
 from servers import TRIBE, Tribe, free_port
@@ -118,12 +117,6 @@ class Cluster:
             write_secret(node.folder / "secret", self.secret)
             more["secretFile"] = "secret"
         node.write(self.members() | more)
-
-    def as_upgraded(self):
-        """Before the first start. Redis database 0 then is the cache of /v1/cache, until `tribe upgrade finish`."""
-        for node in self.nodes:
-            earlier_release.leave_directory(node.folder / "data", node.id)
-        return self
 
     def __getitem__(self, node_id: str) -> ClusterMember:
         return next(node for node in self.nodes if node.id == node_id)

@@ -7,12 +7,10 @@ from servers import REPOSITORY
 
 RELEASES = REPOSITORY / "Tests/Releases"
 SETTINGS: dict[str, object] = {
-    "cluster": "released", "jobPartitions": 16, "cache": {"memory": "64MiB", "snapshot": {"every": "1h"}},
+    "cluster": "released", "jobPartitions": 16, "cache": {"memory": "64MiB"},
     "jobs": {"retention": {"age": "3650d"}}}
-# Releases before 0.11.0 need it to keep databases 8 to 15 on disk.
-DURABLE: dict[str, object] = {"groups": {"durable": True}}
 # The lone node of crashed.tar.xz took this many jobs, and as many elements of a list.
-CRASHED_SETTINGS = SETTINGS | DURABLE | {"jobPartitions": 1}
+CRASHED_SETTINGS = SETTINGS | {"jobPartitions": 1}
 CRASHED_WRITES = 200
 # expected.json has the abbreviation in place of the payload.
 LARGE_PAYLOAD = "x" * 200_000
