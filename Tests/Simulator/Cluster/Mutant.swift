@@ -101,7 +101,9 @@ package enum Mutant: String, CaseIterable, Sendable {
 
     /// The mutants that run without terms, as a node with old data does. A term repeats the checks that all but the
     /// first leave out: its ballot reads a complete copy and waits for read leases, and its lease needs a majority.
-    static let withoutTerms: [Mutant] = [.skipTerms, .skipFetch, .trustAfterStall, .reignWithoutWait, .changeInMinority]
+    static let withoutTerms: [Mutant] = [
+        .skipTerms, .skipFetch, .trustAfterStall, .reignWithoutWait, .changeInMinority,
+    ]
 
     // Structure mutants.
 
