@@ -5,6 +5,8 @@ import pytest
 from cluster import Cluster
 from data_folders import MIB
 from durable_groups import ask, crash_and_restart, primary
+from expectations import metrics, total
+from http_client import Connection
 from job_clusters import (
     data,
     planned,
@@ -44,6 +46,11 @@ def expect_durable_keys(cluster: Cluster, expected: dict):
 
 def snapshots(cluster: Cluster) -> list[bytes]:
     return [file.read_bytes() for node in cluster.nodes if (file := data(node) / "snapshot").exists()]
+
+
+def evictions(node) -> float:
+    with Connection(node.port) as http:
+        return total(metrics(http), "tribe_cache_evictions_total")
 
 
 def make_old(cluster: Cluster):
@@ -162,6 +169,28 @@ def test_a_snapshot_that_does_not_fit_keeps_the_gate_shut(database):
         cluster.give_settings(node)
         wait_until_all_is_well(node.start())
         assert ask(node, ("DBSIZE",), number=database) == [120]
+
+
+def test_nodes_that_take_over_the_share_of_a_lost_one_evict_no_key_that_has_to_move():
+    value = b"x" * 10_000
+    with planned(3) as cluster:
+        first, second, _ = cluster.start().nodes
+        with Connection(first.port) as http:
+            assert {http.request("PUT", f"/v1/cache/{number}", {}, value).status for number in range(900)} == {201}
+        ask(first, *(("SET", number, value) for number in range(2_500)), number=1)
+        assert [evictions(node) for node in cluster.nodes] == [0] * 3
+        make_old(cluster)
+
+        cluster.settings["jobs"] = {"diskReserve": "1TiB"}
+        set_roster(cluster, [first, second])
+        first.start()
+        status_says(second.start(), "Free disk space")
+        wait_until(lambda: evictions(first) > 300, "the two nodes evict", 60, 0.2)
+
+        del cluster.settings["jobs"]
+        for node in cluster.nodes:
+            cluster.give_settings(node)
+        assert ask(first, ("DBSIZE",), number=0) == [900]
 
 
 def test_what_is_readable_of_a_damaged_snapshot_moves_and_the_file_is_kept():

@@ -48,7 +48,7 @@ struct FindingTests {
     }
 
     @Test func onlyConditionsThatCanOccurWithoutLabelsAreShownAsZero() {
-        #expect(Self.lines([]).contains("snapshot_failed 0"))
+        #expect(Self.lines([]).contains("snapshot_incomplete 0"))
         #expect(
             !Self.lines([], hasDataDirectory: false).contains { $0.hasPrefix("snapshot") || $0.hasPrefix("revoked") })
         var used = Finding(.revokedTokenUsed, "shop")

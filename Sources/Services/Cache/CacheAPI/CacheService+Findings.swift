@@ -18,7 +18,6 @@ extension CacheService {
         if directory.account.hasUnloggedEntries, begin.dataDirectory == nil, !settings.isDevelopment {
             findings.append(Finding(.keptUnsaved))
         }
-        if snapshotStatistics?.isFailing == true { findings.append(Finding(.snapshotFailed)) }
         if let recentLoss { findings.append(recentLoss) }
         if case let count = replication.orphanCount, count > 0 { findings.append(Finding(.copiesAway, "\(count)")) }
         if replication.refusingCount > 0 { findings.append(Finding(.cacheInMinority)) }

@@ -10,7 +10,7 @@ extension CacheService {
         let cleared = MetricFamily(
             "tribe_cache_partitions_cleared_total", .counter,
             "Partitions that were emptied, because their newest copy was lost.", replication.clearedCount)
-        let own = Self.snapshots(snapshotStatistics) + durableFigures + [await databases(), cleared]
+        let own = durableFigures + [await databases(), cleared]
         return Self.memory(of: shards, directory.account) + Self.work(of: shards) + own
     }
 
@@ -73,24 +73,6 @@ extension CacheService {
             counter(MetricName.cacheInvalidations, "Entries invalidated by their tags.") { $0.invalidated },
             counter(MetricName.cacheRefusals, "Writes refused for lack of memory.") { $0.refused },
             counter("tribe_cache_evacuated_pages_total", "Memory pages compacted.") { $0.evacuatedPages },
-        ]
-    }
-
-    private static func snapshots(_ statistics: SnapshotStatistics?) -> [MetricFamily] {
-        guard let statistics else { return [] }
-        let failures = MetricFamily(
-            "tribe_snapshot_failures_total", .counter, "Cache snapshots that could not be written.",
-            statistics.failures)
-        guard statistics.time > 0 else { return [failures] }
-        return [
-            failures,
-            MetricFamily("tribe_snapshot_bytes", .gauge, "Size of the last cache snapshot.", statistics.bytes),
-            MetricFamily(
-                "tribe_snapshot_time_seconds", .gauge, "When the last cache snapshot was begun, since 1970.",
-                Double(statistics.time) / 1e3, merging: .highest),
-            MetricFamily(
-                "tribe_snapshot_duration_seconds", .gauge, "How long the last cache snapshot took.",
-                Double(statistics.nanoseconds) / 1e9, merging: .highest),
         ]
     }
 }

@@ -47,6 +47,8 @@ package actor CacheService: NodeService {
             policy: CacheTable.Policy(settings.eviction), valueMax: settings.valueMax)
         let zero = try start.dataDirectory?.openDatabaseZero() ?? DatabaseZeroRecord(.moved)
         zeroAtStart = zero
+        // A load may overdraw the budget, which eviction then pays back.
+        directory.spareOldKeys(zero.stage.hasOldData)
         loaded = SnapshotKeeper.load(start.dataDirectory, stage: zero.stage, into: directory, start.logger)
         begin = start
         self.settings = settings
@@ -148,9 +150,6 @@ package actor CacheService: NodeService {
         guard let snapshots else { return }
         await withCheckedContinuation { waiter in snapshots.finish { waiter.resume() } }
     }
-
-    /// Nil if nothing is kept on disk.
-    package var snapshotStatistics: SnapshotStatistics? { snapshots?.statistics }
 }
 
 extension NodeContext {

@@ -39,6 +39,7 @@ extension Problem {
                 ? " If they have, see tribe status."
                 : " Not seen yet: \(missing.phrase). To begin without: \(JobNotices.beginning(without: missing))"
             self.init(.noQuorum, "Jobs begin once all nodes of the cluster have been up together.\(names)")
+        case .oldData: self = .oldData
         case .draining:
             self.init(.draining, "The node is stopping.")
         }

@@ -76,6 +76,8 @@ final class DatabaseZeroKeeper: @unchecked Sendable {
     private func beginStage() {
         node.live.zeroStage = record.stage
         cluster.reviewVersions()
+        // While a node is absent, the others copy its share, and would evict to make room.
+        node.cache.spareOldKeys(record.stage.hasOldData)
         switch record.stage {
         case .waiting:
             replication.setTermRules(.undecided)

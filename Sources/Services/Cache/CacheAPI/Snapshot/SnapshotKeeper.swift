@@ -17,7 +17,6 @@ final class SnapshotKeeper: @unchecked Sendable {
     /// Whether the file has old data, and keys that have to move did not fit into memory.
     let lacksOldKeys: Bool
     private var run: SnapshotRun?
-    private(set) var statistics = SnapshotStatistics()
 
     private var loop: EventLoop { node.loopSet.loops[0] }
 
@@ -38,15 +37,13 @@ final class SnapshotKeeper: @unchecked Sendable {
         let began = EventLoop.nanoseconds
         let header = SnapshotHeader(
             seed: node.settings.placementSeed, boot: node.identity.boot, time: loop.now.milliseconds, isLast: true)
-        statistics.runningSince = header.time
         let loopSet = node.loopSet
         run = SnapshotRun(path, header, of: node.cache, on: loop) { partition in
             LoopCache.of(loopSet.loops[Int(partition.rawValue) % loopSet.loops.count]).replicas.savedState(
                 of: partition)
         } completion: { [self] outcome in
             run = nil
-            statistics.runningSince = nil
-            note(outcome, header, nanoseconds: EventLoop.nanoseconds - began)
+            log(outcome, nanoseconds: EventLoop.nanoseconds - began)
             completion()
         }
     }
@@ -62,36 +59,13 @@ final class SnapshotKeeper: @unchecked Sendable {
         }
     }
 
-    private func note(_ outcome: SnapshotRun.Outcome, _ header: SnapshotHeader, nanoseconds: UInt64) {
-        loop.assertInLoop()
+    private func log(_ outcome: SnapshotRun.Outcome, nanoseconds: UInt64) {
         switch outcome {
         case .written(let bytes):
-            statistics.time = header.time
-            statistics.nanoseconds = nanoseconds
-            statistics.bytes = bytes
-            statistics.isFailing = false
-            logger.info(
-                "cache written to disk",
-                metadata: ["bytes": "\(bytes)", "ms": "\(nanoseconds / 1_000_000)"])
-        case .failed(let reason):
-            statistics.failures += 1
-            statistics.isFailing = true
-            logger.warning("the cache could not be saved: the last snapshot is kept", metadata: ["reason": "\(reason)"])
+            logger.info("cache written to disk", metadata: ["bytes": "\(bytes)", "ms": "\(nanoseconds / 1_000_000)"])
+        case .failed(let reason): logger.warning("the cache could not be saved", metadata: ["reason": "\(reason)"])
         }
     }
-}
-
-/// Statistics on the snapshots that this process has written.
-package struct SnapshotStatistics: Sendable {
-    /// When the last successful snapshot began, in milliseconds since 1970, or 0 if there was none.
-    package var time: UInt64 = 0
-    package var nanoseconds: UInt64 = 0
-    var bytes = 0
-    var failures = 0
-    /// Whether the latest attempt failed.
-    package var isFailing = false
-    /// When the snapshot in progress began, or nil if none is running.
-    package var runningSince: UInt64?
 }
 
 // MARK: - Loading at startup

@@ -43,6 +43,13 @@ package struct CacheDirectory: Sendable {
         }
     }
 
+    /// See `Evictor.sparesOldKeys`. Each shard applies it asynchronously. Safe to call from any thread.
+    package func spareOldKeys(_ isOn: Bool) {
+        for shard in shards {
+            shard.tellLater { $0.spareOldKeys(isOn) }
+        }
+    }
+
     /// The address space for each shard. It covers the whole budget and any brief excess over it, since all keys may
     /// land in one shard.
     private static func reservation(memory: Int) -> Int {

@@ -65,6 +65,8 @@ package actor CacheShard: LoopActor {
         leases = RefreshLeases(secret: secret)
     }
 
+    func spareOldKeys(_ isOn: Bool) { box.contents.table.evictor.sparesOldKeys = isOn }
+
     /// Changes the policy for a full cache.
     func adopt(_ policy: CacheTable.Policy) { box.contents.table.evictor.adopt(policy) }
 

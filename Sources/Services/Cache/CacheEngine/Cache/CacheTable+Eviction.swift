@@ -104,7 +104,7 @@ extension CacheTable {
     private enum Verdict {
         case gone
         case requeued
-        /// The entry was skipped, because its partition has another primary or was not selected for this eviction.
+        /// The entry was skipped: its partition has another primary or was not selected, or the entry is spared.
         case foreign
     }
 
@@ -117,7 +117,7 @@ extension CacheTable {
         let record = arena.record(ref)
         let key = key(record.key)
         let localPartition = partitions.localPartition(of: key.partition)
-        guard isOwn(localPartition), wanted?[localPartition] ?? true else {
+        guard isOwn(localPartition), wanted?[localPartition] ?? true, !isSpared(record) else {
             // Move skipped entries to the main queue. Otherwise they would keep the small queue over its share, and
             // only new keys would be evicted.
             requeue(ref, isMain: true)
@@ -143,6 +143,10 @@ extension CacheTable {
         }
         drop(ref, key, .evicted, record.version)
         return .gone
+    }
+
+    private func isSpared(_ record: CacheRecord) -> Bool {
+        evictor.sparesOldKeys && MoveRank(CacheEntry(record, isStale: false)) != nil
     }
 
     private mutating func requeue(_ ref: UInt32, isMain: Bool) {

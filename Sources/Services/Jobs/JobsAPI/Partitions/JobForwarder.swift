@@ -283,6 +283,7 @@ extension JobForwarder {
         case .command(let command, _) where mayBeRefused(command) && held.isUpgradeFinished == false:
             return .answer(.refused(.awaitsFinish))
         case .command(let command, _) where mayBeRefused(command): return .notBegun(missing: [])
+        case _ where held.zeroStage == .cache: return .oldData
         case .command, .lease: return held.zeroStage.isGateOpen ? nil : .notBegun(missing: [])
         }
     }

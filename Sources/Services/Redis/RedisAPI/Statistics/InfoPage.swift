@@ -121,19 +121,14 @@ extension InfoPage {
         ]
     }
 
-    /// Snapshots count as RDB saves. Changes are not counted, so a non-empty cache reports one change.
+    /// A node saves only as it stops. Changes are not counted, so a non-empty cache reports one change.
     private var persistence: [Line] {
-        let snapshots = readings[0].snapshots
-        let savedAt = snapshots?.time ?? 0
-        let since = snapshots?.runningSince
-        let runningSeconds = since.map { max(0, Int(HostProcess.wallMilliseconds) - Int($0)) / 1_000 }
-        return [
+        [
             ("loading", "0"), ("async_loading", "0"),
             ("rdb_changes_since_last_save", readings.contains { $0.cache.entries > 0 } ? "1" : "0"),
-            ("rdb_bgsave_in_progress", since == nil ? "0" : "1"), ("rdb_last_save_time", "\(savedAt / 1_000)"),
-            ("rdb_last_bgsave_status", snapshots?.isFailing == true ? "err" : "ok"),
-            ("rdb_last_bgsave_time_sec", savedAt == 0 ? "-1" : "\((snapshots?.nanoseconds ?? 0) / 1_000_000_000)"),
-            ("rdb_current_bgsave_time_sec", "\(runningSeconds ?? -1)"), ("aof_enabled", database.isDurable ? "1" : "0"),
+            ("rdb_bgsave_in_progress", "0"), ("rdb_last_save_time", "0"), ("rdb_last_bgsave_status", "ok"),
+            ("rdb_last_bgsave_time_sec", "-1"),
+            ("rdb_current_bgsave_time_sec", "-1"), ("aof_enabled", database.isDurable ? "1" : "0"),
             ("aof_rewrite_in_progress", "0"), ("aof_rewrite_scheduled", "0"), ("aof_last_rewrite_time_sec", "-1"),
             ("aof_current_rewrite_time_sec", "-1"), ("aof_last_bgrewrite_status", "ok"),
             ("aof_last_write_status", "ok"),

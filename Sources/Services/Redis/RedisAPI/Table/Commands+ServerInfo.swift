@@ -60,8 +60,6 @@ struct ServerReading: Sendable {
     let cache: CacheStatistics
     /// By database number.
     let databases: [DatabaseStatistics]
-    /// On the first loop, if the node has a data directory.
-    let snapshots: SnapshotStatistics?
 
     init(of loop: EventLoop) {
         let parts = LoopRedis.of(loop)
@@ -73,8 +71,6 @@ struct ServerReading: Sendable {
         commandsPerSecond = resp.rate.perSecond
         totals = resp.totals.since(resp.base)
         usedPeak = resp.usedPeak
-        let service = CacheService.of(parts.executor.node)
-        snapshots = loop === service.loop ? service.assumeIsolated { $0.snapshotStatistics } : nil
         let shard = parts.executor.shard
         cache = shard.assumeIsolated { $0.statistics }
         databases = DatabaseID.all.map(parts.executor.node.live.database).map { database in

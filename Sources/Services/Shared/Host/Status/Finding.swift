@@ -48,7 +48,7 @@ extension [Finding] {
             let present = filter { $0.conditions.contains(condition) }
             if condition == .revokedTokenUsed {
                 for label in present.compactMap(\.label) { family.add(1, name, label) }
-            } else if hasDataDirectory || ![.snapshotFailed, .snapshotIncomplete].contains(condition) {
+            } else if hasDataDirectory || condition != .snapshotIncomplete {
                 family.add(present.isEmpty ? 0 : 1, name)
             }
         }

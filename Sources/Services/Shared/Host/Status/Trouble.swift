@@ -21,7 +21,6 @@ package struct Trouble: Sendable {
         case cacheFull = "cache_full"
         case databaseRefuses = "group_refuses"
         case versionsAhead = "versions_ahead"
-        case snapshotFailed = "snapshot_failed"
         case snapshotIncomplete = "snapshot_incomplete"
         case commandsRefused = "commands_refused"
         case revokedTokenUsed = "revoked_token_used"

@@ -3,7 +3,7 @@ extension Trouble {
     /// In the order of the manual.
     package static let all: [Trouble] = [
         settingsRejected, certificateExpired, certificateEnding, registryLost, revokedTokenListed, revokedTokenUsed,
-        keptUnsaved, snapshotFailed, snapshotUnusable, snapshotDamaged, snapshotTooLarge, copiesAway, cacheInMinority,
+        keptUnsaved, snapshotUnusable, snapshotDamaged, snapshotTooLarge, copiesAway, cacheInMinority,
         keptMemoryFull,
         cacheFull, versionsAhead, standbyLoading,
         databaseZeroWaits, oldDataBesideOlderNodes, oldDataMigrating, databaseZeroUnsaved, databaseZeroFull,
@@ -54,9 +54,6 @@ extension Trouble {
         "keptUnsaved", .warns,
         "holds never-evicted entries, such as lists in a cache, that are not saved to disk: it has no dataDir",
         remedy: "give the node a `dataDir`")
-    package static let snapshotFailed = Trouble(
-        "snapshotFailed", .warns, "could not save its last snapshot: its log says why", sets: .snapshotFailed,
-        remedy: "remove the cause, such as a full disk. Until then the old snapshot stays")
     package static let snapshotUnusable = Trouble(
         "snapshotUnusable", .warns, "started without its snapshot, which it could not use: its log says why",
         sets: .snapshotIncomplete,
@@ -110,7 +107,8 @@ extension Trouble {
         remedy: "upgrade no other node until then. See [Old data](operations.md#old-data)")
     package static let oldDataMigrating = Trouble(
         "oldDataMigrating", .degradesNode, "serves nothing until its old data is migrated…", sets: .databaseRefuses,
-        remedy: "wait, and start any node that it names. See [Old data](operations.md#old-data)")
+        remedy: "do what any node gives as the reason, and start any node that it waits for. "
+            + "See [Old data](operations.md#old-data)")
     package static let databaseZeroUnsaved = Trouble(
         "databaseZeroUnsaved", .warns, "cannot record whether database 0 is durable: …",
         remedy: "free disk space, or repair the disk")

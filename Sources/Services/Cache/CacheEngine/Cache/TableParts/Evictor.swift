@@ -5,6 +5,8 @@
 struct Evictor: ~Copyable {
     /// It can change at run time.
     private(set) var policy: CacheTable.Policy
+    /// Whether entries with a `MoveRank` stay, because they are old data on its way to the disk (Durable rule 12).
+    var sparesOldKeys = false
     private var ghosts = GhostQueue()
     private var skippedInARow = 0
 
@@ -17,7 +19,7 @@ struct Evictor: ~Copyable {
     /// Whether the main queue has no entry to evict, so that the small one must give one even within its share.
     func isMainBarren(mainCount: Int, foreignCount: Int) -> Bool { max(foreignCount, skippedInARow) >= mainCount }
 
-    /// - Parameter isSkipped: its partition has another primary, or was not selected for this eviction.
+    /// - Parameter isSkipped: its partition has another primary or was not selected, or the entry is spared.
     mutating func noteCandidate(isSkipped: Bool) { skippedInARow = isSkipped ? skippedInARow + 1 : 0 }
 
     mutating func noteEvictionFromSmall(of hash: UInt64, evictableCount: Int) {
