@@ -1,4 +1,5 @@
 import Cluster
+import Host
 import JobEngine
 import Reactor
 import Web
