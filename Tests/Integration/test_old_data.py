@@ -20,6 +20,7 @@ from recordings import *
 from recordings import expect_replies
 from releases import RELEASES, SETTINGS
 from resp_client import OK
+from test_snapshot import stop_all
 from waiting import wait_until
 
 pytestmark = [pytest.mark.full, pytest.mark.heavy]
@@ -55,15 +56,16 @@ def evictions(node) -> float:
 
 def make_old(cluster: Cluster):
     """Stops the nodes, and removes all that tells of a durable database 0."""
-    for node in cluster.nodes:
-        assert node.stop() == 0
+    # In turn, the last node would get all keys, and might evict some.
+    stop_all(cluster)
     for node in cluster.nodes:
         for file in (data(node) / "zero", *data(node).glob("registry*")):
             file.unlink()
 
 
 def test_an_absent_node_holds_the_migration_up_and_nothing_is_served_or_changed(file, expected, prepared):
-    with prepared(3, SETTINGS, file) as cluster:
+    # A handover cannot end while a node is absent.
+    with prepared(3, SETTINGS | {"limits": {"drainTimeout": "1s"}}, file) as cluster:
         first, second, third = cluster.nodes
         before = snapshots(cluster)
         first.start()
@@ -177,7 +179,7 @@ def test_nodes_that_take_over_the_share_of_a_lost_one_evict_no_key_that_has_to_m
         first, second, _ = cluster.start().nodes
         with Connection(first.port) as http:
             assert {http.request("PUT", f"/v1/cache/{number}", {}, value).status for number in range(900)} == {201}
-        ask(first, *(("SET", number, value) for number in range(2_500)), number=1)
+        ask(first, *(("SET", number, value) for number in range(2_600)), number=1)
         assert [evictions(node) for node in cluster.nodes] == [0] * 3
         make_old(cluster)
 
@@ -185,7 +187,7 @@ def test_nodes_that_take_over_the_share_of_a_lost_one_evict_no_key_that_has_to_m
         set_roster(cluster, [first, second])
         first.start()
         status_says(second.start(), "Free disk space")
-        wait_until(lambda: evictions(first) > 300, "the two nodes evict", 60, 0.2)
+        wait_until(lambda: evictions(first) + evictions(second) > 300, "the two nodes evict", 30, 0.2)
 
         del cluster.settings["jobs"]
         for node in cluster.nodes:

@@ -93,7 +93,7 @@ def test_the_first_snapshot_opens(file, expected, started):
         expect_replies(node, expected["redis"])
         for path, headers in expected["headers"].items():
             assert narrowed(send(node, "HEAD", path).headers, headers) == headers
-        assert redis_output(node, ["STRLEN", "large"]) == "300000"
+        assert len(send(node, "GET", "/v1/cache/large").body) == 300_000
         assert len(redis_output(node, ["KEYS", "many:*"]).split()) == 500
         assert send(node, "GET", "/v1/cache/tagged-and-invalidated").status == 404
 
