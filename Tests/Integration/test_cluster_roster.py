@@ -153,7 +153,7 @@ def test_partitions_are_counted(cluster):
     result = tribe("partitions", "--url", cluster["n1"].url)
     assert result.returncode == 0, result.stderr
     cache, jobs = result.stdout.split("\n\n")
-    assert [line.split()[1] for line in jobs.splitlines()[1:]] == ["ok"] * 16
+    assert [line.split()[1] for line in jobs.splitlines()[1:]] == ["ok"] * 4
     rows = [line.split() for line in cache.splitlines()[1:]]
     assert [row[0] for row in rows] == ["n1", "n2", "n3"]
     assert sum(int(row[1]) for row in rows) == sum(int(row[2]) for row in rows) == 1024

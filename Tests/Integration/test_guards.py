@@ -166,7 +166,6 @@ def test_a_single_node_with_tokens_does_not_start_without_its_registry(guarded: 
     marker.unlink()
     for _ in range(2):
         start_guarded(guarded)
-        wait_until(lambda: "upgrade" not in as_root(guarded, "status"), "status offers no way back")
         assert send(guarded, "GET", "/v1/cluster", **tokens.bearer("leaked")).status == 401
         assert guarded.stop() == 0
 

@@ -56,7 +56,7 @@ def test_a_cluster_grows_from_one_node_to_four_and_shrinks_again_while_it_serves
                 wait_until_settled(cluster.nodes)
                 votes = {tuple(copy["voter"] for copy in group["copies"]) for group in groups(node)}
                 assert votes == ({(True, False)} if count == 2 else {(True, True, True)})
-            wait_until(lambda: sum(len(files(node)) for node in cluster.nodes) == 3 * 16, "moved files are removed")
+            wait_until(lambda: sum(len(files(node)) for node in cluster.nodes) == 3 * 4, "moved files are removed")
             set_roster(cluster, [first])
             for node in added:
                 wait_until(lambda node=node: "all data has been handed over" in node.output(), "it may go", 60)

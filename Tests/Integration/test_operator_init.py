@@ -123,11 +123,12 @@ def test_a_linked_data_directory_is_not_renamed(tmp_path):
     assert (tmp_path / "second/data/n2").is_symlink()
 
 
-def test_only_the_settings_of_the_package_are_replaced(tmp_path):
-    packaged = REPOSITORY / "scripts/deploy/debian/cluster.json"
-    (tmp_path / "cluster.json").write_text(packaged.read_text().replace("15m", "5m"))
+@pytest.mark.parametrize("more", [{}, {"cache": {"snapshot": {"every": "15m"}}}], ids=["this package", "earlier ones"])
+def test_only_the_settings_of_the_package_are_replaced(tmp_path, more):
+    packaged = json.dumps(json.loads((REPOSITORY / "scripts/deploy/debian/cluster.json").read_text()) | more, indent=4)
+    (tmp_path / "cluster.json").write_text(packaged.replace("8080", "8081"))
     assert "already has cluster.json" in init(tmp_path, "shop", *HOSTS).stderr and len(files(tmp_path)) == 1
-    shutil.copy(packaged, tmp_path)
+    (tmp_path / "cluster.json").write_text(packaged)
     made = json.loads(init(tmp_path, "shop", *HOSTS, "--json").stdout)
     assert made["variables"]["TRIBE_SIGNING_KEY"] == (tmp_path / "push.keys").read_text().strip()
     before = files(tmp_path)

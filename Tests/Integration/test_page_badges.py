@@ -136,7 +136,6 @@ def test_a_single_node_is_well_although_a_cluster_would_refuse_some_of_its_calls
     page.wait("document.querySelector('.verdict:not(.idle)')", "the status has answered")
     assert texts(page, ".verdict h1") == ["All is well"]
     wait_for_text(page, "Note: A cluster would refuse these calls", ".verdict")
-    assert texts(page, ".verdict .aside code") == ["tribe upgrade finish"]
     assert texts(page, "nav .badge") == []
 
 

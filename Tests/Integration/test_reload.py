@@ -80,9 +80,9 @@ def test_what_was_fixed_at_the_first_start_is_refused_at_a_later_one(start):
     node.change(jobPartitions=32, jobReplicas=5)
     result = run_start(node)
     assert result.returncode == 2
-    assert "/jobPartitions: jobPartitions was fixed at 16" in result.stderr
+    assert "/jobPartitions: jobPartitions was fixed at 4" in result.stderr
     assert "/jobReplicas: jobReplicas was fixed at 3" in result.stderr
-    node.change(jobPartitions=16, jobReplicas=3)
+    node.change(jobPartitions=4, jobReplicas=3)
     node.start()
 
 
