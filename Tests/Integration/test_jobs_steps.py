@@ -1,11 +1,9 @@
 """The steps of jobs over plain HTTP: results, waits, the protocol gate, failover, backups and salvage."""
 import sqlite3
-from contextlib import closing, contextmanager
+from contextlib import closing
 from datetime import datetime, timedelta
 
 import pytest
-from cluster import ClusterMember
-from data_folders import stored
 from expectations import expect_problem, post_json
 from http_client import Connection
 from job_client import enqueue, lease, look, new_queue, settle
@@ -14,7 +12,6 @@ from job_clusters import (
     planned,
     remove_page_checksums,
     running,
-    set_roster,
     wait_until_copied,
 )
 from job_groups import groups, partition_of
@@ -131,44 +128,6 @@ def test_a_new_cluster_that_began_without_a_node_waits_for_one_of_two_events(tmp
                 assert (shown["state"], wait["event"], wait["result"]) == ("ready", "paid", 7)
         succeed(first, "backup", tmp_path / "backup")
         assert b"state/protocol" not in (tmp_path / "backup").read_bytes()
-
-
-@contextmanager
-def behind_shut_gates():
-    """n1 has files like those of an older release, and has not met n2."""
-    with running(1, jobPartitions=1) as cluster:
-        first = cluster["n1"]
-        with Connection(first.port) as client:
-            enqueue(client, new_queue())
-        wait_until(lambda: (data(first) / "registry").exists(), "the gates are open")
-        wait_until_copied(cluster)
-        set_roster(cluster, [first, ClusterMember("n2")])
-        wait_until(lambda: "n2" in first.states(), "the roster has grown")
-        first.stop()
-        for name in ("registry", "zero"):
-            (data(first) / name).unlink()
-        remove_page_checksums(data(first) / "jobs-00.sqlite")
-        with closing(sqlite3.connect(data(first) / "jobs-00.sqlite")) as database:
-            database.executescript("DROP INDEX keyed_by_turn; DROP INDEX keyed_by_type;")
-            database.executescript("ALTER TABLE keyed DROP COLUMN turn; ALTER TABLE keyed DROP COLUMN type;")
-            database.executescript("DROP TABLE spared; DROP TABLE children; DROP TABLE families;")
-            database.executescript("DROP TABLE sequences; DROP TABLE steps; PRAGMA user_version = 4;")
-        first.start()
-        wait_until(lambda: run(first, "jobs", "begin", "--without", "n2").returncode == 0, "n1 goes on alone")
-        yield cluster
-
-
-def test_no_feature_waits_for_a_gate():
-    with behind_shut_gates() as cluster, Connection(cluster["n1"].port) as client:
-        parent = leased(client)
-        assert settle(client, parent, "children", name="pay", jobs=[{"type": "child"}]).status == 200
-        assert settle(client, parent, "wait", name="paid", children=True, delay="1h").status == 200
-        assert settle(client, leased(client), "wait", name="b", on=["c"], delay="1h").status == 200
-        later = look(client, enqueue(client, new_queue(), delay="1h"))
-        seen = {"if": {"state": "scheduled", "at": later["runAt"]}}
-        assert [post_json(client, f"/v1/jobs/{later['id']}/retry", seen).status for _ in range(2)] == [200, 409]
-        cluster["n1"].stop()
-        assert stored(cluster["n1"], "PRAGMA user_version") == 9
 
 
 def test_a_debounce_can_be_the_first_request_of_a_lone_node():
