@@ -104,7 +104,9 @@ def test_commands_wait_until_a_new_cluster_has_begun_and_never_reach_the_cache()
             assert "databases 0 and 8 to 15 are not served" in status(first, code=1)
         wait_until(lambda: run(first, "jobs", "begin", "--without", "n3").returncode == 0, "jobs begin", 30, 0.2)
         assert ask(second, ("SET", "a", 1), number=0) == [OK]
-        assert ask(late.start(), ("MGET", "a", "early"), number=0) == [[b"1", None]]
+        # A starting node closes the connections of durable databases when it finds that it has no majority yet.
+        wait_until(late.start().takes_traffic, "the late node is ready", 30)
+        assert ask(late, ("MGET", "a", "early"), number=0) == [[b"1", None]]
 
 
 def test_the_primary_of_database_8_serves_0_and_both_fail_over():
