@@ -11,7 +11,7 @@ from http_client import BrokenAnswer, Connection
 from waiting import wait_until
 
 JSON = {"Content-Type": "application/json"}
-PARTIAL_BODIES = "job partition 15: the table bodies was read only in part\n"
+PARTIAL_BODIES = "job partition 3: the table bodies was read only in part\n"
 PAGE = 4_096
 
 
@@ -114,7 +114,7 @@ def test_salvage_keeps_the_jobs_around_damaged_pages(node):
         problem = post(connection, "/v1/queues/mail/lease", max=500).json()
     assert problem["code"] == "storage_failed" and "tribe jobs salvage" in problem["detail"]
     done = jobs(node, "salvage")
-    summary, _, dying = done.stdout.partition("job partition 15: these jobs will die without running: ")
+    summary, _, dying = done.stdout.partition("job partition 3: these jobs will die without running: ")
     assert summary == f"{len(ids) - gone} jobs salvaged, {gone} lost\n{PARTIAL_BODIES}", done.stderr
     leased = lease_all(node)
     assert set(dying.split()) == {*ids} - {*leased}
