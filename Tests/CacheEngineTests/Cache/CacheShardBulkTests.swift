@@ -100,7 +100,7 @@ import Testing
         let cache = try TestCache(loops: loops)
         for number in 0..<10_000 { cache.later("a/\(number)") { $0.put("a/\(number)", "value") } }
         Self.removeEverywhere(
-            cache, { $0.removeAll(of: .zero, completion: $1) },
+            cache, { $0.removeAll(of: .httpCache, completion: $1) },
             meanwhile: {
                 Self.removeEverywhere(cache, { $0.removeAll(completion: $1) })
             })

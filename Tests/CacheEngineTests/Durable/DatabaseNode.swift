@@ -7,7 +7,7 @@ import Testing
 
 @testable import CacheEngine
 
-let testDatabase = DatabaseID(exactly: 8)!.durable
+let testDatabase = DatabaseID(stored: 8)!.durable
 let durableNames = (0..<6).map { Array("key\($0)".utf8) }
 
 func durableKey(_ index: Int) -> [UInt8] {

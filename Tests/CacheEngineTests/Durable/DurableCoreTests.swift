@@ -152,7 +152,8 @@ struct DurableCoreTests {
     @Test func oldKeysMoveInOnlyFromAWholeHomeAndStartOverAfterABreak() throws {
         var random = SeededRandom(seed: 1)
         let (log, primary) = (NaiveLog(), try Primary(chunkBytes: 300))
-        for _ in 0..<200 { try primary.change(in: database.shown, using: &random) }
+        let twin = try #require(database.volatileTwin)
+        for _ in 0..<200 { try primary.change(in: twin, using: &random) }
         primary.core.home = .here(isWhole: false)
         for _ in 0..<20 { primary.step(log) }
         #expect(log.state.last == 0)
@@ -163,7 +164,7 @@ struct DurableCoreTests {
         #expect(primary.core.phase == .idle && log.state.sealed == 0)
         primary.core.home = .here(isWhole: true)
         try primary.load(log)
-        #expect(primary.contents() == primary.contents(of: database.shown).map { $0.map(EntryCodec.madeDurable) })
+        #expect(primary.contents() == primary.contents(of: twin).map { $0.map(EntryCodec.madeDurable) })
     }
 
     /// The seed of key hashes comes from the cluster's name.

@@ -10,7 +10,7 @@ struct DatabaseFlushTests {
     private static let name = Array("name".utf8)
     private static let localPartition = Int(PartitionID(of: name.span, seed: PlacementSeed(rawValue: 1)).rawValue)
     private static let flush = ReplicaEntry(
-        keyHash: DatabaseID.all[1].flushHash, version: Version(time: 5, node: 0),
+        keyHash: DatabaseID.allVolatile[1].flushHash, version: Version(time: 5, node: 0),
         content: .drop(.deleted, leavesTombstone: true))
 
     private func makeTable() throws -> CacheTable {
@@ -20,7 +20,7 @@ struct DatabaseFlushTests {
     }
 
     private func put(in database: Int, at time: UInt64) -> ReplicaEntry {
-        let key = DatabaseID.all[database].key(for: Self.name.span)
+        let key = DatabaseID.allVolatile[database].key(for: Self.name.span)
         return ReplicaEntry(
             keyHash: XXH3.hash(key.span, seed: 1), version: Version(time: time, node: 0),
             content: .put(EntryCodec.encode(key: key.span, key.span, CacheMetadata())))
@@ -33,7 +33,7 @@ struct DatabaseFlushTests {
         for entry in comesFirst ? [Self.flush] + puts : puts + [Self.flush] {
             _ = table.apply(entry, at: Self.localPartition, now: 0)
         }
-        let counts = DatabaseID.all.prefix(3).map { table.entries(of: $0) }
+        let counts = DatabaseID.allVolatile.prefix(3).map { table.entries(of: $0) }
         #expect(counts == [1, time > 5 ? 1 : 0, 1])
     }
 

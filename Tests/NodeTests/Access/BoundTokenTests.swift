@@ -62,7 +62,7 @@ import Testing
                 call[index] = "other"
                 var list = ArgumentList()
                 for word in call { list.append(Array(word.utf8).span) }
-                let refusal = Caller.token(token).refusal(of: command, list.arguments, in: .zero)
+                let refusal = Caller.token(token).refusal(of: command, list.arguments, in: .httpCache)
                 #expect(refusal == .noPermissionForKey, "\(call)")
                 looked += 1
             }

@@ -93,7 +93,7 @@ import Testing
                 calls += 1
                 var list = ArgumentList()
                 for word in words { list.append(Array(word.utf8).span) }
-                let refusal = Caller.token(token).refusal(of: command, list.arguments, in: .zero)
+                let refusal = Caller.token(token).refusal(of: command, list.arguments, in: .httpCache)
                 #expect((refusal == nil) == Self.mayBeCalled(command, by: role), "\(command.name) as \(role)")
                 guard !Self.mayBeCalled(command, by: role) else { continue }
                 #expect(try client.ask(words) == "-" + Self.refusal(of: command, as: role), "as \(role)")

@@ -95,7 +95,7 @@ final class CoordinatedNodes: Sendable {
     }
 
     func partition(of name: String, in database: Int = 0) -> PartitionID {
-        let key = DatabaseID.all[database].key(for: Array(name.utf8).span)
+        let key = DatabaseID.allVolatile[database].key(for: Array(name.utf8).span)
         return PartitionID(of: key.span, seed: nodes[0].context.cache.seed)
     }
 

@@ -35,9 +35,11 @@ struct TransactionPlanTests {
                 return QueuedCommand(command: command, list: list, database: database)
             }
         }
-        #expect(commands(in: DatabaseID.all[1]).mayRunInParts == mayRunInParts)
+        #expect(commands(in: DatabaseID.allVolatile[1]).mayRunInParts == mayRunInParts)
         #expect(commands(in: .httpCache).mayRunInParts && commands(in: .durableZero).mayRunInParts)
-        #expect((commands(in: .durableZero) + commands(in: DatabaseID.all[8].durable)).mayRunInParts == mayRunInParts)
+        #expect(
+            (commands(in: .durableZero) + commands(in: DatabaseID.allVolatile[8].durable)).mayRunInParts
+                == mayRunInParts)
     }
 
     private func partitions(_ plan: TransactionPlan) -> [String] {

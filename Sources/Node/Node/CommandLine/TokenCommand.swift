@@ -94,7 +94,7 @@ struct TokenOptions: ParsableArguments {
         where !(1...RateLimit.max).contains(value) {
             throw ValidationError("\(option) must be 1 to \(RateLimit.max)")
         }
-        let start = database.flatMap { DatabaseID(exactly: $0) }
+        let start = database.flatMap { DatabaseNumber(exactly: $0) }
         guard database == nil || start != nil else { throw ValidationError("--database must be 0 to 15") }
         let limit = rate.map { rate in RateLimit(perSecond: rate, burst: burst ?? min(rate, RateLimit.max / 2) * 2) }
         return TokenEntry(

@@ -21,10 +21,10 @@ extension CacheService {
         var family = MetricFamily(
             MetricName.databaseEntries, .gauge, "Entries of the HTTP cache, or of a Redis database that is a cache.")
         let live = LoopParts.of(loop).node.live
-        for database in DatabaseID.all {
+        for database in DatabaseID.allVolatile {
             let count = shards.reduce(0) { $0 + $1[database.index] }
             if live.isSelectable(database) {
-                if count > 0 { family.add(count, ("database", "\(database.number)")) }
+                if count > 0 { family.add(count, ("database", "\(database.shown)")) }
             } else if database == .httpCache {
                 family.add(count, ("database", MetricName.httpCacheLabel))
             }
@@ -78,5 +78,5 @@ extension CacheService {
 }
 
 extension CacheShard {
-    fileprivate var entriesByDatabase: [Int] { DatabaseID.all.map { entries(of: $0) } }
+    fileprivate var entriesByDatabase: [Int] { DatabaseID.allVolatile.map { entries(of: $0) } }
 }

@@ -275,7 +275,7 @@ extension JobService {
 
     /// The durable databases whose logs are in `partition`.
     private func databases(in partition: JobPartitionID) -> [UInt8] {
-        LoopParts.of(loop).node.live.durableDatabases.map(\.shown.number).filter {
+        LoopParts.of(loop).node.live.durableDatabases.map(\.shown.value).filter {
             JobPartitionID(logOf: $0, count: begin.settings.jobPartitions) == partition
         }
     }

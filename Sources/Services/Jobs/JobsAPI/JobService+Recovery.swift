@@ -82,7 +82,7 @@ extension JobService.Parts {
 
     /// The durable databases whose logs lie in these partitions.
     private func databases(in views: [JobPartitionView]) -> [UInt8] {
-        cluster.node.live.durableDatabases.map(\.shown.number).filter { number in
+        cluster.node.live.durableDatabases.map(\.shown.value).filter { number in
             views.contains { $0.id == DurableLogCall(database: number, .figures).partition(of: partitions.all.count) }
         }
     }

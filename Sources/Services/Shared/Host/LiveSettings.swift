@@ -70,7 +70,9 @@ package final class LiveSettings: Sendable {
     }
 
     /// The database that a client means by this number.
-    package func database(_ shown: DatabaseID) -> DatabaseID { hasDurableDatabases ? shown.durable : shown }
+    package func database(_ shown: DatabaseNumber) -> DatabaseID {
+        DatabaseID(shown, hasDurableDatabases: hasDurableDatabases)
+    }
 
     /// Whether Redis clients reach the database. Otherwise its number selects its durable or in-memory counterpart.
     package func isSelectable(_ stored: DatabaseID) -> Bool { database(stored.shown) == stored }

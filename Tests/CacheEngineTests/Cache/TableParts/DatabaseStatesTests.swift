@@ -8,7 +8,7 @@ import Testing
 struct DatabaseStatesTests {
     private var databases = DatabaseStates()
 
-    private static let (first, eighth) = (DatabaseID(exactly: 1)!, DatabaseID(exactly: 8)!)
+    private static let (first, eighth) = (DatabaseID(stored: 1)!, DatabaseID(stored: 8)!)
     private static let (old, new) = (Version(time: 5, node: 1), Version(time: 9, node: 1))
 
     @Test mutating func aFlushOfAllSparesDurableDatabasesAndUndoesNoLaterFlush() {

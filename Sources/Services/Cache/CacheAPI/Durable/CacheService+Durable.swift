@@ -9,7 +9,7 @@ import Web
 extension CacheService {
     var durableFindings: [Finding] {
         var findings = troubleFindings(areDown: true) + troubleFindings(areDown: false)
-        let cold = served.filter { durableReports[$0].isCold }.map(\.shown.number)
+        let cold = served.filter { durableReports[$0].isCold }.map(\.shown.value)
         if !cold.isEmpty { findings.append(Finding(.standbyLoading, Self.list(cold))) }
         if isZeroNearlyFull { findings.append(Finding(.databaseZeroFull, "\(MemoryLimits.keptWarningPercent)")) }
         return findings + (databaseZero?.findings ?? [])
@@ -35,7 +35,7 @@ extension CacheService {
         var standbys = MetricFamily("tribe_group_standbys", .gauge, "Standbys of a durable database that keep up.")
         for database in served {
             let report = durableReports[database]
-            let number = "\(database.shown.number)"
+            let number = "\(database.shown)"
             let size = report.isServedHere ? report.size : DurableSize()
             keys.add(size.keys, ("database", number))
             bytes.add(size.bytes, ("database", number))
@@ -55,7 +55,7 @@ extension CacheService {
             merging: .highest)
         for database in served where durableReports[database].size.keys > 0 {
             family.add(
-                durableReports[database].isServedHere ? 1 : 0, ("database", "\(database.shown.number)"),
+                durableReports[database].isServedHere ? 1 : 0, ("database", "\(database.shown)"),
                 ("member", begin.identity.peer.id.text))
         }
         return family
@@ -64,7 +64,7 @@ extension CacheService {
     /// Logs a database's problem only if it won't clear up by itself. Safe to call on any loop.
     nonisolated func log(_ trouble: DurableReport.Trouble, of database: DatabaseID) {
         guard trouble.isUnloadable else { return }
-        begin.logger.error("this node \(Self.finding(of: trouble, in: [database.shown.number]).text)")
+        begin.logger.error("this node \(Self.finding(of: trouble, in: [database.shown.value]).text)")
     }
 
     private typealias Troubled = [(number: UInt8, report: DurableReport)]
@@ -72,7 +72,7 @@ extension CacheService {
     private var troubled: Troubled {
         // Durable databases keep their logs in the job store, so no database can take over its log while that store
         // waits for a restore. The job store warns about that itself, so only databases that are down are listed then.
-        served.map { (number: $0.shown.number, report: durableReports[$0]) }.filter {
+        served.map { (number: $0.shown.value, report: durableReports[$0]) }.filter {
             $0.report.trouble != nil && ($0.report.isDown || !awaitsRestore)
         }
     }

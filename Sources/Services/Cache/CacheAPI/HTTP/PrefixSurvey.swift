@@ -14,11 +14,11 @@ enum PrefixSurvey {
     private static let groupsMax = 20
 
     static let database = QueryParameter(
-        "database", .integer(in: 0...DatabaseID.count - 1), "A Redis database, in place of this cache.")
+        "database", .integer(in: 0...DatabaseNumber.count - 1), "A Redis database, in place of this cache.")
 
     static let handle: APIRoute.Handler = { service, exchange, _ in
         let prefix = exchange[CacheListing.prefix] ?? []
-        let database = exchange[database].map { service.node.live.database(DatabaseID.all[$0]) } ?? .httpCache
+        let database = exchange[database].map { service.node.live.database(DatabaseNumber.all[$0]) } ?? .httpCache
         var filter = KeyFilter()
         filter.prefix = prefix
         filter.permitted = service.boundToken(of: exchange)?.keys

@@ -124,12 +124,15 @@ extension DatabaseID {
     /// The lowest key hash of a flush tombstone. Key hash 0 marks a cleared partition, and 1 is given to keys whose own
     /// hash is reserved.
     private static let flushHashMin: UInt64 = 2
-    static var flushHashEnd: UInt64 { flushHashMin + UInt64(count) }
+    static var flushHashEnd: UInt64 { flushHashMin + UInt64(volatileCount) }
 
     /// The key hash of the tombstone that a flush leaves.
     var flushHash: UInt64 { Self.flushHashMin + UInt64(number) }
 
-    init?(flushHash: UInt64) { self.init(exactly: Int64(truncatingIfNeeded: flushHash &- Self.flushHashMin)) }
+    init?(flushHash: UInt64) {
+        guard flushHash >= Self.flushHashMin, flushHash < Self.flushHashEnd else { return nil }
+        self.init(stored: UInt8(flushHash - Self.flushHashMin))
+    }
 }
 
 extension CacheRecord {

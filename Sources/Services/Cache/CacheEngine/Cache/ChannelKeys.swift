@@ -5,7 +5,7 @@ import Reactor
 /// miss.
 package enum ChannelKeys {
     package static let names = ["tribe:channels:log", "tribe:channels:keys"]
-    package static var database: DatabaseID { DatabaseID.all[number] }
+    package static var database: DatabaseNumber { DatabaseNumber.all[number] }
 
     private static let number = 15
 

@@ -236,7 +236,7 @@ extension DurableTables {
     /// Returns the number of keys in each database, by the database number that clients use.
     func keyCounts() throws(DatabaseFault) -> [UInt8: Int] {
         var counts: [UInt8: Int] = [:]
-        for databaseNumber in DatabaseID.allDurable.map(\.shown.number) {
+        for databaseNumber in DatabaseID.allDurable.map(\.shown.value) {
             counts[databaseNumber] = try row(of: databaseNumber)?.state.size.keys
         }
         return counts
@@ -245,7 +245,7 @@ extension DurableTables {
     /// Returns the durable databases that lack their row, or have a missing or damaged chunk. Replaying the rest of
     /// such a log would produce contents that never existed.
     func damagedDatabases() throws(DatabaseFault) -> [UInt8] {
-        let databaseNumbers = DatabaseID.allDurable.map(\.shown.number)
+        let databaseNumbers = DatabaseID.allDurable.map(\.shown.value)
         for databaseNumber in databaseNumbers { _ = try row(of: databaseNumber) }
         var damaged: Set<UInt8> = []
         var counts: [UInt8: Int] = [:]
@@ -265,7 +265,7 @@ extension DurableTables {
 
     /// Also deletes rows whose damaged ids belong to no database.
     func empty(_ databaseNumbers: [UInt8]) throws(DatabaseFault) {
-        let known = DatabaseID.allDurable.map { "\($0.shown.number)" }.joined(separator: ", ")
+        let known = DatabaseID.allDurable.map { "\($0.shown)" }.joined(separator: ", ")
         try database.execute(
             "DELETE FROM chunks WHERE id >> 53 NOT IN (\(known)); DELETE FROM groups WHERE id NOT IN (\(known));")
         try removeStrays(of: 0)

@@ -97,7 +97,7 @@ package final class JobRestore: RestoreSink {
             return completion(Problem(.noQuorum, "A restore needs all nodes, and \(missing.phrase) can't be reached."))
         }
 
-        let logCalls = DatabaseID.allDurable.map { DurableLogCall(database: $0.shown.number, .figures) }
+        let logCalls = DatabaseID.allDurable.map { DurableLogCall(database: $0.shown.value, .figures) }
         let queries =
             held.all.map { ($0.id, JobQuery.queues) }
             + logCalls.map { ($0.partition(of: held.all.count), .durable($0)) }

@@ -97,12 +97,12 @@ struct LiveDocument {
                 json.member("durable", false)
             }
         }
-        for database in DatabaseID.all { write(database, to: &json) }
+        for database in DatabaseNumber.all { write(database, to: &json) }
     }
 
     /// Writes nothing if it is not in use.
-    private func write(_ database: DatabaseID, to json: inout JSONWriter) {
-        let number = "\(database.number)"
+    private func write(_ database: DatabaseNumber, to json: inout JSONWriter) {
+        let number = database.description
         func value(_ name: String) -> Int {
             Int(MetricFamily.value(name, ("database", number), in: figures.families) ?? 0)
         }

@@ -102,7 +102,7 @@ struct ConfigParameter: Sendable {
             "client-output-buffer-limit", .fixed, { "normal 0 0 0 slave 0 0 0 pubsub \($0.live.outputMax) 0 0" }),
         ConfigParameter("client-query-buffer-limit", .fixed, { _ in "\(RESPLimits().commandBytesMax)" }),
         ConfigParameter("cluster-enabled", .immutable, { _ in "no" }),
-        ConfigParameter("databases", .immutable, { _ in "\(DatabaseID.count)" }),
+        ConfigParameter("databases", .immutable, { _ in "\(DatabaseNumber.count)" }),
         ConfigParameter("io-threads", .immutable, { "\($0.settings.loops)" }),
         ConfigParameter("port", .fixed, { String($0.respAddress.split(separator: ":").last ?? "") }),
         ConfigParameter("save", .fixed, { _ in "" }),

@@ -22,7 +22,7 @@ enum RoleExemption: Sendable {
 
     /// Whether the URLs that `tribe init` generates, or once generated, lead to the database.
     private static func holdsQueues(_ database: DatabaseID) -> Bool {
-        database == .durableZero || database.shown.number == 8
+        database == .durableZero || database.shown.value == 8
     }
 
     func permits(_ caller: Caller, _ arguments: Arguments, in database: DatabaseID) -> Bool {
@@ -52,7 +52,7 @@ enum RoleExemption: Sendable {
         let allKeys = "the roles read and write without a limit on keys"
         switch self {
         case .cacheDatabase where Self.holdsQueues(database):
-            return " in database \(database.shown.number), which holds queues and sessions. Give a cache one of the "
+            return " in database \(database.shown), which holds queues and sessions. Give a cache one of the "
                 + "databases 1 to 7"
         case .cacheDatabase: return ", or \(allKeys)"
         case .moreEvents where Self.setsEvents(arguments):

@@ -25,7 +25,7 @@ struct DeafSubscriptions {
     mutating func began(_ name: [UInt8], in database: DatabaseID, now: MonotonicTime) {
         entries = recent(now: now)
         guard entries[name] != nil || entries.count < Self.namesMax else { return }
-        entries[name, default: Entry(database: database.shown.number)].openCount += 1
+        entries[name, default: Entry(database: database.shown.value)].openCount += 1
     }
 
     mutating func ended(_ name: [UInt8], now: MonotonicTime) {

@@ -22,7 +22,7 @@ extension PubSubHub {
 
     /// Shows a command of this loop, unless it is hidden from MONITOR. A nil `command` is always shown.
     func showToMonitors(
-        _ command: Command?, _ arguments: Arguments, from address: String, in database: DatabaseID = .zero
+        _ command: Command?, _ arguments: Arguments, from address: String, in database: DatabaseID = .httpCache
     ) {
         guard redis.pubsub.hasMonitors, command?.isShownToMonitors ?? true else { return }
         let line = MonitorLine.text(of: arguments, from: address, in: database, microseconds: WallClock.microseconds)

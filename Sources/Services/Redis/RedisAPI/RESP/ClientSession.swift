@@ -54,7 +54,7 @@ final class ClientSession: @unchecked Sendable {
     /// Whether the client has selected one of the databases 8 to 15, and so must not be offered cluster mode: it would
     /// change to a cluster client, which selects nothing. Cluster clients never send SELECT, though their token may put
     /// them into such a database.
-    var wantsOneServer: Bool { hasSelected && database.shown.hasOnePartition }
+    var wantsOneServer: Bool { hasSelected && database.hasOnePartition && database != .durableZero }
 
     /// A RESP2 subscriber may run only a few commands, because messages look like replies.
     var isConfinedToSubscriptions: Bool { version == .two && isSubscriber }

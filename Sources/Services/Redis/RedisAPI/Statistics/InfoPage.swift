@@ -193,9 +193,10 @@ extension InfoPage {
     }
 
     private var keyspace: [Line] {
-        (0..<DatabaseID.count).compactMap { number -> Line? in
+        DatabaseNumber.all.compactMap { shown -> Line? in
+            let number = shown.index
             // A node that neither serves a durable database nor is its standby knows only the number of keys.
-            let report = CacheService.of(node).durableReports[DatabaseID.all[number].durable]
+            let report = CacheService.of(node).durableReports[node.live.database(shown)]
             let entries = max(sum { $0.databases[number].entries }, report.isServedHere ? 0 : report.size.keys)
             guard entries > 0 else { return nil }
             let expiring = sum { $0.databases[number].expiring }

@@ -25,7 +25,7 @@ struct RecentRefusals {
     mutating func count(_ name: String, in database: DatabaseID, now: MonotonicTime) {
         if counts[now.milliseconds / Self.minute] == nil { counts = recent(now: now) }
         counts[now.milliseconds / Self.minute, default: [:]][
-            Call(name: name, database: database.shown.number), default: 0] += 1
+            Call(name: name, database: database.shown.value), default: 0] += 1
     }
 
     func areRepeated(now: MonotonicTime) -> Bool {

@@ -14,7 +14,7 @@ enum UpstashBase: String, CaseIterable {
 
     fileprivate var parameters: [Operation.Parameter] {
         let detail = "The database to use instead of the token's. In 8 to 15 a command or script may use any keys."
-        return self == .plain ? [] : [.path("database", .integerWithin(0...DatabaseID.count - 1), detail)]
+        return self == .plain ? [] : [.path("database", .integerWithin(0...DatabaseNumber.count - 1), detail)]
     }
 }
 

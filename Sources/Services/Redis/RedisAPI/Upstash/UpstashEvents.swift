@@ -36,7 +36,7 @@ final class UpstashEvents: Subscriber, CommandMonitor {
     /// Whether `caller` may receive this stream.
     func isPermitted(to caller: Caller) -> Bool {
         let words = words
-        return caller.refusal(of: command, words.arguments, in: .zero) == nil
+        return caller.refusal(of: command, words.arguments, in: .httpCache) == nil
     }
 
     /// Starts the response, which lasts until the client leaves.
@@ -243,7 +243,7 @@ extension UpstashFront {
         try reader.readSegments(head.commandPath)
         let words = reader.words
         let caller = caller(of: exchange)
-        if let refusal = caller.refusal(of: command, words.arguments, in: .zero) { throw refusal }
+        if let refusal = caller.refusal(of: command, words.arguments, in: .httpCache) { throw refusal }
         return UpstashEvents(front: self, command, words, caller)
     }
 

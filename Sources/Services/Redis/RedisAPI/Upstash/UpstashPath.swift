@@ -20,11 +20,11 @@ enum UpstashPath {
     }
 
     /// Nil if the path names no database.
-    static func database(in path: Span<UInt8>) throws(CommandError) -> DatabaseID? {
+    static func database(in path: Span<UInt8>) throws(CommandError) -> DatabaseNumber? {
         let end = prefixCount(of: path)
         guard end > 0 else { return nil }
         guard let number = DecimalText.parse(path.extracting(numberStart..<end)),
-            let database = DatabaseID(exactly: number)
+            let database = DatabaseNumber(exactly: number)
         else { throw .noSuchDatabase }
         return database
     }
@@ -53,7 +53,7 @@ extension HTTPRequestHead {
 
 extension Caller {
     /// The database of a request or connection that has chosen none.
-    var database: DatabaseID {
+    var database: DatabaseNumber {
         if case .token(let token) = self { token.database } else { .zero }
     }
 }

@@ -58,10 +58,10 @@ package enum KeyCommands {
     }
 
     package static func copyOptions(_ arguments: Arguments) throws(CommandError) -> (
-        overwrites: Bool, database: DatabaseID?
+        overwrites: Bool, database: DatabaseNumber?
     ) {
         var overwrites = false
-        var database: DatabaseID?
+        var database: DatabaseNumber?
         var index = 3
         while index < arguments.count {
             if arguments.has("replace", at: index) {

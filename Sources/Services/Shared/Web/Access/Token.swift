@@ -13,7 +13,7 @@ package final class Token: Sendable {
     package let queues: NamePatterns?
     package let limiter: RateLimiter?
     /// Where its Redis connections and Upstash requests start. It may still choose another one.
-    package let database: DatabaseID
+    package let database: DatabaseNumber
     /// The token's entry in the file, kept for comparison.
     private let entry: TokenEntry
     private let revoked = Atomic<Bool>(false)
@@ -71,11 +71,11 @@ package struct TokenEntry: Equatable, Sendable {
     package var keys: [String]?
     package var queues: [String]?
     package var rate: RateLimit?
-    package var database: DatabaseID?
+    package var database: DatabaseNumber?
 
     package init(
         name: String, digest: SHA256Digest, roles: [RoleName], keys: [String]? = nil, queues: [String]? = nil,
-        rate: RateLimit? = nil, database: DatabaseID? = nil
+        rate: RateLimit? = nil, database: DatabaseNumber? = nil
     ) {
         self.name = name
         self.digest = digest

@@ -127,12 +127,12 @@ private enum TokenShapes {
         let keys = fields.optional("keys", patterns)
         let queues = fields.optional("queues", patterns)
         let rate = fields.optional("rate", rate)
-        let database = fields.optional("database", .integer(in: 0...DatabaseID.count - 1)) as Int?
+        let database = fields.optional("database", .integer(in: 0...DatabaseNumber.count - 1)) as Int?
         if roles?.isEmpty ?? false { fields.addFault("roles", "a token needs at least one role") }
         guard let name, let digest, let roles else { return nil }
         return TokenEntry(
             name: name, digest: digest, roles: roles, keys: keys, queues: queues, rate: rate,
-            database: database.flatMap { DatabaseID(exactly: Int64($0)) })
+            database: database.flatMap { DatabaseNumber(exactly: Int64($0)) })
     }
 
     private static let name = JSONShape<String>.text("a name of 1 to 64 of a-z, A-Z, 0-9, '.', '_' and '-'") { text in

@@ -19,7 +19,7 @@ struct DatabaseStates {
 
     /// - Parameter database: nil stands for all that are not durable.
     mutating func noteFlush(of database: DatabaseID?, before version: Version) {
-        for index in 0..<DatabaseID.count where database == nil || database?.index == index {
+        for index in 0..<DatabaseID.volatileCount where database == nil || database?.index == index {
             states[index].clearedAt = max(states[index].clearedAt, version)
         }
         latestClear = max(latestClear, version)
