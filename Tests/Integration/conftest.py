@@ -98,17 +98,17 @@ class AsOneNode:
 @pytest.fixture(scope="module", params=[1, 4, THREE_NODES, *DURABLE], ids=["1-loop", "4-loops", THREE_NODES, *DURABLE])
 def node(request):
     """A node under `tribe start`, shared by the tests of a file: each takes keys of its own. Its `database` is the
-    number that Redis clients should select: 0, which is durable, for the variants of DURABLE, else 1, a cache."""
+    number that Redis clients should select: 0, which is durable, for the variants of DURABLE, else 16, a cache."""
     if request.param in (THREE_NODES, *DURABLE):
         count, loops = DURABLE.get(request.param, (3, 2 if request.node.get_closest_marker("libraries") else 1))
         nodes = AsOneNode(count, loops=loops)
-        nodes.database = 0 if request.param in DURABLE else 1
+        nodes.database = 0 if request.param in DURABLE else 16
         yield nodes
         nodes.end()
     else:
         server = ClusterNode({"loops": request.param, "cache": {"memory": "256MiB"}})
         server.start()
-        server.database = 1
+        server.database = 16
         with Connection(server.port) as probe:
             wait_until(lambda: probe.request("GET", "/readyz").status == 200, "the node is ready")
         yield server

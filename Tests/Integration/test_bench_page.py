@@ -15,7 +15,7 @@ def test_the_recorded_requests_of_every_view_are_served(start_cluster):
     node = start_cluster(1)["n1"]
     bench_page.fill(node)
     # The dashboard posts commands only for a Redis database, to count its keys.
-    with RESPConnection(node.resp_port, database=1) as redis:
+    with RESPConnection(node.resp_port, database=16) as redis:
         redis.call("SET", "page", "x")
     views = bench_page.record(node, 7)
     posts = [request for view in views for request in view if request.method == "POST"]

@@ -93,7 +93,7 @@ def test_a_value_crosses_a_cluster_by_each_protocol(shared_cluster, key, path, s
         assert put(one, path, value).status == 201
         expect_value(other.request("GET", path), value)
         one.request("DELETE", path)
-        with RESPConnection(third.resp_port, timeout=60, database=1) as redis:
+        with RESPConnection(third.resp_port, timeout=60, database=16) as redis:
             assert redis.call("SET", key, value) == OK and redis.call("GET", key) == value
             assert base64.b64decode(upstash(one, b"db", b"1", b"get", key.encode())) == value
             redis.call("DEL", key)

@@ -97,7 +97,7 @@ def wait_until_the_primary_stays(cluster):
     wait_until(all_know, "all nodes know that they are nearly full", 30, 0.1)
 
 
-@pytest.mark.parametrize("database", [1, 8])
+@pytest.mark.parametrize("database", [16, 8])
 @pytest.mark.parametrize("eviction", ["evict", "refuse"])
 @pytest.mark.parametrize("count", [1, 3])
 def test_random_work_is_refused_whole_or_done_whole(count, eviction, database):

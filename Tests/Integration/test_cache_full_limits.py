@@ -110,7 +110,7 @@ def test_tiny_kept_keys_leave_room_for_the_cache(alone):
 def test_a_node_that_owes_too_much_begins_no_work_with_long_replies(alone):
     resp, rest = Front(alone), Front(alone, is_rest=True)
     count = [("INCR", "n")]
-    with RESPConnection(alone.resp_port, database=1) as slow:
+    with RESPConnection(alone.resp_port, database=16) as slow:
         slow.send(encode("EVAL", "local s = ('x'):rep(2^20) local t = {} for i = 1, 40 do t[i] = s end return t", 0))
         assert slow.socket.recv(1) == b"*"
         assert resp.figure("used_memory") < MEMORY

@@ -31,7 +31,7 @@ def post(node, path: str, body: dict):
 def test_a_node_that_is_cut_off_gives_no_old_value_and_no_lock(hosts):
     network, cluster = hosts
     keys = [f"session-{number}" for number in range(60)]
-    with connect(cluster["n1"], database=1) as inside, connect(cluster["n3"], database=1) as outside:
+    with connect(cluster["n1"], database=16) as inside, connect(cluster["n3"], database=16) as outside:
         assert set(inside.pipeline(("SET", key, "old") for key in keys)) == {OK}
         assert set(outside.pipeline(("GET", key) for key in keys)) == {b"old"}
         for host in (1, 2):

@@ -45,14 +45,14 @@ def put_on_two_nodes(node, key: str, value: bytes):
 
 
 def upstash(node, *words):
-    response = http(node, "POST", "/db/1", json.dumps(words).encode())
+    response = http(node, "POST", "/db/16", json.dumps(words).encode())
     answer = response.json()
     assert response.status == 200, answer
     return answer["result"]
 
 
 def resp(node) -> RESPConnection:
-    return RESPConnection(node.entry["resp"], database=1)
+    return RESPConnection(node.entry["resp"], database=16)
 
 
 @pytest.mark.parametrize("size", SIZES)
@@ -115,7 +115,7 @@ def test_a_pipeline_over_http_keeps_the_order_of_each_key(cluster):
         commands += [["SET", "piped-0", "a"], ["MGET", "piped-0", "piped-1"], ["DEL", "piped-0", "piped-1"], ["NOSUCH"]]
         expected += ["OK", ["a", None], 1, None]
         for node in cluster.nodes:
-            answers = http(node, "POST", "/db/1/pipeline", json.dumps(commands).encode()).json()
+            answers = http(node, "POST", "/db/16/pipeline", json.dumps(commands).encode()).json()
             assert [answer.get("result") for answer in answers] == expected
 
 
@@ -123,7 +123,7 @@ def test_a_pipeline_over_http_keeps_the_order_of_each_key(cluster):
 def test_a_pipeline_over_http_of_many_commands_answers_each_of_them(cluster):
     commands = [["SET", f"many-{number}", number] for number in range(4_000)]
     for node in cluster.nodes:
-        answer = http(node, "POST", "/db/1/pipeline", json.dumps(commands).encode())
+        answer = http(node, "POST", "/db/16/pipeline", json.dumps(commands).encode())
         assert answer.status == 200 and answer.json() == [{"result": "OK"}] * len(commands)
 
 
@@ -282,7 +282,7 @@ def test_more_answers_than_a_link_has_room_for_come_all_the_same(cluster):
         client.call("DEL", *keys)
 
 
-@pytest.mark.parametrize("database", ["", "/db/3", "/db/8"])
+@pytest.mark.parametrize("database", ["", "/db/18", "/db/8"])
 def test_scripts_in_a_pipeline_keep_their_order_for_keys_that_they_do_not_declare(cluster, database):
     for node in cluster.nodes:
         # Only this node learns the text, so calls for other nodes are sent a second time.

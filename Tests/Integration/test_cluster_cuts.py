@@ -106,7 +106,7 @@ def test_a_grant_is_repeated_if_only_the_leader_sees_the_link_break(cluster):
         assert [job["id"] for job in worker.read_response().json()["jobs"]] == [job_id]
 
 
-@pytest.mark.parametrize("database", [1, 8])
+@pytest.mark.parametrize("database", [16, 8])
 def test_a_write_runs_once_if_only_the_primary_sees_the_link_break(cluster, database):
     holder = primary(cluster)
     asker = next(node for node in cluster.others(holder) if node is not job_leader(cluster))

@@ -40,12 +40,12 @@ def holders(node: ClusterMember) -> set[str]:
 
 
 def write(node: ClusterMember):
-    with RESPConnection(node.entry["resp"], database=1) as client:
+    with RESPConnection(node.entry["resp"], database=16) as client:
         assert client.pipeline(["SET", key, f"value of {key}"] for key in KEYS) == [OK] * len(KEYS)
 
 
 def missing(node: ClusterMember, is_local: bool = False) -> list[str]:
-    with RESPConnection(node.entry["resp"], database=1) as client:
+    with RESPConnection(node.entry["resp"], database=16) as client:
         if is_local:
             client.call("READONLY")
         values = client.pipeline(["GET", key] for key in KEYS)

@@ -20,7 +20,7 @@ def running(replicas: int, **settings):
     cluster = Cluster(3, settings={"replicas": replicas, "loops": 2, **settings})
     try:
         cluster.start().wait_until_copied(copies=replicas)
-        with RESPConnection(cluster.nodes[0].resp_port, database=1) as redis:
+        with RESPConnection(cluster.nodes[0].resp_port, database=16) as redis:
             assert redis.pipeline([("SET", key, 1) for key in KEYS]) == [OK] * len(KEYS)
         with Connection(cluster.nodes[0].port) as client:
             assert {client.request("PUT", f"/v1/cache/{key}", None, b"1").status for key in KEYS} == {201}
@@ -73,14 +73,14 @@ def stuttering(node, pause: float):
 @pytest.mark.parametrize("way", ["GET", "MGET", "plain", "refresh", "batch", "REST"])
 def test_a_node_with_all_copies_answers_reads_itself(cluster, way):
     node = cluster.nodes[0]
-    with RESPConnection(node.resp_port, database=1) as redis, Connection(node.port) as client:
+    with RESPConnection(node.resp_port, database=16) as redis, Connection(node.port) as client:
         def read_one(key: str):
             batch = json.dumps({"operations": [{"op": "get", "key": key}]}).encode()
             match way:
                 case "GET" | "MGET": assert redis.call(way, key) in (b"1", [b"1"])
                 case "plain": assert client.request("GET", f"/v1/cache/{key}").body == b"1"
                 case "refresh": assert client.request("GET", f"/v1/cache/{key}?refresh=5s").body == b"1"
-                case "REST": assert client.request("GET", f"/db/1/get/{key}").json() == {"result": "1"}
+                case "REST": assert client.request("GET", f"/db/16/get/{key}").json() == {"result": "1"}
                 case "batch":
                     answer = client.request("POST", "/v1/cache/batch", {"Content-Type": "application/json"}, batch)
                     assert answer.json()["results"][0]["status"] == 200
@@ -89,7 +89,7 @@ def test_a_node_with_all_copies_answers_reads_itself(cluster, way):
 
 
 def test_a_connection_that_watches_reads_at_the_primary(cluster):
-    with RESPConnection(cluster.nodes[0].resp_port, database=1) as redis:
+    with RESPConnection(cluster.nodes[0].resp_port, database=16) as redis:
         def read():
             for key in KEYS * 3:
                 assert redis.pipeline([("GET", key), ("MGET", key)]) == [b"1", [b"1"]]
@@ -103,8 +103,8 @@ def test_a_connection_that_watches_reads_at_the_primary(cluster):
 @pytest.mark.timed
 def test_a_slow_copy_never_shows_a_value_older_than_an_answered_write(cluster, pause):
     slow, stale = cluster.nodes[2], []
-    with (RESPConnection(cluster.nodes[0].resp_port, database=1) as writer,
-          RESPConnection(slow.resp_port, database=1) as reader, stuttering(slow, pause)):
+    with (RESPConnection(cluster.nodes[0].resp_port, database=16) as writer,
+          RESPConnection(slow.resp_port, database=16) as reader, stuttering(slow, pause)):
         end, value = time.monotonic() + 2.5, 0
         while time.monotonic() < end:
             value += 1
@@ -122,17 +122,17 @@ def test_a_message_does_not_overtake_its_value(cluster, way):
     keys = [f"{way}:{number}" for number in range(400)]
 
     def listen(news, node) -> list[bytes]:
-        with RESPConnection(node.resp_port, database=1) as reader:
+        with RESPConnection(node.resp_port, database=16) as reader:
             return [key for key in (news.read()[2] for _ in keys) if reader.call("GET", key) is None]
 
     with contextlib.ExitStack() as stack:
-        writer = stack.enter_context(RESPConnection(first.resp_port, database=1))
+        writer = stack.enter_context(RESPConnection(first.resp_port, database=16))
         client = stack.enter_context(Connection(first.port))
         assert writer.call("CONFIG", "SET", "notify-keyspace-events", "E$" if way == "event" else "") == OK
         pool, listeners = stack.enter_context(ThreadPoolExecutor()), []
         for node in cluster.nodes:
-            news = stack.enter_context(RESPConnection(node.resp_port, database=1))
-            news.call("SUBSCRIBE", "__keyevent@1__:set" if way == "event" else "changed")
+            news = stack.enter_context(RESPConnection(node.resp_port, database=16))
+            news.call("SUBSCRIBE", "__keyevent@16__:set" if way == "event" else "changed")
             listeners.append(pool.submit(listen, news, node))
         stack.enter_context(stuttering(slow, 0.03))
         for key in keys:
@@ -142,7 +142,7 @@ def test_a_message_does_not_overtake_its_value(cluster, way):
                 case "script": writer.call("EVAL", script, 1, key)
                 case "pipeline": writer.pipeline(both)
                 case "transaction": writer.pipeline([("MULTI",), *both, ("EXEC",)])
-                case "REST pipeline": client.request("POST", "/db/1/pipeline", None, json.dumps(both).encode())
+                case "REST pipeline": client.request("POST", "/db/16/pipeline", None, json.dumps(both).encode())
         assert [listener.result(30) for listener in listeners] == [[], [], []]
 
 
@@ -163,7 +163,7 @@ def test_a_refresh_that_misses_counts_once_and_gets_one_lease():
 
 def test_a_nearly_full_cache_shows_some_reads_to_the_primary():
     with (running(3, cache={"memory": "16MiB"}) as cluster,
-          RESPConnection(cluster.nodes[0].resp_port, database=1) as redis):
+          RESPConnection(cluster.nodes[0].resp_port, database=16) as redis):
         for start in range(0, 24_000, 100):
             redis.pipeline([("SET", f"filler:{number}", "x" * 1_000) for number in range(start, start + 100)])
         redis.pipeline([("SET", key, 1) for key in KEYS])
@@ -176,8 +176,8 @@ def test_a_nearly_full_cache_shows_some_reads_to_the_primary():
 def test_the_events_of_a_large_write_wait_together_and_keep_their_order(cluster):
     keys = [b"{large}:%d" % number for number in range(10_000)]
     node = cluster.nodes[0]
-    with RESPConnection(node.resp_port, database=1) as writer, RESPConnection(node.resp_port) as news:
+    with RESPConnection(node.resp_port, database=16) as writer, RESPConnection(node.resp_port) as news:
         assert writer.call("CONFIG", "SET", "notify-keyspace-events", "E$") == OK
-        news.call("SUBSCRIBE", "__keyevent@1__:set")
+        news.call("SUBSCRIBE", "__keyevent@16__:set")
         assert writer.call("MSET", *(word for key in keys for word in (key, 1))) == OK
         assert [news.read()[2] for _ in keys] == keys

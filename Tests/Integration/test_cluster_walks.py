@@ -21,7 +21,7 @@ def cluster():
 
 
 def fill(cluster, names: list[str]):
-    """Nothing but these, written at all nodes: in database 1, and in /v1/cache."""
+    """Nothing but these, written at all nodes: in database 16, and in /v1/cache."""
     with resp(cluster.nodes[0]) as client:
         assert client.call("FLUSHALL") == OK
     for turn, node in enumerate(cluster.nodes):

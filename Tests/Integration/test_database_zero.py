@@ -14,7 +14,7 @@ from queue_libraries import LIBRARIES, PROGRAMS, Worker
 from resp_client import OK, Error
 from waiting import wait_until
 
-ADVICE = "If database 0 is a cache, end its URL with /1"
+ADVICE = "If database 0 is a cache, end its URL with /16"
 JOBS = 40
 ENQUEUE_WITH_RQ = f"""import os, redis, rq
 queue = rq.Queue(connection=redis.Redis.from_url(os.environ["REDIS_URL"]))
@@ -101,7 +101,7 @@ def test_commands_wait_until_a_new_cluster_has_begun_and_never_reach_the_cache()
         with connect(first.start()) as redis:
             second.start()
             assert isinstance(redis.call("SET", "early", 1), Error)
-            assert "databases 0 and 8 to 15 are not served" in status(first, code=1)
+            assert "databases 0 to 15 are not served" in status(first, code=1)
         wait_until(lambda: run(first, "jobs", "begin", "--without", "n3").returncode == 0, "jobs begin", 30, 0.2)
         assert ask(second, ("SET", "a", 1), number=0) == [OK]
         # A starting node closes the connections of durable databases when it finds that it has no majority yet.

@@ -122,7 +122,7 @@ def test_swapdb_swaps_for_every_connection(db, first, second):
 
 @pytest.mark.alone("several nodes refuse a transaction across databases")
 def test_select_in_a_transaction_counts_once_it_is_executed(db):
-    calls = [["SET", "a", 0], ["SELECT", 1], ["SET", "a", 1], ["MOVE", "a", 8], ["DBSIZE"], ["SELECT", 8], ["DBSIZE"]]
+    calls = [["SET", "a", 0], ["SELECT", 16], ["SET", "a", 1], ["MOVE", "a", 8], ["DBSIZE"], ["SELECT", 8], ["DBSIZE"]]
     db[0].pipeline([["MULTI"], *calls, ["DISCARD"]])
     assert b" db=0 " in db[0].call("CLIENT", "INFO")
     assert db[0].pipeline([["MULTI"], *calls, ["EXEC"]])[-1] == [OK, OK, OK, 1, 0, OK, 1]
@@ -223,4 +223,4 @@ def test_a_node_that_missed_a_flush_brings_nothing_back(start_cluster, select):
     for number, count in {0: 50, 1: 0, 2: 50, 8: 0, 9: 50}.items():
         assert select(absent, number).call("EXISTS", *names) == count
     returned = select(absent, 0)
-    wait_until(lambda: b"db1:" not in returned.call("INFO", "keyspace"), "the old copies are gone", 60)
+    wait_until(lambda: b"db16:" not in returned.call("INFO", "keyspace"), "the old copies are gone", 60)

@@ -51,7 +51,7 @@ def test_a_single_node_reaches_all_cache_keys_in_a_transaction_with_a_durable_wr
     for reader, expected in [(("SORT_RO", "list", "BY", "weight*", "LIMIT", 0, 2), [b"19", b"18"]),
                              (("EVAL", total_weight, 0), -190)]:
         ask(node, ("FLUSHALL",))
-        replies = ask(node, ("MULTI",), ("INCR", "count"), ("SELECT", 5), ("RPUSH", "list", *range(20)),
+        replies = ask(node, ("MULTI",), ("INCR", "count"), ("SELECT", 20), ("RPUSH", "list", *range(20)),
                       ("MSET", *weights), reader, ("EXEC",))
         assert replies[-1] == [1, OK, 20, OK, expected]
 
@@ -63,28 +63,28 @@ def test_such_a_transaction_keeps_the_order_of_writes_to_one_cache_key(start_clu
         for key in (f"key{number}" for number in range(200)):
             replies = redis.pipeline([
                 ("MULTI",), ("RPUSH", key, "first"), ("EVAL", "return 1", 0), ("SELECT", 8), ("RPUSH", "log", key),
-                ("SELECT", 1), ("RPUSH", key, "second"), ("EXEC",), ("LRANGE", key, 0, -1)])
+                ("SELECT", 16), ("RPUSH", key, "second"), ("EXEC",), ("LRANGE", key, 0, -1)])
             assert replies[-1] == [b"first", b"second"]
 
 
 @pytest.mark.heavy
 def test_such_a_transaction_keeps_its_order_and_its_replies_in_full_memory(start_cluster):
     node = start_cluster(1, settings=durable(loops=2, cache={"memory": "32MiB", "eviction": "refuse"}))["n1"]
-    ask(node, ("SELECT", 1), ("SET", "lock", 1), ("RPUSH", "big", *["x" * 1_000] * 1_000))
+    ask(node, ("SELECT", 16), ("SET", "lock", 1), ("RPUSH", "big", *["x" * 1_000] * 1_000))
     with group(node) as redis:
         def transact(*commands) -> list:
             return redis.pipeline([("SELECT", 8), ("MULTI",), *commands, ("EXEC",)])[-1]
 
         def failures(first: tuple, reads: int) -> list:
-            replies = transact(first, ("SELECT", 1), ("SORT_RO", "none", "BY", "weight*"),
+            replies = transact(first, ("SELECT", 16), ("SORT_RO", "none", "BY", "weight*"),
                                *[("LRANGE", "big", 0, -1)] * reads)
             return [reply for reply in replies if isinstance(reply, Error)]
 
         assert failures(("GET", "count"), reads=18) == []
         assert failures(("INCR", "count"), reads=40) == []
         *_, refused, _, unlocked = transact(
-            ("SELECT", 1), ("INCR", "tries"), ("SELECT", 8), ("SETRANGE", "result", 40 * MIB, "x"),
-            ("SELECT", 1), ("EVAL", "return redis.call('DEL', KEYS[1])", 1, "lock"))
+            ("SELECT", 16), ("INCR", "tries"), ("SELECT", 8), ("SETRANGE", "result", 40 * MIB, "x"),
+            ("SELECT", 16), ("EVAL", "return redis.call('DEL', KEYS[1])", 1, "lock"))
         assert (refused.code, unlocked.code, redis.call("EXISTS", "lock")) == ("OOM", "OOM", 1)
 
 

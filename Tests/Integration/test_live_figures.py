@@ -57,10 +57,10 @@ def test_prefixes_tell_what_takes_the_memory(start_node):
 
 def test_prefixes_count_the_memory_of_keys_at_other_nodes(start_cluster):
     cluster, names = start_cluster(3, settings={"loops": 2}), [f"limit:{number}" for number in range(100)]
-    with RESPConnection(cluster["n1"].resp_port, database=1) as redis:
+    with RESPConnection(cluster["n1"].resp_port, database=16) as redis:
         assert redis.pipeline([("INCR", name) for name in names]) == [1] * 100
         usage = sum(redis.pipeline([("MEMORY", "USAGE", name) for name in names]))
-    assert cluster["n2"].get("/v1/prefixes?database=1")["bytes"] == usage
+    assert cluster["n2"].get("/v1/prefixes?database=16")["bytes"] == usage
 
 
 def test_every_node_ranks_the_hottest_keys_of_all(start_cluster):

@@ -240,7 +240,7 @@ def test_a_node_that_is_too_small_for_a_database_keeps_no_standby_and_serves_its
         keys = wait_until(lambda: small.own_keys("page", 100), "the small node serves the cache", 60, 0.1)
 
         def has_room():
-            with connect(sound, database=1) as redis:
+            with connect(sound, database=16) as redis:
                 assert set(redis.pipeline(("SET", key, "x" * 1_000, "EX", 60) for key in keys)) == {OK}
             assert figure(small, "tribe_group_standbys") == 0
 

@@ -32,7 +32,7 @@ def texts_of(node):
 
 
 def fill(node):
-    with RESPConnection(node.resp_port, database=1) as redis:
+    with RESPConnection(node.resp_port, database=16) as redis:
         redis.pipeline(("SET", f"page:{number}", "x" * 1000, "EX", 9999) for number in range(20_000))
 
 

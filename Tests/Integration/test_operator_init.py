@@ -50,7 +50,7 @@ def test_only_the_url_for_caches_names_a_database(tmp_path):
     init(tmp_path, "shop", *HOSTS)
     app = dict(line.split("=", 1) for line in (tmp_path / "app.env").read_text().splitlines())
     assert [urlsplit(app[name]).path for name in ("REDIS_URL", "UPSTASH_REDIS_REST_URL", "KV_REST_API_URL")] == [""] * 3
-    assert app["REDIS_CACHE_URL"] == app["REDIS_URL"] + "/1"
+    assert app["REDIS_CACHE_URL"] == app["REDIS_URL"] + "/16"
     assert {token.get("database") for token in json.loads((tmp_path / "tokens.json").read_text())} == {None}
 
 

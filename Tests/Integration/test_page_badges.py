@@ -127,7 +127,7 @@ def test_the_warnings_of_status_are_shown_and_leave_the_score_alone(browser, axe
 
 
 def test_a_single_node_is_well_although_a_cluster_would_refuse_some_of_its_calls(browser, node):
-    with RESPConnection(node.resp_port, database=1) as redis:
+    with RESPConnection(node.resp_port, database=16) as redis:
         assert redis.pipeline([["EVAL", "return redis.call('INCR', KEYS[1])", 2, "a", "b"]]) == [1]
     assert "all is well" in tribe("status", "--url", f"http://127.0.0.1:{node.port}").stdout
     page = open_page(browser, node.port, "cluster")

@@ -21,7 +21,7 @@ KEYS = "[aria-label=Keys]"
 def test_each_database_in_use_has_a_row_that_leads_to_its_keys(browser, axe):
     with running() as cluster:
         with RESPConnection(cluster["n1"].resp_port) as redis:
-            redis.pipeline([["SELECT", 1], ["SET", "page:1", "a"], ["SET", "page:2", "b"], ["SELECT", 8],
+            redis.pipeline([["SELECT", 16], ["SET", "page:1", "a"], ["SET", "page:2", "b"], ["SELECT", 8],
                             *(["SET", f"cart:{number}", "x" * 1_000] for number in range(101)),
                             ["SET", "big", "x" * 9_000]])
         primary = wait_for_primary(cluster["n1"])

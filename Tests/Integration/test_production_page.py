@@ -41,7 +41,7 @@ from waiting import wait_until
 from redis import Redis
 durable = Redis.from_url(os.environ["REDIS_URL"])
 assert durable.set("durable", 1) and durable.client_info()["db"] == 0
-assert Redis.from_url(os.environ["REDIS_CACHE_URL"]).client_info()["db"] == 1
+assert Redis.from_url(os.environ["REDIS_CACHE_URL"]).client_info()["db"] == 16
 queues = subprocess.check_output(["curl", "-sf", "-H", "Authorization: Bearer " + os.environ["QSTASH_TOKEN"],
                                   os.environ["QSTASH_URL"] + "/v2/schedules"])
 assert queues.strip() == b"[]" and os.environ["QSTASH_CURRENT_SIGNING_KEY"] == os.environ["TRIBE_SIGNING_KEY"]

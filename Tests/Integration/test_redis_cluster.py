@@ -95,7 +95,7 @@ def test_a_node_alone_is_a_cluster_of_one(node):
 
 def test_a_client_that_reads_copies_sees_what_it_has_written(cluster):
     """Each write is on all copies before it is answered."""
-    with redis.Redis(port=cluster.nodes[0].entry["resp"], db=1) as client:
+    with redis.Redis(port=cluster.nodes[0].entry["resp"], db=16) as client:
         assert client.readonly() is True
         for turn in range(50):
             for number in range(20):

@@ -38,9 +38,9 @@ def codes(node, name: str, *commands) -> list[str | None]:
 
 def test_flushdb_empties_a_cache_database_for_a_token_that_may_read_and_write_all_keys(guarded):
     with log_in(guarded, "app") as redis:
-        assert redis.pipeline([("SELECT", 7), ("SET", "a", 1), ("FLUSHDB",), ("EXISTS", "a")]) == [OK, OK, OK, 0]
+        assert redis.pipeline([("SELECT", 22), ("SET", "a", 1), ("FLUSHDB",), ("EXISTS", "a")]) == [OK, OK, OK, 0]
         assert redis.pipeline([("SELECT", 9), ("SET", "a", 1), ("FLUSHDB",), ("EXISTS", "a")]) == [OK, OK, OK, 0]
-        assert b"databases 1 to 7" in redis.pipeline([("SELECT", 8), ("FLUSHDB",)])[1].text
+        assert b"databases 16 to 22" in redis.pipeline([("SELECT", 8), ("FLUSHDB",)])[1].text
     for name in ("default", "writer", "bound"):
         assert codes(guarded, name, ("FLUSHDB",)) == ["NOPERM"]
     assert codes(guarded, "app", ("FLUSHALL",)) == ["NOPERM"]
@@ -53,9 +53,9 @@ def test_flushdb_in_a_durable_database_0_needs_admin(request, tmp_path):
     with log_in(node, "app") as redis, Connection(node.port) as client:
         wait_until(lambda: redis.call("SET", "kept", 1) == OK, "database 0 is served", 60)
         refusal = redis.call("FLUSHDB")
-        assert refusal.code == "NOPERM" and refusal.text.endswith(b"Give a cache one of the databases 1 to 7")
-        assert codes(node, "app", ("SELECT", 1), ("FLUSHDB",), ("SELECT", 0), ("FLUSHDB",)) == [None] * 3 + ["NOPERM"]
-        assert codes(node, "app", ("SELECT", 1), ("MULTI",), ("SELECT", 0), ("FLUSHDB",))[-1] == "NOPERM"
+        assert refusal.code == "NOPERM" and refusal.text.endswith(b"Give a cache one of the databases 16 to 22")
+        assert codes(node, "app", ("SELECT", 16), ("FLUSHDB",), ("SELECT", 0), ("FLUSHDB",)) == [None] * 3 + ["NOPERM"]
+        assert codes(node, "app", ("SELECT", 16), ("MULTI",), ("SELECT", 0), ("FLUSHDB",))[-1] == "NOPERM"
         for base in ("", "/db/0"):
             for path, words in (("/", ["FLUSHDB"]), ("/pipeline", [["FLUSHDB"]]), ("/multi-exec", [["FLUSHDB"]])):
                 assert b"NOPERM" in client.request(
@@ -67,12 +67,12 @@ def test_flushdb_in_a_durable_database_0_needs_admin(request, tmp_path):
 def test_flushdb_is_checked_against_the_database_that_it_will_run_in(guarded):
     assert codes(guarded, "app", ("SELECT", 8), ("SET", "kept", 1), ("FLUSHDB",)) == [None, None, "NOPERM"]
     assert codes(guarded, "app", ("MULTI",), ("SELECT", 8), ("FLUSHDB",), ("EXEC",))[2:] == ["NOPERM", "EXECABORT"]
-    assert codes(guarded, "app", ("SELECT", 8), ("MULTI",), ("SELECT", 1), ("FLUSHDB",), ("EXEC",)) == [None] * 5
+    assert codes(guarded, "app", ("SELECT", 8), ("MULTI",), ("SELECT", 16), ("FLUSHDB",), ("EXEC",)) == [None] * 5
     with Connection(guarded.port) as client:
         def post(path: str, words):
             return client.request("POST", path, tokens.bearer("app"), json.dumps(words).encode())
         for path, words in (("", ["FLUSHDB"]), ("/pipeline", [["FLUSHDB"]]), ("/multi-exec", [["FLUSHDB"]])):
-            assert b"NOPERM" in post("/db/8" + path, words).body and b"OK" in post("/db/1" + path, words).body
+            assert b"NOPERM" in post("/db/8" + path, words).body and b"OK" in post("/db/16" + path, words).body
         assert post("/db/8", ["GET", "kept"]).json() == {"result": "1"}
 
 

@@ -34,10 +34,10 @@ def test_dbsize_keeps_its_place_in_a_pipeline(cluster, database):
 
 def test_dbsize_of_the_cache_never_leaves_out_the_keys_of_a_dead_node(start_cluster):
     cluster = start_cluster(3, settings={"jobPartitions": 1})
-    run(cluster["n1"], *[("SET", number, 1) for number in range(500)], database=1)
+    run(cluster["n1"], *[("SET", number, 1) for number in range(500)], database=16)
     cluster.wait_until_copied()
     cluster["n3"].kill()
-    with RESPConnection(cluster["n1"].resp_port, database=1) as redis:
+    with RESPConnection(cluster["n1"].resp_port, database=16) as redis:
         def is_counted() -> bool:
             reply = redis.call("DBSIZE")
             assert reply == 500 if isinstance(reply, int) else reply.code == "CLUSTERDOWN"

@@ -86,11 +86,11 @@ def test_the_setting_is_checked_and_shown_as_in_redis(node):
 
 def test_evictions_are_announced_when_the_settings_file_asks(start_cluster):
     port = start_cluster(1, settings={"cache": {"memory": "16MiB", "keyspaceEvents": "Ee"}})["n1"].entry["resp"]
-    with RESPConnection(port, database=1) as db, Listener(port) as listener:
+    with RESPConnection(port, database=16) as db, Listener(port) as listener:
         for number in range(300):
             assert db.call("SET", number, b"x" * 100_000) == OK
         gone = {b"%d" % number for number in range(300) if not db.call("EXISTS", number)}
-        assert gone and set(listener.take(len(gone))) == {(b"__keyevent@1__:evicted", name) for name in gone}
+        assert gone and set(listener.take(len(gone))) == {(b"__keyevent@16__:evicted", name) for name in gone}
 
 
 def test_in_a_cluster_each_event_is_published_once_whichever_node_has_the_key(start_cluster):
@@ -98,14 +98,14 @@ def test_in_a_cluster_each_event_is_published_once_whichever_node_has_the_key(st
     cluster.wait_until_copied()
     ports = [member.entry["resp"] for member in cluster.nodes]
     names = [b"key%d" % number for number in range(30)]
-    with (RESPConnection(ports[0]) as admin, RESPConnection(ports[1], database=1) as db,
+    with (RESPConnection(ports[0]) as admin, RESPConnection(ports[1], database=16) as db,
           Listener(ports[2]) as listener):
         configure(admin, "E$x")
         assert db.call("CONFIG", "GET", "notify-keyspace-events")[1] == b"$xE"
         db.pipeline(["SET", name, 1, "PX", 100] for name in names)
         assert sorted(listener.take(60)) == sorted(
-            (b"__keyevent@1__:" + event, name) for event in (b"set", b"expired") for name in names)
+            (b"__keyevent@16__:" + event, name) for event in (b"set", b"expired") for name in names)
         wait_until(lambda: all(member.get("/v1/cluster/status")["nodes"][index]["figures"]["keys"] == 0
                                for index, member in enumerate(cluster.nodes)), "the copies have gone too")
         db.pipeline(["INCR", name] for name in names)
-        assert sorted(listener.take(30)) == sorted((b"__keyevent@1__:incrby", name) for name in names)
+        assert sorted(listener.take(30)) == sorted((b"__keyevent@16__:incrby", name) for name in names)

@@ -13,7 +13,7 @@ pytestmark = pytest.mark.clustered
 
 def allow_deadlines(node):
     """Waits until a new cluster serves hashes."""
-    with RESPConnection(node.resp_port, database=1) as db:
+    with RESPConnection(node.resp_port, database=16) as db:
         wait_until(lambda: db.call("HEXPIRE", "absent", 9, "FIELDS", 1, "a") == [-2], "fields can expire")
 
 
@@ -114,7 +114,7 @@ def test_a_new_cluster_takes_deadlines_while_a_node_is_missing(request):
     request.addfinalizer(cluster.end)
     for node in cluster.nodes[:2]:
         node.start()
-    with RESPConnection(cluster["n1"].resp_port, database=1) as db:
+    with RESPConnection(cluster["n1"].resp_port, database=16) as db:
         wait_until(lambda: isinstance(db.call("HSET", "h", "a", 1), int), "two nodes serve", 60)
         assert db.call("HEXPIRE", "h", 99, "FIELDS", 1, "a") == [1]
 
@@ -123,11 +123,11 @@ def test_a_restore_keeps_deadlines(start_cluster, tmp_path):
     origin, target = (start_cluster(count, settings=durable())["n1"] for count in (1, 3))
     for node in (origin, target):
         allow_deadlines(node)
-    for number in (0, 1, 8):
+    for number in (0, 16, 8):
         ask(origin, ["HSET", "h", "b", 2], ["HSETEX", "h", "EXAT", 4_000_000_000, "FIELDS", 1, "a", 1], number=number)
     succeed(origin, "backup", tmp_path / "file", "--cache")
     succeed(target, "restore", tmp_path / "file")
-    for number in (0, 1, 8):
+    for number in (0, 16, 8):
         assert ask(target, ["HEXPIRETIME", "h", "FIELDS", 2, "a", "b"], number=number) == [[4_000_000_000, -1]]
 
 
@@ -173,8 +173,8 @@ def test_a_backup_keeps_the_deadlines_of_fields(start_cluster, tmp_path):
     source, target, file = start_cluster(1)["n1"], start_cluster(3)["n1"], str(tmp_path / "backup")
     for node in (source, target):
         allow_deadlines(node)
-    run(source, ["HSETEX", "h", "EXAT", 4_000_000_000, "FIELDS", 1, "a", 1], database=1)
+    run(source, ["HSETEX", "h", "EXAT", 4_000_000_000, "FIELDS", 1, "a", 1], database=16)
     assert tribe("backup", file, "--cache", "--url", source.url).returncode == 0
     result = tribe("restore", file, "--url", target.url)
     assert result.returncode == 0, result
-    assert run(target, ["HEXPIRETIME", "h", "FIELDS", 1, "a"], database=1) == [[4_000_000_000]]
+    assert run(target, ["HEXPIRETIME", "h", "FIELDS", 1, "a"], database=16) == [[4_000_000_000]]

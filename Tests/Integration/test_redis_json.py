@@ -24,7 +24,7 @@ def server():
 
 @pytest.fixture
 def redis(server):
-    with RESPConnection(server.resp_port, database=1) as connection:
+    with RESPConnection(server.resp_port, database=16) as connection:
         yield connection
 
 
@@ -57,7 +57,7 @@ def test_numbers_keep_their_spelling_and_the_last_of_repeated_names_counts(redis
 
 
 def test_resp3_gets_numbers_as_numbers_and_types_in_an_array(server, key):
-    with RESPConnection(server.resp_port, protocol=3, database=1) as redis:
+    with RESPConnection(server.resp_port, protocol=3, database=16) as redis:
         assert redis.call("JSON.SET", key, "$", '[1, 1.5, "a"]') == OK
         assert redis.call("JSON.NUMINCRBY", key, "$[*]", 1) == [2, Double(b"2.5"), Null]
         assert redis.call("JSON.TYPE", key, "$[0]") == [[b"integer"]]

@@ -95,7 +95,7 @@ def test_a_library_runs_every_job_after_a_crash_of_all_nodes(three_nodes, name, 
 
 
 def test_a_library_that_uses_its_keys_one_by_one_works_on_three_nodes_in_a_cache(three_nodes):
-    check(LIBRARIES["huey"], three_nodes, "/1")
+    check(LIBRARIES["huey"], three_nodes, "/16")
 
 
 @pytest.mark.parametrize("limiter", [FixedWindow(3, 1_000, "d"), SlidingWindow(3, 1_000, "d"),

@@ -51,8 +51,8 @@ def test_a_long_pipeline_of_small_changes_finishes_between_distant_nodes():
             cluster.give_settings(node, nodes=[each.entry | {"host": "127.0.0.2"} for each in cluster.nodes])
         node = cluster.start()["n1"]
         documents = [["JSON.SET", key, "$", '{"seats":9}'] for key in keys]
-        assert send(node, "POST", "/db/1/pipeline", documents).status == 200
-        answer = send(node, "POST", "/db/1/pipeline", [["JSON.NUMINCRBY", key, "$.seats", -1] for key in keys])
+        assert send(node, "POST", "/db/16/pipeline", documents).status == 200
+        answer = send(node, "POST", "/db/16/pipeline", [["JSON.NUMINCRBY", key, "$.seats", -1] for key in keys])
         assert answer.json() == [{"result": "[8]"}] * len(keys)
 
 

@@ -56,7 +56,7 @@ def test_each_refusal_counts_once_under_its_command_and_database(cluster):
         # Celery gives a task back in this way.
         redis.pipeline([("WATCH", "unacked"), ["MULTI"], ("RPUSH", "celery", 1), ("RPUSH", "more", 1), ["EXEC"]])
         redis.pipeline([["MULTI"], ("LMOVE", "a", "b", "LEFT", "LEFT"), ["EXEC"]])
-        redis.pipeline([["MULTI"], ("SELECT", 3), ("SORT", "a", "BY", "weight:*"), ["EXEC"]])
+        redis.pipeline([["MULTI"], ("SELECT", 18), ("SORT", "a", "BY", "weight:*"), ["EXEC"]])
     wait_for(cluster["n2"], {("LMOVE", 1): 2, ("BLMOVE", 1): 1, ("WATCH", 1): 2, ("SORT", 1): 1, ("SORT", 3): 1,
                              ("EVAL", 1): 1, (SCRIPT, 1): 2, (SCRIPT, 3): 10})
     assert condition(node, "commands_refused") == 1
@@ -74,7 +74,7 @@ def test_a_probe_does_not_count_two_refusals_only_warn_and_those_over_http_count
     assert condition(node, "commands_refused") == 0
     for path, body in [("", move), ("/pipeline", [move]), ("/multi-exec", [["GET", "a"], move]),
                        ("/multi-exec", [["SORT", "a", "BY", "weight:*"]])]:
-        assert ADVICE.encode() in request(node, "POST", "/db/2" + path, json.dumps(body).encode()).body
+        assert ADVICE.encode() in request(node, "POST", "/db/17" + path, json.dumps(body).encode()).body
     wait_for(node, {("SMOVE", 2): 5, ("SORT", 2): 1})
 
 
@@ -112,7 +112,7 @@ def test_status_names_the_missing_commands_that_libraries_need_and_no_typing_mis
             assert b"unknown command" in redis.call(*words).text
         assert b"unknown subcommand" in redis.call("FUNCTION", "LOAD", "code").text
         assert isinstance(redis.call("EVAL", "return redis.call('DUMP', KEYS[1])", 1, "a"), Error)
-    assert send(node, "POST", "/db/2/pipeline", [["FCALL", "f", 0]]).status == 200
+    assert send(node, "POST", "/db/17/pipeline", [["FCALL", "f", 0]]).status == 200
 
     told = tribe("status", "--url", f"http://127.0.0.1:{node.port}")
     assert told.returncode == 0 and not condition(node, "commands_refused")

@@ -28,7 +28,7 @@ def has_run(replies, commands: list) -> bool:
 
 @pytest.fixture
 def cache(shared_cluster):
-    with RESPConnection(shared_cluster["n1"].resp_port, database=1) as redis:
+    with RESPConnection(shared_cluster["n1"].resp_port, database=16) as redis:
         yield redis
 
 
@@ -41,7 +41,7 @@ def test_a_transaction_that_needs_to_be_atomic_is_refused_whole_and_runs_in_data
     refusal = transact(cache, commands)
     assert refusal.code == "CROSSSLOT" and ADVICE.encode() in refusal.text
     with Connection(shared_cluster["n2"].port) as http:
-        assert error(post(http, "/db/1/multi-exec", commands)).endswith(refusal.text.decode())
+        assert error(post(http, "/db/16/multi-exec", commands)).endswith(refusal.text.decode())
     assert cache.call("EXISTS", *[command[1] for command in commands]) == 0
 
     tagged = for_each_key(f"{{{key}}}", *lines)
@@ -58,5 +58,5 @@ def test_the_bulk_work_of_cache_libraries_runs(shared_cluster, cache, key, lines
     commands = for_each_key(key, *lines)
     assert has_run(transact(cache, commands), commands)
     with Connection(shared_cluster["n2"].port) as http:
-        answers = post(http, "/db/1/multi-exec", commands).json()
+        answers = post(http, "/db/16/multi-exec", commands).json()
     assert [list(answer) for answer in answers] == [["result"]] * len(commands)

@@ -122,13 +122,13 @@ def test_sort_reads_patterns_in_its_own_database(node, db):
 def test_sort_does_not_reach_into_another_database(start_node, loops):
     with RESPConnection(start_node(loops=loops).resp_port) as connection:
         stored_in_database_1 = bytes.fromhex("f9c19df5c0b7fb01") + b"a"
-        connection.pipeline([["SELECT", 1], ["SET", "a", "one"], ["SELECT", 0], ["SET", "a", "zero"]])
+        connection.pipeline([["SELECT", 16], ["SET", "a", "one"], ["SELECT", 0], ["SET", "a", "zero"]])
         assert connection.call("RPUSH", "k", "a", stored_in_database_1) == 2
         assert connection.call("SORT_RO", "k", "BY", "nosort", "GET", "*") == [b"zero", None]
 
 
 def test_a_cluster_names_the_way_out_for_patterns_of_sort(start_cluster):
-    with RESPConnection(start_cluster().nodes[0].resp_port, database=1) as connection:
+    with RESPConnection(start_cluster().nodes[0].resp_port, database=16) as connection:
         wait_until(lambda: connection.call("RPUSH", "k", 2, 1) == 2, "structures are served", 60)
         assert connection.call("SORT", "k", "GET", "#") == [b"1", b"2"]
         refusal = connection.call("SORT", "k", "BY", "w*")

@@ -186,7 +186,7 @@ def expect_upgrade_to_finish(cluster):
     wait_until(lambda: "no link to n3" in send(first, "POST", FINISH, {"confirm": False}).json().get("detail", ""),
                "the finish waits for n3", 20, 0.1)
     last.start()
-    wait_until(lambda: send(first, "POST", FINISH, {"confirm": False}).json() == {"finished": False}, "n3 is back", 20)
+    wait_until(lambda: send(first, "POST", FINISH, {"confirm": False, "caches": []}).status == 200, "n3 is back", 20)
     run(first, "upgrade", "finish", "--yes")
     cluster.wait_until_settled()
     for node in cluster.nodes:

@@ -97,7 +97,7 @@ def test_a_reply_that_is_too_large_for_a_peer_names_that_limit(start_cluster):
     cluster.wait_until_copied()
     errors = set()
     for node in cluster.running():
-        with RESPConnection(node.resp_port, database=1) as client:
+        with RESPConnection(node.resp_port, database=16) as client:
             assert client.call("SET", "k", SHORT) == OK
             reply = client.call("MGET", *["k"] * (65 * MIB // len(SHORT)))
             if isinstance(reply, Error):

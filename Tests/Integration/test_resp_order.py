@@ -19,7 +19,7 @@ def cluster():
         yield cluster
 
 
-@pytest.mark.parametrize("number", [1, 8])
+@pytest.mark.parametrize("number", [16, 8])
 def test_a_lock_behind_slow_work_gets_its_whole_time(cluster, number):
     for node in cluster.nodes:
         with group(node, number) as redis:

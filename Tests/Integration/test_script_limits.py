@@ -14,7 +14,7 @@ def test_a_script_of_few_slow_commands_meets_its_time_limit(start_node):
 def test_many_declared_keys_allow_the_same_as_few(start_cluster):
     script = "for _, key in ipairs(KEYS) do redis.call('EXISTS', key) end return redis.call('EXISTS', ARGV[1])"
     cluster = start_cluster(2, settings={"jobPartitions": 1})
-    with RESPConnection(cluster["n1"].resp_port, database=1) as redis:
+    with RESPConnection(cluster["n1"].resp_port, database=16) as redis:
         for count in (4_000, 17, 16):
             keys = [f"{{{count}}}session:{number:08}" for number in range(count)]
             assert redis.call("EVAL", script, count, *keys, f"{{{count}}}other") == 0

@@ -36,7 +36,7 @@ def ports(request):
 
 @pytest.fixture
 def db(ports):
-    with RESPConnection(ports[1], database=1) as connection:
+    with RESPConnection(ports[1], database=16) as connection:
         yield connection
 
 
@@ -62,7 +62,7 @@ def test_a_script_makes_up_keys_within_a_transaction(db, key, database, other, a
 
 
 def test_a_watched_key_stops_a_script(ports, db, key):
-    with RESPConnection(ports[1], database=1) as other:
+    with RESPConnection(ports[1], database=16) as other:
         assert (db.call("WATCH", key), other.call("SET", key, 1)) == (OK, OK)
     assert db.pipeline([["MULTI"], ["EVAL", CHAIN, 0, key], ["EXEC"], ["GET", key]])[2:] == [NullArray, b"1"]
 
@@ -76,7 +76,7 @@ def test_a_script_sees_all_keys(ports, db):
             cursor, found = step[1], found + #step[2]
         until cursor == '0'
         return {found, #redis.call('KEYS', 'a*'), redis.call('DBSIZE')}"""
-    assert db.pipeline([["SELECT", 6], ["EVAL", text, 0]]) == [OK, [100, 50, 100]]
+    assert db.pipeline([["SELECT", 21], ["EVAL", text, 0]]) == [OK, [100, 50, 100]]
     with Connection(ports[0]) as client:
         assert run(client, "EVAL", "return redis.call('KEYS', 'a1')", 0) == []
 
@@ -92,7 +92,7 @@ def test_scripts_are_atomic_beside_transactions_and_each_other(ports, key):
     accounts = [f"{key}:{number}" for number in range(7)]
 
     def work(worker: int):
-        with RESPConnection(ports[1], database=1) as db:
+        with RESPConnection(ports[1], database=16) as db:
             for turn in range(70):
                 source, target = accounts[(worker + turn) % 7], accounts[(worker + 3 * turn + 1) % 7]
                 steps = [["DECR", source], ["INCR", target]]
@@ -131,9 +131,9 @@ def test_status_and_reload_name_what_a_cluster_would_refuse(start_cluster):
         output = subprocess.check_output([first.program, command, "--url", first.url], text=True)
         return " ".join(output.split())
 
-    with RESPConnection(first.entry["resp"], database=1) as db:
+    with RESPConnection(first.entry["resp"], database=16) as db:
         db.pipeline([["MSET", "a", 1, "b", 2], ["MSETNX", "{a}1", 1, "{a}2", 2], ["EVAL", MOVE, 1, "c", "{c}1", "{c}2"],
-                     ["SELECT", 0], ["MSETNX", "a", 1, "b", 2], ["EVAL", MOVE, 0, "a", "b"], ["SELECT", 1]])
+                     ["SELECT", 0], ["MSETNX", "a", 1, "b", 2], ["EVAL", MOVE, 0, "a", "b"], ["SELECT", 16]])
         db.pipeline([["MULTI"], ["SET", "a", 1], ["SET", "b", 2], ["EXEC"]])
         assert "warning" not in tribe("status") and "would refuse" not in tribe("status")
         db.pipeline([["MSETNX", "a", 1, "b", 2], ["EVAL", MOVE, 0, "a", "b"], ["EVAL", "return 1", 2, "a", "b"],

@@ -28,7 +28,7 @@ def owner(cluster, number: int):
     return cluster[cluster["n1"].get("/v1/cluster/partitions")["partitions"][partition]["primary"]]
 
 
-@pytest.mark.parametrize("nodes, number", [(1, 0), (3, 0), (3, 1)])
+@pytest.mark.parametrize("nodes, number", [(1, 0), (3, 0), (3, 16)])
 def test_edits_before_and_after_an_ended_script_reach_the_copies(start_cluster, nodes, number):
     cluster = start_cluster(nodes, settings=durable())
     asked = cluster.others(owner(cluster, number))[0] if nodes > 1 else cluster["n1"]

@@ -246,7 +246,7 @@ def test_a_script_whose_node_dies_leaves_nothing_and_texts_reach_every_node(star
     # Long enough to travel in several parts.
     add = "return {redis.call('INCR', 'a'), redis.call('INCR', 'b')} --" + "x" * 100_000
     half = "redis.call('INCR', 'a') redis.log(redis.LOG_WARNING, 'half') while true do end"
-    with (RESPConnection(doomed.resp_port, database=1) as first,
+    with (RESPConnection(doomed.resp_port, database=16) as first,
           RESPConnection(cluster.others(doomed)[0].resp_port) as second):
         # An empty name does not count for routing, so it may belong to another loop or node.
         for number in range(8):

@@ -31,8 +31,8 @@ def files(node: ClusterMember) -> list[str]:
 
 
 def client(node: ClusterMember) -> RESPConnection:
-    """In database 1, which is a cache."""
-    return RESPConnection(node.entry["resp"], database=1)
+    """In database 16, which is a cache."""
+    return RESPConnection(node.entry["resp"], database=16)
 
 
 def fill(node: ClusterMember, count: int = KEYS, value: str = "value"):

@@ -245,7 +245,7 @@ def test_every_command_is_answered_and_ends_no_node(sweep):
     # The databases are emptied last, so that all other calls find keys in them.
     for call in sorted(calls, key=lambda call: call.is_sweeping):
         ways = [plainly, inside_multi, as_a_get_route] + [behind_a_write_inside_multi] * (not call.keys)
-        for database, way in itertools.product((1, 0), ways):
+        for database, way in itertools.product((16, 0), ways):
             sweep.command(call, database, way, is_apart=False)
             if database == 1 and len(call.keys) > 1:
                 sweep.command(call, database, way, is_apart=True)

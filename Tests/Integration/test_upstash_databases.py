@@ -62,12 +62,12 @@ def test_the_sliding_window_of_upstash_works_with_the_plain_url(node, key):
 def test_errors_name_the_way_out_on_both_fronts(start_cluster):
     advice = "use database 0, which keeps its keys together"
     member = start_cluster(2).nodes[0]
-    with Connection(member.port) as client, RESPConnection(member.entry["resp"], database=1) as db:
+    with Connection(member.port) as client, RESPConnection(member.entry["resp"], database=16) as db:
         for words in (["RPOPLPUSH", "cross-1", "cross-2"], ["EVAL", "return 1", 2, "cross-1", "cross-2"],
                       ["EVAL", "return redis.call('GET', 'a')", 0], ["EVAL", "return redis.call('KEYS', '*')", 0]):
             assert advice.encode() in db.call(*words).text
-            assert advice in error(post(client, "/db/1", words))
-            assert advice in post(client, "/db/1/pipeline", [words]).json()[0]["error"]
+            assert advice in error(post(client, "/db/16", words))
+            assert advice in post(client, "/db/16/pipeline", [words]).json()[0]["error"]
 
 
 @alone

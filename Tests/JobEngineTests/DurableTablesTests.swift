@@ -92,17 +92,17 @@ struct DurableTablesTests {
         #expect(throws: DatabaseFault.self) { try tables.perform(page, at: 0) }
     }
 
-    @Test func anOldStrayRowIsNoPartOfDatabaseZero() throws {
+    @Test(arguments: [0, 1, 7] as [UInt8]) func anOldStrayRowIsNoPartOfALaterDatabase(number: UInt8) throws {
         try claim()
-        try jobs.machine.database.execute("INSERT INTO chunks VALUES (1, 0, 0, x'')")
+        try jobs.machine.database.execute("INSERT INTO chunks VALUES ((\(number) << 53) + 1, 0, 0, x'')")
         #expect(try DurableTables(jobs.machine.database).damagedDatabases() == [])
-        var first = DurableAppend(epoch: try claim(database: 0), number: 1)
+        var first = DurableAppend(epoch: try claim(database: number), number: 1)
         first.base = [1]
-        try call(.append(first), database: 0)
+        try call(.append(first), database: number)
         try jobs.machine.durableTables.saveRows()
         #expect(try DurableTables(jobs.machine.database).damagedDatabases() == [])
-        try jobs.machine.database.execute("DELETE FROM groups WHERE id = 0")
-        #expect(try DurableTables(jobs.machine.database).damagedDatabases() == [0])
+        try jobs.machine.database.execute("DELETE FROM groups WHERE id = \(number)")
+        #expect(try DurableTables(jobs.machine.database).damagedDatabases() == [number])
     }
 
     @Test func aRowOfNoDatabaseIsDamageOnlyIfALogLacksIt() throws {

@@ -47,14 +47,16 @@ struct BackupReaderTests {
         }
     }
 
-    @Test func theFormatSaysWhetherDatabaseZeroIsDurable() throws {
+    @Test(arguments: [BackupFormat.durableZero, .allDurable]) func theChecksumsCoverTheFormat(format: BackupFormat)
+        throws
+    {
         var header = BackupHeader(cluster: "shop", version: "1", time: 5, jobPartitions: 0, hasCache: false)
-        header.hasDurableZero = true
+        header.format = format
         var bytes = Array(Self.frames([.header(header), .end]).joined())
         var reader = BackupReader()
         let blocks = try reader.read(bytes.span)
-        #expect(bytes[8] == 2 && blocks == [.header(header), .end])
-        bytes[8] = 1
+        #expect(bytes[8] == format.rawValue && blocks == [.header(header), .end])
+        bytes[8] -= 1
         #expect(!Self.isSound(bytes))
     }
 

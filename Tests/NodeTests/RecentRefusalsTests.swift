@@ -10,7 +10,7 @@ struct RecentRefusalsTests {
     @Test func aRefusalIsShownForAnHour() {
         var refusals = RecentRefusals()
         for minute in [0, 30, 30] as [UInt64] {
-            refusals.count("LMOVE", in: .httpCache, now: MonotonicTime(milliseconds: minute * 60_000))
+            refusals.count("LMOVE", in: .zero, now: MonotonicTime(milliseconds: minute * 60_000))
         }
         #expect(refusals.finding(now: .zero + .minutes(59))?.text.contains("LMOVE in database 0 (3).") == true)
         #expect(refusals.finding(now: .zero + .minutes(60))?.text.contains("LMOVE in database 0 (2).") == true)
@@ -20,8 +20,8 @@ struct RecentRefusalsTests {
 
     @Test func theMostFrequentCallsComeFirstAndTheListIsShort() throws {
         var refusals = RecentRefusals()
-        for database in DatabaseID.allVolatile { refusals.count("SORT", in: database, now: 0) }
-        for _ in 0..<2 { refusals.count("WATCH", in: .httpCache, now: 0) }
+        for database in DatabaseNumber.all { refusals.count("SORT", in: database, now: 0) }
+        for _ in 0..<2 { refusals.count("WATCH", in: .zero, now: 0) }
         let warning = try #require(refusals.finding(now: 0)).text
         #expect(warning.contains(": WATCH in database 0 (2), SORT in database 0 (1), "))
         #expect(warning.contains("SORT in database 6 (1), and others."))

@@ -91,7 +91,7 @@ extension JobsCommand {
                 let answer = try options.client().request("POST", "/v1/cluster/jobs/salvage")
                 guard let document = try? JSONDocument(answer.body) else { return Terminal.print(json: answer.body) }
                 if options.json { Terminal.print(json: answer.body) } else { printSummary(of: document) }
-                let failures = document.strings("failures")
+                let failures = document.root.strings("failures")
                 guard failures.isEmpty else {
                     throw CommandFailure(kind: .negative, message: failures.joined(separator: "\n"))
                 }
@@ -102,7 +102,7 @@ extension JobsCommand {
             let count = { document.root.member($0)?.integer(as: Int.self) ?? 0 }
             HostProcess.writeToStandardOutput("\(count("salvaged")) jobs salvaged, \(count("lost")) lost\n")
             JobsCommand.printLosses(in: document)
-            for note in document.strings("notes") {
+            for note in document.root.strings("notes") {
                 HostProcess.writeToStandardOutput(Terminal.plain(note) + "\n")
             }
         }

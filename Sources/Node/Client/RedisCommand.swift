@@ -21,7 +21,7 @@ package struct RedisCommand: ParsableCommand {
 
     @Option(
         name: [.customShort("n", allowingJoined: true), .customLong("database")],
-        help: ArgumentHelp("The database, 0 to 15. (default: the token's, or 0)", valueName: "number"))
+        help: ArgumentHelp("The database, 0 to 22. (default: the token's, or 0)", valueName: "number"))
     var database: Int?
 
     @OptionGroup var options: ClientOptions
@@ -35,7 +35,7 @@ package struct RedisCommand: ParsableCommand {
         // Everything behind the first word belongs to the Redis command, and ArgumentParser counts these too.
         if words.first == "--help" || words.first == "-h" { throw CleanExit.helpRequest(Self.self) }
         if command.isEmpty { throw ValidationError("which command? For example: tribe redis GET greeting") }
-        if let database, !(0...15).contains(database) { throw ValidationError("-n, --database: a number from 0 to 15") }
+        if let database, !(0...22).contains(database) { throw ValidationError("-n, --database: a number from 0 to 22") }
         if let option = misplacedOption {
             throw ValidationError("put \(option) before the command. To send it as a word, put -- before the command")
         }

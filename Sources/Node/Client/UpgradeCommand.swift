@@ -8,6 +8,10 @@ package struct UpgradeCommand: ParsableCommand {
 
     package init() {}
 
+    static func check(caches: [Int]) throws {
+        guard caches.allSatisfy((1...7).contains) else { throw ValidationError("--cache: a number from 1 to 7") }
+    }
+
     struct Finish: ParsableCommand {
         static let configuration = CommandConfiguration(
             abstract: "Switch on what the previous release cannot read, and end the way back to it.",
@@ -15,40 +19,101 @@ package struct UpgradeCommand: ParsableCommand {
                 Run it once, at any node, when all nodes have run well on this release. It is refused while a node is \
                 absent or older, and names those. A new cluster does not need it. The token needs the role admin.
 
+                The keys of Redis databases 1 to 7 move to disk, and their clients wait meanwhile. If you use one as a \
+                cache, first add 15 to the number in its URL, and then name it with --cache.
+
                 EXAMPLES
                   tribe upgrade finish
+                  tribe upgrade finish --cache 1 --yes
                 """)
 
-        @Flag(help: "Do not ask.")
+        @Option(
+            help: ArgumentHelp(
+                "This one of 1 to 7 is a cache: its keys stay in memory, as database n + 15. Repeatable.",
+                valueName: "n"))
+        var cache: [Int] = []
+
+        @Flag(help: "Empty such a cache if clients still use its old number, instead of refusing.")
+        var force = false
+
+        @Flag(help: "Do not ask. All databases move to disk that --cache does not name.")
         var yes = false
 
         @OptionGroup var options: ClientOptions
 
+        private struct Database {
+            let number: Int
+            let keys: Int
+            let bytes: Int
+            let tokens: [String]
+        }
+
         private static let warning =
             "Afterwards there is no way back: the previous release can no longer join this cluster.\n"
+        /// Milliseconds beyond --timeout, in which the node weighs all keys and waits for the move to begin.
+        private static let extraTime = 120_000
+
+        func validate() throws { try UpgradeCommand.check(caches: cache) }
 
         func run() throws {
             try reportingFailures {
-                var answer = try send(isConfirmed: false)
+                var answer = try send(isConfirmed: false, caches: Set(cache))
                 let document = try JSONDocument(answer)
                 let wasFinished = document.root.member("finished")?.boolean == true
                 if !wasFinished {
+                    let caches = chooseCaches(among: Self.databasesInUse(document))
                     HostProcess.writeToStandardError(Self.warning)
                     guard yes || Terminal.confirmOrAskForYes("Finish the upgrade?") else {
                         throw CommandFailure(kind: .negative, message: "the upgrade is not finished")
                     }
-                    answer = try send(isConfirmed: true)
+                    answer = try send(isConfirmed: true, caches: caches)
                 }
                 guard !options.json else { return Terminal.print(json: answer) }
                 HostProcess.writeToStandardOutput("the upgrade \(wasFinished ? "was already" : "is") finished\n")
             }
         }
 
-        private func send(isConfirmed: Bool) throws -> [UInt8] {
+        /// Shows the databases, and asks about each that has keys.
+        private func chooseCaches(among databases: [Database]) -> Set<Int> {
+            var caches = Set(cache)
+            guard !databases.isEmpty else { return caches }
+            let rows = databases.map {
+                let fate = caches.contains($0.number) ? "stay a cache, as \($0.number + 15)" : "move to disk"
+                let tokens = $0.tokens.isEmpty ? "-" : Terminal.plain($0.tokens.joined(separator: ", "))
+                return ["\($0.number)", "\($0.keys)", ByteText.rounded($0.bytes), fate, tokens]
+            }
+            HostProcess.writeToStandardError(Terminal.table([["DATABASE", "KEYS", "SIZE", "WILL", "TOKENS"]] + rows))
+
+            guard !yes, HostProcess.isTerminal(descriptor: 0) else { return caches }
+            for number in databases.filter({ $0.keys > 0 }).map(\.number) where !caches.contains(number) {
+                let question = "Is database \(number) a cache, whose clients now use \(number + 15)?"
+                if Terminal.confirm(question) { caches.insert(number) }
+            }
+            return caches
+        }
+
+        private static func databasesInUse(_ answer: JSONDocument) -> [Database] {
+            var databases: [Database] = []
+            guard var elements = answer.root.member("databases")?.elements else { return [] }
+            while let element = elements.next() {
+                databases.append(
+                    Database(
+                        number: element.count("number"), keys: element.count("keys"), bytes: element.count("bytes"),
+                        tokens: element.strings("tokens")))
+            }
+            return databases.filter { $0.keys > 0 || !$0.tokens.isEmpty }
+        }
+
+        private func send(isConfirmed: Bool, caches: Set<Int>) throws -> [UInt8] {
             var json = JSONWriter()
-            json.object { $0.member("confirm", isConfirmed) }
+            json.object { json in
+                json.member("confirm", isConfirmed)
+                json.array("caches") { json in for number in caches.sorted() { json.integer(number) } }
+                json.member("force", force)
+            }
             return try options.client().request(
-                "POST", "/v1/cluster/upgrade/finish", headers: [("Content-Type", "application/json")], body: json.bytes
+                "POST", "/v1/cluster/upgrade/finish", headers: [("Content-Type", "application/json")], body: json.bytes,
+                waitingFor: Self.extraTime
             ).body
         }
     }

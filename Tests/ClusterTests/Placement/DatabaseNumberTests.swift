@@ -2,20 +2,29 @@ import Cluster
 import Testing
 
 struct DatabaseNumberTests {
+    private func selected(hasOldNumbers: Bool) -> [DatabaseID] {
+        DatabaseNumber.all.map { DatabaseID($0, hasDurableDatabases: true, hasOldNumbers: hasOldNumbers) }
+    }
+
     /// Keys, snapshots and backups hold the stored numbers, so they must never change.
     @Test func numbersSelectTheDatabasesThatReleasesStoredThemIn() {
-        let withDisk = DatabaseNumber.all.map { DatabaseID($0, hasDurableDatabases: true).index }
-        let withoutDisk = DatabaseNumber.all.map { DatabaseID($0, hasDurableDatabases: false).index }
-        #expect(withDisk == [24, 1, 2, 3, 4, 5, 6, 7, 16, 17, 18, 19, 20, 21, 22, 23])
-        #expect(withoutDisk == Array(0...15))
+        let fromEight = Array(16...23) + Array(1...7)
+        #expect(selected(hasOldNumbers: true).map(\.index) == [24] + Array(1...7) + fromEight)
+        #expect(selected(hasOldNumbers: false).map(\.index) == Array(24...31) + fromEight)
     }
 
-    @Test(arguments: [false, true]) func aDatabaseIsShownByTheNumberThatSelectsIt(hasDurableDatabases: Bool) {
-        let shown = DatabaseNumber.all.map { DatabaseID($0, hasDurableDatabases: hasDurableDatabases).shown }
-        #expect(shown == DatabaseNumber.all)
+    @Test func aDatabaseIsShownByTheNumberThatSelectsIt() {
+        #expect(selected(hasOldNumbers: false).map(\.shown) == DatabaseNumber.all)
+        #expect(selected(hasOldNumbers: true).map(\.oldNumber.index) == Array(0...15) + Array(1...7))
     }
 
-    @Test(arguments: [-1, 16, 24, 256, Int64.max]) func otherNumbersNameNoDatabase(number: Int64) {
+    @Test func databasesZeroToEightShareTheirHomeButNoPartition() {
+        let partitions = DatabaseID.allDurable.compactMap(\.partition)
+        #expect(partitions.map(\.home.rawValue) == Array(repeating: 8, count: 8) + Array(8...15))
+        #expect(partitions.map { Int($0.rawValue) }.sorted() == Array(PartitionID.durable))
+    }
+
+    @Test(arguments: [-1, 23, 24, 256, Int64.max]) func otherNumbersNameNoDatabase(number: Int64) {
         #expect(DatabaseNumber(exactly: number) == nil)
     }
 }

@@ -43,7 +43,7 @@ def plain(reply):
 class Front:
     """One database of a node, over RESP or REST. The default is a cache."""
 
-    def __init__(self, node, database=1, is_rest=False):
+    def __init__(self, node, database=16, is_rest=False):
         self.node = node
         self.database = database
         self.is_rest = is_rest

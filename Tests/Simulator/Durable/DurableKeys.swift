@@ -8,10 +8,9 @@ import TestSupport
 struct DurableKeys: ~Copyable {
     var table: CacheTable
     private var clock: HybridClock
+    private let names: [[UInt8]]
+    private let historyName: [UInt8]
 
-    static let database = DatabaseID.durableZero
-    private static let names = DurableRequest.keys.map { stored("key\($0)") }
-    private static let historyName = stored("history")
     /// Two such elements make a list a tree.
     private static let elementBytes = 600
 
@@ -19,7 +18,9 @@ struct DurableKeys: ~Copyable {
         func invalidBefore(_ tag: UInt64) -> UInt64 { 0 }
     }
 
-    init(machine: Int, using random: inout SeededRandom) {
+    init(_ database: DatabaseID, machine: Int, using random: inout SeededRandom) {
+        names = DurableRequest.keys.map { Self.stored("key\($0)", in: database) }
+        historyName = Self.stored("history", in: database)
         // One loop of many has few partitions, which keeps the search for expired keys short.
         var settings = CacheTable.Settings(
             loop: 8, loopCount: 64, seed: 7, secret: HashSecret(using: &random), reservation: 256 << 20, policy: .evict)
@@ -39,18 +40,18 @@ struct DurableKeys: ~Copyable {
 
     /// Every key as it would be logged, whether or not it has expired.
     var contents: [[UInt8]?] {
-        (Self.names + [Self.historyName]).map { table.peek(table.key($0.span), now: 0, tags: NoTags())?.encoded }
+        (names + [historyName]).map { table.peek(table.key($0.span), now: 0, tags: NoTags())?.encoded }
     }
 
     mutating func run(_ request: DurableRequest, now: WallTime) -> DurableReply {
-        let name = Self.names[request.key]
+        let name = names[request.key]
         if request.action != .peek { _ = table.get(table.key(name.span), now: now.milliseconds, tags: NoTags()) }
         let reply = DurableReply(id: request.id, position: historyList.count, found: value(name, now), ranAt: now)
         guard request.isWrite else { return reply }
         do {
             try change(name, request, now)
             let element = reply.bytes
-            try edit(Self.historyName, now) { $0.append(element.span) }
+            try edit(historyName, now) { $0.append(element.span) }
         } catch {
             preconditionFailure("request \(request.id) has failed: \(error)")
         }
@@ -59,12 +60,12 @@ struct DurableKeys: ~Copyable {
 
     /// For `Mutant.expireOnStandby`.
     mutating func removeExpiredUnlogged(now: WallTime) {
-        for name in Self.names where value(name, now) == 0 && value(name, 0) != 0 { remove(name, now) }
+        for name in names where value(name, now) == 0 && value(name, 0) != 0 { remove(name, now) }
         table.clearChanges()
     }
 
     private var historyList: Elements {
-        let name = Self.historyName
+        let name = historyName
         return table.peek(table.key(name.span), now: 0, tags: NoTags())?.structure ?? Elements()
     }
 
@@ -120,7 +121,7 @@ struct DurableKeys: ~Copyable {
         _ = table.remove(table.key(name.span), now: now.milliseconds, version: clock.stamp(now: now), tags: NoTags())
     }
 
-    private static func stored(_ name: String) -> [UInt8] {
+    private static func stored(_ name: String, in database: DatabaseID) -> [UInt8] {
         let bytes = Array(name.utf8)
         return database.key(for: bytes.span)
     }

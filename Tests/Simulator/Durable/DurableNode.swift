@@ -21,13 +21,13 @@ final class DurableNode {
     private static let tickInterval: Interval = 250
 
     /// The limits are so small that records span chunks, and that each run meets compactions and backlogs.
-    init(machine: Int, mutant: Mutant?, using random: inout SeededRandom) {
+    init(_ database: DatabaseID, machine: Int, mutant: Mutant?, using random: inout SeededRandom) {
         var limits = DurableLimits()
         limits.chunkBytes = .random(in: 500...4_000, using: &random)
         (limits.tailBytesMin, limits.backlogBytesMax, limits.dropKeysMax) = (2_000, 3_000, 4)
         limits.fixedKeyBytes = 2_000
-        core = DurableCore(DurableKeys.database, limits)
-        keys = DurableKeys(machine: machine, using: &random)
+        core = DurableCore(database, limits)
+        keys = DurableKeys(database, machine: machine, using: &random)
         self.mutant = mutant
     }
 

@@ -13,6 +13,7 @@ struct DurableProcess: SimulatedProcess {
     private(set) var log: JobProcess
     /// The news of `log` that is not about calls.
     var news: [JobProcess.News] = []
+    private let database: DatabaseID
     private let mutant: Mutant?
     private var random: SeededRandom
     /// The node's latest call. It ignores the answers to earlier ones.
@@ -42,7 +43,8 @@ struct DurableProcess: SimulatedProcess {
         var start = start
         random = SeededRandom(seed: start.random.next())
         mutant = start.configuration.mutant
-        node = DurableNode(machine: start.machine, mutant: mutant, using: &random)
+        database = start.configuration.database
+        node = DurableNode(database, machine: start.machine, mutant: mutant, using: &random)
         log = JobProcess(start)
     }
 
@@ -103,7 +105,7 @@ struct DurableProcess: SimulatedProcess {
         guard call.sendAt <= now || leader != nil && leader != call.attempt?.member else { return }
         if call.attempt != nil { lastLeader = nil }
         let member = leader ?? lastLeader ?? (log.peers + [log.own]).randomElement(using: &random)!
-        let (number, body) = (random.next() as UInt64, DurableLogCall(database: 0, call.request))
+        let (number, body) = (random.next() as UInt64, DurableLogCall(database: database.shown.value, call.request))
         (call.attempt, call.sendAt) = ((number, member), now + Self.silenceMax)
         self.call = call
         let bytes =

@@ -16,6 +16,8 @@ package struct RaftProcess: SimulatedProcess {
         /// For a `JobProcess`.
         let files = JobFiles()
         var mayLoseFile = true
+        /// For a `DurableProcess`.
+        var database = DatabaseID.durableZero
         /// A copy without other members and without a ring sometimes refuses all commands.
         var mayFillDisk = false
         /// The bandwidth for entries to the last machine. Nil for no limit.

@@ -83,6 +83,9 @@ package struct RaftRun {
         let (watch, nemesis) = (DurableWatch(seed: seed), RaftNemesis(seed: seed))
         // A run whose only voter loses its file has no final history to check.
         for machine in world.machines { machine.configuration.mayLoseFile = false }
+        // One of the databases 0 to 7. Seven is prime to the other choices that follow from the seed.
+        let database = DatabaseID.allDurable[seed % 10 == 0 ? 0 : 1 + Int(seed % 7)]
+        for machine in world.machines { machine.configuration.database = database }
         world.afterTurn = { world, machine in watch.check(at: machine, in: world) }
         if !schedule.faults.isEmpty { watch.onElection = { nemesis.strike($0, in: $1) } }
         if schedule.faults.contains(where: { $0.family == .power }) { watch.onReply = { nemesis.cutAllPower(in: $0) } }

@@ -22,7 +22,7 @@ from servers import Redis, Server
 
 SERVER_CORE, CLIENT_CORE = "0", "1"
 # A Redis database that is a cache at Tribe. Redis is asked for the same one.
-CACHE = 1
+CACHE = 16
 CONNECTIONS = 50
 VALUE_BYTES = 100
 KEYS_COUNT = 100_000

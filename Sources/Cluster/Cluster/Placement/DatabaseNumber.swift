@@ -1,12 +1,16 @@
-/// The number by which a Redis client names a database.
+/// The number by which a Redis client names a database: 0 to 15 are durable, and 16 to 22 are caches. A default Redis
+/// has no database above 15, so no application lands in a cache by accident.
 ///
 /// It differs from the `DatabaseID` that the keys are stored under, and what it means depends on the node.
-/// `LiveSettings.database` says which database it selects, and `DatabaseID.shown` leads back.
+/// `LiveSettings.database` says which database it selects, and `LiveSettings.number` leads back.
 package struct DatabaseNumber: Hashable, Sendable, CustomStringConvertible {
-    package static let count = 16
+    package static let count = 23
     package static var zero: DatabaseNumber { DatabaseNumber(unchecked: 0) }
     /// In the order of `index`.
     package static var all: [DatabaseNumber] { (0..<UInt8(count)).map(DatabaseNumber.init(unchecked:)) }
+
+    /// The distance from a cache's old number to its new one.
+    static let cacheOffset: UInt8 = 15
 
     package let value: UInt8
 
@@ -18,6 +22,17 @@ package struct DatabaseNumber: Hashable, Sendable, CustomStringConvertible {
     }
 
     package var index: Int { Int(value) }
+
+    /// Whether it is one of 1 to 7, which select the caches until they have moved (Durable rule 13).
+    package var isOld: Bool { (1...7).contains(value) }
+
+    /// Whether it is one of 16 to 22.
+    package var isCache: Bool { value > Self.cacheOffset }
+
+    /// The cache that has this as its old or its new number.
+    package var cache: DatabaseID? {
+        isOld ? DatabaseID(stored: value) : isCache ? DatabaseID(stored: value - Self.cacheOffset) : nil
+    }
 
     package var description: String { "\(value)" }
 }

@@ -26,6 +26,12 @@ package struct RestoreCommand: ParsableCommand {
     @Flag(help: "Restore every queue paused, so that no worker gets a job: for a drill.")
     var paused = false
 
+    @Option(
+        help: ArgumentHelp(
+            "In a backup from before 0.12.0 was finished, this one of 1 to 7 is a cache: restore it as n + 15. Repeatable.",
+            valueName: "n"))
+    var cache: [Int] = []
+
     @OptionGroup var options: ClientOptions
 
     /// Milliseconds beyond --timeout for one piece: the node checks a partition's whole file after its last one.
@@ -55,6 +61,8 @@ package struct RestoreCommand: ParsableCommand {
 
     package init() {}
 
+    package func validate() throws { try UpgradeCommand.check(caches: cache) }
+
     package func run() throws {
         try reportingFailures {
             let backup = try BackupFile(file)
@@ -65,7 +73,7 @@ package struct RestoreCommand: ParsableCommand {
                 throw CommandFailure(kind: .negative, message: "the node has not confirmed the restore: run it again")
             }
             if options.json { Terminal.print(json: last) } else { HostProcess.writeToStandardOutput(text(document)) }
-            for warning in document.strings("warnings") {
+            for warning in document.root.strings("warnings") {
                 HostProcess.writeToStandardError("tribe: \(Terminal.plain(warning))\n")
             }
             let losses = losses(in: document)
@@ -84,16 +92,24 @@ package struct RestoreCommand: ParsableCommand {
                 "\(lost) never-evicted entries, such as lists, were left out: raise "
                     + "cache.memory, and restore again into a cluster without jobs")
         }
+        guard var diverted = answer.root.member("diverted")?.elements else { return losses }
+        while let entry = diverted.next() {
+            let (keys, database, cache) = (entry.count("keys"), entry.count("database"), entry.count("cache"))
+            losses.append(
+                "\(keys) keys of database \(database) did not fit there, and are in the cache \(cache): raise cache.memory "
+                    + "or give --cache \(database), and restore again into a cluster without jobs")
+        }
         return losses
     }
 
     /// Returns the answer to the last piece.
     private func upload(_ backup: BackupFile, _ client: NodeClient, restarts: Int = 0) throws -> [UInt8] {
         var last: [UInt8] = []
+        let caches = cache.isEmpty ? "" : "&caches=" + cache.map(String.init).joined(separator: ",")
         do {
             try backup.forEachPiece(saying: "restored") { offset, bytes in
                 let answer = try client.ask(
-                    "POST", "/v1/restore?offset=\(offset)&paused=\(paused)",
+                    "POST", "/v1/restore?offset=\(offset)&paused=\(paused)\(caches)",
                     headers: [("Content-Type", "application/octet-stream")], body: bytes, waitingFor: Self.pieceTime)
                 guard answer.status == 200 else { throw Refusal(answer, at: offset) }
                 last = answer.body
@@ -111,7 +127,7 @@ package struct RestoreCommand: ParsableCommand {
     }
 
     private func text(_ answer: JSONDocument) -> String {
-        let count = { answer.root.member($0)?.integer(as: Int.self) ?? 0 }
+        let count = { answer.root.count($0) }
         var text =
             "restored \(count("jobs")) jobs, \(count("settings")) settings and \(count("cacheEntries")) cache entries\n"
         if count("groupKeys") > 0 { text += "restored \(count("groupKeys")) keys of durable databases\n" }
@@ -122,15 +138,5 @@ package struct RestoreCommand: ParsableCommand {
         if paused { text += "all queues are paused: `tribe queues resume NAME` starts one\n" }
         text += "pushes and schedules, if there are any, stay paused until `tribe jobs resume`\n"
         return text + "`tribe status --wait all` returns once the jobs have all their copies\n"
-    }
-}
-
-extension JSONDocument {
-    /// The strings of an array at the top level. Empty if there is no such member.
-    func strings(_ name: String) -> [String] {
-        var strings: [String] = []
-        guard var elements = root.member(name)?.elements else { return [] }
-        while let element = elements.next() { strings.append(element.string ?? "") }
-        return strings
     }
 }

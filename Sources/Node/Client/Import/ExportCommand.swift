@@ -40,7 +40,7 @@ package struct ExportCommand: ParsableCommand {
 
     package func validate() throws {
         guard target.count == 1 else { throw ValidationError("name one target, such as redis://new:6379") }
-        if let database, !(0...15).contains(database) { throw ValidationError("--database: a number from 0 to 15") }
+        if let database, !(0...22).contains(database) { throw ValidationError("--database: a number from 0 to 22") }
     }
 
     package func run() throws {

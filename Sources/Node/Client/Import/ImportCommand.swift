@@ -44,7 +44,7 @@ package struct ImportCommand: ParsableCommand {
 
     package func validate() throws {
         guard source.count == 1 else { throw ValidationError("name one source, such as redis://old:6379") }
-        if let database, !(0...15).contains(database) { throw ValidationError("--database: a number from 0 to 15") }
+        if let database, !(0...22).contains(database) { throw ValidationError("--database: a number from 0 to 22") }
     }
 
     package func run() throws {
@@ -55,7 +55,6 @@ package struct ImportCommand: ParsableCommand {
             let into = try node.redisURL(to, option: "--to", database: database, other: from)
             let report = try options.copy(
                 from: (from, sourceCa), to: (into, node.certificatesFile), extras: extras.treatment)
-            try warnOfDatabase(into.database ?? 0)
             // The target of --to may be another cluster than the one that the options name.
             if to == nil || options.url != nil { Self.printWarnings(of: node) }
             try extras.requireMatch(in: report)
@@ -66,14 +65,6 @@ package struct ImportCommand: ParsableCommand {
         guard let start = try? StoredFile(path).bytes(at: 0, RedisDump.startBytes), let dump = RedisDump(start: start)
         else { return }
         throw CommandFailure(kind: .usage, message: "the source is not a URL: \(dump.advice)")
-    }
-
-    private func warnOfDatabase(_ number: Int) throws {
-        let isChosen = try database != nil || to.map { try RedisURL($0, name: "--to") }?.database != nil
-        guard !isChosen, (1...7).contains(number) else { return }
-        HostProcess.writeToStandardError(
-            "warning: the keys went to database \(number). Databases 1 to 7 are a cache and evict keys; --database "
-                + "with 0 or 8 to 15 copies them to disk\n")
     }
 
     /// The imported keys may not be saved, for example. Prints nothing if the token may not read the status.

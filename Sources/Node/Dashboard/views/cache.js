@@ -26,7 +26,7 @@ import { without } from './overview.js'
 const pageSize = 25
 const rankingSize = 8
 const elementLengthMax = 500
-const databases = Array.from({ length: 16 }, (_, number) => String(number))
+const databases = Array.from({ length: 23 }, (_, number) => String(number))
 
 let survey = null
 let hot = null

@@ -22,8 +22,8 @@ import { commands } from '../redis.js'
 /** Each never-evicted key counts with this much index, as in MemoryLimits.swift. */
 const INDEX_BYTES = 23
 
-/** Database 0 may fill two thirds of the memory, and databases 8 to 15 three quarters, as in MemoryLimits.swift. */
-const ZERO_SHARE = 2 / 3 / (3 / 4)
+/** One of 0 to 7 may fill two thirds of the memory, and one of 8 to 15 three quarters, as in MemoryLimits.swift. */
+const LOW_SHARE = 2 / 3 / (3 / 4)
 
 export const HTTP = 'http'
 
@@ -79,7 +79,7 @@ function withFigures(database) {
 function size({ number, durable, bytes: stored, keys, isEstimate }) {
   const { cache, members } = live.now
   const copies = Math.min(cache.replicas, members.filter((member) => member.answers).length)
-  const limit = durable ? cache.keptMax * (number === 0 ? ZERO_SHARE : 1) : cache.memoryBudget / copies
+  const limit = durable ? cache.keptMax * (number < 8 ? LOW_SHARE : 1) : cache.memoryBudget / copies
   if (stored == null) return '–'
   const used = durable ? stored + (keys ?? 0) * INDEX_BYTES : stored
   // A cache is meant to be full.

@@ -26,6 +26,19 @@ actor BackupService: NodeService {
     static let offset = QueryParameter(
         "offset", .integer(in: 0...1 << 50), "Where this piece lies in the file. Default: 0.")
     static let paused = QueryParameter("paused", .boolean, "true, at offset 0: all queues are restored paused.")
+    static let caches = QueryParameter(
+        "caches",
+        QueryShape<CacheSet>(
+            .pattern("^[1-7](,[1-7])*$", example: "1,3"), expected: "Numbers from 1 to 7, such as 1,3."
+        ) {
+            let numbers = String(decoding: $0, as: UTF8.self).split(separator: ",").map { Int($0) ?? 0 }
+            return numbers.allSatisfy((1...7).contains) ? CacheSet(oldNumbers: numbers) : nil
+        }, "At offset 0: those of an older backup's databases 1 to 7 that are restored as the caches 16 to 22.")
+
+    private struct RestoreOptions {
+        let isPaused: Bool
+        let caches: CacheSet
+    }
 
     init(_ start: ServiceStart) {
         loop = start.loopSet.loops[0]
@@ -42,8 +55,8 @@ actor BackupService: NodeService {
         var header = BackupHeader(
             cluster: settings.cluster, version: TribeVersion.text, time: exchange.loop.now,
             jobPartitions: settings.jobPartitions, hasCache: hasCache)
-        let check = DatabaseZeroCheck(node)
-        header.hasDurableZero = true
+        let check = MoveCheck(node)
+        header.format = check.format
         BackupStream(node: node, exchange: exchange).start(with: header) { () throws(Problem) in
             let sources: [any BackupSource] =
                 [try JobBackup(node), RegistryBackup(node)] + (hasCache ? [CacheBackup(node)] : [])
@@ -55,7 +68,7 @@ actor BackupService: NodeService {
     private static let takePiece: APIRoute.Handler = { service, exchange, body in
         guard exchange.admitsToWholeCluster() else { return }
         let offset = exchange[offset] ?? 0
-        let isPaused = exchange[paused] ?? false
+        let options = RestoreOptions(isPaused: exchange[paused] ?? false, caches: exchange[caches] ?? CacheSet())
         exchange.expire(after: pieceTime)
         let caller = exchange.caller as? Token
         // The backup may revoke this very token, which would close the request without an answer.
@@ -63,7 +76,7 @@ actor BackupService: NodeService {
         let node = service.node
         let bytes = [UInt8](span: body)
         of(node).tellLater { backups in
-            backups.receiveRestorePiece(bytes, at: offset, isPaused: isPaused, from: caller, node) { result in
+            backups.receiveRestorePiece(bytes, at: offset, options, from: caller, node) { result in
                 exchange.loop.executeHereOrThere {
                     guard exchange.isAnswerable else { return }
                     switch result {
@@ -76,7 +89,7 @@ actor BackupService: NodeService {
     }
 
     private func receiveRestorePiece(
-        _ bytes: [UInt8], at offset: Int, isPaused: Bool, from caller: Token?, _ node: NodeContext,
+        _ bytes: [UInt8], at offset: Int, _ options: RestoreOptions, from caller: Token?, _ node: NodeContext,
         completion: @escaping (Result<[UInt8], Problem>) -> Void
     ) {
         // A backup can hold tokens.
@@ -93,23 +106,22 @@ actor BackupService: NodeService {
             }
             return restore.restorePiece(bytes, completion: completion)
         }
-        guard let former = restore.take() else { return begin(bytes, isPaused: isPaused, node, completion) }
+        guard let former = restore.take() else { return begin(bytes, options, node, completion) }
         // Its client may have been interrupted.
         former.cancel { [self] in
-            receiveRestorePiece(bytes, at: 0, isPaused: isPaused, from: caller, node, completion: completion)
+            receiveRestorePiece(bytes, at: 0, options, from: caller, node, completion: completion)
         }
     }
 
     private func begin(
-        _ bytes: [UInt8], isPaused: Bool, _ node: NodeContext,
+        _ bytes: [UInt8], _ options: RestoreOptions, _ node: NodeContext,
         _ completion: @escaping (Result<[UInt8], Problem>) -> Void
     ) {
         do throws(Problem) {
-            let jobs = try JobRestore(node, pausesQueues: isPaused)
+            let jobs = try JobRestore(node, pausesQueues: options.isPaused)
+            let cache = CacheRestore(node, caches: options.caches)
             restore = RestoreSession(
-                first: jobs,
-                others: [DatabaseZeroCheck(node), RegistryRestore(node), CacheRestore(node), ChannelRestore(node)], node
-            )
+                first: jobs, others: [MoveCheck(node), RegistryRestore(node), cache, ChannelRestore(node)], node)
             restore?.restorePiece(bytes, completion: completion)
         } catch {
             completion(.failure(error))

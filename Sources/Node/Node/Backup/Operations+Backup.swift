@@ -28,6 +28,12 @@ extension Operation {
         .required("detail", .string, "The same in words, with the ids of the first jobs."),
     ])
 
+    private static let divertedSchema = Schema.object([
+        .required("database", .integer, "Their database in the backup."),
+        .required("cache", .integer, "Their database now."),
+        .required("keys", .integer, "How many."),
+    ])
+
     static let restoreBackup = Operation(
         "restoreBackup", "Restore a backup into a cluster that holds no jobs",
         detail: """
@@ -38,6 +44,7 @@ extension Operation {
         parameters: [
             .query(BackupService.offset),
             .query(BackupService.paused),
+            .query(BackupService.caches),
         ],
         body: Body(
             detail: "A piece of the backup file.",
@@ -59,6 +66,9 @@ extension Operation {
                             .required(
                                 "keptEntriesSkipped", .integer,
                                 "Those of them that had not expired and are never evicted."),
+                            .optional(
+                                "diverted", .array(divertedSchema),
+                                "Keys of an older backup's databases 1 to 7 that found room only in a cache."),
                             .required("groupKeys", .integer, "Keys of durable databases in the job files so far."),
                             .optional("losses", lossesSchema, "Damaged contents that were left out, if any."),
                             .optional("warnings", .array(.string), "Once done: anything else that needs attention."),
@@ -67,6 +77,6 @@ extension Operation {
         ],
         problems: [
             .invalidParameter, .malformedBody, .conflict, .notCaughtUp, .noQuorum, .draining, .deadline, .storageFull,
-            .storageFailed,
+            .storageFailed, .upgradePending,
         ])
 }

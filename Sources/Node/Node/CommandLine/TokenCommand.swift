@@ -30,7 +30,7 @@ struct TokenNewCommand: ParsableCommand {
               tribe token new web --roles read,write
               tribe token new mailer --roles jobs --queues 'mail*'
               tribe token new web --roles read --keys 'web:*' --rate 100 --burst 200
-              tribe token new pages --roles read,write --database 1
+              tribe token new pages --roles read,write --database 16
             """)
 
     @OptionGroup var rights: TokenOptions
@@ -95,7 +95,7 @@ struct TokenOptions: ParsableArguments {
             throw ValidationError("\(option) must be 1 to \(RateLimit.max)")
         }
         let start = database.flatMap { DatabaseNumber(exactly: $0) }
-        guard database == nil || start != nil else { throw ValidationError("--database must be 0 to 15") }
+        guard database == nil || start != nil else { throw ValidationError("--database must be 0 to 22") }
         let limit = rate.map { rate in RateLimit(perSecond: rate, burst: burst ?? min(rate, RateLimit.max / 2) * 2) }
         return TokenEntry(
             name: name, digest: SHA256Digest(of: token.utf8.span), roles: names, keys: Self.list(keys),

@@ -115,6 +115,12 @@ extension TokenService {
 
     private static let add: APIRoute.Handler = { service, exchange, body in
         guard let entry = exchange.readJSON(body, TokenEntry.read) else { return }
+        let live = service.node.live
+        // The previous release could not read the token.
+        guard entry.database?.isCache != true || live.sevenStage.isGateOpen || !live.hasDurableDatabases else {
+            return exchange.respond(
+                Problem(.upgradePending, "A token for database 16 or above works after `tribe upgrade finish`."))
+        }
         answer(service, exchange) { tokens, caller in try await tokens.changeTokens(by: caller) { try $0.adding(entry) }
         }
     }

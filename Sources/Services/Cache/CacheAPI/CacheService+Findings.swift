@@ -6,8 +6,8 @@ import Settings
 
 // Warnings about data that is missing or at risk while the node keeps serving.
 extension CacheService {
-    /// How long after startup, in seconds, the node warns that it could not load its whole snapshot.
-    private static let lossNoticeTime = 3_600
+    /// How long after startup, in seconds, the node warns of keys that it has lost.
+    static let lossNoticeTime = 3_600
     /// Versions that are this far ahead of the wall clock cause a warning.
     private static let versionLeadMax = Interval.minutes(1)
     /// With eviction off, the node warns beyond this share of its budget.

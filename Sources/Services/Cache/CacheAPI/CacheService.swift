@@ -15,9 +15,11 @@ package actor CacheService: NodeService {
     /// Nil if the node has no data directory.
     private var snapshots: SnapshotKeeper?
     private var trimmer: MemoryTrimmer?
-    /// Nil until the service has started, and without a data directory.
-    private(set) var databaseZero: DatabaseZeroKeeper?
-    private let zeroAtStart: DatabaseZeroRecord
+    /// One for each `DatabaseMove`, in their order. Empty until the service has started, and without a data directory.
+    private(set) var keepers: [MoveKeeper] = []
+    private let recordsAtStart: [MoveRecord]
+    /// The caches of Redis clients that had keys when the metrics were last gathered.
+    var filledCaches: [DatabaseID] = []
     /// Identifies the last restore of a backup into this cluster, by the version of its record in the cluster's
     /// registry. Nil if there was no restore.
     private(set) var lastRestore: RegistryVersion?
@@ -36,7 +38,7 @@ package actor CacheService: NodeService {
     private(set) lazy var tags = makeTagInvalidator()
 
     package static let questions: [PeerQuestion] = [
-        .hotKeys, .clock, .invalidate, .durableDatabases, .databaseZero, .keyCount,
+        .hotKeys, .clock, .invalidate, .durableDatabases, .move, .keyCount,
     ]
     package static let messages: [FrameType] = [.exchange, .replication, .records, .state, .tags]
 
@@ -45,10 +47,12 @@ package actor CacheService: NodeService {
         directory = try CacheDirectory(
             loopSet: start.loopSet, memory: settings.memory, seed: settings.placementSeed, node: settings.clockNode,
             policy: CacheTable.Policy(settings.eviction), valueMax: settings.valueMax)
-        let zero = try start.dataDirectory?.openDatabaseZero() ?? DatabaseZeroRecord(.moved)
-        zeroAtStart = zero
+        recordsAtStart = try DatabaseMove.allCases.map {
+            try start.dataDirectory?.openRecord(of: $0) ?? MoveRecord(.moved)
+        }
+        let zero = recordsAtStart[0]
         // A load may overdraw the budget, which eviction then pays back.
-        directory.spareOldKeys(zero.stage.hasOldData)
+        directory.spareOldKeys(zero.stage.hasOldKeys)
         loaded = SnapshotKeeper.load(start.dataDirectory, stage: zero.stage, into: directory, start.logger)
         begin = start
         self.settings = settings
@@ -64,14 +68,17 @@ package actor CacheService: NodeService {
     package func start(_ node: NodeContext, _ cluster: NodeCluster) {
         replication.start()
         // Before the first view, or the replicas would take their empty contents for old data.
-        if zeroAtStart.stage == .moved { replication.setTermRules(.on) }
+        if recordsAtStart[0].stage == .moved { replication.setTermRules(.on) }
         cluster.watch(replication)
         trimmer = MemoryTrimmer(loop: loop, account: directory.account)
         guard let data = begin.dataDirectory else { return }
         let snapshots = SnapshotKeeper(node, data, loaded, logger: begin.logger)
         self.snapshots = snapshots
-        databaseZero = DatabaseZeroKeeper(zeroAtStart, data, cluster, replication, snapshots, logger: begin.logger)
-        cluster.databaseZero = databaseZero
+        for (move, record) in zip(DatabaseMove.allCases, recordsAtStart) {
+            let keeper = MoveKeeper(move, record, data, cluster, replication, snapshots, logger: begin.logger)
+            keepers.append(keeper)
+            cluster.moves[move] = keeper
+        }
     }
 
     private func makeTagInvalidator() -> TagInvalidator {
@@ -108,8 +115,11 @@ package actor CacheService: NodeService {
         } else if question == .durableDatabases {
             // Any earlier, the answer would make an unfinished cluster switch these databases under its clients.
             completion(cluster.node.live.zeroStage == .moved ? [3] : [])
-        } else if question == .databaseZero {
-            loop.run { [databaseZero] in completion(await databaseZero?.makeReport().bytes ?? []) }
+        } else if question == .move {
+            // The previous release knows only the first move, and names none.
+            let keeper = keepers.first { $0.move.rawValue == payload.first ?? 0 }
+            let staying = CacheSet(bits: payload.dropFirst().first ?? 0)
+            loop.run { completion(await keeper?.makeReport(staying: staying).bytes ?? []) }
         } else if question == .invalidate {
             invalidate(payload, completion: completion)
         } else {

@@ -38,20 +38,41 @@ extension Operation {
         answers: [Answer(200, "The queues take jobs again.", [.json(begun)])],
         problems: problems + [.storageFailed])
 
+    private static let oldDatabase = Schema.object([
+        .required("number", .integer, "1 to 7."),
+        .required("keys", .integer, "Its keys."),
+        .required("bytes", .integer, "The memory that they take in a durable database."),
+        .required("tokens", .array(.string), "The tokens that default to it."),
+    ])
+
     static let finishUpgrade = Operation(
         "finishUpgrade", "Finish an upgrade, after which no node can go back",
         detail: """
             Until then, the cluster stores nothing that the previous release cannot read. It is refused while a node \
-            is absent or runs an older release, and names those. A new cluster does not need it.
+            is absent or runs an older release, and names those. A new cluster does not need it. The keys of Redis \
+            databases 1 to 7 move to disk, so it is also refused unless they fit in each node's memory and disk.
             """,
         tag: .jobs, role: .admin,
         body: .json(
-            .object([.required("confirm", .boolean, "false only checks whether it would be refused.")]),
+            .object([
+                .required("confirm", .boolean, "false only checks whether it would be refused."),
+                .optional(
+                    "caches", .array(.integerWithin(1...7)),
+                    "The databases whose keys stay in the cache, as 16 to 22. Required while 1 to 7 have keys."),
+                .optional(
+                    "force", .boolean, "true: empty those caches that clients still use under their old number."),
+            ]),
             "Whether to do it."),
         answers: [
             Answer(
                 200, "Nothing stands in its way.",
-                [.json(.object([.required("finished", .boolean, "Whether the upgrade is finished now.")]))])
+                [
+                    .json(
+                        .object([
+                            .required("finished", .boolean, "Whether the upgrade is finished now."),
+                            .required("databases", .array(oldDatabase), "1 to 7, unless it was finished before."),
+                        ]))
+                ])
         ],
         problems: [.conflict, .noQuorum, .deadline, .storageFailed, .storageFull])
 

@@ -236,22 +236,23 @@ package final class DataDirectory: Sendable {
     /// Blocking.
     func forgetDepartures() { HostFile.remove(departuresFile) }
 
-    // MARK: Database 0
-
-    private var zeroFile: String { "\(folder)/zero" }
+    // MARK: Moves
 
     /// Reads the node's stage, or writes the first one. A node whose file is unreadable waits, and learns its stage
     /// from the registry. Blocks, so call it only at startup, before `noteJoining`.
-    package func openDatabaseZero() throws(Fault) -> DatabaseZeroRecord {
-        guard HostFile.isMissing(zeroFile) else {
-            let bytes = try? HostFile.contents(of: zeroFile, bytesMax: Self.sectorBytes)
-            return bytes.flatMap(DatabaseZeroRecord.init(line:)) ?? DatabaseZeroRecord(.waiting)
+    package func openRecord(of move: DatabaseMove) throws(Fault) -> MoveRecord {
+        let file = "\(folder)/\(move.name)"
+        guard HostFile.isMissing(file) else {
+            let bytes = try? HostFile.contents(of: file, bytesMax: Self.sectorBytes)
+            return bytes.flatMap(MoveRecord.init(line:)) ?? MoveRecord(.waiting)
         }
-        // The oldest releases recorded no start.
-        guard formerBoot == nil, HostFile.isMissing(snapshotFile) else { return DatabaseZeroRecord(.cache) }
-        let record = DatabaseZeroRecord(.waiting)
+        // The oldest releases recorded no start. A renamed node sets its cache aside, and must not keep a new cluster
+        // from beginning as finished.
+        let isUsed = formerBoot != nil || !HostFile.isMissing(snapshotFile)
+        guard !isUsed || (move == .oneToSeven && isRenamed) else { return MoveRecord(.cache) }
+        let record = MoveRecord(.waiting)
         do throws(HostFile.Fault) {
-            try save(record)
+            try save(record, of: move)
         } catch {
             throw .unusable(error)
         }
@@ -259,9 +260,9 @@ package final class DataDirectory: Sendable {
     }
 
     /// Blocking.
-    package func save(_ record: DatabaseZeroRecord) throws(HostFile.Fault) {
-        if record.stage != .cache { try noteDurableDatabases(areSwitched: record.stage.isGateOpen) }
-        try HostFile.replace(zeroFile, with: record.line)
+    package func save(_ record: MoveRecord, of move: DatabaseMove) throws(HostFile.Fault) {
+        if move == .zero, record.stage != .cache { try noteDurableDatabases(areSwitched: record.stage.isGateOpen) }
+        try HostFile.replace("\(folder)/\(move.name)", with: record.line)
     }
 
     /// Only the previous release reads this file, after a step back. Without it, that would serve databases 8 to 15

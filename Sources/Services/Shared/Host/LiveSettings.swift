@@ -10,7 +10,8 @@ package final class LiveSettings: Sendable {
     private let latencyThreshold = Atomic<Int64>(0)
     private let silentMilliseconds = Atomic<UInt64>(0)
     private let latestSlowID = Atomic<UInt64>(0)
-    private let stageOfZero = Atomic(DatabaseZeroStage.moved.rawValue)
+    private let stageOfZero = Atomic(MoveStage.moved.rawValue)
+    private let stageOfSeven: Atomic<UInt8>
     private let jobManifest = Atomic(false)
     /// Whether the node has a data directory. Without one, all databases are in memory, and 0 is the HTTP cache.
     package let hasDurableDatabases: Bool
@@ -37,6 +38,7 @@ package final class LiveSettings: Sendable {
 
     init(_ settings: NodeSettings) {
         hasDurableDatabases = settings.dataDir != nil
+        stageOfSeven = Atomic((hasDurableDatabases ? MoveStage.moved : .cache).rawValue)
         clients = Atomic(settings.limits.connections)
         output = Atomic(settings.outputMax)
         upstashBody = Atomic(settings.upstashBodyMax)
@@ -52,16 +54,33 @@ package final class LiveSettings: Sendable {
     }
 
     /// Always `moved` without a data directory.
-    package var zeroStage: DatabaseZeroStage {
-        get { DatabaseZeroStage(rawValue: stageOfZero.load(ordering: .sequentiallyConsistent)) ?? .waiting }
-        set { stageOfZero.store(newValue.rawValue, ordering: .sequentiallyConsistent) }
+    package var zeroStage: MoveStage {
+        MoveStage(rawValue: stageOfZero.load(ordering: .sequentiallyConsistent)) ?? .waiting
     }
 
-    /// See `DatabaseZeroStage.hasOldData`.
-    package var hasOldData: Bool { zeroStage.hasOldData }
+    /// That of databases 1 to 7. Always `cache` without a data directory.
+    package var sevenStage: MoveStage {
+        MoveStage(rawValue: stageOfSeven.load(ordering: .sequentiallyConsistent)) ?? .waiting
+    }
 
-    /// The durable databases that clients reach, in the order of their numbers.
-    package var durableDatabases: [DatabaseID] { hasDurableDatabases ? DatabaseID.allDurable : [] }
+    package func setStage(_ stage: MoveStage, of move: DatabaseMove) {
+        switch move {
+        case .zero: stageOfZero.store(stage.rawValue, ordering: .sequentiallyConsistent)
+        case .oneToSeven: stageOfSeven.store(stage.rawValue, ordering: .sequentiallyConsistent)
+        }
+    }
+
+    /// Whether the cache may hold keys of database 0. No client may reach it then, because it has no terms.
+    package var hasOldData: Bool { zeroStage.hasOldKeys }
+
+    /// Whether 1 to 7 are second names for the caches 16 to 22.
+    package var hasOldNumbers: Bool { sevenStage.hasOldKeys }
+
+    /// The durable databases that have logs, in the order of their numbers.
+    package var durableDatabases: [DatabaseID] {
+        let hasMoved = sevenStage == .moved
+        return hasDurableDatabases ? DatabaseID.allDurable.filter { hasMoved || !$0.shown.isOld } : []
+    }
 
     /// Whether this node has a job manifest that another node has confirmed, or under which it has stored data.
     package var hasJobManifest: Bool {
@@ -71,8 +90,11 @@ package final class LiveSettings: Sendable {
 
     /// The database that a client means by this number.
     package func database(_ shown: DatabaseNumber) -> DatabaseID {
-        DatabaseID(shown, hasDurableDatabases: hasDurableDatabases)
+        DatabaseID(shown, hasDurableDatabases: hasDurableDatabases, hasOldNumbers: hasOldNumbers)
     }
+
+    /// The number under which listings and metrics show the database.
+    package func number(of stored: DatabaseID) -> DatabaseNumber { hasOldNumbers ? stored.oldNumber : stored.shown }
 
     /// Whether Redis clients reach the database. Otherwise its number selects its durable or in-memory counterpart.
     package func isSelectable(_ stored: DatabaseID) -> Bool { database(stored.shown) == stored }

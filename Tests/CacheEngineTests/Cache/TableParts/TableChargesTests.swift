@@ -14,7 +14,9 @@ struct TableChargesTests {
         charges.noteTreeGrowth(5_000)
         for count in [3, 2] { charges.notePages(count: count) }
         for bytes in [80, 40] { charges.noteGhosts(bytes: bytes) }
-        charges.noteKept(bytes: 900, entries: 0, unloggedBytes: 900)
+        var queues = EvictionQueues()
+        queues.kept.bytes = 900
+        charges.noteKept(in: queues)
         #expect(account.used == 5_200 + 2 * CacheArena.pageCost && account.used == charges.use.total)
         #expect(account.kept == 900 && charges.evictableBytes == account.used - 900)
 

@@ -68,7 +68,7 @@ struct ServerFiles {
             KV_REST_API_URL=\(urls[0])
             KV_REST_API_TOKEN=\(app)
             REDIS_URL=rediss://default:\(app)@\(names[0]):\(Self.respPort)
-            REDIS_CACHE_URL=rediss://default:\(app)@\(names[0]):\(Self.respPort)/1
+            REDIS_CACHE_URL=rediss://default:\(app)@\(names[0]):\(Self.respPort)/16
             REDIS_HOST=\(hosts[0])
             REDIS_PORT=\(Self.respPort)
             REDIS_PASSWORD=\(redis)

@@ -11,16 +11,26 @@ extension CacheService {
         var findings = troubleFindings(areDown: true) + troubleFindings(areDown: false)
         let cold = served.filter { durableReports[$0].isCold }.map(\.shown.value)
         if !cold.isEmpty { findings.append(Finding(.standbyLoading, Self.list(cold))) }
-        if isZeroNearlyFull { findings.append(Finding(.databaseZeroFull, "\(MemoryLimits.keptWarningPercent)")) }
-        return findings + (databaseZero?.findings ?? [])
+        if let large = nearlyFullDatabase {
+            findings.append(
+                Finding(.databaseFull, "\(MemoryLimits.keptWarningPercent)", "\(large.shown)", large.crowdingAdvice))
+        }
+        if !filledCaches.isEmpty, keepers.last?.record.stage == .cache {
+            findings.append(Finding(.databasesInMemory, Self.list(filledCaches.map(\.oldNumber.value))))
+        }
+        return findings + keepers.flatMap(\.findings)
     }
 
     /// Until a new node knows its stage, no log answers it, and `databaseZeroWaits` says why.
-    private var served: [DatabaseID] { databaseZero?.record.stage == .waiting ? [] : databaseZero?.served ?? [] }
+    private var served: [DatabaseID] {
+        keepers.filter { $0.record.stage != .waiting }.flatMap(\.served).sorted { $0.shown.value < $1.shown.value }
+    }
 
-    private var isZeroNearlyFull: Bool {
-        durableReports[.durableZero].size.keys > 0
-            && directory.account.kept > directory.account.limits.keptWarningOfZero
+    private var nearlyFullDatabase: DatabaseID? {
+        let account = directory.account
+        guard account.kept > account.limits.keptWarningOfLarge else { return nil }
+        return account.hasMoved || durableReports[.durableZero].size.keys > 0
+            ? account.largeDatabase(for: .durableZero) : nil
     }
 
     /// The metrics of the durable databases. Only the node that serves a database counts its keys, so that the sum over

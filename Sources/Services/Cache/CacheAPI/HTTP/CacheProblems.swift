@@ -13,7 +13,7 @@ extension Problem {
         switch fault {
         case .tooLarge:
             self.init(.outOfMemory, "The entry is larger than the whole cache.")
-        case .full, .databaseZeroFull, .noAddressSpace:
+        case .full, .crowded, .noAddressSpace:
             self.init(.outOfMemory, "The cache is full and could not make room for this entry.")
         case .diskShort:
             self.init(.outOfMemory, "The disk of this durable database is nearly full.")

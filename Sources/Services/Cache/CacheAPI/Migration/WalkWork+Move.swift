@@ -1,32 +1,36 @@
-package import CacheEngine
+import CacheEngine
 import Cluster
 package import Reactor
 
-/// What the move of database 0 asks of a partition.
+/// What a `DatabaseMove` asks of a partition.
 package enum MoveStep: Sendable {
+    /// The answer's `count` has bit N set if the partition has entries of the cache that is stored as N.
+    case census
     /// The answer's `count` is the memory that the partition's movable entries would take.
     case weigh
-    /// Like `WalkWork.Task.export`, for the entries of one rank. The answer's `count` is their weight.
-    case export(MoveRank)
-    /// Removes all movable entries, except for strings that `/v1/cache` has written since this time.
-    case remove(before: WallTime)
+    /// Like `WalkWork.Task.export`, for the movable entries. The answer's `count` is their weight.
+    case export
+    /// Removes the movable entries that were written up to this time.
+    case remove(through: WallTime)
 }
 
 extension WalkWork {
     func answer(_ step: MoveStep, from hash: UInt32, of shard: isolated CacheShard) -> WalkAnswer {
-        guard shard.entries(of: .httpCache, in: partition) > 0 else { return WalkAnswer() }
         let limits = ScanLimits(entries: Self.entriesMax, visits: Self.visits)
         var bytes = 0
         switch step {
+        case .census:
+            let filled = ([.httpCache] + DatabaseID.caches).filter { shard.entries(of: $0, in: partition) > 0 }
+            return WalkAnswer(count: filled.reduce(0) { $0 | 1 << $1.index })
         case .weigh:
             let next = shard.walk(partition, from: hash, limits: limits) { entry, _ in
-                if MoveRank(entry) != nil { bytes += entry.bytesOnceMoved }
+                if MoveRank(entry, in: database) != nil { bytes += entry.bytesOnceMoved }
                 return true
             }
             return WalkAnswer(count: bytes, next: next)
-        case .export(let rank):
+        case .export:
             var answer = export(from: hash, of: shard) { entry in
-                guard MoveRank(entry) == rank else { return false }
+                guard MoveRank(entry, in: database) != nil else { return false }
                 bytes += entry.bytesOnceMoved
                 return true
             }
@@ -35,8 +39,10 @@ extension WalkWork {
         case .remove(let time):
             var keys: [[UInt8]] = []
             let next = shard.walk(partition, from: hash, limits: limits) { entry, _ in
-                let isOld = entry.isStructure || WallTime(hybrid: entry.version.time) <= time
-                if isOld, MoveRank(entry) != nil { keys.append([UInt8](span: entry.key)) }
+                // `/v1/cache` writes no structures, and nodes may have written them after this one closed.
+                let isOld =
+                    WallTime(hybrid: entry.version.time) <= time || (entry.isStructure && database == .httpCache)
+                if isOld, MoveRank(entry, in: database) != nil { keys.append([UInt8](span: entry.key)) }
                 return true
             }
             for key in keys { _ = shard.remove(key.span) }

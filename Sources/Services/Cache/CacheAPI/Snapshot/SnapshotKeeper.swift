@@ -16,6 +16,8 @@ final class SnapshotKeeper: @unchecked Sendable {
     private let isDamaged: Bool
     /// Whether the file has old data, and keys that have to move did not fit into memory.
     let lacksOldKeys: Bool
+    /// Whether the node has started with the cache that it had when it stopped.
+    let isOfCleanStop: Bool
     private var run: SnapshotRun?
 
     private var loop: EventLoop { node.loopSet.loops[0] }
@@ -26,6 +28,7 @@ final class SnapshotKeeper: @unchecked Sendable {
         path = dataDirectory.snapshotFile
         isDamaged = loaded.isDamaged
         lacksOldKeys = loaded.lacksOldKeys
+        isOfCleanStop = loaded.isOfCleanStop
     }
 
     /// Writes the snapshot, and calls `completion`. The cache must no longer change.
@@ -84,7 +87,7 @@ extension SnapshotKeeper {
     /// Loads the last snapshot into a cache that has not served yet. A bad snapshot never keeps the node from starting.
     /// This call blocks, so never make it on a loop.
     static func load(
-        _ dataDirectory: DataDirectory?, stage: DatabaseZeroStage, into cache: CacheDirectory, _ logger: Logger
+        _ dataDirectory: DataDirectory?, stage: MoveStage, into cache: CacheDirectory, _ logger: Logger
     ) -> Loaded {
         guard let dataDirectory else { return Loaded() }
         let path = dataDirectory.snapshotFile
@@ -94,11 +97,11 @@ extension SnapshotKeeper {
             let began = EventLoop.nanoseconds
             let loading = try SnapshotLoading(
                 SnapshotScanner(of: path), into: cache, formerBoot: dataDirectory.formerBoot,
-                isAllOrNothing: !stage.hasOldData)
+                isAllOrNothing: !stage.hasOldKeys)
             log(loading, milliseconds: (EventLoop.nanoseconds - began) / 1_000_000, logger)
             return Loaded(
                 savedStates: loading.savedStates, isDamaged: !loading.isWhole,
-                lacksOldKeys: stage.hasOldData && loading.tally.durableUnfitting > 0,
+                lacksOldKeys: stage.hasOldKeys && loading.tally.durableUnfitting > 0,
                 isOfCleanStop: loading.isOfCleanStop,
                 loss: loss(in: loading))
         } catch SnapshotLoading.Fault.ofAnotherCluster {

@@ -24,6 +24,7 @@ extension WalkWork {
         case weighMovable = 11
         case exportMovable = 12
         case removeMoved = 13
+        case census = 14
     }
 
     package var forwarded: ForwardedWork {
@@ -67,10 +68,9 @@ extension WalkWork {
 
     private static func write(_ step: MoveStep, to writer: inout WireWriter) {
         switch step {
+        case .census: writer.append(Tag.census.rawValue)
         case .weigh: writer.append(Tag.weighMovable.rawValue)
-        case .export(let rank):
-            writer.append(Tag.exportMovable.rawValue)
-            writer.append(rank.rawValue)
+        case .export: writer.append(Tag.exportMovable.rawValue)
         case .remove(let time):
             writer.append(Tag.removeMoved.rawValue)
             writer.append(time)
@@ -110,9 +110,10 @@ extension WalkWork {
             let ticket = try reader.number(UInt64.self)
             return .exportPart(key: key, ticket: ticket, from: Int(clamping: try reader.number(UInt64.self)))
         case .load: return .load(try reader.entries())
+        case .census: return .move(.census, from: try reader.number())
         case .weighMovable: return .move(.weigh, from: try reader.number())
-        case .exportMovable: return .move(.export(try reader.word()), from: try reader.number())
-        case .removeMoved: return .move(.remove(before: try reader.time()), from: try reader.number())
+        case .exportMovable: return .move(.export, from: try reader.number())
+        case .removeMoved: return .move(.remove(through: try reader.time()), from: try reader.number())
         case .database, .wholeReign: throw .invalid
         }
     }

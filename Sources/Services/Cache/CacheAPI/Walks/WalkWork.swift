@@ -26,8 +26,9 @@ package struct WalkWork: CoordinatedWork {
         /// part starts, or zero after the last part.
         case exportPart(key: [UInt8], ticket: UInt64, from: Int)
         /// Stores entries from a backup. The answer's `count` says how many of their keys have a value afterwards.
+        /// In databases 1 to 7, its rows name those that have none.
         case load([[UInt8]])
-        /// Takes a step of the move of database 0, starting at the given hash.
+        /// Takes a step of a `DatabaseMove`, starting at the given hash.
         case move(MoveStep, from: UInt32)
     }
 
@@ -86,15 +87,16 @@ package struct WalkWork: CoordinatedWork {
             // The hidden entries may come back, so they would survive a deletion and be missing from a backup.
             switch task {
             case .remove, .export: return coordinator.forwarder.refuse(number)
-            case .listEntries, .count, .draw, .clear, .flush, .exportPart, .load, .move: break
+            case .listEntries, .count, .draw, .clear, .flush, .exportPart, .load, .move:
+                if needsWholeReign { return coordinator.forwarder.refuse(number) }
             }
         }
         if needsWholeReign {
             coordinator.replicas.wantStructures(in: partition)
-            // The lease alone allows for one missed node, which may have the only copy.
-            guard coordinator.replicas.structureAccess(of: partition) == .open,
-                !coordinator.replicas.isPartial(partition)
-            else {
+            // The lease alone allows for one missed node, which may have the only copy. Old data has no terms that
+            // would hide what it has overwritten, and must lose no key.
+            let isAwaited = database == .httpCache && coordinator.replicas.isPartial(partition)
+            guard coordinator.replicas.structureAccess(of: partition) == .open, !isAwaited else {
                 return coordinator.forwarder.postpone(number)
             }
         }
@@ -126,8 +128,20 @@ package struct WalkWork: CoordinatedWork {
             case .absent: return WalkAnswer()
             case .lost: return WalkAnswer(isCut: true)
             }
-        case .load(let entries): return WalkAnswer(count: entries.count { shard.load($0, into: partition) })
+        case .load(let entries): return load(entries, into: shard)
         }
+    }
+
+    private func load(_ entries: [[UInt8]], into shard: isolated CacheShard) -> WalkAnswer {
+        var count = 0
+        var absent: Set<[UInt8]> = []
+        for entry in entries {
+            let isStored = shard.load(entry, into: partition)
+            if isStored { count += 1 }
+            guard database.isDurable, database.shown.isOld, let key = CacheShard.key(ofEntry: entry) else { continue }
+            if isStored { absent.remove(key) } else { absent.insert(key) }
+        }
+        return WalkAnswer(rows: absent.map { WalkRow(key: $0, hash: 0, isDecided: true) }, count: count)
     }
 
     func export(from hash: UInt32, of shard: isolated CacheShard, where isWanted: (borrowing CacheEntry) -> Bool)

@@ -50,8 +50,8 @@ package enum CacheFault: Error, Equatable, Sendable {
     case tooLarge
     /// The cache is full, and eviction is either turned off or cannot free enough memory right now.
     case full
-    /// Never-evicted entries have reached `MemoryLimits.keptMaxOfZero`.
-    case databaseZeroFull
+    /// Never-evicted entries have reached their limit, and this database has many of them.
+    case crowded(by: DatabaseID)
     /// The log of a durable database is short of disk space.
     case diskShort
     /// The value to be incremented is not the decimal text of a 64-bit integer.

@@ -55,7 +55,7 @@ extension CacheShard {
         /// Whether the entry is exempt from eviction and has not expired.
         package let isKept: Bool
         package let database: DatabaseID
-        /// Nil unless this is an entry of the HTTP cache that a Redis client may have written.
+        /// Nil unless this is an entry of a cache that a Redis client may have written.
         package let moveRank: MoveRank?
     }
 
@@ -64,15 +64,22 @@ extension CacheShard {
     package nonisolated func locate(ofEntry entry: [UInt8], at time: UInt64) -> EntryPlace? {
         guard let parts = try? EntryCodec.Parts(entry.span) else { return nil }
         let expiresAt = parts.deadlines.expiresAt
+        let database = DatabaseID(of: parts.key)
         return EntryPlace(
             partition: partition(of: parts.key), hasTags: !parts.tags.isEmpty,
             key: Array(span: parts.key),
-            isKept: parts.isKept && (expiresAt == 0 || expiresAt > time), database: DatabaseID(of: parts.key),
-            moveRank: MoveRank(parts))
+            isKept: parts.isKept && (expiresAt == 0 || expiresAt > time), database: database,
+            moveRank: database.hasOnePartition ? nil : MoveRank(parts, in: database))
     }
 
-    /// Rewrites an encoded entry so that its key belongs to the durable database of the same number.
+    /// Rewrites an encoded entry so that its key belongs to `DatabaseID.durable`.
     package static func madeDurable(_ entry: [UInt8]) -> [UInt8] { EntryCodec.madeDurable(entry) }
+
+    /// The key of an encoded entry.
+    package static func key(ofEntry entry: [UInt8]) -> [UInt8]? {
+        guard let parts = try? EntryCodec.Parts(entry.span) else { return nil }
+        return Array(span: parts.key)
+    }
 
     /// Stores the entry unless its key already has a value, which would be newer. Returns false if the entry is
     /// invalid, has expired, does not fit, or has more parts to come.
@@ -86,8 +93,10 @@ extension CacheShard {
         let metadata = CacheMetadata(
             kind: parts.kind, deadlines: deadlines, contentType: parts.contentType,
             contentEncoding: parts.contentEncoding, tags: tags.span)
-        // Strings of an old database 0 were evictable, so they must not take the room of databases 8 to 15.
-        box.contents.table.isRestoring = parts.kind != .bytes || DatabaseID(of: parts.key) != .durableZero
+        // Entries that were evictable before databases 0 to 7 became durable must not take the room of the others.
+        let database = DatabaseID(of: parts.key)
+        let wasEvictable = parts.kind == .bytes || (deadlines.expiresAt != 0 && database != .durableZero)
+        box.contents.table.isRestoring = !database.isDurable || database.volatileTwin != nil || !wasEvictable
         defer { box.contents.table.isRestoring = false }
         guard parts.part != nil else {
             return (try? put(parts.key, .bytes(parts.value), metadata, condition: .ifAbsent)) != nil

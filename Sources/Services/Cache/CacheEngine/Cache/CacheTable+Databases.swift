@@ -48,7 +48,7 @@ extension CacheTable {
         let isClosed = databases[database].refusesGrowth && !batch.isLifted
         guard isClosed || (!fits && batch.enforces(.keptShare)) else { return }
         counts.refused += 1
-        throw database == .durableZero ? .databaseZeroFull : .full
+        throw account.largeDatabase(for: database).map(CacheFault.crowded) ?? .full
     }
 
     /// Refuses a write if the database's log is short of disk space, unless the running script or transaction has
@@ -64,7 +64,7 @@ extension CacheTable {
     /// Reports the size and number of this table's never-evicted entries to the memory account.
     @inline(__always)
     mutating func settleKept() {
-        charges.noteKept(bytes: queues.kept.bytes, entries: queues.kept.count, unloggedBytes: queues.unloggedBytes)
+        charges.noteKept(in: queues)
     }
 
     /// Whether this table must free memory before it takes `extra` more bytes. Never-evicted entries do not count
@@ -121,6 +121,13 @@ package struct DatabaseStatistics: Sendable {
 }
 
 extension DatabaseID {
+    /// What to do about this database if its never-evicted entries crowd out the others.
+    package var crowdingAdvice: String {
+        guard isDurable else { return "Database \(shown) is too large. Give its hashes and sets a time to live" }
+        let cache = shown.cache ?? Self.caches[0]
+        return "If database \(shown) is a cache, end its URL with /\(cache.shown)"
+    }
+
     /// The lowest key hash of a flush tombstone. Key hash 0 marks a cleared partition, and 1 is given to keys whose own
     /// hash is reserved.
     private static let flushHashMin: UInt64 = 2

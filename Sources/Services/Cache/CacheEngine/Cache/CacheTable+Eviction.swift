@@ -146,7 +146,7 @@ extension CacheTable {
     }
 
     private func isSpared(_ record: CacheRecord) -> Bool {
-        evictor.sparesOldKeys && MoveRank(CacheEntry(record, isStale: false)) != nil
+        evictor.sparesOldKeys && MoveRank(CacheEntry(record, isStale: false), in: .httpCache) != nil
     }
 
     private mutating func requeue(_ ref: UInt32, isMain: Bool) {

@@ -1,4 +1,4 @@
-import Cluster
+package import Cluster
 import Reactor
 import Synchronization
 
@@ -44,6 +44,13 @@ package final class MemoryAccount: MemoryBudget {
     private let valueBytesMax: Atomic<Int>
     private let structuresSeen = Atomic(false)
     private let treesFreed = Atomic(false)
+    /// By `DatabaseID.index`, the never-evicted entries of each durable database and each cache of Redis clients.
+    private let keptByDatabase = (0..<DatabaseID.storedCount).map { _ in ByteCount() }
+    private let hasMovedFlag = Atomic(false)
+
+    private final class ByteCount: Sendable {
+        let value = Atomic<Int>(0)
+    }
 
     package init(budget: Int, shards: Int, valueMax: Int = 64 << 20) {
         precondition(budget >= 0 && shards > 0)
@@ -226,7 +233,14 @@ package final class MemoryAccount: MemoryBudget {
         keptEntries.wrappingAdd(entries, ordering: .relaxed)
     }
 
-    func keepLogged(_ bytes: Int) { loggedBytes.wrappingAdd(bytes, ordering: .relaxed) }
+    func keepLogged(_ bytes: Int, of database: DatabaseID) {
+        loggedBytes.wrappingAdd(bytes, ordering: .relaxed)
+        adjustKept(bytes, of: database)
+    }
+
+    func adjustKept(_ bytes: Int, of database: DatabaseID) {
+        keptByDatabase[database.index].value.wrappingAdd(bytes, ordering: .relaxed)
+    }
 
     /// What `kept` is once loads and drops of durable databases have ended. Unlike `kept`, it does not dip meanwhile.
     var keptAtRest: Int { unloggedBytes.load(ordering: .relaxed) + loggedBytes.load(ordering: .relaxed) }
@@ -239,8 +253,30 @@ package final class MemoryAccount: MemoryBudget {
     package var kept: Int { keptBytes.load(ordering: .relaxed) + elsewhereBytes.load(ordering: .relaxed) }
 
     func hasRoomToKeep(_ growth: Int, in database: DatabaseID) -> Bool {
-        growth <= 0 || kept + growth <= (database == .durableZero ? limits.keptMaxOfZero : limits.keptMax)
+        growth <= 0 || kept + growth <= limits.keptMaxOfLarge || kept + growth <= keptMax(of: database)
     }
+
+    /// Whether databases 1 to 7 are durable. Until then, the limits are those of the previous release, whose nodes hold
+    /// copies of the same entries: only database 0 stops early.
+    package var hasMoved: Bool {
+        get { hasMovedFlag.load(ordering: .relaxed) }
+        set { hasMovedFlag.store(newValue, ordering: .relaxed) }
+    }
+
+    /// The value of `kept` up to which this database takes additions.
+    func keptMax(of database: DatabaseID) -> Int {
+        guard hasMoved else { return database == .durableZero ? limits.keptMaxOfLarge : limits.keptMax }
+        return database.volatileTwin == nil ? limits.keptMax(ofDatabaseWith: kept(of: database)) : limits.keptMax
+    }
+
+    /// The database to name when `refused` has no room: one that stops early because it is large, if possible itself.
+    package func largeDatabase(for refused: DatabaseID) -> DatabaseID? {
+        guard hasMoved else { return refused == .durableZero ? refused : nil }
+        let large = DatabaseID.allStored.filter { $0.volatileTwin == nil && kept(of: $0) > limits.largeAbove }
+        return large.contains(refused) ? refused : large.max { kept(of: $0) < kept(of: $1) }
+    }
+
+    private func kept(of database: DatabaseID) -> Int { keptByDatabase[database.index].value.load(ordering: .relaxed) }
 
     /// Like `hasRoomToKeep`, for a new entry from a backup. It ignores index memory, because older releases did not
     /// count that and their backups must still fit.

@@ -2,7 +2,8 @@
 /// thresholds are in bytes.
 ///
 ///     of the budget   beyond it
-///      67 %           of never-evicted entries, database 0 gets no additions  `keptMaxOfZero`
+///      67 %           of never-evicted entries, a large database stops        `keptMaxOfLarge`
+///      70 %           of such entries, all but databases 8 to 15 stop          `keptMaxOfSmall`
 ///      73 %           of never-evicted entries, a primary seeks a relief      `keptFull`
 ///      75 %           never-evicted entries get no additions                   `keptMax`
 ///      77 %           of such entries, a node declines durable databases      `keptExcess`
@@ -47,8 +48,14 @@ package struct MemoryLimits: Sendable {
     /// The most bytes that never-evicted entries may use, so that the rest of the budget can still work as a cache.
     package var keptMax: Int { percent(75) }
 
-    /// The same for additions to database 0. Many people cache there, and that must not starve the queues of 8 to 15.
-    package var keptMaxOfZero: Int { budget / 3 * 2 }
+    /// The same for additions to a database other than 8 to 15 that has this many bytes of such entries itself. People
+    /// cache in any database, and one that does must not starve the queues and sessions in the others.
+    package func keptMax(ofDatabaseWith bytes: Int) -> Int { bytes > largeAbove ? keptMaxOfLarge : keptMaxOfSmall }
+
+    package var keptMaxOfLarge: Int { budget / 3 * 2 }
+    var keptMaxOfSmall: Int { percent(70) }
+    /// A database with more never-evicted entries than this is *large*.
+    var largeAbove: Int { budget / 4 }
 
     /// A primary with more never-evicted entries than this offers its durable databases to nodes with room.
     var keptFull: Int { percent(73) }
@@ -58,7 +65,7 @@ package struct MemoryLimits: Sendable {
     var keptExcess: Int { percent(77) }
 
     package var keptWarning: Int { keptMax / 100 * Self.keptWarningPercent }
-    package var keptWarningOfZero: Int { keptMaxOfZero / 100 * Self.keptWarningPercent }
+    package var keptWarningOfLarge: Int { keptMaxOfLarge / 100 * Self.keptWarningPercent }
 
     /// If never-evicted entries and message bodies use more bytes than this, eviction cannot free enough memory.
     var unevictableMax: Int { percent(85) }

@@ -66,8 +66,7 @@ struct DurableCompaction {
 }
 
 extension EntryCodec {
-    /// Rewrites an encoded entry so that its key belongs to the durable database of the same Redis number. A key of the
-    /// HTTP cache grows by its prefix.
+    /// Rewrites an encoded entry so that its key belongs to `DatabaseID.durable`.
     static func madeDurable(_ entry: [UInt8]) -> [UInt8] {
         guard let parts = try? Parts(entry.span) else { return entry }
         let key = DatabaseID(of: parts.key).durable.key(for: parts.key)

@@ -18,9 +18,9 @@ struct DurableMemory {
     /// This database's part of `keptAtRest`.
     private var bytesCounted = 0
 
-    mutating func review(_ size: DurableSize, in account: MemoryAccount, hasRole: Bool) {
+    mutating func review(_ size: DurableSize, of database: DatabaseID, in account: MemoryAccount, hasRole: Bool) {
         let bytes = size.bytes + size.keys * MemoryLimits.keptIndexBytes
-        if bytes != bytesCounted { account.keepLogged(bytes - bytesCounted) }
+        if bytes != bytesCounted { account.keepLogged(bytes - bytesCounted, of: database) }
         bytesCounted = bytes
 
         let kept = account.keptAtRest

@@ -1,10 +1,10 @@
-import Cluster
+package import Cluster
 import Reactor
 import Structures
 
-/// The entries of the HTTP cache that a Redis client may have written, in the order in which they move to the durable
-/// database 0 (Durable rule 12). Only `/v1/cache` stores a content type, an encoding, tags or a stale time, so strings
-/// with any of those have no rank, and stay.
+/// The entries of a cache that a Redis client may have written, in the order in which a restore gives them room in a
+/// durable database. Only `/v1/cache` stores a content type, an encoding, tags or a stale time, so strings with any of
+/// those have no rank, and never move.
 package enum MoveRank: UInt8, CaseIterable, Sendable {
     /// Structures without a deadline. They were never evicted, so a restore gives them its room first.
     case kept = 0
@@ -12,18 +12,20 @@ package enum MoveRank: UInt8, CaseIterable, Sendable {
     case lasting = 1
     case expiring = 2
 
-    package init?(_ entry: borrowing CacheEntry) {
+    /// Nil also for an entry of another database than `source`.
+    package init?(_ entry: borrowing CacheEntry, in source: DatabaseID) {
+        guard DatabaseID(of: entry.key) == source else { return nil }
         let isPlain = entry.contentType.isEmpty && entry.contentEncoding.isEmpty && entry.tags.isEmpty
-        self.init(DatabaseID(of: entry.key), entry.kind, entry.deadlines, isPlain: isPlain)
+        self.init(entry.kind, entry.deadlines, isPlain: isPlain)
     }
 
-    init?(_ parts: borrowing EntryCodec.Parts) {
+    init?(_ parts: borrowing EntryCodec.Parts, in source: DatabaseID) {
+        guard DatabaseID(of: parts.key) == source else { return nil }
         let isPlain = parts.contentType.isEmpty && parts.contentEncoding.isEmpty && parts.tags.isEmpty
-        self.init(DatabaseID(of: parts.key), parts.kind, parts.deadlines, isPlain: isPlain)
+        self.init(parts.kind, parts.deadlines, isPlain: isPlain)
     }
 
-    private init?(_ database: DatabaseID, _ kind: ValueKind, _ deadlines: Deadlines, isPlain: Bool) {
-        guard database == .httpCache else { return nil }
+    private init?(_ kind: ValueKind, _ deadlines: Deadlines, isPlain: Bool) {
         if kind != .bytes {
             self = deadlines.expiresAt == 0 ? .kept : .lasting
             return
@@ -36,10 +38,11 @@ package enum MoveRank: UInt8, CaseIterable, Sendable {
 extension CacheEntry {
     private static let sizes = SizeClasses()
 
-    /// How much this entry of the HTTP cache would add to `MemoryAccount.kept` in the durable database 0.
+    /// How much this entry of a cache would add to `MemoryAccount.kept` in a durable database.
     package var bytesOnceMoved: Int {
         let shape = RecordShape(
-            keyLength: DatabaseID.prefixBytes + key.count, valueLength: valueLength, isTree: hasTree,
+            keyLength: DatabaseID.prefixBytes + DatabaseID.name(of: key).count, valueLength: valueLength,
+            isTree: hasTree,
             metadata: CacheMetadata())
         let outside = hasTree ? record.tree.elements.footprint : shape.hasBlob ? valueLength + Blob.overhead : 0
         return Self.sizes.bytes(Self.sizes.index(for: shape.bytes)) + outside + MemoryLimits.keptIndexBytes
@@ -47,6 +50,8 @@ extension CacheEntry {
 }
 
 extension CacheShard {
-    /// The bytes of the HTTP cache's never-evicted entries, all of which would move.
-    package var keptBytesOfHTTPCache: Int { box.contents.table.size(of: .httpCache).bytes }
+    /// The bytes of these caches' never-evicted entries, all of which would move.
+    package func keptBytes(of sources: [DatabaseID]) -> Int {
+        sources.reduce(0) { $0 + box.contents.table.size(of: $1).bytes }
+    }
 }

@@ -2,7 +2,7 @@ package import Cluster
 import Reactor
 import Replication
 
-/// Turns entries of the HTTP cache into the first base of database 0's log. A pure core.
+/// Turns entries of a cache into the first base of a durable database's log. A pure core.
 package struct MovedBase {
     private var lane = DurableRecordWriter()
     private let epoch: UInt64

@@ -28,6 +28,8 @@ package final class GatheredKeyspace: Keyspace {
     private var slots: [[UInt8]: Slot] = [:]
     private var charged = 0
     private var keptBytesAtStart = 0
+    /// That of the latest batch, whose limit on never-evicted entries applies.
+    private var database = DatabaseID.httpCache
     /// Tracks the running script or transaction. Only the ceiling counts as exceeded at its start, because
     /// `reserveRoom` checks the sum of the changes against the other limits.
     package let batch = WriteBatch()
@@ -93,7 +95,7 @@ package final class GatheredKeyspace: Keyspace {
         guard !isCut, !hasEqualHashes else { return nil }
         guard hasAdded else { return 0 }
         let growth = keptGrowth
-        let keptMax = hasAddedUnderLimits ? account.limits.keptMax : account.limits.ceiling
+        let keptMax = hasAddedUnderLimits ? account.keptMax(of: database) : account.limits.ceiling
         guard growth <= 0 || account.kept + growth <= keptMax else { return nil }
         let room = evicts ? 0 : roomNeed(tables: tables)
         let most = hasAddedUnderLimits ? nil : account.limits.ceiling
@@ -321,6 +323,7 @@ extension GatheredKeyspace {
     package func checkDisk(for key: Span<UInt8>) throws(CacheFault) { try source?.checkDisk(for: key) }
 
     package func beginBatch(in database: DatabaseID) {
+        self.database = database
         batch.begin(exceeded: account.enforcesCeiling(evicts: true) ? .ceiling : [])
     }
     package func endBatch() { batch.end() }

@@ -1,3 +1,5 @@
+package import Cluster
+
 /// Tracks the commands of one script or transaction. Memory is checked before the work begins, so that work that has
 /// begun can finish:
 ///
@@ -37,6 +39,8 @@ package final class WriteBatch {
     package var allowsOOM = false
     /// Whether a later command of the batch could be refused by a limit that is already exceeded.
     package var isHeadedForLimit = false
+    /// The database to name if `refusesAdditions`. See `MemoryAccount.largeDatabase`.
+    package private(set) var largeDatabase: DatabaseID?
 
     /// Whether any write of the batch has succeeded. From then on, low disk space does not stop the batch.
     package var hasWritten: Bool { writeCount > 0 }
@@ -51,9 +55,11 @@ package final class WriteBatch {
     /// the batch could not finish.
     package var refusesAdditions: Bool { isHeadedForLimit && !hasChanged }
 
-    func begin(exceeded: Limits) {
-        if depth == 0 { exceededAtStart = exceeded }
+    func begin(exceeded: Limits, largeDatabase: DatabaseID? = nil) {
         depth += 1
+        guard depth == 1 else { return }
+        exceededAtStart = exceeded
+        self.largeDatabase = largeDatabase
     }
 
     func end() {

@@ -130,7 +130,7 @@ final class SnapshotIntake: @unchecked Sendable {
         let outcome = restoreEntry(entry, version, of: block.partition, at: localPartition)
         guard outcome == .full, let parts = try? EntryCodec.Parts(entry) else { return (version, outcome) }
         if parts.isKept { tally.keptUnfitting += 1 }
-        if parts.isKept || MoveRank(parts) != nil { tally.durableUnfitting += 1 }
+        if parts.isKept || MoveRank(parts, in: .httpCache) != nil { tally.durableUnfitting += 1 }
         if version.time > 0, savedStates[block.partition]?.memory.attestation?.voters.count ?? 1 > 1 {
             // Another node may have an older value, which must not take this one's place.
             let keyHash = keyspace.box.contents.table.keyHash(of: parts.key)

@@ -57,6 +57,8 @@ final class DurableTables {
     /// One append deletes at most this much of each lane.
     private static let trimMax = (chunks: 256, bytes: 2 << 20)
     private static let numberMax: UInt64 = 1 << 52 - 1
+    /// See `removeStrays`.
+    private static let mayHaveStrays: ClosedRange<UInt8> = 0...7
 
     init(_ database: Database) throws(DatabaseFault) {
         self.database = database
@@ -98,11 +100,15 @@ final class DurableTables {
         return DurableLogAnswer(row.state)
     }
 
-    /// An old salvage may have left rows whose damaged ids fall among those of database 0. They go before its log
-    /// begins.
+    /// An old salvage may have left rows whose damaged ids fall among those of databases 0 to 7, which had no
+    /// logs then. They go before a log begins.
     private func removeStrays(of databaseNumber: UInt8) throws(DatabaseFault) {
-        guard databaseNumber == 0, try row(of: 0) == nil else { return }
-        try deleteChunks.bind(Self.id(0, .base, 0)).bind(Self.id(0, .tail, .max)).run()
+        guard Self.mayHaveStrays.contains(databaseNumber), try row(of: databaseNumber) == nil else { return }
+        try deleteAllChunks(of: databaseNumber)
+    }
+
+    private func deleteAllChunks(of databaseNumber: UInt8) throws(DatabaseFault) {
+        try deleteChunks.bind(Self.id(databaseNumber, .base, 0)).bind(Self.id(databaseNumber, .tail, .max)).run()
     }
 
     private func store(_ append: DurableAppend, in databaseNumber: UInt8, _ row: inout Row) throws(DatabaseFault) {
@@ -251,8 +257,7 @@ extension DurableTables {
         var counts: [UInt8: Int] = [:]
         let _: [Void] = try selectChunks.bind(Int.min).all { row in
             let check = ChunkCheck(row, bytes: row.blob(3))
-            // See `removeStrays`.
-            guard check.database != 0 || rows[0] != nil || check.hasChecksum else { return }
+            if Self.mayHaveStrays.contains(check.database), rows[check.database] == nil, !check.hasChecksum { return }
             counts[check.database, default: 0] += 1
             if !check.fits(rows[check.database]) { damaged.insert(check.database) }
         }
@@ -268,9 +273,9 @@ extension DurableTables {
         let known = DatabaseID.allDurable.map { "\($0.shown)" }.joined(separator: ", ")
         try database.execute(
             "DELETE FROM chunks WHERE id >> 53 NOT IN (\(known)); DELETE FROM groups WHERE id NOT IN (\(known));")
-        try removeStrays(of: 0)
+        for databaseNumber in Self.mayHaveStrays { try removeStrays(of: databaseNumber) }
         for databaseNumber in databaseNumbers {
-            try deleteChunks.bind(Self.id(databaseNumber, .base, 0)).bind(Self.id(databaseNumber, .tail, .max)).run()
+            try deleteAllChunks(of: databaseNumber)
             try save(Row(), of: databaseNumber)
         }
     }

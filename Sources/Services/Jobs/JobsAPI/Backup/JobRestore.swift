@@ -37,7 +37,7 @@ package final class JobRestore: RestoreSink {
     package func restoreBlock(_ block: BackupBlock, completion: @escaping (Problem?) -> Void) {
         switch block {
         case .header(let header):
-            movesKeys = header.hasCache && !header.hasDurableZero
+            movesKeys = header.hasCache && header.format != .allDurable
             guard header.jobPartitions == files.count else {
                 let detail =
                     "The backup has \(header.jobPartitions) job partitions and this cluster \(files.count). Set "
@@ -97,7 +97,8 @@ package final class JobRestore: RestoreSink {
             return completion(Problem(.noQuorum, "A restore needs all nodes, and \(missing.phrase) can't be reached."))
         }
 
-        let logCalls = DatabaseID.allDurable.map { DurableLogCall(database: $0.shown.value, .figures) }
+        let databases = parts.cluster.node.live.durableDatabases
+        let logCalls = databases.map { DurableLogCall(database: $0.shown.value, .figures) }
         let queries =
             held.all.map { ($0.id, JobQuery.queues) }
             + logCalls.map { ($0.partition(of: held.all.count), .durable($0)) }

@@ -41,6 +41,7 @@ final class BlockedCommand: @unchecked Sendable {
     private let command: Command
     /// The command's words, bound to its database.
     private var list: ArgumentList
+    private let database: DatabaseID
     private var call: BlockingCall
     private let executor: CommandExecutor
     private let waits: LoopWaits
@@ -50,8 +51,8 @@ final class BlockedCommand: @unchecked Sendable {
     private let completion: @Sendable (Reply) -> Void
     private var state = State.trying
     private var shares: [Share] = []
-    private let since: UInt64
-    private let deadline: MonotonicTime
+    private var since: UInt64
+    private var deadline: MonotonicTime
     private var timerAt = MonotonicTime.never
     private var timer: LoopTimer?
     /// The reply if the command was told to end and a try under way finds nothing.
@@ -76,6 +77,7 @@ final class BlockedCommand: @unchecked Sendable {
     ) {
         command = bound.command
         list = bound.list
+        database = bound.database
         self.call = call
         self.client = client
         self.executor = executor
@@ -117,6 +119,27 @@ final class BlockedCommand: @unchecked Sendable {
         if state != .trying { finish(reply) }
     }
 
+    var isBetweenTries: Bool { isBlocked && state != .trying }
+
+    /// If the client's number now selects another database, hands over to a command that waits on there, with the same
+    /// deadline and the same stream ids. A try that is under way ends first.
+    @discardableResult
+    func followClient() -> Bool {
+        guard let client, state != .trying, case let target = client.session.database, target != database else {
+            return false
+        }
+        let list = list
+        let bound = QueuedCommand(command: command, list: command.words(list.arguments, in: target), database: target)
+        let next = BlockedCommand(bound, call, client: client, executor: executor, completion: completion)
+        next.since = since
+        next.deadline = deadline
+        stopWaiting()
+        client.blocked?.run = next
+        client.blocked?.sent.database = target
+        next.backOff()
+        return true
+    }
+
     /// A null says that no element came. A node that is cut off cannot know that, and its worker would look idle.
     private func timeOut() {
         let mayGuess = LoopParts.of(executor.loop).cluster.view.hasAliveMajority
@@ -126,6 +149,11 @@ final class BlockedCommand: @unchecked Sendable {
     private func finish(_ reply: Reply) {
         executor.loop.assertInLoop()
         guard state != .finished else { return }
+        stopWaiting()
+        completion(reply)
+    }
+
+    private func stopWaiting() {
         state = .finished
         isBlocked = false
         timer?.close()
@@ -134,7 +162,6 @@ final class BlockedCommand: @unchecked Sendable {
             waits.send(request(.withdraw, share), to: share.partition) { _ in }
         }
         client = nil
-        completion(reply)
     }
 }
 
@@ -183,8 +210,9 @@ extension BlockedCommand {
         }
 
         if let interruption { return finish(interruption) }
-        if isRefused { return backOff() }
         state = .waiting
+        if followClient() { return }
+        if isRefused { return backOff() }
         // A wait that is answered at once leads to another try. Defer repeats, so that the stack does not grow.
         if isBlocked { advanceSoon() } else { advance() }
     }
@@ -204,7 +232,9 @@ extension BlockedCommand {
             return false
         }
         let list = list
-        guard client.server.holds(command, list.arguments, client.session) else { return true }
+        let server = client.server
+        guard server.holds(command, list.arguments, client.session) || server.move.record.holds(client.session.number)
+        else { return true }
         backOff()
         return false
     }

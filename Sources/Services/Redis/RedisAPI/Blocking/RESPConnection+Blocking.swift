@@ -1,4 +1,5 @@
 import CacheEngine
+import Cluster
 import Host
 import Reactor
 import RedisCommands
@@ -14,6 +15,11 @@ extension RESPConnection {
         else { return runAlone(call, arguments) }
         let queued = QueuedCommand(command: command, list: ArgumentList(arguments), database: mode.database)
         let bound = executor.bind(queued, session.caller)
+        guard !popsApart(blocking, arguments) else {
+            noteFailure(.crossSlot, of: call.row)
+            replyInTurn { $0.error(CommandError.crossSlot.text) }
+            return true
+        }
         let started = BlockedCommand(bound, blocking, client: self, executor: executor) { [self] found in
             blocked = nil
             session.latestAt = connection.loop.monotonicNow
@@ -25,6 +31,13 @@ extension RESPConnection {
         wait { _ in started.start() }
         if call.startedAt != 0 { noteOwnTime(call.row, since: call.startedAt, arguments) }
         return true
+    }
+
+    /// Whether it pops from several partitions of a cache in a cluster. A worker's next transaction would be refused
+    /// there, after the pop had taken its job. Until the finish, the caches serve what the previous release did.
+    private func popsApart(_ call: BlockingCall, _ arguments: Arguments) -> Bool {
+        guard mode.database.isCache, executor.hasOthers, !call.readsStreams, !server.move.isActive else { return false }
+        return Set(call.indexes.map { executor.shard.partition(of: arguments[$0]) }).count > 1
     }
 
     var isBlocked: Bool { blocked?.run.isBlocked ?? false }

@@ -20,9 +20,9 @@ enum RoleExemption: Sendable {
     /// PSUBSCRIBE to them.
     case sentinelPatterns
 
-    /// Whether the URLs that `tribe init` generates, or once generated, lead to the database.
+    /// Whether applications choose the database by themselves, or `tribe init` once led them there.
     private static func holdsQueues(_ database: DatabaseID) -> Bool {
-        database == .durableZero || database.shown.value == 8
+        (database.isDurable && database.shown.value < 8) || database.shown.value == 8
     }
 
     func permits(_ caller: Caller, _ arguments: Arguments, in database: DatabaseID) -> Bool {
@@ -53,7 +53,7 @@ enum RoleExemption: Sendable {
         switch self {
         case .cacheDatabase where Self.holdsQueues(database):
             return " in database \(database.shown), which holds queues and sessions. Give a cache one of the "
-                + "databases 1 to 7"
+                + "databases 16 to 22"
         case .cacheDatabase: return ", or \(allKeys)"
         case .moreEvents where Self.setsEvents(arguments):
             return ". With \(allKeys) it can add to \(KeyEventSwitch.parameter), if that is the only parameter. Or set "

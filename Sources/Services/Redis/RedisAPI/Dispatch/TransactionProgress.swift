@@ -46,7 +46,7 @@ struct TransactionProgress {
             // A script that meets a limit itself is undone, so only the commands after it matter.
             batch.isHeadedForLimit = index + (queued.command.isScript ? 1 : 0) <= lastAtRisk ?? -1
             let isRefused = queued.command.flags.isAddition && batch.refusesAdditions
-            let reply = answer(queued, stop ?? (isRefused ? .outOfMemory(in: database) : nil))
+            let reply = answer(queued, stop ?? (isRefused ? .outOfMemory(crowdedBy: batch.largeDatabase) : nil))
             note(reply, hasWritten: batch.hasWritten)
             return reply
         }

@@ -87,8 +87,8 @@ final class KeyEventPublisher {
         let key = event.key
         let stored = DatabaseID(of: key.span)
         // No Redis client reaches the HTTP cache once database 0 is durable.
-        guard LoopParts.of(hub.loop).node.live.isSelectable(stored) else { return }
-        let database = stored.shown.value
+        guard hub.node.live.isSelectable(stored) else { return }
+        let database = hub.node.live.number(of: stored)
         let name = [UInt8](span: DatabaseID.name(of: key.span))
         if types.contains(.byKey) { send(Array(event.name.utf8), to: Array("__keyspace@\(database)__:".utf8) + name) }
         if types.contains(.byEvent) { send(name, to: Array("__keyevent@\(database)__:\(event.name)".utf8)) }

@@ -22,10 +22,10 @@ struct DeafSubscriptions {
         name.starts(with: "__keyevent@0__".utf8) || name.starts(with: "__keyspace@0__".utf8)
     }
 
-    mutating func began(_ name: [UInt8], in database: DatabaseID, now: MonotonicTime) {
+    mutating func began(_ name: [UInt8], in database: DatabaseNumber, now: MonotonicTime) {
         entries = recent(now: now)
         guard entries[name] != nil || entries.count < Self.namesMax else { return }
-        entries[name, default: Entry(database: database.shown.value)].openCount += 1
+        entries[name, default: Entry(database: database.value)].openCount += 1
     }
 
     mutating func ended(_ name: [UInt8], now: MonotonicTime) {

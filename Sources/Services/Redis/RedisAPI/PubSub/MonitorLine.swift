@@ -9,11 +9,11 @@ enum MonitorLine {
 
     /// `microseconds`: since 1970.
     static func text(
-        of arguments: Arguments, from address: String, in database: DatabaseID = .httpCache, microseconds: UInt64
+        of arguments: Arguments, from address: String, in database: DatabaseNumber = .zero, microseconds: UInt64
     ) -> [UInt8] {
         let fraction = String(microseconds % 1_000_000)
         let zeros = String(repeating: "0", count: 6 - fraction.count)
-        var line = Array("\(microseconds / 1_000_000).\(zeros)\(fraction) [\(database.shown) \(address)]".utf8)
+        var line = Array("\(microseconds / 1_000_000).\(zeros)\(fraction) [\(database) \(address)]".utf8)
         let secrets = secretIndexes(in: arguments)
         for index in 0..<arguments.count {
             guard line.count < shownMax else {

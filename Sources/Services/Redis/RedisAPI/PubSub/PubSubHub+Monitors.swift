@@ -25,7 +25,8 @@ extension PubSubHub {
         _ command: Command?, _ arguments: Arguments, from address: String, in database: DatabaseID = .httpCache
     ) {
         guard redis.pubsub.hasMonitors, command?.isShownToMonitors ?? true else { return }
-        let line = MonitorLine.text(of: arguments, from: address, in: database, microseconds: WallClock.microseconds)
+        let number = node.live.number(of: database)
+        let line = MonitorLine.text(of: arguments, from: address, in: number, microseconds: WallClock.microseconds)
         sendToMonitors([line])
         guard !redis.pubsub.monitoredLoops(besides: loop.index).isEmpty else { return }
         if linesToSend.isEmpty { loop.execute { [self] in sendLines() } }

@@ -87,7 +87,7 @@ extension PubSubHub {
     }
 
     /// Has `tribe status` warn of a subscription until an hour after it ends.
-    func noteDeaf(_ id: SubscriberID, to name: [UInt8], as kind: Subscriptions.Kind, in database: DatabaseID) {
+    func noteDeaf(_ id: SubscriberID, to name: [UInt8], as kind: Subscriptions.Kind, in database: DatabaseNumber) {
         guard deaf.insert(Subscription(id: id, name: name, kind: kind)).inserted else { return }
         redis.tell { $0.deafSubscriptions.began(name, in: database, now: $0.loop.monotonicNow) }
     }
@@ -213,18 +213,29 @@ extension PubSubHub {
         loop.assertInLoop()
         do throws(Subscriptions.Fault) {
             var count = 0
-            for audience in try subscriptions.audiences(of: message.channel, isSharded: message.isSharded) {
-                for id in audience.subscribers {
-                    // A subscriber that left during this delivery gets nothing, but is still counted.
-                    subscribers[id]?.deliver(message, pattern: audience.pattern)
-                    count += 1
-                    if count % Self.deliveriesUnlookedMax == 0 { dropSlowestIfOver() }
-                }
+            let audiences = try subscriptions.audiences(of: message.channel, isSharded: message.isSharded)
+            deliver(message, to: audiences, count: &count)
+            // The receiving node adds the new number, because the event may come from the previous release.
+            if node.live.hasOldNumbers, let renamed = message.underNewNumber {
+                let others = try subscriptions.audiences(of: renamed.channel, isSharded: false)
+                let served = Set(audiences.compactMap(\.pattern))
+                deliver(renamed, to: others.filter { $0.pattern.map(served.contains) != true }, count: &count)
             }
             dropSlowestIfOver()
             return .success(count)
         } catch {
             return .failure(CommandError(error, Subscriptions.Limits()))
+        }
+    }
+
+    private func deliver(_ message: PublishedMessage, to audiences: [Subscriptions.Audience], count: inout Int) {
+        for audience in audiences {
+            for id in audience.subscribers {
+                // A subscriber that left during this delivery gets nothing, but is still counted.
+                subscribers[id]?.deliver(message, pattern: audience.pattern)
+                count += 1
+                if count % Self.deliveriesUnlookedMax == 0 { dropSlowestIfOver() }
+            }
         }
     }
 }

@@ -1,3 +1,4 @@
+import Cluster
 import Reactor
 
 /// A message to a channel on its way to subscribers on any loop.
@@ -8,7 +9,7 @@ struct PublishedMessage: Sendable {
         case shared(Blob)
     }
 
-    let channel: [UInt8]
+    private(set) var channel: [UInt8]
     let payload: Payload
     /// SPUBLISH sent it, so only SSUBSCRIBE receives it.
     let isSharded: Bool
@@ -27,6 +28,19 @@ struct PublishedMessage: Sendable {
             blob.append(payload)
             self.payload = .shared(blob)
         }
+    }
+
+    /// For a keyspace event of one of the databases 1 to 7, the same event under that cache's number from 16 on.
+    var underNewNumber: PublishedMessage? {
+        let index = "__keyspace@".utf8.count
+        guard !isSharded, channel.starts(with: "__keyspace@".utf8) || channel.starts(with: "__keyevent@".utf8),
+            channel.dropFirst(index + 1).starts(with: "__:".utf8),
+            let number = DatabaseNumber(exactly: Int64(channel[index]) - Int64(UInt8(ascii: "0"))), number.isOld,
+            let cache = number.cache
+        else { return nil }
+        var renamed = self
+        renamed.channel.replaceSubrange(index...index, with: cache.shown.description.utf8)
+        return renamed
     }
 
     /// Bytes that every subscriber gets by reference.

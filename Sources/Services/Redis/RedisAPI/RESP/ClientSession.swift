@@ -1,4 +1,5 @@
 import Cluster
+import Host
 import Reactor
 import RedisCommands
 import Web
@@ -28,8 +29,12 @@ final class ClientSession: @unchecked Sendable {
     var leavesNoTrace = false
     /// Set by READONLY: any copy on this node may answer reads.
     var readsCopies = false
-    /// The stored database, not the number that the client gave.
+    /// The number that the client or its token has chosen.
+    private(set) var number = DatabaseNumber.zero
+    /// The database that `number` selects.
     var database = DatabaseID.httpCache
+    /// See `RESPConnection.noteUse`.
+    var isUseNoted = false
     /// The client has chosen `database` itself, so logging in does not change it.
     var hasSelected = false
     /// The error of the last SELECT, if it failed. A client that ignores the reply would work in the wrong database, so
@@ -49,12 +54,13 @@ final class ClientSession: @unchecked Sendable {
     var mandate: Mandate { Mandate(caller: caller, arrivedAt: arrivedAt) }
 
     /// The database of the next command, which differs from `database` after a queued SELECT.
-    var nextDatabase: DatabaseID { transaction?.database ?? database }
+    var nextDatabase: DatabaseID { transaction?.selected?.database ?? database }
+    var nextNumber: DatabaseNumber { transaction?.selected?.number ?? number }
 
-    /// Whether the client has selected one of the databases 8 to 15, and so must not be offered cluster mode: it would
-    /// change to a cluster client, which selects nothing. Cluster clients never send SELECT, though their token may put
-    /// them into such a database.
-    var wantsOneServer: Bool { hasSelected && database.hasOnePartition && database != .durableZero }
+    /// Whether the client has selected any database but 0, and so must not be offered cluster mode: it would change to
+    /// a cluster client, which selects nothing. Cluster clients never send SELECT, though their token may put them into
+    /// such a database.
+    var wantsOneServer: Bool { hasSelected && number != .zero }
 
     /// A RESP2 subscriber may run only a few commands, because messages look like replies.
     var isConfinedToSubscriptions: Bool { version == .two && isSubscriber }
@@ -89,6 +95,26 @@ final class ClientSession: @unchecked Sendable {
         latestAt = monotonicNow
     }
 
+    /// In a transaction, it applies to the commands that are queued next.
+    func select(_ chosen: DatabaseNumber, _ live: LiveSettings) {
+        isUseNoted = false
+        guard transaction == nil else {
+            transaction?.selected = (chosen, live.database(chosen))
+            return
+        }
+        number = chosen
+        database = live.database(chosen)
+    }
+
+    /// Looks up again what the client's numbers select, also for the queued commands.
+    func followNumbers(_ live: LiveSettings) {
+        database = live.database(number)
+        guard var open = transaction.take() else { return }
+        for (index, number) in open.numbers.enumerated() { open.commands[index].database = live.database(number) }
+        open.selected = open.selected.map { ($0.number, live.database($0.number)) }
+        transaction = open
+    }
+
     /// Restores the initial state, for RESET. `first` is the database that the number 0 means.
     func reset(in first: DatabaseID) {
         version = .two
@@ -99,6 +125,7 @@ final class ClientSession: @unchecked Sendable {
         isExemptFromEviction = false
         leavesNoTrace = false
         readsCopies = false
+        number = .zero
         database = first
         hasSelected = false
         databaseFault = nil
@@ -108,6 +135,8 @@ final class ClientSession: @unchecked Sendable {
 /// Between MULTI and EXEC.
 struct OpenTransaction: Sendable {
     var commands: [QueuedCommand] = []
+    /// For each command, the client's number for its database.
+    var numbers: [DatabaseNumber] = []
     /// The size of the queued commands, in bytes.
     var byteCount = 0
     /// The part of that size that is charged to the budget.
@@ -115,7 +144,7 @@ struct OpenTransaction: Sendable {
     /// A command could not be queued: EXEC will refuse.
     var isBroken = false
     /// The database that a queued SELECT has chosen for the commands after it.
-    var database: DatabaseID?
+    var selected: (number: DatabaseNumber, database: DatabaseID)?
 
     /// Limits on a transaction, since all queued commands stay in memory.
     static let bytesMax = 256 << 20
@@ -129,6 +158,8 @@ struct WatchedKeys: Sendable {
     private(set) var keys: [WatchedKey] = []
     /// The rate limit has refused a WATCH, so the next EXEC would run unguarded and must abort.
     var isIncomplete = false
+    /// A key may have moved to another database, so the next EXEC ends as if it had changed.
+    private(set) var isVoid = false
     private var names: Set<[UInt8]> = []
     private(set) var byteCount = 0
     /// The charge for the watched keys' memory.
@@ -140,6 +171,10 @@ struct WatchedKeys: Sendable {
     /// Limits on the watched keys, since they stay in memory until EXEC.
     static let countMax = 1 << 16
     static let bytesMax = 8 << 20
+
+    mutating func voidIfMoving() {
+        if keys.contains(where: { DatabaseID(of: $0.key.span).oldNumber.isOld }) { isVoid = true }
+    }
 
     /// Adds the keys that are not watched yet. Throws and adds none if they exceed the limits or `budget`.
     mutating func add(_ found: [WatchedKey], budget: any MemoryBudget) throws(CommandError) {

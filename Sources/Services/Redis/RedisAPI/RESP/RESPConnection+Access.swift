@@ -57,7 +57,7 @@ extension RESPConnection {
         case .token(let token):
             session.caller = .token(token)
             session.lostToken = nil
-            if !session.hasSelected { session.database = executor.node.live.database(token.database) }
+            if !session.hasSelected { session.select(token.database, executor.node.live) }
             updateMode()
             updateSufficientRoles()
         case .wrong:

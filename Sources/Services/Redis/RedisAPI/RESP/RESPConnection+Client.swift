@@ -74,12 +74,7 @@ extension RESPConnection {
     func select(_ arguments: Arguments) throws(CommandError) {
         defer { updateMode() }
         do throws(CommandError) {
-            let database = executor.node.live.database(try arguments.database(1))
-            if session.transaction == nil {
-                session.database = database
-            } else {
-                session.transaction?.database = database
-            }
+            session.select(try arguments.database(1), executor.node.live)
             session.databaseFault = nil
             session.hasSelected = true
         } catch {

@@ -24,7 +24,7 @@ extension RESPConnection {
             ("fd", "\(connection.descriptor)"), ("name", Self.text(session.name)),
             ("age", "\(ageSeconds)"),
             ("idle", "\(loop.monotonicNow.since(session.latestAt).wholeSeconds)"), ("flags", flagsText),
-            ("db", "\(session.database.shown)"),
+            ("db", "\(session.number)"),
             ("sub", "\(session.channelCount)"), ("psub", "\(session.patternCount)"),
             ("ssub", "\(session.shardChannelCount)"), ("multi", queued),
             ("qbuf", "\(input.count)"), ("qbuf-free", "0"), ("argv-mem", "0"),

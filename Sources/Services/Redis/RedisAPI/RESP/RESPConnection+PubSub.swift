@@ -44,7 +44,7 @@ extension RESPConnection: Subscriber {
             let name = arguments.bytes(index)
             try hub.subscribe(self, to: name, as: kind)
             if isMovedByToken, DeafSubscriptions.isOfDatabaseZero(name) {
-                hub.noteDeaf(subscriberID, to: name, as: kind, in: session.database)
+                hub.noteDeaf(subscriberID, to: name, as: kind, in: session.number)
             }
             sendConfirmation(kind.words.subscribe, name, kind)
         }
@@ -53,7 +53,7 @@ extension RESPConnection: Subscriber {
     /// Whether the connection is in its token's database, and that is not 0.
     private var isMovedByToken: Bool {
         guard case .token(let token) = session.caller else { return false }
-        return token.database != .zero && token.database == session.database.shown
+        return token.database != .zero && token.database == session.number
     }
 
     /// Without names, ends all subscriptions of this kind.

@@ -34,8 +34,9 @@ extension RESPConnection {
             }
             _ = try executor.place(of: command.keys.indexes(in: arguments), in: arguments)
             try executor.checkQueueing(executor.bind(queued, session.caller), watched: session.watched.keys.first)
+            let number = session.nextNumber
             if command.name == "select" { try select(arguments) }
-            try session.transaction?.append(queued)
+            try session.transaction?.append(queued, in: number)
             replyInTurn { $0.simple("QUEUED") }
         } catch {
             if session.watched.keys.isEmpty {
@@ -78,7 +79,7 @@ extension RESPConnection {
         updateMode()
     }
 
-    func updateMode() { mode = SessionMode(of: session) }
+    func updateMode() { mode = SessionMode(of: session, concernsMove: concernsMove) }
 
     private func begin() throws(CommandError) {
         guard session.transaction == nil else { throw CommandError("ERR MULTI calls can not be nested") }
@@ -97,6 +98,7 @@ extension RESPConnection {
         guard let transaction = session.transaction else { throw CommandError("ERR EXEC without MULTI") }
         let watched = session.watched.keys
         let isBroken = transaction.isBroken || session.watched.isIncomplete
+        let isVoid = session.watched.isVoid
         session.transaction = nil
         session.watched = WatchedKeys()
         let exec = server.executor.redis.pubsub.hasMonitors ? ArgumentList(arguments) : nil
@@ -107,6 +109,10 @@ extension RESPConnection {
         guard !isBroken, !isForbidden else {
             showToMonitors([], exec: exec, isDone: false)
             throw .execAborted
+        }
+        guard !isVoid else {
+            showToMonitors([], exec: exec, isDone: false)
+            return replyInTurn { $0.nullArray() }
         }
         guard !refusesForAge(mayWrite: transaction.commands.contains(where: \.command.mayWrite), row: row) else {
             return showToMonitors([], exec: exec, isDone: false)
@@ -164,12 +170,13 @@ extension RESPConnection {
 }
 
 extension OpenTransaction {
-    mutating func append(_ queued: QueuedCommand) throws(CommandError) {
+    mutating func append(_ queued: QueuedCommand, in number: DatabaseNumber) throws(CommandError) {
         byteCount += queued.list.footprint
         guard commands.count < Self.commandsMax, byteCount <= Self.bytesMax else {
             throw CommandError("ERR a transaction has at most \(Self.commandsMax) commands of \(Self.bytesMax) bytes")
         }
         guard memory.grow(to: byteCount) else { throw .outOfMemory }
         commands.append(queued)
+        numbers.append(number)
     }
 }

@@ -195,6 +195,8 @@ extension InfoPage {
     private var keyspace: [Line] {
         DatabaseNumber.all.compactMap { shown -> Line? in
             let number = shown.index
+            // A cache may have two numbers.
+            guard node.live.number(of: node.live.database(shown)) == shown else { return nil }
             // A node that neither serves a durable database nor is its standby knows only the number of keys.
             let report = CacheService.of(node).durableReports[node.live.database(shown)]
             let entries = max(sum { $0.databases[number].entries }, report.isServedHere ? 0 : report.size.keys)

@@ -1,4 +1,5 @@
 import Cluster
+import Host
 import Reactor
 import RedisCommands
 
@@ -34,6 +35,7 @@ extension CommandExecutor {
     /// Call it for a command or subcommand that the table does not have.
     func noteUnknown(_ arguments: Arguments, in database: DatabaseID) {
         guard let name = MissingCommands.name(of: arguments) else { return }
-        redis.tell { $0.missingCommands.count(name, in: database, now: $0.loop.monotonicNow) }
+        let number = node.live.number(of: database)
+        redis.tell { $0.missingCommands.count(name, in: number, now: $0.loop.monotonicNow) }
     }
 }

@@ -22,10 +22,10 @@ struct RecentRefusals {
     /// Fewer refusals may be somebody's typing errors.
     private static let repeatedMin = 3
 
-    mutating func count(_ name: String, in database: DatabaseID, now: MonotonicTime) {
+    mutating func count(_ name: String, in database: DatabaseNumber, now: MonotonicTime) {
         if counts[now.milliseconds / Self.minute] == nil { counts = recent(now: now) }
         counts[now.milliseconds / Self.minute, default: [:]][
-            Call(name: name, database: database.shown.value), default: 0] += 1
+            Call(name: name, database: database.value), default: 0] += 1
     }
 
     func areRepeated(now: MonotonicTime) -> Bool {
@@ -71,10 +71,12 @@ extension CommandExecutor {
 
     func countRefusal(of name: String, in database: DatabaseID) {
         guard hasOthers else { return }
-        redis.tell { $0.recentRefusals.count(name, in: database, now: $0.loop.monotonicNow) }
+        let number = node.live.number(of: database)
+        redis.tell { $0.recentRefusals.count(name, in: number, now: $0.loop.monotonicNow) }
     }
 
     func countEndedScript(in database: DatabaseID) {
-        redis.tell { $0.endedScripts.count("EVAL or EVALSHA", in: database, now: $0.loop.monotonicNow) }
+        let number = node.live.number(of: database)
+        redis.tell { $0.endedScripts.count("EVAL or EVALSHA", in: number, now: $0.loop.monotonicNow) }
     }
 }

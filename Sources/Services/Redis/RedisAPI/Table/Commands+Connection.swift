@@ -25,7 +25,7 @@ extension CommandTable {
             "select", arity: 2, [.loading, .stale, .fast, .connection], inScripts: .select, roles: .authenticated,
             .connection,
             since: "1.0.0",
-            "Chooses a database, 0 to 15.", .local(ConnectionCommands.select)),
+            "Chooses a database, 0 to 22.", .local(ConnectionCommands.select)),
         Command(
             "quit", arity: -1,
             [.noScript, .loading, .stale, .fast, .noAuth, .allowBusy, .connection, .whileSubscribed], .connection,

@@ -13,7 +13,7 @@ enum UpstashBase: String, CaseIterable {
     fileprivate var summarySuffix: String { self == .plain ? "" : ", in a database" }
 
     fileprivate var parameters: [Operation.Parameter] {
-        let detail = "The database to use instead of the token's. In 8 to 15 a command or script may use any keys."
+        let detail = "The database to use instead of the token's. In 0 to 15 a command or script may use any keys."
         return self == .plain ? [] : [.path("database", .integerWithin(0...DatabaseNumber.count - 1), detail)]
     }
 }

@@ -65,7 +65,7 @@ extension UpstashFront {
 
     func answerError(_ exchange: HTTPExchange, _ error: CommandError) {
         countError(error, of: exchange)
-        guard error != .loading else {
+        guard error != .loading, error != .moving else {
             return answerError(exchange, HTTPStatus(503), error.text) { $0.headers("Retry-After: 1\r\n") }
         }
         answerError(exchange, HTTPStatus(error.isRefusalOfAccess ? 403 : 400), error.text)

@@ -1,6 +1,7 @@
 import CacheAPI
 import CacheEngine
 import Cluster
+import Host
 import Reactor
 import RedisCommands
 import Web
@@ -68,7 +69,9 @@ extension UpstashFront {
             throw .stringTooLong
         }
 
-        guard (command.target(of: arguments) ?? database.shown) == database.shown else { throw .noSuchDatabase }
+        guard command.target(of: arguments).map(node.live.database) ?? database == database else {
+            throw .noSuchDatabase
+        }
         if let refusal = executor.refusal(of: command, arguments) { throw refusal }
         executor.noteIfClusterWouldRefuse(command, arguments, in: database)
         return command

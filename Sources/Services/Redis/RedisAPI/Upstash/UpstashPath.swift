@@ -4,7 +4,7 @@ import Reactor
 import RedisCommands
 import Web
 
-/// A base URL that ends in `/db/1` chooses a database. Upstash's clients append their paths to whatever base they are
+/// A base URL that ends in `/db/16` chooses a database. Upstash's clients append their paths to whatever base they are
 /// given, so this needs no change to them.
 enum UpstashPath {
     /// The length of `/db/`.

@@ -33,13 +33,11 @@ package struct CommandError: Error, Equatable, Sendable {
     package static let notAFloat = CommandError("ERR value is not a valid float")
     package static let overflow = CommandError("ERR increment or decrement would overflow")
     package static let outOfMemory = CommandError("OOM command not allowed when used memory > 'maxmemory'.")
-    package static let databaseZeroFull = CommandError(
-        "\(outOfMemory.text) If database 0 is a cache, end its URL with /1")
     package static let replyTooLarge = replyExceeds(Reply.copiedMax)
 
-    /// The error for an addition that a script or transaction may not make, because memory is full.
-    package static func outOfMemory(in database: DatabaseID) -> CommandError {
-        database == .durableZero ? databaseZeroFull : outOfMemory
+    /// The error for an addition that finds no room, with advice on a database that has taken much of it.
+    package static func outOfMemory(crowdedBy large: DatabaseID?) -> CommandError {
+        large.map { CommandError("\(outOfMemory.text) \($0.crowdingAdvice)") } ?? outOfMemory
     }
 
     package static func replyExceeds(_ bytesMax: Int) -> CommandError {
@@ -95,7 +93,7 @@ package struct CommandError: Error, Equatable, Sendable {
         case .overflow: self = .overflow
         case .wrongKind: self = .wrongType
         case .full: self = .outOfMemory
-        case .databaseZeroFull: self = .databaseZeroFull
+        case .crowded(let large): self = .outOfMemory(crowdedBy: large)
         case .diskShort:
             self = CommandError("OOM the disk of this durable database is nearly full: delete keys, or free disk space")
         case .tooLarge: self = CommandError("OOM the entry alone is larger than the memory for the cache")

@@ -45,6 +45,17 @@ package enum BackupBlock: Hashable, Sendable {
     }
 }
 
+/// The number at the start of a backup. It says which databases were durable. The keys of the others are among the
+/// cache's entries.
+package enum BackupFormat: UInt32, Sendable {
+    /// Databases 0 to 7 were caches.
+    case cacheZero = 1
+    /// Databases 1 to 7 were caches.
+    case durableZero = 2
+    /// Databases 0 to 15 were durable.
+    case allDurable = 3
+}
+
 package struct BackupHeader: Hashable, Sendable {
     package let cluster: String
     /// The release that wrote it.
@@ -52,9 +63,7 @@ package struct BackupHeader: Hashable, Sendable {
     package let time: WallTime
     package let jobPartitions: Int
     package let hasCache: Bool
-    /// Whether Redis database 0 was durable. The file's format number says so. Otherwise its keys are among
-    /// the cache's entries.
-    package var hasDurableZero = false
+    package var format = BackupFormat.cacheZero
 
     package init(cluster: String, version: String, time: WallTime, jobPartitions: Int, hasCache: Bool) {
         self.cluster = cluster
@@ -84,7 +93,6 @@ package struct BackupWriter: Sendable {
     private var checksum: UInt64 = 0
 
     static let magic = Array("TRIBEBAK".utf8)
-    static let formatWithDurableZero: UInt32 = 2
 
     package init() {}
 
@@ -92,7 +100,7 @@ package struct BackupWriter: Sendable {
     package mutating func bytes(of block: BackupBlock) -> [UInt8] {
         var writer = WireWriter()
         if case .header(let header) = block {
-            let format = header.hasDurableZero ? Self.formatWithDurableZero : 1
+            let format = header.format.rawValue
             writer.append(raw: Self.magic)
             writer.append(format)
             checksum = UInt64(format - 1)

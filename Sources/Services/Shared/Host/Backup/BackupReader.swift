@@ -37,7 +37,7 @@ package struct BackupReader: Sendable {
     /// Bytes of the file that lie before `buffer`.
     private var passed = 0
     private var checksum: UInt64 = 0
-    private var format: UInt32 = 0
+    private var format = BackupFormat.cacheZero
 
     private static let startBytes = 12
     private static let headBytes = 5
@@ -60,7 +60,7 @@ package struct BackupReader: Sendable {
         if passed == 0 {
             guard let found = try formatAtStart else { return [] }
             format = found
-            checksum = UInt64(found - 1)
+            checksum = UInt64(found.rawValue - 1)
             index = Self.startBytes
         }
 
@@ -81,16 +81,14 @@ package struct BackupReader: Sendable {
     }
 
     /// Nil until it has arrived.
-    private var formatAtStart: UInt32? {
+    private var formatAtStart: BackupFormat? {
         get throws(BackupFault) {
             guard zip(buffer, BackupWriter.magic).allSatisfy(==) else {
                 throw RedisDump(start: buffer).map(BackupFault.dump) ?? .foreign
             }
             guard buffer.count >= Self.startBytes else { return nil }
-            let format = UInt32(number(at: BackupWriter.magic.count, size: 4))
-            guard (1...BackupWriter.formatWithDurableZero).contains(format) else {
-                throw format == 0 ? .foreign : .laterFormat(format)
-            }
+            let found = UInt32(number(at: BackupWriter.magic.count, size: 4))
+            guard let format = BackupFormat(rawValue: found) else { throw found == 0 ? .foreign : .laterFormat(found) }
             return format
         }
     }
@@ -115,7 +113,7 @@ package struct BackupReader: Sendable {
             var block = try? BackupBlock(kind, reading: bytes.span.extracting(end - length..<end))
         else { throw damage }
         if case .header(var header) = block {
-            header.hasDurableZero = format == BackupWriter.formatWithDurableZero
+            header.format = format
             block = .header(header)
         }
         return (block, end + Self.checksumBytes - index)

@@ -23,8 +23,8 @@ package final class NodeCluster: @unchecked Sendable {
     package var replication: (any ReplicatedPartitions)?
     /// Nil until the services have started.
     var watch: PartitionWatch?
-    /// Nil until the services have started, and without a data directory.
-    package var databaseZero: (any DatabaseZeroKeeping)?
+    /// Empty until the services have started, and without a data directory.
+    package var moves: [DatabaseMove: any MoveKeeping] = [:]
     /// The roster no longer has this node.
     var isRemoved = false
     private var conditionsKnown: [ClusterCondition: String] = [:]
@@ -227,7 +227,7 @@ package final class NodeCluster: @unchecked Sendable {
         case .undrain: completion([drain(false).rawValue])
         case .registry: completion(registry.answer(Array(payload.dropFirst())))
         case .clock, .invalidate, .breakers, .metrics, .jobs, .workers, .scripts, .hotKeys, .subscribers,
-            .durableDatabases, .databaseZero, .keyCount, .slowCommands, nil:
+            .durableDatabases, .move, .keyCount, .slowCommands, nil:
             completion([])
         }
     }

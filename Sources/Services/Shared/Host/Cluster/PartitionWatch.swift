@@ -24,6 +24,7 @@ final class PartitionWatch: @unchecked Sendable {
     private var gate: FillingGate
     private var progress = MigrationProgress()
     private var revisionSeen: UInt64?
+    private var revisionOfPrimaries: UInt64?
     /// The states that `summary.census` was computed from.
     private var statesSeen: PartitionStates?
     /// A census of all partitions is slow, so it is spaced out to leave the loop time for other work.
@@ -89,7 +90,8 @@ final class PartitionWatch: @unchecked Sendable {
             nextCensusAt = start + Self.now.since(start) * Self.restMin
         }
 
-        if let states = replication.partitions {
+        if revisionOfPrimaries != replication.revision, let states = replication.partitions {
+            revisionOfPrimaries = replication.revision
             for database in Self.databases {
                 if let primary = database.partition.flatMap({ states[$0.home].primary }) {
                     summary.databasePrimaries[database] = primary

@@ -33,8 +33,8 @@ package enum PeerQuestion: UInt8, CaseIterable {
     case keyCount = 15
     /// Asks for the node's slow log. See `SlowCommands`.
     case slowCommands = 16
-    /// Asks for the node's `DatabaseZeroReport`.
-    case databaseZero = 17
+    /// Asks for the node's `MoveReport` on a `DatabaseMove`.
+    case move = 17
 
     package var payload: [UInt8] { [rawValue] }
 

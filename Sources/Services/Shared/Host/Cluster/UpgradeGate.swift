@@ -12,19 +12,38 @@ package enum UpgradeGate: UInt16, Sendable {
     case fairTurns = 13
     /// Job tables 11, and the move of database 0. A cluster with old data opens it by itself (Durable rule 12).
     case durableZero = 14
-    /// All that the previous release cannot read. It opens only with `tribe upgrade finish`, or when a cluster of new
-    /// nodes begins its jobs. Until then, the cluster can go back.
+    /// All that the previous release cannot read, and the move of databases 1 to 7. It opens only with
+    /// `tribe upgrade finish`, or when a cluster of new nodes begins its jobs. Until then, the cluster can go back.
     case finish = 15
 
-    /// The gates that are open in a finished cluster of the previous release.
-    package static let earlier: [UpgradeGate] = [.fairTurns, .durableZero]
+    fileprivate func key(manifestID: UInt64) -> String { RegistryView.stateKey("\(rawValue)", manifestID) }
+}
 
-    fileprivate func key(manifestID: UInt64) -> String {
-        "\(RegistryView.gateKeyPrefix)-\(rawValue)-\(String(manifestID, radix: 16))"
+extension DatabaseMove {
+    /// The gates that open together, and begin the move.
+    fileprivate var gates: [UpgradeGate] {
+        switch self {
+        case .zero: [.fairTurns, .durableZero]
+        case .oneToSeven: [.finish]
+        }
     }
 
-    fileprivate func record(manifestID: UInt64) -> (key: String, value: [UInt8]?) {
-        (key(manifestID: manifestID), Array("\(rawValue)".utf8))
+    /// This key says that no keys are left to move.
+    fileprivate func movedKey(manifestID: UInt64) -> String { RegistryView.stateKey(name, manifestID) }
+
+    /// This key has the fixed plan. A gate's key cannot hold it, because a late proposal would overwrite it.
+    fileprivate func planKey(manifestID: UInt64) -> String { RegistryView.stateKey("plan-\(name)", manifestID) }
+
+    /// The registry's keys for a move whose gates are open.
+    fileprivate func records(_ plan: MovePlan, hasMoved: Bool, manifestID id: UInt64)
+        -> [(key: String, value: [UInt8]?)]
+    {
+        var records: [(key: String, value: [UInt8]?)] = gates.map {
+            ($0.key(manifestID: id), plan == MovePlan() ? Array("\($0.rawValue)".utf8) : plan.json)
+        }
+        if plan.isFixed { records.append((planKey(manifestID: id), plan.json)) }
+        if hasMoved { records.append((movedKey(manifestID: id), Array("true".utf8))) }
+        return records
     }
 }
 
@@ -33,21 +52,32 @@ extension RegistryView {
     /// their data.
     package static let gateKeyPrefix = "state/protocol"
 
+    fileprivate static func stateKey(_ name: String, _ manifestID: UInt64) -> String {
+        "\(gateKeyPrefix)-\(name)-\(String(manifestID, radix: 16))"
+    }
+
     package func isOpen(_ gate: UpgradeGate, manifestID: UInt64) -> Bool {
         self[gate.key(manifestID: manifestID)] != nil
     }
 
-    /// This key says that Redis database 0 is durable, and that no keys are left to move there (Durable rule 12).
-    fileprivate static func movedKey(manifestID: UInt64) -> String {
-        movedKeyPrefix + String(manifestID, radix: 16)
+    package func hasBegun(_ move: DatabaseMove, manifestID: UInt64) -> Bool {
+        move.gates.last.map { isOpen($0, manifestID: manifestID) } ?? false
     }
 
-    private static let movedKeyPrefix = "\(gateKeyPrefix)-zero-"
+    package func hasEnded(_ move: DatabaseMove, manifestID: UInt64) -> Bool {
+        self[move.movedKey(manifestID: manifestID)] != nil
+    }
 
-    package func hasMoved(manifestID: UInt64) -> Bool { self[Self.movedKey(manifestID: manifestID)] != nil }
+    /// Whether the move has ended under any manifest.
+    package func hasEverEnded(_ move: DatabaseMove) -> Bool {
+        !entries(prefix: "\(Self.gateKeyPrefix)-\(move.name)-").isEmpty
+    }
 
-    /// Whether any manifest has that key.
-    package var hasAnyMoved: Bool { !entries(prefix: Self.movedKeyPrefix).isEmpty }
+    /// The fixed plan, or else the latest proposal.
+    package func plan(of move: DatabaseMove, manifestID id: UInt64) -> MovePlan? {
+        let keys = [move.planKey(manifestID: id)] + move.gates.map { $0.key(manifestID: id) }
+        return keys.lazy.compactMap { self[$0]?.value.flatMap(MovePlan.init(json:)) }.first
+    }
 }
 
 extension NodeCluster {
@@ -61,31 +91,35 @@ extension NodeCluster {
         )
     }
 
-    package func open(
-        _ gate: UpgradeGate, manifestID: UInt64, by author: String, completion: @escaping (RegistryOutcome) -> Void
-    ) {
-        registry.change([gate.record(manifestID: manifestID)], by: author, completion: completion)
+    /// Opens the move's gates, and records its plan and its end. Writes even the keys that the registry has.
+    package func record(
+        _ move: DatabaseMove, plan: MovePlan = MovePlan(), hasMoved: Bool = false, manifestID: UInt64,
+        by author: String = "upgrade"
+    ) async -> RegistryOutcome {
+        let records = move.records(plan, hasMoved: hasMoved, manifestID: manifestID)
+        return await awaitCallback { registry.change(records, by: author, completion: $0) }
     }
 
-    /// Writes the keys even of gates that are open. With `hasMoved`, it also records that database 0 is durable.
-    package func open(_ gates: [UpgradeGate], hasMoved: Bool, manifestID: UInt64) async -> RegistryOutcome {
-        var records = gates.map { $0.record(manifestID: manifestID) }
-        if hasMoved { records.append((RegistryView.movedKey(manifestID: manifestID), Array("true".utf8))) }
-        return await awaitCallback { registry.change(records, by: "upgrade", completion: $0) }
+    /// Whether the change has failed to reach a node that is linked.
+    package func isStillSpreading(_ outcome: RegistryOutcome) -> Bool {
+        guard case .done(let pending) = outcome else { return false }
+        return pending.contains { view.snapshot.links[$0] != nil }
     }
 
-    /// Opens the gates for a cluster's first manifest, unless a node has old data. A new cluster has no release to go
-    /// back to, unless a node runs that. An absent node has been given up with `tribe jobs begin`.
+    /// Opens the gates for a cluster's first manifest, as far as no node has keys to move. A new cluster has no release
+    /// to go back to, unless a node runs that. An absent node has been given up with `tribe jobs begin`.
     ///
     /// Returns once every linked node has the keys: one that saw the manifest first would take the data for old.
     package func openGates(ofNewManifest id: UInt64) async {
-        guard await databaseZero?.isClusterNew() ?? true else { return }
-        let gates = UpgradeGate.earlier + (obstacles(to: .finish).older.isEmpty ? [.finish] : [])
-        while !node.isDraining {
-            let outcome = await open(gates, hasMoved: true, manifestID: id)
-            guard case .done(let pending) = outcome, pending.contains(where: { view.snapshot.links[$0] != nil }) else {
-                return
-            }
+        var records: [(key: String, value: [UInt8]?)] = []
+        for move in DatabaseMove.allCases {
+            if move == .oneToSeven, !obstacles(to: .finish).older.isEmpty { break }
+            guard await moves[move]?.isClusterNew() ?? true else { break }
+            records += move.records(MovePlan(), hasMoved: true, manifestID: id)
+        }
+        while !records.isEmpty, !node.isDraining {
+            let outcome = await awaitCallback { registry.change(records, by: "upgrade", completion: $0) }
+            guard isStillSpreading(outcome) else { return }
             await loop.sleep(for: .milliseconds(100))
         }
     }
@@ -94,13 +128,18 @@ extension NodeCluster {
     package func enforceUpgrade() { shell?.require(version: UpgradeGate.finish.rawValue) }
 }
 
-/// The cache's part in gate 14, which makes Redis database 0 durable. Used on the first loop.
-package protocol DatabaseZeroKeeping: AnyObject {
+/// The cache's part in a `DatabaseMove`. Used on the first loop.
+package protocol MoveKeeping: AnyObject {
+    var record: MoveRecord { get }
     /// Call it whenever the registry or the manifest may have changed. The id is nil unless this node's manifest is
     /// that of the cluster.
     func review(manifestID: UInt64?)
-    /// Whether no linked node has old data.
+    /// Whether no linked node has keys to move.
     func isClusterNew() async -> Bool
+    /// The keys of each source, and the memory that they would take once moved.
+    func weighSources() async throws -> [DatabaseID: DurableSize]
+    /// Throws a `Problem` unless all sources but `caches` can move now.
+    func propose(caches: CacheSet, isForced: Bool, sizes: [DatabaseID: DurableSize]) async throws -> MovePlan
 }
 
 extension Problem {

@@ -6,7 +6,8 @@ extension Trouble {
         keptUnsaved, snapshotUnusable, snapshotDamaged, snapshotTooLarge, copiesAway, cacheInMinority,
         keptMemoryFull,
         cacheFull, versionsAhead, standbyLoading,
-        databaseZeroWaits, oldDataBesideOlderNodes, oldDataMigrating, databaseZeroUnsaved, databaseZeroFull,
+        databaseZeroWaits, oldDataBesideOlderNodes, oldDataMigrating, databasesInMemory, databasesMoving,
+        databasesLostInMove, moveUnsaved, databaseFull,
         databaseLoading, databaseLogless, databaseCannotMoveIn,
         databaseTooLarge, databaseMemoryShort, databaseUnreadable, databaseDiskShort, callsRefused, scriptsEnded,
         commandsMissing, subscriberDeaf, singleNodeCalls, listenersFull, jobsWithoutMajority, jobsAwaitUnlisted,
@@ -98,7 +99,7 @@ extension Trouble {
         remedy: "wait. A standby is the node's copy in memory, with which it can take over at once")
     package static let databaseZeroWaits = Trouble(
         "databaseZeroWaits", .degradesCluster,
-        "databases 0 and 8 to 15 are not served until this node knows the cluster's jobs", sets: .databaseRefuses,
+        "databases 0 to 15 are not served until this node knows the cluster's jobs", sets: .databaseRefuses,
         remedy: "start the other nodes")
     package static let oldDataBesideOlderNodes = Trouble(
         "oldDataBesideOlderNodes", .degradesNode,
@@ -109,13 +110,22 @@ extension Trouble {
         "oldDataMigrating", .degradesNode, "serves nothing until its old data is migrated…", sets: .databaseRefuses,
         remedy: "do what any node gives as the reason, and start any node that it waits for. "
             + "See [Old data](operations.md#old-data)")
-    package static let databaseZeroUnsaved = Trouble(
-        "databaseZeroUnsaved", .warns, "cannot record whether database 0 is durable: …",
-        remedy: "free disk space, or repair the disk")
-    package static let databaseZeroFull = Trouble(
-        "databaseZeroFull", .warns,
-        "has used over …% of the memory that database 0 may fill, and refuses additions there with OOM when that is "
-            + "full. If database 0 is a cache, end its URL with /1", sets: .keptMemoryFull,
+    package static let databasesInMemory = Trouble(
+        "databasesInMemory", .warns,
+        "keeps database … in the cache until the upgrade is finished, so a crash can still lose those keys",
+        remedy: "[finish the upgrade](operations.md#finish-the-upgrade)")
+    package static let databasesMoving = Trouble(
+        "databasesMoving", .degradesNode, "holds the commands of databases 1 to 7 until their keys are on disk…",
+        sets: .databaseRefuses, remedy: "wait, and start any node that it waits for")
+    package static let databasesLostInMove = Trouble(
+        "databasesLostInMove", .warns, "lost the keys of database … in a crash, before they had moved to disk",
+        remedy: "enqueue those jobs again, or copy the keys from a [restored backup](backup.md) that has the cache")
+    package static let moveUnsaved = Trouble(
+        "moveUnsaved", .warns, "cannot record the move of … to disk: …", remedy: "free disk space, or repair the disk")
+    package static let databaseFull = Trouble(
+        "databaseFull", .warns,
+        "has used over …% of the memory that database … may fill, and refuses additions there with OOM when that is "
+            + "full. …", sets: .keptMemoryFull,
         remedy: "otherwise remove keys, or [raise `cache.memory`](memory.md#durable-databases)")
     package static let databaseLoading = Trouble(
         "databaseLoading", .warns, "is still loading database …",

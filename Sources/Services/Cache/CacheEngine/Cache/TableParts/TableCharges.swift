@@ -1,3 +1,5 @@
+import Cluster
+
 /// The figures that one table has reported to the node's `MemoryAccount`, which all loops share.
 ///
 /// Invariant: the account has been charged exactly `use`, and `refund` gives all of it back. Blobs are the exception:
@@ -6,12 +8,17 @@ struct TableCharges {
     private(set) var use = MemoryUse()
     /// The never-evicted entries as last reported. `unloggedBytes` are those outside durable databases.
     private(set) var kept = (bytes: 0, entries: 0, unloggedBytes: 0)
+    /// The same for each of `DatabaseID.caches`, and by how much they have changed since.
+    private var keptOfCaches = DatabaseID.caches.map { (cache: $0, bytes: 0) }
+    private var unreportedBytes = 0
     /// The peak of `use.trees` since the account was last told of freed trees.
     private var treeBytesPeak = 0
     private let account: MemoryAccount
 
     /// Memory is returned to the kernel once this many bytes of trees have been freed.
     private static let trimBytes = 32 << 20
+    /// The figures of single caches only tell which is large, so they need not follow every write.
+    private static let unreportedBytesMax = 16 << 10
 
     init(_ account: MemoryAccount, fixedBytes: Int) {
         self.account = account
@@ -64,11 +71,22 @@ struct TableCharges {
     }
 
     @inline(__always)
-    mutating func noteKept(bytes: Int, entries: Int, unloggedBytes: Int) {
+    mutating func noteKept(in queues: borrowing EvictionQueues) {
+        let (bytes, entries, unloggedBytes) = (queues.kept.bytes, queues.kept.count, queues.unloggedBytes)
         guard bytes != kept.bytes || entries != kept.entries else { return }
+        unreportedBytes += abs(unloggedBytes - kept.unloggedBytes)
+        if unreportedBytes > Self.unreportedBytesMax { reportCaches(queues.keptBytes) }
         account.adjustKept(
             bytes - kept.bytes, entries: entries - kept.entries, unlogged: unloggedBytes - kept.unloggedBytes)
         kept = (bytes, entries, unloggedBytes)
+    }
+
+    private mutating func reportCaches(_ keptBytes: [Int]) {
+        unreportedBytes = 0
+        for (index, (cache, bytes)) in keptOfCaches.enumerated() where keptBytes[cache.index] != bytes {
+            account.adjustKept(keptBytes[cache.index] - bytes, of: cache)
+            keptOfCaches[index].bytes = keptBytes[cache.index]
+        }
     }
 
     /// Call it once, when the table is destroyed.
@@ -76,5 +94,6 @@ struct TableCharges {
         account.charge(use.blobs - use.total)
         account.adjustHeld(-use.blobs)
         account.adjustKept(-kept.bytes, entries: -kept.entries, unlogged: -kept.unloggedBytes)
+        for (cache, bytes) in keptOfCaches { account.adjustKept(-bytes, of: cache) }
     }
 }

@@ -10,9 +10,9 @@ struct SessionMode {
     let version: RESPVersion
     let database: DatabaseID
 
-    init(of session: ClientSession) {
+    init(of session: ClientSession, concernsMove: Bool = false) {
         isPlain =
-            session.transaction == nil && !session.isConfinedToSubscriptions && !session.isMonitor
+            !concernsMove && session.transaction == nil && !session.isConfinedToSubscriptions && !session.isMonitor
             && session.replyMode == .on && session.databaseFault == nil
         version = session.version
         database = session.database

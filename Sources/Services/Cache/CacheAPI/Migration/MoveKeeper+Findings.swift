@@ -1,0 +1,43 @@
+import Cluster
+import Host
+import Settings
+
+// A move in `tribe status`.
+extension MoveKeeper {
+    var findings: [Finding] {
+        var findings: [Finding] = []
+        switch (move, record.stage) {
+        case (.zero, .waiting): findings.append(Finding(.databaseZeroWaits))
+        case (.oneToSeven, .waiting): if node.live.zeroStage == .moved { findings.append(Finding(.databaseZeroWaits)) }
+        case (.zero, .cache), (.zero, .closed):
+            let older = cluster.incompatiblePeers
+            findings.append(
+                older.isEmpty
+                    ? Finding(.oldDataMigrating, obstacleText)
+                    : Finding(.oldDataBesideOlderNodes, older.phrase, TribeVersion.previous))
+        case (.oneToSeven, .closed): findings.append(Finding(.databasesMoving, obstacleText))
+        case (.oneToSeven, .cache), (_, .moved): break
+        }
+        if case .unsaved(let reason) = obstacle { findings.append(Finding(.moveUnsaved, move.phrase, reason)) }
+        if !lost.isEmpty, Int(node.uptimeSeconds) < CacheService.lossNoticeTime {
+            findings.append(Finding(.databasesLostInMove, lost.map { "\($0.oldNumber)" }.joined(separator: ", ")))
+        }
+        return findings
+    }
+
+    private var obstacleText: String {
+        if move == .zero, snapshots.lacksOldKeys {
+            return ": its snapshot does not fit, so raise cache.memory and restart it"
+        }
+        let absent = cluster.obstacles(to: .finish).absent
+        guard absent.isEmpty || record.plan.isFixed else { return ": waiting for \(absent.phrase)" }
+        return switch obstacle {
+        case .nodes(let nodes): ": waiting for \(nodes.phrase)"
+        case .objection(let text): ": \(text)"
+        case .partitions: ": waiting for the nodes that may have its newest keys"
+        case .databases: ": waiting for databases 8 to 15"
+        case .log: ": the job store does not take the keys of \(move.phrase)"
+        case .unsaved, nil: ""
+        }
+    }
+}

@@ -1,0 +1,146 @@
+import Cluster
+import Host
+import JobEngine
+import Logging
+import Reactor
+import Settings
+import Web
+
+/// A request to `tribe upgrade finish`.
+private struct FinishRequest: Sendable {
+    /// Otherwise it only checks that the upgrade could be finished.
+    let isConfirmed: Bool
+    /// Nil from the previous release's command, which tells the operator that no keys move.
+    let caches: CacheSet?
+    let isForced: Bool
+    let author: String
+}
+
+private struct FinishAnswer: Sendable {
+    let isFinished: Bool
+    /// Of the caches, unless the upgrade was finished before.
+    var sizes: [DatabaseID: DurableSize] = [:]
+}
+
+// Opens `UpgradeGate.finish`, which begins the move of databases 1 to 7 (Durable rule 13). Runs on the first loop.
+extension JobService.Parts {
+    /// How long a finish waits for the mover to fix a plan.
+    private static let planTimeMax = Interval.seconds(30)
+
+    fileprivate func finishUpgrade(_ request: FinishRequest) async throws -> FinishAnswer {
+        let id = try requireManifestID()
+        guard let mover = cluster.moves[.oneToSeven], !cluster.registry.view.isOpen(.finish, manifestID: id) else {
+            if let caches = request.caches, !caches.isEmpty { try await requireFixedPlan(with: caches) }
+            return FinishAnswer(isFinished: true)
+        }
+        if let objectionToFinish { throw objectionToFinish }
+        let sizes = try await mover.weighSources()
+        guard request.caches != nil || sizes.values.allSatisfy({ $0.keys == 0 }) else {
+            throw Problem(
+                .conflict,
+                "The finish moves the keys of Redis databases 1 to 7 to disk, unless the member `caches` names them. "
+                    + "Use the command of \(TribeVersion.text), which asks about each.")
+        }
+        let caches = request.caches ?? CacheSet()
+        let plan = try await mover.propose(caches: caches, isForced: request.isForced, sizes: sizes)
+        guard request.isConfirmed else { return FinishAnswer(isFinished: false, sizes: sizes) }
+
+        if !cluster.registry.view.isOpen(.finish, manifestID: id) {
+            if let objectionToFinish { throw objectionToFinish }
+            partitions.logger.info("the upgrade is finished", metadata: ["by": "\(request.author)"])
+            let outcome = await cluster.record(.oneToSeven, plan: plan, manifestID: id, by: request.author)
+            // Whoever has overtaken the change has opened the gate too.
+            if case .overtaken = outcome {} else { _ = try outcome.pending() }
+        }
+        try await requireFixedPlan(with: caches)
+        return FinishAnswer(isFinished: true, sizes: sizes)
+    }
+
+    /// Waits until a plan is fixed, and throws if that has other caches.
+    private func requireFixedPlan(with caches: CacheSet) async throws {
+        let deadline = partitions.loop.monotonicNow + Self.planTimeMax
+        while let record = cluster.moves[.oneToSeven]?.record {
+            if record.plan.isFixed || record.stage == .moved {
+                guard record.plan.caches != caches else { return }
+                let kept = record.plan.caches.members.map { "\($0.oldNumber)" }.joined(separator: ", ")
+                let choice = kept.isEmpty ? "no database" : "database \(kept)"
+                throw Problem(.conflict, "The upgrade was already finished, and kept \(choice) as a cache.")
+            }
+            guard partitions.loop.monotonicNow < deadline, !cluster.node.isDraining else {
+                throw Problem(.deadline, "The upgrade is finished, but no keys have moved yet: see tribe status.")
+            }
+            await partitions.loop.sleep(for: .milliseconds(20))
+        }
+    }
+
+    private func requireManifestID() throws(Problem) -> UInt64 {
+        if let manifestID { return manifestID }
+        let reply: JobReply =
+            keeper.outrankedBy.isEmpty ? .notBegun(missing: keeper.missing) : .outranked(by: keeper.outrankedBy)
+        throw Problem(reply) ?? Problem(.conflict, "Jobs have not begun.")
+    }
+
+    private var objectionToFinish: Problem? {
+        guard partitions.zeroStage == .moved else {
+            return Problem(.conflict, "This node's data is not ready for it: see tribe status.")
+        }
+        let (older, absent) = cluster.obstacles(to: .finish)
+        let reasons = [
+            older.isEmpty ? nil : "An older release still runs on \(older.phrase).",
+            absent.isEmpty ? nil : "There is no link to \(absent.phrase).",
+        ].compactMap(\.self)
+        guard !reasons.isEmpty else { return nil }
+        let remedy = "Every node of cluster.json has to be up, and to run this release."
+        return Problem(.conflict, (reasons + [remedy]).joined(separator: " "))
+    }
+}
+
+extension JobService {
+    fileprivate func finishUpgrade(_ request: FinishRequest) async throws -> FinishAnswer {
+        guard let parts else { preconditionFailure("a request before the start") }
+        return try await parts.finishUpgrade(request)
+    }
+}
+
+enum UpgradeHandlers {
+    /// Beyond the request's own time, for weighing all keys and waiting for the plan.
+    private static let extraTime = Interval.minutes(2)
+
+    static let finish: APIRoute.Handler = { service, exchange, body in
+        let author = exchange.authorName
+        guard exchange.admitsToWholeCluster(), let request = exchange.readJSON(body, { read(&$0, author) }) else {
+            return
+        }
+        exchange.expireLater(by: extraTime)
+        let call = JobExchange(service, exchange)
+        let tokens = LoopParts.of(exchange.loop).access.tokens?.tokens ?? []
+        exchange.perform {
+            let answer = try await call.jobs.finishUpgrade(request)
+            if exchange.isAnswerable { call.answer { write(answer, tokens, to: &$0) } }
+        }
+    }
+
+    private static func read(_ fields: inout JSONFields, _ author: String) -> FinishRequest? {
+        let isConfirmed = fields.required("confirm", .boolean)
+        let caches = fields.optional("caches", .array(of: .integer(in: 1...7), countMax: 7)) as [Int]?
+        let isForced = fields.optional("force", .boolean) ?? false
+        return isConfirmed.map {
+            FinishRequest(
+                isConfirmed: $0, caches: caches.map(CacheSet.init(oldNumbers:)), isForced: isForced, author: author)
+        }
+    }
+
+    private static func write(_ answer: FinishAnswer, _ tokens: [Token], to json: inout JSONWriter) {
+        json.member("finished", answer.isFinished)
+        json.array("databases") { json in
+            for (cache, size) in answer.sizes.sorted(by: { $0.key.index < $1.key.index }) {
+                json.object { json in
+                    json.member("number", cache.oldNumber.index)
+                    json.member("keys", size.keys)
+                    json.member("bytes", size.bytes)
+                    json.member("tokens", texts: tokens.filter { $0.database == cache.oldNumber }.map(\.name).sorted())
+                }
+            }
+        }
+    }
+}
