@@ -26,7 +26,9 @@ from releases import (
     SETTINGS,
     redis_output,
 )
+from resp_client import CACHE
 
+LAST_CACHE = 22
 YEAR_2100 = 4_102_444_800
 FAR = "3000d"
 # Nodes compact a durable database, and move writes from a redo file into SQLite, without telling their clients.
@@ -67,7 +69,7 @@ class Recorder:
         parent = self.store_family()
         self.store_rules()
         self.store_entries()
-        for database in (0, 1, 7, 8):
+        for database in (0, 1, 7, 8, CACHE, LAST_CACHE):
             self.store_structures(database)
         self.store_compacted_database()
         events = self.store_events()
@@ -219,10 +221,11 @@ class Recorder:
     def store_entries(self) -> None:
         self.ask("PUT", "/v1/cache/user:1?tags=vip", {"name": "Ada"}, **{"Content-Type": "application/json"})
         self.paths["/v1/cache/user:1"] = ()
-        for database in (0, 1, 7, 9):
+        for database in (0, 1, 7, 9, CACHE, LAST_CACHE):
             self.write(database, ["SET", "where", f"database {database}", "EXAT", YEAR_2100])
             self.note_reads(database, "GET where", "EXPIRETIME where")
-        self.note_reads(1, "DBSIZE")
+        for database in (1, CACHE):
+            self.note_reads(database, "DBSIZE")
 
     def store_structures(self, database: int) -> None:
         self.write(

@@ -15,11 +15,10 @@ from dataclasses import dataclass
 from pathlib import Path
 
 import report
-from bench_resp import CACHE
 from cluster import Cluster
 from http_client import Connection
 from report import Target, median
-from resp_client import OK, RESPConnection
+from resp_client import CACHE, OK, RESPConnection
 from servers import Redis, free_port, pinned, take_port
 from waiting import wait_until
 

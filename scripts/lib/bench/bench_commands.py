@@ -1,4 +1,4 @@
-"""Server CPU for pipelines of everyday commands beside Redis, in database 1 and in durable database 8.
+"""Server CPU for pipelines of everyday commands beside Redis, in cache 16 and in durable database 8.
 
 One node with one loop. For database 8, both servers sync each write. The result has the median and the worst rows;
 all rows go to standard error. The compared Redis has no JSON, so those rows are held against Tribe's GET and SET.
@@ -15,10 +15,10 @@ from bench_resp import BenchmarkError
 from bench_types import GROUP, Part
 from command_rows import CREATE_DOCUMENT, ROWS, Call, Row, large_values
 from report import Target, median
-from resp_client import Error, RESPConnection
+from resp_client import CACHE, Error, RESPConnection
 from servers import Redis, Tribe
 
-DATABASES = (1, GROUP)
+DATABASES = (CACHE, GROUP)
 RATIO_MAX = 10
 BASELINE_RATIO_MAX = 3
 WORST_SHOWN = 5

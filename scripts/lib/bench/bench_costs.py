@@ -1,6 +1,6 @@
 """Server CPU for scripts, structures and queue libraries, beside Redis and an earlier program of Tribe, in one run.
 
-Each node has one loop. The cache's rows use database 1. The durable rows use database 0, where Redis syncs each write
+Each node has one loop. The cache's rows use database 16. The durable rows use database 0, where Redis syncs each write
 too. Servers have one core and clients the other. Rounds visit all sides in turn, so that a slow minute hits them alike.
 """
 import argparse
@@ -20,7 +20,6 @@ import report
 from bench_commands import cpu_nanoseconds, wait_until_idle
 from bench_groups import SYNCING, durable, primary, replicate
 from bench_resp import (
-    CACHE,
     CLIENT_CORE,
     CONNECTIONS,
     DEPTH,
@@ -31,6 +30,7 @@ from bench_resp import (
 from bench_types import DURABLE, VALUE, Contestant, Part, call
 from replicated_queue import running
 from report import Target, median
+from resp_client import CACHE, cache_database
 from servers import REPOSITORY, TRIBE, Redis, pinned
 
 HERE = Path(__file__).parent
@@ -172,9 +172,13 @@ def sides(programs: dict[str, Path], database: int, nodes: int) -> Iterator[dict
 
         for first_server, *_ in found.values():
             for text in (SCRIPT, LIMITER):
-                call(first_server, "SCRIPT", "LOAD", text)
-            commands(SET)(first_server.resp_port, database, 400_000)
+                call(first_server, "SCRIPT", "LOAD", text, database=DURABLE)
+            commands(SET)(first_server.resp_port, number_at(first_server, database), 400_000)
         yield found
+
+
+def number_at(server: Contestant, database: int) -> int:
+    return cache_database(server.resp_port) if database == CACHE else database
 
 
 def compare(row: Row, servers: dict[str, Sequence[Contestant]], runs: int) -> tuple[dict[str, float], dict[str, float]]:
@@ -182,11 +186,12 @@ def compare(row: Row, servers: dict[str, Sequence[Contestant]], runs: int) -> tu
     figures: dict[str, list[tuple[float, float]]] = {side: [] for side in servers}
     for _ in range(runs):
         for side, group in servers.items():
+            database = number_at(group[0], row.database)
             pids = [server.pids[0] for server in group]
             for pid in pids:
                 wait_until_idle(pid)
             before = sum(map(cpu_nanoseconds, pids))
-            p99 = row.load(group[0].resp_port, row.database, row.count)
+            p99 = row.load(group[0].resp_port, database, row.count)
             figures[side].append(((sum(map(cpu_nanoseconds, pids)) - before) / 1_000 / row.count, p99 or 0))
     return ({side: median(cpu for cpu, _ in found) for side, found in figures.items()},
             {side: median(p99 for _, p99 in found) for side, found in figures.items()})

@@ -35,7 +35,7 @@ PATIENCE_SECONDS = 400
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:
     parser.epilog = ("TRIBE_BINARY selects another program. Durable rows and BullMQ use database 8. The other Redis "
-                     "rows use database 1, where SET is replicated unless --nodes or --replicas is 1.")
+                     "rows use database 16, where SET is replicated unless --nodes or --replicas is 1.")
     parser.add_argument("--only", choices=ROWS, nargs="+", action="extend", metavar="ROW",
                         help=f"any of {', '.join(map(repr, ROWS))} (all)")
     parser.add_argument("--depth", type=positive, default=1, help="requests in a pipeline; whole jobs ignore it (1)")

@@ -15,10 +15,9 @@ import report
 import wrk
 from bench_cluster import TribeCluster, fill
 from bench_http import CLIENT_CORE, KEYS_COUNT, VALUE, Contestant
-from bench_resp import CACHE
 from http_client import Connection
 from report import Target, median
-from resp_client import RESPConnection
+from resp_client import CACHE, RESPConnection
 from servers import Server
 
 IDLE_SECONDS = 20

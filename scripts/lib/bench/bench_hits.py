@@ -7,10 +7,9 @@ import sys
 from dataclasses import dataclass
 
 import report
-from bench_resp import CACHE
 from cluster import Cluster
 from report import Target
-from resp_client import OK, RESPConnection
+from resp_client import CACHE, OK, RESPConnection
 from servers import Redis
 
 # Five nodes with two copies then have the least memory that a node may have.

@@ -17,12 +17,10 @@ from dataclasses import dataclass
 import report
 from deployed import TOKEN, Deployed
 from report import Target, median
-from resp_client import RESPConnection
+from resp_client import CACHE, RESPConnection
 from servers import Redis, Server
 
 SERVER_CORE, CLIENT_CORE = "0", "1"
-# A Redis database that is a cache at Tribe. Redis is asked for the same one.
-CACHE = 16
 CONNECTIONS = 50
 VALUE_BYTES = 100
 KEYS_COUNT = 100_000

@@ -5,10 +5,9 @@ import sys
 import time
 
 import report
-from bench_resp import CACHE
 from cluster import Cluster, ClusterMember
 from report import Target
-from resp_client import OK, RESPConnection
+from resp_client import CACHE, OK, RESPConnection
 
 VALUE = b"x" * 100
 BATCH_COUNT = 500

@@ -12,7 +12,6 @@ from pathlib import Path
 import report
 from bench_memory import settled_memory
 from bench_resp import (
-    CACHE,
     CLIENT_CORE,
     CONNECTIONS,
     DEPTH,
@@ -22,7 +21,7 @@ from bench_resp import (
 from cluster import Cluster
 from deployed import Deployed
 from report import Target, median
-from resp_client import Error, RESPConnection, Word
+from resp_client import CACHE, Error, RESPConnection, Word
 from servers import REPOSITORY, Redis, Tribe, pinned
 
 Part = tuple[str, list[Target]]

@@ -10,10 +10,10 @@ import json
 import bench_http
 import wrk
 from bench_http import CLIENT_CORE, KEY, SERVER_CORE, TRIBE_PATH, VALUE, Contestant
-from bench_resp import CACHE
 from deployed import Deployed
 from http_client import Connection
 from report import Target, median
+from resp_client import CACHE
 
 BASE = f"/db/{CACHE}"
 PIPELINE_LENGTH = 50

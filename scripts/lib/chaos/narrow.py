@@ -11,12 +11,13 @@ from dataclasses import dataclass
 import report
 from network import Network
 from report import Target
+from resp_client import CACHE
 
 from chaos import results
 from chaos.narrow_load import DURABLE, Contents
 from chaos.narrow_stage import LOOK_SECONDS, Host, Hosts, hosts_on
 from chaos.results import Check, Failed, NotShown
-from chaos.stage import CACHE, network_fault, say
+from chaos.stage import network_fault, say
 
 MEGABITS = 50
 FACTOR_MAX = 1.5

@@ -10,10 +10,9 @@ import placement
 from cluster import NAME
 from http_client import BrokenAnswer
 from job_groups import groups, partition_of
-from resp_client import OK, BrokenReply
+from resp_client import CACHE, OK, BrokenReply
 
 from chaos.narrow_stage import Host
-from chaos.stage import CACHE
 
 DURABLE = 8
 VALUE_BYTES = 10_000

@@ -6,10 +6,10 @@ import time
 
 from chaos import results
 from chaos.results import Check
-from chaos.stage import CACHE, REPLICAS, Stage, say
+from chaos.stage import REPLICAS, Stage, say
 from cluster import ClusterMember
 from report import Target
-from resp_client import RESPConnection
+from resp_client import CACHE, RESPConnection
 
 MEMORY_MIB = 24
 VALUE_BYTES = 1_000

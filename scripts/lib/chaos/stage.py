@@ -12,8 +12,6 @@ from privileges import NeedsRoot
 from report import Target
 
 REPLICAS = 2
-# A Redis database that is a cache.
-CACHE = 16
 SETTINGS = {"insecure": True, "cache": {"memory": "256MiB"}}
 # What a cluster may take until all is where it belongs; the checks that are about that have limits of their own.
 SETTLE_SECONDS = 60

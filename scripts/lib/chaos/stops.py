@@ -10,11 +10,12 @@ from dataclasses import dataclass, field
 
 from cluster import ClusterMember
 from report import Target
+from resp_client import CACHE
 
 from chaos import results
 from chaos.list_ledger import ListLedger, Outcome
 from chaos.results import Check
-from chaos.stage import CACHE, Stage, say
+from chaos.stage import Stage, say
 from chaos.structures import GROUP, Client
 
 # Enough for each node to be the primary of some.

@@ -1,6 +1,6 @@
 """Lists are pushed to and popped with BRPOP at every node while their primary is killed, stopped or cut off.
 
-Durable database 8 and the cache in database 1 each have a short list, on which pops block, and a long one, which a new
+Durable database 8 and the cache in database 16 each have a short list, on which pops block, and a long one, which a new
 copy of the cache has to pull in parts. All four have the same primary, so each fault hits them all. The cluster repairs
 itself before the next fault.
 """
@@ -16,13 +16,13 @@ import placement
 from cluster import ClusterMember
 from network import Network
 from report import Target
-from resp_client import OK, BrokenReply, RESPConnection, Word
+from resp_client import CACHE, OK, BrokenReply, RESPConnection, Word
 
 from chaos import results, view
 from chaos.jobs import Fault, cut_off, kill, sleep_until, stop
 from chaos.list_ledger import ListLedger, Outcome, outcome_of
 from chaos.results import Check, NotShown
-from chaos.stage import CACHE, REPLICAS, Stage, network_fault, say
+from chaos.stage import REPLICAS, Stage, network_fault, say
 
 GROUP = 8
 ELEMENT_BYTES = 100

@@ -5,11 +5,11 @@ import time
 
 from chaos import results
 from chaos.results import Check
-from chaos.stage import CACHE, Stage, say
+from chaos.stage import Stage, say
 from cluster import ClusterMember
 from http_client import Connection
 from report import Target, table
-from resp_client import RESPConnection
+from resp_client import CACHE, RESPConnection
 
 KEYS, VALUE_BYTES = 10_000_000, 100
 MEMORY = "4GiB"

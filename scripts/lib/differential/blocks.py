@@ -8,7 +8,7 @@ from differential.grammar import KEY_MAX, Form, Writer
 from differential.replies import NOT_EXACT, name_of
 from differential.streams import UNSEEN_BY_WATCH
 from differential.words import Words
-from resp_client import encode
+from resp_client import CACHE, encode
 
 Call = list[bytes]
 
@@ -23,6 +23,7 @@ SORTS = {"sort", "sort_ro"}
 CLEAR_ERRNO = [b"HSCAN", b"nothing", b"0"]
 RELAY = b"return redis.pcall(unpack(ARGV))"
 RELAYED_SHARE = 0.15
+DURABLE_NUMBERS = {b"%d" % number for number in range(CACHE)}
 
 
 @dataclass
@@ -80,6 +81,10 @@ def out_of_script(call: Call) -> Call:
     return call[3 + int(call[2]):] if call[:2] == [b"EVAL", RELAY] else call
 
 
+def may_change_database(block: Block) -> bool:
+    return any(call[0].upper() in (b"SELECT", b"RESET") for step in block.steps for call in step.calls)
+
+
 def inline(call: Call) -> bytes:
     def quoted(word: bytes) -> bytes:
         if word and word.isalnum():
@@ -97,6 +102,9 @@ def without_withscore(calls: list[Call]) -> list[Call]:
 
 class BlockWriter:
     """`names`: the commands that the tested server has, as COMMAND LIST names them."""
+
+    # After WATCH, a transaction with one of these gets CROSSSLOT (docs/durable-databases.md, Limits).
+    spanning: frozenset[bytes] = frozenset()
 
     def __init__(self, seed: int, names: set[str], protocol: int, now: int):
         self.random = random.Random(seed)
@@ -153,13 +161,19 @@ class BlockWriter:
         short = (index for index, call in enumerate(calls) if sum(map(len, call)) < INLINE_BYTES_MAX)
         return Block([Step(calls, inline=frozenset(index for index in short if self.random.random() < 0.03))])
 
+    def _mixes_kinds(self, call: Call) -> bool:
+        """Beside a durable database, a transaction gets CROSSSLOT for a command on several partitions of a cache."""
+        name = call[0].upper()
+        return name == b"FLUSHALL" or (
+            name in (b"SELECT", b"MOVE", b"COPY", b"SWAPDB") and not DURABLE_NUMBERS.isdisjoint(call))
+
     def _queued(self) -> list[Call]:
         """A whole transaction; now and then what may not stand in one."""
         calls = self._calls(6, NOT_QUEUED) if self.random.random() < 0.95 else []
         # A spoilt call may spell a subcommand that is missing, and would abort the transaction only in Tribe.
         calls = [call for call in calls if [word.upper() for word in call[1:2]] != [b"LIST"]
                  or call[0].upper() not in (b"FUNCTION", b"ACL")]
-        calls = without_withscore(calls)
+        calls = without_withscore([call for call in calls if not self._mixes_kinds(call)])
         if self.random.random() < 0.1:
             calls.insert(self.random.randint(0, len(calls)), self.random.choice([[b"MULTI"], [b"WATCH", b"a"], [b"FOO"],
                                                                                 [b"UNWATCH"], [b"GET"]]))
@@ -170,6 +184,13 @@ class BlockWriter:
         return Block([Step(self._queued())])
 
     def _watched(self) -> Block:
+        while True:
+            block = self._any_watched()
+            is_spanning = any(call[0].upper() in self.spanning for call in block.steps[-1].calls)
+            if not is_spanning and not may_change_database(block):
+                return block
+
+    def _any_watched(self) -> Block:
         keys = self.random.sample([self.words.key() for _ in range(4)], self.random.randint(1, 3))
         steps = [Step([[b"WATCH", *keys]])]
         if self.random.random() < 0.7:

@@ -53,7 +53,7 @@ RENAME key key
 RENAMENX key key
 COPY key key {[DB database] [REPLACE]}
 MOVE key database
-SELECT (0|5|10|15)
+SELECT (0|4|8|16|20)
 SWAPDB database database
 EXPIRE key seconds [NX|XX|GT|LT]
 PEXPIRE key milliseconds [NX|XX|GT|LT]

@@ -1,16 +1,19 @@
-"""Sends blocks to two servers and compares what they answer."""
+"""Sends blocks to two servers and compares what they answer.
+
+Every block begins in the same database, a cache or a durable one. SELECT and RESET leave it only until the block ends.
+"""
 import time
 from dataclasses import dataclass, field
 
 from cluster_node import ClusterNode
-from differential.blocks import Block, BlockWriter, Call, Step, out_of_script
+from differential.blocks import Block, BlockWriter, Call, Step, may_change_database, out_of_script
 from differential.commands import CONTAINERS, FORMS, IN_BLOCKS, KNOWN_NAMES
 from differential.differences import has_one_representation, is_known, repeats_what_is_no_text
-from differential.durable import DURABLE_DATABASE, DurableBlockWriter, may_change_database
+from differential.durable import DURABLE_DATABASE, DurableBlockWriter
 from differential.families import COMPARISONS, PROBES
 from differential.replies import Closed, Leeway, are_identical, are_same, name_of, outline, sets_in_the_past
 from differential.watching import Witness
-from resp_client import OK, QUEUED, BrokenReply, Error, RESPConnection, encode
+from resp_client import CACHE, OK, QUEUED, BrokenReply, Error, RESPConnection, encode
 from servers import Redis, Server, Tribe
 
 MARK = b"the end of a step"
@@ -67,7 +70,7 @@ class Difference:
 class Side:
     """One of the two servers, with its connections by number."""
 
-    def __init__(self, server: Server, protocol: int, database: int = 0):
+    def __init__(self, server: Server, protocol: int, database: int):
         self.database = database
         self.port = server.resp_port
         self.protocol = protocol
@@ -88,8 +91,7 @@ class Side:
     def connection(self, number: int) -> RESPConnection:
         if number not in self.connections:
             self.connections[number] = RESPConnection(self.port, protocol=self.protocol)
-            if self.database:
-                self.select(self.connections[number])
+            self.select(self.connections[number])
         return self.connections[number]
 
     def select(self, connection: RESPConnection) -> None:
@@ -141,7 +143,7 @@ def is_mark(reply) -> bool:
 class Pair:
     def __init__(self, tribe: Server, redis: Server, protocol: int):
         self.is_durable = isinstance(tribe, DurableServer)
-        database = DURABLE_DATABASE if self.is_durable else 0
+        database = DURABLE_DATABASE if self.is_durable else CACHE
         self.ours = Side(tribe, protocol, database)
         self.theirs = Side(redis, protocol, database)
         self.leeway = Leeway()
@@ -173,7 +175,7 @@ class Pair:
             found = self._compare(step, ours, theirs)
             if found:
                 return found
-        if self.is_durable and may_change_database(block):
+        if may_change_database(block):
             self.ours.return_to_database()
             self.theirs.return_to_database()
         return []

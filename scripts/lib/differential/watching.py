@@ -5,21 +5,20 @@ import re
 from collections.abc import Callable
 from typing import Any
 
-from resp_client import Null, NullArray, Verbatim
+from resp_client import CACHE, Null, NullArray, Verbatim
 
 from differential.blocks import Call, Step
 from differential.grammar import KEY_MAX
 
 # A database and a name.
 Key = tuple[int, bytes]
-FIRST_GROUP = 8
 
 
 def partition(key: Key) -> int | bytes:
     """What decides it. Keys that share a partition by chance are not recognised."""
     database, name = key
     tag = re.match(rb"[^{]*\{([^}]+)\}", name)
-    return database if database >= FIRST_GROUP else tag[1] if tag else name
+    return database if database < CACHE else tag[1] if tag else name
 
 
 class Witness:

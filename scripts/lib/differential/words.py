@@ -138,7 +138,7 @@ class Words:
         return self._number(range(1), [0, 1, 2**63 - 1, 2**64 - 1], NO_INTEGERS)
 
     def database(self) -> bytes:
-        return self._number(range(0, 16, 5), [0, 15, -1, 16, 2**31, 2**63 - 1], NO_INTEGERS)
+        return self._number(range(0, 23, 4), [0, 15, 22, -1, 23, 2**31, 2**63 - 1], NO_INTEGERS)
 
     def script(self) -> bytes:
         return scripts.script(self.random)

@@ -9,11 +9,10 @@ from threading import Event
 from typing import Any
 
 from chaos.job_ledger import Outage
-from chaos.stage import CACHE
 from cluster import ClusterMember
 from deployed import TOKEN
 from http_client import BrokenAnswer
-from resp_client import OK, BrokenReply, Error, RESPConnection, Word
+from resp_client import CACHE, OK, BrokenReply, Error, RESPConnection, Word
 
 from everything.nodes import Authorized, Refused
 

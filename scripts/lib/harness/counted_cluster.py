@@ -17,7 +17,7 @@ from typing import Self
 from cluster import Cluster, ClusterMember
 from deployed import FETCH_HEADERS
 from http_client import Connection, render_request
-from resp_client import OK, Error, RESPConnection, encode
+from resp_client import OK, Error, RESPConnection, cache_database, encode
 from waiting import wait_until
 
 PROBE = Path(__file__).parent / "counting/probe.c"
@@ -25,7 +25,6 @@ PROBE = Path(__file__).parent / "counting/probe.c"
 SHARED = struct.Struct("qq")
 KEYS_COUNT = 2_000
 KEYS = [f"key:{number:012}" for number in range(KEYS_COUNT)]
-CACHE = 16
 DURABLE = 8
 VALUE = b"x" * 100
 JOB = b'{"type":"work","payload":"%b"}' % (b"x" * 1_022)
@@ -55,7 +54,7 @@ class Workload:
     render: Callable[[str], bytes]
     # An HTTP status, or a reply of the Redis protocol.
     expected: object
-    database: int = CACHE
+    is_durable: bool = False
     # Encoded commands that run once, before the load.
     setup: tuple[bytes, ...] = ()
 
@@ -87,11 +86,12 @@ WORKLOADS = {
     "JSON.GET": Workload(lambda _: encode("JSON.GET", "document", "$.seats"), b"[1]", setup=(FILL_DOCUMENT,)),
     "JSON.SET": Workload(lambda _: encode("JSON.SET", "document", "$.seats", random.randrange(10**6)), OK,
                          setup=(FILL_DOCUMENT,)),
-    "durable GET": Workload(lambda key: encode("GET", key), VALUE, DURABLE),
-    "durable SET": Workload(lambda key: encode("SET", key, VALUE), OK, DURABLE),
-    "durable HSET": Workload(lambda key: encode("HSET", "hash", key, VALUE[:20]), 0, DURABLE, (FILL_HASH,)),
+    "durable GET": Workload(lambda key: encode("GET", key), VALUE, is_durable=True),
+    "durable SET": Workload(lambda key: encode("SET", key, VALUE), OK, is_durable=True),
+    "durable HSET": Workload(lambda key: encode("HSET", "hash", key, VALUE[:20]), 0, is_durable=True,
+                             setup=(FILL_HASH,)),
     "durable script": Workload(lambda key: encode("EVALSHA", SCRIPT_DIGEST, 3, key, "hash", "counter", VALUE[:20]),
-                               VALUE[:20], DURABLE, (FILL_HASH, encode("SCRIPT", "LOAD", SCRIPT))),
+                               VALUE[:20], is_durable=True, setup=(FILL_HASH, encode("SCRIPT", "LOAD", SCRIPT))),
 }
 
 
@@ -124,6 +124,7 @@ class CountedCluster:
                 node.start()
             wait_until(self._is_settled, "all partitions have their copies", self.patience, interval=0.5)
             wait_until(self._serves_durable_keys, "the durable database is served", self.patience, interval=0.5)
+            self.cache = cache_database(self.cluster.nodes[0].resp_port)
             self._fill()
             # The first job creates its partition's file, which takes an election.
             self.run("enqueue", clients=1, rounds=1)
@@ -162,7 +163,7 @@ class CountedCluster:
                 strings = [["SET", key, VALUE] for key in keys]
                 members = [["HSET", "hash", *(word for key in keys for word in (key, VALUE[:20]))],
                            ["ZADD", "ranking", *(word for key in keys for word in (0, key))]]
-                connection.pipeline([["SELECT", CACHE], *strings, *members, ["SELECT", DURABLE], *strings])
+                connection.pipeline([["SELECT", self.cache], *strings, *members, ["SELECT", DURABLE], *strings])
 
                 # /v1/cache has its own keys.
                 client.send(b"".join(render_request("PUT", f"/v1/cache/{key}", "localhost", {}, VALUE) for key in keys))
@@ -183,9 +184,10 @@ class CountedCluster:
         database all go to its primary, or all to one follower.
         """
         workload = WORKLOADS[name]
-        nodes = [self.durable_node(through_follower)] if workload.database == DURABLE else self.cluster.nodes
+        database = DURABLE if workload.is_durable else self.cache
+        nodes = [self.durable_node(through_follower)] if workload.is_durable else self.cluster.nodes
         if workload.setup:
-            self._set_up(workload, nodes[0])
+            self._set_up(workload, nodes[0], database)
 
         with contextlib.ExitStack() as stack:
             connections: list[Connection | RESPConnection] = [
@@ -195,7 +197,7 @@ class CountedCluster:
                 for node in itertools.islice(itertools.cycle(nodes), clients)]
             for connection in connections:
                 if isinstance(connection, RESPConnection):
-                    connection.call("SELECT", workload.database)
+                    connection.call("SELECT", database)
 
             def run(rounds: int) -> int:
                 for _ in range(rounds):
@@ -235,9 +237,9 @@ class CountedCluster:
 
             yield run
 
-    def _set_up(self, workload: Workload, node: ClusterMember) -> None:
+    def _set_up(self, workload: Workload, node: ClusterMember, database: int) -> None:
         with RESPConnection(node.resp_port, timeout=self.patience) as connection:
-            for command in (encode("SELECT", workload.database), *workload.setup):
+            for command in (encode("SELECT", database), *workload.setup):
                 connection.send(command)
                 if isinstance(reply := connection.read(), Error):
                     raise CountError(f"the setup is answered with {reply!r}")

@@ -302,7 +302,7 @@ http {{
 
 
 class Redis(Server):
-    """Redis as a cache: nothing goes to disk. `options` are further settings of its file."""
+    """Redis with as many databases as Tribe. Nothing goes to disk. `options` are further settings of its file."""
 
     name = "redis"
 
@@ -317,7 +317,8 @@ class Redis(Server):
     def command(self) -> list[str]:
         options = [word for name, value in self.options.items() for word in (f"--{name}", value)]
         return ["redis-server", "--port", str(self.port), "--bind", "127.0.0.1", "--dir", str(self.folder),
-                "--save", "", "--appendonly", "no", "--maxclients", "16000", "--daemonize", "no", *options]
+                "--save", "", "--appendonly", "no", "--maxclients", "16000", "--daemonize", "no", "--databases", "23",
+                *options]
 
 
 class Memcached(Server):

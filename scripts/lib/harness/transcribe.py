@@ -134,7 +134,7 @@ def transcribe(path: Path, port: int) -> None:
 
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("--port", type=int, required=True, help="of a Redis 7 that may be emptied")
+    parser.add_argument("--port", type=int, required=True, help="of a Redis 7 with 23 databases that may be emptied")
     parser.add_argument("files", nargs="+", type=Path)
     options = parser.parse_args()
     for path in options.files:

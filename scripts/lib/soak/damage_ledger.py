@@ -6,7 +6,7 @@ from typing import Any
 
 from cluster import ClusterMember
 from receiver import send
-from resp_client import OK, Error, RESPConnection
+from resp_client import CACHE, OK, Error, RESPConnection
 
 QUEUES = [f"q{number}" for number in range(8)]
 RULED_QUEUES = QUEUES[::2]
@@ -32,7 +32,7 @@ def change(node: ClusterMember, method: str, path: str, body: Document | None = 
 
 @dataclass
 class Ledger:
-    """The acknowledged writes. Each value is the payload of a job, and is set in databases 8 and 1 under its id."""
+    """The acknowledged writes. Each value is the payload of a job, and is set in databases 8 and 16 under its id."""
 
     values: dict[str, str] = field(default_factory=dict)
     # Results, by job and by the name of the step.
@@ -54,7 +54,7 @@ class Ledger:
                 if number % 5 == 0:
                     body["limit"] = {"key": f"customer{number}", "concurrency": CONCURRENCY}
                 job = change(node, "POST", "/v1/jobs", body)
-                for database in (8, 1):
+                for database in (8, CACHE):
                     replies = redis.pipeline([("SELECT", database), ("SET", job["id"], value)])
                     assert replies == [OK, OK], replies
                 self.values[job["id"]] = value
@@ -89,7 +89,7 @@ class Audit:
         self.jobs: dict[str, Document] = {}
 
         checks = {"jobs": self.read_jobs, "steps": self.read_steps, "rules": self.read_rules,
-                  "durable keys": lambda: self.read_keys(8), "cache keys": lambda: self.read_keys(1),
+                  "durable keys": lambda: self.read_keys(8), "cache keys": lambda: self.read_keys(CACHE),
                   "leases": self.lease_jobs}
         for kind, check in checks.items():
             try:

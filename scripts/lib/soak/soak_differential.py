@@ -12,7 +12,7 @@ def add_arguments(parser: argparse.ArgumentParser):
     parser.add_argument("--calls", type=int, default=100_000, help="commands of each run (100000)")
     parser.add_argument("--seed", type=int, nargs="+", help="to repeat runs: one for all, or one for each (random)")
     parser.add_argument("--findings", type=int, default=20, help="different differences that end a run (20)")
-    parser.add_argument("--durable", action="store_true", help="in durable database 8, with longer pipelines")
+    parser.add_argument("--durable", action="store_true", help="in durable database 8, not cache 16; longer pipelines")
 
 
 def prove(arguments: argparse.Namespace) -> tuple[str, bool]:

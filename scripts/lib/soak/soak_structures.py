@@ -8,9 +8,8 @@ from concurrent.futures import ThreadPoolExecutor
 
 import placement
 import report
-from chaos.stage import CACHE
 from cluster import NAME, Cluster, ClusterMember
-from resp_client import OK, PONG, RESPConnection
+from resp_client import CACHE, OK, PONG, RESPConnection
 from waiting import wait_until
 
 # The hash tag keeps the structures and their copies in one partition.
@@ -19,8 +18,8 @@ HASH = "{large}:hash"
 PARTITION = placement.xxh3(b"large", placement.xxh3(NAME.encode())) % placement.PARTITIONS
 PAGE = 5_000
 STEP_SECONDS = 600
-# Per element of both structures and their copies, which may take three quarters of the memory.
-MEMORY_BYTES = 320
+# Per element of both structures and their copies, which may take two thirds of the memory.
+MEMORY_BYTES = 360
 PROBE_SECONDS = 0.005
 
 

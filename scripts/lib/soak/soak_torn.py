@@ -4,6 +4,7 @@ import time
 
 import report
 import torn_reads
+from resp_client import CACHE
 from servers import Tribe
 
 LOOPS = 4
@@ -16,7 +17,7 @@ def add_arguments(parser: argparse.ArgumentParser):
 def prove(arguments: argparse.Namespace) -> tuple[str, bool]:
     with Tribe(loops=LOOPS) as server:
         started = time.monotonic()
-        found = torn_reads.look_for(server.resp_port, arguments.reads)
+        found = torn_reads.look_for(server.resp_port, arguments.reads, database=CACHE)
         seconds = time.monotonic() - started
     rows = [[reading.kind, f"{reading.reads:,}", f"{reading.changes:,}", str(reading.torn)] for reading in found]
     table = report.table(["read by", "reads", "changes seen", "torn"], rows)

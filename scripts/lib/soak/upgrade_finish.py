@@ -16,12 +16,16 @@ from typing import Any
 from cluster import Cluster, ClusterMember
 from http_client import BrokenAnswer, Connection
 from job_groups import groups
+from resp_client import OK, RESPConnection
 from servers import TRIBE
 from waiting import wait_until
 
 SETTINGS: dict[str, object] = {"jobPartitions": 4, "loops": 2}
 QUEUES = [f"q{number}" for number in range(8)]
 PATIENCE_SECONDS = 120
+# It is a cache under the previous release. The finish moves its keys to disk.
+MOVING = 1
+OLD_KEYS = [f"old:{number}" for number in range(10_000)]
 
 
 class Member(ClusterMember):
@@ -69,8 +73,8 @@ class Member(ClusterMember):
         if (status := self.run("status", "--wait", "all", "--timeout", f"{PATIENCE_SECONDS}s")).returncode:
             raise RuntimeError(f"{self.id} does not become whole: {status.stdout}{status.stderr}")
 
-    def finish(self) -> subprocess.CompletedProcess[str]:
-        return self.run("upgrade", "finish", "--yes")
+    def finish(self, *options: str) -> subprocess.CompletedProcess[str]:
+        return self.run("upgrade", "finish", "--yes", *options)
 
     def is_unfinished(self) -> bool:
         return "tribe upgrade finish" in str(self.get("/v1/cluster/status").get("notes"))
@@ -104,6 +108,21 @@ def comes_true(condition: Callable[[], object], seconds: float = 30) -> bool:
     except TimeoutError:
         return False
     return True
+
+
+def store_old_keys(node: Member, database: int) -> None:
+    """Each has its name as its value."""
+    with RESPConnection(node.resp_port, database=database) as redis:
+        reply = redis.call("MSET", *(word for key in OLD_KEYS for word in (key, key)))
+    assert reply == OK, reply
+
+
+def check_old_keys(node: Member, database: int, are_present: bool = True) -> Iterator[str]:
+    with RESPConnection(node.resp_port, database=database) as redis:
+        found = redis.call("MGET", *OLD_KEYS)
+    assert isinstance(found, list), found
+    if wrong := sum(value != (key.encode() if are_present else None) for key, value in zip(OLD_KEYS, found)):
+        yield f"{node.id} has {wrong:,} wrong answers for the old keys in database {database}"
 
 
 class Shop:
@@ -166,6 +185,7 @@ class Shop:
 def finish_under_load(previous: Path, logs: Path) -> Iterator[str]:
     with founded_by(previous, 3, logs) as (cluster, nodes):
         first, _, last = nodes
+        store_old_keys(first, MOVING)
         shop = Shop(nodes)
         with shop.running():
             for node in nodes:
@@ -184,7 +204,7 @@ def finish_under_load(previous: Path, logs: Path) -> Iterator[str]:
 
             leader = cluster[str(groups(nodes[0])[0]["leader"])]
             survivor = next(node for node in nodes if node is not leader)
-            if not survivor.post("/v1/cluster/upgrade/finish", {"confirm": True}):
+            if not survivor.post("/v1/cluster/upgrade/finish", {"confirm": True, "caches": []}):
                 yield "the finish was refused"
             leader.kill()
             shop.wait_for_runs(300)
@@ -192,6 +212,7 @@ def finish_under_load(previous: Path, logs: Path) -> Iterator[str]:
             cluster.wait_until_settled()
 
         yield from shop.check_runs()
+        yield from check_old_keys(last, MOVING)
         yield from check_files(nodes)
         yield from check_finished(nodes, previous)
 

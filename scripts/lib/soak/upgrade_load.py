@@ -20,7 +20,7 @@ PAUSE_SECONDS = 0.005
 PATIENCE_SECONDS = 120
 QUEUES = 20
 DURABLE = 8
-# Database 1 is a cache, which loses nothing either while one node restarts at a time.
+# Until the finish, database 1 is a cache, which loses nothing either while one node restarts at a time.
 DATABASES = (0, 1, DURABLE)
 # No lease runs out during a test.
 LEASE = "1h"
