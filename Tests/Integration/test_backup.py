@@ -53,7 +53,7 @@ class Origin:
                 put(client, f"/v1/cache/key-{number}?ttl=1h", b"%d" % number)
             put(client, "/v1/cache/tagged?tags=rooms", bytes(600_000))
         with RESPConnection(self.node.resp_port) as redis:
-            redis.pipeline([("SELECT", "3"), ("SET", "other", "database")])
+            redis.pipeline([("SELECT", "18"), ("SET", "other", "database")])
         self.jobs = all_jobs(self.node)
         self.summary = succeed(self.node, "backup", file, "--cache")
         (self.later,) = lease(self.node, "q0", count=1)
@@ -92,7 +92,7 @@ def test_a_cluster_of_any_size_and_name_gets_everything(origin, nodes, name):
         assert cached.body == b"7" and 3_000 < int(cached["cache-status"].partition("ttl=")[2]) <= 3_600
         assert request(node, "GET", "/v1/cache/tagged").status == (200 if name == "test" else 404)
         with RESPConnection(node.resp_port) as redis:
-            assert redis.pipeline([("SELECT", "3"), ("GET", "other")])[1] == b"database"
+            assert redis.pipeline([("SELECT", "18"), ("GET", "other")])[1] == b"database"
         node.kill()
         if nodes == 1:
             node.start()

@@ -24,7 +24,7 @@ def test_unsaved_entries_are_a_warning(start_cluster):
     assert "all is well" in status(node, "--wait", "all")
     source = start_cluster(1)["n1"]
     assert ask_each_list(source, "RPUSH", "job") == [1] * COUNT
-    imported = tribe("import", f"redis://127.0.0.1:{source.resp_port}/1", "--keep-extra", "--url", node.url)
+    imported = tribe("import", f"redis://127.0.0.1:{source.resp_port}/16", "--keep-extra", "--url", node.url)
     assert imported.returncode == 0 and "no dataDir" in imported.stderr
     text = status(node, "--wait", "all")
     assert "serving, with warnings" in text and "all is well" not in text

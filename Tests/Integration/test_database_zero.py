@@ -136,7 +136,7 @@ def test_a_node_that_has_lost_its_registry_still_tells_joiners_that_0_is_durable
         assert ask(second.start(), ("GET", "a"), number=0) == [b"1"]
 
 
-def test_without_a_data_directory_0_is_the_cache_and_no_node_can_be_added():
+def test_without_a_data_directory_0_is_apart_from_the_cache_and_no_node_can_be_added():
     with planned(2, dataDir=None) as cluster:
         first, _ = cluster.nodes
         refused = tribe("config", "check", str(first.settings_file), "--node", "n1")
@@ -144,4 +144,5 @@ def test_without_a_data_directory_0_is_the_cache_and_no_node_can_be_added():
 
         set_roster(cluster, [first])
         assert ask(first.start(), ("SET", "a", 1), number=0) == [OK]
-        assert request(first, "GET", "/v1/cache/a").body == b"1"
+        assert request(first, "GET", "/v1/cache/a").status == 404
+        wait_until(lambda: "not saved to disk: it has no dataDir" in status(first), "a warning", 15, 0.2)

@@ -1,4 +1,4 @@
-"""Databases 0 to 15: on one loop, on four, and on three nodes."""
+"""Databases 0 to 22: on one loop, on four, and on three nodes."""
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack
 from urllib.parse import quote
@@ -10,8 +10,8 @@ from waiting import wait_until
 
 pytestmark = pytest.mark.grouped
 
-PAIRS = [(0, 1), (1, 2), (1, 8), (8, 0), (9, 15)]
-# How database 1 stores the name "a".
+PAIRS = [(0, 16), (16, 17), (16, 8), (8, 0), (9, 15), (1, 16), (7, 2)]
+# How database 16 stores the name "a".
 RESERVED = bytes.fromhex("f9c19df5c0b7fb01") + b"a"
 VALUE = b"x" * 8_000
 
@@ -32,7 +32,7 @@ def select():
 @pytest.fixture
 def db(node, select):
     """A connection to each database. All of them are empty."""
-    connections = [select(node, number) for number in range(16)]
+    connections = [select(node, number) for number in range(23)]
     wait_until(lambda: connections[0].call("FLUSHALL") == OK, "all partitions are served", 60)
     return connections
 
@@ -79,7 +79,7 @@ def test_move_and_copy_take_the_time_to_live_along(db, here, there):
     assert source.call("MOVE", "a", there) == 0
     source.call("SET", "a", VALUE * 10, "EXAT", 4102444800)
     assert source.call("MOVE", "a", here) == Error(b"ERR source and destination objects are the same")
-    assert source.call("MOVE", "a", 16) == Error(b"ERR DB index is out of range")
+    assert source.call("MOVE", "a", 23) == Error(b"ERR DB index is out of range")
     assert source.pipeline([["COPY", "a", "b", "DB", there], ["MOVE", "a", there], ["EXISTS", "a", "b"]]) == [1, 1, 0]
     for name in "ab":
         assert target.pipeline([["GET", name], ["EXPIRETIME", name]]) == [VALUE * 10, 4102444800]
@@ -90,8 +90,8 @@ def test_move_and_copy_take_the_time_to_live_along(db, here, there):
 
 
 def test_only_one_of_several_moves_gets_the_key(node, db, select):
-    names = fill(db[2], range(30), "a")
-    movers = {number: select(node, 2) for number in (0, 1, 8, 9)}
+    names = fill(db[17], range(30), "a")
+    movers = {number: select(node, 17) for number in (0, 16, 8, 9)}
     with ThreadPoolExecutor() as pool:
         moved = list(pool.map(lambda to: movers[to].pipeline(["MOVE", name, to] for name in names), movers))
     assert [sum(replies) for replies in zip(*moved, strict=True)] == [1] * 30
@@ -101,15 +101,15 @@ def test_only_one_of_several_moves_gets_the_key(node, db, select):
 @pytest.mark.parametrize("write", ["SET", "RPUSH"])
 def test_renames_that_lose_a_race_leave_no_copy(node, db, select, write):
     """Most targets are the first key of their partition, which therefore has no lease for structures yet."""
-    movers = [select(node, 1) for _ in range(3)]
+    movers = [select(node, 16) for _ in range(3)]
     for number in range(60):
         source, targets = f"source:{number}", [f"target:{number}:{place}" for place in range(3)]
-        db[1].call(write, source, "a")
+        db[16].call(write, source, "a")
         for mover, target in zip(movers, targets, strict=True):
             mover.send(encode("RENAME", source, target))
         replies = [mover.read() for mover in movers]
         assert sorted(replies, key=lambda reply: reply != OK) == [OK] + [Error(b"ERR no such key")] * 2
-        assert db[1].pipeline(["EXISTS", name] for name in targets) == [int(reply == OK) for reply in replies]
+        assert db[16].pipeline(["EXISTS", name] for name in targets) == [int(reply == OK) for reply in replies]
 
 
 @pytest.mark.parametrize("first, second", PAIRS)
@@ -139,7 +139,7 @@ def test_a_group_needs_no_hash_tags_and_watch_stays_in_it(node, db, select):
 
 
 def test_upstash_sees_only_database_0_and_http_only_its_own_keys(db, client):
-    db[1].call("SET", "a", "hidden")
+    db[16].call("SET", "a", "hidden")
     db[0].call("SET", "b", "shown")
     assert client.request("PUT", "/v1/cache/c", None, b"own").status == 201
     assert [client.request("GET", f"/v1/cache/{name}").status for name in "ab"] == [404, 404]
@@ -151,13 +151,13 @@ def test_upstash_sees_only_database_0_and_http_only_its_own_keys(db, client):
     for query in ("prefix=a", "prefix=%F9", "all=true"):
         assert client.request("DELETE", f"/v1/cache?{query}").status == 200
     assert client.request("GET", "/v1/cache/c").status == 404
-    assert (db[0].call("GET", "b"), db[1].call("GET", "a")) == (b"shown", b"hidden")
+    assert (db[0].call("GET", "b"), db[16].call("GET", "a")) == (b"shown", b"hidden")
 
 
 def test_no_name_reaches_into_another_database(db):
     script = "return redis.call('GET', ARGV[1])"
     for call in (["GET", RESERVED], ["DEL", "x", RESERVED], ["WATCH", RESERVED], ["EVAL", script, 0, RESERVED]):
-        for number in (0, 1, 8):
+        for number in (0, 16, 8):
             assert b"reserved" in db[number].call(*call).text
     assert b"unknown command" in db[0].call("transfer-read", "a").text
 
@@ -168,14 +168,14 @@ def test_info_and_monitor_name_the_database(db):
     db[9].pipeline([["SET", "a", 1], ["SET", "b", 1, "EX", 900], ["EXPIRE", "a", 900], ["PERSIST", "b"]])
     line = db[2].read().text
     assert b" [9 " in line and line.endswith(b'"SET" "a" "1"')
-    assert db[1].call("INFO", "keyspace").startswith(b"# Keyspace\r\ndb9:keys=2,expires=1,")
-    assert [b"policy:noeviction" in db[number].call("INFO", "memory") for number in (0, 7, 8)] == [True, False, True]
+    assert db[16].call("INFO", "keyspace").startswith(b"# Keyspace\r\ndb9:keys=2,expires=1,")
+    assert [b"policy:noeviction" in db[number].call("INFO", "memory") for number in (7, 22, 8)] == [True, False, True]
 
 
 @pytest.mark.parametrize("loops", [1, 4])
 def test_a_group_pushes_other_keys_out_and_is_never_evicted(start_node, select, loops):
     node = start_node(loops=loops, memory="32MiB")
-    cache, group = select(node, 1), select(node, 8)
+    cache, group = select(node, 16), select(node, 8)
     flood = [["SET", f"key:{number}", VALUE] for number in range(5_000)]
     cache.pipeline(flood)
     # Other loops make room in the background.
@@ -192,18 +192,18 @@ def test_a_group_pushes_other_keys_out_and_is_never_evicted(start_node, select, 
     assert {cache.call("MOVE", name, 9).code for name in names} == {"OOM"}
     assert group.call("MSET", "a", VALUE, "b", VALUE).code == "OOM"
     assert group.call("DEL", *(f"kept:{number}" for number in range(6))) == 6
-    assert cache.call("SWAPDB", 1, 9).code == "OOM"
+    assert cache.call("SWAPDB", 16, 9).code == "OOM"
     assert (cache.call("EXISTS", *names), select(node, 9).call("DBSIZE"), group.call("DBSIZE")) == (8, 0, kept - 6)
 
 
 def test_databases_come_back_from_a_snapshot(start_cluster, select):
     node = start_cluster(1, settings={"loops": 2, "cache": {"memory": "32MiB"}})["n1"]
-    for number in (0, 1, 2, 3, 8):
+    for number in (0, 16, 17, 18, 8):
         names = fill(select(node, number), range(20), number)
-    assert select(node, 2).pipeline([["MULTI"], ["FLUSHDB"], ["SWAPDB", 1, 8], ["EXEC"]])[-1] == [OK, OK]
+    assert select(node, 17).pipeline([["MULTI"], ["FLUSHDB"], ["SWAPDB", 16, 8], ["EXEC"]])[-1] == [OK, OK]
     assert node.stop() == 0
     node.start()
-    for number, value in {0: b"0", 1: b"8", 2: None, 3: b"3", 8: b"1"}.items():
+    for number, value in {0: b"0", 16: b"8", 17: None, 18: b"18", 8: b"16"}.items():
         assert select(node, number).call("MGET", *names) == [value] * 20
 
 
@@ -211,16 +211,16 @@ def test_a_node_that_missed_a_flush_brings_nothing_back(start_cluster, select):
     cluster = start_cluster(3)
     cluster.wait_until_copied()
     present, absent = cluster["n1"], cluster["n3"]
-    db = {number: select(present, number) for number in (0, 1, 2, 8, 9)}
+    db = {number: select(present, number) for number in (0, 16, 17, 8, 9)}
     for connection in db.values():
         names = fill(connection, range(50), "a")
     absent.pause()
     cluster.wait_until_seen(absent.id, "unreachable", cluster.others(absent), 60)
-    wait_until(lambda: db[1].call("FLUSHDB") == db[8].call("FLUSHDB") == OK, "the others have taken over", 60)
+    wait_until(lambda: db[16].call("FLUSHDB") == db[8].call("FLUSHDB") == OK, "the others have taken over", 60)
     absent.resume()
     cluster.wait_until_well(60)
     cluster.wait_until_copied()
-    for number, count in {0: 50, 1: 0, 2: 50, 8: 0, 9: 50}.items():
+    for number, count in {0: 50, 16: 0, 17: 50, 8: 0, 9: 50}.items():
         assert select(absent, number).call("EXISTS", *names) == count
     returned = select(absent, 0)
     wait_until(lambda: b"db16:" not in returned.call("INFO", "keyspace"), "the old copies are gone", 60)

@@ -92,7 +92,7 @@ PFMERGE q p
 def hits_and_misses(server) -> dict[str, tuple[int, int]]:
     """What each of `LOOKUPS` adds to keyspace_hits and keyspace_misses."""
     counts = {}
-    with runner.RESPConnection(server.resp_port) as connection:
+    with runner.RESPConnection(server.resp_port, database=16) as connection:
         for words in (["FLUSHALL"], ["SET", "s", "abc"], ["SET", "t", "bcd"], ["SET", "n", "5"]):
             assert connection.call(*words) == OK
         for call in LOOKUPS.replace("\n", ";").split(";"):

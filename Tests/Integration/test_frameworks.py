@@ -38,7 +38,7 @@ def output(*words, **environment: str) -> str:
 def test_django_redis_counts_locks_and_clears_only_its_database(node, key):
     if not settings.configured:
         settings.configure()
-    cache, sessions = RedisCache(url(node, 1), {}), RedisCache(url(node, 0), {})
+    cache, sessions = RedisCache(url(node, 16), {}), RedisCache(url(node, 0), {})
     sessions.set(key, "session")
     cache.set_many({"page:1": [1], "page:2": [2], "visits": 1})
     assert cache.get_many(["page:1", "page:2", key]) == {"page:1": [1], "page:2": [2]}
@@ -60,7 +60,7 @@ def test_laravel_keeps_its_sessions_and_locks_when_it_clears_its_cache(node, dri
 
 
 def test_node_redis_runs_its_scripts(node):
-    assert output("node", "-e", NODE_REDIS, url(node, 2), NODE_PATH="/usr/share/nodejs") == "2 5 5"
+    assert output("node", "-e", NODE_REDIS, url(node, 17), NODE_PATH="/usr/share/nodejs") == "2 5 5"
 
 
 def test_limits_counts_and_resets_with_the_plain_url(node):

@@ -167,6 +167,7 @@ def test_a_single_node_with_tokens_does_not_start_without_its_registry(guarded: 
     for _ in range(2):
         start_guarded(guarded)
         assert send(guarded, "GET", "/v1/cluster", **tokens.bearer("leaked")).status == 401
+        wait_until(lambda: "upgrade" not in as_root(guarded, "status"), "status offers no way back")
         assert guarded.stop() == 0
 
 

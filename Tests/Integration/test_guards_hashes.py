@@ -16,7 +16,7 @@ STEM = b"{t}".ljust(34, b"-") + bytes.fromhex("1ed1eb761588617a")
 HELD, TWIN = STEM + b"resident", STEM + b"newcomer"
 TAKEN = "same hash"
 # The cache, and a durable database.
-DATABASES = [1, 0]
+DATABASES = [16, 0]
 # These lead to the twins' partition, and to others.
 TAGS = ["{t}", "{a}", "{b}", "{c}"]
 Command = tuple[Word, ...]

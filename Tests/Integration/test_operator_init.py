@@ -65,6 +65,19 @@ def test_the_redis_password_leads_to_database_0_and_is_no_admin(tmp_path):
         assert redis.call("FLUSHDB").code == "NOPERM"
 
 
+@pytest.mark.full
+def test_the_cache_of_django_works_at_the_url_for_caches(tmp_path):
+    from django.core.cache.backends.redis import RedisCache
+
+    url = urlsplit(json.loads(init(tmp_path, "shop", *HOSTS, "--json").stdout)["variables"]["REDIS_CACHE_URL"])
+    with planned(1, tokensFile=str(tmp_path / "tokens.json")) as cluster:
+        port = cluster["n1"].start().resp_port
+        cache = RedisCache(f"redis://{url.username}:{url.password}@127.0.0.1:{port}{url.path}", {})
+        cache.set_many({"page": "html", "visits": 1})
+        assert cache.get("page") == "html" and cache.incr("visits") == 2
+        assert cache.clear() and cache.get("page") is None
+
+
 @pytest.mark.parametrize("words, cure", [
     ("shop a.example.com A.example.com", "name each server once"), ("shop", "its hosts"),
     ("a.example.com b.example.com", "a name for the cluster"), ("shop https://a.example.com", "a name that others"),

@@ -78,7 +78,7 @@ def test_flushdb_is_checked_against_the_database_that_it_will_run_in(guarded):
 
 def test_any_token_reads_the_parameters_that_libraries_ask_for(guarded):
     with log_in(guarded, "writer") as redis, log_in(guarded, "admin") as admin:
-        assert redis.call("CONFIG", "GET", "databases") == [b"databases", b"16"]
+        assert redis.call("CONFIG", "GET", "databases") == [b"databases", b"23"]
         assert redis.call("CONFIG", "GET", "*")[::2] == [
             b"databases", b"maxmemory-policy", b"notify-keyspace-events", b"timeout"]
         assert redis.call("CONFIG", "GET", "timeout", "maxmemory").code == "NOPERM"

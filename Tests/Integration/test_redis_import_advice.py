@@ -8,6 +8,8 @@ import pytest
 from cluster import tribe
 from redis_contents import contents, run, run_import, url
 from servers import TRIBE, Redis
+from upgraded_clusters import finish, upgraded
+from waiting import wait_until
 
 
 @pytest.fixture
@@ -67,16 +69,15 @@ def test_an_export_names_the_keys_that_only_its_target_has_and_deletes_them_only
     assert contents(source) == {b"new": b"2"}
 
 
-def test_an_import_warns_of_the_cache_unless_a_database_is_chosen(source, start_cluster):
-    node = start_cluster(1, settings={"jobPartitions": 1})["n1"]
-    for database in (1, 9):
-        run(source, ["SET", "lasting", 1], database=database)
-    result = run_import(url(source, "/1"), node)
-    assert result.returncode == 0 and all(words in result.stderr for words in ("evict", "--database with 0"))
-    assert contents(node, 1) == contents(source, 1)
-    for path, *choice in (["/1", "--database", "1"], ["/1", "--to", url(node, "/1")], [""], ["/9"]):
-        result = run_import(url(source, path), node, *choice)
-        assert (result.returncode, result.stderr) == (0, ""), (path, choice)
+def test_an_import_keeps_its_number_and_warns_only_while_that_is_a_cache(source):
+    run(source, ["SET", "lasting", 1], database=1)
+    with upgraded(1) as cluster:
+        node = cluster["n1"]
+        wait_until(lambda: "a crash can still lose" in run_import(url(source, "/1"), node).stderr, "a warning", 15)
+        finish(node)
+        for number, choice in ((1, []), (16, ["--database", "16"]), (17, ["--to", url(node, "/17")])):
+            result = run_import(url(source, "/1"), node, *choice)
+            assert (result.returncode, result.stderr) == (0, "") and contents(node, number) == contents(source, 1)
 
 
 def test_delete_extra_refuses_an_empty_source_and_names_another_way(source, start_node):

@@ -12,7 +12,7 @@ TOO_MANY = [700, 1_200]
 def full(request, start_node):
     """A connection to a node that is full but for some hundred values."""
     node = start_node(memory="64MiB", loops=request.param, settings=REFUSE)
-    with RESPConnection(node.resp_port, timeout=60) as client:
+    with RESPConnection(node.resp_port, timeout=60, database=16) as client:
         index = 0
         while client.pipeline(("SET", f"fill:{number}", VALUE) for number in range(index, index + 1_000))[-1] == OK:
             index += 1_000

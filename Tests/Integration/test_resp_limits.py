@@ -161,7 +161,7 @@ def present(client: RESPConnection, count: int) -> int:
 
 def test_strings_that_are_only_announced_evict_nothing(start_node):
     node = start_node(memory="256MiB")
-    with connections(node, 30) as clients, RESPConnection(node.resp_port) as client:
+    with connections(node, 30, 16) as clients, RESPConnection(node.resp_port, database=16) as client:
         assert filled(client, 3_000) == 3_000
         before = memory_used(client)
         for other in clients:
@@ -179,7 +179,7 @@ def test_strings_under_way_take_a_part_of_the_memory(start_node):
     connection: one on which a command cannot even be taken in is closed behind the error.
     """
     node = start_node(memory="256MiB")
-    with connections(node, 30) as clients, RESPConnection(node.resp_port) as client:
+    with connections(node, 30, 16) as clients, RESPConnection(node.resp_port, database=16) as client:
         before = filled(client, 3_800)
         for other in clients:
             other.send(b"*3\r\n$3\r\nSET\r\n$1\r\na\r\n$33554432\r\n" + b"x" * (30 * MEBIBYTE))
@@ -193,7 +193,7 @@ def test_strings_under_way_take_a_part_of_the_memory(start_node):
         assert len([reply for reply in replies if reply != OK]) >= 20
 
     def is_served() -> bool:
-        with RESPConnection(node.resp_port) as client:
+        with RESPConnection(node.resp_port, database=16) as client:
             return client.call("SET", "a", b"x" * (32 * MEBIBYTE)) == OK
 
     wait_until(is_served, "one who tries again is served")
@@ -201,7 +201,7 @@ def test_strings_under_way_take_a_part_of_the_memory(start_node):
 
 def test_a_full_cache_makes_room_for_a_large_value_that_it_has_refused(start_node):
     node = start_node(memory="256MiB")
-    with RESPConnection(node.resp_port) as client:
+    with RESPConnection(node.resp_port, database=16) as client:
         filled(client, 4_200)
         value = b"x" * (32 * MEBIBYTE)
         if (reply := client.call("SET", "a", value)) != OK:
@@ -213,7 +213,7 @@ def test_a_full_cache_makes_room_for_a_large_value_that_it_has_refused(start_nod
 def test_a_pipeline_goes_on_while_no_memory_is_left_for_input(start_node):
     """Each read ends within a command, so the next one is joined to its rest."""
     node = start_node(memory="32MiB")
-    with connections(node, 2) as (other, client):
+    with connections(node, 2, 16) as (other, client):
         other.send(b"*3\r\n$3\r\nSET\r\n$1\r\na\r\n$12582912\r\n" + b"x" * (11 * MEBIBYTE))
         wait_until(lambda: memory_used(client) > 11 * MEBIBYTE, "the half command is charged")
         replies = client.pipeline([["SET", f"key:{number}", "x" * 8_000] for number in range(10_000)])

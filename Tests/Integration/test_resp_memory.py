@@ -41,7 +41,7 @@ def memory_used(client: RESPConnection) -> int:
 
 def test_a_part_of_a_large_value_is_the_right_one(roomy):
     value = os.urandom(MIB)
-    with RESPConnection(roomy.resp_port) as client:
+    with RESPConnection(roomy.resp_port, database=16) as client:
         for key in "abcd":
             assert client.call("SET", key, value) == OK
             for start, end in [(0, -2), (1, -1), (5, 5 + 16_383), (5, 5 + 16_384), (-20_000, -1), (MIB - 1, MIB)]:
@@ -59,7 +59,7 @@ def test_a_part_of_a_large_value_is_the_right_one(roomy):
 def test_parts_of_a_large_value_that_nobody_reads_cost_no_memory(start_node, key):
     """All of them are made on the loop of the key, whether or not that is the client's."""
     node = start_node(memory="64MiB", loops=2)
-    with RESPConnection(node.resp_port) as client, RESPConnection(node.resp_port) as other:
+    with RESPConnection(node.resp_port, database=16) as client, RESPConnection(node.resp_port, database=16) as other:
         assert client.call("SET", key, b"v" * MIB) == OK
 
         def ask():
@@ -72,7 +72,7 @@ def test_parts_of_a_large_value_that_nobody_reads_cost_no_memory(start_node, key
 
 
 def test_many_copies_of_short_values_are_an_error(roomy):
-    with RESPConnection(roomy.resp_port) as client:
+    with RESPConnection(roomy.resp_port, database=16) as client:
         assert client.call("SET", "k", SHORT) == OK
         assert client.call("MGET", *["k"] * (FITTING + 1)) == TOO_LARGE
         assert client.call("MGET", *["k"] * 1_000) == [SHORT] * 1_000
@@ -82,7 +82,7 @@ def test_many_copies_of_short_values_are_an_error(roomy):
 
 def test_a_stall_does_not_lower_the_limit_of_a_reply(start_node):
     node, count = start_node(memory="1GiB", loops=2), 65 * MIB // len(SHORT)
-    with RESPConnection(node.resp_port) as client:
+    with RESPConnection(node.resp_port, database=16) as client:
         for key in "abcd":
             assert client.call("SET", key, SHORT) == OK
             with node.stalled(0.6):
@@ -113,7 +113,7 @@ def test_counting_keys_of_several_loops_copies_no_values(start_node, command):
     def peak() -> int:
         return int(re.search(r"VmHWM:\s*(\d+)", Path(f"/proc/{node.process.pid}/status").read_text())[1]) << 10
 
-    with RESPConnection(node.resp_port) as client:
+    with RESPConnection(node.resp_port, database=16) as client:
         assert all(client.call("SET", key, SHORT) == OK for key in keys)
         before = peak()
         assert client.call(command, *keys) == len(keys)
@@ -121,7 +121,7 @@ def test_counting_keys_of_several_loops_copies_no_values(start_node, command):
 
 
 def test_a_thing_is_not_named_as_often_as_a_client_likes(roomy):
-    with RESPConnection(roomy.resp_port) as client:
+    with RESPConnection(roomy.resp_port, database=16) as client:
         assert client.call("SETBIT", "long", 8 * 4 * MIB - 1, 1) == 0
         refused = client.call("BITOP", "OR", "all", *["long"] * 257)
         assert refused == Error(b"ERR BITOP takes sources of 1024 MB together at most")
@@ -133,7 +133,7 @@ def test_a_thing_is_not_named_as_often_as_a_client_likes(roomy):
 
 @pytest.mark.parametrize("first, last, count", [("INCR", 2, b"2"), ("EXISTS", SKIPPED, None)])
 def test_a_transaction_with_too_large_a_reply_finishes_only_if_it_has_written(roomy, first, last, count):
-    with RESPConnection(roomy.resp_port) as client:
+    with RESPConnection(roomy.resp_port, database=16) as client:
         assert client.call("SET", "k", SHORT) == OK
         client.send(encode("MULTI") + encode(first, "n") + encode("GET", "k") * (FITTING + 1) + encode("INCR", "n")
                     + encode("EXEC"))
@@ -147,7 +147,7 @@ def test_a_large_reply_that_nobody_reads_is_charged(small):
     """32 MiB for each, in a node of 64 MiB: some get an error instead, or what is left of the cache: nothing."""
     count = 32 * MIB // len(SHORT)
     with contextlib.ExitStack() as stack:
-        clients = [stack.enter_context(RESPConnection(small.resp_port)) for _ in range(8)]
+        clients = [stack.enter_context(RESPConnection(small.resp_port, database=16)) for _ in range(8)]
         assert clients[0].call("SET", "k", SHORT) == OK
 
         def ask():
@@ -158,7 +158,7 @@ def test_a_large_reply_that_nobody_reads_is_charged(small):
         assert growth(small, ask) < 200 * MIB
         for client in clients:
             client.close()
-        with RESPConnection(small.resp_port) as client:
+        with RESPConnection(small.resp_port, database=16) as client:
             wait_until(lambda: memory_used(client) < 8 * MIB, "the memory is given back")
             assert client.call("SET", "k", SHORT) == OK
             assert client.call("MGET", *["k"] * count) == [SHORT] * count
@@ -168,7 +168,7 @@ def test_a_large_reply_that_nobody_reads_is_charged(small):
 def test_short_replies_that_nobody_reads_are_charged(small):
     """A mebibyte for each of many clients is too much to be had for nothing."""
     with contextlib.ExitStack() as stack:
-        clients = [stack.enter_context(RESPConnection(small.resp_port)) for _ in range(30)]
+        clients = [stack.enter_context(RESPConnection(small.resp_port, database=16)) for _ in range(30)]
         assert clients[0].call("SET", "k", SHORT) == OK
         before = memory_used(clients[0])
         for client in clients[1:]:
@@ -180,7 +180,7 @@ def test_short_replies_that_nobody_reads_are_charged(small):
 
 
 def test_a_key_that_is_watched_again_costs_nothing(small):
-    with RESPConnection(small.resp_port) as client:
+    with RESPConnection(small.resp_port, database=16) as client:
         key = b"k" * 30_000
 
         def watch():
@@ -194,7 +194,7 @@ def test_a_key_that_is_watched_again_costs_nothing(small):
 
 
 def test_more_keys_than_a_client_may_watch_are_an_error(small):
-    with RESPConnection(small.resp_port) as client:
+    with RESPConnection(small.resp_port, database=16) as client:
         assert client.call("WATCH", *range(1 << 16)) == OK
         assert client.call("WATCH", "one more").text == b"ERR a client watches at most 65536 keys of 8388608 bytes"
         assert client.call("WATCH", 0, 1) == OK
@@ -207,7 +207,7 @@ def test_watched_keys_are_charged(small):
     """Some 20 MiB for each, in a node of 64 MiB."""
     names = [b"%0125d" % number for number in range(65_000)]
     with contextlib.ExitStack() as stack:
-        clients = [stack.enter_context(RESPConnection(small.resp_port)) for _ in range(20)]
+        clients = [stack.enter_context(RESPConnection(small.resp_port, database=16)) for _ in range(20)]
         replies = []
         assert growth(small, lambda: replies.extend(client.call("WATCH", *names) for client in clients)) < 320 * MIB
         assert replies[0] == OK and {reply.code for reply in replies if reply != OK} == {"OOM"}
@@ -217,7 +217,7 @@ def test_watched_keys_are_charged(small):
 def test_open_transactions_are_charged(small):
     """20 MiB in each of a dozen, in a node of 64 MiB."""
     with contextlib.ExitStack() as stack:
-        clients = [stack.enter_context(RESPConnection(small.resp_port, timeout=60)) for _ in range(12)]
+        clients = [stack.enter_context(RESPConnection(small.resp_port, timeout=60, database=16)) for _ in range(12)]
         replies = []
 
         def queue():
@@ -241,7 +241,7 @@ def test_open_transactions_are_charged(small):
 
 def test_repeated_data_is_limited_by_the_size_of_the_cache(start_node):
     count = 16 * MIB // len(SHORT) + 1
-    with RESPConnection(start_node(memory="16MiB", loops=1).resp_port) as client:
+    with RESPConnection(start_node(memory="16MiB", loops=1).resp_port, database=16) as client:
         client.pipeline([("SET", "k", SHORT), ("HSET", "h", "f", SHORT), ("SADD", "s", SHORT), ("ZADD", "z", 1, SHORT),
                          ("XADD", "x", "*", "f", SHORT)])
         for command in [("MGET", *["k"] * count), ("HMGET", "h", *["f"] * count), ("SRANDMEMBER", "s", -count),

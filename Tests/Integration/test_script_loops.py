@@ -109,7 +109,7 @@ def test_scripts_are_atomic_beside_transactions_and_each_other(ports, key):
 
 def test_a_script_that_keeps_one_loop_busy_can_be_killed_while_another_waits_for_all(start_node):
     node = start_node(loops=4)
-    connections = [RESPConnection(node.resp_port) for _ in range(12)]
+    connections = [RESPConnection(node.resp_port, database=16) for _ in range(12)]
     busy, waiting, *others = connections
     assert waiting.call("EVAL", CHAIN, 0, "a") == 30
     busy.send(encode("EVAL", "redis.log(redis.LOG_WARNING, 'running') while true do end", 0))

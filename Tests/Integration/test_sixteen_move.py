@@ -1,5 +1,4 @@
 """`tribe upgrade finish` moves databases 1 to 7 to disk, and clients see only a pause (Durable rule 13)."""
-import itertools
 import json
 import time
 from concurrent.futures import ThreadPoolExecutor
@@ -65,7 +64,7 @@ class Traffic:
         self.producer, self.consumer = connect(node, database), connect(node, database)
         self.http = Connection(node.port, timeout=60)
         self.database = database
-        self.numbers = itertools.count()
+        self.pushed = 0
         self.popped: list[int] = []
         self.count = 0
         self.pause = 0.0
@@ -76,10 +75,12 @@ class Traffic:
 
     def push(self):
         began = time.monotonic()
-        replies = self.producer.pipeline([("RPUSH", "queue", next(self.numbers)) for _ in range(3)])
+        count = 3 if self.pushed < len(self.popped) + 100 else 0
+        pushes = [("RPUSH", "queue", self.pushed + number) for number in range(count)]
+        replies = self.producer.pipeline([*pushes, ("LLEN", "queue")])
+        self.pushed += count
         assert all(isinstance(reply, int) for reply in replies), replies
         self.pause = max(self.pause, time.monotonic() - began)
-        time.sleep(0.01)
 
     def pop(self) -> bool:
         reply = self.consumer.call("BLPOP", "queue", 0.2)
@@ -90,12 +91,11 @@ class Traffic:
     def increment(self):
         self.count += 1
         assert self.http.request("POST", f"/db/{self.database}/incr/counter").json() == {"result": self.count}
-        time.sleep(0.005)
 
     def expect_all_once(self):
         while self.pop():
             pass
-        assert self.popped == list(range(next(self.numbers)))
+        assert self.popped == list(range(self.pushed))
         self.increment()
         for connection in (self.producer, self.consumer, self.http):
             connection.close()
@@ -164,17 +164,18 @@ def test_another_mover_goes_on_after_the_first_has_died_between_two_seals():
 def test_until_the_finish_1_and_16_are_two_names_for_one_cache():
     with upgraded(1) as cluster, connect(node := cluster["n1"], 1) as old, connect(node, 16) as new:
         configure(old, "E$")
-        with Listener(node.resp_port, "__keyevent@1__:*") as one, Listener(node.resp_port, "__keyevent@16__:*") as two, \
-                Listener(node.resp_port) as both:
+        with (Listener(node.resp_port, "__keyevent@1__:*") as one, Listener(node.resp_port, "__keyevent@16__:*") as two,
+              Listener(node.resp_port) as both):
             assert new.call("SET", "a", 1) == old.call("SET", "b", 2) == OK
             assert one.take(2) == both.take(2) == [(b"__keyevent@1__:set", key) for key in (b"a", b"b")]
             assert two.take(2) == [(b"__keyevent@16__:set", key) for key in (b"a", b"b")]
             assert both.take_all() == []
-        assert old.call("GET", "a") == new.call("EVAL", "redis.call('SELECT', 1) return redis.call('GET', 'a')", 0) == b"1"
+        script = "redis.call('SELECT', 1) return redis.call('GET', 'a')"
+        assert old.call("GET", "a") == new.call("EVAL", script, 0) == b"1"
         keyspace = new.call("INFO", "keyspace")
         assert b"db1:keys=2" in keyspace and b"db16" not in keyspace and not is_durable(node, 1)
         assert b" db=16 " in new.call("CLIENT", "INFO") and new.call("CONFIG", "GET", "databases")[1] == b"23"
-        wait_until(lambda: "database 1 in the cache until the upgrade is finished" in status(node), "a warning", 15, 0.2)
+        wait_until(lambda: "keeps database 1 in the cache until" in status(node), "a warning", 15, 0.2)
 
         finish(node)
         keyspace = new.pipeline([("SET", "c", 3), ("INFO", "keyspace")])[1]
@@ -208,7 +209,8 @@ def test_sessions_follow_their_numbers_and_wait_while_a_node_is_not_quiet():
         queuer.pipeline([("SET", "n", 1), ("XADD", "stream", "1-1", "f", 1)])
         popper.send(encode("BLPOP", "queue", 0))
         reader.send(encode("XREAD", "BLOCK", 0, "STREAMS", "stream", "$"))
-        assert queuer.pipeline([("MULTI",), ("INCR", "n")]) == watcher.pipeline([("WATCH", "n"), ("MULTI",)])[:1] + [QUEUED]
+        assert queuer.pipeline([("MULTI",), ("INCR", "n")]) == [OK, QUEUED]
+        assert watcher.pipeline([("WATCH", "n"), ("MULTI",)]) == [OK, OK]
         assert mover.call("SET", "guest", 1) == OK
         # The other node cannot save that it has closed, so the move cannot begin.
         (data(absent) / "seven").unlink(missing_ok=True)
@@ -222,9 +224,9 @@ def test_sessions_follow_their_numbers_and_wait_while_a_node_is_not_quiet():
             queuer.send(encode("INCR", "n") + encode("EXEC"))
             assert queuer.read() == QUEUED
             flusher.send(encode("SELECT", 17) + encode("SET", "page", 1))
-            assert zero.pipeline([("SET", "a", 1), ("SELECT", 1), ("PING",)])[0] == OK
+            # Database 0 is served meanwhile. This outlasts the deadline of the REST request.
+            assert zero.pipeline([("SET", "a", 1), ("BLPOP", "none", 2), ("SELECT", 1)]) == [OK, NullArray, OK]
             assert run(node, "backup", "-").returncode == 1
-            time.sleep(2)
             assert not rest.done() and not finishing.done()
             (data(absent) / "seven").rmdir()
             assert finishing.result().returncode == 0 and rest.result().json() == {"result": 1}
@@ -263,7 +265,7 @@ def test_a_cache_that_is_used_under_its_old_number_stays_only_by_force_and_empty
         write(first, 18, [("SET", "page", 3)])
         assert "`caches`" in refusal_of_finish(first)
         refusal = refusal_of_finish(first, caches=[1, 2, 3])
-        assert "Database 1 was used under that number in the last minute, by 127.0.0.1. End their URL with /16" in refusal
+        assert "1 was used under that number in the last minute, by 127.0.0.1. End their URL with /16" in refusal
         assert "Database 2" in refusal and "Database 3" not in refusal
         assert run(first, "upgrade", "finish", "--yes", "--cache", 16).returncode == 2
 
@@ -294,6 +296,8 @@ def test_the_finish_is_refused_unless_the_keys_fit_in_memory_and_on_disk():
         write(node, 16, [("SET", number, "x" * 100_000) for number in range(250)])
         refusal = refusal_of_finish(node, caches=[])
         assert "n1 has room for 21.3 MiB in its memory. Raise cache.memory, or keep a database as a cache" in refusal
+        shown = run(node, "upgrade", "finish", "--yes").stderr
+        assert "1         250   23.9MiB  move to disk" in shown and "Raise cache.memory" in shown
 
         assert node.stop() == 0
         cluster.give_settings(node, jobs={"diskReserve": "1000TiB"})
@@ -346,7 +350,8 @@ def test_an_older_backup_fills_the_durable_databases_and_then_the_caches(tmp_pat
     with running(1) as cluster:
         done = run(node := cluster["n1"], "restore", old)
         (durable,), (cached,) = (ask(node, ("DBSIZE",), number=number) for number in (1, 16))
-        assert done.returncode == 1 and f"{cached} keys of database 1 did not fit there, and are in the cache 16" in done.stderr
+        assert done.returncode == 1
+        assert f"{cached} keys of database 1 did not fit there, and are in the cache 16" in done.stderr
         assert durable > 150 and durable + cached == 220 and ask(node, *READS, number=2) == before
     with running(1) as cluster:
         succeed(node := cluster["n1"], "restore", old, "--cache", 1)

@@ -26,7 +26,7 @@ struct CommandBatchOrderTests {
         let shard = node.context.cache.shards[loop]
         let partition = shard.partition(of: first.utf8.span)
         for _ in 0..<4 {
-            let client = try RESPLineClient(node)
+            let client = try RESPLineClient(node, database: 16)
             let ticket = Monitor<PartitionReservations.Ticket?>(nil)
             shard.loop.wait {
                 shard.assumeIsolated { shard in
@@ -49,7 +49,7 @@ struct CommandBatchOrderTests {
 
     /// It may be asked for wherever the keys are.
     @Test(arguments: 0..<4) func transactionMayAskAboutItsConnection(loop: Int) throws {
-        let client = try RESPLineClient(node)
+        let client = try RESPLineClient(node, database: 16)
         for words in [["CLIENT", "SETNAME", "me"], ["MULTI"], ["SET", keys(of: loop).0, "1"], ["CLIENT", "GETNAME"]] {
             _ = try client.ask(words)
         }

@@ -43,7 +43,7 @@ import Testing
 
     /// Sends `command` so many times at once, reads `size` bytes, and returns the most that one turn did.
     private func pipeline(_ command: String, count: Int, size: Int) throws -> UInt64 {
-        let client = try ClientSocket(port: Self.node.respAddress.port)
+        let client = try RESPLineClient(Self.node, database: 16).socket
         let watch = Watch(loop: Self.node.context.loopSet.loops[0])
         try client.send(String(repeating: command + "\r\n", count: count))
         var received = 0
@@ -57,7 +57,7 @@ import Testing
     }
 
     private func set(_ key: String, size: Int) throws {
-        let client = try ClientSocket(port: Self.node.respAddress.port)
+        let client = try RESPLineClient(Self.node, database: 16).socket
         let value = String(repeating: "x", count: size)
         try client.send("*3\r\n$3\r\nSET\r\n$\(key.utf8.count)\r\n\(key)\r\n$\(size)\r\n\(value)\r\n")
         #expect(try client.receive() == Array("+OK\r\n".utf8))

@@ -91,7 +91,7 @@ import Testing
     /// Each write evicts at most a few hundred entries, which is too little among tiny ones.
     @Test(arguments: ["{m}", ""]) func batchesThatOutrunEvictionStayNearTheCeiling(tag: String) throws {
         let redis = try client(.evict)
-        try #require(try redis.ask("SELECT", "0") == "+OK")
+        try #require(try redis.ask("SELECT", "16") == "+OK")
         for start in stride(from: 0, to: 100_000, by: 1_000) {
             _ = try redis.ask(["MSET"] + (start..<start + 1_000).flatMap { ["{m}\($0)", "1"] })
         }

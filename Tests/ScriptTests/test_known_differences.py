@@ -24,13 +24,13 @@ def test_an_encoding_after_a_skipped_reply(calls, ours, theirs, is_excused):
 
 
 @pytest.mark.parametrize("present, database, calls, is_excused", [
-    ("", 0, "WATCH {t}1; SET {t}2; DEL {t}2", True),
+    ("", 16, "WATCH {t}1; SET {t}2; DEL {t}2", True),
     ("", 10, "WATCH a; SET b; DEL b", True),
-    ("", 0, "WATCH a; SET b; DEL b", False),
-    ("", 0, "WATCH {t}1; SET {t}2", False),
-    ("", 0, "WATCH {t}1; SET {t}2; DEL {t}2; UNWATCH", False),
-    ("{t}1", 0, "WATCH {t}1; SET {t}2; DEL {t}2", False),
-    ("{t}2", 0, "WATCH {t}1; DEL {t}2", False),
+    ("", 16, "WATCH a; SET b; DEL b", False),
+    ("", 16, "WATCH {t}1; SET {t}2", False),
+    ("", 16, "WATCH {t}1; SET {t}2; DEL {t}2; UNWATCH", False),
+    ("{t}1", 16, "WATCH {t}1; SET {t}2; DEL {t}2", False),
+    ("{t}2", 16, "WATCH {t}1; DEL {t}2", False),
 ])
 def test_an_exec_that_only_tribe_aborts(present, database, calls, is_excused):
     keys = set(present.encode().split())

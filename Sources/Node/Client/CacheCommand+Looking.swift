@@ -97,7 +97,7 @@ extension CacheCommand {
 /// The statistics of one node's cache.
 struct CacheFigures: Equatable {
     let entries: Int
-    /// Those of `entries` that belong to `/v1/cache`. Nil while that is also Redis database 0.
+    /// Those of `entries` that belong to `/v1/cache`. Nil if the node does not tell.
     let httpEntries: Int?
     let memoryUsed: Int
     let memoryBudget: Int

@@ -57,19 +57,22 @@ package struct UpgradeCommand: ParsableCommand {
 
         func run() throws {
             try reportingFailures {
-                var answer = try send(isConfirmed: false, caches: Set(cache))
-                let document = try JSONDocument(answer)
-                let wasFinished = document.root.member("finished")?.boolean == true
-                if !wasFinished {
-                    let caches = chooseCaches(among: Self.databasesInUse(document))
-                    HostProcess.writeToStandardError(Self.warning)
-                    guard yes || Terminal.confirmOrAskForYes("Finish the upgrade?") else {
-                        throw CommandFailure(kind: .negative, message: "the upgrade is not finished")
-                    }
-                    answer = try send(isConfirmed: true, caches: caches)
-                }
+                // Nothing would move with this choice, so a full cache cannot keep the operator from seeing the sizes.
+                let preview = try JSONDocument(send(isConfirmed: false, caches: Set(1...7), isForced: true))
+                let wasFinished = preview.root.member("finished")?.boolean == true
+                let caches = chooseCaches(among: Self.databasesInUse(preview))
+                if !wasFinished { try confirm(caches) }
+                let answer = try send(isConfirmed: true, caches: caches, isForced: force)
                 guard !options.json else { return Terminal.print(json: answer) }
                 HostProcess.writeToStandardOutput("the upgrade \(wasFinished ? "was already" : "is") finished\n")
+            }
+        }
+
+        private func confirm(_ caches: Set<Int>) throws {
+            _ = try send(isConfirmed: false, caches: caches, isForced: force)
+            HostProcess.writeToStandardError(Self.warning)
+            guard yes || Terminal.confirmOrAskForYes("Finish the upgrade?") else {
+                throw CommandFailure(kind: .negative, message: "the upgrade is not finished")
             }
         }
 
@@ -104,12 +107,12 @@ package struct UpgradeCommand: ParsableCommand {
             return databases.filter { $0.keys > 0 || !$0.tokens.isEmpty }
         }
 
-        private func send(isConfirmed: Bool, caches: Set<Int>) throws -> [UInt8] {
+        private func send(isConfirmed: Bool, caches: Set<Int>, isForced: Bool) throws -> [UInt8] {
             var json = JSONWriter()
             json.object { json in
                 json.member("confirm", isConfirmed)
                 json.array("caches") { json in for number in caches.sorted() { json.integer(number) } }
-                json.member("force", force)
+                json.member("force", isForced)
             }
             return try options.client().request(
                 "POST", "/v1/cluster/upgrade/finish", headers: [("Content-Type", "application/json")], body: json.bytes,

@@ -25,18 +25,6 @@ const statusInterval = 10_000
 /** Redraws the page; set by main.js. */
 export const page = { draw: () => {} }
 
-/** Those who wait in `firstDocument`. @type {(() => void)[]} */
-const waiting = []
-
-function wakeWaiting() {
-  for (const wake of waiting.splice(0)) wake()
-}
-
-/** Waits until there is a document, or the attempt to get one has failed. */
-export async function firstDocument() {
-  if (!live.now && live.link !== 'lost') await new Promise((resolve) => waiting.push(resolve))
-}
-
 /** Keeps `live` up to date until `signal` is aborted. */
 export function watch(signal) {
   const status = new Resource((stopped) => get('/v1/cluster/status', stopped), statusInterval)
@@ -53,16 +41,12 @@ export function watch(signal) {
       live.now = document
       recent.push(document)
       if (recent.length > recentMax) recent.shift()
-      wakeWaiting()
       page.draw()
     },
     (state) => {
       if (state === 'live' && live.link === 'lost') status.refresh()
       live.link = state
-      if (state === 'lost') {
-        recent.length = 0
-        wakeWaiting()
-      }
+      if (state === 'lost') recent.length = 0
       page.draw()
     }
   )

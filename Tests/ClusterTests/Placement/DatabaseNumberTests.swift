@@ -3,7 +3,7 @@ import Testing
 
 struct DatabaseNumberTests {
     private func selected(hasOldNumbers: Bool) -> [DatabaseID] {
-        DatabaseNumber.all.map { DatabaseID($0, hasDurableDatabases: true, hasOldNumbers: hasOldNumbers) }
+        DatabaseNumber.all.map { DatabaseID($0, hasOldNumbers: hasOldNumbers) }
     }
 
     /// Keys, snapshots and backups hold the stored numbers, so they must never change.

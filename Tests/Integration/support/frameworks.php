@@ -8,11 +8,11 @@ foreach (['Illuminate/Cache', 'Illuminate/Redis', 'Illuminate/Session', 'Malkusc
 
 [, $port, $driver] = $argv;
 $server = ['host' => '127.0.0.1', 'port' => (int) $port];
-// As in a new application: the cache is in database 1, locks and sessions are in database 0.
+// As in a new application, but with the cache in 16 instead of 1. Locks and sessions are in database 0.
 $redis = new Illuminate\Redis\RedisManager(null, $driver, [
     'options' => ['prefix' => "{$driver}_database_"],
     'default' => $server + ['database' => 0],
-    'cache' => $server + ['database' => 1],
+    'cache' => $server + ['database' => 16],
 ]);
 $store = (new Illuminate\Cache\RedisStore($redis, 'cache', 'cache'))->setLockConnection('default');
 $cache = new Illuminate\Cache\Repository($store);

@@ -153,9 +153,11 @@ import Testing
     }
 
     @Test func aListingShowsTheirOwn() throws {
-        let all = try RESPLineClient(Self.node, token: "all")
-        for index in 0..<30 { #expect(try all.ask("MSET", "app:list:\(index)", "x", "zzz:\(index)", "x") == "+OK") }
         let client = try Self.node.client()
+        for key in (0..<30).flatMap({ ["app:list:\($0)", "zzz:\($0)"] }) {
+            try client.send(request("PUT", "/v1/cache/\(key)", TestTokens.field("all"), body: "x"))
+            #expect(try client.answer().status == 201)
+        }
         var (cursor, keys): (String?, Set<String>) = (nil, [])
         repeat {
             let target = "/v1/cache?limit=7" + (cursor.map { "&cursor=\($0)" } ?? "")

@@ -59,7 +59,7 @@ import Testing
                 + "its token also needs the role read"
         }
         let alternatives = [
-            "flushdb": ", or the roles read and write without a limit on keys",
+            "flushdb": " in database 0, which holds queues and sessions. Give a cache one of the databases 16 to 22",
             "client|list": ", or the role read without a limit on keys",
         ]
         return "NOPERM this user has no permissions to run the '\(command.name)' command: its token needs the role "
@@ -93,7 +93,7 @@ import Testing
                 calls += 1
                 var list = ArgumentList()
                 for word in words { list.append(Array(word.utf8).span) }
-                let refusal = Caller.token(token).refusal(of: command, list.arguments, in: .httpCache)
+                let refusal = Caller.token(token).refusal(of: command, list.arguments, in: .durableZero)
                 #expect((refusal == nil) == Self.mayBeCalled(command, by: role), "\(command.name) as \(role)")
                 guard !Self.mayBeCalled(command, by: role) else { continue }
                 #expect(try client.ask(words) == "-" + Self.refusal(of: command, as: role), "as \(role)")

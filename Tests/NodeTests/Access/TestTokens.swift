@@ -35,11 +35,13 @@ final class RESPLineClient {
     let socket: ClientSocket
     private var input: [UInt8] = []
 
-    init(_ node: NodeRuntime, token: String? = nil) throws {
+    init(_ node: NodeRuntime, token: String? = nil, database: Int? = nil) throws {
         socket = try ClientSocket(port: node.respAddress.port)
-        guard let token else { return }
-        let answer = try ask(["AUTH", TestTokens.text(token)])
-        guard answer == "+OK" else { throw Unexpected(what: answer) }
+        let commands = [token.map { ["AUTH", TestTokens.text($0)] }, database.map { ["SELECT", "\($0)"] }]
+        for case let words? in commands {
+            let answer = try ask(words)
+            guard answer == "+OK" else { throw Unexpected(what: answer) }
+        }
     }
 
     /// The first line of the answer to a command.

@@ -42,9 +42,9 @@ struct FindingTests {
     }
 
     @Test func aConditionIsOneHoweverManyFindingsSetIt() {
-        let findings = [Finding(.databaseTooLarge, "8"), Finding(.databaseZeroWaits), Finding(.keptUnsaved)]
+        let findings = [Finding(.databaseTooLarge, "8"), Finding(.databaseZeroWaits, "0"), Finding(.keptUnsaved)]
         #expect(Self.lines(findings).filter { !$0.hasSuffix(" 0") } == ["group_refuses 1"])
-        #expect(findings.texts(.degradesCluster) == [Trouble.databaseZeroWaits.text])
+        #expect(findings.texts(.degradesCluster) == [findings[1].text])
     }
 
     @Test func onlyConditionsThatCanOccurWithoutLabelsAreShownAsZero() {

@@ -127,7 +127,7 @@ import Testing
     @Test(.optimisedOnly, arguments: UInt64(1)...6)
     func anEndedScriptLeavesEveryKeyAsItWas(seed: UInt64) throws {
         var dice = Dice(random: SeededRandom(seed: seed), prefix: "undo\(seed)")
-        let database = DatabaseID.allVolatile[[0, 1, 9][Int(seed % 3)]]
+        let database = DatabaseID.caches[Int(seed)]
         let names = Self.kinds.flatMap { kind in Self.sizes.map { dice.key(kind, $0) } }
         defer { _ = run("redis.call('DEL', '\(names.joined(separator: "', '"))')", in: database) }
         for kind in Self.kinds {

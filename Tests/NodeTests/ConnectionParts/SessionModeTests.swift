@@ -23,7 +23,7 @@ struct SessionModeTests {
             { $0.replyMode = .skipNext }, { $0.databaseFault = .outOfMemory },
         ]
         for change in changes {
-            session.reset(in: .httpCache)
+            session.reset()
             session.channelCount = 0
             session.isMonitor = false
             #expect(SessionMode(of: session).isPlain)

@@ -8,11 +8,11 @@ import Testing
     private static let cluster = CoordinatedNodes(count: 3, loops: 2)
     private var cluster: CoordinatedNodes { Self.cluster }
 
-    private func clients() throws -> [RESPLineClient] { try cluster.nodes.map { try RESPLineClient($0) } }
+    private func clients() throws -> [RESPLineClient] { try cluster.nodes.map { try RESPLineClient($0, database: 16) } }
 
     private func upstash(_ node: Int, _ target: String = "/", _ body: String) throws -> String {
         let client = try cluster.nodes[node].client()
-        try client.send(request("POST", target, body: body))
+        try client.send(request("POST", "/db/16" + target, body: body))
         return try client.answer().text
     }
 
@@ -35,7 +35,7 @@ import Testing
     /// These nodes copy nothing, so that a copy is told from the primary by what it lacks.
     @Test func readsAreOfTheNodesOwnCopyAfterREADONLY() throws {
         let key = cluster.key(of: 1, "readonly")
-        let client = try RESPLineClient(cluster.nodes[0])
+        let client = try RESPLineClient(cluster.nodes[0], database: 16)
         #expect(try client.ask("SET", key, "v") == "+OK")
         #expect(try client.ask("STRLEN", key) == ":1")
         #expect(try client.ask("READONLY") == "+OK")
@@ -49,7 +49,7 @@ import Testing
     }
 
     @Test func pipelinedRepliesComeInTheOrderOfTheirCommands() throws {
-        let client = try RESPLineClient(cluster.nodes[0])
+        let client = try RESPLineClient(cluster.nodes[0], database: 16)
         var random = SeededRandom(seed: 11)
         var counts: [String: Int] = [:]
         var expected: [String] = []
@@ -204,7 +204,7 @@ import Testing
 
     @Test func aTransactionPublishesOnlyIfItsWritesAreApplied() throws {
         let clients = try clients()
-        let subscriber = try RESPLineClient(cluster.nodes[0])
+        let subscriber = try RESPLineClient(cluster.nodes[0], database: 16)
         try subscriber.send(["SUBSCRIBE", "tx-news"])
         #expect(try subscriber.lines(6).last == ":1")
         for primary in 0..<3 {
@@ -293,7 +293,7 @@ import Testing
     @Test func commandsForALostPrimaryRunOnceOnTheNext() throws {
         let key = cluster.key(of: 1, "lost")
         let partition = cluster.partition(of: key)
-        let client = try RESPLineClient(cluster.nodes[0])
+        let client = try RESPLineClient(cluster.nodes[0], database: 16)
         cluster.setPrimary(nil, of: partition)
         try client.send(["INCR", key])
         try client.send(["INCR", key])
@@ -307,13 +307,13 @@ import Testing
 
     @Test func retriedWriteIsAnsweredAndNotRepeated() throws {
         let key = cluster.key(of: 1, "retry")
-        let client = try RESPLineClient(cluster.nodes[0])
+        let client = try RESPLineClient(cluster.nodes[0], database: 16)
         #expect(try client.ask("INCR", key) == ":1")
         // The reign is lost after the write was done, and comes back: the same id is sent again.
         cluster.board.state.withLock { $0.ends = [.refused(.reignLost), .refused(.reignLost)] }
         #expect(try client.ask("INCR", key) == ":2")
         #expect(try client.ask("INCR", key) == ":3")
-        let local = try RESPLineClient(cluster.nodes[1])
+        let local = try RESPLineClient(cluster.nodes[1], database: 16)
         cluster.board.state.withLock { $0.ends = [.refused(.reignLost)] }
         #expect(try local.ask("INCR", key) == ":4")
         #expect(try local.ask("GETSET", key, String(repeating: "y", count: 5_000)) == "$1")

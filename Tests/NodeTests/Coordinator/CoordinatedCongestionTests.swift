@@ -14,7 +14,7 @@ import Testing
 
     private func setValue(_ name: String, at node: Int) throws -> String {
         let key = cluster.key(of: node, name)
-        #expect(try RESPLineClient(cluster.nodes[node]).ask("SET", key, Self.value) == "+OK")
+        #expect(try RESPLineClient(cluster.nodes[node], database: 16).ask("SET", key, Self.value) == "+OK")
         return key
     }
 
@@ -29,7 +29,7 @@ import Testing
     /// The value is nowhere else once it was deleted.
     @Test func theReplyToAWriteIsDeliveredEvenIfMemoryIsFull() throws {
         let (kept, deleted) = (try setValue("kept", at: 1), try setValue("deleted", at: 1))
-        let client = try RESPLineClient(cluster.nodes[0])
+        let client = try RESPLineClient(cluster.nodes[0], database: 16)
         let account = cluster.nodes[0].context.cache.account
         let rest = account.limits.limit - account.used
         #expect(account.reserve(rest))
@@ -43,21 +43,21 @@ import Testing
     @Test func onlyReadsWaitForAPeerThatTakesItsAnswersSlowly() throws {
         let key = try setValue("long", at: 0)
         let (short, written) = (cluster.key(of: 0, "short"), cluster.key(of: 0, "written"))
-        let own = try RESPLineClient(cluster.nodes[0])
+        let own = try RESPLineClient(cluster.nodes[0], database: 16)
         #expect(try own.ask("SET", short, "v") == "+OK")
         cluster.board.state.withLock { $0.refusals[[0, 1]] = .max }
         defer { cluster.board.state.withLock { $0.refusals = [:] } }
-        let readers = try (0..<12).map { _ in try RESPLineClient(cluster.nodes[1]) }
+        let readers = try (0..<12).map { _ in try RESPLineClient(cluster.nodes[1], database: 16) }
         for reader in readers { try reader.send(["GET", key]) }
         let (port, slow) = (cluster.board.state.withLock { $0.ports[0] }, Board.id(1)!)
         #expect(Deadline.waitUntil { port.isCongested(slow) })
 
-        let waiting = try RESPLineClient(cluster.nodes[1])
+        let waiting = try RESPLineClient(cluster.nodes[1], database: 16)
         try waiting.send(["GET", short])
-        let writer = try RESPLineClient(cluster.nodes[1])
+        let writer = try RESPLineClient(cluster.nodes[1], database: 16)
         try writer.send(["SET", written, "v"])
         try #require(Deadline.waitUntil { (try? own.ask("EXISTS", written)) == ":1" })
-        let other = try RESPLineClient(cluster.nodes[2])
+        let other = try RESPLineClient(cluster.nodes[2], database: 16)
         #expect(try other.ask("STRLEN", key) == ":\(Self.size)")
 
         cluster.board.state.withLock { $0.refusals = [:] }

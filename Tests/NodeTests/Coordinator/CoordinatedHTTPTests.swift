@@ -230,7 +230,7 @@ import Testing
         #expect(refused.status == 503)
         #expect(refused["retry-after"] != nil)
         #expect(try ask(0, "GET", "/v1/cache/\(key)").status == 404)
-        #expect(try RESPLineClient(cluster.nodes[0]).ask("SET", key, "old").hasPrefix("-CLUSTERDOWN"))
+        #expect(try RESPLineClient(cluster.nodes[0], database: 16).ask("SET", key, "old").hasPrefix("-CLUSTERDOWN"))
         #expect(try ask(1, "PUT", "/v1/cache/\(key)", body: "new").status == 201)
         #expect(try ask(0, "GET", "/v1/cache/\(key)").text == "new")
     }
@@ -246,8 +246,10 @@ import Testing
             let refused = try ask(0, method, "/v1/cache/\(key)", body: method == "PUT" ? "x" : "")
             #expect(refused.status == 503 && refused.text.contains("\"draining\""))
         }
-        #expect(try RESPLineClient(cluster.nodes[0]).ask("GET", key).hasPrefix("-CLUSTERDOWN The other nodes"))
-        #expect(try RESPLineClient(cluster.nodes[0]).ask("DBSIZE").hasPrefix("-CLUSTERDOWN"))
+        #expect(
+            try RESPLineClient(cluster.nodes[0], database: 16).ask("GET", key).hasPrefix("-CLUSTERDOWN The other nodes")
+        )
+        #expect(try RESPLineClient(cluster.nodes[0], database: 16).ask("DBSIZE").hasPrefix("-CLUSTERDOWN"))
     }
 
     /// The answer takes the exchange home, where the next request may have it already.

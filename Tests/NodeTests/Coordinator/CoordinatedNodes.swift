@@ -13,6 +13,7 @@ import Web
 
 /// Nodes of this process whose coordinators reach each other without links, and whose replicas only name a primary: a
 /// node's own for each partition, until a test says otherwise. What is written is copied nowhere.
+/// Only their caches work.
 final class CoordinatedNodes: Sendable {
     let nodes: [NodeRuntime]
     let board: Board
@@ -77,8 +78,8 @@ final class CoordinatedNodes: Sendable {
     }
 
     /// Runs `body` while nothing may be done with the partition of `key` at that node.
-    func holding(_ key: String, in database: Int = 0, at node: Int, _ body: () throws -> Void) rethrows {
-        let (partition, cache) = (partition(of: key, in: database), nodes[node].context.cache)
+    func holding(_ key: String, at node: Int, _ body: () throws -> Void) rethrows {
+        let (partition, cache) = (partition(of: key), nodes[node].context.cache)
         let loop = nodes[node].context.loopSet.loops[cache.loopIndex(of: partition)]
         let ticket = Monitor<PartitionReservations.Ticket?>(nil)
         loop.wait {
@@ -94,8 +95,8 @@ final class CoordinatedNodes: Sendable {
         try body()
     }
 
-    func partition(of name: String, in database: Int = 0) -> PartitionID {
-        let key = DatabaseID.allVolatile[database].key(for: Array(name.utf8).span)
+    func partition(of name: String) -> PartitionID {
+        let key = Array(name.utf8)
         return PartitionID(of: key.span, seed: nodes[0].context.cache.seed)
     }
 

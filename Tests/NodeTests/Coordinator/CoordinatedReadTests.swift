@@ -26,7 +26,7 @@ import Testing
     /// Gives what was sent the time that others take to go to and fro: without it a test shows less, and does not fail.
     private func letArrive(in cluster: CoordinatedNodes? = nil) throws {
         for node in (cluster ?? self.cluster).nodes {
-            let client = try RESPLineClient(node)
+            let client = try RESPLineClient(node, database: 16)
             for _ in 0..<50 { _ = try client.ask("PING") }
         }
     }
@@ -35,7 +35,7 @@ import Testing
     @Test func readsShowWhatTheirClientWroteBeforeAndNothingLater() throws {
         var random = SeededRandom(seed: 5)
         for node in 0..<3 {
-            let client = try RESPLineClient(cluster.nodes[node])
+            let client = try RESPLineClient(cluster.nodes[node], database: 16)
             var values: [String: String] = [:]
             var expected: [(key: String, value: String?)] = []
             for number in 0..<6_000 {
@@ -61,7 +61,7 @@ import Testing
 
     /// Some are here and some are not, and none of them is copied before its turn.
     @Test func longValuesOfSeveralNodesComeInTheirOrder() throws {
-        let client = try RESPLineClient(cluster.nodes[0])
+        let client = try RESPLineClient(cluster.nodes[0], database: 16)
         let keys = (0..<12).map { "long-\($0)" }
         let values = keys.map { key in String(repeating: "\(key).", count: 12_000) }
         for (key, value) in zip(keys, values) { #expect(try client.ask("SET", key, value) == "+OK") }
@@ -73,7 +73,9 @@ import Testing
 
     @Test func aReadThatHasToWaitAtThePrimaryHoldsUpNoOther() throws {
         let (held, free) = (cluster.key(of: 1, "held"), cluster.key(of: 1, "free"))
-        let (client, other) = (try RESPLineClient(cluster.nodes[0]), try RESPLineClient(cluster.nodes[0]))
+        let (client, other) = (
+            try RESPLineClient(cluster.nodes[0], database: 16), try RESPLineClient(cluster.nodes[0], database: 16)
+        )
         for key in [held, free] { #expect(try client.ask("SET", key, key) == "+OK") }
         try cluster.holding(held, at: 1) {
             for key in [held, free, held] { try client.send(["GET", key]) }
@@ -87,7 +89,7 @@ import Testing
     @Test func readsGoToTheNextPrimary() throws {
         let cluster = CoordinatedNodes(count: 3, loops: 2)
         let key = cluster.key(of: 2, "next")
-        let (partition, client) = (cluster.partition(of: key), try RESPLineClient(cluster.nodes[0]))
+        let (partition, client) = (cluster.partition(of: key), try RESPLineClient(cluster.nodes[0], database: 16))
         #expect(try client.ask("SET", key, "of 2") == "+OK")
         cluster.setPrimary(1, of: partition)
         #expect(try client.ask("SET", key, "of 1") == "+OK")
@@ -116,7 +118,7 @@ import Testing
     /// Asked again it would show the write behind it.
     @Test func answersThatFindNoRoomAreSentAgainAsTheyWere() throws {
         let key = cluster.key(of: 1, "room")
-        let client = try RESPLineClient(cluster.nodes[0])
+        let client = try RESPLineClient(cluster.nodes[0], database: 16)
         #expect(try client.ask("SET", key, "before") == "+OK")
         for count in 1...4 {
             cluster.board.state.withLock { $0.refusals[[1, 0]] = count }
@@ -133,7 +135,9 @@ import Testing
     }
 
     @Test func repliesAreThoseOfTheClientsProtocol() throws {
-        let (old, new) = (try RESPLineClient(cluster.nodes[0]), try RESPLineClient(cluster.nodes[0]))
+        let (old, new) = (
+            try RESPLineClient(cluster.nodes[0], database: 16), try RESPLineClient(cluster.nodes[0], database: 16)
+        )
         var line = try new.ask("HELLO", "3")
         #expect(line.hasPrefix("%"))
         while line != "*0" { line = try new.line() }
@@ -151,7 +155,7 @@ import Testing
     }
 
     @Test func errorsOfOtherNodesAreCountedWhereTheClientIs() throws {
-        let client = try RESPLineClient(cluster.nodes[0])
+        let client = try RESPLineClient(cluster.nodes[0], database: 16)
         func count() throws -> Int {
             try client.send(["INFO", "errorstats"])
             var (line, count) = (try client.line(), 0)
@@ -172,7 +176,7 @@ import Testing
 
     @Test func thousandsOfReadsMayWaitAtOnePrimary() throws {
         let key = cluster.key(of: 1, "many")
-        let clients = try (0..<4).map { _ in try RESPLineClient(cluster.nodes[0]) }
+        let clients = try (0..<4).map { _ in try RESPLineClient(cluster.nodes[0], database: 16) }
         #expect(try clients[0].ask("SET", key, "v") == "+OK")
         let count = 2_048
         try cluster.holding(key, at: 1) {
@@ -188,12 +192,12 @@ import Testing
         let key = cluster.key(of: 1, "gone")
         try cluster.holding(key, at: 1) {
             for _ in 0..<50 {
-                let client = try RESPLineClient(cluster.nodes[0])
+                let client = try RESPLineClient(cluster.nodes[0], database: 16)
                 for _ in 0..<20 { try client.send(["GET", key]) }
             }
             try letArrive()
         }
-        let client = try RESPLineClient(cluster.nodes[0])
+        let client = try RESPLineClient(cluster.nodes[0], database: 16)
         #expect(try client.ask("GET", key) == "$-1")
         for loop in cluster.nodes[0].context.loopSet.loops {
             let isEmpty = loop.wait { LoopRedis.of(loop).executor.coordinator.forwarder.isEmpty }
@@ -204,7 +208,7 @@ import Testing
     /// Half of what changes several loops is in the tables already.
     @Test func copiesAreNotReadWhileTheirPartitionIsBeingChanged() throws {
         let cluster = CoordinatedNodes(count: 1, loops: 4)
-        let (client, cache) = (try RESPLineClient(cluster.nodes[0]), cluster.nodes[0].context.cache)
+        let (client, cache) = (try RESPLineClient(cluster.nodes[0], database: 16), cluster.nodes[0].context.cache)
         #expect(try client.ask("READONLY") == "+OK")
         for number in 0..<8 {
             let key = "changing-\(number)"

@@ -13,12 +13,26 @@ import Web
     private static let cluster = CoordinatedNodes(count: 3, loops: 2)
     private var cluster: CoordinatedNodes { Self.cluster }
 
-    private func clients() throws -> [RESPLineClient] { try cluster.nodes.map { try RESPLineClient($0) } }
+    private func clients() throws -> [RESPLineClient] { try cluster.nodes.map { try RESPLineClient($0, database: 16) } }
 
-    /// Nothing but `keys`.
+    /// Leaves nothing but `keys` in the HTTP cache.
+    private func fillOverHTTP(_ keys: [String]) throws {
+        #expect(try http(0, "DELETE", "/v1/cache?all=true").status == 200)
+        let client = try cluster.nodes[0].client()
+        for key in keys {
+            try client.send(request("PUT", "/v1/cache/\(key)", body: "v"))
+            #expect(try client.answer().status == 201)
+        }
+    }
+
+    private func listedCount(at node: Int, prefix: String) throws -> Int {
+        try http(node, "GET", "/v1/cache?limit=1000&prefix=\(prefix)").body.quoted(behind: "\"key\":\"").count
+    }
+
+    /// Leaves nothing but `keys` in database 16.
     private func fill(_ keys: [String]) throws {
-        let client = try RESPLineClient(cluster.nodes[0])
-        #expect(try client.ask("FLUSHALL") == "+OK")
+        let client = try RESPLineClient(cluster.nodes[0], database: 16)
+        #expect(try client.ask("FLUSHDB") == "+OK")
         for chunk in stride(from: 0, to: keys.count, by: 500) {
             let pairs = keys[chunk..<min(chunk + 500, keys.count)].flatMap { [$0, "v"] }
             #expect(try client.ask(["MSET"] + pairs) == "+OK")
@@ -80,7 +94,7 @@ import Web
     }
 
     @Test func aListingGoesOnAtAnotherNodeAndItsPagesAreNoLongerThanAskedFor() throws {
-        try fill((0..<300).map { "list-\($0)" } + (0..<300).map { "other-\($0)" })
+        try fillOverHTTP((0..<300).map { "list-\($0)" } + (0..<300).map { "other-\($0)" })
         var (cursor, found, turn) = ("", 0, 0)
         while true {
             let answer = try http(turn % 3, "GET", "/v1/cache?prefix=list-&limit=70" + cursor)
@@ -97,14 +111,14 @@ import Web
     }
 
     @Test func aPrefixIsRemovedOnAllNodes() throws {
-        try fill((0..<2_000).map { "\($0 % 2 == 0 ? "gone" : "kept")-\($0)" })
+        try fillOverHTTP((0..<1_000).map { "\($0 % 2 == 0 ? "gone" : "kept")-\($0)" })
         #expect(try http(1, "DELETE", "/v1/cache?prefix=gone-") == (200, "{\"pending\":[]}\n"))
-        for client in try clients() {
-            #expect(try client.ask("DBSIZE") == ":1000")
-            #expect(try client.ask("KEYS", "gone*") == "*0")
+        for node in 0..<3 {
+            #expect(try listedCount(at: node, prefix: "kept") == 500)
+            #expect(try listedCount(at: node, prefix: "gone") == 0)
         }
         #expect(try http(2, "DELETE", "/v1/cache?all=true") == (200, "{\"pending\":[]}\n"))
-        #expect(try clients()[0].ask("DBSIZE") == ":0")
+        #expect(try listedCount(at: 0, prefix: "kept") == 0)
     }
 
     @Test func aMissingPrimaryCausesAnErrorInsteadOfAPartialList() throws {
@@ -118,11 +132,11 @@ import Web
             cluster.setPrimary(500 % 3, of: partition)
             cluster.nodes[0].context.live.adopt(cluster.nodes[0].context.settings)
         }
-        let client = try RESPLineClient(cluster.nodes[0])
+        let client = try RESPLineClient(cluster.nodes[0], database: 16)
         for words in [["KEYS", "*"], ["DBSIZE"], ["RANDOMKEY"], ["SCAN", "0", "COUNT", "10000"]] {
             #expect(try client.ask(words) == "-CLUSTERDOWN No node could answer for some of the keys in time")
         }
-        #expect(try client.ask("FLUSHALL") == "-ERR the request timed out, but may have taken effect")
+        #expect(try client.ask("FLUSHDB") == "-ERR the request timed out, but may have taken effect")
         let answer = try http(0, "GET", "/v1/cache")
         #expect(answer.status == 503 && answer.body.contains("\"deadline\""))
         #expect(try http(0, "DELETE", "/v1/cache?prefix=x").status == 503)
@@ -138,13 +152,15 @@ import Web
                 TestTokens.entry("all", [.read, .write]),
                 TestTokens.entry("team", [.read, .write], keys: ["team:*"]),
             ])
-        let admin = try RESPLineClient(cluster.nodes[0], token: "all")
-        for number in 0..<20 {
-            #expect(try admin.ask("SET", "team:\(number)", "v") == "+OK")
-            #expect(try admin.ask("SET", "other:\(number)", "v") == "+OK")
+        let admin = try RESPLineClient(cluster.nodes[0], token: "all", database: 16)
+        let writer = try cluster.nodes[0].client()
+        for key in (0..<20).flatMap({ ["team:\($0)", "other:\($0)"] }) {
+            #expect(try admin.ask("SET", key, "v") == "+OK")
+            try writer.send(request("PUT", "/v1/cache/\(key)", TestTokens.field("all"), body: "v"))
+            #expect(try writer.answer().status == 201)
         }
         for node in cluster.nodes {
-            let client = try RESPLineClient(node, token: "team")
+            let client = try RESPLineClient(node, token: "team", database: 16)
             #expect(try client.ask("KEYS", "*") == "*20")
             for _ in 0..<20 {
                 _ = try client.line()

@@ -9,7 +9,7 @@ import Web
 @testable import Node
 
 /// An error tells the truth, and a request that was given up starts no more writes. Node 0 has the clients and node 1
-/// the keys. Database 8 is not durable here; test_groups_given_up.py has its batches.
+/// the keys. test_groups_given_up.py has the batches of durable databases.
 @Suite(.serialized, .optimisedOnly) struct GivenUpRequestTests {
     enum Front: CaseIterable {
         case resp, rest
@@ -37,10 +37,8 @@ import Web
         [["FLUSHDB"]],
     ]
 
-    private func client(_ token: String, in database: Int = 0) throws -> RESPLineClient {
-        let client = try RESPLineClient(cluster.nodes[0], token: token)
-        try #require(try client.ask("SELECT", "\(database)") == "+OK")
-        return client
+    private func client(_ token: String) throws -> RESPLineClient {
+        try RESPLineClient(cluster.nodes[0], token: token, database: 16)
     }
 
     private func publish(_ entries: [TokenEntry]) {
@@ -78,18 +76,17 @@ import Web
     }
 
     /// Runs `event` while the first command waits at its primary. Returns the answer as text.
-    private func run(_ commands: [[String]], over front: Front, in database: Int, during event: Event) throws -> String
-    {
-        let redis = try client("client", in: database)
+    private func run(_ commands: [[String]], over front: Front, during event: Event) throws -> String {
+        let redis = try client("client")
         let http = try cluster.nodes[0].client()
         let body = String(decoding: try JSONEncoder().encode(commands), as: UTF8.self)
         let fields = TestTokens.field("client") + (event == .deadline ? "X-Request-Timeout: 100ms\r\n" : "")
-        try cluster.holding(Self.heldKey, in: database, at: 1) {
+        try cluster.holding(Self.heldKey, at: 1) {
             switch front {
             case .resp:
                 try redis.socket.send(
                     (commands + [["QUIT"]]).map { "\"\($0.joined(separator: "\" \""))\"\r\n" }.joined())
-            case .rest: try http.send(request("POST", "/db/\(database)/pipeline", fields, body: body))
+            case .rest: try http.send(request("POST", "/db/16/pipeline", fields, body: body))
             }
             #expect(Deadline.waitUntil { cluster.hasRequests(at: 0) })
             cause(event)
@@ -104,27 +101,23 @@ import Web
     @Test(arguments: Front.allCases, Event.allCases)
     func noWriteBeginsOnceItsMandateHasEnded(front: Front, event: Event) throws {
         guard front == .rest || event != .deadline else { return }
-        cluster.setPrimary(1, of: cluster.partition(of: "", in: 8))
-        for database in [0, 8] {
-            let owner = try client("owner", in: database)
-            for leader in Self.leaders {
-                for write in Self.writes where front == .resp || write.count == 1 {
-                    let existed = write == [["FLUSHDB"]]
-                    _ = try owner.ask(existed ? ["SET", Self.key, "1"] : ["DEL", Self.key])
-                    let answer = try run(leader + write, over: front, in: database, during: event)
-                    publish(Self.tokens)
+        let owner = try client("owner")
+        for leader in Self.leaders {
+            for write in Self.writes where front == .resp || write.count == 1 {
+                let existed = write == [["FLUSHDB"]]
+                _ = try owner.ask(existed ? ["SET", Self.key, "1"] : ["DEL", Self.key])
+                let answer = try run(leader + write, over: front, during: event)
+                publish(Self.tokens)
 
-                    let place: Comment = "\(leader + write) in \(database): \(answer)"
-                    let exists = try owner.ask("EXISTS", Self.key) == ":1"
-                    #expect((exists != existed) == (event == .changedToken), place)
-                    #expect(try owner.ask("SET", Self.key, "fresh") == "+OK", place)
-                    switch event {
-                    case .deadline: #expect(answer.hasPrefix("503 "), place)
-                    // A client of database 8 is sent to the Sentinels by a closed connection.
-                    case .stall: #expect(answer.contains("stalled") == (front == .rest || database == 0), place)
-                    case .revocation: #expect(answer.contains(front == .rest ? "closed" : "NOAUTH"), place)
-                    case .changedToken: #expect(!answer.contains("NOAUTH"), place)
-                    }
+                let place: Comment = "\(leader + write): \(answer)"
+                let exists = try owner.ask("EXISTS", Self.key) == ":1"
+                #expect((exists != existed) == (event == .changedToken), place)
+                #expect(try owner.ask("SET", Self.key, "fresh") == "+OK", place)
+                switch event {
+                case .deadline: #expect(answer.hasPrefix("503 "), place)
+                case .stall: #expect(answer.contains("stalled"), place)
+                case .revocation: #expect(answer.contains(front == .rest ? "closed" : "NOAUTH"), place)
+                case .changedToken: #expect(!answer.contains("NOAUTH"), place)
                 }
             }
         }
@@ -144,8 +137,8 @@ import Web
             .replacing("QUEUE", with: queue)
         let http = try cluster.nodes[0].client()
         let fields = TestTokens.field("client") + "X-Request-Timeout: 100ms\r\n"
-        try cluster.holding(Self.heldKey, in: 0, at: 1) {
-            try http.send(request("POST", "/db/0" + path, fields, body: body))
+        try cluster.holding(Self.heldKey, at: 1) {
+            try http.send(request("POST", "/db/16" + path, fields, body: body))
             let status = try http.answer().status
             #expect(status == 503)
         }

@@ -36,7 +36,7 @@ struct TransactionPlanTests {
             }
         }
         #expect(commands(in: DatabaseID.allVolatile[1]).mayRunInParts == mayRunInParts)
-        #expect(commands(in: .httpCache).mayRunInParts && commands(in: .durableZero).mayRunInParts)
+        #expect(commands(in: .durableZero).mayRunInParts)
         #expect(
             (commands(in: .durableZero) + commands(in: DatabaseID.allVolatile[8].durable)).mayRunInParts
                 == mayRunInParts)

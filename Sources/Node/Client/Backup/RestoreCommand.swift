@@ -28,7 +28,7 @@ package struct RestoreCommand: ParsableCommand {
 
     @Option(
         help: ArgumentHelp(
-            "In a backup from before 0.12.0 was finished, this one of 1 to 7 is a cache: restore it as n + 15. Repeatable.",
+            "This one of an older backup's databases 1 to 7 is a cache: restore it as n + 15. Repeatable.",
             valueName: "n"))
     var cache: [Int] = []
 
@@ -94,10 +94,12 @@ package struct RestoreCommand: ParsableCommand {
         }
         guard var diverted = answer.root.member("diverted")?.elements else { return losses }
         while let entry = diverted.next() {
-            let (keys, database, cache) = (entry.count("keys"), entry.count("database"), entry.count("cache"))
+            let keys = entry.count("keys")
+            let database = entry.count("database")
+            let cache = entry.count("cache")
             losses.append(
-                "\(keys) keys of database \(database) did not fit there, and are in the cache \(cache): raise cache.memory "
-                    + "or give --cache \(database), and restore again into a cluster without jobs")
+                "\(keys) keys of database \(database) did not fit there, and are in the cache \(cache): raise "
+                    + "cache.memory or give --cache \(database), and restore again into a cluster without jobs")
         }
         return losses
     }

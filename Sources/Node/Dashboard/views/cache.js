@@ -3,7 +3,7 @@
 import { h } from '../dom.js'
 import { get, Problem, query, request, segment } from '../api.js'
 import { ago, bytes, count, full, percent, plural, seconds, span } from '../format.js'
-import { firstDocument, live, line, perMinute, Resource } from '../live.js'
+import { live, line, perMinute, Resource } from '../live.js'
 import { plot, tableSwitch } from '../plot.js'
 import {
   commands,
@@ -20,7 +20,7 @@ import {
 } from '../redis.js'
 import { ask, attempt, button, empty, field, figure, meter, problem, section, table, tell } from '../parts.js'
 import { contentOf, indentedJSON } from '../value.js'
-import { databaseTable, homeOfHTTP, HTTP, parameterOf, slowCommands, stopDatabases, traffic } from './databases.js'
+import { databaseTable, HTTP, parameterOf, slowCommands, stopDatabases, traffic } from './databases.js'
 import { without } from './overview.js'
 
 const pageSize = 25
@@ -39,20 +39,17 @@ let shownItem = null
 let trail = []
 
 /** The number of the database that is being browsed, or `HTTP`. */
-const database = () => number ?? homeOfHTTP()
-const isHTTP = () => database() === homeOfHTTP()
-
-/** Loads only once the live document has told whether database 0 has the keys of /v1/cache. */
-const browse = (load, interval) => new Resource((signal) => firstDocument().then(() => load(signal)), interval)
+const database = () => number ?? HTTP
+const isHTTP = () => database() === HTTP
 
 export const cache = {
   title: 'Cache',
   open(here) {
     trail = []
     adopt(here)
-    survey = browse((signal) => get(`/v1/prefixes${filter({ prefix, database: database() })}`, signal), 60_000)
+    survey = new Resource((signal) => get(`/v1/prefixes${filter({ prefix, database: database() })}`, signal), 60_000)
     hot = new Resource((signal) => get(`/v1/hot-keys${query({ prefix })}`, signal), 10_000)
-    list = browse(
+    list = new Resource(
       (signal) =>
         isHTTP()
           ? get(`/v1/cache${query({ prefix, limit: pageSize, cursor: trail.at(-1) })}`, signal)
@@ -97,7 +94,7 @@ function adopt(here) {
   if (here.item === shownItem && former === number) return
   entry?.stop()
   shownItem = here.item
-  entry = shownItem ? browse((signal) => load(here.item, signal)) : null
+  entry = shownItem ? new Resource((signal) => load(here.item, signal)) : null
 }
 
 async function load(key, signal) {
@@ -107,7 +104,7 @@ async function load(key, signal) {
   if (facts.type === 'none') throw new Problem(404, 'Not found')
   if (facts.type === documentType) return { ...facts, text: await documentOf(within, key, facts, signal) }
   if (facts.type in types) return { ...facts, ...(await elementsOf(within, key, facts, signal)) }
-  return isHTTP() ? loadOverHTTP(key, signal) : { ...facts, ...(await stringOf(within, key, signal)) }
+  return { ...facts, ...(await stringOf(within, key, signal)) }
 }
 
 async function loadOverHTTP(key, signal) {
@@ -171,10 +168,7 @@ function search() {
     const form = event.currentTarget.form ?? event.currentTarget
     location.hash = `#/cache${filter(Object.fromEntries(new FormData(form)))}`
   }
-  const choice =
-    homeOfHTTP() === HTTP
-      ? { label: 'Database', options: [[HTTP, 'HTTP cache'], ...databases] }
-      : { label: 'Redis database', options: databases }
+  const choice = { label: 'Database', options: [[HTTP, 'HTTP cache'], ...databases] }
   return section(
     'Find keys',
     { actions: button('Invalidate a tag…', invalidate) },
@@ -262,7 +256,7 @@ function ranking(title, note, resource, items, describe) {
 function keys() {
   const rows = list.data?.items ?? []
   const move = () => list.refresh()
-  const name = database() === HTTP ? 'The HTTP cache' : `Database ${database()}`
+  const name = isHTTP() ? 'The HTTP cache' : `Database ${database()}`
   return section(
     prefix ? `Keys that begin with ${prefix}` : 'Keys',
     {},

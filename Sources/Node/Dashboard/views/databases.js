@@ -27,11 +27,8 @@ const LOW_SHARE = 2 / 3 / (3 / 4)
 
 export const HTTP = 'http'
 
-/** Where the keys of /v1/cache are: `HTTP`, or `'0'` without a data directory, as under `tribe dev`. */
-export const homeOfHTTP = () => (live.now?.databases.some(({ name }) => name === HTTP) ? HTTP : '0')
-
 /** A database as the value of a query parameter. Without one, routes and addresses mean the keys of /v1/cache. */
-export const parameterOf = (database) => (database === homeOfHTTP() ? null : database)
+export const parameterOf = (database) => (database === HTTP ? null : database)
 
 /** @param {Database} database */
 const idOf = ({ name, number }) => name ?? String(number)

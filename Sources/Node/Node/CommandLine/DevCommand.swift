@@ -78,7 +78,7 @@ struct DevCommand: ParsableCommand, NodeCommand {
 
               \(curl) -X PUT --data-binary hello '\(url)/v1/cache/greeting?ttl=60s'
               \(curl) \(url)/v1/cache/greeting
-              \(redis) -p \(runtime.respAddress.port) GET greeting
+              \(redis) -p \(runtime.respAddress.port) INCR visits
 
             or open \(url)/ in a browser. Ctrl-C stops it.
             \(runtime.context.settings.jobs.pushKeysFile == nil ? signing : "")

@@ -115,9 +115,8 @@ extension TokenService {
 
     private static let add: APIRoute.Handler = { service, exchange, body in
         guard let entry = exchange.readJSON(body, TokenEntry.read) else { return }
-        let live = service.node.live
         // The previous release could not read the token.
-        guard entry.database?.isCache != true || live.sevenStage.isGateOpen || !live.hasDurableDatabases else {
+        guard entry.database?.isCache != true || service.node.live.sevenStage.isGateOpen else {
             return exchange.respond(
                 Problem(.upgradePending, "A token for database 16 or above works after `tribe upgrade finish`."))
         }

@@ -15,7 +15,7 @@ extension CacheService {
 
     package var findings: [Finding] {
         var findings: [Finding] = []
-        if directory.account.hasUnloggedEntries, begin.dataDirectory == nil, !settings.isDevelopment {
+        if directory.account.kept > 0, begin.dataDirectory == nil, !settings.isDevelopment {
             findings.append(Finding(.keptUnsaved))
         }
         if let recentLoss { findings.append(recentLoss) }

@@ -22,14 +22,9 @@ extension CacheService {
             MetricName.databaseEntries, .gauge, "Entries of the HTTP cache, or of a Redis database that is a cache.")
         let live = LoopParts.of(loop).node.live
         filledCaches = DatabaseID.caches.filter { cache in shards.contains { $0[cache.index] > 0 } }
-        for database in DatabaseID.allVolatile {
-            let count = shards.reduce(0) { $0 + $1[database.index] }
-            if live.isSelectable(database) {
-                if count > 0 { family.add(count, ("database", "\(live.number(of: database))")) }
-            } else if database == .httpCache {
-                family.add(count, ("database", MetricName.httpCacheLabel))
-            }
-        }
+        func count(_ database: DatabaseID) -> Int { shards.reduce(0) { $0 + $1[database.index] } }
+        family.add(count(.httpCache), ("database", MetricName.httpCacheLabel))
+        for cache in filledCaches { family.add(count(cache), ("database", "\(live.number(of: cache))")) }
         return family
     }
 

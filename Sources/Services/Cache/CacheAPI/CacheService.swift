@@ -71,7 +71,11 @@ package actor CacheService: NodeService {
         if recordsAtStart[0].stage == .moved { replication.setTermRules(.on) }
         cluster.watch(replication)
         trimmer = MemoryTrimmer(loop: loop, account: directory.account)
-        guard let data = begin.dataDirectory else { return }
+        guard let data = begin.dataDirectory else {
+            // It has nothing to move. The logs are in the job store, which is in memory then.
+            directory.account.hasMoved = true
+            return replication.serve(DatabaseID.allDurable)
+        }
         let snapshots = SnapshotKeeper(node, data, loaded, logger: begin.logger)
         self.snapshots = snapshots
         for (move, record) in zip(DatabaseMove.allCases, recordsAtStart) {

@@ -11,10 +11,8 @@ package final class LiveSettings: Sendable {
     private let silentMilliseconds = Atomic<UInt64>(0)
     private let latestSlowID = Atomic<UInt64>(0)
     private let stageOfZero = Atomic(MoveStage.moved.rawValue)
-    private let stageOfSeven: Atomic<UInt8>
+    private let stageOfSeven = Atomic(MoveStage.moved.rawValue)
     private let jobManifest = Atomic(false)
-    /// Whether the node has a data directory. Without one, all databases are in memory, and 0 is the HTTP cache.
-    package let hasDurableDatabases: Bool
 
     private let clients: Atomic<Int>
     private let output: Atomic<Int>
@@ -37,8 +35,6 @@ package final class LiveSettings: Sendable {
     static let measuringAllBelow: Int64 = 1_000
 
     init(_ settings: NodeSettings) {
-        hasDurableDatabases = settings.dataDir != nil
-        stageOfSeven = Atomic((hasDurableDatabases ? MoveStage.moved : .cache).rawValue)
         clients = Atomic(settings.limits.connections)
         output = Atomic(settings.outputMax)
         upstashBody = Atomic(settings.upstashBodyMax)
@@ -58,7 +54,7 @@ package final class LiveSettings: Sendable {
         MoveStage(rawValue: stageOfZero.load(ordering: .sequentiallyConsistent)) ?? .waiting
     }
 
-    /// That of databases 1 to 7. Always `cache` without a data directory.
+    /// That of databases 1 to 7. Always `moved` without a data directory.
     package var sevenStage: MoveStage {
         MoveStage(rawValue: stageOfSeven.load(ordering: .sequentiallyConsistent)) ?? .waiting
     }
@@ -79,7 +75,7 @@ package final class LiveSettings: Sendable {
     /// The durable databases that have logs, in the order of their numbers.
     package var durableDatabases: [DatabaseID] {
         let hasMoved = sevenStage == .moved
-        return hasDurableDatabases ? DatabaseID.allDurable.filter { hasMoved || !$0.shown.isOld } : []
+        return DatabaseID.allDurable.filter { hasMoved || !$0.shown.isOld }
     }
 
     /// Whether this node has a job manifest that another node has confirmed, or under which it has stored data.
@@ -90,13 +86,13 @@ package final class LiveSettings: Sendable {
 
     /// The database that a client means by this number.
     package func database(_ shown: DatabaseNumber) -> DatabaseID {
-        DatabaseID(shown, hasDurableDatabases: hasDurableDatabases, hasOldNumbers: hasOldNumbers)
+        DatabaseID(shown, hasOldNumbers: hasOldNumbers)
     }
 
     /// The number under which listings and metrics show the database.
     package func number(of stored: DatabaseID) -> DatabaseNumber { hasOldNumbers ? stored.oldNumber : stored.shown }
 
-    /// Whether Redis clients reach the database. Otherwise its number selects its durable or in-memory counterpart.
+    /// Whether Redis clients reach the database. Otherwise its number selects its durable counterpart.
     package func isSelectable(_ stored: DatabaseID) -> Bool { database(stored.shown) == stored }
 
     /// Applies reloaded settings, except `clientsMax` and `eviction`, which CONFIG SET may have changed.

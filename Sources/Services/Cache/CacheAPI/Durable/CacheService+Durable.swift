@@ -23,7 +23,8 @@ extension CacheService {
 
     /// Until a new node knows its stage, no log answers it, and `databaseZeroWaits` says why.
     private var served: [DatabaseID] {
-        keepers.filter { $0.record.stage != .waiting }.flatMap(\.served).sorted { $0.shown.value < $1.shown.value }
+        let started = keepers.filter { $0.record.stage != .waiting }.flatMap(\.served)
+        return DatabaseID.allDurable.filter { keepers.isEmpty || started.contains($0) }
     }
 
     private var nearlyFullDatabase: DatabaseID? {

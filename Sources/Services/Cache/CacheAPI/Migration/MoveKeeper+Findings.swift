@@ -7,8 +7,9 @@ extension MoveKeeper {
     var findings: [Finding] {
         var findings: [Finding] = []
         switch (move, record.stage) {
-        case (.zero, .waiting): findings.append(Finding(.databaseZeroWaits))
-        case (.oneToSeven, .waiting): if node.live.zeroStage == .moved { findings.append(Finding(.databaseZeroWaits)) }
+        case (.zero, .waiting): findings.append(Finding(.databaseZeroWaits, "0 to 15"))
+        case (.oneToSeven, .waiting):
+            if node.live.zeroStage == .moved { findings.append(Finding(.databaseZeroWaits, "1 to 7")) }
         case (.zero, .cache), (.zero, .closed):
             let older = cluster.incompatiblePeers
             findings.append(

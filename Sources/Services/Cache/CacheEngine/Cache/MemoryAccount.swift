@@ -245,10 +245,6 @@ package final class MemoryAccount: MemoryBudget {
     /// What `kept` is once loads and drops of durable databases have ended. Unlike `kept`, it does not dip meanwhile.
     var keptAtRest: Int { unloggedBytes.load(ordering: .relaxed) + loggedBytes.load(ordering: .relaxed) }
 
-    /// Whether there are never-evicted entries outside durable databases. No log covers those, so only a snapshot saves
-    /// them.
-    package var hasUnloggedEntries: Bool { unloggedBytes.load(ordering: .relaxed) > 0 }
-
     /// The size of all never-evicted entries, including durable databases on other nodes. `keptMax` limits it.
     package var kept: Int { keptBytes.load(ordering: .relaxed) + elsewhereBytes.load(ordering: .relaxed) }
 

@@ -114,8 +114,8 @@ package struct DurableLimits {
     /// no never-evicted entries, durable or not.
     var lookInterval = Interval.seconds(1)
     var idleLookInterval = Interval.seconds(10)
-    /// Both are this many times longer for an empty database. Most of the sixteen are empty, and each poll wakes a job
-    /// partition.
+    /// Both are this many times longer for an empty database, because each poll wakes a job partition. Databases 0 and
+    /// 8 are exempt: generated URLs lead there, so they are the likeliest to need a standby soon.
     var emptyLookFactor: UInt64 = 2
     /// The longest that a node declines to become the primary while its standby copy is still loading. It does not wait
     /// for a database smaller than `coldBytesMin`.

@@ -90,12 +90,9 @@ struct LiveDocument {
     }
 
     private func writeDatabases(to json: inout JSONWriter) {
-        let label = MetricName.httpCacheLabel
-        if MetricFamily.value(MetricName.databaseEntries, ("database", label), in: figures.families) != nil {
-            json.object { json in
-                json.member("name", label)
-                json.member("durable", false)
-            }
+        json.object { json in
+            json.member("name", MetricName.httpCacheLabel)
+            json.member("durable", false)
         }
         for database in DatabaseNumber.all { write(database, to: &json) }
     }

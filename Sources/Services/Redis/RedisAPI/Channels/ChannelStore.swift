@@ -63,13 +63,12 @@ struct ChannelStore: Sendable {
         }
     }
 
-    /// Requires a durable database, since a snapshot would lose events silently. `tribe dev` keeps
-    /// nothing, so is exempt.
+    /// Requires a data directory, since a restart would lose events silently. `tribe dev` keeps nothing, so is exempt.
     private func database() throws(Problem) -> DatabaseID {
         let node = executor.node
         guard !node.live.hasOldData else { throw .oldData }
-        guard node.live.hasDurableDatabases || node.settings.isDevelopment else {
-            throw Problem(.conflict, "Channels need durable databases: give the node a dataDir.")
+        guard node.settings.dataDir != nil || node.settings.isDevelopment else {
+            throw Problem(.conflict, "Channels need a disk: give the node a dataDir.")
         }
         return node.live.database(Self.database)
     }

@@ -22,7 +22,7 @@ enum RoleExemption: Sendable {
 
     /// Whether applications choose the database by themselves, or `tribe init` once led them there.
     private static func holdsQueues(_ database: DatabaseID) -> Bool {
-        (database.isDurable && database.shown.value < 8) || database.shown.value == 8
+        database.isDurable && database.shown.value <= 8
     }
 
     func permits(_ caller: Caller, _ arguments: Arguments, in database: DatabaseID) -> Bool {

@@ -4,7 +4,6 @@ import Cluster
 import Host
 import Reactor
 import RedisCommands
-import Settings
 import Synchronization
 
 /// Counts the commands that work on this single node, but that a cluster would refuse because their keys are in several
@@ -37,11 +36,6 @@ final class SingleNodeCalls: Sendable {
 }
 
 extension CommandExecutor {
-    /// Nil for database 0 of `tribe dev`, because a real cluster keeps the keys of that database together.
-    func singleNodeCalls(in database: DatabaseID) -> SingleNodeCalls? {
-        database == .httpCache && node.settings.isDevelopment ? nil : redis.singleNodeCalls
-    }
-
     /// Counts a command, as its client sent it, if only a single node can run it. Scripts count themselves.
     func noteIfClusterWouldRefuse(
         _ command: Command, _ arguments: Arguments, in database: DatabaseID, isQueued: Bool = false
@@ -51,15 +45,15 @@ extension CommandExecutor {
             isQueued || command.spread == .refuse,
             command.hasSeveralTags(arguments)
         else { return }
-        singleNodeCalls(in: database)?.count(command)
+        redis.singleNodeCalls.count(command)
     }
 
     /// The same for a transaction.
-    func noteIfClusterWouldRefuse(bound commands: [QueuedCommand], _ watched: [WatchedKey], in database: DatabaseID) {
+    func noteIfClusterWouldRefuse(bound commands: [QueuedCommand], _ watched: [WatchedKey]) {
         guard !hasOthers, !watched.isEmpty || !commands.mayRunInParts, !sharePartition(commands, watched) else {
             return
         }
-        singleNodeCalls(in: database)?.count(named: watched.isEmpty ? "exec" : "watch")
+        redis.singleNodeCalls.count(named: watched.isEmpty ? "exec" : "watch")
     }
 
     private func sharePartition(_ commands: [QueuedCommand], _ watched: [WatchedKey]) -> Bool {

@@ -147,14 +147,11 @@ extension [QueuedCommand] {
     ]
 
     /// Whether a transaction of these commands may be divided by partition. Caches wrap their bulk reads and writes in
-    /// MULTI without needing it. An unspread database divides only at commands such as DBSIZE. So does the database 0
-    /// of a node without a data directory, which would be unspread in a cluster.
+    /// MULTI without needing it. An unspread database divides only at commands such as DBSIZE.
     var mayRunInParts: Bool {
         let commands = lazy.filter { $0.command.isKeyed || $0.command.asksEveryNode }
         guard let database = commands.first?.database else { return true }
-        if database == .httpCache || database.hasOnePartition, commands.allSatisfy({ $0.database == database }) {
-            return true
-        }
+        if database.hasOnePartition, commands.allSatisfy({ $0.database == database }) { return true }
         return commands.allSatisfy { !$0.command.mayWrite } || commands.allSatisfy(Self.isPlainWrite)
     }
 

@@ -86,7 +86,7 @@ final class KeyEventPublisher {
     private func send(_ event: KeyEvent) {
         let key = event.key
         let stored = DatabaseID(of: key.span)
-        // No Redis client reaches the HTTP cache once database 0 is durable.
+        // No Redis client reaches the HTTP cache.
         guard hub.node.live.isSelectable(stored) else { return }
         let database = hub.node.live.number(of: stored)
         let name = [UInt8](span: DatabaseID.name(of: key.span))

@@ -32,7 +32,7 @@ final class ClientSession: @unchecked Sendable {
     /// The number that the client or its token has chosen.
     private(set) var number = DatabaseNumber.zero
     /// The database that `number` selects.
-    var database = DatabaseID.httpCache
+    var database = DatabaseID.durableZero
     /// See `RESPConnection.noteUse`.
     var isUseNoted = false
     /// The client has chosen `database` itself, so logging in does not change it.
@@ -115,8 +115,8 @@ final class ClientSession: @unchecked Sendable {
         transaction = open
     }
 
-    /// Restores the initial state, for RESET. `first` is the database that the number 0 means.
-    func reset(in first: DatabaseID) {
+    /// Restores the initial state, for RESET.
+    func reset() {
         version = .two
         name = []
         transaction = nil
@@ -126,7 +126,7 @@ final class ClientSession: @unchecked Sendable {
         leavesNoTrace = false
         readsCopies = false
         number = .zero
-        database = first
+        database = .durableZero
         hasSelected = false
         databaseFault = nil
     }

@@ -62,7 +62,7 @@ extension RESPConnection {
     /// Restores the state of a new connection.
     func reset() {
         leavePubSub()
-        session.reset(in: executor.node.live.database(.zero))
+        session.reset()
         session.caller = server.access.newcomer
         updateSufficientRoles()
         admission.noteLimits(areForStranger: isStranger)

@@ -53,7 +53,7 @@ extension Trouble {
 
     package static let keptUnsaved = Trouble(
         "keptUnsaved", .warns,
-        "holds never-evicted entries, such as lists in a cache, that are not saved to disk: it has no dataDir",
+        "holds never-evicted entries, such as the keys of database 0, that are not saved to disk: it has no dataDir",
         remedy: "give the node a `dataDir`")
     package static let snapshotUnusable = Trouble(
         "snapshotUnusable", .warns, "started without its snapshot, which it could not use: its log says why",
@@ -99,7 +99,7 @@ extension Trouble {
         remedy: "wait. A standby is the node's copy in memory, with which it can take over at once")
     package static let databaseZeroWaits = Trouble(
         "databaseZeroWaits", .degradesCluster,
-        "databases 0 to 15 are not served until this node knows the cluster's jobs", sets: .databaseRefuses,
+        "databases … are not served until this node knows the cluster's jobs", sets: .databaseRefuses,
         remedy: "start the other nodes")
     package static let oldDataBesideOlderNodes = Trouble(
         "oldDataBesideOlderNodes", .degradesNode,

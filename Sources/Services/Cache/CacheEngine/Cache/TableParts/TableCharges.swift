@@ -72,7 +72,9 @@ struct TableCharges {
 
     @inline(__always)
     mutating func noteKept(in queues: borrowing EvictionQueues) {
-        let (bytes, entries, unloggedBytes) = (queues.kept.bytes, queues.kept.count, queues.unloggedBytes)
+        let bytes = queues.kept.bytes
+        let entries = queues.kept.count
+        let unloggedBytes = queues.unloggedBytes
         guard bytes != kept.bytes || entries != kept.entries else { return }
         unreportedBytes += abs(unloggedBytes - kept.unloggedBytes)
         if unreportedBytes > Self.unreportedBytesMax { reportCaches(queues.keptBytes) }
