@@ -165,7 +165,7 @@ def test_a_damaged_or_truncated_file_is_refused_before_anything_changes(origin, 
     whole, file = origin.file.read_bytes(), tmp_path / "bad"
     place = len(whole) - 1_000
     cases = {"is damaged": whole[:place] + bytes([whole[place] ^ 1]) + whole[place + 1:], "incomplete": whole[:-1],
-             "not a backup": b"", "damaged in": whole + b"\n", "later release": whole[:8] + b"\3" + whole[9:]}
+             "not a backup": b"", "damaged in": whole + b"\n", "later release": whole[:8] + b"\4" + whole[9:]}
     with running(1) as cluster:
         (node,) = cluster.nodes
         for words, contents in cases.items():

@@ -115,7 +115,7 @@ def test_a_long_list_is_read_again_after_a_failover_and_restored_once(tmp_path):
     with running(3, **settings, replicas=3) as cluster:
         victim = cluster["n3"]
         feed = victim.own_keys("feed", 100)[0]
-        ask(cluster["n1"], *[("RPUSH", feed, *["x" * 10_000] * 50)] * 40, number=1)
+        ask(cluster["n1"], *[("RPUSH", feed, *["x" * 10_000] * 50)] * 40, number=16)
         cluster.wait_until_copied(copies=3)
         connection = http.client.HTTPConnection("127.0.0.1", cluster.others(victim)[0].port, timeout=60)
         connection.connect()
@@ -128,4 +128,4 @@ def test_a_long_list_is_read_again_after_a_failover_and_restored_once(tmp_path):
     with running(1, **settings) as target:
         restored = succeed(target["n1"], "restore", tmp_path / "backup")
         assert (restored["cacheEntries"], restored["cacheEntriesSkipped"]) == (1, 0)
-        assert ask(target["n1"], ("LLEN", feed), number=1) == [2_000]
+        assert ask(target["n1"], ("LLEN", feed), number=16) == [2_000]

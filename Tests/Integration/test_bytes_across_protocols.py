@@ -1,7 +1,4 @@
-"""One value, whichever way it goes in and comes out: the Redis protocol, HTTP, and the Upstash front.
-
-/v1/cache shares its keys with the other two only in `tribe dev`.
-"""
+"""One value, whichever way it goes in and comes out: the Redis protocol and the Upstash front, or /v1/cache."""
 import base64
 import json
 import random
@@ -28,7 +25,7 @@ def node(request):
 
 @pytest.fixture
 def resp(node):
-    with RESPConnection(node.resp_port, timeout=60) as connection:
+    with RESPConnection(node.resp_port, timeout=60, database=16) as connection:
         yield connection
 
 
@@ -38,7 +35,7 @@ def path_of(key: bytes) -> str:
 
 def upstash(client: Connection, *words: bytes) -> bytes | str | None:
     """The result of a command by path and body, a string in base64 (Upstash-Encoding)."""
-    path = "/" + "/".join(quote_from_bytes(word, safe="") for word in words)
+    path = "/db/16/" + "/".join(quote_from_bytes(word, safe="") for word in words)
     response = client.request("POST", path, {"Upstash-Encoding": "base64"}, b"")
     assert response.status == 200, response
     return response.json()["result"]
@@ -50,38 +47,34 @@ def upstash_get(client: Connection, key: bytes) -> bytes | None:
 
 
 @pytest.mark.parametrize("size", MARKED_SIZES)
-def test_a_value_by_resp_is_read_by_all(client, resp, key, size):
+def test_a_value_by_resp_is_read_by_both_fronts(client, resp, key, size):
     value = random.Random(size).randbytes(size)
     assert resp.call("SET", key, value) == OK
     assert resp.call("GET", key) == value
-    expect_value(client.request("GET", f"/v1/cache/{key}"), value)
     assert upstash_get(client, key.encode()) == value
     resp.call("DEL", key)
 
 
 @pytest.mark.parametrize("size", MARKED_SIZES)
-def test_a_value_by_http_is_read_by_all(client, resp, key, path, size):
+def test_a_value_by_http_is_read_only_there(client, resp, key, path, size):
     value = random.Random(size).randbytes(size)
     assert put(client, path, value).status == 201
-    assert resp.call("GET", key) == value
-    assert resp.call("STRLEN", key) == size
-    assert upstash_get(client, key.encode()) == value
-    client.request("DELETE", path)
+    expect_value(client.request("GET", path), value)
     assert resp.call("GET", key) is None
+    client.request("DELETE", path)
 
 
 @pytest.mark.parametrize("size", [size for size in SIZES if size <= UPSTASH_BODY_MAX])
-def test_a_value_by_upstash_is_read_by_all(client, resp, key, path, size):
+def test_a_value_by_upstash_is_read_by_resp(client, resp, key, size):
     """The body is the last argument, as it is."""
     value = random.Random(size).randbytes(size)
-    response = client.request("POST", f"/set/{key}", {}, value)
+    response = client.request("POST", f"/db/16/set/{key}", {}, value)
     # An empty body is no argument.
     if size == 0:
         assert response.status == 400
-        response = client.request("POST", "/", {}, json.dumps(["SET", key, ""]).encode())
+        response = client.request("POST", "/db/16", {}, json.dumps(["SET", key, ""]).encode())
     assert response.status == 200 and response.json() == {"result": "OK"}, response
     assert resp.call("GET", key) == value
-    expect_value(client.request("GET", path), value)
     resp.call("DEL", key)
 
 
@@ -95,7 +88,7 @@ def test_a_value_crosses_a_cluster_by_each_protocol(shared_cluster, key, path, s
         one.request("DELETE", path)
         with RESPConnection(third.resp_port, timeout=60, database=16) as redis:
             assert redis.call("SET", key, value) == OK and redis.call("GET", key) == value
-            assert base64.b64decode(upstash(one, b"db", b"1", b"get", key.encode())) == value
+            assert base64.b64decode(upstash(one, b"get", key.encode())) == value
             redis.call("DEL", key)
 
 
@@ -104,9 +97,10 @@ def test_a_key_of_every_byte_is_the_same_everywhere(client, resp, key):
     assert resp.pipeline([["SET", each, each] for each in keys]) == [OK] * len(keys)
     assert resp.pipeline([["GET", each] for each in keys]) == keys
     for each in keys:
+        assert put(client, path_of(each), each).status == 201
+        assert upstash_get(client, each) == each and upstash(client, b"del", each) == 1
+    for each in keys:
         expect_value(client.request("GET", path_of(each)), each)
-        assert upstash_get(client, each) == each
-        assert client.request("DELETE", path_of(each)).status == 204
     assert resp.pipeline([["GET", each] for each in keys]) == [None] * len(keys)
 
 
@@ -118,15 +112,15 @@ def test_the_longest_key(client, resp, key):
     assert resp.call("DEL", longest) == 1
 
 
-def test_a_time_to_live_is_the_same_everywhere(client, resp, key, path):
+def test_a_time_to_live_is_the_same_at_both_fronts(client, resp, key):
     resp.call("SET", key, "x", "EX", 1_000)
     assert upstash(client, b"ttl", key.encode()) in (999, 1_000)
-    assert put(client, f"{path}?ttl=500s", b"y").status in (200, 204)
+    assert upstash(client, b"expire", key.encode(), b"500") == 1
     assert resp.call("TTL", key) in (499, 500)
 
 
 def test_the_client_of_upstash_reads_what_resp_wrote(node, resp, key):
-    with Upstash(url=f"http://127.0.0.1:{node.port}", token="any") as client:
+    with Upstash(url=f"http://127.0.0.1:{node.port}/db/16", token="any") as client:
         resp.call("SET", key, "text äöü")
         assert client.get(key) == "text äöü"
         assert client.set(key, "from upstash", ex=100)

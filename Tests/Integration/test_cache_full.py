@@ -68,7 +68,7 @@ def run_somehow(generator, front, commands):
         return front.script(commands)
     if len(commands) == 1:
         return [front(*commands[0])]
-    if way == 1 or front.database == 1:
+    if way == 1 or front.database == 16:
         return front.transaction(commands)
     first, *rest = front.transaction([script_call(commands[:1]), *commands[1:]])
     return [first[0] if isinstance(first, list) else first, *rest]

@@ -4,8 +4,6 @@ import base64
 import pytest
 
 from expectations import expect_problem, post_json, put
-from http_client import Connection
-from resp_client import RESPConnection
 
 pytestmark = pytest.mark.clustered
 
@@ -43,19 +41,6 @@ def test_a_key_is_listed_with_what_it_has(client, key, path):
     assert (item["type"], item["size"]) == ("string", 5)
     assert item["etag"] == etag
     assert item["ttl"]
-
-
-def test_structures_are_listed_with_their_type_and_size(start_node, key):
-    """Only in `tribe dev` can Redis clients put structures into this cache."""
-    node = start_node(loops=4)
-    with RESPConnection(node.resp_port) as redis:
-        assert redis.pipeline([["RPUSH", f"{key}:list", *["x" * 100] * 100], ["HSET", f"{key}:hash", "a", "b"],
-                               ["SADD", f"{key}:set", "a"], ["ZADD", f"{key}:zset", 1, "a"]]) == [100, 1, 1, 1]
-    with Connection(node.port) as client:
-        items = {item["type"]: item for item in list_all(client, key)}
-    assert {kind: item["key"] for kind, item in items.items()} == {
-        kind: f"{key}:{kind}" for kind in ("list", "hash", "set", "zset")}
-    assert 10_000 <= items["list"]["size"] < 11_000
 
 
 @pytest.mark.parametrize("limit", [1, 7, 1000])

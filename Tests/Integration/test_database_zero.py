@@ -98,13 +98,15 @@ def test_a_full_database_0_leaves_room_for_8_and_the_cache_and_frees_expired_key
 def test_commands_wait_until_a_new_cluster_has_begun_and_never_reach_the_cache():
     with planned(3, limits={"requestTimeout": "1s"}) as cluster:
         first, second, late = cluster.nodes
-        with connect(first.start()) as redis:
-            second.start()
+        first.start()
+        second.start()
+        # A starting node closes the connections of durable databases when it finds that it has no majority yet.
+        wait_until(lambda: first.states()["n2"] == "alive", "the two have joined", 15)
+        with connect(first) as redis:
             assert isinstance(redis.call("SET", "early", 1), Error)
             assert "databases 0 to 15 are not served" in status(first, code=1)
         wait_until(lambda: run(first, "jobs", "begin", "--without", "n3").returncode == 0, "jobs begin", 30, 0.2)
         assert ask(second, ("SET", "a", 1), number=0) == [OK]
-        # A starting node closes the connections of durable databases when it finds that it has no majority yet.
         wait_until(late.start().takes_traffic, "the late node is ready", 30)
         assert ask(late, ("MGET", "a", "early"), number=0) == [[b"1", None]]
 
@@ -145,4 +147,4 @@ def test_without_a_data_directory_0_is_apart_from_the_cache_and_no_node_can_be_a
         set_roster(cluster, [first])
         assert ask(first.start(), ("SET", "a", 1), number=0) == [OK]
         assert request(first, "GET", "/v1/cache/a").status == 404
-        wait_until(lambda: "not saved to disk: it has no dataDir" in status(first), "a warning", 15, 0.2)
+        assert "not saved to disk: it has no dataDir" in status(first, "--wait", "all")

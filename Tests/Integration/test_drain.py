@@ -99,7 +99,7 @@ def test_a_balancer_sees_that_a_node_drains_before_anybody_is_refused(start_node
             assert response.status in (201, 204) and response["connection"] == "close"
             assert client.is_closed_by_server()
         with RESPConnection(node.resp_port) as redis:
-            assert redis.call("GET", "key") == b"value"
+            assert redis.pipeline([("SET", "key", "value"), ("GET", "key")])[1] == b"value"
     response = kept.request("GET", "/v1/cache/key")
     assert response.status == 200 and response["connection"] == "close"
     node.process.send_signal(signal.SIGINT)

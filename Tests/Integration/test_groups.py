@@ -34,11 +34,11 @@ def test_every_type_survives_a_crash_of_all_nodes(start_cluster, nodes, loops):
     first, last = cluster.nodes[0], cluster.nodes[-1]
     before = {number: ask(first, *WRITES, *READS, number=number)[len(WRITES):] for number in (0, 8, 15)}
     ask(first, ("SET", "flushed", 1), ("FLUSHDB",), ("SET", "later", 1), number=9)
-    ask(first, ("SET", "moved", 1), ("MOVE", "moved", 9), number=1)
+    ask(first, ("SET", "moved", 1), ("MOVE", "moved", 9), number=16)
     crash_and_restart(cluster)
     assert {number: ask(last, *READS, number=number) for number in before} == before
     assert sorted(ask(last, ("KEYS", "*"), number=9)[0]) == [b"later", b"moved"]
-    ask(last, ("MULTI",), ("FLUSHALL",), ("EXEC",), number=1)
+    ask(last, ("MULTI",), ("FLUSHALL",), ("EXEC",), number=16)
     crash_and_restart(cluster)
     assert ask(first, ("DBSIZE",)) == ask(first, ("DBSIZE",), number=0) == [0]
 
@@ -59,7 +59,7 @@ def test_a_single_node_reaches_all_cache_keys_in_a_transaction_with_a_durable_wr
 def test_such_a_transaction_keeps_the_order_of_writes_to_one_cache_key(start_cluster):
     node = start_cluster(1, settings=durable(loops=4))["n1"]
     ask(node)
-    with group(node, 1) as redis:
+    with group(node, 16) as redis:
         for key in (f"key{number}" for number in range(200)):
             replies = redis.pipeline([
                 ("MULTI",), ("RPUSH", key, "first"), ("EVAL", "return 1", 0), ("SELECT", 8), ("RPUSH", "log", key),

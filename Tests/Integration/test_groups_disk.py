@@ -34,7 +34,7 @@ def test_a_short_disk_refuses_overwrites_but_no_work_that_has_begun(count, loops
             cluster.give_settings(other, generation=2, jobs={"diskReserve": 1 << 49})
         for each in cluster.nodes:
             assert tribe("reload", "--url", each.url).returncode == 0
-        with group(node) as redis, group(node, 1) as cache:
+        with group(node) as redis, group(node, 16) as cache:
             wait_until(lambda: names_the_disk(redis.call("SET", "text", "aaaa")), "the disk is short", 30, 0.2)
             assert [words for words in OVERWRITES if not names_the_disk(redis.call(*words))] == []
             assert names_the_disk(redis.pipeline([["MULTI"], OVERWRITES[0], ["EXEC"]])[2][0])

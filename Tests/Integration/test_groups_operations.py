@@ -95,7 +95,7 @@ def test_a_salvage_keeps_a_group_whole_or_reports_it_lost():
         node.start()
         with group(node) as redis:
             assert redis.call("GET", "a").code == "CLUSTERDOWN"
-        wait_for_warning(node, "cannot serve database 0, 8")
+        wait_for_warning(node, "cannot serve database 0, 1, 2, 3, 4, 5, 6, 7, 8")
         assert "database 8 is lost" in run(node, "jobs", "salvage").stdout
         assert ask(node, ("DBSIZE",), ("SET", "a", 2)) == [0, OK]
         assert ask(node, ("GET", "a"), number=9) == [b"sound"]

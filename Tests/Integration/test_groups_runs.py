@@ -136,7 +136,7 @@ def test_a_run_of_reads_after_watch_is_current_and_keeps_the_watch(cluster):
 
 def test_a_follower_answers_pipelined_reads_of_the_cache_itself_unless_they_follow_watch(cluster):
     keys = [f"key{number}" for number in range(120)]
-    with group(cluster["n1"], 1) as redis, Connection(cluster["n1"].port) as client:
+    with group(cluster["n1"], 16) as redis, Connection(cluster["n1"].port) as client:
         def local_share() -> float:
             before = total(metrics(client), "tribe_cache_hits_total")
             assert redis.pipeline(("GET", key) for key in keys) == [b"1"] * len(keys)

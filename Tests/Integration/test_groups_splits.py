@@ -64,8 +64,8 @@ def test_the_standby_refuses_cache_keys_and_its_return_makes_no_node_load(split)
     """A primary that has stalled in the last second yields to the rival (Cache rule 41), and then loads again."""
     cluster, first, standby, heal = split
     page = key_of_the_home()
-    assert call(standby, "SET", page, "written alone", number=1).code == "CLUSTERDOWN"
-    wait_until(lambda: call(first, "SET", page, "agreed", number=1) == OK, "the majority serves the home's keys", 30)
+    assert call(standby, "SET", page, "written alone", number=16).code == "CLUSTERDOWN"
+    wait_until(lambda: call(first, "SET", page, "agreed", number=16) == OK, "the majority serves the home's keys", 30)
     wait_until(lambda: call(first, "SET", "session", "grace") == OK, "the majority serves the database", 60)
     loads = [figure(node, "tribe_group_loads_total") for node in cluster.nodes]
     heal()
@@ -73,7 +73,7 @@ def test_the_standby_refuses_cache_keys_and_its_return_makes_no_node_load(split)
     cluster.wait_until_copied(copies=3)
     wait_until_settled(cluster.nodes)
     for node in cluster.nodes:
-        assert call(node, "GET", "session") == b"grace" and call(node, "GET", page, number=1) == b"agreed"
+        assert call(node, "GET", "session") == b"grace" and call(node, "GET", page, number=16) == b"agreed"
     assert [figure(node, "tribe_group_loads_total") for node in cluster.nodes] == loads
 
 

@@ -107,7 +107,7 @@ def test_a_recovery_names_the_databases_that_lose_writes():
         status_says(node, "2 job partitions have lost their majority")
         answer = wait_until(lambda: run(node, "jobs", "recover", "n2", "n3", "--accept-loss").stdout, "recovery", 30, 1)
         assert answer.splitlines()[1:] == [
-            f"database {number} may lack its latest writes" for number in (0, *range(8, 16))]
+            f"database {number} may lack its latest writes" for number in range(16)]
 
 
 def test_the_check_of_a_backup_counts_the_keys_of_each_database(tmp_path):

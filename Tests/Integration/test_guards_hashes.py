@@ -95,8 +95,8 @@ def test_a_key_is_not_lost_on_the_way_to_its_twin(cluster: Cluster, number: int)
 def test_a_twin_stays_in_its_database_if_it_cannot_move(cluster: Cluster, number: int) -> None:
     node = cluster.nodes[-1]
     fill(node, number)
-    ask(node, ("SET", TWIN, "x"), number=2)
-    with group(node, 2) as redis:
+    ask(node, ("SET", TWIN, "x"), number=17)
+    with group(node, 17) as redis:
         for words in ("MOVE", TWIN, number), ("COPY", TWIN, TWIN, "DB", number):
             assert isinstance(redis.call(*words), Error) and redis.call("GET", TWIN) == b"x", words[0]
     expect_nothing_lost(node, number)

@@ -39,14 +39,11 @@ def test_it_has_queues_breakers_and_alerts_as_they_are(node):
 
 
 def test_prefixes_tell_what_takes_the_memory(start_node):
-    """Under `tribe dev`, where MEMORY USAGE sees the keys of /v1/cache."""
     node = start_node()
-    with Connection(node.port) as client:
-        for number in range(30):
-            client.request("PUT", f"/v1/cache/survey:a:{number}", {}, b"x" * 100)
-        client.request("PUT", "/v1/cache/survey:b", {}, b"x" * 5_000)
-        survey = client.request("GET", "/v1/prefixes?prefix=survey:").json()
-    with RESPConnection(node.resp_port) as redis:
+    with Connection(node.port) as client, RESPConnection(node.resp_port, database=16) as redis:
+        redis.pipeline([("SET", f"survey:a:{number}", b"x" * 100) for number in range(30)])
+        redis.call("SET", "survey:b", b"x" * 5_000)
+        survey = client.request("GET", "/v1/prefixes?prefix=survey:&database=16").json()
         many = sum(redis.call("MEMORY", "USAGE", f"survey:a:{number}") for number in range(30))
         one = redis.call("MEMORY", "USAGE", "survey:b")
     assert survey["groups"] == [{"prefix": "survey:b", "isKey": True, "keys": 1, "bytes": one},
@@ -80,12 +77,13 @@ def test_every_node_ranks_the_hottest_keys_of_all(start_cluster):
     assert "n3" in cluster["n1"].get("/v1/hot-keys")["missing"]
 
 
-def test_reads_of_redis_clients_make_a_key_hot_where_they_share_it(start_node):
+def test_reads_of_redis_clients_make_no_key_of_the_http_cache_hot(start_node):
     node = start_node()
     with RESPConnection(node.resp_port) as redis, Connection(node.port) as client:
         redis.pipeline([["SET", "hot", "x"], ["GET", "hot"]])
+        client.request("PUT", "/v1/cache/hot", {}, b"x")
         client.request("GET", "/v1/cache/hot")
-        assert client.request("GET", "/v1/hot-keys").json()["items"] == [{"key": "hot", "reads": 2}]
+        assert client.request("GET", "/v1/hot-keys").json()["items"] == [{"key": "hot", "reads": 1}]
 
 
 def test_a_bound_token_sees_only_its_own_hot_keys(start_node, tmp_path):

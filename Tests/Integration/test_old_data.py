@@ -59,7 +59,7 @@ def make_old(cluster: Cluster):
     # In turn, the last node would get all keys, and might evict some.
     stop_all(cluster)
     for node in cluster.nodes:
-        for file in (data(node) / "zero", *data(node).glob("registry*")):
+        for file in (data(node) / "zero", data(node) / "seven", *data(node).glob("registry*")):
             file.unlink()
 
 
@@ -71,7 +71,7 @@ def test_an_absent_node_holds_the_migration_up_and_nothing_is_served_or_changed(
         first.start()
         status_says(second.start(), "until its old data is migrated: waiting for n3")
 
-        for database in (0, 1, 8):
+        for database in (0, 1, 8, 16):
             with connect(first, database) as redis:
                 commands = [("GET", "where"), ("SET", "where", 1), ("MGET", "a", "b"), ("DBSIZE",), ("FLUSHALL",),
                             ("EVAL", "return redis.call('DEL', 'where')", 0)]
@@ -154,7 +154,7 @@ def test_keys_that_do_not_fit_keep_the_gate_shut(file, expected, prepared, short
         expect_all_keys(cluster, expected)
 
 
-@pytest.mark.parametrize("database", [0, 1])
+@pytest.mark.parametrize("database", [0, 16])
 def test_a_snapshot_that_does_not_fit_keeps_the_gate_shut(database):
     with planned(1, cache={"memory": "128MiB"}) as cluster:
         (node,) = cluster.start().nodes
@@ -162,7 +162,7 @@ def test_a_snapshot_that_does_not_fit_keeps_the_gate_shut(database):
             if database == 0:
                 assert request(node, "PUT", f"/v1/cache/{number}", b"x" * 500_000).status == 201
             else:
-                ask(node, ("RPUSH", number, "x" * 500_000), number=1)
+                ask(node, ("RPUSH", number, "x" * 500_000), number=16)
         make_old(cluster)
         cluster.give_settings(node, cache={"memory": "32MiB"})
         status_says(node.start(), "its snapshot does not fit")
@@ -179,7 +179,7 @@ def test_nodes_that_take_over_the_share_of_a_lost_one_evict_no_key_that_has_to_m
         first, second, _ = cluster.start().nodes
         with Connection(first.port) as http:
             assert {http.request("PUT", f"/v1/cache/{number}", {}, value).status for number in range(900)} == {201}
-        ask(first, *(("SET", number, value) for number in range(2_600)), number=1)
+        ask(first, *(("SET", number, value) for number in range(2_600)), number=16)
         assert [evictions(node) for node in cluster.nodes] == [0] * 3
         make_old(cluster)
 

@@ -135,6 +135,7 @@ def test_the_question_of_a_purge_counts_the_held_jobs_that_may_go(start_cluster)
 
 # The arguments that each command needs before it looks at its options. The others need none.
 ARGUMENTS = {
+    "restore": "file",
     "cache set": "k v", "breakers open": "b", "breakers disable": "b", "breakers observe": "b",
     "alerts silence": "disk", "jobs enqueue": "t", "jobs show": "019b4c2f8a100003", "queues redrive": "q",
     "queues limit": "q", "schedules set": "s @daily t", "worker": "--exec true --until-empty", "redis": "PING",

@@ -78,7 +78,7 @@ def test_redis_takes_a_database(node):
 
     wait_until(lambda: redis("-n", "8", "SET", "where", "eight").stdout == "OK\n", "database 8 is served")
     assert [redis(*words, "GET", "where").stdout for words in ([], ["-n", "8"])] == ["\n", "eight\n"]
-    assert redis("-n", "16", "GET", "where").returncode == 2
+    assert redis("-n", "23", "GET", "where").returncode == 2
     assert redis("-n", "1", "GET", "where", url=f"{node.url}/db/8").returncode == 2
 
 

@@ -93,7 +93,7 @@ def test_the_http_cache_and_a_durable_database_0_each_have_their_own_keys(browse
         assert page.errors == []
 
 
-@pytest.mark.parametrize("database", [3, 8])
+@pytest.mark.parametrize("database", [18, 8])
 def test_the_size_of_a_large_database_is_estimated_from_a_sample(start_node, database):
     node = start_node()
     with RESPConnection(node.resp_port) as redis:
@@ -165,8 +165,8 @@ def test_no_more_dead_jobs_are_retried_than_the_question_said(browser, start_nod
 def test_a_slow_deletion_leaves_the_user_where_they_went(browser, start_node, view):
     node = start_node()
     [name] = kill_jobs(node, 1)
-    with RESPConnection(node.resp_port) as redis:
-        redis.call("SET", name, "7")
+    with Connection(node.port) as http:
+        http.request("PUT", f"/v1/cache/{name}", {}, b"7")
     page = open_page(browser, node.port, f"{view}/{name}")
     page.evaluate("""{
         const [send, held] = [fetch, new Promise((resolve) => (window.release = resolve))]

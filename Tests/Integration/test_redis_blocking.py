@@ -77,7 +77,7 @@ FORMS = [
 ]
 
 
-@pytest.mark.parametrize("database", [0, 3, 8])
+@pytest.mark.parametrize("database", [0, 18, 8])
 @pytest.mark.timed
 def test_each_command_is_woken_by_a_write_and_does_not_block_if_there_is_something(resp, database):
     admin, worker = resp(database), resp(database)
@@ -91,10 +91,12 @@ def test_each_command_is_woken_by_a_write_and_does_not_block_if_there_is_somethi
 
 
 def test_keys_are_served_in_the_order_given(resp):
-    client, names = resp(), [b"queue:%d" % number for number in range(8)]
-    for name in reversed(names):
+    client, names = resp(), [b"{queue}%d" % number for number in range(8)]
+    apart = [b"queue:%d" % number for number in range(8)]
+    for name in reversed(names + apart):
         client.call("RPUSH", name, 1, 2)
     assert [client.call("BRPOP", *names, 1)[0] for _ in range(14)] == [name for name in names[:7] for _ in range(2)]
+    assert [client.call("LMPOP", 8, *apart, "LEFT", "COUNT", 2)[0] for _ in apart] == apart
     assert client.call("LMPOP", 8, *names, "LEFT", "COUNT", 3) == [names[7], [b"1", b"2"]]
     assert client.call("LMPOP", 8, *names, "LEFT") == NullArray
 
@@ -132,7 +134,7 @@ def test_malformed_calls_and_wrong_types_are_refused_at_once(resp):
         (["XREAD", "BLOCK", 0.5, "STREAMS", "a", "b", 0, 0], b"ERR timeout is not an integer or out of range"),
     ]:
         assert client.call(*words) == Error(text), words
-    assert client.call("BLPOP", "a", "text", 0).code == "WRONGTYPE"
+    assert client.call("BLPOP", "{text}a", "text", 0).code == "WRONGTYPE"
     assert client.call("XREAD", "BLOCK", 0, "STREAMS", "a", "text", "$", "$").code == "WRONGTYPE"
 
 
@@ -175,7 +177,7 @@ def test_a_client_that_has_left_takes_nothing(resp, leave):
 
 def test_a_blocked_client_is_counted_and_can_be_unblocked(resp):
     admin, worker = resp(), resp()
-    number = block(admin, worker, "BLPOP", "a", "b", 0)
+    number = block(admin, worker, "BLPOP", "a", "{a}b", 0)
     assert b"blocked_clients:1\r\n" in admin.call("INFO", "clients")
     assert admin.call("CLIENT", "UNBLOCK", number) == 1
     assert worker.read() == NullArray
@@ -206,7 +208,7 @@ def test_an_entry_wakes_every_reader_and_one_consumer_of_each_group(resp):
 
 
 def test_workers_on_several_queues_get_each_job_once(resp):
-    producer, names, jobs = resp(), ["critical", "default", "low"], 300
+    producer, names, jobs = resp(), ["{q}critical", "{q}default", "{q}low"], 300
 
     def work(connection: RESPConnection) -> list[int]:
         taken = []
@@ -219,7 +221,7 @@ def test_workers_on_several_queues_get_each_job_once(resp):
         for number in range(jobs):
             producer.call("LPUSH", names[number % 3], number)
         wait_until(lambda: producer.call("EXISTS", *names) == 0, "the queues are empty")
-        producer.call("LPUSH", "low", *["stop"] * 6)
+        producer.call("LPUSH", names[2], *["stop"] * 6)
         assert sorted(job for worker in workers for job in worker.result()) == list(range(jobs))
 
 
@@ -258,8 +260,8 @@ def test_clients_stay_blocked_while_a_primary_is_replaced(start_cluster, open_re
     cluster = start_cluster()
     cluster.wait_until_copied()
     # Among so many queues, some have their primary on the node that dies.
-    admin, names = open_resp(cluster["n1"].entry["resp"], 1), [b"queue:%d" % number for number in range(20)]
-    workers = [open_resp(cluster["n1"].entry["resp"], 1) for _ in names]
+    admin, names = open_resp(cluster["n1"].entry["resp"], 16), [b"queue:%d" % number for number in range(20)]
+    workers = [open_resp(cluster["n1"].entry["resp"], 16) for _ in names]
     for worker, name in zip(workers, names):
         block(admin, worker, "BLPOP", name, 0)
     cluster["n3"].kill()
@@ -279,7 +281,7 @@ def test_wait_counts_the_second_node_of_a_cluster(node, resp):
 def test_wait_never_vouches_for_a_write_with_one_copy(start_cluster, open_resp):
     cluster = start_cluster(2)
     cluster.wait_until_copied()
-    client = open_resp(cluster["n1"].entry["resp"], 1)
+    client = open_resp(cluster["n1"].entry["resp"], 16)
     cluster["n2"].kill()
     wait_until(lambda: client.call("SET", "a", 1) == OK, "the survivor serves the key", 30)
     assert client.pipeline([["WAIT", 1, 0], ["SET", "a", 2], ["WAIT", 1, 0], ["PING"], ["WAIT", 1, 0]]) == [

@@ -37,7 +37,7 @@ def resp(node):
         yield connection
 
 
-@pytest.mark.parametrize("database", [0, 5])
+@pytest.mark.parametrize("database", [0, 20])
 def test_answers_are_those_of_redis(resp, database):
     with Redis() as redis, RESPConnection(redis.resp_port) as oracle:
         for words in [["SELECT", database], *commands(SETUP), *commands(CALLS)]:

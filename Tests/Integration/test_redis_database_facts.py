@@ -12,12 +12,12 @@ from waiting import wait_until
 def cluster(request):
     count, loops = request.param
     with running(count, **durable(loops=loops)) as nodes:
-        for number in (1, 9):
+        for number in (16, 9):
             ask(nodes["n1"], ("SET", "elsewhere", 1), number=number)
         yield nodes
 
 
-@pytest.mark.parametrize("database", [0, 3, 8])
+@pytest.mark.parametrize("database", [0, 3, 18, 8])
 def test_dbsize_keeps_its_place_in_a_pipeline(cluster, database):
     writes = [("SET", number, 1) for number in range(40)] + [("DEL", number) for number in range(40)]
     commands = [command for write in writes for command in (write, ("DBSIZE",))]
@@ -29,7 +29,7 @@ def test_dbsize_keeps_its_place_in_a_pipeline(cluster, database):
         with RESPConnection(node.resp_port, database=database) as redis:
             replies = redis.pipeline(transaction)[-1]
         # In the cache of a cluster it would run in parts.
-        assert replies.code == "CROSSSLOT" if database == 3 and len(cluster.nodes) > 1 else replies == [OK, 1, 1]
+        assert replies.code == "CROSSSLOT" if database == 18 and len(cluster.nodes) > 1 else replies == [OK, 1, 1]
 
 
 def test_dbsize_of_the_cache_never_leaves_out_the_keys_of_a_dead_node(start_cluster):
@@ -46,7 +46,7 @@ def test_dbsize_of_the_cache_never_leaves_out_the_keys_of_a_dead_node(start_clus
         wait_until(is_counted, "the keys are counted", 30)
 
 
-def test_info_and_cluster_info_deny_a_cluster_only_after_a_select_of_8_to_15(start_cluster, tmp_path):
+def test_info_and_cluster_info_deny_a_cluster_only_after_a_select_of_any_database_but_0(start_cluster, tmp_path):
     cluster = start_cluster(2, settings={"jobPartitions": 1}, secret=True)
     node = cluster["n1"]
     node.stop()
@@ -58,7 +58,7 @@ def test_info_and_cluster_info_deny_a_cluster_only_after_a_select_of_8_to_15(sta
         assert redis.call("AUTH", tokens.text("app")) == OK
         assert b"cluster_enabled:1" in redis.call("INFO")
         assert b"cluster_state:ok" in redis.call("CLUSTER", "INFO")
-        for database, is_cluster in [(8, False), (0, True), (7, True), (15, False)]:
+        for database, is_cluster in [(8, False), (0, True), (7, False), (15, False), (16, False)]:
             assert redis.call("SELECT", database) == OK
             assert b"cluster_enabled:%d" % is_cluster in redis.call("INFO"), database
             state = redis.call("CLUSTER", "INFO")

@@ -13,7 +13,7 @@ INCRBYFLOAT n 1.5; SETBIT bits 7 1; SETBIT bits 7 1; BITFIELD bits SET u8 8 3; B
 BITOP OR o no; GETEX s PERSIST; GETEX s PERSIST; GETEX s EX 50; GETEX s; GETDEL d; GETDEL d; PFADD p a; PFADD p a
 PFCOUNT p; PFMERGE q p; PFMERGE q p
 EXPIRE a 100; EXPIRE a 50 GT; PERSIST a; PERSIST a; PEXPIREAT a 1; EXPIRE no 1; RENAME b e; RENAME e c; RENAME c c
-RENAMENX c s; COPY c f; COPY c f; COPY c f REPLACE; COPY c f DB 2; MOVE f 3; MOVE c 3; DEL s no t; UNLINK n
+RENAMENX c s; COPY c f; COPY c f; COPY c f REPLACE; COPY c f DB 17; MOVE f 18; MOVE c 18; DEL s no t; UNLINK n
 RPUSH l a b c d e f g h; LPUSH l z; LPUSHX no a; RPUSHX l y; LPOP l; RPOP l 2; LPOP l 0; LSET l 0 a; LSET l 99 a
 LINSERT l AFTER b x; LINSERT l AFTER no x; LREM l 0 x; LREM l 0 x; LTRIM l 0 -1; LTRIM no 0 1; LMOVE l m LEFT RIGHT
 LMOVE m m LEFT LEFT; RPOPLPUSH m l; RPOPLPUSH m l; LMPOP 2 no l LEFT; LMPOP 1 l RIGHT COUNT 1; BLPOP no l 1; BRPOP l 1
@@ -35,10 +35,10 @@ XGROUP CREATECONSUMER st g c; XGROUP CREATECONSUMER st g c; XREADGROUP GROUP g c
 XGROUP DELCONSUMER st g c; XGROUP DELCONSUMER st g c; XGROUP DESTROY st g; XDEL st 9; XDEL st 3
 """.strip().replace("\n", ";").split(";")
 # Out of a durable database, these cause the events of Redis' MIGRATE.
-TRANSFERS = ("COPY c f DB 2", "MOVE f 3", "MOVE c 3")
+TRANSFERS = ("COPY c f DB 17", "MOVE f 18", "MOVE c 18")
 
 
-@pytest.mark.parametrize("letters, database", [("KEA", 1), ("EAn", 0), ("Klz", 8)])
+@pytest.mark.parametrize("letters, database", [("KEA", 16), ("EAn", 0), ("Klz", 8)])
 def test_commands_cause_the_events_that_they_cause_in_redis(node, letters, database):
     with (Redis() as oracle, RESPConnection(oracle.resp_port) as redis, RESPConnection(node.resp_port) as db,
           Listener(oracle.resp_port) as expected, Listener(node.resp_port) as found):
@@ -46,7 +46,7 @@ def test_commands_cause_the_events_that_they_cause_in_redis(node, letters, datab
             assert server.pipeline([["FLUSHALL"], ["SELECT", database]]) == [OK, OK]
             configure(server, letters)
         for line in [*COMMANDS, "SET end 1", "RPUSH last 1"]:
-            if database != 1 and line.strip() in TRANSFERS:
+            if database != 16 and line.strip() in TRANSFERS:
                 continue
             assert isinstance(redis.call(*line.split()), Error) == isinstance(db.call(*line.split()), Error), line
             events = expected.take_all()
@@ -56,12 +56,12 @@ def test_commands_cause_the_events_that_they_cause_in_redis(node, letters, datab
 def test_a_key_that_leaves_a_durable_database_is_announced_as_restored(node, key):
     with RESPConnection(node.resp_port) as db, Listener(node.resp_port) as listener:
         configure(db, "Eg")
-        assert db.pipeline([["SET", key, 1], ["COPY", key, key, "DB", 2], ["MOVE", key, 3]]) == [OK, 1, 1]
+        assert db.pipeline([["SET", key, 1], ["COPY", key, key, "DB", 17], ["MOVE", key, 18]]) == [OK, 1, 1]
         assert sorted(listener.take(3)) == [
-            (b"__keyevent@%s" % event, key.encode()) for event in (b"0__:del", b"2__:restore", b"3__:restore")]
+            (b"__keyevent@%s" % event, key.encode()) for event in (b"0__:del", b"17__:restore", b"18__:restore")]
 
 
-@pytest.mark.parametrize("database", [0, 1])
+@pytest.mark.parametrize("database", [0, 16])
 def test_events_of_scripts_and_transactions_are_published_unless_undone(node, key, database):
     channel = b"__keyevent@%d__:" % database
     with RESPConnection(node.resp_port, database=database) as db, Listener(node.resp_port) as listener:

@@ -39,7 +39,7 @@ def fill(source, database: int = 0):
         ["PFADD", "visitors", *range(500)], ["GEOADD", "places", 13.361389, 38.115556, "Palermo"], database=database)
 
 
-@pytest.mark.parametrize(("nodes", "database"), [(1, 1), (3, 0)])
+@pytest.mark.parametrize(("nodes", "database"), [(1, 16), (3, 0)])
 def test_all_types_arrive_in_the_chosen_database(source, start_cluster, nodes, database):
     cluster = start_cluster(nodes, settings={"cache": {"memory": "128MiB"}})
     fill(source, database=3)
@@ -243,7 +243,7 @@ def test_a_user_of_some_keys_needs_info_and_the_marker_is_deleted(source, start_
     assert run_import(limited, node).returncode == 0
 
 
-@pytest.mark.parametrize("database", [1, 0])
+@pytest.mark.parametrize("database", [16, 0])
 def test_an_export_copies_all_types_into_a_redis(start_cluster, database):
     node = start_cluster(3, settings={"cache": {"memory": "128MiB"}})["n1"]
     fill(node, database)
@@ -287,7 +287,7 @@ def test_an_export_waits_at_the_rate_limit_and_says_which_part_its_token_sees(st
         assert run(target, ["DBSIZE"], ["GET", "web:7"]) == [50, b"7"]
 
 
-@pytest.mark.parametrize("database", [0, 3, 8])
+@pytest.mark.parametrize("database", [0, 18, 8])
 def test_memory_usage_keeps_its_place_in_a_pipeline(start_cluster, database):
     cluster = start_cluster(3)
     commands = [command for number in range(100) for key in [f"key:{number}"] for command in (

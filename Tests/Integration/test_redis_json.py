@@ -123,13 +123,6 @@ def test_a_document_is_a_key_like_others(redis, key):
     assert redis.call("JSON.MGET", key, "new", ".") == [None, b"2"]
 
 
-def test_the_http_cache_refuses_to_read_a_document(start_node, key):
-    node = start_node()
-    with RESPConnection(node.resp_port) as redis, Connection(node.port) as http:
-        assert redis.call("JSON.SET", key, "$", 1) == OK
-        assert http.request("GET", f"/v1/cache/{key}").json()["code"] == "wrong_type"
-
-
 def test_libraries_find_the_module(redis):
     assert redis.call("MODULE", "LIST")[0][:2] == [b"name", b"ReJSON"]
     assert b"module:name=ReJSON," in redis.call("INFO", "modules")
@@ -145,7 +138,7 @@ FIRST_COMMANDS = [("SET", "first", 1), ("DEL", "first"), ("JSON.SET", "first", "
                   *[("JSON.ARRAPPEND", "first", ".", number) for number in range(20)]]
 
 
-@pytest.mark.parametrize("database", [1, 0])
+@pytest.mark.parametrize("database", [16, 0])
 @pytest.mark.parametrize("is_transaction", [False, True], ids=["pipeline", "transaction"])
 def test_commands_keep_their_order_at_a_new_node(new_node, database, is_transaction):
     commands = [("MULTI",), *FIRST_COMMANDS, ("EXEC",)] if is_transaction else FIRST_COMMANDS

@@ -131,7 +131,7 @@ def kept(node, database: int) -> dict:
 
 
 def test_documents_survive_a_backup_a_restart_and_a_crash(cluster, start_cluster, tmp_path):
-    before = [fill(cluster["n1"], database) for database in (1, 0)]
+    before = [fill(cluster["n1"], database) for database in (16, 0)]
     assert tribe("backup", str(tmp_path / "backup"), "--cache", "--url", cluster["n1"].url).returncode == 0
     other = start_cluster(1, settings=durable(cache={"memory": "128MiB"}))
     node = other["n1"]
@@ -140,7 +140,7 @@ def test_documents_survive_a_backup_a_restart_and_a_crash(cluster, start_cluster
 
     assert node.stop() == 0
     other.start()
-    assert [kept(node, database) for database in (1, 0)] == before
+    assert [kept(node, database) for database in (16, 0)] == before
 
     ask(node, ("JSON.NUMINCRBY", "kept:price", "$", 1), number=0)
     node.kill()
@@ -261,7 +261,7 @@ def test_growth_within_a_transaction_counts_and_replacing_a_value_does_not(clust
 
 @pytest.mark.full
 def test_a_long_pipeline_of_changes_to_a_large_cached_document_runs_to_its_end(cluster, key):
-    with group(cluster["n1"], 1) as redis:
+    with group(cluster["n1"], 16) as redis:
         assert redis.call("JSON.SET", key, "$", catalogue(40_000)) == OK
         assert redis.pipeline([("JSON.SET", key, f"$[{number}].price", 13) for number in range(1_000)]) == [OK] * 1_000
         assert redis.call("DEL", key) == 1

@@ -86,7 +86,7 @@ def test_hgetdel_returns_each_field_once(db, key):
     assert [db.hgetdel(key, "b"), db.hgetdel(key, "b"), db.exists(key)] == [[b"2"], [None], 0]
 
 
-@pytest.mark.parametrize("database", [1, 0])
+@pytest.mark.parametrize("database", [16, 0])
 def test_xread_with_a_plus_returns_the_last_entry_or_waits_for_the_first(node, key, database):
     def entry(name: str, id: bytes) -> list:
         return [name.encode(), [[id, [b"field", b"value"]]]]

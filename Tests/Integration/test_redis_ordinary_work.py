@@ -60,7 +60,7 @@ def test_a_long_pipeline_of_small_changes_finishes_between_distant_nodes():
 def test_merges_grow_a_document_by_their_members(shared_cluster, key, has_deletions):
     patches = [{f"m{number}": "x" * 4_000} | ({f"m{number - 3}": None} if has_deletions else {})
                for number in range(1_500)]
-    with group(shared_cluster["n1"], 1) as redis:
+    with group(shared_cluster["n1"], 16) as redis:
         assert redis.call("JSON.SET", key, "$", "{}") == OK
         replies = transact(redis, [("JSON.MERGE", key, "$", json.dumps(patch)) for patch in patches])
         assert replies == [OK] * 1_500 if has_deletions else b"over 3 GB" in replies.text
@@ -76,7 +76,7 @@ def test_a_document_that_a_transaction_keeps_small_is_not_refused(shared_cluster
         message = json.dumps({"n": number, "text": "x" * 4_000})
         commands += [("JSON.ARRAPPEND", key, "$.last", message), ("JSON.MERGE", key, "$.draft", message),
                      (tidying[0], key, *tidying[1:])]
-    with group(shared_cluster["n1"], 1) as redis:
+    with group(shared_cluster["n1"], 16) as redis:
         assert redis.call("JSON.SET", key, "$", '{"last":[]}') == OK
         replies = transact(redis, commands)
         assert isinstance(replies, list) and not any(isinstance(reply, Error) for reply in replies)

@@ -46,7 +46,7 @@ def wait_for(node, expected: dict):
 def test_each_refusal_counts_once_under_its_command_and_database(cluster):
     node = cluster["n1"]
     ask(node, ("LMOVE", "a", "b", "LEFT", "LEFT"), ("EVAL", CATCHING, 0), number=0)
-    with group(node, 1) as redis, group(node, 3) as other:
+    with group(node, 16) as redis, group(node, 18) as other:
         assert isinstance(redis.call("LMOVE", "a"), Error) and not condition(node, "commands_refused")
         for words in [("LMOVE", "a", "b", "LEFT", "LEFT"), ("BLMOVE", "a", "b", "LEFT", "LEFT", 1), ("WATCH", "a", "b"),
                       ("SORT", "a", "BY", "weight:*"), ("EVAL", "return 1", 2, "a", "b"),
@@ -57,8 +57,8 @@ def test_each_refusal_counts_once_under_its_command_and_database(cluster):
         redis.pipeline([("WATCH", "unacked"), ["MULTI"], ("RPUSH", "celery", 1), ("RPUSH", "more", 1), ["EXEC"]])
         redis.pipeline([["MULTI"], ("LMOVE", "a", "b", "LEFT", "LEFT"), ["EXEC"]])
         redis.pipeline([["MULTI"], ("SELECT", 18), ("SORT", "a", "BY", "weight:*"), ["EXEC"]])
-    wait_for(cluster["n2"], {("LMOVE", 1): 2, ("BLMOVE", 1): 1, ("WATCH", 1): 2, ("SORT", 1): 1, ("SORT", 3): 1,
-                             ("EVAL", 1): 1, (SCRIPT, 1): 2, (SCRIPT, 3): 10})
+    wait_for(cluster["n2"], {("LMOVE", 16): 2, ("BLMOVE", 16): 1, ("WATCH", 16): 2, ("SORT", 16): 1, ("SORT", 18): 1,
+                             ("EVAL", 16): 1, (SCRIPT, 16): 2, (SCRIPT, 18): 10})
     assert condition(node, "commands_refused") == 1
     text = status(node, "--wait", "all")
     assert ADVICE in text and "all is well" not in text
@@ -66,16 +66,16 @@ def test_each_refusal_counts_once_under_its_command_and_database(cluster):
 
 def test_a_probe_does_not_count_two_refusals_only_warn_and_those_over_http_count_too(cluster):
     node, move = cluster["n1"], ["SMOVE", "a", "b", "x"]
-    with group(node, 1) as redis, group(node, 2) as other:
+    with group(node, 16) as redis, group(node, 17) as other:
         probe = ("EVAL", "for _, key in ipairs(KEYS) do redis.call('get', key) end", 2, "test1", "test2")
         assert [each.call(*probe).code for each in (redis, other) * 2] == ["CROSSSLOT"] * 4
         assert [other.call(*move).code for _ in range(2)] == ["CROSSSLOT"] * 2
-    wait_for(node, {("SMOVE", 2): 2})
+    wait_for(node, {("SMOVE", 17): 2})
     assert condition(node, "commands_refused") == 0
     for path, body in [("", move), ("/pipeline", [move]), ("/multi-exec", [["GET", "a"], move]),
                        ("/multi-exec", [["SORT", "a", "BY", "weight:*"]])]:
         assert ADVICE.encode() in request(node, "POST", "/db/17" + path, json.dumps(body).encode()).body
-    wait_for(node, {("SMOVE", 2): 5, ("SORT", 2): 1})
+    wait_for(node, {("SMOVE", 17): 5, ("SORT", 17): 1})
 
 
 def test_a_subscriber_that_its_token_has_moved_is_warned_of_without_a_condition(start_node, tmp_path):
@@ -117,4 +117,4 @@ def test_status_names_the_missing_commands_that_libraries_need_and_no_typing_mis
     told = tribe("status", "--url", f"http://127.0.0.1:{node.port}")
     assert told.returncode == 0 and not condition(node, "commands_refused")
     assert ("Tribe lacks: BF.* in database 0 (2), FT.CREATE in database 0 (2), DUMP in database 0 (1), FCALL in "
-            "database 2 (1), FUNCTION LOAD in database 0 (1). ") in " ".join(told.stdout.split())
+            "database 17 (1), FUNCTION LOAD in database 0 (1). ") in " ".join(told.stdout.split())

@@ -64,7 +64,7 @@ def test_survivors_announce_the_new_master_and_nobody_else_can(cluster):
 
 def test_a_node_without_a_majority_lets_its_clients_go(cluster):
     node = find_master(cluster.nodes)
-    with connect(node) as worker, connect(node, 9) as idle, connect(node, 1) as cache, listen(node) as subscriber:
+    with connect(node) as worker, connect(node, 9) as idle, connect(node, 16) as cache, listen(node) as subscriber:
         for other in cluster.others(node):
             other.pause()
         worker.send(encode("BRPOP", "jobs", 1))
@@ -96,7 +96,7 @@ def test_the_survivor_of_two_nodes_keeps_the_clients_of_its_cache_and_becomes_th
     cluster.wait_until_copied()
     old = find_master(cluster.nodes)
     (survivor,) = cluster.others(old)
-    with connect(survivor, 1) as client, listen(survivor) as subscriber:
+    with connect(survivor, 16) as client, listen(survivor) as subscriber:
         old.kill()
         assert subscriber.read()[2].split()[3:] == address(survivor)
         assert client.call("SET", "key", 1) == OK

@@ -14,7 +14,7 @@ ITEM = b"x" * 200
 PARTITION = placement.xxh3(b"q", placement.xxh3(NAME.encode())) % placement.PARTITIONS
 
 
-def client(node, database: int = 1) -> RESPConnection:
+def client(node, database: int = 16) -> RESPConnection:
     return RESPConnection(node.entry["resp"], database=database)
 
 
@@ -117,13 +117,13 @@ def test_pipelined_pushes_keep_their_order_while_the_new_primary_waits_for_its_l
 def test_a_snapshot_and_a_backup_hold_every_type(start_cluster, tmp_path):
     settings = {"loops": 2, "cache": {"memory": "128MiB"}}
     node = start_cluster(1, settings=settings).nodes[0]
-    with client(node, 3) as redis:
+    with client(node, 18) as redis:
         fill(redis)
         before = contents(redis)
     node.process.send_signal(signal.SIGTERM)
     assert node.process.wait(60) == 0
     node.start()
-    with client(node, 3) as redis:
+    with client(node, 18) as redis:
         assert contents(redis) == before
 
     assert tribe("backup", str(tmp_path / "backup"), "--cache", "--url", node.url).returncode == 0
@@ -131,14 +131,14 @@ def test_a_snapshot_and_a_backup_hold_every_type(start_cluster, tmp_path):
     done = tribe("restore", str(tmp_path / "backup"), "--url", other.nodes[0].url, "--json")
     assert done.returncode == 0, done.stderr
     assert (json.loads(done.stdout)["cacheEntries"], json.loads(done.stdout)["cacheEntriesSkipped"]) == (10, 0)
-    with client(other.nodes[1], 3) as redis:
+    with client(other.nodes[1], 18) as redis:
         assert contents(redis) == before
 
 
-@pytest.mark.parametrize("database", [2, 8])
+@pytest.mark.parametrize("database", [17, 8])
 def test_a_queue_is_never_evicted_and_drains_when_memory_is_full(start_cluster, database):
     node = start_cluster(1, settings={"loops": 2}).nodes[0]
-    with client(node, database) as redis, client(node, 1) as cache:
+    with client(node, database) as redis, client(node, 16) as cache:
         while not isinstance(reply := redis.call("RPUSH", "queue", *[ITEM * 50] * 20), Error):
             length = reply
         while not isinstance(reply := redis.call("RPUSH", "queue", "small"), Error):
@@ -154,17 +154,3 @@ def test_a_queue_is_never_evicted_and_drains_when_memory_is_full(start_cluster, 
         assert redis.call("HSET", "locks", 2, ITEM).code == "OOM"
         assert len(redis.call("LPOP", "queue", 100)) == 100
         assert redis.call("HSET", "locks", 2, ITEM) == 1
-
-
-def test_http_refuses_to_read_a_structure(start_node):
-    """In `tribe dev`, database 0 has the keys of /v1/cache."""
-    node = start_node(loops=4)
-    with Connection(node.port) as http, RESPConnection(node.resp_port) as redis:
-        assert redis.call("RPUSH", "short", "a") == 1 and redis.call("RPUSH", "long", *[ITEM] * 50) == 50
-        for key in ("short", "long"):
-            for path, body in (("", None), ("?refresh=5s", None), ("/touch", b'{"ttl": "1m"}'), ("/increment", b"{}")):
-                answer = http.request("POST" if body else "GET", f"/v1/cache/{key}{path}",
-                                      {"Content-Type": "application/json"}, body)
-                assert (answer.status, answer.json()["code"]) == (409, "wrong_type"), path
-            assert http.request("GET", f"/get/{key}").json()["error"].startswith("WRONGTYPE")
-            assert redis.call("GET", key).code == "WRONGTYPE"

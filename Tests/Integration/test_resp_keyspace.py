@@ -1,11 +1,9 @@
 """Commands of the Redis protocol about all keys: KEYS, SCAN, RANDOMKEY, DBSIZE, FLUSHALL."""
 import threading
 import time
-from urllib.parse import quote
 
 import pytest
 
-from http_client import Connection
 from resp_client import OK, QUEUED, Error, RESPConnection
 
 pytestmark = pytest.mark.clustered
@@ -311,22 +309,3 @@ def test_renaming_between_loops_loses_nothing(redis, node):
     done.set()
     thread.join()
     assert set(counts) <= {1} and redis.call("TTL", ring[0]) > 990
-
-
-@pytest.mark.parametrize("loops", [1, 4])
-def test_what_http_stored_keeps_all_it_has_when_it_is_renamed_or_copied(start_node, loops):
-    node = start_node(loops=loops)
-    with RESPConnection(node.resp_port) as redis, Connection(node.port) as client:
-        stored = client.request(
-            "PUT", "/v1/cache/%7Bhttp%7Done?ttl=1h&tags=t", {"Content-Type": "text/x-rare"}, b"<p>")
-        assert stored.status == 201, stored
-        assert redis.call("RENAME", "{http}one", "{http}two") == OK
-        assert redis.call("COPY", "{http}two", "{http}three") == 1
-        for key in ("{http}two", "{http}three"):
-            response = client.request("GET", f"/v1/cache/{quote(key)}")
-            assert (response.status, response.body) == (200, b"<p>")
-            assert response.headers["content-type"] == "text/x-rare"
-            assert 3590 < redis.call("TTL", key) <= 3600
-        assert client.request("GET", "/v1/cache/%7Bhttp%7Done").status == 404
-        client.request("DELETE", "/v1/cache?tag=t")
-        assert redis.call("EXISTS", "{http}two", "{http}three") == 0

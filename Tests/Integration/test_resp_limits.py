@@ -59,7 +59,7 @@ def test_a_claim_costs_nothing(start_node, claim):
         before = node.resident_bytes()
         for client in clients:
             client.send(claim)
-        with RESPConnection(node.resp_port) as other:
+        with RESPConnection(node.resp_port, database=16) as other:
             assert other.call("SET", "a", "b") == OK
         assert node.resident_bytes() - before < MEBIBYTE
 

@@ -41,7 +41,7 @@ def closed_as_slow(node) -> float:
 
 
 @pytest.mark.heavy
-@pytest.mark.parametrize("database", [1, 0])
+@pytest.mark.parametrize("database", [16, 0])
 def test_a_long_pipeline_of_redis_py_runs_once(front, database):
     ask(front, ("SET", KEY, VALUE), number=database)
     with redis.Redis("127.0.0.1", front.resp_port, db=database, socket_timeout=60) as client:
@@ -62,7 +62,7 @@ def send_what_fits(client: RESPConnection, data: bytes) -> None:
 
 
 @pytest.mark.memory
-@pytest.mark.parametrize(("count", "database"), [(1, 1), (100, 1), (100, 0)])
+@pytest.mark.parametrize(("count", "database"), [(1, 16), (100, 16), (100, 0)])
 def test_clients_that_never_read_take_bounded_memory_and_are_closed(count, database):
     value = b"v" * 1_000
     settings = durable(loops=2, cache={"memory": "512MiB", "valueMax": "1MiB"},

@@ -205,7 +205,7 @@ def test_more_keys_than_a_client_may_watch_are_an_error(small):
 
 def test_watched_keys_are_charged(small):
     """Some 20 MiB for each, in a node of 64 MiB."""
-    names = [b"%0125d" % number for number in range(65_000)]
+    names = [b"%0117d" % number for number in range(65_000)]
     with contextlib.ExitStack() as stack:
         clients = [stack.enter_context(RESPConnection(small.resp_port, database=16)) for _ in range(20)]
         replies = []

@@ -87,7 +87,7 @@ def test_a_steady_stream_keeps_its_order_through_pauses_and_a_kill(cluster):
     key = victim.own_keys("stream", 100)[0]
     faults = {20: victim.pause, 90: third.pause, 91: victim.resume, 125: third.resume, 250: victim.kill}
     pace = threading.Event()
-    with group(node, 1) as cache, group(node, 8) as kept:
+    with group(node, 16) as cache, group(node, 8) as kept:
         for number in range(350):
             faults.get(number, lambda: None)()
             for redis in (cache, kept):

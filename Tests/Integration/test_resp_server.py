@@ -120,10 +120,10 @@ def test_nothing_is_done_after_a_refused_select(node, key):
     refused = Error(b"ERR DB index is out of range")
     with RESPConnection(node.resp_port) as client:
         assert client.call("SET", key, "x") == OK
-        for words in (["SELECT", 16], ["FLUSHDB"], ["GET", key], ["MULTI"], ["CLIENT", "REPLY", "OFF"], ["SELECT", -1]):
+        for words in (["SELECT", 23], ["FLUSHDB"], ["GET", key], ["MULTI"], ["CLIENT", "REPLY", "OFF"], ["SELECT", -1]):
             assert client.call(*words) == refused, words
         assert client.call("SELECT", 0) == OK
-        assert [client.call(*words) for words in (["MULTI"], ["SELECT", 16], ["FLUSHALL"])] == [OK, refused, refused]
+        assert [client.call(*words) for words in (["MULTI"], ["SELECT", 23], ["FLUSHALL"])] == [OK, refused, refused]
         assert client.call("EXEC").code == "EXECABORT"
         assert client.call("DBSIZE") == refused
         assert client.call("RESET") == Status(b"RESET")
@@ -160,7 +160,7 @@ def test_config_get_takes_names_and_patterns(redis, redis3):
 
 def test_maxmemory_is_in_force_at_once(start_node):
     node = start_node(loops=2, memory="64MiB")
-    with RESPConnection(node.resp_port) as redis:
+    with RESPConnection(node.resp_port, database=16) as redis:
         value = b"x" * 10_000
         for start in range(0, 4_000, 100):
             redis.pipeline([("SET", f"k{number}", value) for number in range(start, start + 100)])

@@ -16,7 +16,7 @@ def fill(redis: RESPConnection, keys: list[str]) -> list:
     return redis.pipeline(("SET", key, VALUE) for key in keys)
 
 
-@pytest.mark.parametrize(("database", "command"), [(1, "DEL"), (0, "UNLINK")])
+@pytest.mark.parametrize(("database", "command"), [(16, "DEL"), (0, "UNLINK")])
 def test_a_script_deletes_many_values_or_none(database, command):
     with running(1, **durable(cache={"memory": "256MiB"})) as cluster, group(cluster["n1"], database) as redis:
         ask(cluster["n1"], number=database)
@@ -30,7 +30,7 @@ def test_a_script_deletes_many_values_or_none(database, command):
         wait_until(lambda: Front(cluster["n1"]).figure("used_memory") < 16 * MIB, "the copies are released")
 
 
-@pytest.mark.parametrize(("database", "eviction"), [(1, "evict"), (1, "refuse"), (8, "evict")])
+@pytest.mark.parametrize(("database", "eviction"), [(16, "evict"), (16, "refuse"), (8, "evict")])
 def test_a_script_deletes_many_values_in_full_memory(database, eviction):
     settings = durable(cache={"memory": "160MiB", "eviction": eviction})
     with running(1, **settings) as cluster, group(cluster["n1"], database) as redis:
@@ -45,7 +45,7 @@ def test_a_script_deletes_many_values_in_full_memory(database, eviction):
         assert redis.call("SET", "after", VALUE) == OK
 
 
-@pytest.mark.parametrize("database", [1, 0, 8])
+@pytest.mark.parametrize("database", [16, 0, 8])
 def test_a_script_in_full_memory_may_write_as_much_as_it_has_deleted(database):
     rewrite = DELETE + "for _, key in ipairs(KEYS) do redis.call('SET', key, ARGV[2]) end return count"
     settings = durable(cache={"memory": "32MiB", "eviction": "refuse"})

@@ -40,7 +40,7 @@ def db(ports):
         yield connection
 
 
-@pytest.mark.parametrize("database", [0, 5, 8])
+@pytest.mark.parametrize("database", [0, 20, 8])
 def test_a_script_makes_up_keys_and_takes_effect_once(ports, db, key, database):
     assert db.pipeline([["SELECT", database], ["CONFIG", "RESETSTAT"]]) == [OK, OK]
     # New texts, which the node first tries on one loop.
@@ -53,7 +53,7 @@ def test_a_script_makes_up_keys_and_takes_effect_once(ports, db, key, database):
         assert post(client, f"/db/{database}/multi-exec", [words]).json() == [{"result": 150}]
 
 
-@pytest.mark.parametrize("database", [1, 0])
+@pytest.mark.parametrize("database", [16, 0])
 @pytest.mark.parametrize("other, answer", [(["ECHO", "a"], b"a"), (["PUBLISH", "a", "b"], 0), (["KEYS", "none"], [])])
 def test_a_script_makes_up_keys_within_a_transaction(db, key, database, other, answer):
     commands = [["SET", key, 10], ["EVAL", CHAIN, 0, key], other, ["MGET", key, f"{key}:7:0"]]

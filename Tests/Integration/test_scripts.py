@@ -118,7 +118,7 @@ def test_an_undeclared_key_needs_the_hash_tag_of_a_declared_one(node, db, key):
             db.eval(text, 1, key, key + ":other")
 
 
-@pytest.mark.parametrize("number", [0, 2, 8])
+@pytest.mark.parametrize("number", [0, 17, 8])
 def test_a_script_runs_in_the_database_of_its_connection(node, db, key, number):
     with redis.Redis(port=node.resp_port, db=number) as selected:
         script = selected.register_script("redis.call('SET', KEYS[1], ARGV[1]) return {KEYS, ARGV}")

@@ -1,4 +1,5 @@
 """In a new cluster, databases 1 to 7 are as durable as 0, and the caches begin at 16."""
+import json
 import subprocess
 
 import pytest
@@ -8,7 +9,7 @@ from job_clusters import running
 from node_requests import connect, succeed
 from node_status import status
 from queue_libraries import LIBRARIES, Worker
-from resp_client import OK, Error, NullArray
+from resp_client import OK, Error, NullArray, RESPConnection
 from test_database_zero import JOBS, PRODUCERS
 from waiting import wait_until
 
@@ -75,6 +76,23 @@ def test_1_to_7_have_the_primary_of_0_and_a_cache_refuses_a_blocking_pop_over_se
             assert b"cluster_enabled:0" in cache.call("INFO", "cluster")
         owner.kill()
         assert ask(other, ("BRPOP", "none", "b", 1), number=7) == [[b"b", b"7"]]
+
+
+def test_tribe_dev_holds_as_much_in_a_durable_database_as_its_memory_allows(start_node):
+    node = start_node(memory="256MiB")
+    with RESPConnection(node.resp_port, database=1) as redis, Connection(node.port) as http:
+        for _ in range(2):
+            assert [redis.call("SET", number, "x" * (1 << 20)) for number in range(150)] == [OK] * 150
+        assert redis.call("SET", "large", "x" * (30 << 20)).code == "OOM" and redis.call("DBSIZE") == 150
+        assert 'tribe_group_loads_total{database="1"} 1\n' in http.request("GET", "/metrics").body.decode()
+
+
+def test_tribe_dev_refuses_jobs_beyond_64_mib_in_a_partition(start_node):
+    job = json.dumps({"type": "t", "payload": "x" * 1_000_000}).encode()
+    with Connection(start_node(settings={"TRIBE_JOBPARTITIONS": "1"}).port) as http:
+        statuses = [http.request("POST", "/v1/jobs", {"Content-Type": "application/json"}, job).status
+                    for _ in range(80)]
+    assert 60 < statuses.count(202) < 70 and statuses[-1] == 503
 
 
 def fill_with_hashes(redis) -> tuple[int, Error]:

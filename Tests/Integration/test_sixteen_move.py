@@ -1,7 +1,9 @@
 """`tribe upgrade finish` moves databases 1 to 7 to disk, and clients see only a pause (Durable rule 13)."""
 import json
+import shutil
 import time
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import suppress
 
 import pytest
 import tokens
@@ -9,7 +11,7 @@ from background import repeating
 from data_folders import MIB
 from durable_groups import READS, WRITES, ask, crash_and_restart, primary
 from http_client import Connection
-from job_clusters import data, running, status_says, wait_until_all_is_well
+from job_clusters import copy_data, data, planned, running, set_roster, status_says, wait_until_all_is_well
 from keyspace_events import Listener, configure
 from node_requests import connect, request, run, succeed
 from node_status import status
@@ -21,6 +23,7 @@ from upgraded_clusters import (
     MOVING,
     finish,
     is_durable,
+    make_upgraded,
     refusal_of_finish,
     upgraded,
     write,
@@ -240,6 +243,66 @@ def test_sessions_follow_their_numbers_and_wait_while_a_node_is_not_quiet():
             connection.close()
 
 
+def test_a_held_command_does_not_run_once_its_client_has_given_up():
+    with upgraded(1) as cluster, ThreadPoolExecutor() as pool:
+        write(node := cluster["n1"], 1, [("RPUSH", "queue", *range(200))])
+        (data(node) / "seven").unlink(missing_ok=True)
+        (data(node) / "seven").mkdir()
+        finishing = pool.submit(finish, node)
+        status_says(node, "cannot record the move of databases 1 to 7")
+
+        def give_up():
+            with connect(node, 1) as redis, Connection(node.port, timeout=0.05) as http:
+                redis.send(encode("LPOP", "queue"))
+                with suppress(TimeoutError):
+                    http.request("POST", "/db/1/lpop/queue")
+
+        give_up()
+        (data(node) / "seven").rmdir()
+        # The node tries its disk again after some seconds. Its periodic look at held clients misses the last of these.
+        while not node.has_logged(MOVING):
+            give_up()
+        finishing.result()
+        # The last pair may not have given up in time.
+        assert ask(node, ("LLEN", "queue"), number=1)[0] >= 198
+
+
+def test_a_node_on_an_image_from_before_the_finish_puts_no_write_into_the_cache(tmp_path):
+    with upgraded(3, replicas=3) as cluster:
+        first, _, last = cluster.nodes
+        copy_data(last, tmp_path / "image")
+        finish(first)
+        last.kill()
+        shutil.rmtree(data(last))
+        shutil.copytree(tmp_path / "image", data(last))
+        for node in cluster.others(last):
+            node.pause()
+        with connect(last.start(), 1) as redis:
+            redis.send(encode("SET", "job", 1))
+            for node in cluster.others(last):
+                node.resume()
+            assert redis.read() == OK
+        assert [ask(first, ("EXISTS", "job"), number=number) for number in (1, 16)] == [[1], [0]]
+
+
+@pytest.mark.parametrize("is_cluster_finished", [True, False])
+def test_an_empty_server_that_has_run_alone_takes_the_stage_of_the_cluster_that_it_joins(is_cluster_finished):
+    with planned(4) as cluster:
+        *members, joiner = cluster.nodes
+        for node in [joiner] if is_cluster_finished else members:
+            make_upgraded(node)
+        for nodes in ([joiner], members):
+            cluster.nodes = nodes
+            for node in nodes:
+                cluster.give_settings(node)
+            cluster.start()
+        write(members[0], 16, [("SET", number, 1) for number in range(100)])
+        assert joiner.stop() == 0
+        set_roster(cluster, [*members, joiner])
+        wait_until_all_is_well(joiner.start())
+        assert [is_durable(node, 1) for node in cluster.nodes] == [is_cluster_finished] * 4
+
+
 @pytest.mark.full
 def test_a_command_that_has_waited_for_30_seconds_is_refused():
     with upgraded(1) as cluster, connect(node := cluster["n1"], 1) as redis, ThreadPoolExecutor() as pool:
@@ -274,7 +337,8 @@ def test_a_cache_that_is_used_under_its_old_number_stays_only_by_force_and_empty
         found = [ask(second, ("GET", "page"), number=number)[0] for number in (1, 2, 3, 16, 17, 18)]
         assert found == [None, b"2", None, None, None, b"3"]
         assert "already finished" in run(third, "upgrade", "finish").stdout
-        assert "kept database 1, 3 as a cache" in refusal_of_finish(third, caches=[2])
+        for caches in ([2], []):
+            assert "kept database 1, 3 as a cache" in refusal_of_finish(third, caches=caches)
 
 
 def test_of_two_finishes_at_once_one_gets_its_choice_and_the_other_is_told():

@@ -24,6 +24,8 @@ def node(start_node):
     node = start_node(memory="256MiB", settings={"TRIBE_LIMITS_BODYRATEMIN": "1MiB"})
     with Connection(node.port) as writer:
         put(writer, "/v1/cache/big", b"x" * SIZE)
+    with RESPConnection(node.resp_port, database=16) as writer:
+        writer.call("SET", "big", b"x" * SIZE)
     return node
 
 
@@ -35,7 +37,7 @@ def narrow(connection):
 
 def ask(node) -> list[socket.socket]:
     """One client of each protocol that has asked for the value."""
-    http, resp = narrow(Connection(node.port)), narrow(RESPConnection(node.resp_port))
+    http, resp = narrow(Connection(node.port)), narrow(RESPConnection(node.resp_port, database=16))
     http.send(b"GET /v1/cache/big HTTP/1.1\r\nHost: a\r\n\r\n")
     resp.send(encode("GET", "big"))
     return [http.socket, resp.socket]
@@ -55,7 +57,8 @@ def test_who_reads_nothing_is_cut_and_the_memory_is_given_back(node):
         readers = ask(node)
         wait_until(lambda: total(metrics(observer), "tribe_resp_connections") == 1, "both have asked")
         assert observer.request("DELETE", "/v1/cache/big").status == 204
-        assert memory_used(observer) > SIZE, "the readers keep the value"
+        assert observer.request("POST", "/db/16/del/big").json() == {"result": 1}
+        assert memory_used(observer) > 2 * SIZE, "the readers keep the values"
         before = procfs.resident_bytes(node.process.pid)
         wait_until(lambda: slow_readers(observer) == 2, "both are cut", CUT_SECONDS)
         wait_until(lambda: memory_used(observer) < SIZE // 2, "the value is gone")

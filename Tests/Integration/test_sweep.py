@@ -177,8 +177,11 @@ def as_a_get_route(node, redis, database: int, words: list[str]):
 
 
 def refusals(call: Call, database: int, way, is_apart: bool) -> tuple[bytes, ...]:
-    is_parted = database == 1 and way is behind_a_write_inside_multi and call.name in WHOLE_DATABASE
+    is_parted = database == 16 and way is behind_a_write_inside_multi and call.name in WHOLE_DATABASE
     known = [REFUSALS.get(call.name), (is_apart or is_parted) and b"CROSSSLOT"]
+    # A client that has selected a database is offered no cluster mode.
+    if database != 0 and call.name == "cluster|info":
+        known.append(b"ERR This instance has cluster support disabled")
     if way is as_a_get_route:
         known += REFUSALS_OVER_HTTP
     elif way is not plainly:
@@ -247,7 +250,7 @@ def test_every_command_is_answered_and_ends_no_node(sweep):
         ways = [plainly, inside_multi, as_a_get_route] + [behind_a_write_inside_multi] * (not call.keys)
         for database, way in itertools.product((16, 0), ways):
             sweep.command(call, database, way, is_apart=False)
-            if database == 1 and len(call.keys) > 1:
+            if database == 16 and len(call.keys) > 1:
                 sweep.command(call, database, way, is_apart=True)
     sweep.finish()
 

@@ -217,19 +217,6 @@ def load(node, key: str):
         return redis.call("GET", key)
 
 
-def test_without_a_data_directory_the_http_cache_has_the_same_values(start_node):
-    node = start_node(loops=4, memory="256MiB")
-    with Connection(node.port) as client, RESPConnection(node.resp_port) as redis:
-        for size in SIZES:
-            value = value_of(size)
-            assert client.request("PUT", f"/v1/cache/{size}", None, value).status == 201
-            assert result(command(client, "GET", size, headers=BASE64)) == encoded(value)
-            assert redis.call("GET", size) == value
-            if size:
-                assert result(client.request("POST", f"/set/{size}:raw", None, value)) == "OK"
-                assert client.request("GET", f"/v1/cache/{size}:raw").body == value
-
-
 @pytest.mark.parametrize("size", SIZES)
 def test_values_of_every_size_come_back_the_same_by_every_front(node, client, key, size):
     value = value_of(size)

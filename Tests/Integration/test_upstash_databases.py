@@ -19,7 +19,7 @@ def read(node, number: int, key: str):
         return db.pipeline([["SELECT", number], ["GET", key]])[1]
 
 
-@pytest.mark.parametrize("number", [0, 3, 8])
+@pytest.mark.parametrize("number", [0, 18, 8])
 def test_every_form_of_request_uses_the_database_of_its_base_url(node, client, key, number):
     base = f"/db/{number}"
     assert result(post(client, base, ["SET", key, 1])) == "OK"
@@ -31,7 +31,7 @@ def test_every_form_of_request_uses_the_database_of_its_base_url(node, client, k
         {"result": "5"}, {"result": [key]}]
     assert result(post(client, base, ["EVAL", "return redis.call('INCR', KEYS[1])", 1, key])) == 6
     assert result(client.request("GET", f"{base}/get/{key}")) == "6"
-    assert {other: read(node, other, key) for other in (0, 3, 8)} == {0: None, 3: None, 8: None, number: b"6"}
+    assert {other: read(node, other, key) for other in (0, 18, 8)} == {0: None, 18: None, 8: None, number: b"6"}
 
 
 def test_events_work_behind_a_database(node, client, key):
@@ -42,7 +42,7 @@ def test_events_work_behind_a_database(node, client, key):
 
 
 def test_a_wrong_database_is_refused(client):
-    for path in ("/db/16", "/db/x/pipeline", "/db/-1/get/a", "/db//get/a"):
+    for path in ("/db/23", "/db/x/pipeline", "/db/-1/get/a", "/db//get/a"):
         assert error(post(client, path, ["PING"])) == "ERR DB index is out of range", path
     assert "not available" in error(client.request("GET", "/db/8/nothing/a"))
     assert "not available" in error(post(client, "/db/8", ["SELECT", 0]))
@@ -85,4 +85,4 @@ def test_a_token_names_the_database_to_start_in(start_node, tmp_path):
         assert db.pipeline([["RESET"], ["HELLO", 3, "AUTH", "default", worker], ["GET", "a"]])[2] == b"group"
     new = [node.command()[0], "token", "new", "worker", "--roles", "read", "--json", "--database"]
     assert json.loads(subprocess.check_output([*new, "8"]))["entry"]["database"] == 8
-    assert b"0 to 15" in subprocess.run([*new, "16"], capture_output=True, check=False).stderr
+    assert b"0 to 22" in subprocess.run([*new, "23"], capture_output=True, check=False).stderr

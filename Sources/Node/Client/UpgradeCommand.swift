@@ -62,7 +62,8 @@ package struct UpgradeCommand: ParsableCommand {
                 let wasFinished = preview.root.member("finished")?.boolean == true
                 let caches = chooseCaches(among: Self.databasesInUse(preview))
                 if !wasFinished { try confirm(caches) }
-                let answer = try send(isConfirmed: true, caches: caches, isForced: force)
+                // A repeated finish is told of another choice only if it names one.
+                let answer = try send(isConfirmed: !wasFinished || !caches.isEmpty, caches: caches, isForced: force)
                 guard !options.json else { return Terminal.print(json: answer) }
                 HostProcess.writeToStandardOutput("the upgrade \(wasFinished ? "was already" : "is") finished\n")
             }

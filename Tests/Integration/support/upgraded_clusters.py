@@ -17,6 +17,12 @@ MOVED = "databases 1 to 7 are durable"
 PREVIOUS = os.environ.get("TRIBE_PREVIOUS")
 
 
+def make_upgraded(node):
+    """Before its first start. The node then takes its folder for one that the previous release has used."""
+    data(node).mkdir(mode=0o700)
+    (data(node) / "seven").write_text("1 0 0\n")
+
+
 @contextmanager
 def upgraded(count: int = 3, **settings):
     with planned(count, **settings) as cluster:
@@ -24,8 +30,7 @@ def upgraded(count: int = 3, **settings):
             if PREVIOUS:
                 node.program = Path(PREVIOUS)
             else:
-                data(node).mkdir(mode=0o700)
-                (data(node) / "seven").write_text("1 0 0\n")
+                make_upgraded(node)
         cluster.start()
         for node in cluster.nodes if PREVIOUS else []:
             assert node.stop() == 0

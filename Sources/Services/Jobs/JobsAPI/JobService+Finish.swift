@@ -30,9 +30,7 @@ extension JobService.Parts {
     fileprivate func finishUpgrade(_ request: FinishRequest) async throws -> FinishAnswer {
         let id = try requireManifestID()
         guard let mover = cluster.moves[.oneToSeven], !cluster.registry.view.isOpen(.finish, manifestID: id) else {
-            if request.isConfirmed, let caches = request.caches, !caches.isEmpty {
-                try await requireFixedPlan(with: caches)
-            }
+            if request.isConfirmed, let caches = request.caches { try await requireFixedPlan(with: caches) }
             return FinishAnswer(isFinished: true)
         }
         if let objectionToFinish { throw objectionToFinish }

@@ -31,11 +31,17 @@ extension JobService.Parts {
         partitions.isUpgradeFinished = manifestID.map { registry.isOpen(.finish, manifestID: $0) }
         for move in DatabaseMove.allCases { cluster.moves[move]?.review(manifestID: manifestID) }
         partitions.zeroStage = cluster.node.live.zeroStage
-        // A server that has run alone brings a manifest whose databases have moved already. A node that adopted it
-        // would never move its own keys. One that was renamed has set its snapshot aside, and has none.
-        partitions.guardsOldKeys =
-            !keeper.isRenamed && cluster.moves.contains { $1.record.stage == .cache && registry.hasEverEnded($0) }
+        partitions.guardsOldKeys = !keeper.isRenamed && DatabaseMove.allCases.contains(where: mustGuard)
         if partitions.isUpgradeFinished == true, hasSharedJobs { cluster.enforceUpgrade() }
+    }
+
+    /// A server that has run alone brings a manifest whose databases have moved already. A node that adopted it would
+    /// never move its own keys. One that was renamed has set its snapshot aside, and has none.
+    private func mustGuard(_ move: DatabaseMove) -> Bool {
+        guard let mover = cluster.moves[move], mover.record.stage == .cache, cluster.registry.view.hasEverEnded(move)
+        else { return false }
+        // An empty server that joins several others must not take their finish back.
+        return mover.mayHaveKeys || hasSharedJobs || cluster.view.snapshot.roster.nodes.count <= 2
     }
 
     func openGates(ofNewManifest id: UInt64, completion: @escaping () -> Void) {

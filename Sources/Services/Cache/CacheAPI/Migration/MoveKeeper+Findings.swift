@@ -8,8 +8,10 @@ extension MoveKeeper {
         var findings: [Finding] = []
         switch (move, record.stage) {
         case (.zero, .waiting): findings.append(Finding(.databaseZeroWaits, "0 to 15"))
-        case (.oneToSeven, .waiting):
-            if node.live.zeroStage == .moved { findings.append(Finding(.databaseZeroWaits, "1 to 7")) }
+        case (.oneToSeven, .waiting), (.oneToSeven, .cache):
+            if node.live.zeroStage == .moved, record.stage == .waiting || doubtsStage {
+                findings.append(Finding(.databaseZeroWaits, "1 to 7"))
+            }
         case (.zero, .cache), (.zero, .closed):
             let older = cluster.incompatiblePeers
             findings.append(
@@ -17,7 +19,7 @@ extension MoveKeeper {
                     ? Finding(.oldDataMigrating, obstacleText)
                     : Finding(.oldDataBesideOlderNodes, older.phrase, TribeVersion.previous))
         case (.oneToSeven, .closed): findings.append(Finding(.databasesMoving, obstacleText))
-        case (.oneToSeven, .cache), (_, .moved): break
+        case (_, .moved): break
         }
         if case .unsaved(let reason) = obstacle { findings.append(Finding(.moveUnsaved, move.phrase, reason)) }
         if !lost.isEmpty, Int(node.uptimeSeconds) < CacheService.lossNoticeTime {

@@ -38,6 +38,12 @@ final class MoveKeeper: @unchecked Sendable {
     private var mayHaveLostKeys: Bool
     /// The sources that had keys at the finish, and none after such a crash.
     private(set) var lost: [DatabaseID] = []
+    /// Whether this node has heard since its start if its cluster has opened the gate. Its disk may be an old image.
+    private var hasHeardCluster = false
+    /// The record that the fronts were last given.
+    private var shown: MoveRecord?
+    /// Whether the caches were empty when the node met a manifest whose move has ended. Nil until then.
+    private var wasEmpty: Bool?
     /// Whether this node has made sure that all linked nodes know the fixed plan.
     private var hasSpreadPlan = false
     /// Why the last step of the task did not end.
@@ -92,8 +98,22 @@ final class MoveKeeper: @unchecked Sendable {
         guard move == .oneToSeven else { return applyStageOfZero() }
         node.cache.account.hasMoved = record.stage == .moved
         serve(record.stage == .moved ? move.sources.map(\.durable) : [])
+        updateFronts()
+    }
+
+    /// Whether the stage is `cache`, but that of the cluster may not be. A write to database 1 would then be lost in
+    /// cache 16.
+    var doubtsStage: Bool {
+        guard move == .oneToSeven, record.stage == .cache else { return false }
+        return !hasHeardCluster || (manifestID == nil && cluster.registry.view.hasEverEnded(move))
+    }
+
+    private func updateFronts() {
+        let record = doubtsStage ? MoveRecord(.waiting) : record
+        guard move == .oneToSeven, record != shown else { return }
+        shown = record
         for loop in node.loopSet.loops {
-            loop.executeHereOrThere { [record] in for front in loop.databaseFronts { front.adopt(record) } }
+            loop.executeHereOrThere { for front in loop.databaseFronts { front.adopt(record) } }
         }
     }
 
@@ -110,9 +130,30 @@ extension MoveKeeper: MoveKeeping {
     func review(manifestID: UInt64?) {
         self.manifestID = manifestID
         if let manifestID, record.stage != .moved || record.manifestID != manifestID { updateRecord(manifestID) }
+        if move == .oneToSeven, record.stage == .cache { reviewUnfinished() }
         guard !isWorking, hasWork else { return }
         isWorking = true
         loop.run { [self] in await work() }
+    }
+
+    var mayHaveKeys: Bool { wasEmpty != true }
+
+    private var isRegistryComplete: Bool { cluster.registry.peers.map { $0.isCaughtUp && !$0.isComparing } ?? false }
+
+    private func reviewUnfinished() {
+        let snapshot = cluster.view.snapshot
+        // The survivor of two serves its cache, and has nobody to ask.
+        let isSurvivor = snapshot.members.count == 2 && snapshot.isJoined && snapshot.links.isEmpty
+        hasHeardCluster = hasHeardCluster || isRegistryComplete || isSurvivor
+        updateFronts()
+
+        // Soon the caches get copies of the other side's entries, which are not this node's to guard.
+        guard wasEmpty == nil, cluster.registry.view.hasEverEnded(move) else { return }
+        wasEmpty = false
+        loop.run { [self, cache = node.cache] in
+            let counts = await node.loopSet.gather { await cache.shards[$0.index].entriesOfCaches }
+            wasEmpty = counts.allSatisfy { $0 == 0 }
+        }
     }
 
     private func updateRecord(_ id: UInt64) {
@@ -120,7 +161,7 @@ extension MoveKeeper: MoveKeeping {
         let news = MoveRecord.News(
             manifestID: id, isGateOpen: registry.view.hasBegun(move, manifestID: id),
             hasMoved: registry.view.hasEnded(move, manifestID: id), plan: registry.view.plan(of: move, manifestID: id),
-            isComplete: registry.peers.map { $0.isCaughtUp && !$0.isComparing } ?? false)
+            isComplete: isRegistryComplete)
         let before = record
         record.update(with: news, now: loop.now)
         if record.stage == .cache { mayHaveLostKeys = false }
@@ -131,8 +172,10 @@ extension MoveKeeper: MoveKeeping {
     }
 
     private var hasWork: Bool {
-        let isUnderWay = record.stage == .closed || (move == .zero && record.stage != .moved)
-        return record != saved || (isUnderWay && manifestID != nil) || isRegistryBehind
+        guard record == saved, !isRegistryBehind else { return true }
+        // No event says that the registry is complete, so the task looks.
+        if move == .oneToSeven, record.stage == .cache { return !hasHeardCluster }
+        return record.stage != .moved && manifestID != nil
     }
 
     /// After the loss of the registry, a node that joins would take the cluster's data for old.
@@ -247,6 +290,10 @@ extension MoveKeeper {
         guard record.plan.isFixed, !cluster.isStillSpreading(outcome) else { throw Obstacle.log }
         hasSpreadPlan = true
     }
+}
+
+extension CacheShard {
+    fileprivate var entriesOfCaches: Int { DatabaseID.caches.reduce(0) { $0 + entries(of: $1) } }
 }
 
 extension DatabaseMove {

@@ -137,6 +137,12 @@ final class DurableTables {
         unsaved.insert(databaseNumber)
     }
 
+    /// Roughly the pages that all logs take.
+    func storedBytes() throws(DatabaseFault) -> Int {
+        let sum = "SELECT coalesce(sum(length(bytes) * 9 / 8 + 64), 0) FROM chunks"
+        return try database.prepare(sum).first { $0.int(0) } ?? 0
+    }
+
     /// Call it before a commit, and before reading the table `groups`.
     func saveRows() throws(DatabaseFault) {
         while let databaseNumber = unsaved.popFirst() {

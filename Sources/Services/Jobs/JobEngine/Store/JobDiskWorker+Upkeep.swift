@@ -112,7 +112,7 @@ extension JobDiskWorker {
 
         copy = nil
         try file.replace(with: file.compacted)
-        copy = try JobDatabase(try Database(file.path, settings.databaseSettings(isInMemory: false)), partition)
+        copy = try JobDatabase(try Database(file.path, settings.databaseSettings), partition)
         openFiles.note(file.path, file.walPath)
         file.noteOpen()
         copy?.machine.failures = status.failures

@@ -160,10 +160,10 @@ package struct JobFile: Sendable {
 }
 
 extension JobStoreSettings {
-    func databaseSettings(isInMemory: Bool) -> Database.Settings {
+    var databaseSettings: Database.Settings {
         var settings = Database.Settings()
         settings.cacheBytes = cacheBytes
-        settings.bytesMax = bytesMax ?? (isInMemory ? Self.bytesInMemoryMax : nil)
+        settings.bytesMax = bytesMax
         return settings
     }
 }

@@ -63,7 +63,7 @@ package struct JobOpening: Sendable {
         try JobStoreFault.catching {
             try file?.prepare()
             let copy = try JobDatabase(
-                try Database(file?.path, settings.databaseSettings(isInMemory: file == nil)), partition)
+                try Database(file?.path, settings.databaseSettings), partition)
             // A damaged job is reported when it is used. It must not keep the others from being served.
             try? copy.machine.rebuildFailures()
             if let file, copy.storedCheckpoint != nil { try copy.replay(try file.readRing()) }

@@ -9,7 +9,7 @@ package struct JobStoreSettings: Hashable, Sendable {
     package var cacheBytes = 8 << 20
     /// The maximum file size. If nil, only the disk limits it.
     package var bytesMax: Int?
-    /// The maximum size of an in-memory store, unless `bytesMax` is set.
+    /// A store in memory takes no new jobs beyond this size. Its logs do not count, because `cache.memory` limits them.
     package static let bytesInMemoryMax = 64 << 20
     /// No lease ends for this long after an election (Job rule 22).
     package var leaseGrace = Interval.seconds(10)

@@ -59,6 +59,8 @@ extension RESPLoopServer {
 
 extension RESPConnection {
     fileprivate func resumeAfterPause() {
+        // A client that has given up repeats its command, so this one would run twice, or pop for nobody.
+        guard !connection.hasPeerEnded else { return connection.close() }
         flow.notePauseEnd()
         connection.resumeAtEndOfTurn()
     }

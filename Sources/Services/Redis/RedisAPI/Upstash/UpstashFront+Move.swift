@@ -57,6 +57,11 @@ extension UpstashFront {
     /// Runs the held requests in the order of their arrival, or holds them again.
     func resumeHeld() {
         for request in exchange(&held, with: []) where request.exchange.isAnswerable {
+            // A client that has given up repeats its request, so this one would run twice.
+            guard !request.exchange.isClientLeaving else {
+                answerError(request.exchange, .moving)
+                continue
+            }
             resumed = request
             request.exchange.expire(after: request.timeLeft)
             respond(to: request.exchange, body: request.body.span)

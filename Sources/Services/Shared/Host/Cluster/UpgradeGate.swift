@@ -131,6 +131,8 @@ extension NodeCluster {
 /// The cache's part in a `DatabaseMove`. Used on the first loop.
 package protocol MoveKeeping: AnyObject {
     var record: MoveRecord { get }
+    /// False once the sources are known to have been empty when the node met a manifest whose move has ended.
+    var mayHaveKeys: Bool { get }
     /// Call it whenever the registry or the manifest may have changed. The id is nil unless this node's manifest is
     /// that of the cluster.
     func review(manifestID: UInt64?)
