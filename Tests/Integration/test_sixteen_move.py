@@ -11,7 +11,15 @@ from background import repeating
 from data_folders import MIB
 from durable_groups import READS, WRITES, ask, crash_and_restart, primary
 from http_client import Connection
-from job_clusters import copy_data, data, planned, running, set_roster, status_says, wait_until_all_is_well
+from job_clusters import (
+    copy_data,
+    data,
+    planned,
+    running,
+    set_roster,
+    status_says,
+    wait_until_all_is_well,
+)
 from keyspace_events import Listener, configure
 from node_requests import connect, request, run, succeed
 from node_status import status
@@ -189,7 +197,8 @@ def test_until_the_finish_1_and_16_are_two_names_for_one_cache():
 def test_a_token_for_16_waits_for_the_finish_which_shows_those_of_1_to_7(tmp_path):
     file = tokens.write(tmp_path / "tokens.json", [tokens.entry("admin"), tokens.entry("pages", ["read"], database=2)])
     with upgraded(1) as cluster:
-        assert (node := cluster["n1"]).stop() == 0
+        node = cluster["n1"]
+        assert node.stop() == 0
         cluster.give_settings(node, tokensFile=str(file))
         node.start()
 
@@ -424,6 +433,7 @@ def test_an_older_backup_fills_the_durable_databases_and_then_the_caches(tmp_pat
     assert new.read_bytes()[8] == 3
 
     with upgraded(1, cache={"memory": "64MiB"}) as cluster:
-        assert "Run `tribe upgrade finish` first" in run(node := cluster["n1"], "restore", new).stderr
+        node = cluster["n1"]
+        assert "Run `tribe upgrade finish` first" in run(node, "restore", new).stderr
         succeed(node, "restore", old)
         assert ask(node, *READS, number=2) == before and not is_durable(node, 2)
