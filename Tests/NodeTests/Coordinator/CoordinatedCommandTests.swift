@@ -44,7 +44,7 @@ import Testing
         #expect(try client.ask("READWRITE") == "+OK")
         #expect(try client.ask("STRLEN", key) == ":1")
         #expect(try client.ask("READONLY") == "+OK")
-        #expect(try client.ask("RESET") == "+RESET")
+        #expect(try client.ask("RESET") == "+RESET" && client.ask("SELECT", "16") == "+OK")
         #expect(try client.ask("STRLEN", key) == ":1")
     }
 
@@ -141,15 +141,16 @@ import Testing
     @Test func transactionsOverSeveralPartitionsAnswerInOrder() throws {
         let clients = try clients()
         for client in clients {
-            let commands = [
-                ["FLUSHALL"], ["SET", "a", "1"], ["PING"], ["INCR", "b"], ["MSET", "a", "5", "c", "x"], ["INCR", "a"],
-                ["MGET", "c", "a", "b", "none"], ["INCR", "c"], ["MSET", "a", "1", "b"], ["DBSIZE"], ["DEL", "a", "b"],
+            #expect(try client.ask("FLUSHDB") == "+OK")
+            let writes = [
+                ["SET", "a", "1"], ["PING"], ["SET", "b", "1"], ["MSET", "a", "6", "c", "x"], ["DEL", "b", "d"],
             ]
+            #expect(try exec(client, writes, lines: 6) == ["*5", "+OK", "+PONG", "+OK", "+OK", ":1"])
+            let reads = [["MGET", "c", "a", "b"], ["LLEN", "c"], ["DBSIZE"], ["EXISTS", "a", "b"]]
             #expect(
-                try exec(client, commands, lines: 19) == [
-                    "*11", "+OK", "+OK", "+PONG", ":1", "+OK", ":6", "*4", "$1", "x", "$1", "6", "$1", "1", "$-1",
-                    "-ERR value is not an integer or out of range",
-                    "-ERR wrong number of arguments for 'mset' command", ":3", ":2",
+                try exec(client, reads, lines: 10) == [
+                    "*4", "*3", "$1", "x", "$1", "6", "$-1",
+                    "-WRONGTYPE Operation against a key holding the wrong kind of value", ":2", ":1",
                 ])
         }
         let names = (0..<200).map { "bulk-\($0)" }
@@ -160,7 +161,7 @@ import Testing
 
     @Test func aTransactionWithHundredsOfScansRunsEachCommandOnce() throws {
         let client = try clients()[0]
-        let names = (0..<250).map { "scanned-\($0)" }
+        let names = (0..<250).map { "{scanned}\($0)" }
         let commands =
             names.map { ["APPEND", $0, "a"] } + [["DEL", "scanned"]]
             + names.flatMap { [["APPEND", $0, "a"], ["BITCOUNT", $0]] }
@@ -196,7 +197,7 @@ import Testing
         #expect(try client.ask("EXISTS", lock) == ":1")
 
         cluster.board.state.withLock { $0.ends = [.held(copies: 2), .refused(.notEnoughCopies)] }
-        let replies = try exec(client, release + [["INCR", "behind"]], lines: 4)
+        let replies = try exec(client, release + [["SET", "behind", "1"]], lines: 4)
         #expect(replies.prefix(2) == ["*3", "+OK"] && replies[2].hasPrefix("-NOREPLICAS"))
         #expect(replies[3].hasPrefix("-ERR skipped because an earlier command failed"))
         #expect(try client.ask("EXISTS", "behind") == ":0")

@@ -246,10 +246,9 @@ import Testing
             let refused = try ask(0, method, "/v1/cache/\(key)", body: method == "PUT" ? "x" : "")
             #expect(refused.status == 503 && refused.text.contains("\"draining\""))
         }
-        #expect(
-            try RESPLineClient(cluster.nodes[0], database: 16).ask("GET", key).hasPrefix("-CLUSTERDOWN The other nodes")
-        )
-        #expect(try RESPLineClient(cluster.nodes[0], database: 16).ask("DBSIZE").hasPrefix("-CLUSTERDOWN"))
+        let redis = try RESPLineClient(cluster.nodes[0], database: 16)
+        #expect(try redis.ask("GET", key).hasPrefix("-CLUSTERDOWN The other nodes"))
+        #expect(try redis.ask("DBSIZE").hasPrefix("-CLUSTERDOWN"))
     }
 
     /// The answer takes the exchange home, where the next request may have it already.

@@ -1,5 +1,6 @@
 import CacheAPI
 import CacheEngine
+import Cluster
 import Host
 import Reactor
 import RedisCommands
@@ -212,7 +213,8 @@ import Testing
         #expect(try client.ask("READONLY") == "+OK")
         for number in 0..<8 {
             let key = "changing-\(number)"
-            let words = ArgumentList(["SET", key, "after"].map { Array($0.utf8) })
+            let stored = DatabaseID.caches[0].key(for: key.utf8.span)
+            let words = ArgumentList([Array("SET".utf8), stored, Array("after".utf8)])
             let loop = cluster.nodes[0].context.loopSet.loops[cache.loopIndex(of: cluster.partition(of: key))]
             #expect(try client.ask("SET", key, "before") == "+OK")
             try cluster.holding(key, at: 0) {

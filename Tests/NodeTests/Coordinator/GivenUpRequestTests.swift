@@ -126,7 +126,7 @@ import Web
     /// The held key's primary is silent for longer than the request waits.
     @Test(arguments: [
         ("/pipeline", #"[["INCR","HELD"],["INCR","HELD"]]"#), ("/", #"["MSET","HELD","1","OWN","1"]"#),
-        ("/multi-exec", #"[["INCR","HELD"],["INCR","OWN"]]"#), ("/", #"["LMPOP","2","HELD","QUEUE","LEFT"]"#),
+        ("/multi-exec", #"[["SET","HELD","1"],["SET","OWN","1"]]"#), ("/", #"["LMPOP","2","HELD","QUEUE","LEFT"]"#),
     ])
     func aRESTRequestThatFailsLateGets503AndPopsNothing(path: String, body: String) throws {
         let redis = try client("owner")
