@@ -252,6 +252,34 @@ def test_sessions_follow_their_numbers_and_wait_while_a_node_is_not_quiet():
             connection.close()
 
 
+def test_a_blocking_pop_over_several_partitions_works_until_the_finish_and_waits_on_through_it():
+    with upgraded(3, loops=2) as cluster, connect(node := cluster["n1"], 1) as worker:
+        names = [f"queue:{number}" for number in range(8)]
+        write(node, 1, [("RPUSH", name, "job") for name in reversed(names)])
+        assert [worker.call("BRPOP", *names, 1)[0].decode() for _ in names] == names
+
+        worker.send(encode("BRPOP", *names, 0))
+        finish(node)
+        write(cluster["n2"], 1, [("RPUSH", names[5], "late")])
+        assert worker.read() == [b"queue:5", b"late"]
+
+
+@pytest.mark.parametrize("command, sizes", [(("FLUSHALL",), [0, 0]), (("SWAPDB", 0, 1), [1, 0])])
+def test_a_command_from_database_0_that_touches_1_waits_for_the_move(command, sizes):
+    with upgraded(1, loops=2) as cluster, connect(node := cluster["n1"]) as redis, ThreadPoolExecutor() as pool:
+        write(node, 1, [("SET", "key", 1)])
+        (data(node) / "seven").unlink(missing_ok=True)
+        (data(node) / "seven").mkdir()
+        finishing = pool.submit(finish, node)
+        status_says(node, "cannot record the move of databases 1 to 7")
+        reply = pool.submit(redis.call, *command)
+        assert ask(node, ("BLPOP", "none", 0.5), number=8) == [NullArray] and not reply.done()
+        (data(node) / "seven").rmdir()
+        finishing.result()
+        assert reply.result() == OK
+        assert [ask(node, ("DBSIZE",), number=number)[0] for number in (0, 1, 16)] == [*sizes, 0]
+
+
 def test_a_held_command_does_not_run_once_its_client_has_given_up():
     with upgraded(1) as cluster, ThreadPoolExecutor() as pool:
         write(node := cluster["n1"], 1, [("RPUSH", "queue", *range(200))])
