@@ -15,13 +15,14 @@ package enum HomeFitness: Comparable, Sendable {
     case unable
     /// Calls to the log keep failing.
     case logless
-    /// The primary is writing the in-memory database to its log. An offer would abort that.
-    case movingIn
+    /// The primary is writing the in-memory database to its log, or holds replies for a log that is slow to answer. A
+    /// handover would give that up.
+    case pinned
 }
 
 /// Handover: between living nodes, only the primary can pass its role on (Cache rule 6).
 ///
-/// 1. The primary stops taking writes, and waits until all pending ones are answered.
+/// 1. The primary stops taking writes, and waits until all pending ones are answered, those of durable databases too.
 /// 2. It sends the heir an offer with its digest, on the same link as the stream and behind all of its writes.
 /// 3. If the heir's digest is equal, the heir replies that it is ready, and waits.
 /// 4. The primary publishes the next reign in the heir's name. This is final, whether or not the heir hears of it; if
@@ -39,13 +40,23 @@ extension PartitionReplica {
         case .serving:
             guard !hasUnawareCopies, now >= max(reigning?.nextYieldAt ?? .zero, offers.leaveTurnAt) else { return }
             guard let heir = heirToBe else { return restAfterAllRefused() }
-            reigning?.phase = .yielding(heir: heir, offer: nil, until: now + settings.offerTime)
-            offerIfSettled(heir, &store)
-        case .yielding(let heir, let offer, let until):
-            if now >= until { return offer == nil ? cancelHandover() : skipSuccessor(heir) }
-            if offer == nil { offerIfSettled(heir, &store) }
+            let until = settleDeadline
+            reigning?.phase = .yielding(heir: heir, offer: nil, until: until)
+            if !hasUnstoredChanges { offerIfSettled(heir, &store) }
+        case .yielding(let heir, nil, let until):
+            let outwaitedLog = hasUnstoredChanges && view.isLeaving && writes.pending.isEmpty
+            if now >= until { return outwaitedLog ? offerIfSettled(heir, &store) : cancelHandover() }
+            if !hasUnstoredChanges { offerIfSettled(heir, &store) }
+        case .yielding(let heir, _, let until): if now >= until { skipSuccessor(heir) }
         case .fetching, nil: break
         }
+    }
+
+    /// Once the heir has claimed a durable database's log, this node cannot learn whether its last append was stored.
+    /// So it waits for that, and longer than for its followers.
+    private var settleDeadline: MonotonicTime {
+        guard hasUnstoredChanges else { return now + settings.offerTime }
+        return max(now + settings.mistrustTime, view.isLeaving ? offers.leaveTurnAt + settings.storeTimeMax : .zero)
     }
 
     /// How long a partition waits after a node has begun to leave. If all were handed over at once, each would be
@@ -64,7 +75,7 @@ extension PartitionReplica {
     /// that is not leaving and has not been passed over.
     private var heirToBe: CopyID? {
         guard let record, let first = owners.first, first != own.node || seeksHeir,
-            fitness != .movingIn || view.isLeaving
+            fitness != .pinned || view.isLeaving
         else { return nil }
         for id in view.order {
             guard let follower = writes.followers.first(where: { $0.copy.node == id }),

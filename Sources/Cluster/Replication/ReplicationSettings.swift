@@ -8,6 +8,9 @@ package struct ReplicationSettings: Hashable, Sendable {
     package var acknowledgeTime = Interval.milliseconds(250)
     /// How long the heir in a handover has to confirm that it is ready.
     package var offerTime = Interval.milliseconds(250)
+    /// How long a leaving primary waits for the log of its durable databases, before it hands them over anyway. One
+    /// that can stay waits for `mistrustTime`, and then cancels (Durable rule 15).
+    package var storeTimeMax = Interval.seconds(10)
     /// Each offer pauses the partition. So after `refusalTime` of refusals, a primary that can stay offers only this
     /// often.
     package var refusedOfferInterval = Interval.seconds(30)

@@ -136,6 +136,9 @@ package enum ForwardDeadline {
     /// (`ReplicationSettings.memoryTime`), so a later try could run it twice (Cache rule 16).
     package static let changeTimeMax = Interval.seconds(5)
 
+    /// How long a Redis connection's request waits for a durable database's log, in a cluster (Durable rule 14).
+    package static let patience = Interval.minutes(1)
+
     /// Whether a request may still start.
     ///
     /// - Parameters:

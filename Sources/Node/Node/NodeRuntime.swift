@@ -225,8 +225,8 @@ final class NodeRuntime: Sendable {
     /// Closes the ports and ends the node when what was under way is finished.
     private func drain() {
         context.services.enterEach { $0.drain() }
-        // Both at once: a request that is answered from now on is the last of its connection.
-        let cuts = Collected<Int>(from: 2) { [self] cuts in
+        // All at once: a request that is answered from now on is the last of its connection.
+        let cuts = Collected<Int>(from: 3) { [self] cuts in
             let cut = cuts.reduce(0, +)
             if cut == 0 {
                 logger.info("drained")
@@ -246,6 +246,10 @@ final class NodeRuntime: Sendable {
         }
         server.drain { cuts.add([$0]) }
         drainLoops { cuts.add([$0]) }
+        context.loopSet.loops[0].run { [context] in
+            await LoopParts.of(context.loopSet.loops[0]).nodeCluster.flushAnswers(within: context.live.drainTime)
+            cuts.add([])
+        }
     }
 
     /// Ends the connections of services on every loop; `completion` is called on the first.

@@ -74,8 +74,12 @@ final class DatabaseNode {
     }
 
     func answered(_ ticket: UInt64, _ answer: DurableLogAnswer?) {
-        core.handleLogAnswer(
-            ticket, answer, &harness.table, at: Moment(monotonic: time, wall: WallTime(milliseconds: harness.now)))
+        replied(ticket, answer.map { .answer($0) } ?? .refused)
+    }
+
+    func replied(_ ticket: UInt64, _ reply: DurableLogReply) {
+        core.handleLogReply(
+            ticket, reply, &harness.table, at: Moment(monotonic: time, wall: WallTime(milliseconds: harness.now)))
         for (reply, copies) in core.takeEnded() where copies != nil { reply() }
     }
 

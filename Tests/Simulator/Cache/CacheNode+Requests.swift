@@ -212,7 +212,7 @@ extension CacheAnswer {
             self = .done(outcome, copies: Int(work.holding), isPartial: work.isPartial)
         case .answered(.refused(.tooFewNodes)), .answered(.refused(.late)), .answered(.refused(.full)),
             .answered(.refused(.unreadable)), .answered(.refused(.tooLong)), .answered(.refused(.noMajority)), .full,
-            .stale, .outside,
+            .stale, .outside, .copiesMissing, .answered(.refused(.copiesMissing)),
             .unanswered(mayStand: false):
             self = .refused
         case .answered(.refused(.notEnoughCopies)), .answered(.refused(.forgotten)), .answered(.reroute),

@@ -44,13 +44,13 @@ final class DurableNode {
         if core.phase == .idle { firstPage = nil }
         guard let call = core.nextCall(&keys.table, now: moment.monotonic) else { return nil }
         guard mutant == .checkLocally, case .check = call.request else { return call }
-        core.handleLogAnswer(call.ticket, core.known, &keys.table, at: moment)
+        core.handleLogReply(call.ticket, core.known.map { .answer($0) } ?? .refused, &keys.table, at: moment)
         return nil
     }
 
-    func answered(_ ticket: UInt64, _ request: DurableLogRequest, _ answer: DurableLogAnswer?, at moment: Moment) {
-        let answer = tampered(answer, to: request)
-        core.handleLogAnswer(ticket, answer, &keys.table, at: moment)
+    func answered(_ ticket: UInt64, _ request: DurableLogRequest, _ reply: DurableLogReply, at moment: Moment) {
+        let reply = tampered(reply.answer, to: request).map { .answer($0) } ?? reply
+        core.handleLogReply(ticket, reply, &keys.table, at: moment)
         releaseReplies()
     }
 

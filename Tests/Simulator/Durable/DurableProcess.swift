@@ -54,7 +54,7 @@ struct DurableProcess: SimulatedProcess {
         if case .terminate = event { return }
         repeat {
             while !log.news.isEmpty { handleNews(log.news.removeFirst(), at: moment, calls: &calls) }
-            if call?.failsAt ?? .never <= moment.monotonic { finish(nil, at: moment) }
+            if call?.failsAt ?? .never <= moment.monotonic { finish(.timedOut, at: moment) }
             if let (ticket, request) = node.nextCall(at: moment) {
                 call = Call(
                     ticket: ticket, request: request, failsAt: moment.monotonic + DurableLogRequest.time, sendAt: 0)
@@ -82,15 +82,15 @@ struct DurableProcess: SimulatedProcess {
             lastLeader = answer == nil ? nil : member
             switch answer {
             case nil: call?.sendAt = moment.monotonic + Self.retryTime
-            case .durable(let answer): finish(answer, at: moment)
-            default: finish(nil, at: moment)
+            case .durable(let answer): finish(.answer(answer), at: moment)
+            default: finish(.refused, at: moment)
             }
         default: self.news.append(news)
         }
     }
 
-    private mutating func finish(_ answer: DurableLogAnswer?, at moment: Moment) {
-        if let call = call.take() { node.answered(call.ticket, call.request, answer, at: moment) }
+    private mutating func finish(_ reply: DurableLogReply, at moment: Moment) {
+        if let call = call.take() { node.answered(call.ticket, call.request, reply, at: moment) }
         checkInvariants()
     }
 

@@ -143,7 +143,7 @@ extension ClusterCore {
         outbox.reserveCapacity(outbox.count + messages.count)
         for message in messages {
             let frame = Frame(type: message.type, payload: message.payload)
-            let kind: LinkKind = message.kind == .bulk && links.peer(message.to, .bulk) != nil ? .bulk : .control
+            let kind = availableLink(message.kind, to: message.to)
             let write = links.write(frame, to: message.to, kind, message.frameClass, at: moment)
             if let write {
                 outbox.append(.link(write))
@@ -153,20 +153,26 @@ extension ClusterCore {
         }
     }
 
+    private func availableLink(_ wanted: LinkKind, to peer: NodeID) -> LinkKind {
+        wanted == .bulk && links.peer(peer, .bulk) != nil ? .bulk : .control
+    }
+
     // MARK: Requests
 
     mutating func ask(
-        _ token: UInt64, of peer: NodeID, _ payload: [UInt8], deadline: MonotonicTime, at moment: Moment
+        _ token: UInt64, of peer: NodeID, _ payload: [UInt8], deadline: MonotonicTime, over link: LinkKind,
+        at moment: Moment
     ) {
         guard phase == .running else { return outbox.append(.answered(token, .noLink)) }
-        perform(requests.ask(token, of: peer, payload: payload, deadline: deadline, at: moment), at: moment)
+        let directives = requests.ask(token, of: peer, payload: payload, deadline: deadline, at: moment)
+        perform(directives, over: availableLink(link, to: peer), at: moment)
     }
 
-    mutating func perform(_ directives: [RequestDirective], at moment: Moment) {
+    mutating func perform(_ directives: [RequestDirective], over link: LinkKind = .control, at moment: Moment) {
         for directive in directives {
             switch directive {
             case .send(let frame, let peer):
-                if let write = links.write(frame, to: peer, .control, .request, at: moment) {
+                if let write = links.write(frame, to: peer, link, .request, at: moment) {
                     outbox.append(.link(write))
                 } else {
                     perform(requests.undelivered(frame, to: peer, .noLink), at: moment)

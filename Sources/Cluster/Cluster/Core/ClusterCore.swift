@@ -174,8 +174,8 @@ package struct ClusterCore: Sendable {
             perform(keeper.notSaved(version, reason: reason), at: moment)
             if phase == .starting { startAgainAt = moment.monotonic + Self.startAgainTime }
         case .lag(let lateness): perform(membership.lagged(lateness, at: moment), at: moment)
-        case .ask(let token, let peer, let payload, let deadline):
-            ask(token, of: peer, payload, deadline: deadline, at: moment)
+        case .ask(let token, let peer, let payload, let deadline, let link):
+            ask(token, of: peer, payload, deadline: deadline, over: link, at: moment)
         case .answer(let token, let payload):
             perform(requests.answer(token, payload: payload, at: moment), at: moment)
         case .send(let messages): send(messages, at: moment)

@@ -17,7 +17,7 @@ package enum ClusterInput: Sendable {
     /// The worst lag of the node's loops since the last `lag` input.
     case lag(Interval)
     /// Sends a request to another node, under a token that the caller chooses. Always followed by `answered`.
-    case ask(UInt64, of: NodeID, payload: [UInt8], deadline: MonotonicTime)
+    case ask(UInt64, of: NodeID, payload: [UInt8], deadline: MonotonicTime, over: LinkKind = .control)
     /// The answer to `asked`, under the token that it came with.
     case answer(UInt64, payload: [UInt8])
     /// Sends messages to other nodes, in order. A message that cannot be sent comes back in `unsent` if its type says

@@ -3,11 +3,21 @@ package import Reactor
 /// Stores the changes of durable databases on a majority of disks, and shuts out earlier primaries. The job plane
 /// provides it, and sees only bytes.
 package protocol DurableLog: Sendable {
-    /// Calls `completion` once, asynchronously, on `loop`. The answer is nil if the request was refused or took longer
-    /// than `DurableLogRequest.time`.
+    /// Calls `completion` once, asynchronously, on `loop`.
     func call(
         _ database: DatabaseID, _ request: DurableLogRequest, on loop: EventLoop,
-        completion: @escaping @Sendable (DurableLogAnswer?) -> Void)
+        completion: @escaping @Sendable (DurableLogReply) -> Void)
+}
+
+package enum DurableLogReply: Hashable, Sendable {
+    case answer(DurableLogAnswer)
+    /// The log has turned the request down, or most of its copies are unreachable or broken.
+    case refused
+    /// No answer came within `DurableLogRequest.time`, or the disk hangs. The request may still take effect, and
+    /// repeating it will tell.
+    case timedOut
+
+    package var answer: DurableLogAnswer? { if case .answer(let answer) = self { answer } else { nil } }
 }
 
 /// A request that names an epoch is refused once another primary has claimed the database.

@@ -37,6 +37,8 @@ package enum ForwardCodec {
         // From version 9 of the peer protocol on.
         case orderedRequest = 5
         case early = 6
+        // From version 15 on.
+        case patientRequest = 7
     }
 
     // MARK: Writing
@@ -45,10 +47,16 @@ package enum ForwardCodec {
         _ number: ForwardNumber, _ head: RequestHead, _ kind: ForwardedWork.Kind, to writer: inout WireWriter,
         work: (inout WireWriter) -> Void
     ) {
+        let isPatient = head.patience > .zero
+        writer.appendNumbers {
+            $0.append((isPatient ? Kind.patientRequest : head.after == nil ? .request : .orderedRequest).rawValue)
+            $0.append(number.rawValue)
+            guard isPatient else { return }
+            $0.append(UInt32(clamping: head.patience.milliseconds))
+            $0.append(head.after != nil)
+        }
         if let after = head.after {
             writer.appendNumbers {
-                $0.append(Kind.orderedRequest.rawValue)
-                $0.append(number.rawValue)
                 $0.append(after.id.high)
                 $0.append(after.id.low)
                 $0.append(after.issuedAt)
@@ -56,10 +64,6 @@ package enum ForwardCodec {
             }
         }
         writer.appendNumbers {
-            if case nil = head.after {
-                $0.append(Kind.request.rawValue)
-                $0.append(number.rawValue)
-            }
             $0.append(head.partition.rawValue)
             $0.append(head.id.high)
             $0.append(head.id.low)
@@ -133,13 +137,14 @@ package enum ForwardCodec {
         _ kind: Kind, _ reader: inout WireReader
     ) throws(WireFault) -> (ForwardMessage.Body, contentLength: Int) {
         switch kind {
-        case .request: return (.request(try head(&reader), try reader.word()), try content(&reader).count)
-        case .orderedRequest:
-            let after = RequestHead.Predecessor(
-                id: WriteID(high: try reader.number(), low: try reader.number()), issuedAt: try time(&reader),
-                deadline: try time(&reader))
+        case .request, .orderedRequest, .patientRequest:
+            let patience = kind == .patientRequest ? try reader.number(UInt32.self) : 0
+            guard patience > 0 || kind != .patientRequest else { throw .invalid }
+            let isOrdered = kind == .patientRequest ? try reader.flag() : kind == .orderedRequest
+            let after = isOrdered ? try predecessor(&reader) : nil
             var head = try head(&reader)
             head.after = after
+            head.patience = .milliseconds(UInt64(patience))
             return (.request(head, try reader.word()), try content(&reader).count)
         case .done:
             let holding = try reader.number(UInt8.self)
@@ -156,6 +161,12 @@ package enum ForwardCodec {
         let time = try reader.time()
         guard time < .hybridEnd else { throw .invalid }
         return time
+    }
+
+    private static func predecessor(_ reader: inout WireReader) throws(WireFault) -> RequestHead.Predecessor {
+        RequestHead.Predecessor(
+            id: WriteID(high: try reader.number(), low: try reader.number()), issuedAt: try time(&reader),
+            deadline: try time(&reader))
     }
 
     private static func head(_ reader: inout WireReader) throws(WireFault) -> RequestHead {

@@ -36,8 +36,11 @@ package struct RequestHead: Hashable, Sendable {
     package let id: WriteID
     /// When that node took the request.
     package let issuedAt: WallTime
-    /// When that node stops waiting, by its clock (Cache rule 10).
+    /// When that node stops trying, by its clock (Cache rule 10). Without `patience`, it stops waiting then too.
     package var deadline: WallTime
+    /// How long the sender waits for the answer of a try that has begun in time (Durable rule 14). Zero if it waits
+    /// only until `deadline`.
+    package var patience = Interval.zero
     /// The request changes nothing, and follows no write of its client.
     package let isRead: Bool
     /// The copies beyond the primary that the client demands. Nil for the default (Cache rule 14).
@@ -89,7 +92,8 @@ package enum ForwardResult: Hashable, Sendable {
     case done(WorkOutcome)
     /// The sender should try another node. Either nothing was done here, or the reign in which it ran was lost.
     case reroute
-    /// The change in `RequestHead.after` has yet to run. Nothing was done.
+    /// Nothing was done, and the sender should try again: the change in `RequestHead.after` has yet to run, or this
+    /// node does not serve the durable database.
     case early
     case refused(ForwardRefusal)
 }
@@ -133,4 +137,6 @@ package enum ForwardRefusal: UInt8, CaseIterable, Sendable {
     case tooLong = 7
     /// The primary cannot reach most of the cluster (Cache rule 46). Nothing was done.
     case noMajority = 8
+    /// The newest entries may be on absent nodes (Cache rule 44). Nothing was done. The previous release gets `late`.
+    case copiesMissing = 9
 }

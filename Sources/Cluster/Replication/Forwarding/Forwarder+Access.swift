@@ -31,7 +31,7 @@ extension Forwarder {
     package func refuse(_ number: ForwardNumber) {
         withInput {
             guard let request = slots[number], request.state == .executing else { return }
-            handleResult(request, .refused(.late))
+            handleResult(request, .refused(.copiesMissing))
         }
     }
 }

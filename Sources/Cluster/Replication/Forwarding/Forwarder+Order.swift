@@ -48,7 +48,7 @@ extension Forwarder {
         return true
     }
 
-    /// Parks a request until other changes of its line are back. A primary takes them back itself, since a peer would
+    /// Parks a request until other changes of its line are back. A primary takes them back itself, since a peer could
     /// relay them to it, and they would be parked behind the request that waits for them.
     private func awaitPeers(_ request: Request) {
         parkAndRetry(request)

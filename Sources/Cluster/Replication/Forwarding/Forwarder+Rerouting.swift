@@ -48,14 +48,37 @@ extension Forwarder {
             let changed = Set(partitions)
             for request in slots.all(where: { $0.isOwn && changed.contains($0.head.partition) }) {
                 guard case .sent(let peer) = request.state else { continue }
-                switch route(request) {
+                let route = route(request)
+                switch route {
                 case .forward(let nodes) where nodes.contains(peer): break
                 case .wait, .full: break
-                case .execute, .forward: if !request.work.isHeavy { park(request) }
+                case .execute, .forward:
+                    if !request.work.isHeavy, !stays(request, at: peer, despite: route) { park(request) }
                 }
             }
             for partition in partitions { retry(partition, at: now) }
         }
+    }
+
+    /// Takes back the changes that have stayed with a peer which has now fallen silent.
+    package func adopt(_ new: ForwardPeers) {
+        guard new != peers else { return }
+        peers = new
+        routesChanged(DatabaseID.allDurable.compactMap(\.partition))
+    }
+
+    /// A change of a durable database stays with its old primary until that answers or hands it back (Durable rule
+    /// 15). A long answer takes the bulk link, so the handover overtakes it, and no receipt could repeat it.
+    private func stays(_ request: Request, at id: NodeID, despite route: ReplicaRoute) -> Bool {
+        guard request.head.partition.isDurable, request.mayChange, let peer = peers[id] else { return false }
+        // The previous release lacks `isReturning`.
+        return !peer.isSuspect && (peer.isCurrent || route != .execute)
+    }
+
+    /// Whether a peer's request for a durable database would be relayed to that same peer. It is handed back instead,
+    /// because there it would be parked behind later changes that wait for it.
+    func isReturning(_ request: Request, to next: NodeID?) -> Bool {
+        request.head.partition.isDurable && next != nil && next == request.origin?.peer
     }
 
     private func isLongUnderWay(_ request: Request) -> Bool {

@@ -118,7 +118,7 @@ extension Forwarder {
     /// Whether a request has passed its deadline, or is a peer's and has been parked too long. A primary keeps requests
     /// that wait for its lease, a load or `records`, because later ones would overtake any that it handed back.
     func isOverdue(_ request: Request) -> Bool {
-        guard now < request.deadline else { return true }
+        guard now < request.deadline else { return !awaitsFate(request) }
         guard !request.isOwn, request.state == .parked else { return false }
         let time = now.since(request.parkedAt)
         guard time >= Limits.parkTime else { return time >= Limits.retryTime && isStranded(request) }
@@ -127,6 +127,17 @@ extension Forwarder {
         guard route(request) == .execute else { return true }
         return !records.holdsBack(partition) && replicas.structureAccess(of: partition) != .soon
             && replicas.cacheAccess(of: partition, since: request.arrival) != .soon
+    }
+
+    /// Whether a request is past its deadline only because its try waits for the log (Durable rule 14). A pop that
+    /// failed now would still be stored, and its item would be lost.
+    private func awaitsFate(_ request: Request) -> Bool {
+        guard request.head.patience > .zero else { return false }
+        return switch request.state {
+        case .executing, .confirming: now < request.patienceEnd || replicas.isAlone
+        case .sent(let peer): request.isSentWithPatience && now < request.patienceEnd && peers[peer] != nil
+        case .new, .parked, .finished: false
+        }
     }
 
     /// Whether a request has used up its hops, and the primary is elsewhere. That happens when it reaches an heir ahead

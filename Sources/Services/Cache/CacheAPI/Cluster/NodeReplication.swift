@@ -18,6 +18,7 @@ final class NodeReplication: ReplicatedPartitions, @unchecked Sendable {
     private let loaded: SnapshotKeeper.Loaded
     /// One host per loop, in loop order. All are added before `start`.
     private var hosts: [ReplicaHost] = []
+    private var coordinators: [Coordinator] = []
 
     /// Call on the first loop. Messages to peers go through `cluster`.
     init(_ node: NodeContext, _ cluster: NodeCluster, _ loaded: SnapshotKeeper.Loaded) {
@@ -40,7 +41,9 @@ final class NodeReplication: ReplicatedPartitions, @unchecked Sendable {
             settings: settings, savedStates: loaded.savedStates)
         hosts.append(host)
         shard.guardClock { [unowned host] in host.trustsClock }
-        return (host, Coordinator(loop: loop, node: node, replicas: host, port: port))
+        let coordinator = Coordinator(loop: loop, node: node, replicas: host, port: port)
+        coordinators.append(coordinator)
+        return (host, coordinator)
     }
 
     /// Call on the first loop, once every loop is connected.
@@ -85,7 +88,12 @@ final class NodeReplication: ReplicatedPartitions, @unchecked Sendable {
 
     // MARK: From the cluster
 
-    func adopt(_ snapshot: ClusterSnapshot) { hub.adopt(snapshot) }
+    func adopt(_ snapshot: ClusterSnapshot) {
+        // The forwarders go first, because a new route may follow from the same snapshot.
+        let peers = ForwardPeers(snapshot)
+        for coordinator in coordinators { coordinator.loop.executeHereOrThere { coordinator.forwarder.adopt(peers) } }
+        hub.adopt(snapshot)
+    }
 
     func handlePeerMessage(_ type: FrameType, _ payload: [UInt8], from peer: PeerIdentity) {
         guard type == .exchange else { return hub.handleMessage(type, payload, from: peer) }
@@ -105,6 +113,11 @@ final class NodeReplication: ReplicatedPartitions, @unchecked Sendable {
     func setTermRules(_ rules: TermRules) { hub.setTermRules(rules) }
 
     func beginStopping() { hub.beginStopping() }
+
+    func owesAnswers() async -> Bool {
+        let owed = await node.loopSet.gather { LoopCache.of($0).coordinator.forwarder.owesAnswers }
+        return owed.contains(true) || port.hasLateAnswers
+    }
 
     /// Whether another node can take over this node's partitions.
     var hasHeirs: Bool { hub.hasHeirs }

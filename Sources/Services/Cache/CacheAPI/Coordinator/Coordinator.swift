@@ -66,19 +66,23 @@ package final class Coordinator: @unchecked Sendable {
         mayRunAtOnce(partition) ? !keyspace.isReserved(partition) : isRead && mayRead(partition, isLocal: isLocal)
     }
 
+    /// The nodes of the roster that are unreachable or have left.
+    package var absentNodes: [NodeID] { ForwardPeers(LoopParts.of(loop).cluster.view.snapshot).absent }
+
     /// Submits `work`, and calls `completion` once on this loop, now or later. `time` is the client's timeout.
     ///
     /// - Parameter usesLease: the work is a read that a copy may run under a read lease.
     package func submit(
-        _ partition: PartitionID, isRead: Bool, usesLease: Bool = false, time: Interval, _ work: any CoordinatedWork,
-        completion: @escaping @Sendable (Forwarder.Ending) -> Void
+        _ partition: PartitionID, isRead: Bool, usesLease: Bool = false, time: Interval, isPatient: Bool = false,
+        _ work: any CoordinatedWork, completion: @escaping @Sendable (Forwarder.Ending) -> Void
     ) {
         if usesLease, hasOthers, mayRead(partition) {
             let outcome = shard.assumeIsolated { work.run(on: $0, node) }
             return completion(.answered(.done(WorkOutcome(bytes: outcome))))
         }
         forwarder.submit(
-            partition, isRead: isRead, time: time, PlainWork(work, in: partition, on: self, completion: completion))
+            partition, isRead: isRead, time: time, isPatient: isPatient,
+            PlainWork(work, in: partition, on: self, completion: completion))
     }
 
     /// At the end of this turn of the loop, replicates the changes that no write request made, such as the removal of

@@ -25,6 +25,9 @@ final class ForwardPort: @unchecked Sendable {
     /// Whether the peer sends requests faster than it reads the answers. Safe to call on any loop.
     func isCongested(_ peer: NodeID) -> Bool { crowded.withLock { $0.contains(peer) } }
 
+    /// Whether any answer waits for room in its link.
+    var hasLateAnswers: Bool { !late.isEmpty }
+
     private func publishCrowdedPeers() {
         let peers = late.crowded
         crowded.withLock { $0 = peers }

@@ -176,6 +176,9 @@ extension Problem {
             self.init(
                 .deadline,
                 "The cache is served only while most nodes are reachable: try another node. Nothing was changed.")
+        case .copiesMissing(let absent):
+            self.init(.deadline, "\(Forwarder.Ending.describeMissing(absent)). Nothing was changed.")
+        case .answered(.refused(.copiesMissing)): self.init(.copiesMissing([]))
         case .outside:
             self.init(
                 .draining,

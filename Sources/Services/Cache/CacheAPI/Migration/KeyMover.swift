@@ -110,6 +110,7 @@ struct KeyMover {
         -> DurableLogAnswer
     {
         let answer = await awaitCallback { log.call(database, request, on: node.loopSet.loops[0], completion: $0) }
+            .answer
         guard let answer else { throw LogFault() }
         return answer
     }

@@ -71,6 +71,10 @@ extension WalkFault: ProblemCause {
             Problem(
                 .deadline,
                 "Some keys could not be reached in time. If the request deletes keys, others may already be gone.")
+        case .copiesMissing(let absent):
+            Problem(
+                .deadline,
+                "\(Forwarder.Ending.describeMissing(absent)). If the request deletes keys, some may already be gone.")
         case .answered, .outside: Problem(ending)
         }
     }

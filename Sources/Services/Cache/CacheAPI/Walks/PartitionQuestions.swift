@@ -41,7 +41,7 @@ extension NodeContext {
         guard !isReserved, !isHere else {
             return completion(result(of: shard.assumeIsolated { work.answer(of: $0) }, to: work))
         }
-        coordinator.submit(work.partition, isRead: isRead, time: time, work) { ending in
+        coordinator.submit(work.partition, isRead: isRead, time: time, isPatient: work.isRedisCommand, work) { ending in
             completion(answer(of: ending, to: work))
         }
     }

@@ -64,6 +64,14 @@ package struct WalkWork: CoordinatedWork {
         }
     }
 
+    /// Whether it belongs to a command such as FLUSHDB or SCAN, and not to a backup or a move.
+    var isRedisCommand: Bool {
+        switch task {
+        case .listEntries, .count, .draw, .clear, .flush: true
+        case .remove, .export, .exportPart, .load, .move: false
+        }
+    }
+
     package var byteCount: Int {
         switch task {
         case .listEntries(let filter, _, _): filter.byteCount
@@ -84,10 +92,11 @@ package struct WalkWork: CoordinatedWork {
 
     package func run(as number: ForwardNumber, in partition: PartitionID, by coordinator: Coordinator) {
         if coordinator.replicas.certainty(of: partition) == .veiled {
-            // The hidden entries may come back, so they would survive a deletion and be missing from a backup.
+            // The hidden entries may come back, so they would survive a deletion, also one that lists its keys first,
+            // and be missing from a backup.
             switch task {
-            case .remove, .export: return coordinator.forwarder.refuse(number)
-            case .listEntries, .count, .draw, .clear, .flush, .exportPart, .load, .move:
+            case .remove, .export, .listEntries, .count, .draw: return coordinator.forwarder.refuse(number)
+            case .clear, .flush, .exportPart, .load, .move:
                 if needsWholeReign { return coordinator.forwarder.refuse(number) }
             }
         }

@@ -28,6 +28,8 @@ package struct DurableReport: Equatable, Sendable {
     package internal(set) var isStandby = false
     /// Whether this node may become the next primary, but is still loading its standby copy from the log.
     package internal(set) var isCold = false
+    /// Whether this node is the primary, and is loading a log that has keys.
+    package internal(set) var isReplaying = false
     /// Whether this node should serve the database.
     var hasRole = true
     /// The database's current problem, if any. A node without the role reports why it would decline it. The default
@@ -47,7 +49,7 @@ package struct DurableReport: Equatable, Sendable {
     /// be loaded.
     package var isDown: Bool {
         guard hasRole, let trouble else { return false }
-        return trouble.isUnloadable || (!isServedHere && !isKnownEmpty)
+        return trouble.isUnloadable || (isServedHere ? trouble == .noLog && size.keys > 0 : !isKnownEmpty)
     }
 }
 

@@ -102,6 +102,8 @@ package struct DurableLimits {
     var unawaitedBytesMax = 64 << 10
     /// How long a write's outcome is remembered. It exceeds the retry period, with a margin for clock differences.
     var outcomeTime = ForwardDeadline.changeTimeMax + .seconds(2)
+    /// How long a primary in a cluster repeats calls that time out. Its clients wait no longer.
+    var patience = ForwardDeadline.patience
     /// The backoff after a failed call.
     var restTime = Interval.milliseconds(100)
     /// If there may be another primary, a node claims the log only after the log has been reachable for this long.

@@ -340,13 +340,6 @@ extension BlockedCommand {
     }
 }
 
-extension CommandError {
-    /// Nothing was done, and the same node may succeed soon, for instance after a takeover.
-    fileprivate var isTransient: Bool {
-        self != .outside && kind == .unavailable
-    }
-}
-
 extension CommandExecutor {
     /// Runs several calls of a command concurrently. `completion` gets their replies in order, on this loop, possibly
     /// before this returns.

@@ -30,7 +30,7 @@ struct ConfigParameter: Sendable {
     }
 
     let name: String
-    let value: @Sendable (NodeContext) -> String
+    private let nodeValue: @Sendable (NodeContext) -> String
     let setting: Setting
 
     /// No name is longer.
@@ -39,7 +39,23 @@ struct ConfigParameter: Sendable {
     init(_ name: String, _ setting: Setting, _ value: @escaping @Sendable (NodeContext) -> String) {
         self.name = name
         self.setting = setting
-        self.value = value
+        nodeValue = value
+    }
+
+    func value(_ node: NodeContext, in database: DatabaseID) -> String {
+        durableValue(node, in: database) ?? nodeValue(node)
+    }
+
+    /// The value that a durable database has whatever the cache's settings are. It agrees with INFO.
+    private func durableValue(_ node: NodeContext, in database: DatabaseID) -> String? {
+        guard database.isDurable else { return nil }
+        let isOnDisk = node.settings.dataDir != nil
+        return switch name {
+        case "maxmemory-policy": Eviction.refuse.redisName
+        case "appendonly" where isOnDisk: "yes"
+        case "appendfsync" where isOnDisk: "always"
+        default: nil
+        }
     }
 
     static func named(_ name: String) -> ConfigParameter? {
@@ -112,12 +128,14 @@ struct ConfigParameter: Sendable {
 
 extension ConfigParameter {
     /// Returns the change that sets the parameter to this value, or nil if none is needed.
-    func parseChange(_ node: NodeContext, _ text: String) throws(CommandError) -> Change? {
+    func parseChange(_ node: NodeContext, _ text: String, in database: DatabaseID) throws(CommandError) -> Change? {
+        // A queue library that asks for `noeviction` must not stop the cache from evicting.
+        guard text.lowercased() != durableValue(node, in: database) else { return nil }
         switch setting {
         case .immutable:
             throw fault("can't set immutable config")
         case .fixed:
-            guard text == value(node) else { throw fault("can't set immutable config") }
+            guard text == value(node, in: database) else { throw fault("can't set immutable config") }
             return nil
         case .integer(let range, let set):
             guard let number = DecimalText.parse(text.utf8.span) else {

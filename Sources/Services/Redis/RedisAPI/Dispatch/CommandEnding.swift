@@ -25,8 +25,14 @@ extension CommandError {
     static let tooLongForPeers = CommandError(
         "ERR the request is too large to forward to the node that owns this key")
     static let replyExceedsMessage = replyExceeds(ForwardCodec.bodyMax)
+    static let notUnderstood = CommandError(
+        "ERR the node that has this key runs another version and did not understand the request. Nothing was done")
     static let peerUnreadable = CommandError(
-        "ERR the node that has this key runs another version and did not understand the request")
+        "ERR the node that has this key runs another version, and its answer could not be read")
+
+    static func copiesMissing(_ absent: [NodeID]) -> CommandError {
+        CommandError("CLUSTERDOWN \(Forwarder.Ending.describeMissing(absent)). Nothing was done")
+    }
 
     /// The error for a command on several partitions that succeeded on only some.
     static func doneInPart(_ error: CommandError) -> CommandError {
@@ -47,7 +53,10 @@ extension CommandError {
     /// The cluster has failed the command, through no fault of its client.
     var isClusterFault: Bool { kind == .unavailable || leavesOutcomeOpen }
 
-    fileprivate var saysNothingWasDone: Bool { text.hasSuffix("Nothing was done") }
+    /// The same node may succeed soon, for instance after a takeover.
+    var isTransient: Bool { self != .outside && kind == .unavailable }
+
+    var saysNothingWasDone: Bool { text.hasSuffix("Nothing was done") }
 }
 
 extension Reply {
@@ -67,6 +76,7 @@ extension Reply {
         case .full: self = .error(.tooBusy)
         case .stale: self = .error(.stoodStill)
         case .outside: self = .error(.outside)
+        case .copiesMissing(let absent): self = .error(.copiesMissing(absent))
         }
     }
 }
@@ -79,7 +89,8 @@ extension CommandError {
         case .late: self = .noPrimary
         case .noMajority: self = .cacheInMinority
         case .full: self = .tooBusy
-        case .unreadable: self = .peerUnreadable
+        case .unreadable: self = .notUnderstood
+        case .copiesMissing: self = .copiesMissing([])
         case .tooLong: self = .tooLongForPeers
         }
     }
@@ -91,7 +102,7 @@ extension CommandError {
         switch fault.ending {
         case .unanswered, .answered(.reroute), .answered(.early), .answered(.refused(.late)), .full, .stale:
             self.init("CLUSTERDOWN No node could answer for some of the keys in time")
-        case .answered, .outside:
+        case .answered, .outside, .copiesMissing:
             guard case .error(let error) = Reply(fault.ending) else {
                 self = .peerUnreadable
                 return

@@ -124,7 +124,8 @@ extension InfoPage {
     /// A node saves only as it stops. Changes are not counted, so a non-empty cache reports one change.
     private var persistence: [Line] {
         [
-            ("loading", "0"), ("async_loading", "0"),
+            ("loading", CacheService.of(node).durableReports[database].isReplaying ? "1" : "0"),
+            ("async_loading", "0"),
             ("rdb_changes_since_last_save", readings.contains { $0.cache.entries > 0 } ? "1" : "0"),
             ("rdb_bgsave_in_progress", "0"), ("rdb_last_save_time", "0"), ("rdb_last_bgsave_status", "ok"),
             ("rdb_last_bgsave_time_sec", "-1"),

@@ -34,7 +34,10 @@ enum MissingCommands {
 extension CommandExecutor {
     /// Call it for a command or subcommand that the table does not have.
     func noteUnknown(_ arguments: Arguments, in database: DatabaseID) {
-        guard let name = MissingCommands.name(of: arguments) else { return }
+        if let name = MissingCommands.name(of: arguments) { noteMissing(name, in: database) }
+    }
+
+    func noteMissing(_ name: String, in database: DatabaseID) {
         let number = node.live.number(of: database)
         redis.tell { $0.missingCommands.count(name, in: number, now: $0.loop.monotonicNow) }
     }

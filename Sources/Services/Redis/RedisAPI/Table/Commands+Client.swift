@@ -113,10 +113,11 @@ enum ClientCommands {
         return .ok
     }
 
-    static let track: LocalHandler = { _, arguments throws(CommandError) in
+    static let track: LocalHandler = { context, arguments throws(CommandError) in
         guard arguments.count == 3 || arguments.has("on", at: 2) else { throw .syntax }
         if arguments.has("off", at: 2) { return .ok }
         guard arguments.has("on", at: 2) else { throw .syntax }
+        LoopRedis.of(context.loop).executor.noteMissing("CLIENT TRACKING", in: context.database)
         throw CommandError("ERR client tracking is not offered by this server")
     }
 

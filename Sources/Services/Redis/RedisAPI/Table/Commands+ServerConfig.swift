@@ -66,7 +66,7 @@ enum ConfigCommands {
             for parameter in shown.matching(arguments[index]) {
                 let name = isPattern ? parameter.name : arguments.text(index)
                 guard seen.insert(parameter.name).inserted else { continue }
-                items += [.text(name), .text(parameter.value(context.node))]
+                items += [.text(name), .text(parameter.value(context.node, in: context.database))]
             }
         }
         return .map(items)
@@ -78,7 +78,9 @@ enum ConfigCommands {
         var changes: [ConfigParameter.Change] = []
         var events: KeyEventTypes?
         for (parameter, value) in try pairs(list.arguments) {
-            if let change = try parameter.parseChange(context.node, value) { changes.append(change) }
+            if let change = try parameter.parseChange(context.node, value, in: context.database) {
+                changes.append(change)
+            }
             if case .keyEvents = parameter.setting { events = KeyEventTypes(value) }
         }
 

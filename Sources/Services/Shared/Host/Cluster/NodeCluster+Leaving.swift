@@ -1,6 +1,7 @@
 package import Cluster
 import Logging
 package import Reactor
+import Replication
 
 /// Moving partitions to and from this node.
 extension NodeCluster {
@@ -41,6 +42,23 @@ extension NodeCluster {
         replication.beginStopping()
         watch.setLeaving(true)
         watch.whenNeedless(end)
+    }
+
+    /// Waits until the other nodes have the answers to their writes, for `ReplicationSettings.storeTimeMax` or `limit`
+    /// at most. A goodbye would overtake long answers, which no other node can repeat (Durable rule 15).
+    package func flushAnswers(within limit: Interval) async {
+        guard let replication else { return }
+        let end = loop.monotonicNow + min(limit, ReplicationSettings().storeTimeMax)
+        while loop.monotonicNow < end, await replication.owesAnswers() { await loop.sleep(for: .milliseconds(10)) }
+
+        let peers = ForwardPeers(view.snapshot).linked.filter { !$0.isSuspect }.map(\.id)
+        _ = await loop.gather(peers) { [self] peer in
+            await awaitCallback { done in
+                guard let shell else { return done([UInt8]?.none) }
+                let time = end.since(loop.monotonicNow)
+                shell.ask(peer, PeerQuestion.arrival.payload, over: .bulk, time: time, completion: done)
+            }
+        }
     }
 
     /// Drains this node and departs if the roster no longer lists it.

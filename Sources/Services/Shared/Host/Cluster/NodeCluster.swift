@@ -227,7 +227,7 @@ package final class NodeCluster: @unchecked Sendable {
         case .undrain: completion([drain(false).rawValue])
         case .registry: completion(registry.answer(Array(payload.dropFirst())))
         case .clock, .invalidate, .breakers, .metrics, .jobs, .workers, .scripts, .hotKeys, .subscribers,
-            .durableDatabases, .move, .keyCount, .slowCommands, nil:
+            .durableDatabases, .move, .keyCount, .slowCommands, .receivers, .arrival, nil:
             completion([])
         }
     }

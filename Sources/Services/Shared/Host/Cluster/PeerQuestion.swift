@@ -35,6 +35,10 @@ package enum PeerQuestion: UInt8, CaseIterable {
     case slowCommands = 16
     /// Asks for the node's `MoveReport` on a `DatabaseMove`.
     case move = 17
+    /// "How many clients would get a message to each of these channels?" See `SubscriberQuestion`.
+    case receivers = 18
+    /// Takes the bulk link, so its empty answer proves that the long messages before it have arrived.
+    case arrival = 19
 
     package var payload: [UInt8] { [rawValue] }
 

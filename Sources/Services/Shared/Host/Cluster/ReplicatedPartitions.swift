@@ -20,5 +20,7 @@ package protocol ReplicatedPartitions: AnyObject, Sendable {
     func setLeaving(_ isLeaving: Bool)
     /// Hands all partitions over, and keeps their copies unless the node was leaving already.
     func beginStopping()
+    /// Whether the answer to a peer's write has yet to reach its link. Call it from a task of the first loop.
+    func owesAnswers() async -> Bool
     func close()
 }
