@@ -7,6 +7,7 @@ from cache_snapshots import COUNT, ask_each_list, saving
 from cluster import tribe
 from durable_groups import ask
 from job_clusters import planned
+from receiver import send
 from resp_client import OK
 from test_snapshot import client, folder, metric, said
 from waiting import wait_until
@@ -43,6 +44,45 @@ def test_nodes_that_stop_in_turn_show_nothing_old_and_keep_everything(cluster):
     cluster.wait_until_copied()
     assert ask_each_list(first, "LLEN") == [LENGTH - 1] * COUNT
     assert [metric(node, "tribe_cache_partitions_cleared_total") for node in cluster.nodes] == [0] * 3
+
+
+def test_under_a_veil_listings_are_refused_and_a_deletion_sticks(cluster):
+    first, second, last = cluster.nodes
+    for node in cluster.nodes:
+        assert node.stop() == 0
+    first.start()
+    second.start()
+    wait_until(lambda: set(ask_each_list(first, "EXISTS")) <= {0, 1}, "two nodes serve", 20)
+    with client(first) as redis:
+        for listing in ("SCAN", 0, "COUNT", 1_000), ("KEYS", "*"), ("DBSIZE",), ("RANDOMKEY",):
+            refusal = redis.call(*listing)
+            assert refusal.code == "CLUSTERDOWN" and b"nodes that are away (n3)" in refusal.text
+    listing = send(first, "GET", "/v1/cache")
+    assert listing.status == 503 and "(n3)" in listing.json()["detail"]
+    exported = tribe("export", "--database", "16", "--url", first.url)
+    assert exported.returncode != 0 and "(n3)" in exported.stderr, exported
+
+    hidden = [number for number, count in enumerate(ask_each_list(first, "EXISTS")) if count == 0]
+    with client(first) as redis:
+        assert redis.pipeline(("DEL", f"list-{number}") for number in hidden[1:]) == [0] * len(hidden[1:]) != []
+    last.start()
+    cluster.wait_until_well()
+    cluster.wait_until_copied()
+    assert ask_each_list(first, "EXISTS") == [int(number not in hidden[1:]) for number in range(COUNT)]
+
+
+def test_two_nodes_that_have_proven_their_contents_count_at_once(start_cluster):
+    cluster = start_cluster(3, settings=saving(replicas=3))
+    cluster.wait_until_copied(copies=3)
+    assert ask_each_list(cluster["n1"], "INCR") == [1] * COUNT
+    with ThreadPoolExecutor(3) as pool:
+        assert list(pool.map(lambda node: node.stop(), cluster.nodes)) == [0] * 3
+    for node in cluster.nodes[:2]:
+        node.start()
+    values = wait_until(
+        lambda: set(found := ask_each_list(cluster["n1"], "GET")) <= {b"1", None} and found, "two nodes serve", 20)
+    counts = ask_each_list(cluster["n1"], "INCR")
+    assert {count for value, count in zip(values, counts) if value} == {2}
 
 
 def test_a_snapshot_is_cleared_if_the_nodes_that_went_on_have_crashed(cluster):

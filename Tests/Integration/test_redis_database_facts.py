@@ -67,3 +67,17 @@ def test_info_and_cluster_info_deny_a_cluster_only_after_a_select_of_any_databas
             else:
                 assert state == Error(b"ERR This instance has cluster support disabled"), database
             assert redis.call("CLUSTER", "SLOTS")[0][:2] == [0, 16_383]
+
+
+def test_config_agrees_with_info_and_a_durable_database_leaves_the_cache_alone(start_cluster):
+    def settings(redis) -> list:
+        return [redis.call("CONFIG", "GET", name)[1] for name in ("maxmemory-policy", "appendonly", "appendfsync")]
+
+    port = start_cluster(1)["n1"].entry["resp"]
+    with RESPConnection(port) as durable, RESPConnection(port, database=16) as cache:
+        assert settings(durable) == [b"noeviction", b"yes", b"always"]
+        assert b"maxmemory_policy:noeviction" in (info := durable.call("INFO")) and b"aof_enabled:1" in info
+        wanted = ("maxmemory-policy", "noeviction", "appendonly", "yes", "appendfsync", "always")
+        assert durable.call("CONFIG", "SET", *wanted) == OK
+        assert durable.call("CONFIG", "SET", "appendonly", "no").code == "ERR"
+        assert settings(cache) == [b"allkeys-s3fifo", b"no", b"everysec"]

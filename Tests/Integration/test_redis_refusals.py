@@ -112,9 +112,11 @@ def test_status_names_the_missing_commands_that_libraries_need_and_no_typing_mis
             assert b"unknown command" in redis.call(*words).text
         assert b"unknown subcommand" in redis.call("FUNCTION", "LOAD", "code").text
         assert isinstance(redis.call("EVAL", "return redis.call('DUMP', KEYS[1])", 1, "a"), Error)
+        assert redis.call("CLIENT", "TRACKING", "OFF") == OK and redis.call("CLIENT", "TRACKING", "ON").code == "ERR"
     assert send(node, "POST", "/db/17/pipeline", [["FCALL", "f", 0]]).status == 200
 
     told = tribe("status", "--url", f"http://127.0.0.1:{node.port}")
     assert told.returncode == 0 and not condition(node, "commands_refused")
-    assert ("Tribe lacks: BF.* in database 0 (2), FT.CREATE in database 0 (2), DUMP in database 0 (1), FCALL in "
-            "database 17 (1), FUNCTION LOAD in database 0 (1). ") in " ".join(told.stdout.split())
+    assert ("Tribe lacks: BF.* in database 0 (2), FT.CREATE in database 0 (2), CLIENT TRACKING in database 0 (1), "
+            "DUMP in database 0 (1), FCALL in database 17 (1), FUNCTION LOAD in database 0 (1). "
+            ) in " ".join(told.stdout.split())

@@ -36,7 +36,7 @@ WHOLE_DATABASE = ("keys", "scan", "randomkey", "dbsize", "flushall", "flushdb", 
 # HTTP has no commands of connections, and a request reaches one database only.
 REFUSALS_OVER_HTTP = (b"ERR Command is not available", b"ERR DB index is out of range")
 # A busy machine may cause these. The call is then made again, with new keys.
-PASSING = ("TRYAGAIN", "CLUSTERDOWN")
+PASSING = ("TRYAGAIN", "CLUSTERDOWN", "LOADING")
 PASSING_STATUSES = (503, 504)
 EVENTS = "text/event-stream"
 

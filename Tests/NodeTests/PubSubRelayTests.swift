@@ -17,25 +17,42 @@ import Testing
         PublishedMessage(channel: channel.utf8.span, payload: payload.utf8.span, budget: node.redis.pubsub.backlog)!
     }
 
-    @Test func messagesOfATurnLeaveTogetherForEachMemberInTheirOrder() throws {
-        let sent = Monitor<[PeerMessage]>([])
-        let members = ["n2", "n3"].compactMap { NodeID($0) }
-        let payloads =
-            ["", "short", String(repeating: "x", count: 100_000), "behind it"]
-            + Array(repeating: String(repeating: "y", count: 25_000), count: 5)
+    @Test func messagesOfATurnShareAFrameAndAQuestionAndKeepTheirOrder() {
+        let frames = Monitor<[(payloads: [String], channels: Int)]>([])
+        let counts = Monitor<[Int]>([])
+        let long = String(repeating: "x", count: 100_000)
+        let posts = [("a", ""), ("a", "short"), ("bb", "other"), ("a", long), ("ccc", "behind it")]
         loop.wait {
-            let relay = PubSubRelay(node, others: { members }, send: { messages in sent.withLock { $0 += messages } })
-            for payload in payloads { relay.post(message(payload)) }
+            let outbox = RelayOutbox(loop: loop) { messages, question, answer in
+                let payloads = messages.map { String(decoding: $0.payloadBytes, as: UTF8.self) }
+                frames.withLock { $0.append((payloads, question.channels.count)) }
+                answer(question.channels.map(\.count))
+            }
+            for (channel, payload) in posts {
+                outbox.post(message(payload, to: channel)) { count in counts.withLock { $0.append(count) } }
+            }
+            outbox.post(message("an event", to: "uncounted"), counted: nil)
         }
-        #expect(sent.wait { $0.count == 10 })
-        for member in members {
-            let frames = sent.now.filter { $0.to == member }
-            #expect(frames.allSatisfy { $0.type == .publish && $0.kind == .control })
-            let read = try frames.map { try PublishedFrame.decode($0.payload.span, budget: node.redis.pubsub.backlog) }
-            #expect(read.map(\.number) == Array(0..<5))
-            let found = read.flatMap(\.messages).map { String(decoding: $0.payloadBytes, as: UTF8.self) }
-            #expect(found == payloads)
-        }
+        #expect(counts.wait { $0 == [1, 1, 2, 1, 3] })
+        #expect(frames.now.map(\.payloads) == [["", "short", "other"], [long], ["behind it", "an event"]])
+        #expect(frames.now.map(\.channels) == [2, 1, 1])
+    }
+
+    @Test func aLateNodeIsAwaitedAgainOnlyAfterTenPunctualSeconds() {
+        let peer = NodeID("n2")!
+        var punctuality = PeerPunctuality()
+        func ask(at now: MonotonicTime) -> PeerPunctuality.Treatment { punctuality.beginQuestion(to: peer, now: now) }
+        #expect(ask(at: 0) == .awaited)
+        punctuality.noteEnd(of: peer, isAnswered: false, askedAt: 0, now: 250)
+        #expect([ask(at: 5_000), ask(at: 5_001)] == [.probed, .skipped])
+        punctuality.noteEnd(of: peer, isAnswered: false, askedAt: 5_000, now: 5_250)
+        #expect(ask(at: 15_000) == .probed)
+        punctuality.noteEnd(of: peer, isAnswered: true, askedAt: 15_000, now: 15_001)
+        #expect(ask(at: 15_250) == .awaited)
+
+        // Its link breaks, which says nothing about the next process there.
+        punctuality.noteEnd(of: peer, isAnswered: false, askedAt: 15_250, now: 15_260)
+        #expect((0...PeerPunctuality.openMax).count { _ in ask(at: 15_300) == .awaited } == PeerPunctuality.openMax)
     }
 
     @Test func aFrameThatWasOvertakenIsDropped() throws {

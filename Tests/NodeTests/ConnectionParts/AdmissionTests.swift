@@ -7,11 +7,11 @@ import Web
 struct AdmissionTests {
     @Test func staleInputSendsEveryCommandThroughTheFullCheck() {
         var admission = Admission()
-        admission.noteCaller(.anybody, isInputStale: true)
+        admission.noteCaller(.anybody, refusesWrites: true)
         #expect(admission.sufficientRoles == [])
-        admission.noteCaller(.anybody, isInputStale: false)
+        admission.noteCaller(.anybody, refusesWrites: false)
         #expect(admission.sufficientRoles == .everything)
-        admission.noteCaller(.stranger, isInputStale: false)
+        admission.noteCaller(.stranger, refusesWrites: false)
         #expect(admission.sufficientRoles == .open)
     }
 

@@ -24,6 +24,16 @@ struct ReplyOrderTests {
         #expect(output.remaining == 7 && order.heldBytes == 0 && !order.isPending)
     }
 
+    @Test mutating func anOutageKeepsItsPlaceButIsNotUnderWay() {
+        let numbers = [order.appendWaiting(), order.appendWaiting()]
+        order.holdOutage(.noPrimary, as: numbers[0])
+        #expect(order.hasOutages && order.waitingCount == 1)
+        fulfil(numbers[1], bytes: 5)
+        #expect(output.remaining == 0 && order.waitingCount == 0)
+        for (number, _) in order.takeOutages() { fulfil(number, bytes: 2) }
+        #expect(output.remaining == 7 && order.waitingCount == 0 && !order.hasOutages && !order.isPending)
+    }
+
     @Test mutating func aWriteCountsUntilNoReplyIsPending() {
         let numbers = [order.appendWaiting(), order.appendWaiting()]
         let areFirst = [order.noteWrite(), order.noteWrite()]

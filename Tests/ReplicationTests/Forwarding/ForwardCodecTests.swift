@@ -38,12 +38,13 @@ struct ForwardCodecTests {
 
     static func request(
         _ count: UInt64, acks: UInt8? = nil, isRead: Bool = false, kind: ForwardedWork.Kind = .commands,
-        hops: UInt8 = 2, after: RequestHead.Predecessor? = nil, _ bytes: [UInt8] = [1, 2, 3]
+        hops: UInt8 = 2, after: RequestHead.Predecessor? = nil, patience: Interval = 0, _ bytes: [UInt8] = [1, 2, 3]
     ) -> Sample {
         var head = RequestHead(
             partition: PartitionID(rawValue: 1_023), id: WriteID(high: .max, low: count), issuedAt: 1_700_000_000_000,
             deadline: 1_700_000_005_000, isRead: isRead, acks: acks, hops: hops)
         head.after = after
+        head.patience = patience
         return .request(ForwardNumber(loop: 3, count: count), head, kind, bytes)
     }
 
@@ -57,6 +58,8 @@ struct ForwardCodecTests {
         + ForwardRefusal.allCases.map { answer(4, .refused($0)) }
         + [
             request(8, after: RequestHead.Predecessor(id: WriteID(high: 1, low: 2), issuedAt: 3, deadline: 4)),
+            request(10, patience: 60_000),
+            request(11, after: .init(id: WriteID(high: 1, low: 2), issuedAt: 3, deadline: 4), patience: 1),
             answer(9, .early), answer(5, .reroute), answer(6, .done(WorkOutcome(bytes: []))),
             answer(7, .done(WorkOutcome(bytes: [9], holding: 3, wanted: 4, isPartial: true))),
         ]

@@ -94,19 +94,20 @@ class ForwarderBench: ForwarderHost, ReplicaService {
 
     func begin(
         _ partition: PartitionID = partition, isRead: Bool = false, isChange: Bool = false, key: UInt64? = nil,
-        acks: UInt8? = nil, hops: UInt8 = 0, bytes: Int = 10, time: Interval = 5_000
+        acks: UInt8? = nil, hops: UInt8 = 0, bytes: Int = 10, time: Interval = 5_000, isPatient: Bool = false
     ) -> [Event] {
         count += 1
         let work = Named(
             count, WorkTraits(isChange: isChange, byteCount: bytes, orderedKey: key, fitsLine: fitsLine), self)
         guard hops > 0 else {
-            forwarder.submit(partition, isRead: isRead, acks: acks, time: time, work)
+            forwarder.submit(partition, isRead: isRead, acks: acks, time: time, isPatient: isPatient, work)
             return events()
         }
         arriving = work
-        let head = RequestHead(
+        var head = RequestHead(
             partition: partition, id: WriteID(high: 2, low: UInt64(count)), issuedAt: moment.wall,
             deadline: moment.wall + time, isRead: isRead, acks: acks, hops: hops)
+        if isPatient { head.patience = ForwardDeadline.patience }
         let number = ForwardNumber(loop: 0, count: UInt64(count))
         return receive(from: Self.asker) { ForwardCodec.write(number, head, .commands, to: &$0) { _ in } }
     }
@@ -140,6 +141,11 @@ class ForwarderBench: ForwarderHost, ReplicaService {
 
     func lose(_ peer: NodeID) -> [Event] {
         forwarder.handleLinkLost(peer)
+        return events()
+    }
+
+    func link(_ linked: [ForwardPeers.Peer], absent: [NodeID] = []) -> [Event] {
+        forwarder.adopt(ForwardPeers(linked: linked, absent: absent))
         return events()
     }
 

@@ -42,9 +42,18 @@ struct ForwarderFaultTests {
         #expect(bench.changeRoute(to: nil) == [.execute(1)])
     }
 
-    @Test(arguments: [StructureAccess.noMajority, .copiesMissing])
-    func withoutTheLeaseOnlyOtherWorkRuns(access: StructureAccess) {
-        let bench = unsure(access)
+    /// Cache rule 44.
+    @Test(arguments: [true, false]) func aRefusalUnderAVeilNamesTheAbsentNodes(isPeerCurrent: Bool) {
+        let bench = unsure(.open)
+        bench.certainty = .veiled
+        _ = bench.link([.init(ForwarderBench.asker, isCurrent: isPeerCurrent)], absent: [ForwarderBench.c])
+        #expect(bench.begin(isChange: true) == [.finish(1, .copiesMissing([ForwarderBench.c]))])
+        _ = bench.begin(isChange: true, hops: 1)
+        #expect(bench.answers == [.refused(isPeerCurrent ? .copiesMissing : .late)])
+    }
+
+    @Test func withoutTheLeaseOnlyOtherWorkRuns() {
+        let bench = unsure(.noMajority)
         #expect(bench.begin(isChange: true) == [.finish(1, .unanswered(mayStand: false))])
         #expect(bench.begin(isChange: true, hops: 1) == [.finish(2, .answered(.refused(.late)))])
         bench.needsContents = false

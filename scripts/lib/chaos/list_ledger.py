@@ -19,7 +19,7 @@ def outcome_of(reply: object) -> Outcome:
         return Outcome.DONE
     if b"may have taken effect" in reply.text.lower():
         return Outcome.UNKNOWN
-    return Outcome.REFUSED if reply.code in ("CLUSTERDOWN", "TRYAGAIN") else Outcome.WRONG
+    return Outcome.REFUSED if reply.code in ("CLUSTERDOWN", "LOADING", "TRYAGAIN") else Outcome.WRONG
 
 
 @dataclass

@@ -22,7 +22,7 @@ package actor RedisService: NodeService {
     nonisolated let connections = SharedCount()
     var cluster: NodeCluster { LoopParts.of(loop).nodeCluster }
     /// Messages from and to subscribers on other nodes.
-    private(set) lazy var relay = makeRelay()
+    private(set) lazy var relay = PubSubRelay(cluster)
 
     var recentRefusals = RecentRefusals()
     var endedScripts = RecentRefusals()
@@ -36,7 +36,7 @@ package actor RedisService: NodeService {
     private var isStopped = false
 
     package static let settings = [KeyEventSwitch.setting]
-    package static let questions: [PeerQuestion] = [.subscribers, .slowCommands]
+    package static let questions: [PeerQuestion] = [.subscribers, .receivers, .slowCommands]
     package static let messages: [FrameType] = [.publish]
 
     package static let routes: [APIRoute] = upstashRoutes + [SlowCommands.route]
@@ -61,14 +61,6 @@ package actor RedisService: NodeService {
     }
 
     package nonisolated func attach(to parts: LoopParts) -> (any LoopPart)? { LoopRedis(parts) }
-
-    private func makeRelay() -> PubSubRelay {
-        PubSubRelay(cluster.node) { [unowned self] in
-            cluster.view.snapshot.links.keys.sorted()
-        } send: { [unowned self] in
-            cluster.send($0)
-        }
-    }
 
     package func adopt(_ settings: NodeSettings) {
         pubsub.backlog.bytesMax = settings.pushBacklogMax
@@ -123,6 +115,7 @@ package actor RedisService: NodeService {
         _ question: PeerQuestion, _ payload: [UInt8], from peer: PeerIdentity,
         completion: @escaping @Sendable ([UInt8]) -> Void
     ) {
+        guard question != .receivers else { return completion(answerReceivers(payload)) }
         loop.run { [node = cluster.node] in
             completion(
                 question == .slowCommands ? await SlowCommands.json(of: node) : await self.answerSubscribers(payload))

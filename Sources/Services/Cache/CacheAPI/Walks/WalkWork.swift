@@ -174,6 +174,17 @@ package struct WalkWork: CoordinatedWork {
         return WalkAnswer(rows: rows, next: next, entries: entries)
     }
 
+    /// A step of `KeyspaceWalk.scan` in a durable database. Its cursor is that of a `ClusterWalk`, so it is valid at
+    /// any node.
+    package static func scan(
+        _ shard: isolated CacheShard, _ database: DatabaseID, in partition: PartitionID, _ filter: KeyFilter,
+        from cursor: ScanCursor, entriesMax: Int
+    ) -> (findings: WalkFindings, next: ScanCursor?) {
+        let answer = listEntries(partition, database, filter, from: cursor.hash, entriesMax: entriesMax, on: shard)
+        let next = answer.next.map { ScanCursor(partition: Int(partition.rawValue), hash: $0) }
+        return (WalkFindings(rows: answer.rows, shown: answer.count), next)
+    }
+
     private static func listEntries(
         _ partition: PartitionID, _ database: DatabaseID, _ filter: KeyFilter, from hash: UInt32, entriesMax: Int,
         on shard: isolated CacheShard

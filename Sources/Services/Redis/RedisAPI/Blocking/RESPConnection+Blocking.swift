@@ -25,7 +25,7 @@ extension RESPConnection {
             session.latestAt = connection.loop.monotonicNow
             let reply = charged(found, of: command)
             if case .error(let error) = reply { noteFailure(error, of: call.row) }
-            answerAwaited { $0.write(reply) }
+            answerAwaited(with: reply, hasEffects: command.hasEffects)
         }
         blocked = (started, queued)
         wait { _ in started.start() }

@@ -31,7 +31,7 @@ enum Flush {
         }
     }
 
-    private static func check(_ arguments: Arguments) throws(CommandError) {
+    static func check(_ arguments: Arguments) throws(CommandError) {
         guard arguments.count > 1 else { return }
         guard arguments.count == 2, arguments.has("async", at: 1) || arguments.has("sync", at: 1) else { throw .syntax }
     }

@@ -146,8 +146,18 @@ extension [QueuedCommand] {
         "flushdb", "flushall",
     ]
 
+    /// Whether the commands that reach keys were all sent in one database, and none of them reaches another.
+    var areInOneDatabase: Bool {
+        let commands = lazy.filter { $0.command.isKeyed || $0.command.asksEveryNode }
+        let database = commands.first?.database
+        return commands.allSatisfy {
+            $0.database == database && $0.command !== TransferCommands.inSteps
+                && ($0.command.isKeyed || WholeDatabase.covers($0))
+        }
+    }
+
     /// Whether a transaction of these commands may be divided by partition. Caches wrap their bulk reads and writes in
-    /// MULTI without needing it. An unspread database divides only at commands such as DBSIZE.
+    /// MULTI without needing it. An unspread database divides only at commands such as FLUSHALL.
     var mayRunInParts: Bool {
         let commands = lazy.filter { $0.command.isKeyed || $0.command.asksEveryNode }
         guard let database = commands.first?.database else { return true }

@@ -17,6 +17,7 @@ final class PubSubHub: @unchecked Sendable {
     let loop: EventLoop
     private let subscriptions: Locked<Subscriptions>
     private var subscribers: [SubscriberID: any Subscriber] = [:]
+    private let outbox: RelayOutbox
     private var outputs: [SubscriberID: PushOutput] = [:]
     /// The subscriptions that this loop has reported to `DeafSubscriptions`.
     private var deaf: Set<Subscription> = []
@@ -43,6 +44,7 @@ final class PubSubHub: @unchecked Sendable {
         self.node = node
         redis = node.redis
         self.loop = loop
+        outbox = RelayOutbox(loop: loop, send: redis.sendToPeers)
         subscriptions = redis.pubsub.tables[loop.index]
     }
 
@@ -155,17 +157,23 @@ extension PubSubHub {
     typealias Receipt = Result<Int, CommandError>
 
     /// Delivers `message` on every loop and sends it to the other nodes. Calls `completion` once on this loop, possibly
-    /// before returning, with the number of receivers on this node.
-    func publish(_ message: PublishedMessage, completion: @escaping @Sendable (Receipt) -> Void) {
+    /// before returning, with the number of receivers. Those of other nodes count only with `countsPeers`.
+    func publish(_ message: PublishedMessage, countsPeers: Bool, completion: @escaping @Sendable (Receipt) -> Void) {
         loop.assertInLoop()
         statistics.messages &+= 1
-        let others = redis.pubsub.subscribedLoops(besides: loop.index)
         let receipt = deliver(message)
-        if case .success = receipt { sendToPeers(message) }
-        guard !others.isEmpty else { return completion(receipt) }
-        let collected = Collected<Receipt>(from: others.count) { receipts in
+        guard case .success(let own) = receipt else { return completion(receipt) }
+        let others = redis.pubsub.subscribedLoops(besides: loop.index)
+        let asksPeers = countsPeers && hasPeers
+        if !asksPeers { sendToPeers(message) }
+        guard !others.isEmpty else {
+            return asksPeers ? outbox.post(message) { completion(.success(own + $0)) } : completion(receipt)
+        }
+
+        let collected = Collected<Receipt>(from: others.count + (asksPeers ? 1 : 0)) { receipts in
             completion(Self.sum([receipt] + receipts))
         }
+        if asksPeers { outbox.post(message) { collected.add([.success($0)]) } }
         for other in others {
             let other = node.loopSet.loops[other]
             let callerLoop = loop
@@ -176,10 +184,10 @@ extension PubSubHub {
         }
     }
 
-    /// Sends the message to the other nodes. Their receivers are not counted.
+    private var hasPeers: Bool { LoopParts.of(loop).cluster.view.snapshot.members.count > 1 }
+
     private func sendToPeers(_ message: PublishedMessage) {
-        guard LoopParts.of(loop).cluster.view.snapshot.members.count > 1 else { return }
-        redis.pubsub.dispatch(message, to: redis.loop) { [redis] in redis.assumeIsolated { $0.relay.post(message) } }
+        if hasPeers { outbox.post(message, counted: nil) }
     }
 
     /// Publishes a message without counting its receivers. Loops that are too far behind miss it.
@@ -193,7 +201,7 @@ extension PubSubHub {
         _ = deliver(message)
         for other in redis.pubsub.subscribedLoops(besides: loop.index) {
             let other = node.loopSet.loops[other]
-            redis.pubsub.dispatch(message, to: other) { _ = PubSubHub.of(other).deliver(message) }
+            redis.pubsub.dispatch(byteCount: message.byteCount, to: other) { _ = PubSubHub.of(other).deliver(message) }
         }
     }
 

@@ -9,53 +9,62 @@ import Reactor
 /// do not announce their subscriptions, because the announcement would be too late for the first message after a
 /// SUBSCRIBE. A member that reads too slowly loses messages, like a disconnected subscriber.
 final class PubSubRelay {
-    private let node: NodeContext
-    private let others: () -> [NodeID]
-    private let send: ([PeerMessage]) -> Void
-    /// The messages published in this turn.
-    private var outbox = PublishedFrame(number: 0)
-    private var isEnding = false
+    /// Unowned, because the cluster outlives the services.
+    private unowned let cluster: NodeCluster
+    private var frameNumber: UInt64 = 0
+    private var punctuality = PeerPunctuality()
     /// The latest frame number from each member's current boot. A frame with a lower number was overtaken while a link
     /// was replaced. It is dropped, so that subscribers never see messages out of order.
     private var heard: [NodeID: (boot: BootID, number: UInt64)] = [:]
 
-    private var loop: EventLoop { node.loopSet.loops[0] }
+    private var loop: EventLoop { cluster.loop }
 
-    /// `others`: members that are linked.
-    init(_ node: NodeContext, others: @escaping () -> [NodeID], send: @escaping ([PeerMessage]) -> Void) {
-        self.node = node
-        self.others = others
-        self.send = send
-    }
+    init(_ cluster: NodeCluster) { self.cluster = cluster }
 
     // MARK: To others
 
-    /// Queues a message, to be sent at the end of the turn.
-    func post(_ message: PublishedMessage) {
-        guard PublishedFrame.size(of: message) <= PublishedFrame.bytesMax else { return }
-        if !outbox.hasRoom(for: message) { flush() }
-        outbox.append(message)
-        guard !isEnding else { return }
-        isEnding = true
-        loop.atEndOfTurn { [self] in
-            isEnding = false
-            flush()
+    /// Sends messages that fit one frame. `completion` gets the receivers of each of the question's channels.
+    func send(
+        _ messages: [PublishedMessage], asking question: SubscriberQuestion,
+        completion: @escaping @Sendable ([Int]) -> Void
+    ) {
+        loop.assertInLoop()
+        let peers = cluster.view.snapshot.links.keys.sorted()
+        // The question goes first, or a subscriber that leaves on getting its message would not be counted.
+        if !question.channels.isEmpty {
+            ask(peers.filter(cluster.view.snapshot.speaksLatest), question, completion: completion)
         }
+
+        var frame = PublishedFrame(number: frameNumber)
+        frameNumber += 1
+        for message in messages { frame.append(message) }
+        cluster.send(peers.map { PeerMessage(.publish, frame.bytes, to: $0) })
     }
 
-    private func flush() {
-        loop.assertInLoop()
-        guard !outbox.isEmpty else { return }
-        let payload = outbox.bytes
-        outbox = PublishedFrame(number: outbox.number + 1)
-        send(others().map { PeerMessage(.publish, payload, to: $0) })
+    private func ask(_ peers: [NodeID], _ question: SubscriberQuestion, completion: @escaping @Sendable ([Int]) -> Void)
+    {
+        let askedAt = MonotonicClock.now
+        let treatments = peers.map { punctuality.beginQuestion(to: $0, now: askedAt) }
+        let answers = Collected<[Int]>(from: treatments.count { $0 == .awaited }) { answers in
+            completion(answers.reduce(question.channels.map { _ in 0 }) { zip($0, $1).map(+) })
+        }
+
+        let bytes = question.bytes(of: Array(question.channels.indices))
+        for (peer, treatment) in zip(peers, treatments) where treatment != .skipped {
+            cluster.ask(peer, .receivers, bytes, time: PeerPunctuality.answerTime) { [self] answer in
+                punctuality.noteEnd(of: peer, isAnswered: answer != nil, askedAt: askedAt, now: MonotonicClock.now)
+                guard treatment == .awaited else { return }
+                let counts = answer.flatMap(SubscriberQuestion.counts)
+                answers.add(counts.flatMap { $0.count == question.channels.count ? [$0] : nil } ?? [])
+            }
+        }
     }
 
     // MARK: From others
 
     func handleFrame(_ payload: [UInt8], from peer: PeerIdentity) {
         loop.assertInLoop()
-        let budget = node.redis.pubsub.backlog
+        let budget = cluster.node.redis.pubsub.backlog
         guard let (number, messages) = try? PublishedFrame.decode(payload.span, budget: budget) else { return }
         if let last = heard[peer.id], last.boot == peer.boot, last.number >= number { return }
         heard[peer.id] = (peer.boot, number)
@@ -70,35 +79,23 @@ final class PubSubRelay {
 /// such a frame as malformed, instead of giving the message to the wrong subscribers. So the two kinds of message never
 /// share a frame.
 struct PublishedFrame {
-    let number: UInt64
     private var writer: WireWriter
-    private var isSharded = false
     private static let headerSize = 8
     private static let shardedBit: UInt32 = 1 << 31
 
-    /// Messages share a frame only up to this size, so that the frame is sent in one piece.
-    private static let gatheredMax = 60 << 10
     static var bytesMax: Int { PeerMessage.bytesMax(.publish) - headerSize }
 
     init(number: UInt64) {
-        self.number = number
         writer = WireWriter(capacity: 256)
         writer.append(number)
     }
 
     var bytes: [UInt8] { writer.bytes }
 
-    var isEmpty: Bool { writer.bytes.count == Self.headerSize }
-
-    static func size(of message: PublishedMessage) -> Int { 8 + message.channel.count + message.payloadCount }
-
-    func hasRoom(for message: PublishedMessage) -> Bool {
-        isEmpty || (message.isSharded == isSharded && writer.bytes.count + Self.size(of: message) <= Self.gatheredMax)
-    }
+    static func size(of message: PublishedMessage) -> Int { 8 + message.byteCount }
 
     mutating func append(_ message: PublishedMessage) {
-        isSharded = message.isSharded
-        writer.append(UInt32(message.channel.count) | (isSharded ? Self.shardedBit : 0))
+        writer.append(UInt32(message.channel.count) | (message.isSharded ? Self.shardedBit : 0))
         writer.append(UInt32(message.payloadCount))
         writer.append(raw: message.channel)
         switch message.payload {

@@ -77,17 +77,21 @@ final class PubSubState: Sendable {
         return true
     }
 
-    /// Calls `take` on `loop` to handle the message. Drops the message if that loop is too far behind.
-    func dispatch(_ message: PublishedMessage, to loop: EventLoop, _ take: @escaping @Sendable () -> Void) {
-        guard !loop.isInLoop else { return take() }
+    /// Calls `take` on `loop` to handle messages of this size. Returns false instead if that loop is too far behind.
+    @discardableResult
+    func dispatch(byteCount bytes: Int, to loop: EventLoop, _ take: @escaping @Sendable () -> Void) -> Bool {
+        guard !loop.isInLoop else {
+            take()
+            return true
+        }
         let underWay = messagesUnderWay[loop.index]
-        guard underWay.value <= Self.messagesUnderWayMax else { return }
-        let bytes = message.channel.count + message.payloadCount
+        guard underWay.value <= Self.messagesUnderWayMax else { return false }
         underWay.add(bytes)
         loop.execute {
             underWay.add(-bytes)
             take()
         }
+        return true
     }
 
     func receivedLines(_ bytes: Int, on loop: Int) { linesUnderWay[loop].add(-bytes) }

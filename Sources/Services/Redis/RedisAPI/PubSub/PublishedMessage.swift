@@ -51,6 +51,8 @@ struct PublishedMessage: Sendable {
         }
     }
 
+    var byteCount: Int { channel.count + payloadCount }
+
     var payloadCount: Int {
         switch payload {
         case .bytes(let bytes): bytes.count

@@ -2,7 +2,8 @@ import Cluster
 import Host
 import Reactor
 
-/// Asks how many clients of a node have subscribed to each of some channels.
+/// Asks how many clients of a node have subscribed to each of some channels. As `PeerQuestion.receivers`, it also
+/// counts the patterns that match.
 ///
 ///     question: sharded 1 | count 4 | for each channel: length 4, name
 ///     answer:   count 4 | for each channel: subscribers 4
@@ -11,7 +12,7 @@ struct SubscriberQuestion: Sendable {
     let isSharded: Bool
 
     /// The limit on the channel bytes in one message. No client can subscribe to a single name that exceeds it.
-    private static let bytesMax = 48 << 10
+    static let bytesMax = 48 << 10
 
     /// The indexes of the channels, in groups that each fit one message.
     fileprivate var pages: [[Int]] {
@@ -28,15 +29,21 @@ struct SubscriberQuestion: Sendable {
         return pages
     }
 
-    fileprivate func bytes(of page: [Int]) -> [UInt8] {
+    func bytes(of page: [Int]) -> [UInt8] {
         var writer = WireWriter()
         writer.append(isSharded)
         writer.append(list: page) { $0.append(data: channels[$1]) }
         return writer.bytes
     }
 
+    fileprivate static func answer(_ counts: [Int]) -> [UInt8] {
+        var writer = WireWriter()
+        writer.append(list: counts) { $0.append(UInt32(clamping: $1)) }
+        return writer.bytes
+    }
+
     /// Returns nil for an answer that is empty or malformed.
-    fileprivate static func counts(in answer: [UInt8]) -> [Int]? {
+    static func counts(in answer: [UInt8]) -> [Int]? {
         var reader = WireReader(answer.span)
         return try? reader.list(max: bytesMax) { reader throws(WireFault) in Int(try reader.number(UInt32.self)) }
     }
@@ -59,10 +66,14 @@ extension RedisService {
 
     func answerSubscribers(_ payload: [UInt8]) async -> [UInt8] {
         guard let question = try? SubscriberQuestion(payload) else { return [] }
-        let counts = await ownCounts(question)
-        var writer = WireWriter()
-        writer.append(list: counts) { $0.append(UInt32(clamping: $1)) }
-        return writer.bytes
+        return SubscriberQuestion.answer(await ownCounts(question))
+    }
+
+    /// Counts at once, because the messages follow the question.
+    func answerReceivers(_ payload: [UInt8]) -> [UInt8] {
+        guard let question = try? SubscriberQuestion(payload) else { return [] }
+        return SubscriberQuestion.answer(
+            question.channels.map { (try? pubsub.countReceivers(of: $0.span, isSharded: question.isSharded)) ?? 0 })
     }
 
     private func ownCounts(_ question: SubscriberQuestion) async -> [Int] {

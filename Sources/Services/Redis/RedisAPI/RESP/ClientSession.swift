@@ -29,6 +29,8 @@ final class ClientSession: @unchecked Sendable {
     var leavesNoTrace = false
     /// Set by READONLY: any copy on this node may answer reads.
     var readsCopies = false
+    /// It has asked for the map of slots, as a client of Redis Cluster does.
+    var isClusterClient = false
     /// The number that the client or its token has chosen.
     private(set) var number = DatabaseNumber.zero
     /// The database that `number` selects.
@@ -171,6 +173,9 @@ struct WatchedKeys: Sendable {
     /// Limits on the watched keys, since they stay in memory until EXEC.
     static let countMax = 1 << 16
     static let bytesMax = 8 << 20
+
+    /// Nothing here can stop the next EXEC.
+    var isUnused: Bool { keys.isEmpty && !isIncomplete && !isVoid }
 
     mutating func voidIfMoving() {
         if keys.contains(where: { DatabaseID(of: $0.key.span).oldNumber.isOld }) { isVoid = true }

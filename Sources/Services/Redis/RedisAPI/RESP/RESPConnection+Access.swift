@@ -23,6 +23,8 @@ extension RESPConnection {
         // A transaction is refused as a whole, at EXEC.
         if session.transaction == nil,
             refusesForAge(mayWrite: (try? CommandTable.resolve(command, arguments))?.mayWrite == true, row: row)
+                || refusesAfterLoading(
+                    hasEffects: (try? CommandTable.resolve(command, arguments))?.hasEffects == true, row: row)
         {
             return false
         }
@@ -71,7 +73,9 @@ extension RESPConnection {
         }
     }
 
-    func updateSufficientRoles() { admission.noteCaller(session.caller, isInputStale: staleness.isStale) }
+    func updateSufficientRoles() {
+        admission.noteCaller(session.caller, refusesWrites: staleness.isStale || burst.refusal != nil)
+    }
 
     /// Rechecks the caller after the tokens have changed. If its token is gone, the client becomes unauthenticated and
     /// loses its transaction. If it may no longer receive its messages, the connection closes.

@@ -90,6 +90,20 @@ extension RESPConnection: Subscriber {
         throw CommandError("ERR Command not allowed inside a transaction")
     }
 
+    /// Runs a short PUBLISH. Its message must not overtake the client's earlier commands, whose changes a subscriber
+    /// would look for, but it need not wait for the counts of earlier messages. Returns false if it has to wait.
+    func publish(_ call: CommandCall, _ arguments: Arguments) -> Bool {
+        guard order.waitingCount == publishCount else { return false }
+        let tag = Self.tag(of: order.appendWaiting(), row: call.row)
+        publishCount += 1
+        PubSubCommands.publish(arguments, on: executor.part.pubsub) { [self] reply in
+            publishCount -= 1
+            let error: CommandError? = if case .error(let error) = reply { error } else { nil }
+            handleReply(tag, error: error, copied: 0) { RESPWriter($0, mode.version).write(reply) }
+        }
+        return true
+    }
+
     /// Silently ends subscriptions and MONITOR, when the connection is closed or reset.
     func leavePubSub() {
         guard pushes != nil else { return }

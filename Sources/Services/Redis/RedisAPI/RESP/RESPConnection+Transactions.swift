@@ -103,10 +103,7 @@ extension RESPConnection {
         session.watched = WatchedKeys()
         let exec = server.executor.redis.pubsub.hasMonitors ? ArgumentList(arguments) : nil
         // The client's permissions may have changed since it queued the commands.
-        let isForbidden = transaction.commands.contains {
-            session.caller.refusal(of: $0.command, $0.list.arguments, in: $0.database) != nil
-        }
-        guard !isBroken, !isForbidden else {
+        guard !isBroken, session.caller.mayRun(transaction.commands) else {
             showToMonitors([], exec: exec, isDone: false)
             throw .execAborted
         }
@@ -114,27 +111,28 @@ extension RESPConnection {
             showToMonitors([], exec: exec, isDone: false)
             return replyInTurn { $0.nullArray() }
         }
-        guard !refusesForAge(mayWrite: transaction.commands.contains(where: \.command.mayWrite), row: row) else {
-            return showToMonitors([], exec: exec, isDone: false)
-        }
+        let hasEffects = transaction.commands.haveEffects
+        guard !refusesForAge(mayWrite: transaction.commands.contains(where: \.command.mayWrite), row: row),
+            !refusesAfterLoading(hasEffects: hasEffects, row: row)
+        else { return showToMonitors([], exec: exec, isDone: false) }
 
+        if hasEffects { burst.noteWrite() }
         wait { connection in
             connection.executor.transact(transaction.commands, watched, Requester(connection.session)) {
                 outcome, times in
                 let isDone = if case .done = outcome { true } else { false }
                 connection.showToMonitors(transaction.commands, exec: exec, isDone: isDone)
-                if case .done(let replies, _) = outcome {
-                    connection.recordTransaction(transaction.commands, replies, times)
-                }
-                if case .refused(let error) = outcome { connection.leaveIfOutage(error) }
-                connection.answerAwaited { writer in
-                    switch outcome {
-                    case .done(let replies, let charge):
+                switch outcome {
+                case .done(let replies, let charge):
+                    connection.recordTransaction(transaction.commands, replies, times: times)
+                    connection.answerAwaited { writer in
                         connection.replyCharge.takeOver(charge)
                         writer.write(.array(replies))
-                    case .watchedKeyChanged: writer.nullArray()
-                    case .refused(let error): writer.error(error.text)
                     }
+                case .watchedKeyChanged: connection.answerAwaited { $0.nullArray() }
+                case .refused(let error):
+                    connection.leaveIfOutage(error)
+                    connection.answerAwaited(with: .error(error), hasEffects: hasEffects)
                 }
             }
         }
@@ -165,7 +163,13 @@ extension RESPConnection {
         if error.isClusterFault, hasInputWaiting { session.watched.isIncomplete = true }
         executor.noteRefusal(error, afterWatchIn: session.database)
         leaveIfOutage(error)
-        answerAwaited { $0.error(error.text) }
+        answerAwaited(with: .error(error), hasEffects: false)
+    }
+}
+
+extension Caller {
+    func mayRun(_ sent: [QueuedCommand]) -> Bool {
+        sent.allSatisfy { refusal(of: $0.command, $0.list.arguments, in: $0.database) == nil }
     }
 }
 

@@ -3,14 +3,17 @@ import CacheEngine
 import Cluster
 import Reactor
 import RedisCommands
+import Web
 
-/// Commands about all keys, for a script that reaches the whole database. Unlike `KeySearch`, it never yields the loop.
+/// Commands about all keys, for a script or a transaction that reaches the whole database. Unlike `KeySearch`, it never
+/// yields the loop.
 struct ScriptSearch {
     /// The shards that hold the database, in loop order.
     let shards: [CacheShard]
     let database: DatabaseID
-    /// Says when the script's time is up. The runner then replaces whatever error the search has thrown.
-    let host: any LuaHost
+    var permitted: NamePatterns?
+    /// Says when the time is up. The search then throws `scriptKilled`, which its caller replaces.
+    let mustEnd: () -> Bool
 
     enum Kind { case keys, scan, size }
 
@@ -25,6 +28,17 @@ struct ScriptSearch {
                 shards.reduce(0) { sum, shard in sum + shard.assumeIsolated { [database] in $0.entries(of: database) } }
             )
         }
+    }
+
+    /// Nil only if the database has no keys.
+    func firstKey() throws(CommandError) -> Reply? {
+        var position = Optional(KeyspacePosition(loop: 0, cursor: .start))
+        while let start = position {
+            let found = try search(KeyFilter(), from: start, count: 1)
+            if let name = found.names.first { return name }
+            position = found.next
+        }
+        return nil
     }
 
     private func keys(_ words: Arguments) throws(CommandError) -> Reply {
@@ -45,15 +59,21 @@ struct ScriptSearch {
     private func search(
         _ filter: KeyFilter, from start: KeyspacePosition, count: Int
     ) throws(CommandError) -> (names: [Reply], next: KeyspacePosition?) {
+        var filter = filter
+        filter.permitted = permitted
         var names: [Reply] = []
         var next = Optional(start)
         var shown = 0
         var bytes = 0
         while let position = next, shown < count, bytes < KeyspaceCommands.keysBytesMax {
-            guard !host.mustEnd else { throw .scriptKilled }
+            guard !mustEnd() else { throw .scriptKilled }
             let limits = ScanLimits(entries: min(count - shown, WalkWork.entriesMax), visits: Self.stepVisits)
-            let step = shards[position.loop].assumeIsolated { [database] in
-                KeyspaceWalk.scan($0, database, filter, from: position.cursor, limits)
+            let step = shards[position.loop].assumeIsolated { [database, filter] shard in
+                guard let partition = database.partition else {
+                    return KeyspaceWalk.scan(shard, database, filter, from: position.cursor, limits)
+                }
+                return WalkWork.scan(
+                    shard, database, in: partition, filter, from: position.cursor, entriesMax: limits.entries)
             }
             let following =
                 position.loop + 1 < shards.count ? KeyspacePosition(loop: position.loop + 1, cursor: .start) : nil
@@ -70,7 +90,7 @@ struct ScriptSearch {
 
     private func matches(_ name: [UInt8], _ filter: KeyFilter) throws(CommandError) -> Bool {
         var attempt = GlobPattern.Attempt()
-        while !host.mustEnd {
+        while !mustEnd() {
             var work = KeyspaceWalk.compareMax
             if let isMatch = filter.matches(name.span, &attempt, work: &work) { return isMatch }
         }

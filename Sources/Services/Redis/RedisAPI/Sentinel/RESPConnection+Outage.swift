@@ -56,5 +56,5 @@ extension RESPConnection {
 }
 
 extension CommandError {
-    fileprivate var isUnanswered: Bool { self == .outcomeUnknown || text.hasPrefix("CLUSTERDOWN ") }
+    fileprivate var isUnanswered: Bool { self == .outcomeUnknown || kind == .unavailable }
 }

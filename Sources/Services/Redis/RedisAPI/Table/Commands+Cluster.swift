@@ -79,6 +79,7 @@ enum ClusterCommands {
     }
 
     static let slots: LocalHandler = { context, _ in
+        context.client?.isClusterClient = true
         let nodes = ClusterNode.serving(view(context)).map { node in
             Reply.array([.text(node.host), .integer(node.port), .text(node.id), .array([])])
         }
@@ -86,6 +87,7 @@ enum ClusterCommands {
     }
 
     static let shards: LocalHandler = { context, _ in
+        context.client?.isClusterClient = true
         let nodes = ClusterNode.serving(view(context)).map { node in
             Reply.map([
                 .text("id"), .text(node.id), .text("port"), .integer(node.port), .text("ip"), .text(node.host),

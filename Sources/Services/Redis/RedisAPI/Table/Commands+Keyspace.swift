@@ -85,15 +85,6 @@ enum KeyspaceCommands {
             .integer(try await context.node.totalEntries(of: context.database, callerLoop: context.loop))
         }
     }
-
-    /// DBSIZE as a part of a `DurableBatch`. Its key is the database's empty name.
-    static let durableSize = Command(
-        "durable-dbsize", arity: 2, [.readonly, .fast], keys: .one, roles: [], .generic, since: "", complexity: "O(1)",
-        "",
-        .keyed { keys, arguments throws(CommandError) in
-            guard let keyspace = keys as? ShardKeyspace else { throw .syntax }
-            return .integer(keyspace.entries(of: DatabaseID(of: arguments[1])))
-        })
 }
 
 /// The words of a SCAN.

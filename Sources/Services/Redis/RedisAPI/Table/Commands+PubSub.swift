@@ -11,7 +11,7 @@ extension CommandTable {
             reach: .channels(.one), .pubsub, since: "2.0.0",
             complexity: "O(N+M), N subscribers of the channel and M patterns",
             "Sends a message and returns the number of receivers.",
-            .node(PubSubCommands.publish)),
+            .node(PubSubCommands.handler)),
         Command(
             "subscribe", arity: -2, [.pubsub, .noScript, .loading, .stale, .connection, .whileSubscribed], roles: .read,
             reach: .channels(.all), concession: .sentinelChannels, .pubsub,
@@ -35,7 +35,7 @@ extension CommandTable {
         Command(
             "spublish", arity: 3, [.pubsub, .loading, .stale, .fast, .mayReplicate], inScripts: .publish, roles: .write,
             reach: .channels(.one), .pubsub, since: "7.0.0", complexity: "O(N), N subscribers of the channel",
-            "Sends a message to a sharded channel.", .node(PubSubCommands.publish)),
+            "Sends a message to a sharded channel.", .node(PubSubCommands.handler)),
         Command(
             "ssubscribe", arity: -2, [.pubsub, .noScript, .loading, .stale, .connection, .whileSubscribed],
             roles: .read, reach: .channels(.all), .pubsub, since: "7.0.0", complexity: "O(N), N channels",
@@ -83,13 +83,24 @@ extension CommandTable {
     ]
 }
 
+extension Command {
+    var isPublish: Bool { if case .publish = inScripts { true } else { false } }
+}
+
 extension CommandError {
     static let reservedChannel = CommandError("ERR only the node itself may publish on the channels of Sentinel")
 }
 
 enum PubSubCommands {
-    static let publish: NodeHandler = { context, list, completion in
-        let arguments = list.arguments
+    static let handler: NodeHandler = { context, list, completion in
+        publish(list.arguments, on: PubSubHub.of(context.loop), completion: completion)
+    }
+
+    /// PUBLISH or SPUBLISH. Without `countsPeers`, the reply counts only this node's receivers.
+    static func publish(
+        _ arguments: Arguments, on hub: PubSubHub, countsPeers: Bool = true,
+        completion: @escaping @Sendable (Reply) -> Void
+    ) {
         let limits = Subscriptions.Limits()
         guard arguments[1].count <= limits.channelLengthMax else {
             return completion(.error(CommandError(.nameTooLong, limits)))
@@ -97,9 +108,9 @@ enum PubSubCommands {
         guard !SentinelEvents.isReserved(arguments[1]) else { return completion(.error(.reservedChannel)) }
         let message = PublishedMessage(
             channel: arguments[1], payload: arguments[2], isSharded: arguments.has("spublish", at: 0),
-            budget: context.node.redis.pubsub.backlog)
+            budget: hub.redis.pubsub.backlog)
         guard let message else { return completion(.error(.outOfMemory)) }
-        PubSubHub.of(context.loop).publish(message) { receipt in
+        hub.publish(message, countsPeers: countsPeers) { receipt in
             switch receipt {
             case .success(let count): completion(.integer(count))
             case .failure(let error): completion(.error(error))

@@ -3,7 +3,7 @@ import Web
 /// How much of the access check a Redis connection's next command may skip.
 ///
 /// Invariant: `sufficientRoles` is empty unless the caller's roles alone decide. So a token that is not
-/// `isPlain`, and stale input, send every command through the full check.
+/// `isPlain`, and input whose writes are refused, send every command through the full check.
 struct Admission {
     private(set) var sufficientRoles = Roles.everything
     /// The postponed command has already been charged to the token's rate limit.
@@ -11,9 +11,9 @@ struct Admission {
     /// The decoder has the limits for unauthenticated clients. They stay until the command that logs in has ended.
     private(set) var isLimitedAsStranger = false
 
-    mutating func noteCaller(_ caller: Caller, isInputStale: Bool) {
+    mutating func noteCaller(_ caller: Caller, refusesWrites: Bool) {
         switch caller {
-        case _ where isInputStale: sufficientRoles = []
+        case _ where refusesWrites: sufficientRoles = []
         case .anybody: sufficientRoles = .everything
         case .stranger: sufficientRoles = .open
         case .token(let token): sufficientRoles = token.isPlain ? token.roles : []

@@ -9,6 +9,7 @@ struct PipelineBatches {
         let row: Int
         let number: Int
         let isTimed: Bool
+        var isTransaction = false
         /// As in `CommandCall`, but only for a command that the primary may not time.
         var startedAt: UInt64 = 0
     }

@@ -1,5 +1,6 @@
 import DequeModule
 import Reactor
+import RedisCommands
 
 /// A connection's pending replies, in command order. It is nearly always empty: while nothing is pending, immediate
 /// replies go straight to the output.
@@ -21,16 +22,22 @@ struct ReplyOrder {
     private(set) var isPending = false
     /// A write may be among the commands that await their replies.
     private(set) var hasWrites = false
+    /// The commands that are under way. Those in `outages` have ended.
+    private(set) var waitingCount = 0
+    /// Errors whose slots still wait, because their wording depends on the other commands: see `holdsOutage`.
+    private var outages: [(number: Int, error: CommandError)] = []
     /// Where replies go that have to wait for earlier ones.
     private var held: OutputBuffer?
 
     private static let heldBytesMax = 64 << 10
 
     var count: Int { slots.count }
+    var hasOutages: Bool { !outages.isEmpty }
 
     /// Reserves a slot for a later reply, and returns its number.
     mutating func appendWaiting() -> Int {
         isPending = true
+        waitingCount += 1
         slots.append(.waiting)
         return first + slots.count - 1
     }
@@ -62,11 +69,24 @@ struct ReplyOrder {
         guard number == first else { return false }
         slots.removeFirst()
         first += 1
+        waitingCount -= 1
         return true
+    }
+
+    mutating func holdOutage(_ error: CommandError, as number: Int) {
+        outages.append((number, error))
+        waitingCount -= 1
+    }
+
+    /// The caller must `fulfil` each.
+    mutating func takeOutages() -> [(number: Int, error: CommandError)] {
+        waitingCount += outages.count
+        return exchange(&outages, with: [])
     }
 
     mutating func fulfil(_ number: Int, _ output: OutputBuffer, from start: OutputMark, to end: OutputMark) {
         slots[number - first] = .ready(output, from: start, to: end)
+        waitingCount -= 1
         heldBytes += end.copied(since: start)
     }
 

@@ -7,13 +7,15 @@ import Reactor
 struct SessionMode {
     /// Whether commands may take the fast path: no transaction is open, and the connection is in no special mode.
     let isPlain: Bool
+    let isPlainApartFromTransaction: Bool
     let version: RESPVersion
     let database: DatabaseID
 
     init(of session: ClientSession, concernsMove: Bool = false) {
-        isPlain =
-            !concernsMove && session.transaction == nil && !session.isConfinedToSubscriptions && !session.isMonitor
-            && session.replyMode == .on && session.databaseFault == nil
+        isPlainApartFromTransaction =
+            !concernsMove && !session.isConfinedToSubscriptions && !session.isMonitor && session.replyMode == .on
+            && session.databaseFault == nil
+        isPlain = isPlainApartFromTransaction && session.transaction == nil
         version = session.version
         database = session.database
     }
