@@ -95,7 +95,7 @@ def test_a_cluster_that_awaits_its_restore_takes_data_only_afterwards(origin, tm
         assert [enqueue_status(each) for each in cluster.nodes] == [503] * 3
         with RESPConnection(node.resp_port, timeout=30) as early:
             replies = early.pipeline([("SELECT", 8), ("SET", "early", 1), ("GET", "old")])
-        assert [reply.code for reply in replies[1:]] == ["CLUSTERDOWN"] * 2
+        assert [reply.code for reply in replies[1:]] == ["LOADING"] * 2
         status = run(node, "status")
         assert status.returncode == 0 and "cannot serve" not in status.stdout
         assert succeed(node, "restore", tmp_path / "first")["jobs"] == JOBS

@@ -59,7 +59,8 @@ def test_under_a_veil_listings_are_refused_and_a_deletion_sticks(cluster):
             assert refusal.code == "CLUSTERDOWN" and b"nodes that are away (n3)" in refusal.text
     listing = send(first, "GET", "/v1/cache")
     assert listing.status == 503 and "(n3)" in listing.json()["detail"]
-    exported = tribe("export", "--database", "16", "--url", first.url)
+    target = f"redis://127.0.0.1:{second.entry['resp']}/17"
+    exported = tribe("export", target, "--database", "16", "--keep-extra", "--url", first.url)
     assert exported.returncode != 0 and "(n3)" in exported.stderr, exported
 
     hidden = [number for number, count in enumerate(ask_each_list(first, "EXISTS")) if count == 0]

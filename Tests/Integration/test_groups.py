@@ -114,7 +114,7 @@ def test_a_failover_loses_doubles_and_reorders_nothing(three, fault):
         for place, reply in enumerate(each):
             step = int(place % 10 < 9)
             if isinstance(reply, Error):
-                unknown += step * (reply.code != "CLUSTERDOWN")
+                unknown += step * (reply.code not in ("CLUSTERDOWN", "LOADING"))
             else:
                 assert value + step <= int(reply) <= value + step + unknown, each[max(0, place - 30):place + 30]
                 value, unknown = int(reply), unknown - (int(reply) - value - step)
@@ -163,7 +163,7 @@ def test_a_primary_without_a_majority_answers_and_announces_nothing(three):
                 step()
     for command in (("GET", "stored"), ("SETNX", "stored", 2)):
         with RESPConnection(node.resp_port) as late:
-            assert late.pipeline([("SELECT", 8), command])[1].code == "CLUSTERDOWN"
+            assert late.pipeline([("SELECT", 8), command])[1].code == "LOADING"
     for other in three.others(node):
         other.resume()
     assert ask(node, ("GET", "stored")) == [b"1"]

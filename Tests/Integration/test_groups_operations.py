@@ -94,7 +94,7 @@ def test_a_salvage_keeps_a_group_whole_or_reports_it_lost():
         file.write_bytes(file.read_bytes().replace(b"the damaged value", b"the DAMAGED value"))
         node.start()
         with group(node) as redis:
-            assert redis.call("GET", "a").code == "CLUSTERDOWN"
+            assert redis.call("GET", "a").code == "LOADING"
         wait_for_warning(node, "cannot serve database 0, 1, 2, 3, 4, 5, 6, 7, 8")
         assert "database 8 is lost" in run(node, "jobs", "salvage").stdout
         assert ask(node, ("DBSIZE",), ("SET", "a", 2)) == [0, OK]

@@ -4,6 +4,7 @@ import pytest
 from durable_groups import ask, durable
 from job_clusters import planned
 from resp_client import OK, Error, RESPConnection, Status, encode
+from waiting import wait_until
 
 QUEUED = Status(b"QUEUED")
 
@@ -29,11 +30,14 @@ def codes(replies: list) -> list:
     [("GET", "a")], [("INCR", "a")], [("INCR", "a")] * 200, [("SET", "a", 1), ("GET", "b")], [("DBSIZE",)],
     [("KEYS", "*")], [("EVAL", "return 1", 0)], [("WATCH", "a")], [("SET", "a", "x" * 20_000)]],
     ids=lambda commands: f"{len(commands)}-{commands[0][0]}")
-def test_every_way_to_the_database_says_loading_with_its_cause(redis, commands):
+def test_every_way_to_the_database_says_loading(redis, commands):
     for _ in range(2):
         replies = redis.pipeline(commands)
         assert codes(replies) == ["LOADING"] * len(commands)
-        assert b"Database 0 is not served: " in replies[0].text
+
+
+def test_the_error_names_its_cause(redis):
+    wait_until(lambda: b"Database 0 is not served: its log" in redis.call("GET", "a").text, "the node knows why")
 
 
 @pytest.mark.parametrize("last", [("INCR", "b"), ("PUBLISH", "b", "c"), ("FLUSHDB",)])

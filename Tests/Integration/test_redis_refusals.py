@@ -10,7 +10,7 @@ from durable_groups import ask, durable, group
 from node_requests import request
 from node_status import condition, status
 from receiver import send
-from resp_client import Error, RESPConnection
+from resp_client import OK, Error, RESPConnection
 from waiting import wait_until
 
 SCRIPT = "EVAL or EVALSHA"

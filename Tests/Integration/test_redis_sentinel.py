@@ -75,7 +75,7 @@ def test_a_node_without_a_majority_lets_its_clients_go(cluster):
         plain.send(encode("RPOP", "jobs"))
         blocking.send(encode("BRPOP", "jobs", 1))
         for late in (plain, blocking):
-            assert isinstance(reply := late.read(), Error) and reply.code == "CLUSTERDOWN" and read(late) == CLOSED
+            assert isinstance(reply := late.read(), Error) and reply.code == "LOADING" and read(late) == CLOSED
 
 
 def test_a_node_that_was_frozen_closes_instead_of_saying_so(cluster):

@@ -84,10 +84,10 @@ def test_a_reply_past_the_limit_is_refused(node, db):
 
     def refusal():
         """On a busy machine the primary may take longer to reach the limit than another node waits for it. That
-        node then answers CLUSTERDOWN, or closes the connection if it was frozen itself."""
+        node then reports an outage, or closes the connection if it was frozen itself."""
         with suppress(BrokenReply), RESPConnection(node.resp_port) as connection:
             text = connection.pipeline([["SELECT", node.database], ["SRANDMEMBER", "k", -1_000]])[1].text
-            return not text.startswith(b"CLUSTERDOWN") and text
+            return not text.startswith((b"CLUSTERDOWN", b"LOADING")) and text
 
     assert wait_until(refusal, "the primary answers", 60).startswith(b"ERR the strings of a reply have at most")
 

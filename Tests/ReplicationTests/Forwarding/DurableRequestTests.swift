@@ -8,7 +8,9 @@ import Testing
 struct DurableRequestTests {
     private let bench = ForwarderBench()
     private let database = DatabaseID.durableZero.partition!
-    private let (a, b, asker) = (ForwarderBench.a, ForwarderBench.b, ForwarderBench.asker)
+    private let a = ForwarderBench.a
+    private let b = ForwarderBench.b
+    private let asker = ForwarderBench.asker
 
     private func pop(hops: UInt8 = 0, isPatient: Bool = true) -> [ForwarderBench.Event] {
         bench.begin(database, isChange: true, key: 1, hops: hops, isPatient: isPatient)

@@ -1,4 +1,5 @@
 import Cluster
+import Reactor
 import TestSupport
 import Testing
 
@@ -52,14 +53,17 @@ struct ForwardCodecTests {
         .answer(ForwardNumber(loop: 65_535, count: count), result)
     }
 
-    static let messages: [Sample] =
+    private static let predecessor = RequestHead.Predecessor(id: WriteID(high: 1, low: 2), issuedAt: 3, deadline: 4)
+    private static let patient = [request(10, patience: 60_000), request(11, after: predecessor, patience: 1)]
+
+    static let messages = patient + others
+
+    private static let others: [Sample] =
         ForwardedWork.Kind.allCases.map { request(1, kind: $0) }
         + [request(2, acks: 0), request(3, acks: 4, isRead: true, []), request(1 << 48 - 1)]
         + ForwardRefusal.allCases.map { answer(4, .refused($0)) }
         + [
-            request(8, after: RequestHead.Predecessor(id: WriteID(high: 1, low: 2), issuedAt: 3, deadline: 4)),
-            request(10, patience: 60_000),
-            request(11, after: .init(id: WriteID(high: 1, low: 2), issuedAt: 3, deadline: 4), patience: 1),
+            request(8, after: predecessor),
             answer(9, .early), answer(5, .reroute), answer(6, .done(WorkOutcome(bytes: []))),
             answer(7, .done(WorkOutcome(bytes: [9], holding: 3, wanted: 4, isPartial: true))),
         ]

@@ -52,7 +52,8 @@ extension Forwarder {
     /// relay them to it, and they would be parked behind the request that waits for them.
     private func awaitPeers(_ request: Request) {
         parkAndRetry(request)
-        if route(request) == .execute { routesChanged([request.head.partition]) }
+        let partition = request.head.partition
+        if route(request) == .execute, takeBackRequests(of: [partition]) { retry(partition, at: now) }
     }
 
     func leaveLine(_ request: Request, _ ending: Ending) {

@@ -45,19 +45,26 @@ extension Forwarder {
     package func routesChanged(_ partitions: [PartitionID]) {
         guard slots.count > 0 else { return }
         withInput {
-            let changed = Set(partitions)
-            for request in slots.all(where: { $0.isOwn && changed.contains($0.head.partition) }) {
-                guard case .sent(let peer) = request.state else { continue }
-                let route = route(request)
-                switch route {
-                case .forward(let nodes) where nodes.contains(peer): break
-                case .wait, .full: break
-                case .execute, .forward:
-                    if !request.work.isHeavy, !stays(request, at: peer, despite: route) { park(request) }
-                }
-            }
+            takeBackRequests(of: Set(partitions))
             for partition in partitions { retry(partition, at: now) }
         }
+    }
+
+    /// Parks the requests that are at a peer which is no longer on their route. Returns whether there were any.
+    @discardableResult
+    func takeBackRequests(of partitions: Set<PartitionID>) -> Bool {
+        let misplaced = slots.all { request in
+            guard request.isOwn, partitions.contains(request.head.partition), case .sent(let peer) = request.state
+            else { return false }
+            let route = route(request)
+            return switch route {
+            case .forward(let nodes) where nodes.contains(peer): false
+            case .wait, .full: false
+            case .execute, .forward: !request.work.isHeavy && !stays(request, at: peer, despite: route)
+            }
+        }
+        misplaced.forEach(park)
+        return !misplaced.isEmpty
     }
 
     /// Takes back the changes that have stayed with a peer which has now fallen silent.

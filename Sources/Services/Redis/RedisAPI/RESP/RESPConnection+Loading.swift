@@ -27,7 +27,7 @@ extension RESPConnection {
 
     /// Words the errors that `holdsOutage` has taken, once nothing is in flight.
     func settleOutages() {
-        guard order.waitingCount == 0, !input.isDecoding else { return }
+        guard order.waitingCount == 0, !burst.isGrowing else { return }
         for (number, error) in order.takeOutages() {
             let loading = loadingError(for: error)
             let chosen = burst.admitsLoading(loading) ? loading : error
@@ -43,10 +43,17 @@ extension RESPConnection {
         return true
     }
 
+    /// Call it after a run of decoding, once the rest of the input is buffered.
+    @inline(__always)
+    func reviewBurst() {
+        burst.finishDecoding()
+        if order.hasOutages { releaseReplies() } else { maybeEndBurst() }
+    }
+
     /// Call it before replies are sent. Afterwards, a quick client's next command would look like part of the burst.
     @inline(__always)
     func maybeEndBurst() {
-        guard !order.isPending, !flow.isWaiting, input.count == 0 else { return }
+        guard !order.isPending, !flow.isWaiting, !burst.isGrowing, input.isEmpty else { return }
         if burst.isBlank { burst = CommandBurst() } else { endBurstIfDry() }
     }
 

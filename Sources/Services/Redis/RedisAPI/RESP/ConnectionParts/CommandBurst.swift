@@ -8,6 +8,8 @@ struct CommandBurst {
     /// The writes that have begun, less those that have ended without effect.
     private var writes = 0
     private var byteCount = 0
+    /// Input is being handled, so the connection's buffer does not show what is left of it.
+    private(set) var isGrowing = false
     /// The LOADING error that the client has been given, which its remaining writes get too.
     private(set) var refusal: CommandError?
 
@@ -21,6 +23,12 @@ struct CommandBurst {
 
     @inline(__always)
     mutating func noteInput(byteCount count: Int) { byteCount &+= count }
+
+    @inline(__always)
+    mutating func beginDecoding() { isGrowing = true }
+
+    @inline(__always)
+    mutating func finishDecoding() { isGrowing = false }
 
     @inline(__always)
     mutating func noteWrite() { writes &+= 1 }
