@@ -53,8 +53,8 @@ def measure(arguments: argparse.Namespace) -> Part:
 
 
 @contextmanager
-def durable(count: int, program: Path = TRIBE, cores: str | None = None) -> Iterator[Cluster]:
-    cluster = Cluster(count, {"replicas": 3, "cache": {"memory": "1GiB"}})
+def durable(count: int, program: Path = TRIBE, cores: str | None = None, loops: int = 1) -> Iterator[Cluster]:
+    cluster = Cluster(count, {"replicas": 3, "loops": loops, "cache": {"memory": "1GiB"}})
     for node in cluster.nodes:
         node.program = program
         node.cores = cores

@@ -8,7 +8,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from condensed import condensed
-from servers import REPOSITORY, TRIBE
+from servers import REPOSITORY, TRIBE, Redis
 
 
 @dataclass
@@ -48,7 +48,8 @@ def verdicts(targets: list[Target]) -> str:
 def section(command: str, *parts: str) -> str:
     """The text of a result: when, where and by what it was made, then its parts."""
     today = datetime.date.today().isoformat()
-    origin = f"{today}, `{command}`, on {machine()}, commit `{revision()}`."
+    peers = f", beside {' and '.join(sorted(Redis.used))}" if Redis.used else ""
+    origin = f"{today}, `{command}`, on {machine()}, commit `{revision()}`{peers}."
     return "\n\n".join([origin, *parts])
 
 

@@ -305,10 +305,18 @@ class Redis(Server):
     """Redis with as many databases as Tribe. Nothing goes to disk. `options` are further settings of its file."""
 
     name = "redis"
+    program = "redis-server"
+    # The names and versions of those that this process has used, for its report.
+    used: set[str] = set()
 
     def __init__(self, cores: str | None = None, options: dict[str, str] | None = None):
         super().__init__(cores)
         self.options = options or {}
+
+    def start(self):
+        banner = subprocess.run([self.program, "--version"], capture_output=True, text=True, check=True).stdout
+        Redis.used.add(f"{banner.split()[0]} {banner.partition('v=')[2].split()[0]}")
+        return super().start()
 
     @property
     def resp_port(self) -> int:
@@ -316,9 +324,14 @@ class Redis(Server):
 
     def command(self) -> list[str]:
         options = [word for name, value in self.options.items() for word in (f"--{name}", value)]
-        return ["redis-server", "--port", str(self.port), "--bind", "127.0.0.1", "--dir", str(self.folder),
+        return [self.program, "--port", str(self.port), "--bind", "127.0.0.1", "--dir", str(self.folder),
                 "--save", "", "--appendonly", "no", "--maxclients", "16000", "--daemonize", "no", "--databases", "23",
                 *options]
+
+
+class Valkey(Redis):
+    name = "valkey"
+    program = "valkey-server"
 
 
 class Memcached(Server):
