@@ -1,9 +1,12 @@
 """A passing outage of a durable database says LOADING, where a client may safely send its pipeline again (Durable
 rule 16)."""
+import time
+from contextlib import suppress
+
 import pytest
 from durable_groups import ask, durable
 from job_clusters import planned
-from resp_client import OK, Error, RESPConnection, Status, encode
+from resp_client import OK, BrokenReply, Error, RESPConnection, Status, encode
 from waiting import wait_until
 
 QUEUED = Status(b"QUEUED")
@@ -64,6 +67,45 @@ def test_the_rest_of_a_long_pipeline_never_runs(node, redis, key):
     assert set(codes([redis.read() for _ in range(2_002)])) == {"LOADING", OK}
     assert redis.is_closed_by_server()
     assert ask(node, ("EXISTS", key), number=16) == [0]
+
+
+def send_apart(redis, *commands, seconds: float):
+    for words in commands:
+        redis.send(encode(*words))
+        end = time.monotonic() + seconds
+        wait_until(lambda end=end: time.monotonic() > end, "the next command is due")
+
+
+def test_a_command_that_waits_behind_an_outage_holds_up_nobody_else(node, redis):
+    send_apart(redis, ("SET", "a", 1), ("SET", "b", 1), ("MGET", "a", "b"), seconds=0.3)
+    assert codes([redis.read() for _ in range(3)]) == ["LOADING"] * 3
+    assert ask(node, ("ECHO", "alive"), number=16) == [b"alive"]
+
+
+def test_a_connection_that_never_runs_dry_is_not_refused_for_ever(redis):
+    """Each piece ends within a command."""
+    incr = encode("INCR", "a")
+    redis.send(encode("EVAL", "return 1", 0) + incr[:5])
+    assert redis.read().code == "LOADING"
+
+    def is_closed() -> bool:
+        with suppress(OSError, BrokenReply):
+            redis.send(incr[5:] + incr[:5])
+            assert redis.read().code == "LOADING"
+            return False
+        return True
+
+    wait_until(is_closed, "the node hangs up", 5, 0.05)
+
+
+@pytest.mark.parametrize("first", [[("INCR", "ran")], [("PUBLISH", "sent", "once")]])
+def test_a_write_counts_although_the_node_caught_up_with_its_pipeline(redis, first):
+    """redis-py sends a pipeline in such pieces."""
+    padding = [("ECHO", "x" * 100)] * 50
+    for piece in [("SELECT", 16), *first, ("SELECT", 0), *padding], padding:
+        redis.pipeline(piece)
+    assert redis.call("INCR", "a").code == "CLUSTERDOWN"
+    assert redis.call("INCR", "a").code == "LOADING"
 
 
 @pytest.mark.parametrize("question", ["SLOTS", "SHARDS"])

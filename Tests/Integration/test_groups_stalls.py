@@ -1,32 +1,19 @@
 """Workers that pop from a durable list lose nothing to a stalled disk or a clean stop (Durable rules 14 and 15)."""
 import os
-import subprocess
 import time
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
 
 import pytest
-from durable_groups import ask, durable, figure, group, primary, settle
-from job_clusters import planned
+from durable_groups import ask, durable, figure, group, primary, settle, with_failing_disks
 from receiver import send
 from resp_client import OK, Error
-from support_files import SUPPORT
 from waiting import wait_until
 
 # Longer than a request's deadline, and than two calls to the log.
 STALL_SECONDS = int(os.environ.get("TRIBE_STALL", "12"))
 STOPS = int(os.environ.get("TRIBE_STOPS", "2"))
 POPS = [("BLPOP", "tasks", 1), ("LPOP", "tasks"), ("EVAL", "return redis.call('LPOP', 'tasks')", 0)]
-
-
-@contextmanager
-def with_failing_disks(count: int, folder):
-    library = folder / "failing_disk.so"
-    subprocess.run(["clang", "-shared", "-fPIC", "-o", library, SUPPORT / "failing_disk.c"], check=True)
-    with planned(count, **durable(replicas=count)) as cluster:
-        for node in cluster.nodes:
-            node.prefix = ("env", f"LD_PRELOAD={library}", f"DISK_FAULTS={node.folder}")
-        yield cluster.start()
 
 
 @contextmanager

@@ -80,4 +80,6 @@ def test_config_agrees_with_info_and_a_durable_database_leaves_the_cache_alone(s
         wanted = ("maxmemory-policy", "noeviction", "appendonly", "yes", "appendfsync", "always")
         assert durable.call("CONFIG", "SET", *wanted) == OK
         assert durable.call("CONFIG", "SET", "appendonly", "no").code == "ERR"
+        queued = [("MULTI",), ("SELECT", 16), ("CONFIG", "GET", "appendonly"), ("SELECT", 0), ("EXEC",)]
+        assert durable.pipeline(queued)[-1] == [OK, [b"appendonly", b"no"], OK]
         assert settings(cache) == [b"allkeys-s3fifo", b"no", b"everysec"]

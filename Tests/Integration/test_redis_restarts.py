@@ -38,6 +38,8 @@ def test_workers_outlive_a_restart_of_all_nodes(start_cluster, stops, starts):
             produce(worker, urls[name])
     finally:
         for worker in workers.values():
+            if worker.process:
+                worker.kill()
             worker.discard()
 
 

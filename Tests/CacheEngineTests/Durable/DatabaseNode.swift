@@ -63,7 +63,7 @@ final class DatabaseNode {
         harness = try TableHarness(loop: 8 % loops, loopCount: loops, seed: seed)
         var limits = DurableLimits()
         (limits.chunkBytes, limits.tailBytesMin, limits.outcomeTime, limits.restTime) = (chunkBytes, 500, 50, 5)
-        (limits.coldBytesMin, limits.dropKeysMax) = (0, 2)
+        (limits.coldBytesMin, limits.dropKeysMax, limits.youngTailBytesMin) = (0, 2, 500)
         core = DurableCore(testDatabase, limits)
         core.home = .here(isWhole: true)
     }

@@ -1,8 +1,13 @@
 """Durable groups: their settings, their primaries, and commands that fill and read them."""
+import subprocess
+from contextlib import contextmanager
+
 from cluster import tribe
 from expectations import metrics, total
 from http_client import Connection
+from job_clusters import planned
 from resp_client import OK, Error, RESPConnection
+from support_files import SUPPORT
 from waiting import wait_until
 
 WRITES = [
@@ -21,6 +26,17 @@ READS = [
 
 def durable(**more) -> dict:
     return {"jobPartitions": 2} | more
+
+
+@contextmanager
+def with_failing_disks(count: int, folder, **settings):
+    """A cluster whose disks fail as failing_disk.c says."""
+    library = folder / "failing_disk.so"
+    subprocess.run(["clang", "-shared", "-fPIC", "-o", library, SUPPORT / "failing_disk.c"], check=True)
+    with planned(count, **durable(replicas=count) | settings) as cluster:
+        for node in cluster.nodes:
+            node.prefix = ("env", f"LD_PRELOAD={library}", f"DISK_FAULTS={node.folder}")
+        yield cluster.start()
 
 
 def group(node, number: int = 8) -> RESPConnection:

@@ -24,6 +24,21 @@ struct ReplyOrderTests {
         #expect(output.remaining == 7 && order.heldBytes == 0 && !order.isPending)
     }
 
+    @Test mutating func aHoldKeepsLaterRepliesBackUntilItEnds() {
+        let buffer = OutputBuffer()
+        let hold = order.beginHold(in: buffer)
+        buffer.append([UInt8](repeating: 1, count: 1 << 20))
+        #expect(order.hasOnlyHolds && order.holdsTooMuch && order.openHold === buffer)
+
+        let later = order.appendWaiting()
+        #expect(!order.hasOnlyHolds && order.openHold == nil && order.heldBytes == 1 << 20)
+        fulfil(later, bytes: 5)
+        #expect(order.hasOnlyHolds && output.isEmpty)
+        order.endHold(hold, in: buffer)
+        order.release(into: output)
+        #expect(output.remaining == 1 << 20 + 5 && order.heldBytes == 0 && !order.isPending && !order.holdsTooMuch)
+    }
+
     @Test mutating func anOutageKeepsItsPlaceButIsNotUnderWay() {
         let numbers = [order.appendWaiting(), order.appendWaiting()]
         order.holdOutage(.noPrimary, as: numbers[0])

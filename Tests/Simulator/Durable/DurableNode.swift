@@ -26,6 +26,7 @@ final class DurableNode {
         limits.chunkBytes = .random(in: 500...4_000, using: &random)
         (limits.tailBytesMin, limits.backlogBytesMax, limits.dropKeysMax) = (2_000, 3_000, 4)
         limits.fixedKeyBytes = 2_000
+        limits.youngTailBytesMin = 3_000
         core = DurableCore(database, limits)
         keys = DurableKeys(database, machine: machine, using: &random)
         self.mutant = mutant

@@ -31,5 +31,8 @@ package struct ForwardPeers: Equatable, Sendable {
         absent = snapshot.members.filter { !$0.isPresent }.map(\.id)
     }
 
+    /// Whether no linked node runs the previous release.
+    package var areCurrent: Bool { linked.allSatisfy(\.isCurrent) }
+
     subscript(id: NodeID) -> Peer? { linked.first { $0.id == id } }
 }

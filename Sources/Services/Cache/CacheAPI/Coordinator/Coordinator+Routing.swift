@@ -1,4 +1,4 @@
-import CacheEngine
+package import CacheEngine
 package import Cluster
 import Host
 import Replication
@@ -8,8 +8,8 @@ extension Coordinator {
     /// Whether the cluster has other nodes, which hold some of the keys.
     package var hasOthers: Bool { !replicas.isAlone }
 
-    /// Whether requests have to go through the forwarder. A durable database needs it even on a single node, because
-    /// only the forwarder holds an answer back until the change is in the database's log.
+    /// Whether requests may have to go through the forwarder. A durable database can need it even on a single node,
+    /// where requests wait in it while the database loads.
     package func needsForwarder(_ database: DatabaseID) -> Bool { database.isDurable || hasOthers }
 
     package func needsForwarder(_ partition: PartitionID) -> Bool { partition.isDurable || hasOthers }
@@ -19,6 +19,14 @@ extension Coordinator {
     package func mayRunAtOnce(_ database: DatabaseID) -> Bool { !database.isDurable && mayRunCacheAtOnce }
 
     package func mayRunAtOnce(_ partition: PartitionID) -> Bool { !partition.isDurable && mayRunCacheAtOnce }
+
+    /// The host of a durable database whose commands may run on this loop at once (Durable rule 17). Their replies must
+    /// wait for `DurableHost.whenStored`. The answer holds for this input, while the host `takesDirectCommands`.
+    package func directHost(of partition: PartitionID) -> DurableHost? {
+        guard let host = replicaHost?.directHost(of: partition), mayRunCacheAtOnce, !keyspace.isReserved(partition)
+        else { return nil }
+        return host
+    }
 
     /// Whether the node that runs a command has all keys of the database. If so, the command may use keys that its
     /// arguments do not name, as a script might.

@@ -21,6 +21,8 @@ package final class Coordinator: @unchecked Sendable {
     /// Decodes forwarded Redis commands. Set before the first request, and nil if the node does not serve Redis
     /// commands.
     package var commands: (any CommandDecoder)?
+    /// The same as `replicas`, except in tests of the forwarder.
+    let replicaHost: ReplicaHost?
     private let port: ForwardPort
     private var timer: LoopTimer?
     private var willCommitDrops = false
@@ -30,6 +32,7 @@ package final class Coordinator: @unchecked Sendable {
         self.loop = loop
         self.node = node
         self.replicas = replicas
+        replicaHost = replicas as? ReplicaHost
         self.port = port
         shard = node.cache.shards[loop.index]
         keyspace = shard.lendKeyspace()
@@ -83,6 +86,17 @@ package final class Coordinator: @unchecked Sendable {
         forwarder.submit(
             partition, isRead: isRead, time: time, isPatient: isPatient,
             PlainWork(work, in: partition, on: self, completion: completion))
+    }
+
+    /// Like `submit`, for a database that has a `directHost`. The work is never tried again, and has no timeout.
+    package func runDirectly(
+        _ work: any CoordinatedWork, at host: DurableHost, completion: @escaping (Forwarder.Ending) -> Void
+    ) {
+        let outcome = host.write { shard.assumeIsolated { work.run(on: $0, node) } }
+        loop.refreshTime()
+        host.whenStored(bytes: outcome.count) { [isChange = work.isChange] isStored in
+            completion(isStored ? .answered(.done(WorkOutcome(bytes: outcome))) : .unanswered(mayStand: isChange))
+        }
     }
 
     /// At the end of this turn of the loop, replicates the changes that no write request made, such as the removal of

@@ -81,6 +81,16 @@ struct CacheArena: ~Copyable {
         Int(pages[ref / UInt32(Self.pageUnits)].sizeClass)
     }
 
+    /// Sums a byte of each cache line among the first `bytesMax` of a block, which makes the processor fetch them.
+    @inline(__always)
+    func touch(_ ref: UInt32, bytesMax: Int) -> UInt8 {
+        let block = unsafe (base + Int(ref) * Self.unitBytes).assumingMemoryBound(to: UInt8.self)
+        let last = min(blockBytes(of: ref), bytesMax) - 1
+        var sum: UInt8 = 0
+        for offset in stride(from: 0, to: bytesMax + 64, by: 64) { sum &+= unsafe block[min(offset, last)] }
+        return sum
+    }
+
     func blockBytes(of ref: UInt32) -> Int {
         classes.bytes(sizeClass(of: ref))
     }

@@ -45,6 +45,13 @@ struct PartitionIndex: ~Copyable {
         return Probe(index: table.lowerBound(hash), isOld: false, hash: hash)
     }
 
+    /// The slot at which `probe` will most likely begin. Reading it needs no branch that depends on the table's memory.
+    @inline(__always)
+    func idealWord(of hash: UInt32) -> UInt64 {
+        if UInt64(hash) >= front { return old.words[max(old.idealSlot(of: hash), oldStart)] }
+        return count > 0 ? table.words[table.idealSlot(of: hash)] : 0
+    }
+
     /// The next ref with the probe's hash, or zero when there are no more.
     @inline(__always)
     func next(_ probe: inout Probe) -> UInt32 {

@@ -17,6 +17,8 @@ struct DurableWriter {
     /// The offset in `tail` at which the next compaction begins. It is always the end of a record.
     private var cutAt: Int?
     private var compaction: Compaction?
+    /// When the stored tail was begun or loaded.
+    private var tailSince: MonotonicTime?
 
     private struct Compaction {
         var base: DurableCompaction
@@ -57,9 +59,11 @@ struct DurableWriter {
         var append = DurableAppend(epoch: state.epoch, number: state.last + 1)
         append.size = table.size(of: database)
         if let bytes = limits.fixedKeyBytes { append.size.bytes = append.size.keys * bytes }
-        if compaction == nil, cutAt == nil, isWasteful(append.size) { cutAt = tail.end }
+        tailSince = tailSince ?? now
+        if compaction == nil, cutAt == nil, isWasteful(append.size, now: now) { cutAt = tail.end }
         if cutAt == tail.taken {
             cutAt = nil
+            tailSince = now
             compaction = Compaction(
                 base: DurableCompaction(of: database), start: append.number, tailAtStart: tail.taken,
                 sealAt: now + limits.outcomeTime)
@@ -83,8 +87,9 @@ struct DurableWriter {
     }
 
     /// Whether the log needs compacting. A long tail of new keys does not, since a new base would be just as long.
-    private func isWasteful(_ size: DurableSize) -> Bool {
-        let hasLongTail = stored.tail > max(limits.tailBytesMin, stored.base)
+    private func isWasteful(_ size: DurableSize, now: MonotonicTime) -> Bool {
+        let isYoung = now < (tailSince ?? now) + limits.youngTailTime
+        let hasLongTail = stored.tail > max(isYoung ? limits.youngTailBytesMin : limits.tailBytesMin, stored.base)
         let hasGarbage = stored.base + stored.tail > size.bytes + size.bytes / 2
         let isBaseMostlyDeleted = stored.base > limits.tailBytesMin + 4 * size.bytes
         return (hasLongTail && hasGarbage) || isBaseMostlyDeleted
@@ -96,6 +101,9 @@ package struct DurableLimits {
     package var chunkBytes = DurableChunk.bytesMax
     /// The log's tail must exceed this many bytes before its length triggers a compaction.
     package var tailBytesMin = 4 << 20
+    /// The same during its first `youngTailTime`, so that a busy database does not keep copying its keys.
+    package var youngTailBytesMin = 64 << 20
+    var youngTailTime = Interval.minutes(1)
     /// With this many bytes of unsent records and held replies, further requests wait.
     package var backlogBytesMax = 16 << 20
     /// The most bytes of records that may wait for a later sync, because no reply needs them.

@@ -195,7 +195,7 @@ extension PartedTransaction {
             case .local(let handler):
                 let arguments = commands[number].list
                 let reply = CommandExecutor.reply { () throws(CommandError) in
-                    try handler(executor.context(requester), arguments.arguments)
+                    try handler(executor.context(requester, in: commands[number].database), arguments.arguments)
                 }
                 replies[number] = chargeReply(reply)
             case .node where goesOn:

@@ -195,7 +195,7 @@ extension CommandError {
         "CROSSSLOT A transaction is atomic only if its keys share a slot: give them the same {hash tag}, or "
             + databaseAdvice)
     static let watchedWithAllKeys = CommandError(
-        "CROSSSLOT After WATCH a transaction cannot have a command on a whole database, such as DBSIZE: send it apart")
+        "CROSSSLOT After WATCH this transaction cannot have a command on a whole database: send it apart")
     static let watchedApart = CommandError(
         "CROSSSLOT After WATCH all keys of a transaction must share a slot: give them the same {hash tag}, or "
             + databaseAdvice)

@@ -30,7 +30,7 @@ extension RESPConnection {
         guard order.waitingCount == 0, !burst.isGrowing else { return }
         for (number, error) in order.takeOutages() {
             let loading = loadingError(for: error)
-            let chosen = burst.admitsLoading(loading) ? loading : error
+            let chosen = burst.admitsLoading(loading, now: connection.loop.monotonicNow) ? loading : error
             holdReply(number) { RESPWriter($0, mode.version).error(chosen.text) }
         }
         updateSufficientRoles()
@@ -40,6 +40,7 @@ extension RESPConnection {
     func refusesAfterLoading(hasEffects: @autoclosure () -> Bool, row: Int) -> Bool {
         guard let refusal = burst.refusal, hasEffects() else { return false }
         reject(refusal, row)
+        if burst.hasRefusedTooLong(now: connection.loop.monotonicNow) { end() }
         return true
     }
 
@@ -47,7 +48,9 @@ extension RESPConnection {
     @inline(__always)
     func reviewBurst() {
         burst.finishDecoding()
-        if order.hasOutages { releaseReplies() } else { maybeEndBurst() }
+        guard order.hasOutages else { return maybeEndBurst() }
+        // With commands in flight nothing would change, and resuming the connection would bring it here again.
+        if order.waitingCount == 0 { releaseReplies() }
     }
 
     /// Call it before replies are sent. Afterwards, a quick client's next command would look like part of the burst.
@@ -63,25 +66,25 @@ extension RESPConnection {
         // While the connection reads, it learns of more input without a system call.
         if wasRefusing || staleness.keepsArrival, connection.hasUnreadInput { return }
         guard !burst.mayHaveRefusedRest else { return end() }
-        burst = CommandBurst()
+        burst.end()
         if wasRefusing { updateSufficientRoles() }
     }
 
     private func loadingError(for error: CommandError) -> CommandError {
-        guard error != .tooBusy, let cause = outageCause else {
-            return CommandError("LOADING\(error.text.drop { $0 != " " })")
-        }
-        return CommandError("LOADING Database \(session.number) is not served: \(cause). Nothing was done")
+        guard error != .tooBusy else { return CommandError("LOADING\(error.text.drop { $0 != " " })") }
+        return CommandError("LOADING Database \(session.number) is not served: \(outageCause). Nothing was done")
     }
 
-    private var outageCause: String? {
+    private var outageCause: String {
         let absent = coordinator.absentNodes.map(\.text).joined(separator: ", ")
         guard server.hasMajority else { return "most nodes are away (\(absent))" }
         switch CacheService.of(executor.node).durableReports[mode.database].trouble {
         case .loading: return "this node is loading it"
         case .noLog: return "its log does not answer, see tribe status"
         case .cannotMoveIn, .tooLarge, .unreadable: return "this node cannot load it, see tribe status"
-        case .diskShort, .memoryShort, nil: return absent.isEmpty ? nil : "no node has taken over from \(absent) yet"
+        case .diskShort, .memoryShort, nil:
+            guard absent.isEmpty else { return "no node has taken over from \(absent) yet" }
+            return "its primary has not answered in time, see tribe status"
         }
     }
 }

@@ -29,17 +29,45 @@ struct ReplyOrder {
     /// Where replies go that have to wait for earlier ones.
     private var held: OutputBuffer?
 
+    /// The *holds* among the waiting slots. Each has the replies of direct commands, which only wait for their log.
+    private(set) var holdCount = 0
+    /// The buffer of the last slot, if that is a hold that takes further replies.
+    private(set) var openHold: OutputBuffer?
+
     private static let heldBytesMax = 64 << 10
+    /// With this many bytes of replies waiting for a log, further commands wait too.
+    private static let holdBytesMax = 1 << 20
 
     var count: Int { slots.count }
     var hasOutages: Bool { !outages.isEmpty }
+    /// Whether every earlier command has run.
+    var hasOnlyHolds: Bool { waitingCount == holdCount }
+    var holdsTooMuch: Bool { holdCount > 0 && heldBytes + (openHold?.copiedBytes ?? 0) >= Self.holdBytesMax }
 
     /// Reserves a slot for a later reply, and returns its number.
     mutating func appendWaiting() -> Int {
+        closeHold()
         isPending = true
         waitingCount += 1
         slots.append(.waiting)
         return first + slots.count - 1
+    }
+
+    /// Makes the empty `buffer` the `openHold`, and returns the number of its slot.
+    mutating func beginHold(in buffer: OutputBuffer) -> Int {
+        let number = appendWaiting()
+        holdCount += 1
+        openHold = buffer
+        return number
+    }
+
+    mutating func closeHold() { heldBytes += openHold.take()?.copiedBytes ?? 0 }
+
+    /// Makes the replies of a closed hold ready.
+    mutating func endHold(_ number: Int, in buffer: OutputBuffer) {
+        holdCount -= 1
+        heldBytes -= buffer.copiedBytes
+        fulfil(number, buffer, from: .start, to: buffer.mark)
     }
 
     /// Returns whether it is the first write among the pending commands.
@@ -59,6 +87,7 @@ struct ReplyOrder {
 
     /// Queues a reply that is ready before its turn.
     mutating func append(_ output: OutputBuffer, from start: OutputMark, to end: OutputMark) {
+        assert(openHold == nil, "an open hold takes all replies")
         isPending = true
         slots.append(.ready(output, from: start, to: end))
         heldBytes += end.copied(since: start)
