@@ -6,7 +6,14 @@ from contextlib import ExitStack, contextmanager, suppress
 
 import pytest
 from cluster import ClusterMember, tribe
-from durable_groups import ask, crash_and_restart, durable, group, settle, with_failing_disks
+from durable_groups import (
+    ask,
+    crash_and_restart,
+    durable,
+    group,
+    settle,
+    with_failing_disks,
+)
 from http_client import Connection, render_request
 from job_clusters import running
 from redis_contents import contents

@@ -5,7 +5,15 @@ from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
 
 import pytest
-from durable_groups import ask, durable, figure, group, primary, settle, with_failing_disks
+from durable_groups import (
+    ask,
+    durable,
+    figure,
+    group,
+    primary,
+    settle,
+    with_failing_disks,
+)
 from receiver import send
 from resp_client import OK, Error
 from waiting import wait_until

@@ -2,7 +2,6 @@
 import csv
 import hashlib
 import io
-import json
 import os
 import subprocess
 import time
