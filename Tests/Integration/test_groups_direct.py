@@ -129,6 +129,54 @@ def test_replies_that_wait_for_a_hanging_disk_take_bounded_memory(tmp_path):
             assert sum(client.read() == b"x" * 4_000 for _ in range(4_002)) == 4_000
 
 
+def test_commands_that_arrive_one_by_one_take_bounded_memory_too(tmp_path):
+    with with_failing_disks(1, tmp_path) as cluster, ExitStack() as stack:
+        node = cluster["n1"]
+        ask(node, ("SET", "other", 1), number=0)
+        clients = [stack.enter_context(group(node, 0)) for _ in range(40)]
+        cache = stack.enter_context(group(node, 16))
+        before = node.resident_bytes()
+        with hanging(node):
+            send(clients[0], [("SETNX", "unstored", 1)])
+            for _ in range(500):
+                for client in clients:
+                    send(client, [("GET", "other")])
+                cache.call("PING")
+            assert node.resident_bytes() - before < 48 << 20
+
+
+@LOOPS
+def test_a_rest_read_keeps_its_deadline_and_says_that_nothing_was_done(loops, tmp_path):
+    with with_failing_disks(1, tmp_path, loops=loops, limits={"requestTimeout": "1s"}) as cluster:
+        node = cluster["n1"]
+        ask(node, ("SET", "other", 1), number=0)
+        with group(node, 0) as writer, hanging(node), Connection(node.port) as http:
+            send(writer, [("INCR", "count")])
+            assert not answered(writer)
+            assert b"Nothing was done" in http.request("GET", "/db/0/get/count").body
+
+
+@LOOPS
+def test_a_scripts_message_waits_for_earlier_writes_and_keeps_its_place(loops, tmp_path):
+    def script(text) -> tuple:
+        return "EVAL", "redis.call('PUBLISH', 'news', ARGV[1])", 0, text
+
+    with with_failing_disks(1, tmp_path, loops=loops) as cluster, ExitStack() as stack:
+        node = cluster["n1"]
+        for number in (0, 1):
+            ask(node, ("SET", "other", 1), number=number)
+        subscriber, *writers = (stack.enter_context(group(node, 0)) for _ in range(3))
+        subscriber.call("SUBSCRIBE", "news")
+        for writer in writers:
+            writer.pipeline([script("first"), ("PUBLISH", "news", "second")] * 100)
+            assert [subscriber.read()[2] for _ in range(200)] == [b"first", b"second"] * 100
+        with hanging(node):
+            for writer in writers:
+                send(writer, [("INCR", "count"), ("SELECT", 1), script("paid")])
+            assert not answered(subscriber)
+        assert subscriber.read()[2] == b"paid"
+
+
 def watch_count(node, commands: list, seen: list[int], is_over: threading.Event):
     """Notes each value of `count` that a reply shows."""
     while not is_over.wait(0.05):

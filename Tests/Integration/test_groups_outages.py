@@ -101,7 +101,7 @@ def test_a_connection_that_never_runs_dry_is_not_refused_for_ever(redis):
 @pytest.mark.parametrize("first", [[("INCR", "ran")], [("PUBLISH", "sent", "once")]])
 def test_a_write_counts_although_the_node_caught_up_with_its_pipeline(redis, first):
     """redis-py sends a pipeline in such pieces."""
-    padding = [("ECHO", "x" * 100)] * 50
+    padding = [("ECHO", "x" * 100)] * 60
     for piece in [("SELECT", 16), *first, ("SELECT", 0), *padding], padding:
         redis.pipeline(piece)
     assert redis.call("INCR", "a").code == "CLUSTERDOWN"

@@ -64,14 +64,14 @@ def read_promptly(connection: RESPConnection):
 
 PUSH, ADD = ["RPUSH", "{q}", "a", "b"], ["ZADD", "{q}", 1, "a", 2, "b"]
 FORMS = [
-    (["BLPOP", "x", "{q}", "y", 0], PUSH, [b"{q}", b"a"]),
+    (["BLPOP", "{q}x", "{q}", "{q}y", 0], PUSH, [b"{q}", b"a"]),
     (["BRPOP", "{q}", 0], PUSH, [b"{q}", b"b"]),
     (["BLMOVE", "{q}", "{q}done", "LEFT", "RIGHT", 0], PUSH, b"a"),
     (["BRPOPLPUSH", "{q}", "{q}done", 0], PUSH, b"b"),
-    (["BLMPOP", 0, 2, "x", "{q}", "RIGHT", "COUNT", 5], PUSH, [b"{q}", [b"b", b"a"]]),
-    (["BZPOPMIN", "x", "{q}", 0], ADD, [b"{q}", b"a", b"1"]),
+    (["BLMPOP", 0, 2, "{q}x", "{q}", "RIGHT", "COUNT", 5], PUSH, [b"{q}", [b"b", b"a"]]),
+    (["BZPOPMIN", "{q}x", "{q}", 0], ADD, [b"{q}", b"a", b"1"]),
     (["BZPOPMAX", "{q}", 0], ADD, [b"{q}", b"b", b"2"]),
-    (["BZMPOP", 0, 2, "{q}", "x", "MAX"], ADD, [b"{q}", [[b"b", b"2"]]]),
+    (["BZMPOP", 0, 2, "{q}", "{q}x", "MAX"], ADD, [b"{q}", [[b"b", b"2"]]]),
     (["XREAD", "BLOCK", 0, "STREAMS", "x", "{q}", "$", 0], ["XADD", "{q}", "1-1", "f", "v"],
      [[b"{q}", [[b"1-1", [b"f", b"v"]]]]]),
 ]
@@ -116,7 +116,7 @@ def test_the_client_that_blocked_first_is_served_first(start_node, open_resp):
 @pytest.mark.timed
 def test_a_timeout_gives_null_and_commands_behind_it_wait(resp):
     client, start = resp(), time.monotonic()
-    replies = client.pipeline([["PING"], ["BLPOP", "a", "b", 0.15], ["BRPOPLPUSH", "{a}", "{a}2", "0.0001"],
+    replies = client.pipeline([["PING"], ["BLPOP", "a", "{a}b", 0.15], ["BRPOPLPUSH", "{a}", "{a}2", "0.0001"],
                                ["XREAD", "BLOCK", 50, "STREAMS", "a", "$"], ["RPUSH", "a", 1]])
     assert replies == [PONG, NullArray, NullArray, NullArray, 1]
     assert 0.2 <= time.monotonic() - start < 0.2 + PROMPT_SECONDS

@@ -24,8 +24,8 @@ struct CommandBurstTests {
     }
 
     @Test(arguments: [
-        ([6_000, 6_000, 30], 1, false), ([30, 7_000], 1, false), ([30, 30], 1, true), ([6_000, 30, 30], 1, true),
-        ([6_000, 6_000], 1_000, true),
+        ([6_000, 6_000, 30], 1, false), ([30, 7_000], 1, true), ([30, 30], 1, true), ([6_000, 30, 30], 1, true),
+        ([6_000, 6_000], 250, true),
     ])
     func aWriteCountsForTheLaterPiecesOfItsPipeline(pieces: [Int], pause: UInt64, isAdmitted: Bool) {
         var burst = CommandBurst()

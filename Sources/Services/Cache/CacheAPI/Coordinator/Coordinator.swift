@@ -88,13 +88,17 @@ package final class Coordinator: @unchecked Sendable {
             PlainWork(work, in: partition, on: self, completion: completion))
     }
 
-    /// Like `submit`, for a database that has a `directHost`. The work is never tried again, and has no timeout.
+    /// Like `submit`, for a database that has a `directHost`. The work is never tried again.
+    ///
+    /// - Parameter time: how long it may wait for the log. Nil is no limit.
     package func runDirectly(
-        _ work: any CoordinatedWork, at host: DurableHost, completion: @escaping (Forwarder.Ending) -> Void
+        _ work: any CoordinatedWork, at host: DurableHost, time: Interval?,
+        completion: @escaping (Forwarder.Ending) -> Void
     ) {
+        let deadline = time.map { loop.monotonicNow + $0 }
         let outcome = host.write { shard.assumeIsolated { work.run(on: $0, node) } }
         loop.refreshTime()
-        host.whenStored(bytes: outcome.count) { [isChange = work.isChange] isStored in
+        host.whenStored(bytes: outcome.count, deadline: deadline) { [isChange = work.isChange] isStored in
             completion(isStored ? .answered(.done(WorkOutcome(bytes: outcome))) : .unanswered(mayStand: isChange))
         }
     }

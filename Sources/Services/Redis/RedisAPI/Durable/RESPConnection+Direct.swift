@@ -29,6 +29,12 @@ extension RESPConnection {
         return host
     }
 
+    /// Whether all earlier commands have run, and wait for no other log. A script's message waits only for its own.
+    @inline(__always)
+    var mayRunBehindReplies: Bool {
+        order.hasOnlyHolds && (order.holdCount == 0 || heldDatabase.number == mode.database.number)
+    }
+
     /// Keeps the next replies back until the log has all changes of this run.
     @inline(__always)
     func hold() { if order.openHold == nil { beginHold() } }
@@ -41,6 +47,7 @@ extension RESPConnection {
         let buffer = connection.loop.takeOutput()
         let number = order.beginHold(in: buffer)
         direct?.hold = (number, buffer)
+        heldDatabase = mode.database
     }
 
     func endDirectRun() {
@@ -51,7 +58,9 @@ extension RESPConnection {
     private func submitHold() {
         guard let (number, buffer) = direct?.hold.take() else { return }
         order.closeHold()
-        direct?.host.whenStored(bytes: buffer.copiedBytes) { [self] isStored in
+        // Like its output, one buffer is the cost of any busy connection.
+        let bytes = buffer.copiedBytes + (order.holdCount > 1 ? ReplyOrder.holdOverhead : 0)
+        direct?.host.whenStored(bytes: bytes) { [self] isStored in
             // No reply could say which of the commands have lasted. Clients know this from a Redis that crashes.
             guard isStored, connection.isOpen else { return connection.close() }
             order.endHold(number, in: buffer)
@@ -67,7 +76,7 @@ extension RESPConnection {
         if case .control(.exec) = command.handler { return executeDirectly(call, arguments) }
         guard mode.isPlain, !server.isSpecial, let host = directHost(), executor.runsInOneStep(command, arguments)
         else { return nil }
-        guard order.hasOnlyHolds else { return false }
+        guard mayRunBehindReplies else { return false }
 
         let reply = charged(host.write { replyInDatabase(command, arguments) }, of: command)
         recordCall(call, reply, arguments)
@@ -93,7 +102,7 @@ extension RESPConnection {
         guard let host = directHost(), let sent = plainTransaction, !executor.cache.account.owesTooMuch,
             sent.allSatisfy({ executor.runsInOneStep($0.command, $0.list.arguments) })
         else { return nil }
-        guard order.hasOnlyHolds else { return false }
+        guard mayRunBehindReplies else { return false }
 
         let bound = sent.map { WholeDatabase.bind(executor.bind($0, session.caller), session.caller) }
         let transaction = Transaction(bound, watched: [], Requester(session), executor: executor)

@@ -14,42 +14,40 @@ struct CommandBurst {
     /// The LOADING error that the client has been given, which its remaining writes get too.
     private(set) var refusal: CommandError?
     private var refusedAt = MonotonicTime.zero
-    /// Set if the previous burst has written, and might be an earlier piece of the same pipeline.
-    private var previousByteCount: Int?
+    /// The previous burst has written, and might be an earlier piece of the same pipeline.
+    private var followsWrite = false
 
     /// A longer burst may have filled the socket's buffers, so that more of it can follow a pause.
     private static let shortBytesMax = 32 << 10
-    /// redis-py sends a pipeline in pieces of about 6,000 bytes, and the node may catch up after each. So two bursts
-    /// count as one if either is this long, and they are less than `pauseMax` apart.
-    private static let pieceBytesMin = 4 << 10
-    private static let pauseMax = Interval.seconds(1)
+    /// redis-py sends a pipeline in pieces of this size or more, and the node may catch up after each. So such a burst
+    /// goes on if more input comes within `pauseMax`.
+    private static let pieceBytesMin = 6_000
+    private static let pauseMax = Interval.milliseconds(250)
     /// The burst of a client that always has a command in flight never ends, and its writes would be refused for ever.
     private static let refusalTimeMax = Interval.milliseconds(500)
 
     /// Whether it makes no difference if the next command counts towards this burst.
-    var isBlank: Bool { writes == 0 && refusal == nil && previousByteCount == nil }
+    var isBlank: Bool { writes == 0 && refusal == nil && !followsWrite }
     /// Whether only closing the connection can keep the rest of the burst from running.
     var mayHaveRefusedRest: Bool { refusal != nil && byteCount > Self.shortBytesMax }
 
-    private var hasWritten: Bool {
-        writes > 0 || previousByteCount.map { max($0, byteCount) >= Self.pieceBytesMin } == true
-    }
+    private var hasWritten: Bool { writes > 0 || followsWrite }
 
     /// If so, the connection must close, so that the client starts afresh.
     func hasRefusedTooLong(now: MonotonicTime) -> Bool { refusal != nil && now >= refusedAt + Self.refusalTimeMax }
 
     @inline(__always)
     mutating func noteInput(byteCount count: Int, after pause: Interval) {
-        if byteCount == 0, pause >= Self.pauseMax { previousByteCount = nil }
+        if byteCount == 0, pause >= Self.pauseMax { followsWrite = false }
         byteCount &+= count
     }
 
     /// Call it when all commands are answered, and no input waits. A burst without input is none.
     mutating func end() {
         guard byteCount > 0 else { return }
-        let previous = hasWritten ? byteCount : nil
+        let mayGoOn = hasWritten && byteCount >= Self.pieceBytesMin
         self = CommandBurst()
-        previousByteCount = previous
+        followsWrite = mayGoOn
     }
 
     @inline(__always)

@@ -37,12 +37,16 @@ struct ReplyOrder {
     private static let heldBytesMax = 64 << 10
     /// With this many bytes of replies waiting for a log, further commands wait too.
     private static let holdBytesMax = 1 << 20
+    /// The memory of a hold's buffer while it is nearly empty.
+    static let holdOverhead = 4 << 10
 
     var count: Int { slots.count }
     var hasOutages: Bool { !outages.isEmpty }
     /// Whether every earlier command has run.
     var hasOnlyHolds: Bool { waitingCount == holdCount }
-    var holdsTooMuch: Bool { holdCount > 0 && heldBytes + (openHold?.copiedBytes ?? 0) >= Self.holdBytesMax }
+    var holdsTooMuch: Bool {
+        holdCount > 0 && holdCount * Self.holdOverhead + heldBytes + (openHold?.copiedBytes ?? 0) >= Self.holdBytesMax
+    }
 
     /// Reserves a slot for a later reply, and returns its number.
     mutating func appendWaiting() -> Int {
