@@ -1,4 +1,4 @@
-"""The Redis protocol on one core: tribe beside Redis 7, GET, SET and EVALSHA, one at a time and 32 at once.
+"""The Redis protocol on one core: tribe beside Redis, GET, SET and EVALSHA, one at a time and 32 at once.
 
 The server has core 0, redis-benchmark core 1. Both servers run the whole time and one is loaded at a time, in rounds
 that visit both, so that a slow minute of the machine hits both alike.

@@ -1,4 +1,4 @@
-"""Hashes, lists, sets and sorted sets beside Redis 7: speed, memory, long lists on three nodes, and BullMQ.
+"""Hashes, lists, sets and sorted sets beside Redis: speed, memory, long lists on three nodes, and BullMQ.
 
 A server has core 0 and its client core 1. Speed is counted per second of the server's CPU, because with pipelines
 redis-benchmark is often the limit. Rounds visit both servers in turn, so that a slow minute hits both alike.
