@@ -17,7 +17,7 @@ from durable_groups import (
 from http_client import Connection, render_request
 from job_clusters import running
 from redis_contents import contents
-from resp_client import OK, QUEUED, BrokenReply, Error, encode
+from resp_client import OK, PONG, QUEUED, BrokenReply, Error, encode
 from sweep_commands import every_call
 from waiting import wait_until
 
@@ -95,6 +95,22 @@ def test_each_database_confirms_its_own_writes(loops, tmp_path):
             assert redis.read() == OK
         crash_and_restart(cluster)
         assert [ask(node, ("GET", "key"), number=number) for number in (0, 1)] == [[b"old"], [b"new"]]
+
+
+@LOOPS
+def test_a_transaction_is_answered_in_one_piece_but_holds_up_no_earlier_reply(loops, tmp_path):
+    transaction = [("MULTI",), ("INCR", "count"), ("EXPIRE", "count", 60), ("EXEC",)]
+    with with_failing_disks(1, tmp_path, loops=loops) as cluster:
+        node = cluster["n1"]
+        ask(node, ("SET", "other", 1), number=0)
+        with group(node, 0) as plain, group(node, 0) as shared:
+            with hanging(node):
+                send(plain, transaction)
+                assert not answered(plain)
+                send(shared, [("PING",), *transaction])
+                assert shared.read() == PONG
+            assert [plain.read() for _ in range(4)] == [OK, QUEUED, QUEUED, [1, 1]]
+            assert [shared.read() for _ in range(4)] == [OK, QUEUED, QUEUED, [2, 1]]
 
 
 def test_a_read_that_finds_its_key_expired_waits_for_the_removal(tmp_path):

@@ -41,6 +41,9 @@ extension TCPConnection {
         loop.flushAtEndOfTurn(self)
     }
 
+    /// Within `handleInput`: leaves the output for a later flush, which the caller must be sure of, to save a write.
+    package func skipFlushAfterInput() { wantsFlushAfterInput = false }
+
     /// Asks for `handleWritable` at the end of this turn, or later if there is then too much output to write.
     package func resumeAtEndOfTurn() {
         isHeldUp = true

@@ -49,19 +49,21 @@ extension TCPConnection {
     /// Decrypts bytes from the socket and passes the plaintext to the handler.
     private func decrypt(_ bytes: Span<UInt8>, through layer: TLSLayer) {
         var isAnnounced = !layer.isHandshaking
+        wantsFlushAfterInput = true
         func announce() {
             guard !isAnnounced else { return }
             isAnnounced = true
             if isOpen { handler?.handleSecured() }
         }
         layer.receive(bytes) { plaintext in
+            wantsFlushAfterInput = true
             announce()
             if isOpen { handler?.handleInput(plaintext) }
         }
         if case .established = layer.engine.state { announce() }
         switch layer.engine.state {
         case .handshaking, .established:
-            flush()
+            if wantsFlushAfterInput { flush() }
         case .ended:
             didReadEnd()
             flush()

@@ -59,6 +59,7 @@ package final class TCPConnection: @unchecked Sendable {
     /// Nil for a plaintext connection.
     var layer: TLSLayer?
     var isFlushScheduled = false
+    var wantsFlushAfterInput = true
     /// The handler waits for `handleWritable`, until enough output is written or the turn ends.
     var isHeldUp = false
     /// The connection's usage in the latest turn in which it was active.
@@ -206,8 +207,9 @@ extension TCPConnection {
             let bytes = unsafe Span(_unsafeStart: start, count: count)
             if let layer { return didRead(bytes, through: layer) }
             guard isOpen else { return }
+            wantsFlushAfterInput = true
             handlerInUse?.handleInput(bytes)
-            flush()
+            if wantsFlushAfterInput { flush() }
         } else if count == Int(UV_EOF.rawValue) {
             didReadEnd()
         } else if count < 0, count != Int(UV_ENOBUFS.rawValue) {

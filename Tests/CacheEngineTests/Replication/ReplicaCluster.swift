@@ -40,9 +40,11 @@ final class ReplicaCluster: @unchecked Sendable {
     private var lastLink: UInt64 = 0
     private var settings = ReplicationSettings()
     private let order: PlacementOrder
+    private let termRules: TermRules
 
     /// Nodes n1, n2 and so on, all running.
-    init(nodes count: Int, copies: Int = 2, mistrustTime: Interval = 100) throws {
+    init(nodes count: Int, copies: Int = 2, mistrustTime: Interval = 100, termRules: TermRules = .off) throws {
+        self.termRules = termRules
         loopSet = try LoopSet(count: Self.loopCount)
         roster = Roster(
             cluster: "test", generation: 1,
@@ -89,6 +91,7 @@ final class ReplicaCluster: @unchecked Sendable {
         }
         first.wait { [self] in
             hub.start(parts.map(\.1))
+            hub.setTermRules(termRules)
             nodes[id] = Node(identity: identity, hub: hub, hosts: parts.map(\.1), shards: parts.map(\.0), tags: tags)
             for other in nodes.values where other.isRunning && other.identity.id != id {
                 lastLink += 1

@@ -2,7 +2,7 @@
 from differential.blocks import DURABLE_NUMBERS, Block, BlockWriter, Call, Step
 from differential.commands import FAMILY_LINES, FORMS
 
-DURABLE_DATABASE = 8
+DURABLE_DATABASE = 0
 KEYED = {form.name for form in FORMS if form.line in FAMILY_LINES or " key" in form.line.replace("(", "")}
 # Each of these ends a batch.
 UNKEYED = {form.name for form in FORMS} - KEYED

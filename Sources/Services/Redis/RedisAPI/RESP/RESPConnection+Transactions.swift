@@ -49,6 +49,15 @@ extension RESPConnection {
         return true
     }
 
+    /// While an EXEC is under way, the OK and QUEUED before it are of no use, and can share a write with its reply.
+    /// Any other output leaves at once.
+    func keepAcknowledgements(of queuedCount: Int) {
+        let byteCount = "+OK\r\n".utf8.count + queuedCount * "+QUEUED\r\n".utf8.count
+        if order.isPending || flow.isWaiting, connection.output.remaining == byteCount {
+            connection.skipFlushAfterInput()
+        }
+    }
+
     func run(_ control: ControlCommand, _ call: CommandCall, _ arguments: Arguments) {
         do throws(CommandError) {
             switch control {
