@@ -122,6 +122,8 @@ enum JobSamples {
         let timing = ScheduleTiming(
             number: 1, revision: 2, last: 3, cron: "@daily", zone: "UTC", skipsMissed: true, isPaused: false, size: 4)
         let scheduled = ScheduleDetails(name: name, schedule: schedule, isPaused: true, createdAt: time, lastTick: time)
+        var counted = scheduled
+        (counted.storedAt, counted.joinedTicks) = (time + 1, 3)
         var parent = details
         parent.children = ChildCounts()
         parent.children?.dead = 3
@@ -132,6 +134,7 @@ enum JobSamples {
             ("answer-leftovers", .leftovers(QueueLeftovers(schedules: 2, keysUntil: time))),
             ("answer-job-plan", .job(details)), ("answer-queues-rules", .queues([figures, queue])),
             ("answer-schedules", .schedules([scheduled])), ("answer-timings", .timings([timing])),
+            ("answer-schedules-counts", .schedules([counted])),
             ("answer-key", .key(KeyFigures(limit: limit, running: 1, waiting: 2, recent: 3))),
         ]
     }
@@ -170,7 +173,18 @@ enum JobSamples {
         ]
     }
 
-    static let entries: [(String, JobEntry)] = (commands + raisedCommands + gatedCommands).map {
+    /// Those that wait for gate 15.
+    static var finishedCommands: [(String, JobCommand)] {
+        var gated = schedule
+        gated.isGatedBesideLimit = true
+        return [
+            ("entry-cancel-forced", .cancel(id, isForced: true)),
+            ("entry-many-plans", .many([job, planned].map { EnqueueRequest(queue: "mail", jobs: [$0]) })),
+            ("entry-schedule-gated", .schedule(ScheduleRequest(name, .put(gated, isPaused: nil, rules: nil)))),
+        ]
+    }
+
+    static let entries: [(String, JobEntry)] = (commands + raisedCommands + gatedCommands + finishedCommands).map {
         ($0, JobEntry($1, id: WriteID(high: 1 << 63, low: 42), time: time))
     }
 

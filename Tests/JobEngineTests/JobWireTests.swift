@@ -17,6 +17,11 @@ struct JobWireTests {
         #expect(try JobQuery(reading: query.bytes.span) == query)
     }
 
+    @Test func onlyWhatThePreviousReleaseCannotReadWaitsForTheFinish() {
+        let waiting = JobSamples.entries.filter(\.1.command.needsFinish).map(\.0)
+        #expect(waiting == JobSamples.finishedCommands.map(\.0))
+    }
+
     @Test func everyPrefixIsRefused() {
         for (name, bytes) in JobSamples.all {
             for length in 0..<bytes.count {

@@ -60,7 +60,7 @@ struct NaiveJobs {
         case .enqueue(let request): return enqueue(request)
         case .lease(let request): return .leased(lease(request, token))
         case .settle(let all): return .settled(all.map { settle($0) })
-        case .cancel(let id): return cancel(id)
+        case .cancel(let id, _): return cancel(id)
         case .retry(let id, _, _, _): return retry(id)
         case .configure(let name, let change):
             var queue = queues[name] ?? Queue()

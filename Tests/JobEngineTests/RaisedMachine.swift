@@ -66,9 +66,9 @@ final class RaisedMachine {
         let end = time + span
         while true {
             let dues = try [JobState.scheduled, .retrying, .leased].map(machine.tables.nextDue)
-            guard let next = (dues + [try machine.automation.nextWake]).compactMap(\.self).min(), next <= end else {
-                break
-            }
+            let holds = try [true, false].map { try machine.sequences?.holds?.nextEnd(areRunning: $0) }
+            let wakes = dues + holds + [try machine.automation.nextWake]
+            guard let next = wakes.compactMap(\.self).min(), next <= end else { break }
             time = max(time, next)
             _ = try transact { try machine.advance(to: time, leasesMayEnd: true) }
             try afterTick()
@@ -96,8 +96,36 @@ final class RaisedMachine {
         return if case .leased(let jobs) = try apply(.lease(request)) { jobs } else { [] }
     }
 
-    func settle(_ job: LeasedJob, _ outcome: Settlement.Outcome = .complete(result: nil)) throws {
+    @discardableResult
+    func settle(_ job: LeasedJob, _ outcome: Settlement.Outcome = .complete(result: nil)) throws -> JobAnswer {
         try apply(.settle([Settlement(id: job.id, token: job.token, outcome: outcome)]))
+    }
+
+    func leasedIDs() throws -> [JobID] { try lease().map(\.id) }
+
+    @discardableResult
+    func step(_ job: LeasedJob, _ name: String, _ action: StepRequest.Action) throws -> JobAnswer {
+        try apply(.step(StepRequest(id: job.id, name: name, action)))
+    }
+
+    /// Stores a schedule whose jobs run one at a time, as a node would.
+    func putSchedule(_ id: String = "s", _ change: (inout NewJob) -> Void = { _ in }) throws {
+        var schedule = Schedule(cron: "@every 1s", zone: "UTC", job: .make("send", "{}", change))
+        schedule.isGatedBesideLimit = schedule.job.plan?.limit != nil
+        schedule.job = schedule.job.withSerialKey(.serial(schedule: id, type: "send"))
+        var request = ScheduleRequest(ScheduleName(queue: "q", id: id), .put(schedule, isPaused: nil, rules: nil))
+        request.now = time
+        try apply(.schedule(request))
+    }
+
+    /// Fires the schedule, and returns the newest job's id.
+    @discardableResult
+    func tick(_ id: String = "s") throws -> JobID {
+        let timing = try #require(try machine.automation.schedules.row(ScheduleName(queue: "q", id: id))).timing
+        let firing = Firing(
+            number: timing.number, revision: timing.revision, last: timing.last, through: time, tick: time)
+        try apply(.fire([firing]))
+        return machine.last.job
     }
 
     /// The leader's retention step.
@@ -119,6 +147,20 @@ extension NewJob {
             $0.start = .after(1_000)
             $0.unique = UniqueKey(key: key, until: .debounced(max: 3_000))
         }
+    }
+
+    /// As a node sends it.
+    static func replacing(_ payload: String, key: String = "k", _ change: (inout NewJob) -> Void = { _ in }) -> NewJob {
+        var job = make("send", payload) { $0.unique = UniqueKey(key: key, until: .replaced) }
+        change(&job)
+        return job.withSerialKey(.serial(type: "send", key: key))
+    }
+
+    func withSerialKey(_ key: KeyLimit) -> NewJob {
+        var job = self
+        job.plan = plan ?? JobPlan()
+        job.plan?.limit = plan?.limit ?? key
+        return job
     }
 
     static func keyed(_ key: String, _ limit: JobLimit) -> NewJob {

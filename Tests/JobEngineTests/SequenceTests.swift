@@ -22,7 +22,7 @@ struct SequenceTests {
 
     init() throws { jobs = try RaisedMachine(version: 11) }
 
-    private func leasedIDs() throws -> [JobID] { try jobs.lease().map(\.id) }
+    private func leasedIDs() throws -> [JobID] { try jobs.leasedIDs() }
 
     private func listed(_ key: String = "k") throws -> [JobID] {
         var filter = JobFilter()

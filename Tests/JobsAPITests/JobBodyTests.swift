@@ -7,14 +7,16 @@ import Testing
 
 @Suite struct JobBodyTests {
     @Test func aTypeIsAllThatAJobNeeds() throws {
-        let body = try #require(Self.read(#"{"type":"send_email"}"#, JobBody.read).value)
+        let body = try #require(
+            Self.read(#"{"type":"send_email"}"#, { JobBody.read(&$0, blocksByDefault: true) }).value)
         #expect(body.queue == "default")
         #expect(body.job == NewJob(type: "send_email", payload: Array("null".utf8)))
     }
 
     @Test func aPayloadIsKeptByteForByte() throws {
         let payload = #"{ "amount": 1.10, "big":12345678901234567890,"text":"\u003cb>" }"#
-        let body = try #require(Self.read(#"{"type":"a","payload":\#(payload)}"#, JobBody.read).value)
+        let body = try #require(
+            Self.read(#"{"type":"a","payload":\#(payload)}"#, { JobBody.read(&$0, blocksByDefault: true) }).value)
         #expect(String(decoding: body.job.payload, as: UTF8.self) == payload)
     }
 
@@ -24,7 +26,7 @@ import Testing
             "backoff":{"kind":"fixed","base":"1s","max":"2s","jitter":0},"unique":{"key":"k","until":"window",\
             "window":"1h"}}
             """
-        let body = try #require(Self.read(text, JobBody.read).value)
+        let body = try #require(Self.read(text, { JobBody.read(&$0, blocksByDefault: true) }).value)
         var job = NewJob(type: "a", payload: Array("null".utf8))
         (job.start, job.priority, job.attemptsMax, job.timeout, job.tags) = (.after(10_000), 9, 3, 90_000, ["x"])
         (job.backoff.kind, job.backoff.base, job.backoff.max, job.backoff.jitter) = (.fixed, 1_000, 2_000, 0)
@@ -40,7 +42,7 @@ import Testing
             "unique":{"key":"k","until":"window"},"tags":[""],"url":"http://a"}
             """
         #expect(
-            Self.read(text, JobBody.read).faults == [
+            Self.read(text, { JobBody.read(&$0, blocksByDefault: true) }).faults == [
                 "/type", "/queue", "/delay", "/priority", "/maxAttempts", "/backoff/max", "/unique/window", "/tags/0",
                 "/url",
             ])

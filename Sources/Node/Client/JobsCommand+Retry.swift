@@ -8,7 +8,7 @@ extension JobsCommand {
             abstract: "Retry jobs that have failed, or run delayed ones now.",
             discussion: """
                 Leaves a job alone if it has completed, is in a wait, a newer job has taken its key, or its sequence \
-                has gone on.
+                has gone on. The oldest job goes first.
 
                 EXAMPLES
                   tribe jobs retry 019b4c2f8a100003
@@ -32,8 +32,8 @@ extension JobsCommand {
                 let client = try options.client()
                 var json = JSONWriter()
                 json.object { json in if let from { json.member("from", from) } }
-                // The jobs of an ordered queue may run in the order of their retries.
-                try JobsCommand.forEach(ids, isInOrder: true) { [force, body = json.bytes] path in
+                // The jobs of a sequence or an ordered queue run in the order of their retries.
+                try JobsCommand.forEach(ids.sorted(), isInOrder: true) { [force, body = json.bytes] path in
                     try client.ask("POST", path + (force ? "/retry?force=true" : "/retry"), body: body)
                 } show: { id, answer in
                     guard !answer.hasProblem(.jobSpared) else { return try reportSpared(id, answer) }

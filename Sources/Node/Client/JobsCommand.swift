@@ -80,8 +80,8 @@ extension JobsCommand {
         @Option(help: ArgumentHelp("Start only after all earlier jobs with this key have ended.", valueName: "key"))
         var sequence: String?
 
-        @Flag(help: "If the job dies, keep the later jobs of its sequence waiting.")
-        var blockSequence = false
+        @Flag(inversion: .prefixedNo, help: "If the job dies, keep the later jobs of its sequence waiting. (default)")
+        var blockSequence: Bool?
 
         @Option(
             help: ArgumentHelp("Start no attempt later than this after the job is due.", valueName: "duration"),
@@ -98,7 +98,9 @@ extension JobsCommand {
             guard (debounce == nil) == (debounceFor == nil), debounce != nil || debounceMax == nil else {
                 throw ValidationError("To debounce, give both --debounce KEY and --debounce-for DURATION.")
             }
-            if blockSequence, sequence == nil { throw ValidationError("--block-sequence needs --sequence KEY.") }
+            if let blockSequence, sequence == nil {
+                throw ValidationError("--\(blockSequence ? "" : "no-")block-sequence needs --sequence KEY.")
+            }
         }
 
         func run() throws {
@@ -125,7 +127,7 @@ extension JobsCommand {
                     if let sequence {
                         json.object("sequence") { json in
                             json.member("key", sequence)
-                            if blockSequence { json.member("onDead", "block") }
+                            if let blockSequence { json.member("onDead", blockSequence ? "block" : "continue") }
                         }
                     }
                     if let debounce, let debounceFor {
@@ -195,7 +197,7 @@ extension JobsCommand {
             try reportingFailures {
                 let time = try wait.map { try ClientOptions.milliseconds($0, of: "--wait") } ?? 0
                 let query = wait.map { "?wait=" + NodeClient.percentEncoded($0) } ?? ""
-                let path = "/v1/jobs/\(NodeClient.percentEncoded(id))"
+                let path = JobsCommand.path(of: id)
                 let client = try options.client()
                 let answer = try client.ask("GET", path + query, waitingFor: time)
                 guard answer.status == 200 else { throw NodeClient.failure(answer) }
@@ -221,73 +223,17 @@ extension JobsCommand {
         }
     }
 
-    struct Cancel: ParsableCommand {
-        static let configuration = CommandConfiguration(
-            abstract: "Cancel jobs and their unfinished descendants, but no follow-ups.",
-            discussion: """
-                EXAMPLES
-                  tribe jobs cancel 019b4c2f8a100003
-                  tribe jobs cancel --keep-children 019b4c2f8a100003
-                """)
-
-        @Argument(help: "Ids of the jobs.")
-        var ids: [String]
-
-        @Flag(help: "Let their children run.")
-        var keepChildren = false
-
-        @Flag(help: .hidden)
-        var children = false
-
-        @OptionGroup var options: ClientOptions
-
-        func validate() throws {
-            if children, keepChildren { throw ValidationError("Give --children or --keep-children, not both.") }
-        }
-
-        func run() throws {
-            try reportingFailures {
-                let client = try options.client()
-                let familyTime = options.timeout == nil ? Self.familyTime : 0
-                try JobsCommand.forEach(ids) { [keepChildren] path in
-                    let hasFamily = keepChildren ? false : try Self.mayHaveChildren(path, client)
-                    // With `true`, a family that has finished is no conflict.
-                    let query = hasFamily || keepChildren ? "?children=\(hasFamily)" : ""
-                    return try client.request("POST", path + "/cancel" + query, waitingFor: hasFamily ? familyTime : 0)
-                } show: { _, answer in
-                    try show(answer)
-                }
-            }
-        }
-
-        /// Milliseconds, unless `--timeout` says otherwise. A family may have millions of jobs.
-        private static let familyTime = 30 * 60_000
-
-        private func show(_ answer: HTTPTransfer.Response) throws {
-            guard !options.json else { return Terminal.print(json: answer.body) }
-
-            let document = try JSONDocument(answer.body)
-            guard let count = document.root.member("cancelledChildren")?.int64, count > 0 else { return }
-            HostProcess.writeToStandardOutput(
-                "\(count) \(count == 1 ? "descendant was" : "descendants were") cancelled\n")
-        }
-
-        /// Children outlive a parent that has been removed.
-        private static func mayHaveChildren(_ path: String, _ client: NodeClient) throws -> Bool {
-            let answer = try client.ask("GET", path)
-            guard answer.status == 200 else { return answer.status == 404 }
-            let job = try JSONDocument(answer.body, limits: .payloads)
-            return job.root.member("children") != nil
-        }
-    }
+    static func path(of id: String) -> String { "/v1/jobs/" + NodeClient.percentEncoded(id) }
 
     /// The requests that are under way together, and so share the node's syncs.
-    private static let requestsAtOnce = 32
+    static let requestsAtOnce = 32
 
     /// Makes a request for each job, and shows the answers in order. Goes on after a job that is refused, and names it.
     /// Stops at any other failure, such as a lost node.
+    ///
+    /// - Parameter groupEnd: the requests from this index on wait for all earlier ones.
     static func forEach(
-        _ ids: [String], isInOrder: Bool = false,
+        _ ids: [String], isInOrder: Bool = false, groupEnd: Int = 0,
         ask: @escaping @Sendable (_ path: String) throws -> HTTPTransfer.Response,
         show: (_ id: String, HTTPTransfer.Response) throws -> Void
     ) throws {
@@ -297,9 +243,10 @@ extension JobsCommand {
         var isGoingWell = false
         while !rest.isEmpty, !isOutage {
             // Requests go alone until one has succeeded, so that a lasting outage is reported once.
-            let group = Array(rest.prefix(isGoingWell && !isInOrder ? requestsAtOnce : 1))
+            let end = rest.startIndex < groupEnd ? groupEnd : rest.endIndex
+            let group = Array(rest[..<end].prefix(isGoingWell && !isInOrder ? requestsAtOnce : 1))
             rest = rest.dropFirst(group.count)
-            let answers = group.mapOnThreads { try ask("/v1/jobs/" + NodeClient.percentEncoded($0)) }
+            let answers = group.mapOnThreads { try ask(path(of: $0)) }
             for (id, answer) in zip(group, answers) {
                 do {
                     try show(id, try answer.get())

@@ -41,6 +41,9 @@ extension SchedulesCommand {
             transform: ClientOptions.summed)
         var expiresIn: String?
 
+        @Flag(help: "Create it even if another queue has a schedule with this id and job type.")
+        var alsoInOtherQueues = false
+
         @OptionGroup var options: ClientOptions
 
         func validate() throws {
@@ -50,26 +53,28 @@ extension SchedulesCommand {
 
         func run() throws {
             try reportingFailures {
-                let stored = try readStored()
+                let queue = try name.findQueue(options)
+                let stored = try readStored(in: queue)
                 var json = JSONWriter()
                 json.object { write(over: stored.root, to: &$0) }
-                try send("PUT", name.path, body: json.bytes, options)
+                let query = alsoInOtherQueues ? "?alsoInOtherQueues=true" : ""
+                try send("PUT", name.path(in: queue) + query, body: json.bytes, options)
             }
         }
 
         /// An empty object if the schedule is new.
-        private func readStored() throws -> JSONDocument {
-            let answer = try options.client().ask("GET", name.path)
+        private func readStored(in queue: String) throws -> JSONDocument {
+            let answer = try options.client().ask("GET", name.path(in: queue))
             if answer.hasProblem(.notFound) {
                 guard type == nil else { return try JSONDocument(Array("{}".utf8)) }
-                let message = "the queue '\(name.queue)' has no schedule '\(name.id)'. To create it, name a job type"
+                let message = "the queue '\(queue)' has no schedule '\(name.id)'. To create it, name a job type"
                 throw CommandFailure(kind: .negative, message: message)
             }
 
             guard answer.status == 200 else { throw NodeClient.failure(answer) }
             let stored = try JSONDocument(answer.body, limits: .payloads)
             // A node never shows the URL and headers of such a schedule, so they would be lost.
-            guard !name.queue.hasPrefix("qstash") || stored.root.member("job")?.member("type")?.string != "qstash"
+            guard !queue.hasPrefix("qstash") || stored.root.member("job")?.member("type")?.string != "qstash"
             else {
                 throw CommandFailure(kind: .negative, message: "this schedule is QStash's: change it with that client")
             }
@@ -82,7 +87,7 @@ extension SchedulesCommand {
             if let zone = zone ?? storedZone { json.member("timeZone", zone) }
             let misfire = skipMissed.map { $0 ? "skip" : "fire_once" } ?? stored.member("misfire")?.string
             if let misfire { json.member("misfire", misfire) }
-            if overlap ?? stored.member("overlap")?.boolean == true { json.member("overlap", true) }
+            if let overlap = overlap ?? stored.member("overlap")?.boolean { json.member("overlap", overlap) }
 
             json.object("job") { json in
                 if let type { json.member("type", type) }

@@ -24,10 +24,31 @@ package struct SchedulesCommand: ParsableCommand {
         @Argument(help: "Id of the schedule.")
         var id: String
 
-        @Option(help: "The queue of its jobs.")
-        var queue = "default"
+        @Option(help: "The queue of its jobs. (default: the one that has this id, or else `default`)")
+        var queue: String?
 
-        var path: String { QueuesCommand.path(queue, "schedules/" + NodeClient.percentEncoded(id)) }
+        func path(_ options: ClientOptions) throws -> String { path(in: try findQueue(options)) }
+
+        func path(in queue: String) -> String {
+            QueuesCommand.path(queue, "schedules/" + NodeClient.percentEncoded(id))
+        }
+
+        func findQueue(_ options: ClientOptions) throws -> String {
+            if let queue { return queue }
+            var queues: [String] = []
+            let missing = try options.client().list("/v1/schedules", [], pageMax: 100) { schedule in
+                if schedule.member("id")?.string == id { queues.append(schedule.member("queue")?.string ?? "") }
+            }
+            guard queues.count <= 1 else {
+                let names = queues.map { "'\($0)'" }.joined(separator: ", ")
+                throw CommandFailure(kind: .usage, message: "the queues \(names) have a schedule '\(id)': give --queue")
+            }
+            guard !queues.isEmpty || missing == nil else {
+                let message = "some job partitions did not answer, and may have the schedule '\(id)': give --queue"
+                throw CommandFailure(kind: .negative, message: message)
+            }
+            return queues.first ?? "default"
+        }
     }
 
     static let zoneHelp = ArgumentHelp(
@@ -104,7 +125,7 @@ extension SchedulesCommand {
         @OptionGroup var name: Name
         @OptionGroup var options: ClientOptions
 
-        func run() throws { try reportingFailures { try send("POST", name.path + "/run", options) } }
+        func run() throws { try reportingFailures { try send("POST", name.path(options) + "/run", options) } }
     }
 
     struct Pause: ParsableCommand {
@@ -112,7 +133,7 @@ extension SchedulesCommand {
         @OptionGroup var name: Name
         @OptionGroup var options: ClientOptions
 
-        func run() throws { try reportingFailures { try send("POST", name.path + "/pause", options) } }
+        func run() throws { try reportingFailures { try send("POST", name.path(options) + "/pause", options) } }
     }
 
     struct Resume: ParsableCommand {
@@ -120,7 +141,7 @@ extension SchedulesCommand {
         @OptionGroup var name: Name
         @OptionGroup var options: ClientOptions
 
-        func run() throws { try reportingFailures { try send("POST", name.path + "/resume", options) } }
+        func run() throws { try reportingFailures { try send("POST", name.path(options) + "/resume", options) } }
     }
 
     struct Delete: ParsableCommand {
@@ -128,7 +149,7 @@ extension SchedulesCommand {
         @OptionGroup var name: Name
         @OptionGroup var options: ClientOptions
 
-        func run() throws { try reportingFailures { try send("DELETE", name.path, options) } }
+        func run() throws { try reportingFailures { try send("DELETE", name.path(options), options) } }
     }
 
     private static func described(_ word: String, _ abstract: String) -> CommandConfiguration {

@@ -141,8 +141,8 @@ final class JobWorker: @unchecked Sendable {
 
     private func timeLimit(of job: WorkerJob) -> Interval? { [plan.timeout, job.timeout].compactMap(\.self).min() }
 
+    /// Goes on until the command has ended, because that keeps the sequence of a cancelled job waiting.
     private func extend(_ run: JobRun) {
-        guard !run.isLost else { return }
         let plan = plan
         let job = run.job
         let asked = loop.monotonicNow
@@ -158,6 +158,7 @@ final class JobWorker: @unchecked Sendable {
                 isRefused ? "was cancelled or given to another worker" : "has lost its lease, as no node extends it"
             printMessage("job \(job.id) \(reason): stopping its command")
             run.isLost = true
+            run.isRefused = isRefused
             command.stop()
         }
     }
@@ -169,12 +170,22 @@ final class JobWorker: @unchecked Sendable {
         run.heartbeat = nil
         run.timeout = nil
         run.command = nil
-        guard !run.isLost else { return finish(run, "lost") }
+        guard !run.isLost else { return reportStop(of: run) }
         var outcome = JobOutcome(how, run.errors, discardCode: plan.discardCode)
         if run.isTimedOut, let time = timeLimit(of: run.job) {
             outcome = JobOutcome(timeout: time.milliseconds, run.errors)
         }
         settle(run, outcome, until: loop.monotonicNow + plan.lease)
+    }
+
+    /// Lets the sequence of a cancelled job go on. One try is enough, since the wait also ends with the lease.
+    private func reportStop(of run: JobRun) {
+        guard run.isRefused else { return finish(run, "lost") }
+        loop.offload { [plan, job = run.job] in
+            plan.report("release", job)
+        } completion: { [self] _ in
+            finish(run, "lost")
+        }
     }
 
     /// Insists until a node answers: a job that is done but not noted as such would be done again, and nodes take late
@@ -255,6 +266,8 @@ private final class JobRun {
     var extendedAt: MonotonicTime
     /// Another worker has the job, or nobody is to do it.
     var isLost = false
+    /// A node has said so.
+    var isRefused = false
     var isTimedOut = false
     var errors = ErrorOutput()
 

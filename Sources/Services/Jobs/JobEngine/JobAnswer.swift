@@ -294,7 +294,7 @@ package struct QueueFigures: Hashable, Sendable {
     package var retention: JobRetention
     /// By `JobState.rawValue`.
     package var counts: [Int]
-    /// When the oldest ready job became ready, counting those that `KeyLimit.serial` holds. Nil if there is none.
+    /// When the oldest ready job became ready, or a job of an implicit sequence is due. Nil if there is none.
     package var oldestReadyAt: WallTime?
     /// Jobs that died in the last 5 minutes; at most 1,000 are counted.
     package var deadRecently = 0

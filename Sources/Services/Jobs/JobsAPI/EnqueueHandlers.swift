@@ -23,8 +23,9 @@ enum EnqueueHandlers {
         let call = JobExchange(service, exchange)
         guard let repetition = call.readIdempotency(of: body) else { return }
         let limits = JSONLimits(bytesMax: bodyMax(service.node))
-        guard var job = exchange.readJSON(body, limits: limits, JobBody.read), call.admits([job.queue]),
-            call.checkPayloadSizes([job])
+        let blocks = !service.node.live.awaitsFinish
+        guard var job = exchange.readJSON(body, limits: limits, { JobBody.read(&$0, blocksByDefault: blocks) }),
+            call.admits([job.queue]), call.checkPayloadSizes([job])
         else { return }
         JobTrace(of: exchange.head)?.attach(to: &job.job, as: .enqueued)
         let request = EnqueueRequest(queue: job.queue, jobs: [job.job], idempotency: repetition.key)
@@ -39,7 +40,8 @@ enum EnqueueHandlers {
     static let many: APIRoute.Handler = { service, exchange, body in
         let call = JobExchange(service, exchange)
         let limits = JSONLimits(bytesMax: batchBodyMax(service.node))
-        guard var batch = exchange.readJSON(body, limits: limits, Batch.read),
+        let blocks = !service.node.live.awaitsFinish
+        guard var batch = exchange.readJSON(body, limits: limits, { Batch.read(&$0, blockByDefault: blocks) }),
             let repetition = call.readIdempotency(of: body, hasKeys: batch.keys != nil),
             call.admits(batch.jobs.map(\.queue)), call.checkPayloadSizes(batch.jobs)
         else { return }
@@ -91,8 +93,8 @@ enum EnqueueHandlers {
         private static let hashes = JSONShape<[UInt64]>.array(
             of: JSONShape { job, _ in XXH3.hash(job.span, seed: 0) }, countMax: JobLimits.jobsPerEntryMax)
 
-        static func read(_ fields: inout JSONFields) -> Batch? {
-            let jobs = fields.required("jobs", JobBody.jobs)
+        static func read(_ fields: inout JSONFields, blockByDefault: Bool) -> Batch? {
+            let jobs = fields.required("jobs", JobBody.jobs(blockByDefault: blockByDefault))
             let names = fields.optional("keys", names)
             let traces = fields.optional("traces", texts)
             guard let jobs else { return nil }

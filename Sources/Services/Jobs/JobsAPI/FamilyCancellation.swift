@@ -21,9 +21,9 @@ struct FamilyCancellation {
     init(_ call: JobExchange) { self.call = call }
 
     /// - Parameter insists: it is no conflict if the job has finished, and nothing is left to cancel.
-    static func perform(_ id: JobID, _ call: JobExchange, insists: Bool) async throws {
+    static func perform(_ id: JobID, _ call: JobExchange, insists: Bool, isForced: Bool) async throws {
         var walk = FamilyCancellation(call)
-        let root = try await walk.cancel([id]).first
+        let root = try await walk.cancel([id], isForced: isForced).first
         walk.cancelledCount = 0
         if root == nil || root?.children != nil {
             guard try await walk.cancelDescendants(of: id, in: root?.summary.queue) else { return }
@@ -74,10 +74,10 @@ struct FamilyCancellation {
     }
 
     /// Returns the jobs as they are afterwards, including those that had finished by themselves.
-    mutating func cancel(_ ids: [JobID]) async throws -> [JobDetails] {
+    mutating func cancel(_ ids: [JobID], isForced: Bool = false) async throws -> [JobDetails] {
         var ended: [JobDetails] = []
         var finished: [JobID] = []
-        let commands = ids.map { (JobCommand.cancel($0), call.jobPartition(of: $0)) }
+        let commands = ids.map { (JobCommand.cancel($0, isForced: isForced), call.jobPartition(of: $0)) }
         for (id, reply) in zip(ids, await call.jobs.run(commands, time: call.time)) {
             if case .answer(.refused(let refusal)) = reply, refusal == .conflict || refusal == .notFound {
                 finished.append(id)

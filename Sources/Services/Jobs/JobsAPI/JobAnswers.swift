@@ -93,7 +93,7 @@ extension JobDetails {
         json.member("payload", json: plan.shown(payload))
         plan?.write(to: &json)
         if let startBy { json.member("startBy", time: startBy) }
-        if plan?.limit?.isSerial == true { json.member("oneAtATime", true) }
+        if plan?.limit?.isSerial == true || summary.standing?.isImplicit == true { json.member("oneAtATime", true) }
         if isExpired, summary.cause == nil { json.member("expired", true) }
         if let progress { json.member("progress", json: progress) }
         if let result { json.member("result", json: result) }

@@ -11,9 +11,9 @@ struct JobBody: Sendable {
     var queue: String
     var job: NewJob
 
-    static let shape = JSONShape<JobBody>.object { read(&$0) }
-
-    static let jobs = JSONShape<[JobBody]>.array(of: shape, countMax: JobLimits.jobsPerEntryMax)
+    static func jobs(blockByDefault: Bool) -> JSONShape<[JobBody]> {
+        .array(of: .object { read(&$0, blocksByDefault: blockByDefault) }, countMax: JobLimits.jobsPerEntryMax)
+    }
 
     /// The role of a job in a request, which decides the fields it may have.
     enum Place {
@@ -23,9 +23,11 @@ struct JobBody: Sendable {
         var tagsMax: Int { JobLimits.tagsMax - (self == .enqueued ? 0 : self == .scheduled ? 2 : 1) }
     }
 
-    static func read(_ fields: inout JSONFields) -> JobBody? {
+    /// - Parameter blocksByDefault: the default for `onDead` in a sequence.
+    static func read(_ fields: inout JSONFields, blocksByDefault: Bool) -> JobBody? {
         let queue = fields.optional("queue", .queueName)
-        return readJob(&fields, as: .enqueued).map { JobBody(queue: queue ?? queueDefault, job: $0) }
+        let job = readJob(&fields, as: .enqueued, blocksByDefault: blocksByDefault)
+        return job.map { JobBody(queue: queue ?? queueDefault, job: $0) }
     }
 
     private static func readTimeout(_ fields: inout JSONFields, into job: inout NewJob) {
@@ -35,7 +37,7 @@ struct JobBody: Sendable {
         job.hasOwnTimeout = !isEchoed || timeout != NewJob.timeoutDefault
     }
 
-    static func readJob(_ fields: inout JSONFields, as place: Place) -> NewJob? {
+    static func readJob(_ fields: inout JSONFields, as place: Place, blocksByDefault: Bool = true) -> NewJob? {
         let type = fields.required("type", .jobName)
         let payload = fields.optional("payload", .source)
         var job = NewJob(type: type ?? "", payload: payload ?? Array("null".utf8))
@@ -70,7 +72,9 @@ struct JobBody: Sendable {
             }
             job.unique = UniqueKey(key: key, until: .replaced)
         }
-        readSequence(&fields, into: &job, as: place)
+        if let (key, blocks) = readSequence(&fields, of: job, as: place) {
+            job.sequence = JobSequence(key: key, blocksOnDeath: blocks ?? blocksByDefault)
+        }
         readDeadline(&fields, into: &job, as: place)
         if job.isDebounced, let key = job.unique?.key { job.limitByDefault(.serial(type: job.type, key: key)) }
         if place == .followUp || place == .scheduled, fields.optional("queue", .source) != nil {
@@ -82,14 +86,15 @@ struct JobBody: Sendable {
         return type == nil ? nil : job
     }
 
-    private static func readSequence(_ fields: inout JSONFields, into job: inout NewJob, as place: Place) {
-        guard let sequence = fields.optional("sequence", JobSequence.shape) else { return }
+    private static func readSequence(_ fields: inout JSONFields, of job: NewJob, as place: Place) -> JobSequence.Given?
+    {
+        guard let sequence = fields.optional("sequence", JobSequence.shape) else { return nil }
         if place != .enqueued {
             fields.addFault("sequence", "a child, a follow-up or the job of a schedule cannot have a sequence")
         } else if job.isDebounced {
             fields.addFault("sequence", "give it without debounce and replace")
         }
-        job.sequence = sequence
+        return sequence
     }
 
     /// Turns `startBy` into `expiresIn`, which every release can store. A job that is too late already is stored as

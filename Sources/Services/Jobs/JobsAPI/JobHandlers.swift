@@ -11,6 +11,10 @@ enum JobHandlers {
         "children", .boolean,
         "false: cancel only this job. true: answer 200 even if it has finished and has no descendant to cancel.")
 
+    static let force = QueryParameter(
+        "force", .boolean,
+        "true: let the next job of its sequence start at once, even if this one's handler still runs.")
+
     static let get: APIRoute.Handler = { service, exchange, _ in
         let call = JobExchange(service, exchange)
         guard let id = call.jobInPath() else { return }
@@ -20,16 +24,19 @@ enum JobHandlers {
     }
 
     static let cancel: APIRoute.Handler = { service, exchange, _ in
+        let isForced = exchange[force] == true
         guard exchange[children] != false else {
             return change(service, exchange) { call, id in
-                try await call.run(.cancel(id), in: call.jobPartition(of: id))
+                try await call.run(.cancel(id, isForced: isForced), in: call.jobPartition(of: id))
             }
         }
 
         let call = JobExchange(service, exchange)
         guard let id = call.jobInPath() else { return }
         let insists = exchange[children] == true
-        call.admit(id) { call.perform { try await FamilyCancellation.perform(id, call, insists: insists) } }
+        call.admit(id) {
+            call.perform { try await FamilyCancellation.perform(id, call, insists: insists, isForced: isForced) }
+        }
     }
 
     static let delete: APIRoute.Handler = { service, exchange, _ in

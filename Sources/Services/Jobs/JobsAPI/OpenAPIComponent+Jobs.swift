@@ -60,7 +60,7 @@ extension OpenAPIComponent {
         .required("key", .string, "Within the queue, for all types. Up to \(JobSequence.keyBytesMax) bytes."),
         .optional(
             "onDead", .words(["continue", "block"]),
-            "If this job dies, the next one starts (the default), or waits until this one is retried or deleted."),
+            "If this job dies, the next one starts, or by default waits until it is retried, cancelled or deleted."),
     ]
 
     private static let debounce: [Schema.Member] = [
@@ -186,7 +186,7 @@ extension OpenAPIComponent {
         .optional("expired", .boolean, "true: it was cancelled because it could not start before its deadline."),
         .optional("replaced", .boolean, "true: it was cancelled because a newer job has taken over its work."),
         .optional("sequence", .object(sequence), "If it was enqueued with one."),
-        .optional("behind", .string, "The id of the first job of its sequence, while it waits behind that one."),
+        .optional("behind", .string, "The job of its sequence, schedule, debounce or replace key that it waits for."),
         .required("tags", .array(.string), "Its tags."),
     ]
 

@@ -98,12 +98,13 @@ extension Operation {
     static let cancelJob = Operation(
         "cancelJob", "Cancel a job and its unfinished descendants",
         detail: """
-            The job ends at once. A worker that has it is told when it next settles or extends the lease. Follow-ups \
-            stay. The time limit applies to each batch of descendants, and repeating the request finishes an \
-            interrupted one.
+            The job ends at once. A worker that has it is told when it next settles or extends the lease, and its \
+            sequence waits until that worker has stopped. A dead job can be cancelled if it blocks a sequence. \
+            Follow-ups stay. The time limit applies to each batch of descendants, and repeating the request finishes \
+            an interrupted one.
             """,
         tag: .jobs, role: .jobs,
-        parameters: [job, .query(JobHandlers.children)],
+        parameters: [job, .query(JobHandlers.children), .query(JobHandlers.force)],
         answers: [Answer(200, "The job as it is now.", [.json(.component(.jobSummary))])],
         problems: [.notFound, .conflict] + jobProblems)
 

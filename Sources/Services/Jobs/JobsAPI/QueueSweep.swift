@@ -18,7 +18,7 @@ extension JobExchange {
             repeat {
                 step = try await change(queue, .purge(queue: queue, states: states))
                 count += step.count
-            } while step.hasMore && step.count > 0 && mayGoOn(until: end)
+            } while step.hasMore && mayGoOn(until: end)
 
             answer { json in
                 json.member("jobs", count)
@@ -125,7 +125,7 @@ extension JobExchange {
             guard case .jobs(let found, let next) = try await ask(query, in: jobs.partition(of: queue)) else {
                 throw Problem.unexpectedAnswer
             }
-            page.jobs = asked.isForced ? found : found.filter { $0.standing == nil || $0.standing?.place != nil }
+            page.jobs = asked.isForced ? found : found.filter { $0.standing?.isOvertaken != true }
             page.overtaken += found.count - page.jobs.count
             page.newestAt = page.newestAt ?? found.first?.stateAt
             page.next = next

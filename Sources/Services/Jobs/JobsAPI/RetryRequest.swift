@@ -49,7 +49,7 @@ extension RetryRequest {
             throw Problem(.conflict, "Only a dead or cancelled job can run again from a step.")
         }
         if let first = job.summary.standing?.behind {
-            throw Problem(.conflict, "The job waits behind job \(first), which comes first in its sequence.")
+            throw Problem(.conflict, "The job waits behind job \(first), and runs after that one.")
         }
         guard !isForced else { return try await retry(id, if: seen, call) }
 

@@ -14,16 +14,18 @@ extension JobSequence {
         JobName.isValid($0) && $0.utf8.count <= keyBytesMax ? $0 : nil
     }
 
-    private static let objectShape = JSONShape<JobSequence>.object { fields in
+    /// `blocksOnDeath` is nil if the caller has left it to the default.
+    typealias Given = (key: String, blocksOnDeath: Bool?)
+
+    private static let objectShape = JSONShape<Given>.object { fields in
         let key = fields.required("key", keyShape)
         let onDead = fields.optional("onDead", .word as JSONShape<DeathWord>)
-        return key.map { JobSequence(key: $0, blocksOnDeath: onDead == .block) }
+        return key.map { ($0, onDead.map { $0 == .block }) }
     }
 
     /// A key, or an object with one.
-    static let shape = JSONShape<JobSequence> { value, faults in
-        value.kind == .object
-            ? objectShape.read(value, faults) : keyShape.read(value, faults).map { JobSequence(key: $0) }
+    static let shape = JSONShape<Given> { value, faults in
+        value.kind == .object ? objectShape.read(value, faults) : keyShape.read(value, faults).map { ($0, nil) }
     }
 
     fileprivate func write(to json: inout JSONWriter) {
@@ -34,7 +36,7 @@ extension JobSequence {
 
 extension SequenceStanding {
     func write(to json: inout JSONWriter) {
-        json.object("sequence", sequence.write)
+        if !isImplicit { json.object("sequence", sequence.write) }
         if let behind { json.member("behind", behind.description) }
     }
 }

@@ -54,12 +54,12 @@ struct TaggedJobs: Sendable {
         var parents: [JobID] = []
         let writeRest = try await forEachBatch { jobs in
             var walk = FamilyCancellation(call)
-            let ended = try await walk.cancel(jobs.filter { !$0.state.isSettled }.map(\.id))
+            let ended = try await walk.cancel(jobs.filter(\.mayBeCancelled).map(\.id))
             count += walk.cancelledCount
             guard withChildren else { return }
 
             // A finished job may have unfinished descendants, as when an earlier request broke off.
-            let finished = try await call.details(of: jobs.filter(\.state.isSettled).map(\.id))
+            let finished = try await call.details(of: jobs.filter { !$0.mayBeCancelled }.map(\.id))
             for parent in (ended + finished).filter({ $0.children != nil }).map(\.summary) {
                 if try await !walk.cancelDescendants(of: parent.id, in: parent.queue, until: end) {
                     parents.append(parent.id)
@@ -126,6 +126,11 @@ struct TaggedJobs: Sendable {
             missing.write(to: &json)
         }
     }
+}
+
+extension JobSummary {
+    /// A dead job has a place only while it blocks its sequence.
+    fileprivate var mayBeCancelled: Bool { !state.isSettled || standing?.place != nil }
 }
 
 extension Operation {

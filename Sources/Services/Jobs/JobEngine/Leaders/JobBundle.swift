@@ -9,12 +9,17 @@ package struct JobBundle {
     private var jobCount = 0
     private var byteCount = 0
     private let bytesMax: Int
+    private let takesPlans: Bool
 
-    package init(bytesMax: Int = 256 << 10) { self.bytesMax = bytesMax }
+    /// - Parameter takesPlans: the bundle may be one that `needsFinish`.
+    package init(bytesMax: Int = 256 << 10, takesPlans: Bool = false) {
+        self.bytesMax = bytesMax
+        self.takesPlans = takesPlans
+    }
 
     /// Returns false, and changes nothing, if the command cannot join this bundle.
     package mutating func add(_ command: JobCommand) -> Bool {
-        let count: Int = Self.jobCount(of: command)
+        let count: Int = jobCount(of: command)
         let bytes: Int = command.byteCount
         guard count > 0, jobCount + count <= JobLimits.jobsPerEntryMax, byteCount + bytes <= bytesMax else {
             return false
@@ -34,9 +39,9 @@ package struct JobBundle {
     }
 
     /// Returns zero for a command that cannot be bundled.
-    private static func jobCount(of command: JobCommand) -> Int {
+    private func jobCount(of command: JobCommand) -> Int {
         if case .settle(let settlements) = command { return settlements.count }
-        if case .enqueue(let request) = command, !command.needsRaise { return request.jobs.count }
+        if case .enqueue(let request) = command, takesPlans || !command.needsRaise { return request.jobs.count }
         return 0
     }
 

@@ -5,7 +5,7 @@ import Reactor
 final class AutomationTables {
     let rules: RuleTable
     let keys: KeyTable
-    let schedules: ScheduleTable
+    var schedules: ScheduleTable
     private(set) var isSuspended: Bool
 
     private let database: Database
@@ -53,7 +53,7 @@ final class AutomationTables {
     static func unreadablePlans(in database: Database) throws(DatabaseFault) -> [JobID] {
         let flags: JobRow.Extras = [.plan, .limit]
         // A job gets its limit key only when its sequence lets it in, which may never happen.
-        let ungated: JobRow.Extras = [.behind, .overtaken]
+        let ungated: JobRow.Extras = [.behind, .overtaken, .gated]
         let select = """
             SELECT id, plan, extras & \(flags.rawValue) AS flags, extras & \(ungated.rawValue)
             FROM jobs LEFT JOIN plans USING (id) WHERE flags

@@ -19,8 +19,10 @@ package enum EntryRules: Int, Comparable, CaseIterable, Sendable {
     case fairTurns
     /// Job rules 90 to 96, 99 and 100.
     case safeDefaults
+    /// Job rules 102 to 105.
+    case gates
 
-    package static let latest = safeDefaults
+    package static let latest = gates
 
     package static func < (left: Self, right: Self) -> Bool { left.rawValue < right.rawValue }
 }

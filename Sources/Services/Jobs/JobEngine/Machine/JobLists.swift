@@ -52,6 +52,12 @@ final class JobLists {
         return try statement.bind(Int(flags.rawValue)).bind(max).all { JobPosition($0) }
     }
 
+    /// Returns the jobs of a state with the highest ranks, from the last on.
+    func last(_ max: Int, _ state: JobState, in queue: QueueID) throws(DatabaseFault) -> [JobPosition] {
+        falling.bind(queue.rawValue).bind(Int(state.rawValue)).bind(UInt64(Int64.max)).bind(0)
+        return try falling.bind(max).all { JobPosition($0) }
+    }
+
     /// Returns a queue's jobs in one state, in that state's order. `type` works only for ready and dead jobs.
     func next(
         _ max: Int, _ state: JobState, in queue: QueueID, type: String?, after position: JobPosition?

@@ -26,6 +26,7 @@ extension JobMachine {
                 "SELECT count(*), sum(revision % 1000003), sum(last % 1000003) FROM schedules")
             _ = try sums.first { row in for column: Int32 in 0...2 { writer.append(row.uint(column)) } }
         }
+        try sequences?.holds?.writeSums(to: &writer)
         try durableTables.saveRows()
         let groups = try database.prepare("SELECT * FROM groups ORDER BY id")
         _ = try groups.all { row in for column: Int32 in 0...8 { writer.append(row.uint(column)) } }

@@ -26,6 +26,7 @@ extension JobMachine {
             left -= ids.count
         }
 
+        left -= try endDueHolds(left, leasesMayEnd: leasesMayEnd)
         let hasMoreKeys = try reopenRates()
         try endJoins()
         try admitHeld()

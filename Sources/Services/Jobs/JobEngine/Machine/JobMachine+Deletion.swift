@@ -40,10 +40,16 @@ extension JobMachine {
         for rows in ["keys WHERE queue", "limits WHERE queue", "queues WHERE id"] {
             try database.prepare("DELETE FROM \(rows) = ?").bind(queue.id.rawValue).run()
         }
+        if let holds = sequences?.holds {
+            try database.prepare("DELETE FROM holds WHERE queue = ?").bind(queue.id.rawValue).run()
+            try holds.review()
+            try PurgeList.remove(of: queue.id, in: database)
+        }
         automation.keys.forgetWake()
         // The indexes of all later queues change.
         queues = try QueueTable(database)
         waitCounts[name] = nil
+        resumedAt[name] = nil
         return .leftovers(leftovers)
     }
 

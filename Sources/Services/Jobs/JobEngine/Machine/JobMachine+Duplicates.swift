@@ -4,12 +4,22 @@ import Reactor
 // and 91).
 
 extension JobMachine {
+    /// Nil unless the job is a duplicate.
+    func giveToHolder(_ new: NewJob, in queue: QueueID) throws(DatabaseFault) -> Enqueued? {
+        guard let unique = new.unique, let holder = try keys.holder(of: unique, type: new.type, in: queue, at: time),
+            unique.isDebounce ? try debounce(holder, by: new) : try absorb(new, into: holder)
+        else { return nil }
+        return Enqueued(id: holder, isDuplicate: true)
+    }
+
     /// Returns false if the holder of a unique key has expired: a job that will never run must not keep a fresh one
     /// out. A window outlasts its job anyway.
-    func absorb(_ new: NewJob, into holder: JobID) throws(DatabaseFault) -> Bool {
+    private func absorb(_ new: NewJob, into holder: JobID) throws(DatabaseFault) -> Bool {
         guard rules >= .fairTurns, var job = try findJob(holder), let startBy = job.startBy,
             job.head.unique?.until == .started || job.head.unique?.until == .finished
         else { return true }
+        // It blocks its sequence, until somebody decides.
+        if job.state == .dead, rules >= .gates { return true }
         guard startBy > time || job.state == .leased else {
             try discard(&job, as: .expired)
             return false
@@ -23,29 +33,36 @@ extension JobMachine {
 
     /// Gives the newest payload to a job that has never been leased, and moves it to its new time.
     /// Returns false if the job has started or ended. The new job then takes its key.
-    func debounce(_ id: JobID, by new: NewJob) throws(DatabaseFault) -> Bool {
+    private func debounce(_ id: JobID, by new: NewJob) throws(DatabaseFault) -> Bool {
         var job = try namedJob(id)
+        // With a limit of its own it had no serial key, and so was not handed over.
+        if rules >= .gates, !job.extras.contains(.gated), !job.state.isSettled { try adopt(&job) }
         if rules >= .fairTurns, job.token.rawValue != 0 { return false }
         if rules >= .safeDefaults, job.hasStarted || job.state.isSettled { return false }
         guard job.extras.contains(.key), job.token.rawValue == 0 else { throw JobTables.damaged(id) }
 
         if rules >= .safeDefaults { try replaceOptions(of: &job, with: new) }
-        let due = try reschedule(&job, for: new)
-        try tables.setDeadline(deadline(of: new, due: due), of: &job)
-        job.size = new.payload.count
-        // Notifications may come before the first run.
-        if job.extras.contains(.steps) { job.size += try steps.totals(of: id).bytes }
-        try tables.replacePayload(of: id, with: new.payload)
-        try tables.update(job)
+        try replacePayload(of: &job, with: new, due: try reschedule(&job, for: new))
         return true
     }
 
+    /// Also replaces the deadline, and writes the row.
+    func replacePayload(of job: inout JobRow, with new: NewJob, due: WallTime) throws(DatabaseFault) {
+        try tables.setDeadline(deadline(of: new, due: due), of: &job)
+        job.size = new.payload.count
+        // Notifications may come before the first run.
+        if job.extras.contains(.steps) { job.size += try steps.totals(of: job.id).bytes }
+        try tables.replacePayload(of: job.id, with: new.payload)
+        try tables.update(job)
+    }
+
     /// Tags and follow-ups describe the payload, so they must not outlive it.
-    private func replaceOptions(of job: inout JobRow, with new: NewJob) throws(DatabaseFault) {
+    func replaceOptions(of job: inout JobRow, with new: NewJob) throws(DatabaseFault) {
         let head = JobHead(new, startBy: job.head.startBy)
         let hasNewPlan = try automation.plan(of: job) != new.plan
         // A job that is due leaves the line while its priority or its key changes, and returns with its old time.
-        let readyAt = job.state != .scheduled && (hasNewPlan || head.priority != job.head.priority) ? job.stateAt : nil
+        let isInLine = job.state != .scheduled && !job.extras.contains(.behind)
+        let readyAt = isInLine && (hasNewPlan || head.priority != job.head.priority) ? job.stateAt : nil
         if let readyAt { try move(&job, to: .scheduled, at: readyAt) }
 
         if head.bytes != job.head.bytes {
@@ -66,14 +83,20 @@ extension JobMachine {
     /// Returns when the job is due now. Only a replacement puts off a job that is due already.
     private func reschedule(_ job: inout JobRow, for new: NewJob) throws(DatabaseFault) -> WallTime {
         let due = dueTime(of: new.start)
+        let isBehind = job.extras.contains(.behind)
+        let isDelayed = job.state == .scheduled || (isBehind && job.stateAt > time)
+        func delay(until due: WallTime) throws(DatabaseFault) {
+            if isBehind { try putBehindGate(&job, due: due) } else { try move(&job, to: .scheduled, at: due) }
+        }
+
         if case .debounced(let max) = new.unique?.until {
-            guard job.state == .scheduled else { return time }
-            try move(&job, to: .scheduled, at: min(due, job.enqueuedAt + min(max, JobLimits.waitMax)))
+            guard isDelayed else { return time }
+            try delay(until: min(due, job.enqueuedAt + min(max, JobLimits.waitMax)))
             return job.stateAt
         }
-        if due > time {
-            try move(&job, to: .scheduled, at: due)
-        } else if job.state == .scheduled {
+        if due > time || (isDelayed && isBehind) {
+            try delay(until: max(due, time))
+        } else if isDelayed {
             try makeReady(&job, at: time)
         }
         return due
@@ -86,9 +109,11 @@ extension JobMachine {
     }
 
     /// Whether a retry would run an old payload after a newer one, or two jobs with one key. An unfinished job that has
-    /// saved steps runs to its end in any case, and one that is still in its sequence keeps its place.
+    /// saved steps runs to its end in any case, and one that is still in its own sequence keeps its place.
     func isTakenOver(_ job: JobRow) throws(DatabaseFault) -> Bool {
-        guard let key = job.head.unique, !job.extras.contains(.sequence) else { return false }
+        guard let key = job.head.unique, !job.extras.contains(.sequence) || job.extras.contains(.gated) else {
+            return false
+        }
         guard job.state.isSettled else { return job.extras.contains(.steps) ? false : try isSuperseded(job) }
         if try job.extras.contains(.replaced) ? true : isSuperseded(job) { return true }
         return try keys.holder(of: key, type: job.type, in: job.queue, at: time) ?? job.id != job.id

@@ -122,6 +122,10 @@ extension JobMachine {
         var found = try keys.row(of: key)
         if found == nil { found = try formerRow(of: key) }
         guard var row = found else { return }
+        if rules >= .gates, KeyLimit.isSerial(key.name), try handOver(key, &budget) {
+            row.wake = time
+            return try keys.set(row, of: key)
+        }
 
         row.window.prune(at: time)
         let room = min(try keys.room(of: key, row, at: time), JobLimits.jobsPerEntryMax)

@@ -3,16 +3,19 @@ import Reactor
 // Management commands from operators and applications.
 
 extension JobMachine {
-    func cancel(_ id: JobID) throws(DatabaseFault) -> JobAnswer {
+    func cancel(_ id: JobID, isForced: Bool) throws(DatabaseFault) -> JobAnswer {
+        if isForced { try endHolds(of: id) }
         guard var job = try findJob(id) else { return .refused(.notFound) }
         switch job.state {
         case .cancelled: return try details(of: id)
+        case .dead where rules >= .gates && job.extras.contains(.sequence): break
         case .completed, .dead: return .refused(.conflict)
         case .leased: job.ending = .cancelled
         case .scheduled, .ready, .held, .retrying: break
         }
 
         beginChange()
+        if !isForced { try holdSequence(of: job) }
         try releaseUniqueKey(of: &job)
         try move(&job, to: .cancelled, at: time)
         try tables.update(job)
@@ -87,6 +90,7 @@ extension JobMachine {
         job.extras.subtract([.expired, .replaced])
         job.lostCount = 0
         try tables.setDeadline(nil, of: &job)
+        try noteRestart(of: &job)
         if job.extras.contains(.overtaken) { try rejoinSequence(&job) } else { try makeReady(&job, at: time) }
         if job.extras.contains(.notes) {
             job.size -= try notes.notes(of: job.id).result?.count ?? 0
@@ -105,24 +109,11 @@ extension JobMachine {
         let wasPaused = queues.rows[queueIndex].isPaused
         if let isPaused = change.isPaused { queues[queueIndex].isPaused = isPaused }
         if let retention = change.retention { queues[queueIndex].retention = retention }
-        if wasPaused && !queues.rows[queueIndex].isPaused { try noteReadyJobs(of: queueIndex) }
-        return .queues([try figures(queueIndex)])
-    }
-
-    func purge(_ name: String, _ states: [JobState]) throws(DatabaseFault) -> JobAnswer {
-        guard let queueIndex = queues.index(of: name) else { return .refused(.notFound) }
-        // Leased jobs stay, because workers are running them.
-        let states = states.filter { $0 != .leased }
-        var count = 0
-        for state in states where queues.rows[queueIndex][state] > 0 {
-            for position in try tables.first(JobLimits.jobsPerEntryMax - count, state, in: queues.rows[queueIndex].id) {
-                try drop(position.id)
-                count += 1
-            }
+        if wasPaused && !queues.rows[queueIndex].isPaused {
+            resumedAt[name] = time
+            try noteReadyJobs(of: queueIndex)
         }
-        let hasMore = states.contains { queues.rows[queueIndex][$0] > 0 }
-        guard count > 0 || !hasMore else { throw DatabaseFault(.corrupt, "a queue counts jobs that it does not have") }
-        return .changed(count: count, hasMore: hasMore)
+        return .queues([try figures(queueIndex)])
     }
 
     func redrive(_ name: String, _ type: String?, _ max: Int, spares: Bool) throws(DatabaseFault) -> JobAnswer {

@@ -32,7 +32,7 @@ extension JobMachine {
 
     func summary(of job: JobRow) throws(DatabaseFault) -> JobSummary {
         var summary = job.summary(queue: queues.name(of: job.queue))
-        if job.head.$sequence { summary.standing = try standing(of: job) }
+        if job.head.$sequence || job.extras.contains(.gated) { summary.standing = try standing(of: job) }
         return summary
     }
 

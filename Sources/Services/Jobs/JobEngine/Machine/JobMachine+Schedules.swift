@@ -1,16 +1,20 @@
 import Reactor
 
 extension JobMachine {
+    private static let tickPrefix = "tick:"
+
     func change(_ request: ScheduleRequest, _ table: ScheduleTable) throws(DatabaseFault) -> JobAnswer {
         let row = try table.row(request.name)
         switch (request.change, row) {
-        case (.put(let schedule, let isPaused, let rules), _):
+        case (.put(let schedule, let isPaused, let queueRules), _):
+            guard rules >= .gates || !schedule.isGatedBesideLimit else { return .refused(.upgradePending) }
             if row == nil, try table.count >= JobLimits.schedulesMax { return .refused(.tooManySchedules) }
             guard let queueIndex = try findOrAddQueue(request.name.queue) else { return .refused(.tooManyQueues) }
-            try adopt(rules, for: queueIndex)
+            try adopt(queueRules, for: queueIndex)
             let details = ScheduleDetails(
                 name: request.name, schedule: schedule, isPaused: isPaused ?? row?.details.isPaused ?? false,
-                createdAt: row?.details.createdAt ?? request.now, lastTick: row?.details.lastTick)
+                createdAt: row?.details.createdAt ?? request.now, lastTick: row?.details.lastTick,
+                storedAt: rules >= .gates ? request.now : nil, joinedTicks: row?.details.joinedTicks ?? 0)
             return try replace(row, with: details, at: request.now, table)
         case (.setPaused(let isPaused), let row?):
             var details = row.details
@@ -18,7 +22,7 @@ extension JobMachine {
             return try replace(row, with: details, at: request.now, table)
         case (.run, let row?):
             beginChange()
-            return try enqueueJob(of: row.details, tick: nil).map { .enqueued([$0]) } ?? .refused(.tooManyQueues)
+            return try enqueueJob(of: row, tick: nil).map { .enqueued([$0]) } ?? .refused(.tooManyQueues)
         case (.delete, let row?):
             beginChange()
             try table.delete(row.timing.number)
@@ -34,6 +38,11 @@ extension JobMachine {
     ) throws(DatabaseFault) -> JobAnswer {
         guard details != row?.details else { return .schedules([details]) }
         let revision = beginChange()
+        if let row, (row.details.schedule, row.details.isPaused) == (details.schedule, details.isPaused) {
+            try table.saveCounts(of: details, number: row.timing.number)
+            return .schedules([details])
+        }
+
         let timing = row?.timing
         let goesOn =
             timing?.cron == details.schedule.cron && timing?.zone == details.schedule.zone && timing?.isPaused == false
@@ -51,7 +60,7 @@ extension JobMachine {
                 beginChange()
                 try table.note(firing)
                 row.timing.last = firing.through
-                if let tick = firing.tick { _ = try enqueueJob(of: row.details, tick: tick) }
+                if let tick = firing.tick { _ = try enqueueJob(of: row, tick: tick) }
             }
             timings.append(row.timing)
         }
@@ -59,16 +68,53 @@ extension JobMachine {
     }
 
     /// Tags the job with its schedule and tick. Those tags serve as the schedule's history.
-    private func enqueueJob(of details: ScheduleDetails, tick: WallTime?) throws(DatabaseFault) -> Enqueued? {
+    private func enqueueJob(of row: ScheduleTable.Row, tick: WallTime?) throws(DatabaseFault) -> Enqueued? {
+        var details = row.details
         guard let queueIndex = try findOrAddQueue(details.name.queue) else { return nil }
         var job = details.schedule.job
-        job.tags.append("schedule:\(details.name.id)")
+        let tag = ScheduleName.tagPrefix + details.name.id
+        job.tags.append(tag)
         if let tick {
             // A tick that is fired late has used up some of its time.
             job.expiresIn = job.expiresIn.map { $0 - min($0, time.since(min(tick, time))) }
             let text = Timestamp(tick).rfc3339
-            job.tags.append("tick:" + String(decoding: Array(span: text.span), as: UTF8.self))
+            job.tags.append(Self.tickPrefix + String(decoding: Array(span: text.span), as: UTF8.self))
         }
-        return try enqueue(job, queueIndex, queues.rows[queueIndex].id)
+        let queue = queues.rows[queueIndex].id
+        guard rules >= .gates, !details.schedule.mayOverlap else { return try enqueue(job, queueIndex, queue) }
+
+        try handOver(.serial(schedule: details.name.id, type: job.type), in: queue)
+        job.plan = job.plan?.withoutSerialKey
+        if let duplicate = try giveToHolder(job, in: queue) { return duplicate }
+        let key = SequenceTable.Key(queue: queue, name: JobRow.sequenceName(ofType: job.type, scheduleTag: tag))
+        guard tick != nil, var waiting = try joinableTick(of: key) else {
+            return try add(job, queueIndex, queue, isGated: true)
+        }
+        try join(job, to: &waiting)
+        details.joinedTicks += 1
+        try automation.schedules.saveCounts(of: details, number: row.timing.number)
+        return Enqueued(id: waiting.id, isDuplicate: true)
+    }
+
+    /// The last job in line, if it is a tick that is due, and waits behind a job that has started (Job rule 105).
+    private func joinableTick(of key: SequenceTable.Key) throws(DatabaseFault) -> JobRow? {
+        guard let first = try sequences?.jobs(1, of: key).first, let lastID = try sequences?.lastJob(of: key),
+            try namedJob(first.id).token.rawValue != 0, case let last = try namedJob(lastID),
+            last.extras.contains(.behind), !last.hasStarted, last.stateAt <= time,
+            last.head.tags.last?.utf8.starts(with: Self.tickPrefix.utf8) == true
+        else { return nil }
+        return last
+    }
+
+    private func join(_ tick: NewJob, to job: inout JobRow) throws(DatabaseFault) {
+        var tick = tick
+        tick.tags = tick.tags.dropLast() + job.head.tags.suffix(1)
+        try releaseKey(of: &job)
+        try replaceOptions(of: &job, with: tick)
+        if let unique = tick.unique {
+            try keys.hold(unique, for: job, at: time)
+            job.extras.insert(.key)
+        }
+        try replacePayload(of: &job, with: tick, due: dueTime(of: tick.start))
     }
 }

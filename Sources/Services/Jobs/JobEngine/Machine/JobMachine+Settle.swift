@@ -9,11 +9,13 @@ extension JobMachine {
     }
 
     func settle(_ settlement: Settlement) throws(DatabaseFault) -> Settled {
+        if try adjustHold(to: settlement) { return .cancelled }
         guard var job = try findJob(settlement.id) else { return .notFound }
         guard job.token == settlement.token, settlement.token.rawValue != 0 else { return .leaseLost }
         guard job.state != .cancelled else {
-            // The settlement itself may have let the job expire, and its answer may have been lost.
-            let answer = job.extras.contains(.expired) ? Self.answerAgain(job, settlement.outcome) : .leaseLost
+            // The settlement itself may have cancelled the job, and its answer may have been lost.
+            let causes: JobRow.Extras = rules >= .gates ? [.expired, .replaced] : .expired
+            let answer = !job.extras.isDisjoint(with: causes) ? Self.answerAgain(job, settlement.outcome) : .leaseLost
             return answer == .leaseLost ? .cancelled : .done(.cancelled, expiresAt: nil)
         }
         switch job.ending {
@@ -121,7 +123,11 @@ extension JobMachine {
             try bury(&job, error)
         } else {
             let wait = min(retryIn ?? job.head.wait(after: job.attempt, of: job.id), JobLimits.waitMax)
-            if try !expire(&job, ifLateAt: time + wait) { try move(&job, to: .retrying, at: time + wait) }
+            if !job.extras.contains(.steps), try isOutdated(job) {
+                try discard(&job, as: .replaced)
+            } else if try !expire(&job, ifLateAt: time + wait) {
+                try move(&job, to: .retrying, at: time + wait)
+            }
             try followUp(job, error: error)
         }
         try tables.update(job)

@@ -27,9 +27,9 @@ struct JobRow: Sendable {
     var extras: Extras = []
     var head: JobHead
 
-    /// Rows of other tables that go with the job, and the flags of version 11.
+    /// Rows of other tables that go with the job, and the flags of versions 11 and 12.
     struct Extras: OptionSet, Sendable {
-        let rawValue: UInt16
+        let rawValue: UInt32
 
         static let notes = Extras(rawValue: 1)
         static let attempts = Extras(rawValue: 2)
@@ -58,6 +58,8 @@ struct JobRow: Sendable {
         static let delayed = Extras(rawValue: 16_384)
         /// It has ended, and its sequence has gone on without it.
         static let overtaken = Extras(rawValue: 32_768)
+        /// It runs only in its turn in an implicit sequence, whether or not it has a row in `sequences` now.
+        static let gated = Extras(rawValue: 65_536)
 
         var isInFamily: Bool { !isDisjoint(with: [.child, .parent]) }
         /// Whether it can have a row in `spared`.
@@ -75,7 +77,7 @@ struct JobRow: Sendable {
     /// A restart clears the token, but keeps the attempts.
     var hasStarted: Bool { token.rawValue != 0 || extras.contains(.attempts) }
 
-    var isOfSchedule: Bool { head.tags.contains { $0.hasPrefix("schedule:") } }
+    var isOfSchedule: Bool { head.tags.contains { $0.hasPrefix(ScheduleName.tagPrefix) } }
 
     var position: JobPosition { JobPosition(rank: rank, id: id) }
 

@@ -113,6 +113,24 @@ enum JobSchema {
         CREATE INDEX sequences_by_place ON sequences (queue, key, place);
         CREATE INDEX sequences_by_wait ON sequences (queue, cause, since) WHERE since IS NOT NULL;
         """,
+        // The last statement has the next ticks hand the jobs of serial keys over to their sequences.
+        """
+        CREATE TABLE holds (
+            job INTEGER NOT NULL, token INTEGER NOT NULL, queue INTEGER NOT NULL, key TEXT NOT NULL,
+            since INTEGER NOT NULL, lease INTEGER NOT NULL, until INTEGER NOT NULL, running INTEGER NOT NULL,
+            PRIMARY KEY (job, token)) WITHOUT ROWID;
+        CREATE INDEX holds_by_key ON holds (queue, key);
+        CREATE INDEX holds_due ON holds (running, until);
+        CREATE TABLE purges (
+            queue INTEGER PRIMARY KEY, states INTEGER NOT NULL, unlisted INTEGER NOT NULL, time INTEGER NOT NULL,
+            rank INTEGER, job INTEGER);
+        CREATE TABLE purged (queue INTEGER NOT NULL, job INTEGER NOT NULL, PRIMARY KEY (queue, job)) WITHOUT ROWID;
+        ALTER TABLE schedules ADD COLUMN gated INTEGER NOT NULL DEFAULT 0;
+        ALTER TABLE schedules ADD COLUMN joined INTEGER NOT NULL DEFAULT 0;
+        ALTER TABLE schedules ADD COLUMN stored INTEGER;
+        UPDATE schedules SET stored = max(created, last);
+        UPDATE limits SET wake = 0 WHERE key BETWEEN 'tribe:serial:' AND 'tribe:serial:~';
+        """,
     ]
 
     /// Every open file has at least the tables of this version (`JobFileUpgrade`).

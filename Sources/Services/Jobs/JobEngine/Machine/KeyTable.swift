@@ -205,6 +205,18 @@ extension KeyTable {
         try selectHeld.bind(key).bind(max).all { JobID(rawValue: $0.uint(0)) }
     }
 
+    /// The key's unfinished jobs that are in no implicit sequence: started ones, and then the others by their ids.
+    func ungated(_ max: Int, of key: Key, in database: Database) throws(DatabaseFault) -> [JobID] {
+        let select = try database.prepare(
+            """
+            SELECT id FROM keyed INDEXED BY keyed_by_state CROSS JOIN jobs USING (id)
+            WHERE keyed.queue = ? AND key = ? AND keyed.state <= \(JobState.retrying.rawValue)
+                AND extras & \(JobRow.Extras.gated.rawValue) = 0
+            ORDER BY token = 0, id LIMIT ?
+            """)
+        return try select.bind(key).bind(max).all { JobID(rawValue: $0.uint(0)) }
+    }
+
     /// Since when the oldest job has waited for an earlier run of the same work. Looks at a bounded number of keys.
     func oldestSerial(in queue: QueueID) throws(DatabaseFault) -> WallTime? {
         selectOldestSerial.bind(queue.rawValue).bind(KeyLimit.serialPrefix).bind(JobLimits.rowsPerPageMax)

@@ -19,11 +19,20 @@ final class ScheduleTable {
     private let selectPage: Statement
     private let selectChanged: Statement
     private let selectCount: Statement
+    /// Nil before version 12.
+    private let updateCounts: Statement?
 
     private static let timing = "number, revision, last, cron, zone, skips, paused, length(job)"
-    private static let columns = "\(timing), name, queue, created, tick, job"
+
+    private static func columns(in database: Database) throws(DatabaseFault) -> String {
+        let later = try JobSchema.rules(of: database) >= .gates ? "gated, joined, stored" : "0, 0, NULL"
+        return "\(timing), name, queue, created, tick, job, \(later)"
+    }
 
     init(_ database: Database) throws(DatabaseFault) {
+        updateCounts =
+            try JobSchema.rules(of: database) < .gates
+            ? nil : try database.prepare("UPDATE schedules SET gated = ?, joined = ?, stored = ? WHERE number = ?")
         insert = try database.prepare(
             """
             INSERT OR REPLACE INTO schedules (number, revision, last, cron, zone, skips, paused, name, queue, created,
@@ -31,7 +40,7 @@ final class ScheduleTable {
             """)
         update = try database.prepare("UPDATE schedules SET last = ?, tick = ifnull(?, tick) WHERE number = ?")
         delete = try database.prepare("DELETE FROM schedules WHERE number = ?")
-        let select = "SELECT \(Self.columns) FROM schedules"
+        let select = "SELECT \(try Self.columns(in: database)) FROM schedules"
         selectByNumber = try database.prepare("\(select) WHERE number = ?")
         selectByName = try database.prepare("\(select) WHERE name = ? AND queue = ?")
         selectPage = try database.prepare(
@@ -76,6 +85,13 @@ final class ScheduleTable {
         insert.bind(number).bind(revision).bind(last).bind(schedule.cron).bind(schedule.zone)
         insert.bind(schedule.skipsMissed ? 1 : 0).bind(details.isPaused ? 1 : 0).bind(details.name.id)
         try insert.bind(details.name.queue).bind(details.createdAt).bind(details.lastTick).run(blob: writer.bytes)
+        try saveCounts(of: details, number: number)
+    }
+
+    /// Writes the columns of version 12, which need no new revision.
+    func saveCounts(of details: ScheduleDetails, number: UInt64) throws(DatabaseFault) {
+        updateCounts?.bind(details.schedule.isGatedBesideLimit ? 1 : 0).bind(details.joinedTicks)
+        try updateCounts?.bind(details.storedAt).bind(number).run()
     }
 
     func note(_ firing: Firing) throws(DatabaseFault) {
@@ -85,7 +101,7 @@ final class ScheduleTable {
     func delete(_ number: UInt64) throws(DatabaseFault) { try delete.bind(number).run() }
 
     static func unreadable(in database: Database) throws(DatabaseFault) -> [UInt64] {
-        try database.ids(of: "SELECT \(columns) FROM schedules") { decode($0) != nil }
+        try database.ids(of: "SELECT \(try columns(in: database)) FROM schedules") { decode($0) != nil }
     }
 
     private func read(_ select: Statement) throws(DatabaseFault) -> [Row] {
@@ -93,15 +109,17 @@ final class ScheduleTable {
     }
 
     private static func decode(_ row: borrowing DatabaseRow) -> Row? {
-        guard let timing = ScheduleTiming(row) else { return nil }
+        guard let timing = ScheduleTiming(row), row.hasCount(14) else { return nil }
         let bytes = row.blob(12)
         var reader = WireReader(bytes.span)
         guard let job = try? NewJob(readingWithPlan: &reader) else { return nil }
         var schedule = Schedule(cron: timing.cron, zone: timing.zone, job: job)
         schedule.skipsMissed = timing.skipsMissed
+        schedule.isGatedBesideLimit = row.int(13) != 0
         let details = ScheduleDetails(
             name: ScheduleName(queue: row.text(9), id: row.text(8)), schedule: schedule, isPaused: timing.isPaused,
-            createdAt: row.time(10), lastTick: row.isNull(11) ? nil : row.time(11))
+            createdAt: row.time(10), lastTick: row.isNull(11) ? nil : row.time(11),
+            storedAt: row.isNull(15) ? nil : row.time(15), joinedTicks: row.int(14))
         return Row(timing: timing, details: details)
     }
 

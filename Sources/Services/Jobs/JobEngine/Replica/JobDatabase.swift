@@ -174,10 +174,15 @@ extension JobDatabase {
 
     package func status() throws(DatabaseFault) -> JobDatabaseStatus {
         let due = try machine.tables.deadlines()
-        let wake = try machine.automation.nextWake
+        var wake = try machine.automation.nextWake
+        var leaseEnd = due.leaseEnd
+        if let holds = machine.sequences?.holds, !holds.isEmpty {
+            wake = [wake, try holds.nextEnd(areRunning: false)].compactMap(\.self).min()
+            leaseEnd = [leaseEnd, try holds.nextEnd(areRunning: true)].compactMap(\.self).min()
+        }
         return JobDatabaseStatus(
             applied: log.state.applied.index, base: log.state.base.index, time: machine.time,
-            nextReady: due.ready.map { min($0, wake ?? .never) } ?? wake, nextLeaseEnd: due.leaseEnd,
+            nextReady: due.ready.map { min($0, wake ?? .never) } ?? wake, nextLeaseEnd: leaseEnd,
             isUsed: machine.last.number > 0, automation: machine.automation.status,
             failures: machine.failures, waitCounts: machine.waitCounts, databases: machine.durableTables.rows,
             rules: machine.rules)

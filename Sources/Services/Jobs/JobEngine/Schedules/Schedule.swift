@@ -7,6 +7,10 @@ package struct Schedule: Hashable, Sendable {
     /// If true, ticks missed by over a minute get no job. Otherwise they share a single job.
     package var skipsMissed = false
     package var job: NewJob
+    /// Its jobs run one at a time, although a limit of their own has the place of the serial key.
+    package var isGatedBesideLimit = false
+
+    package var mayOverlap: Bool { !isGatedBesideLimit && job.plan?.limit?.isSerial != true }
 
     package init(cron: String, zone: String, job: NewJob) {
         self.cron = cron
@@ -18,6 +22,9 @@ package struct Schedule: Hashable, Sendable {
 package struct ScheduleName: Hashable, Comparable, Sendable {
     package var queue: String
     package var id: String
+
+    /// With the id, it is a tag of each of the schedule's jobs.
+    static let tagPrefix = "schedule:"
 
     package init(queue: String, id: String) {
         self.queue = queue
@@ -60,6 +67,10 @@ package struct ScheduleDetails: Hashable, Sendable {
     package var createdAt: WallTime
     /// The last tick that got a job.
     package var lastTick: WallTime?
+    /// The time of its last PUT. Nil before version 12 of the tables.
+    package var storedAt: WallTime?
+    /// The ticks that have joined a waiting one (Job rule 105).
+    package var joinedTicks = 0
 }
 
 /// Selects schedules, in the order of their names.

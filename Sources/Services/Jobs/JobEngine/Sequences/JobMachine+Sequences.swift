@@ -11,27 +11,35 @@ extension JobMachine {
     /// due as its rank. The caller writes the row.
     func joinSequence(_ job: inout JobRow) throws(DatabaseFault) {
         guard let sequences, let key = job.sequenceKey else { throw JobTables.damaged(job.id) }
-        job.extras.remove(.overtaken)
-        job.extras.formUnion(job.stateAt > time ? [.sequence, .behind, .delayed] : [.sequence, .behind])
+        job.putBehind(at: time)
         try sequences.append(job.id, to: key)
     }
 
-    /// For a job that its sequence has gone on without. It gets its limit key back when it is let in.
+    /// For a job that its sequence has gone on without.
     func rejoinSequence(_ job: inout JobRow) throws(DatabaseFault) {
-        if job.extras.contains(.limit) { try automation.keys.remove(job) }
-        job.extras.remove(.limit)
+        try dropLimitKey(of: &job)
         try move(&job, to: .held, at: time)
         try joinSequence(&job)
+    }
+
+    /// The job gets it back when it is let in.
+    func dropLimitKey(of job: inout JobRow) throws(DatabaseFault) {
+        if job.extras.contains(.limit) { try automation.keys.remove(job) }
+        job.extras.remove(.limit)
     }
 
     /// Call it before a job with a row changes its state, or is removed if `state` is nil.
     func noteSequenceChange(of job: inout JobRow, to state: JobState?) throws(DatabaseFault) {
         guard let sequences, let key = job.sequenceKey else { throw JobTables.damaged(job.id) }
         let blocks = state == .dead && job.head.sequence?.blocksOnDeath == true
-        if state?.isSettled != false, !blocks {
+        let isImplicit = job.extras.contains(.gated)
+        if state.map({ $0.isSettled || (isImplicit && job.givesUpPlace(in: $0)) }) != false, !blocks {
             try sequences.remove(job.id, from: key)
             job.extras.subtract([.sequence, .behind, .delayed])
-            job.extras.insert(.overtaken)
+            if !isImplicit { job.extras.insert(.overtaken) }
+        } else if isImplicit {
+            // It may be outdated.
+            if state == .retrying || state == .scheduled { sequences.touched.add(key) }
         } else if blocks || job.state == .dead {
             sequences.touched.add(key)
         } else if let state, (state == .scheduled) != (job.state == .scheduled) {
@@ -46,19 +54,24 @@ extension JobMachine {
             let front = try sequences.jobs(2, of: key)
             guard let id = front.first?.id else { continue }
             var first = try namedJob(id)
-            if first.extras.contains(.behind) {
+            let isImplicit = first.extras.contains(.gated)
+            if !first.extras.contains(.behind) {
+                if isImplicit, front.count > 1 { try reviewFirst(&first, before: front[1].id) }
+            } else if try sequences.holds?.job(holding: key) == nil {
                 if budget > 0, first.isExpired(at: time) {
                     budget -= 1
                     try discard(&first, as: .expired)
                     continue
                 }
                 try letIn(&first)
+                if isImplicit { try sequences.place(implicit: first, in: key) }
             }
+            guard !isImplicit else { continue }
             try sequences.noteWait(behind: first, of: front.count > 1 ? try namedJob(front[1].id) : nil, at: time)
         }
     }
 
-    /// As if it were enqueued now.
+    /// The job keeps the place of its enqueue, or of its delay's end. Version 11 treats it as enqueued now.
     private func letIn(_ job: inout JobRow) throws(DatabaseFault) {
         let isDue = !job.extras.contains(.delayed) || job.stateAt <= time
         job.extras.subtract([.behind, .delayed])
@@ -66,16 +79,22 @@ extension JobMachine {
             job.extras.insert(.limit)
             try automation.keys.add(job, limit)
         }
-        if isDue { try makeReady(&job, at: time) } else { try move(&job, to: .scheduled, at: job.stateAt) }
+        if isDue {
+            try makeReady(&job, at: rules >= .gates ? min(job.stateAt, time) : time)
+        } else {
+            try move(&job, to: .scheduled, at: job.stateAt)
+        }
         try tables.update(job)
     }
 
     /// Moves back the delays that began while the clock was wrong, as a rewind does for scheduled jobs.
     func rewindSequences(by lead: Interval, to time: WallTime, from first: JobID) throws(DatabaseFault) {
-        guard sequences != nil else { return }
+        guard let sequences else { return }
         let update = try database.prepare(
             "UPDATE jobs SET rank = max(rank - ?, ?) WHERE id >= ? AND extras & \(JobRow.Extras.behind.rawValue)")
         try update.bind(lead).bind(time).bind(first.rawValue).run()
+        try sequences.renewImplicitWaits()
+        try sequences.holds?.rewind(to: time)
     }
 }
 
@@ -83,19 +102,25 @@ extension JobMachine {
 
 extension JobMachine {
     func standing(of job: JobRow) throws(DatabaseFault) -> SequenceStanding? {
-        guard let sequence = job.head.sequence else { return nil }
+        guard let sequence = job.extras.contains(.gated) ? .implicit : job.head.sequence else { return nil }
         guard job.extras.contains(.sequence), let sequences, let key = job.sequenceKey else {
             return SequenceStanding(sequence)
         }
-        let first = job.extras.contains(.behind) ? try sequences.jobs(1, of: key).first?.id : nil
+        var first: JobID?
+        if job.extras.contains(.behind) { first = try sequences.holds?.job(holding: key) }
+        if job.extras.contains(.behind), first == nil { first = try sequences.jobs(1, of: key).first?.id }
         return SequenceStanding(sequence, place: try sequences.place(of: job.id), behind: first)
     }
 
     func addSequenceFigures(of queue: QueueRow, to figures: inout QueueFigures) throws(DatabaseFault) {
         guard let sequences, queue[.held] > 0 || queue[.dead] > 0 else { return }
-        let oldest =
-            try sequences.oldest(1, in: queue.id, for: .unfinished) + sequences.oldest(1, in: queue.id, for: .dead)
-        figures.oldestSequenceAt = oldest.map { WallTime(milliseconds: $0.rank) }.min()
+        func since(_ cause: SequenceTable.Cause) throws(DatabaseFault) -> WallTime? {
+            try sequences.oldest(1, in: queue.id, for: cause).first.map { WallTime(milliseconds: $0.rank) }
+        }
+        // A first job could not run during a pause.
+        let unfinished = try since(.unfinished).map { max($0, resumedAt[queue.name] ?? .zero) }
+        figures.oldestSequenceAt = [unfinished, try since(.dead)].compactMap(\.self).min()
+        figures.oldestReadyAt = [figures.oldestReadyAt, try since(.implicit)].compactMap(\.self).min()
         figures.blockedSequences = try sequences.blockedCount(in: queue.id, max: JobLimits.rowsPerPageMax)
     }
 
@@ -106,7 +131,7 @@ extension JobMachine {
 
         overview.waiting = try sequences.waitingCount(in: queue)
         var bytesRead = 0
-        for cause in SequenceTable.Cause.allCases {
+        for cause in SequenceTable.Cause.allCases where cause != .implicit {
             let room = SequenceOverview.oldestMax - overview.oldest.count
             for position in try sequences.oldest(room, in: queue, for: cause) {
                 let job = try namedJob(position.id)

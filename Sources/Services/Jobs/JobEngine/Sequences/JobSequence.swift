@@ -9,6 +9,9 @@ package struct JobSequence: Hashable, Sendable {
     /// If the job dies, it stays first until it is retried or deleted.
     package var blocksOnDeath: Bool
 
+    /// Stands in for the sequence of a debounce key or a schedule, whose name no caller sees (Job rule 102).
+    package static let implicit = JobSequence(key: "")
+
     package init(key: String, blocksOnDeath: Bool = false) {
         self.key = key
         self.blocksOnDeath = blocksOnDeath
@@ -22,6 +25,9 @@ package struct SequenceStanding: Hashable, Sendable {
     package var place: UInt64?
     /// The first job of the sequence, while this one waits behind it.
     package var behind: JobID?
+
+    package var isImplicit: Bool { sequence == .implicit }
+    package var isOvertaken: Bool { place == nil && !isImplicit }
 
     package init(_ sequence: JobSequence, place: UInt64? = nil, behind: JobID? = nil) {
         self.sequence = sequence

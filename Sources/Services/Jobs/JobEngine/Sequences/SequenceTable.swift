@@ -4,7 +4,8 @@ import Reactor
 /// The order of each sequence's jobs. A job has a row from its enqueue until it ends, or for longer if it blocks.
 ///
 /// Only the first row of a sequence has a `since`, and only while it holds others up or is dead. So the index of those
-/// has one entry for each waiting sequence, however many jobs wait.
+/// has one entry for each waiting sequence, however many jobs wait. In an implicit sequence, each job that is behind has
+/// instead the time at which it is due.
 final class SequenceTable {
     typealias Key = KeyTable.Key
 
@@ -13,6 +14,8 @@ final class SequenceTable {
         case dead, unfinished
         /// Its first job has a delay or is in a wait between steps, as the application has asked.
         case scheduled
+        /// The row is of an implicit sequence.
+        case implicit
 
         init(_ state: JobState) { self = state == .dead ? .dead : state == .scheduled ? .scheduled : .unfinished }
     }
@@ -21,7 +24,9 @@ final class SequenceTable {
     var touched = TouchedKeys()
 
     let database: Database
+    let holds: HoldTable?
     private let insert: Statement
+    private let replace: Statement
     private let delete: Statement
     private let selectPlace: Statement
     private let selectLastPlace: Statement
@@ -33,17 +38,23 @@ final class SequenceTable {
     private let countBlocked: Statement
     private let countWaiting: Statement
 
+    /// The place of a job that its implicit sequence has let in. No id is as low.
+    private static let admittedPlace: UInt64 = 1
+
     /// Nil if the tables are older than version 11.
     init?(_ database: Database) throws(DatabaseFault) {
         guard try JobSchema.rules(of: database) >= .safeDefaults else { return nil }
         self.database = database
+        holds = try HoldTable(database)
         let ofKey = "FROM sequences INDEXED BY sequences_by_place WHERE queue = ? AND key = ?"
         let waiting = "FROM sequences INDEXED BY sequences_by_wait WHERE queue = ? AND since IS NOT NULL"
         insert = try database.prepare("INSERT INTO sequences VALUES (?, ?, ?, ?, 0, NULL)")
+        replace = try database.prepare(
+            "INSERT OR REPLACE INTO sequences VALUES (?, ?, ?, ?, \(Cause.implicit.rawValue), ?)")
         delete = try database.prepare("DELETE FROM sequences WHERE job = ?")
         selectPlace = try database.prepare("SELECT place FROM sequences WHERE job = ?")
-        selectLastPlace = try database.prepare("SELECT place \(ofKey) ORDER BY place DESC LIMIT 1")
-        selectJobs = try database.prepare("SELECT place, job \(ofKey) AND place > ? ORDER BY place LIMIT ?")
+        selectLastPlace = try database.prepare("SELECT place, job \(ofKey) ORDER BY place DESC, job DESC LIMIT 1")
+        selectJobs = try database.prepare("SELECT place, job \(ofKey) AND place > ? ORDER BY place, job LIMIT ?")
         countJobs = try database.prepare("SELECT count(*) \(ofKey)")
         updateWait = try database.prepare(
             """
@@ -56,7 +67,7 @@ final class SequenceTable {
         countBlocked = try database.prepare("SELECT count(*) FROM (SELECT 1 \(waiting) AND cause = 0 LIMIT ?)")
         countWaiting = try database.prepare(
             """
-            SELECT count(*) FROM (SELECT queue, key, place \(waiting)) AS first
+            SELECT count(*) FROM (SELECT queue, key, place \(waiting) AND cause < \(Cause.implicit.rawValue)) AS first
             CROSS JOIN sequences AS later INDEXED BY sequences_by_place
             WHERE later.queue = first.queue AND later.key = first.key AND later.place > first.place
             """)
@@ -69,6 +80,22 @@ final class SequenceTable {
         guard last < StoredNumber.counts.upperBound else { throw StoredNumber.impossible(in: "the table sequences") }
         try insert.bind(id.rawValue).bind(key).bind(last + 1).run()
         touched.add(key)
+    }
+
+    /// Writes the row of a job in an implicit sequence, which follows from the job's own.
+    func place(implicit job: JobRow, in key: Key) throws(DatabaseFault) {
+        let isBehind = job.extras.contains(.behind)
+        replace.bind(job.id.rawValue).bind(key).bind(isBehind ? job.id.rawValue : Self.admittedPlace)
+        try replace.bind(isBehind ? job.stateAt : nil).run()
+    }
+
+    /// Call it after a rewind has changed the ranks of jobs.
+    func renewImplicitWaits() throws(DatabaseFault) {
+        try database.execute(
+            """
+            UPDATE sequences SET since = (SELECT rank FROM jobs WHERE id = job)
+            WHERE cause = \(Cause.implicit.rawValue) AND since IS NOT NULL
+            """)
     }
 
     func remove(_ id: JobID, from key: Key) throws(DatabaseFault) {
@@ -100,6 +127,10 @@ final class SequenceTable {
         try selectJobs.bind(key).bind(place).bind(max).all { JobPosition($0) }
     }
 
+    func lastJob(of key: Key) throws(DatabaseFault) -> JobID? {
+        try selectLastPlace.bind(key).first { JobID(rawValue: $0.uint(1)) }
+    }
+
     func count(of key: Key) throws(DatabaseFault) -> Int { try countJobs.bind(key).first { $0.int(0) } ?? 0 }
 
     /// The first jobs of the sequences that have waited longest. The rank of each position is since when.
@@ -126,5 +157,9 @@ final class SequenceTable {
 }
 
 extension JobRow {
-    var sequenceKey: SequenceTable.Key? { head.sequence.map { SequenceTable.Key(queue: queue, name: $0.key) } }
+    var sequenceKey: SequenceTable.Key? {
+        (extras.contains(.gated) ? implicitSequenceName : head.sequence?.key).map {
+            SequenceTable.Key(queue: queue, name: $0)
+        }
+    }
 }

@@ -52,14 +52,14 @@ extension JobSalvage {
     private mutating func copyTables(from old: Database, to machine: JobMachine) throws(DatabaseFault) {
         let introduced: [(EntryRules, [String])] = [
             (.automation, ["rules", "plans", "suspension", "schedules"]), (.durableDatabases, ["groups", "chunks"]),
-            (.steps, ["steps"]), (.families, ["families"]),
+            (.steps, ["steps"]), (.families, ["families"]), (.gates, ["holds"]),
         ]
         let version = try JobSchema.evidentVersion(of: old)
         let tables =
             ["meta", "queues", "jobs", "bodies", "notes", "attempts", "tags", "keys"]
             + introduced.filter { $0.0.rawValue <= version }.flatMap(\.1)
 
-        let keys = ["attempts": "job", "tags": "hash", "keys": "queue", "steps": "job"]
+        let keys = ["attempts": "job", "tags": "hash", "keys": "queue", "steps": "job", "holds": "job"]
         for table in tables
         where try !SalvagedRows.copy(table, key: keys[table] ?? "rowid", from: old, to: machine.database) {
             partialTables.insert(table)

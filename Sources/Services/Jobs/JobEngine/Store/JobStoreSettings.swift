@@ -18,7 +18,7 @@ package struct JobStoreSettings: Hashable, Sendable {
     /// The partitions that share the disk.
     package var filesOpen = 1
     /// The latest rules that all nodes can read. Only a leader acts on this, and never the machine (Job rule 88).
-    package var readableVersion = EntryRules.safeDefaults
+    package var readableVersion = EntryRules.latest
 
     /// Requests that may wait for an answer: beyond that they are refused as `busy`.
     package static let waitingMax = 100_000

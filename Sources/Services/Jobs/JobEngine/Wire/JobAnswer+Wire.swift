@@ -1,4 +1,5 @@
 package import Cluster
+import Reactor
 
 /// An answer as it goes from node to node:
 ///
@@ -35,6 +36,7 @@ extension JobAnswer {
         case leasedWithTerms = 24
         case redriven = 25
         case sequences = 26
+        case schedulesWithCounts = 27
     }
 
     package var bytes: [UInt8] {
@@ -94,9 +96,7 @@ extension JobAnswer {
             writer.append(part.size)
             for count in [part.queues] + part.counts { writer.append(count: count) }
             writer.append(data: part.bytes)
-        case .schedules(let schedules):
-            writer.append(Kind.schedules.rawValue)
-            writer.append(list: schedules) { $1.write(to: &$0) }
+        case .schedules(let schedules): Self.write(schedules, to: &writer)
         case .timings(let timings):
             writer.append(Kind.timings.rawValue)
             writer.append(list: timings) { $1.write(to: &$0) }
@@ -133,6 +133,26 @@ extension JobAnswer {
         for index in jobs.indices { jobs[index].terms = try LeasedJob.Terms(reading: &reader) }
         guard jobs.contains(where: { $0.terms != LeasedJob.Terms() }) else { throw .invalid }
         return jobs
+    }
+
+    private static func write(_ schedules: [ScheduleDetails], to writer: inout WireWriter) {
+        let hasCounts = schedules.contains { $0.storedAt != nil }
+        writer.append((hasCounts ? Kind.schedulesWithCounts : .schedules).rawValue)
+        writer.append(list: schedules) { $1.write(to: &$0) }
+        for schedule in schedules where hasCounts {
+            writer.append(schedule.storedAt ?? .zero)
+            writer.append(count: schedule.joinedTicks)
+        }
+    }
+
+    private static func readSchedules(_ kind: Kind, _ reader: inout WireReader) throws(WireFault) -> [ScheduleDetails] {
+        var schedules = try reader.list(max: JobLimits.schedulesPerPageMax, ScheduleDetails.init(reading:))
+        guard kind == .schedules || !schedules.isEmpty else { throw .invalid }
+        for index in schedules.indices where kind == .schedulesWithCounts {
+            schedules[index].storedAt = try reader.time()
+            schedules[index].joinedTicks = try reader.count()
+        }
+        return schedules
     }
 
     private static func write(_ figures: KeyFigures, to writer: inout WireWriter) {
@@ -226,8 +246,7 @@ extension JobAnswer {
             for state in part.counts.indices { part.counts[state] = try reader.count() }
             part.bytes = try reader.data()
             self = .filePart(part)
-        case .schedules:
-            self = .schedules(try reader.list(max: JobLimits.schedulesPerPageMax, ScheduleDetails.init(reading:)))
+        case .schedules, .schedulesWithCounts: self = .schedules(try Self.readSchedules(kind, &reader))
         case .timings: self = .timings(try reader.list(max: jobsMax, ScheduleTiming.init(reading:)))
         case .key:
             self = .key(

@@ -18,9 +18,9 @@ package struct JobEntry: Hashable, Sendable {
     /// The kinds of the entries that raise a file's rules (Job rule 46). They have no other content.
     private static let raiseKinds: [EntryRules: UInt8] = [
         .automation: 11, .summedSteps: 21, .strictTurns: 23, .strictOrder: 25, .families: 26, .fairTurns: 31,
-        .safeDefaults: 32,
+        .safeDefaults: 32, .gates: 36,
     ]
-    static let kindMax: UInt8 = 35
+    static let kindMax: UInt8 = 38
     private static let noID = WriteID(high: 0, low: 0)
 
     enum Kind: UInt8 {
@@ -55,6 +55,9 @@ package struct JobEntry: Hashable, Sendable {
         case retrySparing = 33
         case redriveSparing = 34
         case retryFrom = 35
+        // 36 raises the rules to version 12.
+        case cancelForced = 37
+        case manyWithPlans = 38
     }
 
     package init(_ command: JobCommand, id: WriteID? = nil, time: WallTime = .zero) {
@@ -102,7 +105,7 @@ extension JobCommand {
         case .enqueue: !needsRaise ? .enqueue : needsFamilies ? .enqueueDebounced : .enqueueWithPlans
         case .lease: .lease
         case .settle: .settle
-        case .cancel: .cancel
+        case .cancel(_, let isForced): isForced ? .cancelForced : .cancel
         case .retry(_, _, _, from: .some): .retryFrom
         case .retry(_, let seen, let spares, from: nil): spares ? .retrySparing : seen == nil ? .retry : .retryIf
         case .configure: .configure
@@ -114,7 +117,7 @@ extension JobCommand {
         case .removeDead: .removeDead
         case .resume: .resume
         case .durable: .durable
-        case .many: .many
+        case .many: needsFinish ? .manyWithPlans : .many
         case .step(let request) where request.concernsChildren: request.isJoin ? .join : .spawn
         case .step(let request): request.events.isEmpty ? .step : .waitForAny
         case .deleteQueue: .deleteQueue
@@ -125,12 +128,10 @@ extension JobCommand {
         switch self {
         case .enqueue(let request):
             request.write(to: &writer)
-            guard needsRaise else { return }
-            writer.append(optional: request.rules) { $1.write(to: &$0) }
-            for job in request.jobs { writer.append(optional: job.plan) { $1.write(to: &$0) } }
+            if needsRaise { request.writePlans(to: &writer) }
         case .lease(let request): request.write(to: &writer)
         case .settle(let settlements): writer.append(list: settlements) { $1.write(to: &$0) }
-        case .cancel(let id): writer.append(id.rawValue)
+        case .cancel(let id, _): writer.append(id.rawValue)
         case .retry(let id, let seen, let spares, let step):
             writer.append(id.rawValue)
             if spares || step != nil { writer.append(seen != nil) }
@@ -160,7 +161,9 @@ extension JobCommand {
         case .deleteQueue(let queue): writer.append(text: queue)
         case .durable(let call): call.write(to: &writer)
         case .step(let request): request.write(to: &writer)
-        case .many(let requests): writer.append(list: requests) { $1.write(to: &$0) }
+        case .many(let requests):
+            writer.append(list: requests) { $1.write(to: &$0) }
+            if needsFinish { for request in requests { request.writePlans(to: &writer) } }
         }
     }
 
@@ -173,7 +176,7 @@ extension JobCommand {
                 try reader.list(max: JobLimits.jobsPerEntryMax) { reader throws(WireFault) in
                     try Settlement(reading: &reader)
                 })
-        case .cancel: self = .cancel(try reader.jobID())
+        case .cancel, .cancelForced: self = .cancel(try reader.jobID(), isForced: kind == .cancelForced)
         case .retry: self = .retry(try reader.jobID())
         case .retryIf: self = .retry(try reader.jobID(), if: try SeenState(reading: &reader))
         case .retrySparing:
@@ -200,10 +203,7 @@ extension JobCommand {
             self = .redrive(queue: queue, type: type, max: try reader.count(), spares: kind == .redriveSparing)
         case .enqueueWithPlans, .enqueueDebounced:
             var request = try EnqueueRequest(reading: &reader)
-            request.rules = try reader.optionalRules()
-            for index in request.jobs.indices where try reader.flag() {
-                request.jobs[index].plan = try JobPlan(reading: &reader)
-            }
+            try request.readPlans(&reader)
             self = .enqueue(request)
         case .setRules:
             let queue = try reader.text()
@@ -222,11 +222,10 @@ extension JobCommand {
         case .step, .spawn: self = .step(try StepRequest(reading: &reader, hasEvents: false))
         case .waitForAny, .join: self = .step(try StepRequest(reading: &reader, hasEvents: true))
         case .deleteQueue: self = .deleteQueue(try reader.text())
-        case .many:
-            self = .many(
-                try reader.list(max: JobLimits.jobsPerEntryMax) { reader throws(WireFault) in
-                    try EnqueueRequest(reading: &reader)
-                })
+        case .many, .manyWithPlans:
+            var requests = try reader.list(max: JobLimits.jobsPerEntryMax, EnqueueRequest.init(reading:))
+            for index in requests.indices where kind == .manyWithPlans { try requests[index].readPlans(&reader) }
+            self = .many(requests)
         }
     }
 }

@@ -22,6 +22,17 @@ extension EnqueueRequest {
             try NewJob(reading: &reader)
         }
     }
+
+    /// Writes the queue's rules and the jobs' plans, which only some kinds of entry have.
+    func writePlans(to writer: inout WireWriter) {
+        writer.append(optional: rules) { $1.write(to: &$0) }
+        for job in jobs { writer.append(optional: job.plan) { $1.write(to: &$0) } }
+    }
+
+    mutating func readPlans(_ reader: inout WireReader) throws(WireFault) {
+        rules = try reader.optionalRules()
+        for index in jobs.indices where try reader.flag() { jobs[index].plan = try JobPlan(reading: &reader) }
+    }
 }
 
 extension NewJob {

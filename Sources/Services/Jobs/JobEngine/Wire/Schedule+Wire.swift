@@ -4,19 +4,24 @@ import Reactor
 // The fields of the entries, questions and answers about schedules.
 
 extension Schedule {
+    /// It shares the byte of `skipsMissed`, so other schedules keep their layout.
+    private static let gatedBit: UInt8 = 2
+
     func write(to writer: inout WireWriter) {
         writer.append(text: cron)
         writer.append(text: zone)
-        writer.append(skipsMissed)
+        writer.append((skipsMissed ? 1 : 0) | (isGatedBesideLimit ? Self.gatedBit : 0))
         job.writeWithPlan(to: &writer)
     }
 
     init(reading reader: inout WireReader) throws(WireFault) {
         cron = try reader.text()
         zone = try reader.text()
-        skipsMissed = try reader.flag()
+        let flags: UInt8 = try reader.number()
+        skipsMissed = flags & 1 != 0
+        isGatedBesideLimit = flags & Self.gatedBit != 0
         job = try NewJob(readingWithPlan: &reader)
-        guard job.tags.count <= JobLimits.scheduleTagsMax else { throw .invalid }
+        guard flags <= Self.gatedBit | 1, job.tags.count <= JobLimits.scheduleTagsMax else { throw .invalid }
     }
 }
 

@@ -138,10 +138,17 @@ package final class JobRestore: RestoreSink {
             }
         } completion: { [self] result in
             durableKeys[piece.partition] = file.durableKeys
-            guard case .failure(let fault) = result else { return completion(nil) }
+            guard case .failure(let fault) = result else { return completion(objection(to: file)) }
             let cause = fault.isDamage ? "was damaged when the backup was made" : "cannot be restored"
             completion(Problem(.storageFailed, "Job partition \(id.rawValue) \(cause): \(fault)."))
         }
+    }
+
+    /// Nodes of the previous release could not open the file.
+    private func objection(to file: RestoredFile) -> Problem? {
+        guard file.rules >= .gates, held.isUpgradeFinished != true else { return nil }
+        return Problem(
+            .conflict, "The backup is from after an upgrade's finish. Run `tribe upgrade finish` here first.")
     }
 
     private func commit(_ completion: @escaping (Problem?) -> Void) {

@@ -26,7 +26,7 @@ final class JobForwarder {
 
     /// Commands from this turn that have not been sent yet.
     private struct Gathered {
-        var bundle = JobBundle()
+        var bundle: JobBundle
         /// The first command's request id, which identifies the whole bundle.
         let id: WriteID?
         let time: Interval
@@ -116,7 +116,7 @@ extension JobForwarder {
         if case .command(let command, let id) = work, index < gathered.count, !mayBeRefused(command) {
             if gathered[index]?.add(command, time: time, completion) == true { return }
             sendGathered(to: partition)
-            var new = Gathered(id: id, time: time)
+            var new = Gathered(bundle: JobBundle(takesPlans: held.isUpgradeFinished == true), id: id, time: time)
             if new.add(command, time: time, completion) {
                 gathered[index] = new
                 return loop.atEndOfTurn { [self] in sendGathered(to: partition) }
@@ -148,7 +148,8 @@ extension JobForwarder {
             let mayShare = !mayBeRefused(command)
             if mayShare, open?.add(command, time: time, completion) == true { continue }
             close()
-            var new = Gathered(bundle: JobBundle(bytesMax: .max), id: nil, time: time)
+            let bundle = JobBundle(bytesMax: .max, takesPlans: held.isUpgradeFinished == true)
+            var new = Gathered(bundle: bundle, id: nil, time: time)
             if mayShare, new.add(command, time: time, completion) {
                 open = new
             } else {

@@ -6,8 +6,11 @@ import Web
 extension Operation {
     static let putSchedule = Operation(
         "putSchedule", "Create or replace a schedule",
-        detail: "Repeating the request changes nothing and loses no tick. A new cron or timeZone starts from now.",
-        tag: .jobs, role: .jobs, parameters: schedule,
+        detail: """
+            Repeating the request changes only storedAt, and loses no tick. A new cron or timeZone starts from now. \
+            A new schedule gets 409 if another queue has one with its id and job type; the member queue names that.
+            """,
+        tag: .jobs, role: .jobs, parameters: schedule + [.query(ScheduleHandlers.alsoInOtherQueues)],
         body: .json(
             .object([
                 .required("cron", .string, "Five fields, a name like @daily, or @every 90s."),
@@ -17,7 +20,8 @@ extension Operation {
                     "misfire", .words(["fire_once", "skip"]),
                     "Ticks that were missed by over a minute get one job together (the default), or none."),
                 .optional(
-                    "overlap", .boolean, "true: its jobs may run side by side. A job's own limit applies in any case."),
+                    "overlap", .boolean,
+                    "true: its jobs may run side by side. That is the default if they have a limit."),
                 .optional("paused", .boolean, "If it is left out, a paused schedule stays paused."),
             ]), "The schedule."),
         answers: [scheduleAnswer], problems: [.invalidKey, .conflict, .storageFull] + jobProblems)
@@ -90,10 +94,12 @@ extension OpenAPIComponent {
             .required("cron", .string, "When it fires."),
             .required("timeZone", .string, "The zone of cron."),
             .required("misfire", .words(["fire_once", "skip"]), "The rule for ticks that were missed."),
-            .required("overlap", .boolean, "Whether its jobs may run side by side without any limit."),
+            .required("overlap", .boolean, "Whether its jobs may run side by side."),
             .required("paused", .boolean, "Whether it is paused."),
             .required("job", .component(.newJob), "The job of each tick."),
             .required("createdAt", .formatted("date-time"), "When it was created."),
+            .optional("storedAt", .formatted("date-time"), "Its last PUT. Absent until an upgrade is finished."),
+            .optional("joinedTicks", .integer, "The ticks that have joined a waiting one. Absent like storedAt."),
             .required("last", .nullable(.formatted("date-time")), "The last tick that got a job."),
             .required("next", .array(.formatted("date-time")), "The next five ticks; none while it is paused."),
         ])

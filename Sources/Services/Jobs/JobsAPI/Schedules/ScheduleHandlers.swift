@@ -9,13 +9,25 @@ enum ScheduleHandlers {
     /// The number of upcoming ticks that a response lists.
     private static let nextCount = 5
 
+    static let alsoInOtherQueues = QueryParameter(
+        "alsoInOtherQueues", .boolean, "true: create it even if another queue has one with this id and job type.")
+
     static let put: APIRoute.Handler = { service, exchange, body in
         let call = JobExchange(service, exchange)
+        let isFinished = !service.node.live.awaitsFinish
         guard let name = call.scheduleInPath(),
-            let (schedule, isPaused) = exchange.readJSON(body, { read(&$0, id: name.id) })
+            let (schedule, isPaused) = exchange.readJSON(body, { read(&$0, id: name.id, isFinished: isFinished) })
         else { return }
+        let mayPair = exchange[alsoInOtherQueues] == true || !isFinished
         call.perform {
             try await call.requireZone(schedule.zone, member: "/timeZone")
+            if !mayPair, let queue = try await call.otherQueue(doubling: name, type: schedule.job.type) {
+                let detail =
+                    "The queue '\(queue)' has a schedule with this id and job type, and both would fire. Change or "
+                    + "delete that one, or add ?alsoInOtherQueues=true."
+                guard exchange.isAnswerable else { return }
+                return exchange.respond(Problem(.conflict, detail), members: { $0.member("queue", queue) })
+            }
             try await answer(call, try await call.change(name, .put(schedule, isPaused: isPaused, rules: nil)))
         }
     }
@@ -125,13 +137,13 @@ enum ScheduleHandlers {
         return job
     }
 
-    private static func read(_ fields: inout JSONFields, id: String) -> (Schedule, isPaused: Bool?)? {
+    private static func read(_ fields: inout JSONFields, id: String, isFinished: Bool) -> (Schedule, isPaused: Bool?)? {
         let cron = fields.required("cron", .string)
         let zone = fields.optional("timeZone", .string)
         let job = fields.required("job", job)
         let misfire = fields.optional("misfire", .word as JSONShape<Misfire>)
         let isPaused = fields.optional("paused", .boolean)
-        let mayOverlap = fields.optional("overlap", .boolean) ?? false
+        let mayOverlap = fields.optional("overlap", .boolean)
         guard let cron else { return nil }
 
         var spelling: CronSpelling?
@@ -143,7 +155,8 @@ enum ScheduleHandlers {
         guard let job, let spelling else { return nil }
         var schedule = Schedule(cron: spelling.text, zone: spelling.zone, job: job)
         schedule.skipsMissed = misfire == .skip
-        if !mayOverlap { schedule.job.limitByDefault(.serial(schedule: id, type: job.type)) }
+        schedule.isGatedBesideLimit = isFinished && mayOverlap == false && job.plan?.limit != nil
+        if mayOverlap != true { schedule.job.limitByDefault(.serial(schedule: id, type: job.type)) }
         return (schedule, isPaused)
     }
 
@@ -156,10 +169,14 @@ enum ScheduleHandlers {
         json.member("cron", schedule.cron)
         json.member("timeZone", schedule.zone)
         json.member("misfire", (schedule.skipsMissed ? Misfire.skip : .fireOnce).rawValue)
-        json.member("overlap", schedule.job.plan?.limit == nil)
+        json.member("overlap", schedule.mayOverlap)
         json.member("paused", details.isPaused)
         json.object("job", schedule.job.write)
         json.member("createdAt", time: details.createdAt)
+        if let storedAt = details.storedAt {
+            json.member("storedAt", time: storedAt)
+            json.member("joinedTicks", details.joinedTicks)
+        }
         if let tick = details.lastTick { json.member("last", time: tick) } else { json.nullMember("last") }
         write(next: details.ticks(nextCount, after: now, zones), to: &json)
     }
@@ -196,7 +213,7 @@ extension ScheduleName {
 }
 
 extension ZoneRules {
-    fileprivate static var unknown: String {
+    static var unknown: String {
         let cure =
             HostFile.status(of: folder) == nil
             ? "install the package tzdata on all nodes" : #"use a name like "Europe/Brussels", with its capitals"#
@@ -206,85 +223,4 @@ extension ZoneRules {
 
 extension Problem {
     static let noSuchSchedule = Problem(.notFound, "There is no such schedule.")
-}
-
-extension JobExchange {
-    /// Returns the schedule named in the path. If it is invalid or forbidden, responds with an error and returns nil.
-    fileprivate func scheduleInPath() -> ScheduleName? {
-        guard let queue = queueInPath(), let match = exchange.match else { return nil }
-        let head = exchange.head
-        var bytes: [UInt8] = []
-        if (try? PercentCoding.decode(segment: head.path.extracting(match.parameters[1]), appendingTo: &bytes)) != nil,
-            bytes.count <= ScheduleName.idBytesMax, let id = String(validating: bytes, as: UTF8.self),
-            JobName.isQueue(id)
-        {
-            return ScheduleName(queue: queue, id: id)
-        }
-        exchange.respond(.invalidKey, "A schedule's id has 1 to \(ScheduleName.idBytesMax) bytes of text.")
-        return nil
-    }
-
-    func change(_ name: ScheduleName, _ change: ScheduleRequest.Change) async throws -> JobAnswer {
-        let command = JobCommand.schedule(ScheduleRequest(name, change))
-        let partition = jobs.partition(of: name.queue)
-        let author = exchange.authorName
-        let former = try await ask(.schedules(ScheduleFilter(queue: name.queue, id: name.id)), in: partition)
-        let reply = await jobs.run([(command, partition)], time: time)[0]
-        if case .answer(.refused(.notFound)) = reply { throw Problem.noSuchSchedule }
-        let answer = try reply.answer
-
-        let key = "queues/\(name.queue)/schedules/\(name.id)"
-        if change == .delete {
-            node.audit(key, by: author)
-        } else if case .schedules(let old) = former, case .schedules(let all) = answer, let new = all.first,
-            // Audit only real changes: applications resend their schedules at every start, which would flood the list.
-            old.first?.schedule != new.schedule || old.first?.isPaused != new.isPaused
-        {
-            node.audit(key, by: author) { json in
-                json.member("cron", new.schedule.cron)
-                json.member("timeZone", new.schedule.zone)
-                json.member("type", new.schedule.job.type)
-                json.member("paused", new.isPaused)
-            }
-        }
-        return answer
-    }
-
-    func requireZone(_ name: String, member: String) async throws {
-        if await jobs.zones([name]).isEmpty { throw Problem(member: member, ZoneRules.unknown) }
-    }
-
-    /// Keeps reading until the page is full of permitted schedules, because the cursor reveals the last one's name.
-    fileprivate func permittedSchedules(_ asked: ScheduleFilter) async throws -> ([ScheduleDetails], MissingPartitions)
-    {
-        var found: [ScheduleDetails] = []
-        var missing = MissingPartitions()
-        var filter = asked
-        while exchange.isAnswerable {
-            let (page, absent) = try await schedules(filter)
-            found += page.filter { permits($0.name.queue) }
-            if absent.count > missing.count { missing = absent }
-            guard found.count < asked.limit, page.count == filter.limit else {
-                return (Array(found.prefix(asked.limit)), missing)
-            }
-            filter.after = page.last?.name
-            filter.limit = JobLimits.schedulesPerPageMax
-        }
-        throw Problem(.deadline, "The request timed out.")
-    }
-
-    /// Returns one page, merged from all partitions that could match, and the partitions that did not answer.
-    func schedules(_ filter: ScheduleFilter) async throws -> ([ScheduleDetails], MissingPartitions) {
-        let partitions = filter.queue.map { [jobs.partition(of: $0)] } ?? jobs.partitions
-        var found: [ScheduleDetails] = []
-        var missing = MissingPartitions()
-        for (partition, reply) in zip(partitions, await askEach(.schedules(filter), of: partitions)) {
-            switch reply {
-            case .answer(.schedules(let more)): found += more
-            default: missing.add(partition, reply)
-            }
-        }
-        if missing.count == partitions.count { throw missing.problem }
-        return (Array(found.sorted { $0.name < $1.name }.prefix(filter.limit)), missing)
-    }
 }
