@@ -32,10 +32,13 @@ def queue(request) -> str:
 
 
 @pytest.fixture
-def start(start_worker, tmp_path, queue):
+def start(dev, start_worker, tmp_path, queue):
     (tmp_path / "ticking.py").write_text(JOBS)
-    return lambda url, **variables: start_worker(
+    yield lambda url, **variables: start_worker(
         url, "ticking", "--processes=1", f"--queue={queue}", QUEUE=queue, **variables)
+    # The next test's worker declares the same ids in another queue.
+    for id in ("job-tick", "job-yearly"):
+        tribe.unschedule(id, queue=queue)
 
 
 def wait_for_line(worker, text: str) -> str:

@@ -55,7 +55,7 @@ def test_a_retry_asks_the_node_about_a_job_that_is_due(dev, key) -> None:
     old = tribe.enqueue(key, 1, queue="due", replace="tour")
     (leased,) = dev.request("POST", "/v1/queues/due/lease", {}).json()["jobs"]
     new = tribe.enqueue(key, 2, queue="due", replace="tour")
-    assert [state_of(new), tribe.retry_job(new)] == ["held", True]
+    assert [state_of(new), tribe.retry_job(new)] == ["held", False]
     dev.request("POST", f"/v1/jobs/{old}/release", {"token": leased["token"]})
     assert state_of(old) in ("ready", "held")
     assert tribe.retry_job(old) is False
@@ -89,12 +89,14 @@ def test_only_a_family_gives_a_silent_node_minutes_to_cancel_it(scripted, monkey
     assert (max(limits) > 60) is is_long
 
 
-def test_a_schedule_overlaps_only_if_it_says_so(dev) -> None:
-    for overlap in (False, True):
+def test_a_schedule_overlaps_if_it_says_so_and_by_default_with_a_limit(dev) -> None:
+    for overlap in (None, False, True):
         report = tribe.job(name=f"report-{overlap}", cron="@yearly", overlap=overlap)(lambda: None)
-        tribe.schedule("report", "@yearly", report.prepare(), overlap=overlap)
-        assert dev.get("/v1/queues/default/schedules/report")["overlap"] is overlap
-    assert [each["content"].get("overlap") for each in declared_schedules()] == [None, True]
+        for limit, default in ((None, False), ({"key": "reports", "concurrency": 2}, True)):
+            tribe.schedule("report", "@yearly", report.using(limit=limit).prepare(), overlap=overlap)
+            stored = dev.get("/v1/queues/default/schedules/report")
+            assert stored["overlap"] is (default if overlap is None else overlap)
+    assert [each["content"].get("overlap") for each in declared_schedules()] == [None, False, True]
     with pytest.raises(TypeError, match="overlap= needs cron="):
         tribe.job(overlap=True)
 

@@ -110,7 +110,8 @@ def test_a_step_that_needs_an_upgrade_gives_its_job_back_and_logs_the_nodes_mess
         if request.path.endswith("/children"):
             return problem(503, "upgrade_pending")
         leased = [jobs.pop()] if jobs and request.path == "/v1/lease" else []
-        return reply(200, {"items": [{"name": "default"}], "jobs": leased, "steps": []})
+        items = [{"name": "default"}] if request.path.startswith("/v1/queues") else []
+        return reply(200, {"items": items, "jobs": leased, "steps": []})
 
     node = scripted(answer)
     testing.drain()
@@ -166,7 +167,8 @@ def drain_one(scripted, handler, answers: list[bytes]) -> list[object]:
         if answers and request.path.endswith("/extend"):
             return answers.pop(0)
         leased = [jobs.pop()] if jobs and request.path == "/v1/lease" else []
-        return reply(200, {"items": [{"name": "q"}], "jobs": leased, "steps": [], "state": "waiting"})
+        items = [{"name": "q"}] if request.path.startswith("/v1/queues") else []
+        return reply(200, {"items": items, "jobs": leased, "steps": [], "state": "waiting"})
 
     node = scripted(answer)
     testing.drain()

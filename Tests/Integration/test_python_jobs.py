@@ -60,9 +60,9 @@ def test_many_jobs_keep_their_order_across_pages_and_queues(dev):
 
 def test_a_schedule_is_set_and_deleted(dev):
     report = tribe.job(name="report", queue="reports")(lambda day: None)
-    ticks = tribe.schedule("nightly", "0 3 * * *", report.prepare(1), time_zone="Asia/Tokyo", misfire="skip")
+    ticks = tribe.schedule("tokyo", "0 3 * * *", report.prepare(1), time_zone="Asia/Tokyo", misfire="skip")
     assert [tick.astimezone(UTC).hour for tick in ticks] == [18] * 5
-    assert [tribe.unschedule("nightly", queue="reports"), tribe.unschedule("nightly", queue="reports")] == [True, False]
+    assert [tribe.unschedule("tokyo", queue="reports"), tribe.unschedule("tokyo", queue="reports")] == [True, False]
 
 
 def test_a_workflow_waits_for_its_notifications_and_children(dev):

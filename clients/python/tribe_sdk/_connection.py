@@ -320,4 +320,6 @@ def error_of(status: int, problem: Mapping[str, Any]) -> TribeError:
     error = kind(f"{status} {problem.get('title', 'Refused')}: {reason}", status, code)
     if "results" in problem:
         error._results = problem["results"]
+    if code == "conflict":
+        error._other_queue = problem.get("queue")
     return error

@@ -17,6 +17,8 @@ class TribeError(Exception):
     """From `enqueue_many`: for each job its id, or None if no node has confirmed it."""
     _results: Sequence[Mapping[str, Any]] = ()
     """What became of each job of a batch, if the node has stored some of them."""
+    _other_queue: str | None = None
+    """The queue that already has the schedule which the node refuses to create."""
 
     def __init__(self, message: str, status: int = 0, code: str = "unreachable") -> None:
         super().__init__(message)

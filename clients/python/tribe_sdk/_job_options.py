@@ -26,7 +26,7 @@ Debounce = TypedDict("Debounce", {"key": str, "for": Span, "max": NotRequired[Sp
 class JobSequence(TypedDict):
     key: str
     on_dead: NotRequired[Literal["continue", "block"]]
-    """With "block", a dead job holds up the later ones until it is retried or deleted."""
+    """By default, a dead job blocks the later ones until it is retried, cancelled or deleted."""
 
 
 class Rate(TypedDict):
@@ -135,10 +135,10 @@ def _unique_of(unique: object) -> dict[str, Any]:
 
 def _sequence_of(sequence: object) -> dict[str, Any]:
     members = dict(sequence) if isinstance(sequence, Mapping) else {"key": sequence}
-    on_dead = members.pop("on_dead", None) or "continue"
-    if members.keys() != {"key"} or on_dead not in ("continue", "block"):
+    on_dead = members.pop("on_dead", None)
+    if members.keys() != {"key"} or on_dead not in (None, "continue", "block"):
         raise ValueError('expected a key, or {"key": ..., "on_dead": "continue" or "block"}')
-    return {"key": _key_of(members["key"]), "onDead": on_dead}
+    return {"key": _key_of(members["key"])} | ({"onDead": on_dead} if on_dead else {})
 
 
 def _key_of(key: object) -> str:

@@ -114,25 +114,32 @@ def _listed_jobs(jobs: list[dict[str, Any]], pages: Pages) -> list[dict[str, Any
     return [job | {"payload": payload_of(job)} for job in jobs]
 
 
-async def _cancel_job(io: IO, id: str, *, children: bool = True) -> bool:
+async def _cancel_job(io: IO, id: str, *, children: bool = True, force: bool = False) -> bool:
     """Cancels a job and its unfinished descendants. False: they have all ended already, or the job is unknown.
 
         tribe.cancel_job(id)
 
-    If it raises, repeat it. `children=False` lets the descendants run.
+    If it raises, repeat it. `children=False` lets the descendants run. A dead job that blocks its sequence can be
+    cancelled too.
+
+    The next job of its sequence, schedule or debounce key waits until the cancelled handler has stopped. `force` lets
+    that job start at once, also if this one is already cancelled.
     """
+    # Nodes of 0.11.0 refuse `force`, even if it is false.
+    parameters = ([] if children else ["children=false"]) + (["force=true"] if force else [])
+    query = f"?{'&'.join(parameters)}" if parameters else ""
     if children and await _has_children(io, id):
-        return await _cancel_family(io, id)
-    return await _ask_about_job(io, "POST", id, "/cancel" if children else "/cancel?children=false", {}) is not None
+        return await _cancel_family(io, id, query)
+    return await _ask_about_job(io, "POST", id, f"/cancel{query}", {}) is not None
 
 
 async def _has_children(io: IO, id: str) -> bool:
     return "children" in (await _ask_about_job(io, "GET", id, "") or {})
 
 
-async def _cancel_family(io: IO, id: str) -> bool:
+async def _cancel_family(io: IO, id: str, query: str = "") -> bool:
     """Only a job with children gets this time limit, or a silent node would hold up every call for minutes."""
-    path = f"/v1/jobs/{segment(id)}/cancel"
+    path = f"/v1/jobs/{segment(id)}/cancel{query}"
     try:
         await insist(io, "POST", path, {}, seconds=FAMILY_REPEAT_SECONDS, wait=FAMILY_CANCEL_SECONDS)
     except TribeError as error:
@@ -252,7 +259,8 @@ async def _notify_tagged(io: IO, tag: str, name: str, data: Any = None, *, queue
 
 async def _schedule(
     io: IO, id: str, cron: str, job: Prepared, *, time_zone: str | None = None,
-    misfire: Literal["fire_once", "skip"] | None = None, overlap: bool = False,
+    misfire: Literal["fire_once", "skip"] | None = None, overlap: bool | None = None,
+    also_in_other_queues: bool = False,
 ) -> list[datetime]:
     """Has Tribe enqueue a prepared job at each tick of `cron`, and returns the next five ticks.
 
@@ -260,7 +268,10 @@ async def _schedule(
 
     Calling it again with the same `id` replaces the schedule and loses no tick. `time_zone` is a name such as
     "Europe/Brussels"; the default is UTC. `misfire` says whether ticks that were missed get one job, or none.
-    The jobs run one at a time, unless they have a `limit` or you pass `overlap`.
+    The jobs run one at a time, unless `overlap` is true, which is the default for a job with a `limit`.
+
+    It raises a `TribeError` with status 409 if another queue has a schedule with this id and job type, because both
+    would fire. `also_in_other_queues` permits that.
     """
     if not isinstance(job, Prepared):
         raise TypeError("schedule takes a prepared job, such as report.prepare()")
@@ -268,11 +279,11 @@ async def _schedule(
     content = schedule_content(cron, job, time_zone, overlap)
     if misfire is not None:
         content["misfire"] = misfire
-    answer = await insist(io, "PUT", schedule_path(id, job.queue), content)
+    answer = await insist(io, "PUT", schedule_path(id, job.queue, also_in_other_queues), content)
     return [datetime.fromisoformat(tick) for tick in answer["next"]]
 
 
-def schedule_content(cron: str, job: Prepared, time_zone: str | None, overlap: bool) -> dict[str, Any]:
+def schedule_content(cron: str, job: Prepared, time_zone: str | None, overlap: bool | None) -> dict[str, Any]:
     """A schedule as a node takes it. It has no member `paused`, so an operator's pause stays."""
     if job.idempotency_key:
         raise ValueError("A scheduled job cannot have an idempotency_key")
@@ -280,8 +291,8 @@ def schedule_content(cron: str, job: Prepared, time_zone: str | None, overlap: b
     body.pop("queue", None)
 
     content: dict[str, Any] = {"cron": cron, "job": body}
-    if overlap:
-        content["overlap"] = True
+    if overlap is not None:
+        content["overlap"] = bool(overlap)
     if time_zone is not None:
         content["timeZone"] = str(time_zone)
     return content
@@ -292,23 +303,24 @@ async def _unschedule(io: IO, id: str, *, queue: str = "default") -> bool:
 
         tribe.unschedule(f"report-{shop.id}")
     """
-    return await _ask_if_there(io, "DELETE", schedule_path(id, queue)) is not None
+    return await ask_if_there(io, "DELETE", schedule_path(id, queue)) is not None
 
 
-def schedule_path(id: str, queue: str) -> str:
+def schedule_path(id: str, queue: str, also_in_other_queues: bool = False) -> str:
     if not is_name(id):
         raise ValueError(f"{id!r} is no id for a schedule: it needs 1 to 512 bytes without control characters")
-    return f"/v1/queues/{segment(queue)}/schedules/{segment(id)}"
+    query = "?alsoInOtherQueues=true" if also_in_other_queues else ""
+    return f"/v1/queues/{segment(queue)}/schedules/{segment(id)}{query}"
 
 
 async def _ask_about_job(
     io: IO, method: str, id: str, rest: str, content: object = None, wait: float = 0,
 ) -> dict[str, Any] | None:
     # Without an id, the path would name the list of all jobs.
-    return await _ask_if_there(io, method, f"/v1/jobs/{segment(id)}{rest}", content, wait) if id else None
+    return await ask_if_there(io, method, f"/v1/jobs/{segment(id)}{rest}", content, wait) if id else None
 
 
-async def _ask_if_there(
+async def ask_if_there(
     io: IO, method: str, path: str, content: object = None, wait: float = 0,
 ) -> dict[str, Any] | None:
     """None: it is unknown, or not in a state for this."""

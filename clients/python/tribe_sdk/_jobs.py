@@ -91,7 +91,7 @@ class Job(Generic[P, T]):
     def __init__(
         self, function: Callable[P, T], name: str, options: Mapping[str, Any], timeout: float | None = None,
         keep_result: bool = False, waits_for_breakers: bool = False, cron: str | None = None,
-        time_zone: str | None = None, overlap: bool = False,
+        time_zone: str | None = None, overlap: bool | None = None, also_in_other_queues: bool = False,
     ) -> None:
         functools.update_wrapper(self, function, ("__module__", "__name__", "__qualname__", "__doc__"), ())
         self.function = function
@@ -103,6 +103,7 @@ class Job(Generic[P, T]):
         self.cron = cron
         self.time_zone = time_zone
         self.overlap = overlap
+        self.also_in_other_queues = also_in_other_queues
         self.is_async = inspect.iscoroutinefunction(function)
         self.module_spec = getattr(sys.modules.get(self.__module__), "__spec__", None)
         """Each loading of a module makes a new one. A script or a notebook has none."""
@@ -205,15 +206,15 @@ def job(function: Callable[P, T], /) -> Job[P, T]: ...
 @overload
 def job(
     *, name: str | None = None, timeout: Span | None = None, keep_result: bool = False,
-    waits_for_breakers: bool = False, cron: str | None = None, time_zone: str | None = None, overlap: bool = False,
-    **options: Unpack[Options],
+    waits_for_breakers: bool = False, cron: str | None = None, time_zone: str | None = None,
+    overlap: bool | None = None, also_in_other_queues: bool = False, **options: Unpack[Options],
 ) -> Callable[[Callable[P, T]], Job[P, T]]: ...
 
 
 def job(
     function: Callable[..., Any] | None = None, /, *, name: str | None = None, timeout: Span | None = None,
     keep_result: bool = False, waits_for_breakers: bool = False, cron: str | None = None, time_zone: str | None = None,
-    overlap: bool = False, **options: Unpack[Options],
+    overlap: bool | None = None, also_in_other_queues: bool = False, **options: Unpack[Options],
 ) -> Any:
     """Declares a function, blocking or async, as the handler of a job.
 
@@ -228,7 +229,8 @@ def job(
     - `waits_for_breakers` lets a job that meets an open breaker wait 5 s, without spending an attempt.
     - `cron`, such as "0 3 * * *", runs the job on a schedule, which a worker stores when it starts.
     - `time_zone` is that of `cron`, such as "Europe/Brussels". Default: UTC.
-    - `overlap` lets a tick's job start while an earlier one is still running.
+    - `overlap` lets a tick's job start while an earlier one is unfinished. Default: only with a `limit`.
+    - `also_in_other_queues` stores the schedule even if a job of this name has one in another queue.
 
     Keys and tags may name the function's parameters, as in `unique="tour:{id}"`.
     """
@@ -242,6 +244,8 @@ def job(
         raise TypeError("time_zone= needs cron=")
     if cron is None and overlap:
         raise TypeError("overlap= needs cron=")
+    if cron is None and also_in_other_queues:
+        raise TypeError("also_in_other_queues= needs cron=")
 
     def declare(handler: Callable[P, T]) -> Job[P, T]:
         if not callable(handler):
@@ -249,7 +253,9 @@ def job(
         if inspect.isgeneratorfunction(handler) or inspect.isasyncgenfunction(handler):
             raise TypeError(f"{handler.__qualname__} is a generator, whose code a worker would never run")
         job_type = handler.__name__ if name is None else name
-        declared = Job(handler, job_type, options, seconds, keep_result, waits_for_breakers, cron, time_zone, overlap)
+        declared = Job(
+            handler, job_type, options, seconds, keep_result, waits_for_breakers, cron, time_zone, overlap,
+            also_in_other_queues)
         _register(declared)
         return declared
 

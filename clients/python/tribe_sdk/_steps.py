@@ -13,7 +13,7 @@ from ._hidden_work import begin_step
 from ._hints import hint_of
 from ._io import IO
 from ._key_templates import has_address
-from ._log import warn_once
+from ._log import log, warn_once
 from ._marks import unmarked
 from ._runs import RESULT_BYTES_MAX, Run, step_checks, work_watches
 from ._sentry import report_failure
@@ -119,6 +119,10 @@ async def _ask_node(
         if awaits_upgrade(error):
             warn_once(f"a step of '{run.type}' is refused ({error}); its job tries again each minute")
             run.stop({"outcome": "release", "retryIn": UPGRADE_WAIT})
+        if error.code == "job_cancelled":  # That is no fault, so neither the log's errors nor Sentry get it.
+            log.info("job %s (%s) is stopped at the %s, because it was cancelled", run.id, run.type, label)
+            run.abort({"outcome": "fail", "error": {"class": "LeaseLost", "message": "The job was cancelled"}})
+            raise Stopped from error
         if content and (error.code == "conflict" or error.status in (400, 413, 422)):
             run.discard(f"The {label} cannot be kept", error)
         # The handler must not take this for a failure of the step's own work, which may have had its effect.

@@ -13,9 +13,9 @@ from datetime import UTC, datetime
 from typing import Any
 
 from ._connection import insist
-from ._errors import BreakerOpen
+from ._errors import BreakerOpen, TribeError
 from ._io import ASYNC, BLOCKING, IO, both, finish
-from ._job_requests import Pages
+from ._job_requests import Pages, ask_if_there
 from ._jobs import Prepared, captures, registry
 from ._outbox.table import outboxes
 from ._runs import LEASE_TYPES_MAX, Ending, Run
@@ -183,6 +183,7 @@ async def _drain(io: IO, *, skip_waits: bool = False) -> Drained:
         assert testing.drain(skip_waits=True).errors == []
 
     `skip_waits` also ends delays and waits, the earliest first. A job that has failed waits for its next attempt.
+    A job does not wait for a cancelled one before it, as it would for a worker.
     """
     with contextlib.closing(asyncio.Runner()) as loop:
         return await _run_due_jobs(io, loop, skip_waits)
@@ -194,20 +195,31 @@ async def _run_due_jobs(io: IO, loop: asyncio.Runner, skip_waits: bool) -> Drain
         await _send_left_rows(io)
         leased = await _lease_job(io)
         if leased is None:
-            if skip_waits and await _end_earliest_wait(io):
+            if await _end_holds(io) or (skip_waits and await _end_earliest_wait(io)):
                 continue
             return drained
 
         one = Run(leased)
-        report = dict(await _perform(io, loop, one))
-        outcome = report.pop("outcome")
-        if outcome != "wait":
-            await insist(io, "POST", f"/v1/jobs/{one.id}/{outcome}", {"token": leased["token"], **report})
-        if outcome == "complete":
+        ending = await _perform(io, loop, one)
+        if await _report_ending(io, leased, ending) and ending["outcome"] == "complete":
             drained.completed += 1
         if one.error is not None:
             drained.errors.append(one.error)
     raise RuntimeError(f"Jobs are still left after {_DRAIN_RUNS_MAX} runs; does one enqueue itself?")
+
+
+async def _report_ending(io: IO, leased: Mapping[str, Any], ending: Ending) -> bool:
+    """False: the job was cancelled while it ran."""
+    report = dict(ending)
+    outcome = report.pop("outcome")
+    try:
+        if outcome != "wait":
+            await insist(io, "POST", f"/v1/jobs/{leased['id']}/{outcome}", {"token": leased["token"], **report})
+    except TribeError as error:
+        if error.code != "job_cancelled":
+            raise
+        return False
+    return True
 
 
 async def _send_left_rows(io: IO) -> None:
@@ -229,6 +241,19 @@ async def _lease_job(io: IO) -> dict[str, Any] | None:
 
 def _split(names: list[str], length: int) -> list[list[str]]:
     return [names[start:start + length] for start in range(0, len(names), length)]
+
+
+async def _end_holds(io: IO) -> bool:
+    """A cancelled job holds the next one back for two seconds, which no test should wait for. False: there is none."""
+    held = await Pages("/v1/jobs", {"state": "held"}).fetch_all(io)
+    has_ended_one = False
+    for id in {job["behind"] for job in held if "behind" in job and job["type"] in registry}:
+        first = await ask_if_there(io, "GET", f"/v1/jobs/{id}")
+        # A hold outlives the deletion of its job.
+        if first is None or first["state"] == "cancelled":
+            await ask_if_there(io, "POST", f"/v1/jobs/{id}/cancel?children=false&force=true", {})
+            has_ended_one = True
+    return has_ended_one
 
 
 async def _end_earliest_wait(io: IO) -> bool:

@@ -19,6 +19,7 @@ from .._settings import configure
 from .._time import span_text
 from .failure_relay import FailureRelay
 from .options import QUEUES_MAX, START_FAILED_CODE, WorkerOptions
+from .removed_cron import is_tick_of_cron, maybe_refuse_tick
 from .runner_process import KILL_SECONDS, Assignment, RunnerProcess
 from .schedules import ScheduleKeeper
 from .settler import Settler
@@ -389,7 +390,21 @@ class Supervisor:
             self._expects_jobs = bool(answer["jobs"])
             if answer["jobs"]:
                 self._maybe_reload()  # A job may come sooner after an edit than the next look at the files.
-            for job in answer["jobs"]:
+            await self._start_runs(answer["jobs"])
+
+    async def _start_runs(self, jobs: list[dict[str, Any]]) -> None:
+        """No further job is leased while a node is asked about a tick, so the tick keeps its room."""
+        doubtful = []
+        for job in jobs:
+            if is_tick_of_cron(job) and not self._schedules.has_cron(job["type"]):
+                doubtful.append(job)
+            else:
+                self._start_run(job)
+
+        for job in doubtful:
+            if ending := await maybe_refuse_tick(job, self._options.lease):
+                self._settler.add({"id": job["id"], "token": job["token"], **ending})
+            else:
                 self._start_run(job)
 
     def _next_lease_request(self, turn: int) -> dict[str, Any] | None:
@@ -415,6 +430,7 @@ class Supervisor:
         }
 
     async def _renew_leases(self) -> None:
+        """That includes a cancelled job's: until its handler has stopped, the node then holds back the next job."""
         interval = self._options.lease / 3
         began = time.monotonic()
         while True:

@@ -35,6 +35,7 @@ class TribeTask(AnyTask):
     wait_for_commit: bool | None = None
     cron: str | None = None
     time_zone: str | None = None
+    also_in_other_queues: bool = False
 
 
 def declared_options(task: AnyTask) -> dict[str, Any]:

@@ -54,7 +54,7 @@ class Backend(BaseTaskBackend):
 
     `OPTIONS` may have `max_attempts`, `backoff`, `timeout`, `tags` and `limit`, as for `@job`. By default, a task has
     one attempt. With `"wait_for_commit": False`, it starts at once inside a transaction too. `@task` takes the same
-    options, and `unique`, `sequence`, `expires_in`, `cron` and `time_zone`.
+    options, and `unique`, `sequence`, `expires_in`, `cron`, `time_zone` and `also_in_other_queues`.
     """
 
     task_class = TribeTask
@@ -141,7 +141,8 @@ class Backend(BaseTaskBackend):
 
         declare = job(
             name=task.module_path, timeout=self._option_of(task, "timeout"), keep_result=True, cron=cron,
-            time_zone=getattr(task, "time_zone", None), **options)
+            time_zone=getattr(task, "time_zone", None),
+            also_in_other_queues=getattr(task, "also_in_other_queues", False), **options)
         if task.module_path in _declared_tasks:  # Its module was loaded again.
             registry.pop(task.module_path, None)
         declare(run_async if inspect.iscoroutinefunction(task.func) else run_blocking)
