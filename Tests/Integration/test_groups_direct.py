@@ -1,5 +1,6 @@
 """A single node runs durable commands at once, and shows no change that a crash could take back (Durable rule 17)."""
 import select
+import socket
 import threading
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack, contextmanager, suppress
@@ -17,7 +18,7 @@ from durable_groups import (
 from http_client import Connection, render_request
 from job_clusters import running
 from redis_contents import contents
-from resp_client import OK, PONG, QUEUED, BrokenReply, Error, encode
+from resp_client import OK, QUEUED, BrokenReply, Error, encode
 from sweep_commands import every_call
 from waiting import wait_until
 
@@ -98,19 +99,25 @@ def test_each_database_confirms_its_own_writes(loops, tmp_path):
 
 
 @LOOPS
-def test_a_transaction_is_answered_in_one_piece_but_holds_up_no_earlier_reply(loops, tmp_path):
-    transaction = [("MULTI",), ("INCR", "count"), ("EXPIRE", "count", 60), ("EXEC",)]
+def test_the_acknowledgements_of_a_transaction_wait_briefly_for_its_reply(loops, tmp_path):
+    transaction = [("MULTI",), ("SET", "key", 1), ("EXEC",)]
     with with_failing_disks(1, tmp_path, loops=loops) as cluster:
         node = cluster["n1"]
         ask(node, ("SET", "other", 1), number=0)
-        with group(node, 0) as plain, group(node, 0) as shared:
+        with group(node, 0) as redis:
+            def is_answered_in_one_piece() -> bool:
+                send(redis, transaction)
+                assert answered(redis, seconds=10)
+                first = redis.socket.recv(100, socket.MSG_PEEK)
+                assert [redis.read() for _ in transaction] == [OK, QUEUED, [OK]]
+                return b"*1" in first
+            assert sum(is_answered_in_one_piece() for _ in range(20)) >= 10
+
+            # Otherwise the node would take the client for one that does not read, and drop it.
             with hanging(node):
-                send(plain, transaction)
-                assert not answered(plain)
-                send(shared, [("PING",), *transaction])
-                assert shared.read() == PONG
-            assert [plain.read() for _ in range(4)] == [OK, QUEUED, QUEUED, [1, 1]]
-            assert [shared.read() for _ in range(4)] == [OK, QUEUED, QUEUED, [2, 1]]
+                send(redis, transaction)
+                assert [redis.read(), redis.read()] == [OK, QUEUED] and not answered(redis)
+            assert redis.read() == [OK]
 
 
 def test_a_read_that_finds_its_key_expired_waits_for_the_removal(tmp_path):

@@ -91,6 +91,8 @@ def test_a_schedule_is_not_doubled_in_another_queue(node, queue):
     assert tribe(node, "schedules", "pause", queue).returncode == 0
     assert node.get(f"/v1/queues/{queue}/schedules/{queue}")["paused"]
 
+    unrelated = tribe(node, "schedules", "set", queue, "@daily", "another")
+    assert unrelated.returncode != 0 and "--queue" in unrelated.stderr
     assert put(node, new_queue(), queue, job={"type": "another"}).status == 200
     assert put(node, other, queue, "?alsoInOtherQueues=true").status == 200
     assert put(node, other, queue, cron="@daily").status == 200, "a pair that exists stays"
@@ -102,7 +104,8 @@ def test_cancelling_by_tag_takes_a_blocking_job_and_starts_nothing(node, client,
     ids = [enqueue(client, queue, sequence="k", tags=[queue]) for _ in range(40)]
     settle(client, *lease(client, queue), "fail", **FOR_GOOD)
     assert (state(client, ids[1]), look(client, ids[0])["sequence"]["onDead"]) == ("held", "block")
-    assert post_json(client, f"/v1/jobs/cancel?tag={queue}", {}).json()["jobs"] == counts(node, queue)["cancelled"] == 40
+    assert post_json(client, f"/v1/jobs/cancel?tag={queue}", {}).json()["jobs"] == 40
+    assert counts(node, queue)["cancelled"] == 40
 
 
 def test_the_commands_cancel_from_the_end_and_retry_from_the_start(node, client, queue):
@@ -142,7 +145,8 @@ def test_a_purge_of_ready_jobs_spares_those_that_it_lets_in(node, client, queue)
     for first in (0, 750) * 2:
         jobs = [{"type": "t", "queue": queue, "sequence": f"{order}"} for order in range(first, first + 750)]
         assert post_json(client, "/v1/jobs/batch", {"jobs": jobs}).status == 202
-    assert post_json(client, f"/v1/queues/{queue}/purge", {"states": ["ready"]}).json() == {"jobs": 1_500, "more": False}
+    purged = post_json(client, f"/v1/queues/{queue}/purge", {"states": ["ready"]})
+    assert purged.json() == {"jobs": 1_500, "more": False}
     assert counts(node, queue)["ready"] == 1_500
 
 

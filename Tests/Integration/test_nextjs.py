@@ -154,7 +154,7 @@ def test_a_booking_gets_its_mails_and_the_report_is_scheduled(app):
     assert [mail["subject"] for mail in app_json(app, "/sent")] == ["Your booking"]
     assert send(app.node, "POST", f"/v1/jobs/{job['id']}/retry?force=true").status == 200
     job_in(app.node, job["id"], "completed")
-    assert send(app.node, "POST", "/v1/queues/default/schedules/nightly/run").status == 202
+    assert send(app.node, "POST", "/v1/queues/default/schedules/booking-report/run").status == 202
     subjects = ["Your booking", "See you tomorrow", "Nightly report"]
     wait_until(lambda: [mail["subject"] for mail in app_json(app, "/sent")] == subjects, "three mails")
     mails = app_json(app, "/sent")

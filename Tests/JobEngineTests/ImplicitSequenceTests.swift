@@ -94,6 +94,21 @@ struct ImplicitSequenceTests {
         #expect(try jobs.leasedIDs() == new)
     }
 
+    @Test func aNewPayloadRunsAfterAllRestartedJobs() throws {
+        let first = try jobs.enqueue([.replacing("1")])[0]
+        try jobs.apply(.cancel(first, isForced: true))
+        let second = try jobs.enqueue([.replacing("2")])[0]
+        try jobs.settle(try leaseOne(jobs))
+        for id in [first, second] { try jobs.apply(.retry(id)) }
+        try jobs.enqueue([.replacing("3")])
+        var payloads: [[UInt8]] = []
+        while let job = try jobs.lease().first {
+            payloads.append(job.payload)
+            try jobs.settle(job)
+        }
+        #expect(payloads.last == Array("3".utf8))
+    }
+
     @Test func aDueJobThatWaitsCountsAsLateAndNotAsAStuckSequence() throws {
         try jobs.enqueue([.replacing("1") { $0.timeout = .days(1) }])
         _ = try jobs.lease()
@@ -155,6 +170,18 @@ struct ImplicitSequenceTests {
         try jobs.settle(running)
         let next = try leaseOne(jobs)
         #expect(next.id == waiting && next.payload == Array("2".utf8) && next.tags == tags)
+    }
+
+    @Test func ticksWithALongDelayDoNotPileUpEither() throws {
+        try jobs.putSchedule { $0.start = .after(2_000) }
+        try jobs.tick()
+        try jobs.pass(2_000)
+        _ = try leaseOne(jobs)
+        for _ in 0..<20 {
+            try jobs.tick()
+            try jobs.pass(1_000)
+        }
+        #expect(jobs.count(.held) == 2)
     }
 
     @Test func aRepeatedPutChangesOnlyItsTime() throws {

@@ -63,8 +63,9 @@ struct SequenceHoldTests {
         #expect(try jobs.leasedIDs() == [next])
     }
 
-    @Test func aSlowLoopOfCancellationsStartsNothing() throws {
-        for id in try jobs.enqueue(Array(repeating: .sequenced(), count: 5)) {
+    @Test(arguments: [[0, 1, 2, 3], [0, 3, 2, 1]]) func aSlowLoopOfCancellationsStartsNothing(order: [Int]) throws {
+        let ids = try jobs.enqueue(Array(repeating: .sequenced(), count: 4))
+        for id in order.map({ ids[$0] }) {
             try jobs.apply(.cancel(id))
             try jobs.pass(1_900)
             #expect(try jobs.leasedIDs() == [])
@@ -152,6 +153,17 @@ struct SequenceHoldTests {
         }
         #expect(try purge([.ready, .scheduled]) == orders && jobs.count(.ready) == orders)
         #expect(try jobs.rows(in: "purged") + jobs.rows(in: "purges") == 0)
+    }
+
+    @Test func purgesOfDifferentStatesKeepTheirOwnLists() throws {
+        for _ in 0..<3 {
+            for first in [0, 750] { try jobs.enqueue((first..<first + 750).map { .sequenced("\($0)") }) }
+            try jobs.enqueue(Array(repeating: .make { $0.start = .after(9_000) }, count: 1_000))
+        }
+        try jobs.apply(.purge(queue: "q", states: [.ready]))
+        try jobs.apply(.purge(queue: "q", states: [.scheduled]))
+        #expect(try purge([.ready]) == 500 && purge([.scheduled]) == 2_000)
+        #expect(jobs.count(.ready) == 1_500 && jobs.count(.held) == 1_500)
     }
 
     @Test func anAbandonedPurgeIsNotContinuedLater() throws {

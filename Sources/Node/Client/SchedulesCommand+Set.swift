@@ -55,11 +55,21 @@ extension SchedulesCommand {
             try reportingFailures {
                 let queue = try name.findQueue(options)
                 let stored = try readStored(in: queue)
+                try requireSameJob(as: stored.root, in: queue)
                 var json = JSONWriter()
                 json.object { write(over: stored.root, to: &$0) }
                 let query = alsoInOtherQueues ? "?alsoInOtherQueues=true" : ""
                 try send("PUT", name.path(in: queue) + query, body: json.bytes, options)
             }
+        }
+
+        /// With another type and no queue, the caller may mean a new schedule, and not know of this one.
+        private func requireSameJob(as stored: JSONValue, in queue: String) throws {
+            guard name.queue == nil, queue != "default", let type,
+                let old = stored.member("job")?.member("type")?.string, old != type
+            else { return }
+            let message = "the queue '\(queue)' has a schedule '\(name.id)' of the type '\(old)': give --queue"
+            throw CommandFailure(kind: .usage, message: message)
         }
 
         /// An empty object if the schedule is new.

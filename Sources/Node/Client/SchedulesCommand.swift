@@ -36,14 +36,15 @@ package struct SchedulesCommand: ParsableCommand {
         func findQueue(_ options: ClientOptions) throws -> String {
             if let queue { return queue }
             var queues: [String] = []
-            let missing = try options.client().list("/v1/schedules", [], pageMax: 100) { schedule in
+            let filter = ["id=" + NodeClient.percentEncoded(id)]
+            let missing = try options.client().list("/v1/schedules", [], extras: filter, pageMax: 100) { schedule in
                 if schedule.member("id")?.string == id { queues.append(schedule.member("queue")?.string ?? "") }
             }
             guard queues.count <= 1 else {
                 let names = queues.map { "'\($0)'" }.joined(separator: ", ")
                 throw CommandFailure(kind: .usage, message: "the queues \(names) have a schedule '\(id)': give --queue")
             }
-            guard !queues.isEmpty || missing == nil else {
+            guard queues == ["default"] || missing == nil else {
                 let message = "some job partitions did not answer, and may have the schedule '\(id)': give --queue"
                 throw CommandFailure(kind: .negative, message: message)
             }

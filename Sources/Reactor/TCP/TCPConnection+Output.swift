@@ -41,7 +41,8 @@ extension TCPConnection {
         loop.flushAtEndOfTurn(self)
     }
 
-    /// Within `handleInput`: leaves the output for a later flush, which the caller must be sure of, to save a write.
+    /// Within `handleInput`: leaves the output for the next flush, to save a write. `checkDeadlines` makes one within
+    /// 100 ms.
     package func skipFlushAfterInput() { wantsFlushAfterInput = false }
 
     /// Asks for `handleWritable` at the end of this turn, or later if there is then too much output to write.
@@ -251,6 +252,8 @@ extension TCPConnection {
                 layer.count(.failed)
                 return close()
             }
+            // Output that was kept back would look like that of a client which does not read.
+            if !exchange(&wantsFlushAfterInput, with: true) { return flush() }
             guard !isHeldToPace || !isReadTooSlowly(now: now, limits: limits) else {
                 loop.countSlowReader()
                 return close()

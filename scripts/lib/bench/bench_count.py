@@ -22,8 +22,9 @@ from servers import REPOSITORY, TRIBE
 CLIENTS = 150
 BULLMQ = "BullMQ job"
 JOB_LIFE = "plain job"
+REPLACE_LIFE = "replace job"
 LONE = ", one client"
-ROWS = [*WORKLOADS, f"durable GET{LONE}", f"durable SET{LONE}", JOB_LIFE, BULLMQ]
+ROWS = [*WORKLOADS, f"durable GET{LONE}", f"durable SET{LONE}", JOB_LIFE, REPLACE_LIFE, BULLMQ]
 # Thousands of instructions with one loop on each node, by nodes and `replicas`. Other figures are only reported.
 GOALS = {
     (1, 3): {f"durable GET{LONE}": 65, BULLMQ: 950},
@@ -117,8 +118,8 @@ def load(nodes: CountedCluster, name: str, arguments: argparse.Namespace) -> Ite
         url = f"redis://127.0.0.1:{nodes.durable_node(arguments.follower).resp_port}/{DURABLE}"
         yield bullmq
         return
-    if name == JOB_LIFE:
-        with nodes.job_lives(CLIENTS) as run:
+    if name in (JOB_LIFE, REPLACE_LIFE):
+        with nodes.job_lives(CLIENTS, replaces=name == REPLACE_LIFE) as run:
             yield run
         return
     clients = 1 if name.endswith(LONE) else client_count(arguments)

@@ -213,8 +213,10 @@ class CountedCluster:
             yield run
 
     @contextlib.contextmanager
-    def job_lives(self, clients: int) -> Iterator[Callable[[int], int]]:
+    def job_lives(self, clients: int, replaces: bool = False) -> Iterator[Callable[[int], int]]:
         """Like `load`, but counts jobs. In a round each client enqueues one, leases one, and completes it."""
+        jobs = [json.dumps(json.loads(OWN_QUEUE_JOB) | {"replace": f"key:{client}"}).encode() if replaces
+                else OWN_QUEUE_JOB for client in range(clients)]
         with contextlib.ExitStack() as stack:
             connections = [stack.enter_context(Connection(node.port, timeout=self.patience))
                            for node in itertools.islice(itertools.cycle(self.cluster.nodes), clients)]
@@ -229,7 +231,7 @@ class CountedCluster:
 
             def run(rounds: int) -> int:
                 for _ in range(rounds):
-                    post([("/v1/jobs", OWN_QUEUE_JOB)] * clients)
+                    post([("/v1/jobs", job) for job in jobs])
                     leases = post([("/v1/queues/lives/lease", b'{"max":1}')] * clients)
                     post([(f"/v1/jobs/{job['id']}/complete", json.dumps({"token": job["token"]}).encode())
                           for lease in leases for job in json.loads(lease)["jobs"]])

@@ -39,6 +39,8 @@ extension JobMachine {
         if rules >= .gates, !job.extras.contains(.gated), !job.state.isSettled { try adopt(&job) }
         if rules >= .fairTurns, job.token.rawValue != 0 { return false }
         if rules >= .safeDefaults, job.hasStarted || job.state.isSettled { return false }
+        // A restarted job can hold the key although a later one is in line, which would then run last.
+        if try isOutdated(job) { return false }
         guard job.extras.contains(.key), job.token.rawValue == 0 else { throw JobTables.damaged(id) }
 
         if rules >= .safeDefaults { try replaceOptions(of: &job, with: new) }

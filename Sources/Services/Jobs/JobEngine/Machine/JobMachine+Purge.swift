@@ -34,7 +34,7 @@ extension JobMachine {
         guard !states.contains(.held), queue[.held] > 0,
             Set(states).reduce(0, { $0 + queue[$1] }) > JobLimits.jobsPerEntryMax
         else { return nil }
-        return try PurgeList(beginning: states, of: queue.id, in: database)
+        return try PurgeList(beginning: states, of: queue.id, in: database, at: time)
     }
 
     private func advance(_ list: PurgeList) throws(DatabaseFault) -> JobAnswer {

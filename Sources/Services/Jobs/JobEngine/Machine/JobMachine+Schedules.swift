@@ -96,14 +96,16 @@ extension JobMachine {
         return Enqueued(id: waiting.id, isDuplicate: true)
     }
 
-    /// The last job in line, if it is a tick that is due, and waits behind a job that has started (Job rule 105).
+    /// A tick that is due, and waits behind a job that has started (Job rule 105). It is the last in line, or else the
+    /// first, because with a delay beyond the schedule's period the last is never due.
     private func joinableTick(of key: SequenceTable.Key) throws(DatabaseFault) -> JobRow? {
-        guard let first = try sequences?.jobs(1, of: key).first, let lastID = try sequences?.lastJob(of: key),
-            try namedJob(first.id).token.rawValue != 0, case let last = try namedJob(lastID),
-            last.extras.contains(.behind), !last.hasStarted, last.stateAt <= time,
-            last.head.tags.last?.utf8.starts(with: Self.tickPrefix.utf8) == true
+        guard let front = try sequences?.jobs(2, of: key), front.count == 2, let last = try sequences?.lastJob(of: key),
+            try namedJob(front[0].id).token.rawValue != 0
         else { return nil }
-        return last
+        return [try namedJob(last), try namedJob(front[1].id)].first { job in
+            job.extras.contains(.behind) && !job.hasStarted && job.stateAt <= time
+                && job.head.tags.last?.utf8.starts(with: Self.tickPrefix.utf8) == true
+        }
     }
 
     private func join(_ tick: NewJob, to job: inout JobRow) throws(DatabaseFault) {

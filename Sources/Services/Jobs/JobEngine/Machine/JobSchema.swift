@@ -122,9 +122,11 @@ enum JobSchema {
         CREATE INDEX holds_by_key ON holds (queue, key);
         CREATE INDEX holds_due ON holds (running, until);
         CREATE TABLE purges (
-            queue INTEGER PRIMARY KEY, states INTEGER NOT NULL, unlisted INTEGER NOT NULL, time INTEGER NOT NULL,
-            rank INTEGER, job INTEGER);
-        CREATE TABLE purged (queue INTEGER NOT NULL, job INTEGER NOT NULL, PRIMARY KEY (queue, job)) WITHOUT ROWID;
+            queue INTEGER NOT NULL, states INTEGER NOT NULL, unlisted INTEGER NOT NULL, time INTEGER NOT NULL,
+            rank INTEGER, job INTEGER, PRIMARY KEY (queue, states)) WITHOUT ROWID;
+        CREATE TABLE purged (
+            queue INTEGER NOT NULL, states INTEGER NOT NULL, job INTEGER NOT NULL,
+            PRIMARY KEY (queue, states, job)) WITHOUT ROWID;
         ALTER TABLE schedules ADD COLUMN gated INTEGER NOT NULL DEFAULT 0;
         ALTER TABLE schedules ADD COLUMN joined INTEGER NOT NULL DEFAULT 0;
         ALTER TABLE schedules ADD COLUMN stored INTEGER;

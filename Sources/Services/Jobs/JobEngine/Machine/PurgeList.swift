@@ -1,6 +1,7 @@
 import Reactor
 
-/// The ids that a purge has yet to delete, in the tables `purges` and `purged`. A queue has at most one list.
+/// The ids that a purge has yet to delete, in the tables `purges` and `purged`. Purges of the same queue and states
+/// share a list.
 final class PurgeList {
     private let database: Database
     private let queue: QueueID
@@ -16,8 +17,10 @@ final class PurgeList {
 
     private static func bits(_ states: some Sequence<JobState>) -> Int { states.reduce(0) { $0 | 1 << $1.rawValue } }
 
-    init(beginning states: [JobState], of queue: QueueID, in database: Database) throws(DatabaseFault) {
-        try Self.remove(of: queue, in: database)
+    init(beginning states: [JobState], of queue: QueueID, in database: Database, at time: WallTime)
+        throws(DatabaseFault)
+    {
+        try Self.remove(of: queue, idleSince: time - Self.pauseMax, in: database)
         self.database = database
         self.queue = queue
         self.states = Self.bits(states)
@@ -38,9 +41,18 @@ final class PurgeList {
         unlisted = row.1
     }
 
-    static func remove(of queue: QueueID, in database: Database) throws(DatabaseFault) {
+    /// Removes the queue's lists, or those whose last step was no later than `idleSince`.
+    static func remove(of queue: QueueID, idleSince: WallTime? = nil, in database: Database) throws(DatabaseFault) {
+        let select = try database.prepare("SELECT states FROM purges WHERE queue = ? AND time <= ifnull(?, time)")
+        for states in try select.bind(queue.rawValue).bind(idleSince).all({ $0.int(0) }) {
+            try remove(of: queue, states: states, in: database)
+        }
+    }
+
+    private static func remove(of queue: QueueID, states: Int, in database: Database) throws(DatabaseFault) {
         for table in ["purges", "purged"] {
-            try database.prepare("DELETE FROM \(table) WHERE queue = ?").bind(queue.rawValue).run()
+            let delete = try database.prepare("DELETE FROM \(table) WHERE queue = ? AND states = ?")
+            try delete.bind(queue.rawValue).bind(states).run()
         }
     }
 
@@ -48,11 +60,11 @@ final class PurgeList {
 
     /// Lists further jobs, and returns whether the list is complete.
     func extend(from lists: JobLists, at time: WallTime) throws(DatabaseFault) -> Bool {
-        let insert = try database.prepare("INSERT OR IGNORE INTO purged VALUES (?, ?)")
+        let insert = try database.prepare("INSERT OR IGNORE INTO purged VALUES (?, ?, ?)")
         var room = Self.listedPerEntryMax
         for state in JobState.allCases where unlisted & Self.bits([state]) != 0 && room > 0 {
             let page = try lists.next(room, state, in: queue, type: nil, after: position)
-            for job in page { try insert.bind(queue.rawValue).bind(job.id.rawValue).run() }
+            for job in page { try insert.bind(queue.rawValue).bind(states).bind(job.id.rawValue).run() }
             room -= page.count
             position = room > 0 ? nil : page.last
             if room > 0 { unlisted &= ~Self.bits([state]) }
@@ -67,14 +79,14 @@ final class PurgeList {
 
     /// The list is gone once it has no more.
     func take(_ max: Int) throws(DatabaseFault) -> (ids: [JobID], hasMore: Bool) {
-        let select = try database.prepare("SELECT job FROM purged WHERE queue = ? ORDER BY job LIMIT ?")
-        let ids = try select.bind(queue.rawValue).bind(max + 1).all { JobID(rawValue: $0.uint(0)) }
+        let select = try database.prepare("SELECT job FROM purged WHERE queue = ? AND states = ? ORDER BY job LIMIT ?")
+        let ids = try select.bind(queue.rawValue).bind(states).bind(max + 1).all { JobID(rawValue: $0.uint(0)) }
         guard ids.count > max else {
-            try Self.remove(of: queue, in: database)
+            try Self.remove(of: queue, states: states, in: database)
             return (ids, false)
         }
-        let delete = try database.prepare("DELETE FROM purged WHERE queue = ? AND job < ?")
-        try delete.bind(queue.rawValue).bind(ids[max].rawValue).run()
+        let delete = try database.prepare("DELETE FROM purged WHERE queue = ? AND states = ? AND job < ?")
+        try delete.bind(queue.rawValue).bind(states).bind(ids[max].rawValue).run()
         return (ids.dropLast(), true)
     }
 }

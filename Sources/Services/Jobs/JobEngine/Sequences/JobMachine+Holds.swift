@@ -3,10 +3,10 @@ import Reactor
 // Cancelling a job starts nothing beside it (Job rule 103).
 
 extension JobMachine {
-    /// Call it before the job is cancelled. One that is first in line counts even if it has not been let in.
+    /// Call it before the job is cancelled. A job that is behind counts only while its sequence is held already.
     func holdSequence(of job: JobRow) throws(DatabaseFault) {
         guard job.extras.contains(.sequence), let sequences, let holds = sequences.holds, let key = job.sequenceKey,
-            try job.extras.contains(.behind) ? sequences.jobs(1, of: key).first?.id == job.id : true
+            try job.extras.contains(.behind) ? holds.job(holding: key) != nil : true
         else { return }
         // The worker of a lost lease may only be slow.
         let mayRun = job.state == .leased || (job.ending == .lost && job.token.rawValue != 0 && job.state != .dead)

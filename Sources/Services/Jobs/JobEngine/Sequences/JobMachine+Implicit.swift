@@ -112,10 +112,12 @@ extension JobMachine {
 
     /// Has `makeReady` put a restarted job behind its gate.
     func noteRestart(of job: inout JobRow) throws(DatabaseFault) {
-        guard rules >= .gates, job.implicitSequenceName != nil,
-            try automation.plan(of: job)?.limit?.isSerial == true || job.isDebounced
-        else { return }
-        job.extras.insert(.gated)
+        guard rules >= .gates, job.implicitSequenceName != nil else { return }
+        if let limit = try automation.plan(of: job)?.limit, limit.isSerial {
+            try handOver(limit, in: job.queue)
+            job.extras.insert(.gated)
+        }
+        if job.isDebounced { job.extras.insert(.gated) }
     }
 }
 

@@ -4,8 +4,8 @@ import Reactor
 /// The order of each sequence's jobs. A job has a row from its enqueue until it ends, or for longer if it blocks.
 ///
 /// Only the first row of a sequence has a `since`, and only while it holds others up or is dead. So the index of those
-/// has one entry for each waiting sequence, however many jobs wait. In an implicit sequence, each job that is behind has
-/// instead the time at which it is due.
+/// has one entry for each waiting sequence, however many jobs wait. In an implicit sequence, each job that is behind
+/// has instead the time at which it is due.
 final class SequenceTable {
     typealias Key = KeyTable.Key
 

@@ -43,7 +43,10 @@ extension Operation {
 
     static let listSchedules = Operation(
         "listSchedules", "List schedules", tag: .jobs, role: [.read, .jobs],
-        parameters: [.query(ScheduleHandlers.queue), .query(ScheduleHandlers.limit), .query(JobPaging.cursor)],
+        parameters: [
+            .query(ScheduleHandlers.queue), .query(ScheduleHandlers.id), .query(ScheduleHandlers.limit),
+            .query(JobPaging.cursor),
+        ],
         answers: [Answer(200, "Schedules by id.", [.json(.component(.schedulePage))])],
         problems: [.badCursor] + jobProblems)
 

@@ -69,12 +69,13 @@ enum ScheduleHandlers {
     }
 
     static let queue = QueryParameter("queue", .text(), "Only schedules of this queue.")
+    static let id = QueryParameter("id", .text(), "Only schedules with this id.")
     static let limit = QueryParameter(
         "limit", .integer(in: 1...JobLimits.schedulesPerPageMax), "Maximum number of items per page.")
 
     static let list: APIRoute.Handler = { service, exchange, _ in
         let call = JobExchange(service, exchange)
-        var asked = ScheduleFilter(queue: exchange[queue])
+        var asked = ScheduleFilter(queue: exchange[queue], id: exchange[id])
         asked.limit = exchange[limit] ?? asked.limit
         let cursor = exchange[JobPaging.cursor]
         guard call.admits([asked.queue].compactMap(\.self)) else { return }

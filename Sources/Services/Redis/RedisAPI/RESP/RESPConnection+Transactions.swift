@@ -50,7 +50,7 @@ extension RESPConnection {
     }
 
     /// While an EXEC is under way, the OK and QUEUED before it are of no use, and can share a write with its reply.
-    /// Any other output leaves at once.
+    /// Output of any other length has earlier replies, which should not wait.
     func keepAcknowledgements(of queuedCount: Int) {
         let byteCount = "+OK\r\n".utf8.count + queuedCount * "+QUEUED\r\n".utf8.count
         if order.isPending || flow.isWaiting, connection.output.remaining == byteCount {
