@@ -116,11 +116,11 @@ def test_a_429_pauses_a_worker_unless_the_caller_gave_a_limit_key(run_on_node: R
 
 def test_the_jobs_of_a_schedule_run_one_at_a_time_unless_they_may_overlap(run_on_node: Run) -> None:
     assert run_on_node("""
-        const found = []
-        for (const options of [{}, { overlap: true }]) {
+        const [found, limit] = [[], { key: 'k', concurrency: 5 }]
+        for (const options of [{}, { overlap: true }, { limit }, { limit, overlap: false }]) {
           await tribe.schedule('nightly', '0 3 1 1 *', 'a', null, { queue: key, ...options })
           const path = `/v1/queues/${key}/schedules/nightly/run`
           const { id } = await (await fetch(process.env.TRIBE_URL + path, { method: 'POST' })).json()
           found.push((await tribe.getJob(id)).oneAtATime ?? false)
         }
-        return found""") == [True, False]
+        return found""") == [True, False, False, True]

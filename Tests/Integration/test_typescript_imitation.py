@@ -119,7 +119,7 @@ def test_only_a_forced_retry_reruns_a_job_or_ends_its_wait(run: Run, handler: st
 @pytest.mark.parametrize("option, newer, is_spared", [
     ("replace", "waits", True), ("replace", "has completed", True), ("replace", "is missing", False),
     ("unique", "waits", True), ("unique", "has completed", False)])
-@pytest.mark.parametrize("ending", ["work('a', fail)", "tribe.cancelJob(id)"])
+@pytest.mark.parametrize("ending", ["work('a', fail)", "tribe.cancelJob(id, { force: true })"])
 def test_a_retry_spares_a_job_that_a_newer_one_has_taken_over(
     run: Run, ending: str, option: str, newer: str, is_spared: bool,
 ) -> None:
@@ -151,14 +151,11 @@ def test_a_cancel_takes_the_children_along_unless_they_are_kept(run: Run) -> Non
 
 
 def test_a_cancelled_job_says_why(run: Run) -> None:
-    run("""
-        const failing = [{ expiresIn: '1h', backoff: { base: '2h' } }, { replace: 'k', backoff: { base: '500ms' } }]
+    assert run("""
+        const failing = [{ expiresIn: '1h', backoff: { base: '2h' } }, { replace: 'k', backoff: { base: '1h' } }]
         for (const options of failing) await add('a', 1, options)
         await work('a', fail, { max: 2 })
-        await tribe.cancelJob((await add('a', 2, { replace: 'k', expiresIn: '1h' })).id)""")
-    in_time(run, "(await tribe.listJobs({ queue: key, state: 'ready' }).next()).value !== undefined")
-    assert run("""
-        await work('a', fail)
+        await tribe.cancelJob((await add('a', 2, { replace: 'k', expiresIn: '1h' })).id)
         const reasonsOf = job => [job.state, ...['expired', 'replaced'].filter(name => job[name])].join(' ')
         const seen = []
         for await (const job of tribe.listJobs({ queue: key })) seen.push([job, await tribe.getJob(job.id)])
@@ -176,8 +173,8 @@ def test_a_replacement_brings_all_its_options(run: Run) -> None:
         const { maxAttempts, tags, oneAtATime } = await tribe.getJob(id)
         const seen = []
         for (const type of ['a', 'next']) await work(type, payload => seen.push(payload))
-        return ['oneAtATime' in before, oneAtATime, maxAttempts, tags.filter(tag => tag !== 'tribe:typed'), seen]
-        """) == [False, True, 20, ["new"], [3, 2]]
+        return [before.oneAtATime, oneAtATime, maxAttempts, tags.filter(tag => tag !== 'tribe:typed'), seen]
+        """) == [True, True, 20, ["new"], [3, 2]]
 
 
 def test_the_jobs_of_one_replace_key_run_one_at_a_time(run: Run) -> None:

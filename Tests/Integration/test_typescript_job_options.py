@@ -62,7 +62,7 @@ def test_wrong_options_are_refused(run: Run, call: str) -> None:
 @pytest.mark.parametrize("option", ["replace: 'k'", "debounce: { key: 'k', for: '1ms' }"])
 @pytest.mark.parametrize("first_run, between, state", [
     ("", "", "cancelled"), ("await job.step.run('saved', () => 1)", "", "completed"),
-    ("", "await tribe.notifyJob(kept.old, 'news')", "completed"),
+    ("await tribe.notifyJob(kept.old, 'news')", "", "completed"),
     ("", "await tribe.retryJob(kept.old, { force: true })", "completed")])
 def test_an_old_payload_does_not_run_after_a_newer_job(
     run: Run, option: str, first_run: str, between: str, state: str,
@@ -74,11 +74,11 @@ def test_an_old_payload_does_not_run_after_a_newer_job(
         const {{ duplicate }} = await add('a', 'new', {{ {option} }})
         {between}
         return duplicate""") is False
-    in_time(run, "['ready', 'held'].includes(await stateOf(kept.old))")
+    in_time(run, "await stateOf(kept.old) !== 'retrying'")
     pass_time(run)
 
-    payloads = ["new"] if state == "cancelled" else ["new", "old"]
-    assert run(SEEN + "await work('a', note); return [seen.sort(), await stateOf(kept.old)]") == [payloads, state]
+    payloads = ["new"] if state == "cancelled" else ["old", "new"]
+    assert run(SEEN + "await work('a', note); return [seen, await stateOf(kept.old)]") == [payloads, state]
 
 
 def test_an_expired_job_is_cancelled_and_a_retry_by_hand_runs_it(run: Run) -> None:

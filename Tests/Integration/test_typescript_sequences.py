@@ -37,7 +37,7 @@ def test_a_retrying_job_stays_first_while_other_sequences_go_on(run: Run) -> Non
         await tribe.retryJob(paid)
         await runAll()
         return [waiting, seen, await line()]""") == [
-            [["paid retrying", "shipped held", "refunded held"], {"key": "a", "onDead": "continue"}, True, False],
+            [["paid retrying", "shipped held", "refunded held"], {"key": "a", "onDead": "block"}, True, False],
             ["paid", "other", "paid", "shipped", "refunded"], []]
 
 
@@ -55,7 +55,7 @@ def test_a_waiting_or_delayed_job_holds_up_the_others_until_it_is_cancelled(run:
         const ids = [await event(1), await event(2), await event(3, { delay: '1h' }), await event(4)]
         await work('event', (_, { step }) => step.waitFor('review', '1h'))
         for (const index of [1, 0, 2]) {
-          await tribe.cancelJob(ids[index])
+          await tribe.cancelJob(ids[index], { force: true })
           seen.push(await line())
         }
         return seen""") == [["1 scheduled", "3 held", "4 held"], ["3 scheduled", "4 held"], ["4 ready"]]
@@ -63,7 +63,7 @@ def test_a_waiting_or_delayed_job_holds_up_the_others_until_it_is_cancelled(run:
 
 def test_an_overtaken_job_needs_force_and_joins_the_end(run: Run) -> None:
     assert run("""
-        const dead = await event(1, { maxAttempts: 1 })
+        const dead = await event(1, { maxAttempts: 1, sequence: { key: 'a', onDead: 'continue' } })
         await event(2, { backoff: { base: '1h' } })
         await runAll(1, 2)
         return [await tribe.retryJob(dead), await tribe.retryJob(dead, { force: true }), await line()]
@@ -72,7 +72,7 @@ def test_an_overtaken_job_needs_force_and_joins_the_end(run: Run) -> None:
 
 def test_a_blocking_dead_job_keeps_its_place_and_needs_no_force(run: Run) -> None:
     assert run("""
-        const dead = await event(1, { maxAttempts: 1, sequence: { key: 'a', onDead: 'block' } })
+        const dead = await event(1, { maxAttempts: 1 })
         await runAll(1)
         await event(2)
         await runAll()

@@ -64,6 +64,8 @@ export interface ScheduleOptions extends Omit<EnqueueOptions, 'idempotencyKey' |
     misfire?: 'fire_once' | 'skip';
     /** Lets a tick's job start while an earlier one runs. Default: one at a time, unless the job has a `limit`. */
     overlap?: boolean;
+    /** Creates the schedule even if another queue has one with this id and job type. Both then fire. */
+    alsoInOtherQueues?: boolean;
 }
 export interface ProcessOptions extends WorkOptions {
     /** End after this many jobs. */
@@ -239,9 +241,9 @@ export interface Tribe {
     receive(handlers: Record<string, Handler<any>>, options?: ReceiveOptions): (request: Request) => Promise<Response>;
     /**
      * Has Tribe enqueue a job at each tick of `cron`, and resolves with the next five. Calling it again with the same
-     * `id` replaces the schedule and loses no tick.
+     * `id` replaces the schedule and loses no tick. A new one is refused if another queue has this `id` and `type`.
      *
-     * @example await schedule('nightly', '0 3 * * *', 'report', {}, { timeZone: 'Europe/Brussels' })
+     * @example await schedule('sales-report', '0 3 * * *', 'report', {}, { timeZone: 'Europe/Brussels' })
      */
     schedule(id: string, cron: string, type: string, payload?: unknown, options?: ScheduleOptions): Promise<{
         next: string[];
@@ -262,20 +264,19 @@ export interface Tribe {
      */
     listJobs<Payload = unknown>(filter?: JobFilter): AsyncIterableIterator<ListedJob<Payload>>;
     /**
-     * With `children: false`, cancels only the job itself.
+     * With `children: false`, cancels only the job itself. With `force`, its sequence goes on at once.
      *
      * @example await cancelJob(id, { children: false })
      */
-    cancelJob(id: string, options: {
-        children?: boolean;
-    } | undefined): Promise<boolean>;
+    cancelJob(id: string, options: CancelOptions | undefined): Promise<boolean>;
     /**
      * Cancels a job and then its unfinished descendants, even if the job itself has ended. Follow-ups are spared. If it
-     * rejects, repeat it. False: the job is unknown, or is completed or dead and had none to cancel. It fits `ids.map`.
+     * rejects, repeat it. False: the job is unknown, or is completed or dead and had none to cancel. A dead job that
+     * blocks its sequence is cancelled. It fits `ids.map`.
      */
     cancelJob(id: string): Promise<boolean>;
     /**
-     * Does `cancelJob` for each job with a tag, and resolves with the number of those that were unfinished. If it
+     * Does `cancelJob` for each job with a tag, and resolves with the number of those that it has cancelled. If it
      * rejects, repeat it.
      *
      * @example await cancelJobs({ tag: `booking:${id}` })
@@ -383,6 +384,8 @@ export declare class TribeError extends Error {
 export interface TribeError {
     /** From `enqueueMany`: for each job its id, or `null` if it may not be stored. */
     ids?: (string | null)[];
+    /** From `schedule`, with the code `conflict`: the other queue that has this schedule. */
+    queue?: string;
 }
 /** Thrown by a job's handler: the job has failed for good and is not tried again. */
 export declare class Discard extends Error {
@@ -436,8 +439,8 @@ export interface EnqueueOptions {
     };
     /**
      * Runs the job once no other of its type has come with this key `for` some time, with the newest payload and
-     * options. It is due at most `max` after the first (default: ten times `for`). Without a `limit`, the jobs of one key
-     * run one at a time. Not with `unique`, `delay` or `runAt`.
+     * options. It is due at most `max` after the first (default: ten times `for`). The jobs of one key run one at a
+     * time. Not with `unique`, `delay` or `runAt`.
      */
     debounce?: {
         key: string;
@@ -446,13 +449,13 @@ export interface EnqueueOptions {
     };
     /**
      * If a job of this type has this key and has not started, it gets this call's payload, time and options, and no job
-     * is added. Without a `limit`, the jobs of one key run one at a time. Not with `unique` or `debounce`.
+     * is added. The jobs of one key run one at a time. Not with `unique` or `debounce`.
      */
     replace?: string;
     /**
      * The jobs of a queue with this key, of any type, start in the order of their enqueue, each once the one before has
-     * ended. A dead job lets the next one start, unless its `onDead` is `'block'`. A key has up to 256 bytes. Not with
-     * `debounce` or `replace`, and not in an ordered queue.
+     * ended. A dead job blocks the rest until it is retried or cancelled, unless its `onDead` is `'continue'`. A key has
+     * up to 256 bytes. Not with `debounce` or `replace`, and not in an ordered queue.
      */
     sequence?: string | {
         key: string;
@@ -497,6 +500,12 @@ export interface ChildJob extends Omit<EnqueueOptions, 'queue' | 'unique' | 'deb
     /** Up to 8. The node adds `parent:ID`. */
     tags?: string[];
 }
+export interface CancelOptions {
+    /** `false` cancels only the job itself. */
+    children?: boolean;
+    /** Lets the next job of its sequence, schedule or key start at once, even if this one's handler is still running. */
+    force?: boolean;
+}
 export interface RetryOptions {
     force?: boolean;
     /** For a dead or cancelled job: the name of a step that runs again, with all later ones. Notifications are kept. */
@@ -536,7 +545,7 @@ export interface JobDetails<Payload = unknown> {
         key: string;
         onDead: 'continue' | 'block';
     };
-    /** The id of the first job of its sequence, while this one is `held` behind it. */
+    /** The id of the job that this one is `held` behind, in its sequence, schedule or key. It may be a cancelled one. */
     behind?: string;
     /** The context in which it was enqueued; see `traceJobs`. */
     trace?: TraceContext;

@@ -196,13 +196,13 @@ const s=await ask(e,t,n).catch(e=>{if(isSignal(e)||isNotImitated(e))throw e;retu
 tryToAsk:tryToAsk,browserUrls:browserUrls,hasNodes:n}}function problemOf({status:e,text:t}){let n={};try{n=Object(
 JSON.parse(t))}catch{}const{title:s="Refused",detail:r="no reason given",code:a="unknown",errors:i=[]}=n;const o=i.map(
 e=>`${e.pointer??e.parameter??e.header??""} ${e.detail}`.trim());const c=new TribeError(`${e} ${s}: ${o.join("; ")||r}`,
-e,a);if(Array.isArray(n.results))c.ids=n.results.map(e=>e?.id??null);return c}const notImitated=e=>new TribeError(
-`useTestTribe does not imitate ${e}. Test that against \`tribe dev\`.`,0,"not_imitated");const answerWith=(e,t={},n={}
-)=>({status:e,headers:new Headers({"Content-Type":"application/json",...n}),text:JSON.stringify(t)});
-class Refusal extends Error{answer;constructor(e,t,n){super(n);this.answer=answerWith(e,{code:t,detail:n})}}
-function batchResultOf(e){try{const{status:t,text:n}=e();return{status:t,...JSON.parse(n)}}catch(e){if(!(
-e instanceof Refusal))throw e;return{status:e.answer.status,problem:JSON.parse(e.answer.text)}}}const utf8Of=e=>(
-new TextEncoder).encode(e);const base64Of=e=>btoa(Array.from(e,e=>String.fromCharCode(e)).join(""));
+e,a);if(Array.isArray(n.results))c.ids=n.results.map(e=>e?.id??null);if(typeof n.queue==="string")c.queue=n.queue;
+return c}const notImitated=e=>new TribeError(`useTestTribe does not imitate ${e}. Test that against \`tribe dev\`.`,0,
+"not_imitated");const answerWith=(e,t={},n={})=>({status:e,headers:new Headers({"Content-Type":"application/json",...n}
+),text:JSON.stringify(t)});class Refusal extends Error{answer;constructor(e,t,n,s={}){super(n);this.answer=answerWith(e,
+{code:t,detail:n,...s})}}function batchResultOf(e){try{const{status:t,text:n}=e();return{status:t,...JSON.parse(n)}
+}catch(e){if(!(e instanceof Refusal))throw e;return{status:e.answer.status,problem:JSON.parse(e.answer.text)}}}
+const utf8Of=e=>(new TextEncoder).encode(e);const base64Of=e=>btoa(Array.from(e,e=>String.fromCharCode(e)).join(""));
 const hiddenErrorInterval=17e3;const hiddenNamesMax=50;const refreshNamesMax=40;function hiddenWorkOver({hasNodes:n,
 onReset:e,warn:s},r){const a=new Set;const i=new Map;e(()=>{a.clear();i.clear()});function admit(e,t){if(!n()
 )return false;if(a.size<t)a.add(e);if(a.has(e))return true;s(
@@ -411,76 +411,79 @@ c.tags]);return{type:e,payload:t,...c,...d&&{payload:JSON.parse(u??"null"),tags:
 ...i!=null&&{debounce:debounceOf(i)},...o!=null&&{expiresIn:spanText(inMilliseconds(o,"expiresIn"))}}}
 const sentKeyOf=e=>String(e).replace(/[^ -~]+/g,segment).trim();const fillerKeyEnd=".tribe-filler";
 const idempotencyHeader=e=>({"Idempotency-Key":sentKeyOf(e||newKey())});const enqueuedOf=({id:e,duplicate:t})=>({id:e,
-duplicate:t===true});const isDue=({state:e})=>e==="ready"||e==="held";function optionsOf(e,t,n){if(
-typeof t==="number"||t==null)return{};checkOptions(e,t,n);return t}function retryOptionsOf(e){const{safe:t,...n
-}=typeof e==="object"?e??{}:{};const{force:s,from:r}=optionsOf("retryJob",typeof e==="object"?n:e,"force from");if(t&&s
-)throw optionError("safe is the opposite of force; leave out safe");if(r!==undefined&&!isJobName(r))throw optionError(
-"from needs the name of a step");return{force:s??t===false,from:r}}async function keepTrying(e,n,{isLasting:s,signal:r
-}={}){for(let t=100;;t=Math.min(t*2,2e3)){try{return await e()}catch(e){if(!isPassing(e)||awaitsUpgrade(e)||s?.(e)
-)throw e;if(clock()+t>n||r?.aborted)throw e}await sleep(t*(.5+Math.random()/2))}}function jobRequestsOver({ask:i,
-onReset:e}){const o=new Set;e(()=>o.clear());async function insist(t,e,n,s={}){const r=e&&{body:JSON.stringify(e)};
-const a=s.method??(r?"POST":"GET");return keepTrying(async()=>{const e=await i(a,t,{patience:5e3,...s,...r,insist:true})
-if(e.status>=300)throw problemOf(e);return JSON.parse(e.text||"{}")},n,s)}const c=e=>o.has(e);async function askQueue(t,
-e,n,s,r=false){try{const a=await insist(e,n,clock()+(c(t)&&!r?0:restartTime),s);o.delete(t);return a}catch(e){if(
-isPassing(e)&&!awaitsUpgrade(e))o.add(t);throw e}}return{insist:insist,askQueue:askQueue,hasOutage:c}}function jobsOver(
-{warn:f,standIn:h},{insist:p,askQueue:u,hasOutage:o}){const r=(e,t,n)=>p(e,t,clock()+restartTime,n).catch(e=>{if(
-e instanceof TribeError&&[404,409].includes(e.status))return null;throw e});const c=(e,t,n,s=0)=>r(`/v1/jobs/${segment(e
-)}${t}`,n,{wait:s});const n=async e=>e?c(e,""):null;const m=(e,t="default")=>`/v1/queues/${segment(t
-)}/schedules/${segment(e)}`;const l=new DebounceOrder;const d=new SequenceOrder;function post(e,t,n,s,r){const{
-idempotencyKey:a,trace:i}=s;const o=`${e}${a?"":"?keyFor=10m"}`;const c={...idempotencyHeader(a),...i};return u(t,o,n,{
-headers:c},r)}async function add(e,t,n,s){return enqueuedOf(await post("/v1/jobs",e,t,n,s))}function prepare({type:e,
-payload:t,idempotencyKey:n,trace:s,...r},a){const i=JSON.stringify(jobOf(e,t,r,f));checkKeys(`the job '${e}'`,[n]);
-const o=r.queue??"default";return{index:a,type:e,queue:o,text:i,idempotencyKey:n,isTraced:s!==false,line:sequenceLineOf(
-r)}}function addBatch(e){const{type:t,queue:n,idempotencyKey:s,isTraced:r}=e[0];const a=e.map(e=>JSON.parse(e.text));
-const i=e.some(e=>e.idempotencyKey)&&e.map(e=>sentKeyOf(e.idempotencyKey||newKey()+fillerKeyEnd));return runInSpan(
-sendSpanOf(t,n),async()=>{const e={idempotencyKey:s,trace:r?traceHeader():{}};if(a.length===1)return[await add(n,a[0],e)
-];const{results:t}=i?await u(n,"/v1/jobs/batch",{jobs:a,keys:i},{headers:e.trace}):await post("/v1/jobs/batch",n,{jobs:a
-},e);return t.map(enqueuedOf)})}function addDebounced(e,t,n){const s=JSON.parse(JSON.stringify(t));
-const r=JSON.stringify([e,s.type,s.debounce?.key??s.replace]);const a=n.idempotencyKey?undefined:JSON.stringify({...s,
-payload:undefined});const i=!o(e);return l.send(r,a,()=>add(e,s,n,i))}async function listPage(e){const t=await p(
-`/v1/jobs?${e}`,undefined,clock()+restartTime);if(!t.missing?.length)return t;throw new TribeError(
-"listJobs would miss some jobs, because their partition does not answer",503,"no_quorum")}async function cancelFamily(e
-){let t;const n=()=>clock()>(t??=clock())+familyRepeatTime;const s=`/v1/jobs/${segment(e)}/cancel?children=true`;
-const r=await p(s,{},Infinity,{wait:familyCancelTime,isLasting:n}).catch(e=>{if(e?.status===404)return null;throw e});
-return r!==null&&(r.state==="cancelled"||r.cancelledChildren>0)}async function cancel(e,t){if(t&&(await n(e))?.children
-)return cancelFamily(e);return await c(e,t?"/cancel":"/cancel?children=false",{})!==null}async function hasGoneOn(e){
-const t=await n(e);return t!==null&&!t.expired&&!t.replaced&&!(isDue(t)&&t.startBy)}async function*stepThroughTagged(e,{
-tag:t,queue:n},s,r=""){const a=`/v1/jobs/${e}?tag=${segment(t)}${n?`&queue=${segment(n)}`:""}${r}`;let i=false;for(
-let e="";e!=null;){const o=await p(a+(e&&`&cursor=${segment(e)}`),s,clock()+restartTime);yield o;i||=o.missing?.length>0
-e=o.next}if(i)throw new TribeError(`Some queues could not be searched for the tag '${t}'`,503,"no_quorum")}
+duplicate:t===true});const isDue=({state:e})=>e==="ready"||e==="held";function queryOf(e){const t=Object.entries(e
+).filter(([,e])=>e!==undefined);return t.length?`?${t.map(([e,t])=>`${e}=${Boolean(t)}`).join("&")}`:""}
+function optionsOf(e,t,n){if(typeof t==="number"||t==null)return{};checkOptions(e,t,n);return t}function retryOptionsOf(
+e){const{safe:t,...n}=typeof e==="object"?e??{}:{};const{force:s,from:r}=optionsOf("retryJob",typeof e==="object"?n:e,
+"force from");if(t&&s)throw optionError("safe is the opposite of force; leave out safe");if(r!==undefined&&!isJobName(r)
+)throw optionError("from needs the name of a step");return{force:s??t===false,from:r}}async function keepTrying(e,n,{
+isLasting:s,signal:r}={}){for(let t=100;;t=Math.min(t*2,2e3)){try{return await e()}catch(e){if(!isPassing(e
+)||awaitsUpgrade(e)||s?.(e))throw e;if(clock()+t>n||r?.aborted)throw e}await sleep(t*(.5+Math.random()/2))}}
+function jobRequestsOver({ask:i,onReset:e}){const o=new Set;e(()=>o.clear());async function insist(t,e,n,s={}){
+const r=e&&{body:JSON.stringify(e)};const a=s.method??(r?"POST":"GET");return keepTrying(async()=>{const e=await i(a,t,{
+patience:5e3,...s,...r,insist:true});if(e.status>=300)throw problemOf(e);return JSON.parse(e.text||"{}")},n,s)}
+const c=e=>o.has(e);async function askQueue(t,e,n,s,r=false){try{const a=await insist(e,n,clock()+(c(t
+)&&!r?0:restartTime),s);o.delete(t);return a}catch(e){if(isPassing(e)&&!awaitsUpgrade(e))o.add(t);throw e}}return{
+insist:insist,askQueue:askQueue,hasOutage:c}}function jobsOver({warn:p,standIn:m},{insist:y,askQueue:u,hasOutage:o}){
+const r=(e,t,n)=>y(e,t,clock()+restartTime,n).catch(e=>{if(e instanceof TribeError&&[404,409].includes(e.status)
+)return null;throw e});const c=(e,t,n,s=0)=>r(`/v1/jobs/${segment(e)}${t}`,n,{wait:s});const s=async e=>e?c(e,""):null;
+const w=(e,t="default")=>`/v1/queues/${segment(t)}/schedules/${segment(e)}`;const l=new DebounceOrder;
+const d=new SequenceOrder;function post(e,t,n,s,r){const{idempotencyKey:a,trace:i}=s;const o=`${e}${a?"":"?keyFor=10m"}`
+const c={...idempotencyHeader(a),...i};return u(t,o,n,{headers:c},r)}async function add(e,t,n,s){return enqueuedOf(
+await post("/v1/jobs",e,t,n,s))}function prepare({type:e,payload:t,idempotencyKey:n,trace:s,...r},a){
+const i=JSON.stringify(jobOf(e,t,r,p));checkKeys(`the job '${e}'`,[n]);const o=r.queue??"default";return{index:a,type:e,
+queue:o,text:i,idempotencyKey:n,isTraced:s!==false,line:sequenceLineOf(r)}}function addBatch(e){const{type:t,queue:n,
+idempotencyKey:s,isTraced:r}=e[0];const a=e.map(e=>JSON.parse(e.text));const i=e.some(e=>e.idempotencyKey)&&e.map(
+e=>sentKeyOf(e.idempotencyKey||newKey()+fillerKeyEnd));return runInSpan(sendSpanOf(t,n),async()=>{const e={
+idempotencyKey:s,trace:r?traceHeader():{}};if(a.length===1)return[await add(n,a[0],e)];const{results:t}=i?await u(n,
+"/v1/jobs/batch",{jobs:a,keys:i},{headers:e.trace}):await post("/v1/jobs/batch",n,{jobs:a},e);return t.map(enqueuedOf)})
+}function addDebounced(e,t,n){const s=JSON.parse(JSON.stringify(t));const r=JSON.stringify([e,s.type,
+s.debounce?.key??s.replace]);const a=n.idempotencyKey?undefined:JSON.stringify({...s,payload:undefined});const i=!o(e);
+return l.send(r,a,()=>add(e,s,n,i))}async function listPage(e){const t=await y(`/v1/jobs?${e}`,undefined,clock(
+)+restartTime);if(!t.missing?.length)return t;throw new TribeError(
+"listJobs would miss some jobs, because their partition does not answer",503,"no_quorum")}async function cancelFamily(e,
+t){let n;const s=()=>clock()>(n??=clock())+familyRepeatTime;const r=`/v1/jobs/${segment(e)}/cancel${queryOf({
+children:true,force:t})}`;const a=await y(r,{},Infinity,{wait:familyCancelTime,isLasting:s}).catch(e=>{if(
+e?.status===404)return null;throw e});return a!==null&&(a.state==="cancelled"||a.cancelledChildren>0)}
+async function cancel(e,t,n){if(t&&(await s(e))?.children)return cancelFamily(e,n);return await c(e,`/cancel${queryOf({
+children:t?undefined:false,force:n})}`,{})!==null}async function hasGoneOn(e){const t=await s(e);
+return t!==null&&!t.expired&&!t.replaced&&!(isDue(t)&&t.startBy)}async function*stepThroughTagged(e,{tag:t,queue:n},s,
+r=""){const a=`/v1/jobs/${e}?tag=${segment(t)}${n?`&queue=${segment(n)}`:""}${r}`;let i=false;for(let e="";e!=null;){
+const o=await y(a+(e&&`&cursor=${segment(e)}`),s,clock()+restartTime);yield o;i||=o.missing?.length>0;e=o.next}if(i
+)throw new TribeError(`Some queues could not be searched for the tag '${t}'`,503,"no_quorum")}
 async function notifyTagged(e,t){const n=[];for await(const r of stepThroughTagged("notify",e,t))n.push(r);
 const s=n.some(e=>e.unfinished>0);return n.some(e=>(s?e.notified:e.notifiedFinished)>0)}return{async enqueue(e,t,{
-idempotencyKey:s,trace:r,...n}={}){const a=jobOf(e,t,n,f);checkKeys(`the job '${e}'`,[s]);const i=n.queue??"default";
-const o=(n.debounce??n.replace)!=null&&!h()?addDebounced:add;const c=n=>runInSpan(sendSpanOf(e,i),async e=>{
+idempotencyKey:s,trace:r,...n}={}){const a=jobOf(e,t,n,p);checkKeys(`the job '${e}'`,[s]);const i=n.queue??"default";
+const o=(n.debounce??n.replace)!=null&&!m()?addDebounced:add;const c=n=>runInSpan(sendSpanOf(e,i),async e=>{
 const t=await o(i,n,{idempotencyKey:s,trace:r===false?{}:traceHeader()});e.set("messaging.message.id",t.id);return t});
-const u=sequenceLineOf(n);if(!u||h()&&!d.isBusy(u))return c(a);const l=JSON.parse(JSON.stringify(a));return d.send([u],(
+const u=sequenceLineOf(n);if(!u||m()&&!d.isBusy(u))return c(a);const l=JSON.parse(JSON.stringify(a));return d.send([u],(
 )=>c(l))},async enqueueMany(e){const r=[...e].map(prepare);const a=[];let i=[];await d.send(r.flatMap(e=>e.line??[]),
 async e=>{for(const t of splitIntoBatches(r)){e();const n=await addBatch(i=t);i.forEach(({index:e},t)=>{a[e]=n[t]})}}
 ).catch(n=>{if(!(n instanceof TribeError))throw n;const s=r.map(({index:e})=>a[e]?.id??null);i.forEach(({index:e},t)=>{
 s[e]??=n.ids?.[t]??null});throw Object.assign(n,{ids:s})});return a},async schedule(e,t,n,s,r={}){const{queue:a,
-timeZone:i,misfire:o,overlap:c,...u}=r;checkKeys("schedule",[e]);refuseSequence("The job of a schedule",u);const l={
-cron:t,timeZone:i,misfire:o,overlap:c,job:jobOf(n,s,u,f)};const{next:d}=await p(m(e,a),l,clock()+restartTime,{
-method:"PUT"});return h()?{get next(){throw notImitated("the ticks of a schedule")}}:{next:d}},async unschedule(e,t){
-const{queue:n}=optionsOf("unschedule",t,"queue");return await r(m(e,n),undefined,{method:"DELETE"})!==null},
-async getJob(e,t){const n=Math.max(inMilliseconds(optionsOf("getJob",t,"wait").wait??0,"wait"),0);const s=e?await c(e,
-n?`?wait=${spanText(n)}`:"",undefined,n):null;return s&&{...s,payload:payloadOf(s)}},async*listJobs(e={}){if(
-typeof e!=="object"||!e||Object.keys(e).some(e=>!listFilters.includes(e))){throw optionError(
-`listJobs takes an object with any of ${listFilters.join(", ")}`)}const t=Object.entries(e).filter(([,e])=>e!==undefined
-);const n=[...t,["with","lastError,payload,result"],["limit",listPageSize]].map(([e,t])=>`${e}=${segment(t)}`).join("&")
-const s=e.state?new Set:undefined;for(let e="";e!=null;){const{items:r,next:a}=await listPage(n+(e&&`&cursor=${segment(e
-)}`));for(const i of r){if(s?.has(i.id))continue;s?.add(i.id);yield{...i,payload:payloadOf(i)}}e=a}},async cancelJob(e,t
-){return cancel(e,optionsOf("cancelJob",t,"children").children??true)},async cancelJobs(e){if(!isJobName(e?.tag)
-)throw optionError("cancelJobs needs a tag");checkOptions("cancelJobs",e,"tag queue children");if(
-e.queue!==undefined&&!isJobName(e.queue)){throw optionError(
-"The queue of cancelJobs needs a name of 1 to 512 bytes without control characters")}checkKeys("cancelJobs",[e.tag]);
-let t=0;for await(const n of stepThroughTagged("cancel",e,{},e.children??true?"":"&children=false")){t+=n.jobs;for(
-const s of n.parents)await cancelFamily(s)}return t},async retryJob(t,e){const{force:n,from:s}=retryOptionsOf(e);
-const r=t?await c(t,""):null;if(!r||r.state==="leased"||r.behind)return false;if(
+timeZone:i,misfire:o,overlap:c,alsoInOtherQueues:u,...l}=r;checkKeys("schedule",[e]);refuseSequence(
+"The job of a schedule",l);const d={cron:t,timeZone:i,misfire:o,overlap:c,job:jobOf(n,s,l,p)};const f=w(e,a)+queryOf({
+alsoInOtherQueues:u||undefined});const{next:h}=await y(f,d,clock()+restartTime,{method:"PUT"});return m()?{get next(){
+throw notImitated("the ticks of a schedule")}}:{next:h}},async unschedule(e,t){const{queue:n}=optionsOf("unschedule",t,
+"queue");return await r(w(e,n),undefined,{method:"DELETE"})!==null},async getJob(e,t){const n=Math.max(inMilliseconds(
+optionsOf("getJob",t,"wait").wait??0,"wait"),0);const s=e?await c(e,n?`?wait=${spanText(n)}`:"",undefined,n):null;
+return s&&{...s,payload:payloadOf(s)}},async*listJobs(e={}){if(typeof e!=="object"||!e||Object.keys(e).some(
+e=>!listFilters.includes(e))){throw optionError(`listJobs takes an object with any of ${listFilters.join(", ")}`)}
+const t=Object.entries(e).filter(([,e])=>e!==undefined);const n=[...t,["with","lastError,payload,result"],["limit",
+listPageSize]].map(([e,t])=>`${e}=${segment(t)}`).join("&");const s=e.state?new Set:undefined;for(let e="";e!=null;){
+const{items:r,next:a}=await listPage(n+(e&&`&cursor=${segment(e)}`));for(const i of r){if(s?.has(i.id))continue;s?.add(
+i.id);yield{...i,payload:payloadOf(i)}}e=a}},async cancelJob(e,t){const{children:n,force:s}=optionsOf("cancelJob",t,
+"children force");return cancel(e,n??true,s||undefined)},async cancelJobs(e){if(!isJobName(e?.tag))throw optionError(
+"cancelJobs needs a tag");checkOptions("cancelJobs",e,"tag queue children");if(e.queue!==undefined&&!isJobName(e.queue)
+){throw optionError("The queue of cancelJobs needs a name of 1 to 512 bytes without control characters")}checkKeys(
+"cancelJobs",[e.tag]);let t=0;for await(const n of stepThroughTagged("cancel",e,{},e.children??true?"":"&children=false"
+)){t+=n.jobs;for(const s of n.parents)await cancelFamily(s)}return t},async retryJob(t,e){const{force:n,from:s
+}=retryOptionsOf(e);const r=t?await c(t,""):null;if(!r||r.state==="leased"||r.behind)return false;if(
 s!==undefined&&r.state!=="dead"&&r.state!=="cancelled")return false;const a={if:{state:r.state,
-at:r.runAt??r.readyAt??r.finishedAt},from:s};const i=`/v1/jobs/${segment(t)}/retry${n?"?force=true":""}`;return p(i,a,
+at:r.runAt??r.readyAt??r.finishedAt},from:s};const i=`/v1/jobs/${segment(t)}/retry${n?"?force=true":""}`;return y(i,a,
 clock()+restartTime).then(()=>true,e=>{if(!(e instanceof TribeError&&[404,409].includes(e.status)))throw e;if(
 e.status===404||e.code==="job_spared")return false;return hasGoneOn(t)})},async notifyJob(e,t,n){const s={name:t,
-result:stepResultOf(n,f,refuse)};if(typeof e==="string")return e!==""&&(await c(e,"/notify",s))?.state==="notified";if(
+result:stepResultOf(n,p,refuse)};if(typeof e==="string")return e!==""&&(await c(e,"/notify",s))?.state==="notified";if(
 !isJobName(e?.tag))throw optionError("notifyJob needs a job's id, or { tag }");checkOptions("notifyJob",e,"tag queue");
 checkKeys("notifyJob",[e.tag]);return notifyTagged(e,s)}}}const newKey=()=>`${Date.now().toString(36)}-${randomName()}`;
 const bytesOf=e=>Uint8Array.from(atob(e),e=>e.charCodeAt(0));function sha256(e,t){const n=e.length+t.length;
@@ -607,26 +610,28 @@ try{await this.settings.send(JSON.parse(t))}catch(e){if(isPassing(e))this.unsent
 )this.warnOfLoss(e);else if(!this.hasEnded)this.settings.onLeaseEnd()}}warnOfLoss(e){this.settings.warn(
 `the progress of a job is not kept: ${describe(e).message}`,"progress")}}
 const workOptions="queue concurrency lease timeout isFailure keepResult waitsForBreakers onError";const pushLease=15e3;
-const progressPatience=2e3;const pauseMax=1e4;const blockedTimeMax=5e3;function askedPauseOf({word:e,error:t}){if(
-e!=="fail"||isDiscard(t))return{};if(isRetry(t)&&t.tribeRetry.after!==undefined)return{retryIn:spanText(
-t.tribeRetry.after)};const n=retryAfterOf(t);return n?{retryAfter:spanText(n)}:{}}function giveUpRule({lease:e,
-isWorkerEnding:t}){const n=clock()+e;return e=>clock()>=n&&(!t||t()||!isOutage(e))}const isExpected=({error:e,
+const progressPatience=2e3;const pauseMax=1e4;const blockedTimeMax=5e3;const heldJobsReadMax=200;function askedPauseOf({
+word:e,error:t}){if(e!=="fail"||isDiscard(t))return{};if(isRetry(t)&&t.tribeRetry.after!==undefined)return{
+retryIn:spanText(t.tribeRetry.after)};const n=retryAfterOf(t);return n?{retryAfter:spanText(n)}:{}}function giveUpRule({
+lease:e,isWorkerEnding:t}){const n=clock()+e;return e=>clock()>=n&&(!t||t()||!isOutage(e))}const isExpected=({error:e,
 attempt:t=0},n)=>isRetry(e)&&t<n.maxAttempts;function heartbeatOf(s,r){const a=new Map;let n;function beat(){const e=r()
 for(const t of a.keys()){const n=()=>e({id:t.id,token:t.token,outcome:"extend",lease:spanText(s)});keepTrying(n,clock(
 )+s/3).catch(e=>{if(isLeaseOver(e))a.get(t)?.()})}}return(e,t)=>{if(!a.size)n=setInterval(beat,s/3);a.set(e,t);return(
 )=>{a.delete(e);if(!a.size)clearInterval(n)}}}function holdWatch(o,c,u,i){let l;async function firstJob(t){for(
 let e="";e!=null;){const n=new URLSearchParams({queue:o,...t,limit:"1",...e&&{cursor:e}});const s=await u(
-`/v1/jobs?${n}`,undefined,0);if(s.items.length)return s.items[0];e=s.next}return undefined}async function causeOfWait({
-rate:e,concurrency:t,breakerState:n,counts:s}){const r=s?.held?await firstJob({type:c,state:"held"}):undefined;if(
+`/v1/jobs?${n}`,undefined,0);if(s.items.length)return s.items[0];e=s.next}return undefined}
+async function mayLimitHoldAny(){const e=new URLSearchParams({queue:o,state:"held",limit:`${heldJobsReadMax}`});const{
+items:t,next:n}=await u(`/v1/jobs?${e}`,undefined,0);return Boolean(n)||t.some(e=>!e.behind)}async function causeOfWait(
+{rate:e,concurrency:t,breakerState:n,counts:s}){const r=s?.held?await firstJob({type:c,state:"held"}):undefined;if(
 r&&!r.behind)return"limit";const a=e||t||n==="half_open";if(a&&s?.ready&&await firstJob({type:c,state:"ready"})
 )return"limit";if(!r)return undefined;const{waiting:i}=await u(`/v1/queues/${segment(o)}/sequences`,undefined,0);if(
-s.held>i)return"limit";return s.leased||s.ready?"sequence":undefined}async function blockingJob(e,t){const{ordered:n,
-counts:s,concurrency:r}=e;const a=n?!(s.retrying>=r):t==="sequence";if(!a||s.leased)return undefined;
-const i=await firstJob({state:"ready"});return i?.type===c?undefined:i}return async function isHeldBack(){const e=l;
-l=undefined;const t=await u(`/v1/queues/${segment(o)}`,undefined,0).catch(e=>{if(e.status!==404)throw e});if(
-!t||t.paused||t.breakerState==="open")return false;const n=await causeOfWait(t);if(!n)return false;
-const s=await blockingJob(t,n);if(!s)return true;l=e?.id===s.id?e:{id:s.id,since:clock()};const r=inMilliseconds(
-t.rate?.per??0,"rate");if(clock()-l.since<r+blockedTimeMax)return true;if(!t.ordered)return false;
+s.held>i&&await mayLimitHoldAny())return"limit";return s.leased||s.ready?"sequence":undefined}
+async function blockingJob(e,t){const{ordered:n,counts:s,concurrency:r}=e;const a=n?!(s.retrying>=r):t==="sequence";if(
+!a||s.leased)return undefined;const i=await firstJob({state:"ready"});return i?.type===c?undefined:i}
+return async function isHeldBack(){const e=l;l=undefined;const t=await u(`/v1/queues/${segment(o)}`,undefined,0).catch(
+e=>{if(e.status!==404)throw e});if(!t||t.paused||t.breakerState==="open")return false;const n=await causeOfWait(t);if(!n
+)return false;const s=await blockingJob(t,n);if(!s)return true;l=e?.id===s.id?e:{id:s.id,since:clock()};
+const r=inMilliseconds(t.rate?.per??0,"rate");if(clock()-l.since<r+blockedTimeMax)return true;if(!t.ordered)return false
 const a=`they wait for job ${s.id}, and no worker takes '${s.type}'`;i(`jobs are left in the ordered queue '${o}': ${a}`
 ,`blocked ${o} ${s.type}`);return false}}function workersOver(e,{insist:T,askQueue:x},f){const{warn:S,standIn:v,
 inBackground:a}=e;const r=()=>settlerOver((e,t)=>T(e,t,0));function planOf(e,t){const n=inMilliseconds(t.lease??"30s",
@@ -961,18 +966,19 @@ nextOfEachQueue(t,n){this.next(t,[]);const e=new Set(n.flatMap(e=>[...this.due.g
 const s=n?.get(t);return s?[s]:[]}makeDue(e){const t=this.due.get(e.type)??new Map;const n=t.get(e.queue)??new TurnHeap(
 byTurn);this.due.set(e.type,t.set(e.queue,n));this.later.remove(e);n.add(e)}}const keyIn=(e,...t)=>JSON.stringify([e,
 ...t]);function replaceKeyOf(e,{type:t,debounce:n,replace:s}){const r=n?.key??s;return r?keyIn(e,t,r):undefined}
-const isOneAtATime=({given:e})=>!e.limit&&Boolean(e.debounce??e.replace);
+const isOneAtATime=({given:e})=>Boolean(e.debounce??e.replace);
 const priorityOf=e=>e.given.priority??jobDefaults.priority;
 const attemptsMaxOf=e=>e.given.maxAttempts??jobDefaults.maxAttempts;const turnOf=e=>({id:e.id,queue:e.queue,
 type:e.given.type,priority:priorityOf(e),runAt:e.runAt,keepsPlace:e.keepsPlace??false});
-const deadlineToStart=e=>e.attempts.length&&e.steps.list().length?undefined:e.startBy;const isOutdated=e=>Boolean(
+const deadlineToStart=e=>e.attempts.length&&e.steps.list().length?undefined:e.startBy;const yieldsToNewer=e=>Boolean(
 e.isSuperseded)&&!e.steps.list().length;const isUnfinished=e=>e.state==="waiting"||e.state==="leased";
 const isInLine=e=>e.state==="waiting"&&!e.isBehind;const isReleased=e=>e.state==="waiting"&&e.attempts.at(-1
 )?.outcome==="released";function sequenceOf({given:e}){const t=sequenceKeyOf(e);return t===undefined?undefined:{key:t,
-onDead:Object(e.sequence).onDead??"continue"}}function saveStep(e,t,n){const s=e.steps.save(t,n);if(s.isNew){e.attempt=1
-e.attempts.at(-1).number=1;e.savedWith=e.token}return s}function childCountsOf({childStates:e}){const{waiting:t=0,
-leased:n=0,completed:s=0,dead:r=0,cancelled:a=0}=e??{};return{unfinished:t+n,completed:s,dead:r,cancelled:a}}
-function joinResultOf(e){const{unfinished:t,...n}=childCountsOf(e);return t?undefined:n}function descendantsOf(e){
+onDead:Object(e.sequence).onDead??"block"}}const isBlocking=e=>e.state==="dead"&&sequenceOf(e)?.onDead==="block";
+const isCancellable=e=>isUnfinished(e)||isBlocking(e);function saveStep(e,t,n){const s=e.steps.save(t,n);if(s.isNew){
+e.attempt=1;e.attempts.at(-1).number=1;e.savedWith=e.token}return s}function childCountsOf({childStates:e}){const{
+waiting:t=0,leased:n=0,completed:s=0,dead:r=0,cancelled:a=0}=e??{};return{unfinished:t+n,completed:s,dead:r,cancelled:a}
+}function joinResultOf(e){const{unfinished:t,...n}=childCountsOf(e);return t?undefined:n}function descendantsOf(e){
 const t=[e];for(const{children:n=[]}of t){for(const s of n)t.push(s)}return t.slice(1)}const fieldsOf=e=>({id:e.id,
 queue:e.queue,type:e.given.type,payload:e.given.payload??null,...splitTrace(e.given),attempt:e.attempt,
 maxAttempts:attemptsMaxOf(e),priority:priorityOf(e),enqueuedAt:new Date(e.enqueuedAt),...e.cancelReason&&{[
@@ -989,58 +995,73 @@ keyIn(e,t));if(a&&this.now()<a.until){if(a.body===n)return a.answer;throw new Re
 answer:i,until:this.now()+inMilliseconds(s,"keyFor")});return i}uniqueHolder(e,{type:t,unique:n}){
 const s=n&&this.uniqueKeys.get(keyIn(e,t,n.key));return s&&this.now()<s.until?s.job:undefined}replaceable(e,t){
 const n=this.replaceKeys.get(replaceKeyOf(e,t)??"");return n?.state==="waiting"&&!n.attempts.length?n:undefined}
-isTakenOver(e){if(isUnfinished(e))return isOutdated(e);return Boolean(e.isSuperseded)||(this.uniqueHolder(e.queue,
-e.given)??e)!==e}noteNew(e){this.takeUniqueKey(e);const t=replaceKeyOf(e.queue,e.given);if(!t)return;
-const n=this.replaceKeys.get(t);if(n)n.isSuperseded=true;this.replaceKeys.set(t,e)}noteStart(e){if(
-e.given.unique?.until==="started")this.freeUniqueKey(e)}noteEnd(e){if(e.given.unique?.until!=="window"
+isTakenOver(e){if(isUnfinished(e))return yieldsToNewer(e);if(isBlocking(e))return false;return Boolean(e.isSuperseded
+)||(this.uniqueHolder(e.queue,e.given)??e)!==e}noteNew(e){this.takeUniqueKey(e);const t=replaceKeyOf(e.queue,e.given);
+if(!t)return;const n=this.replaceKeys.get(t);if(n)n.isSuperseded=true;this.replaceKeys.set(t,e)}noteStart(e){if(
+e.given.unique?.until==="started")this.freeUniqueKey(e)}noteEnd(e){if(e.given.unique?.until!=="window"&&!isBlocking(e)
 )this.freeUniqueKey(e);const t=replaceKeyOf(e.queue,e.given);if(t&&e.state==="completed"&&this.replaceKeys.get(t)===e
 )this.replaceKeys.delete(t)}noteRetry(e){e.isSuperseded=false;if(isUnfinished(e))return;this.takeUniqueKey(e);
 const t=replaceKeyOf(e.queue,e.given);if(t&&!this.replaceKeys.has(t))this.replaceKeys.set(t,e)}takeUniqueKey(e){const{
 unique:t}=e.given;if(!t||this.uniqueHolder(e.queue,e.given))return;const n=e.enqueuedAt+inMilliseconds(
 t.window??Infinity,"window");this.uniqueKeys.set(uniqueKeyOf(e),{job:e,until:n})}freeUniqueKey(e){if(this.uniqueHolder(
-e.queue,e.given)===e)this.uniqueKeys.delete(uniqueKeyOf(e))}}class ImitatedSequences{lines=new Map;list(e,t){return[
-...this.lines.get(keyIn(e,t))??[]]}firstOf(e){const[t]=this.lines.get(this.nameOf(e))??[];return t}standingOf(e){return{
-sequence:sequenceOf(e),behind:e.isBehind?this.firstOf(e).id:undefined}}isOvertaken(e){return Boolean(e.given.sequence
-)&&!this.lines.get(this.nameOf(e))?.has(e)}maybeJoin(e){if(!this.isOvertaken(e))return;const t=this.lines.get(
-this.nameOf(e))??new Set;e.isBehind=t.size>0;this.lines.set(this.nameOf(e),t.add(e))}noteEnd(e){const t=this.lines.get(
-this.nameOf(e));if(!t||e.state==="dead"&&sequenceOf(e).onDead==="block")return false;const n=!e.isBehind;
-e.isBehind=false;t.delete(e);if(!t.size)this.lines.delete(this.nameOf(e));return n}nameOf(e){return keyIn(e.queue,
-sequenceOf(e)?.key??"")}}const byMoment=(e,t)=>e[0]-t[0]||e[1]-t[1];function limitOf(e){const{queue:t,given:n}=e;if(
-isOneAtATime(e))return{key:replaceKeyOf(t,n),concurrency:1};return n.limit&&{...n.limit,key:keyIn(t,n.limit.key)}}
-class ImitatedLimits{now;turns;keys=new Map;lines=new ImitatedTurns;waiting=new Map;changeCount=0;constructor(e,t){
-this.now=e;this.turns=t}noteChange(e){const t=limitOf(e);if(!t)return;const n=this.keyOf(e);const s=++this.changeCount;
-const r=e.state!=="leased"&&n.running.delete(e);if(r&&t.concurrency)n.freed.push([this.now(),s]);if(r)this.unpark(n);if(
-isInLine(e)){this.waiting.set(e.id,{job:e,due:[e.runAt,s],wasPassed:false});this.lines.put({...turnOf(e),queue:t.key})
-}else{this.waiting.delete(e.id);this.lines.remove(e.id)}}isHeld(e){if(!isOneAtATime(e))return false;
-return!this.hasRoomFor(e)||this.lines.next(this.now(),[e.given.type],limitOf(e).key)!==e.id}maybePark(e){if(
-!isOneAtATime(e)||this.hasRoomFor(e))return false;this.keyOf(e).parked.add(e);this.turns.remove(e.id);return true}
-takeSlot(e){if(!limitOf(e))return;if(!this.hasRoomFor(e))throw notImitated(
-`a job that waits for its limit '${e.given.limit.key}'`);const t=this.keyOf(e);if(this.slotFreedFor(e))t.freed.shift();
-t.starts=[...this.recentStartsOf(e),this.now()];t.running.add(e)}passerOf(t,e){const n=this.waiting.get(t.id);if(
-!n||n.wasPassed||t.keepsPlace||this.turnMomentOf(t)===n.due)return undefined;const s=this.lines.nextOfEachQueue(
-this.now(),e).map(e=>this.waiting.get(e).job).filter(e=>e.queue===t.queue&&priorityOf(e)===priorityOf(t
-)&&this.hasRoomFor(e)).reduce((e,t)=>byMoment(this.turnMomentOf(t),this.turnMomentOf(e))<0?t:e,t);n.wasPassed=s!==t;
-return n.wasPassed?s:undefined}unpark({parked:e}){for(const t of e)if(t.state==="waiting")this.turns.put(turnOf(t));
-e.clear()}turnMomentOf(e){const{due:t}=this.waiting.get(e.id);const n=this.slotFreedFor(e);return n&&byMoment(n,t)>0?n:t
-}slotFreedFor(e){const{running:t,freed:n}=this.keyOf(e);return t.size+n.length>=(limitOf(e).concurrency??Infinity)?n[0
-]:undefined}hasRoomFor(e){const{rate:t,concurrency:n}=limitOf(e);return this.recentStartsOf(e).length<(
-t?.count??Infinity)&&this.keyOf(e).running.size<(n??Infinity)}recentStartsOf(e){const t=this.now()-inMilliseconds(
-limitOf(e).rate?.per??0,"per");return this.keyOf(e).starts.filter(e=>e>t)}keyOf(e){const t=limitOf(e).key;if(
-!this.keys.has(t))this.keys.set(t,{running:new Set,parked:new Set,starts:[],freed:[]});return this.keys.get(t)}}
-const imitatedJobsMax=1e5;const attemptsShownMax=10;const jobWaitMax=6e4;let lastSerial=0;const nextSerial=()=>(
-++lastSerial).toString(16).padStart(16,"0");function imitatedJobs({now:d,waitFor:c}){const l=new Map;
-const a=new ImitatedTurns;const o=new ImitatedKeys(d);const f=new ImitatedSequences;const i=new ImitatedLimits(d,a);
-const h=new Map;function setState(e,t){const{parent:n}=e;if(n){n.childStates[e.state]--;n.childStates[t]++}e.state=t;if(
-isInLine(e))a.put(turnOf(e));else a.remove(e.id);i.noteChange(e)}function waitUntilDue(e,t){e.runAt=t;setState(e,
-"waiting")}function maybeReplace(e,t){const n=o.replaceable(e,t);if(!n)return undefined;const s=dueTimeOf(t,d());
-const r=t.debounce?n.enqueuedAt+debounceTimesOf(t.debounce).max:Infinity;const a=n.runAt>d()||t.replace&&s>d();n.given=t
-waitUntilDue(n,a?Math.min(s,r):n.runAt);n.startBy=startByOf(t,Math.max(n.runAt,d()));return n}const r=(e,t=d())=>t>=(
-deadlineToStart(e)??Infinity);function checkRoomFor(e){if(l.size+e>imitatedJobsMax)throw notImitated(
+e.queue,e.given)===e)this.uniqueKeys.delete(uniqueKeyOf(e))}}const holdTime={min:2e3,max:6e5};
+const lineNameOf=e=>replaceKeyOf(e.queue,e.given)??keyIn(e.queue,sequenceOf(e)?.key??"");const byAdmissionAndId=(e,t
+)=>Number(e.isBehind)-Number(t.isBehind)||(e.id<t.id?-1:1);class ImitatedSequences{host;lines=new Map;holds=new Map;
+nextHoldEnd=Infinity;touched=new Set;constructor(e){this.host=e}list(e,t){return[...this.lines.get(keyIn(e,t))??[]]}
+standingOf(e){const t=lineNameOf(e);const[n]=this.holds.get(t)??this.lines.get(t)??[];return{sequence:sequenceOf(e),
+behind:e.isBehind?n.id:undefined}}isOvertaken(e){return Boolean(e.given.sequence)&&!this.lines.get(lineNameOf(e))?.has(e
+)}isOutdated(t){return isOneAtATime(t)&&[...this.lines.get(lineNameOf(t))??[]].some(e=>e.id>t.id)}maybeJoin(e){
+const t=lineNameOf(e);const n=this.lines.get(t)??new Set;if(n.has(e)||!e.given.sequence&&!isOneAtATime(e))return;
+e.isBehind=n.size>0||this.holds.has(t);this.lines.set(t,n.add(e));this.touched.add(t);if(isOneAtATime(e))this.sortLine(t
+)}noteChange(e){const t=lineNameOf(e);const n=this.lines.get(t);if(!n?.has(e))return;this.touched.add(t);if(
+e.state==="waiting"||e.state==="leased"||isBlocking(e))return;e.isBehind=false;n.delete(e);if(!n.size)this.lines.delete(
+t)}maybeHold(e){const t=lineNameOf(e);const[n]=this.lines.get(t)??[];if(n!==e)return;const s=this.host.now();const r=s+(
+e.state==="leased"?holdTime.max:holdTime.min);const a=this.holds.get(t)??[];a.push({id:e.id,token:e.token,since:s,
+until:r});this.holds.set(t,a);this.nextHoldEnd=Math.min(this.nextHoldEnd,r)}shortenHold(t,n){const e=this.holds.get(
+lineNameOf(t))?.find(e=>e.id===t.id&&e.token===n);if(!e)return;e.until=e.since+holdTime.min;this.nextHoldEnd=Math.min(
+this.nextHoldEnd,e.until)}endHoldsOf(t){this.keepHolds(lineNameOf(t),e=>e.id!==t.id)}admit(){this.endDueHolds();for(
+const e of this.touched){this.touched.delete(e);const[t,n]=this.lines.get(e)??[];if(t?.isBehind)this.maybeLetIn(t,e
+);else if(t&&n&&isOneAtATime(t))this.reviewFirst(t,n)}}endDueHolds(){const t=this.host.now();if(t<this.nextHoldEnd
+)return;for(const e of this.holds.keys())this.keepHolds(e,e=>e.until>t);this.nextHoldEnd=[...this.holds.values()].flat(
+).reduce((e,t)=>Math.min(e,t.until),Infinity)}keepHolds(e,t){const n=this.holds.get(e)?.filter(t)??[];if(n.length
+)this.holds.set(e,n);else if(this.holds.delete(e))this.touched.add(e)}maybeLetIn(e,t){if(this.holds.has(t))return;if(
+this.host.isTooLate(e))return this.host.cancel(e,"expired");e.isBehind=false;this.host.noteChange(e)}reviewFirst(e,t){
+if(e.token){if(this.isOutdated(e)&&this.isReplaceable(e))this.host.cancel(e,"replaced")}else if(t.id<e.id){
+e.isBehind=true;this.sortLine(lineNameOf(e));this.host.noteChange(e)}}isReplaceable(e){if(
+e.state!=="waiting"||e.runAt<=this.host.now())return false;const t=e.steps.list();const n=t.filter(
+e=>e.state==="waiting");return!t.length||isReleased(e)&&n.length>0&&!n.some(e=>e.children)}sortLine(e){this.lines.set(e,
+new Set([...this.lines.get(e)].sort(byAdmissionAndId)))}}const byMoment=(e,t)=>e[0]-t[0]||e[1]-t[1];function limitOf({
+queue:e,given:t}){return t.limit&&{...t.limit,key:keyIn(e,t.limit.key)}}class ImitatedLimits{now;keys=new Map;
+lines=new ImitatedTurns;waiting=new Map;changeCount=0;constructor(e){this.now=e}noteChange(e){this.waiting.delete(e.id);
+this.lines.remove(e.id);const t=limitOf(e);if(!t)return;const n=this.keyOf(e);const s=++this.changeCount;
+const r=e.state!=="leased"&&n.running.delete(e);if(r&&t.concurrency)n.freed.push([this.now(),s]);if(isInLine(e)){
+this.waiting.set(e.id,{job:e,due:[e.runAt,s],wasPassed:false});this.lines.put({...turnOf(e),queue:t.key})}}takeSlot(e){
+if(!limitOf(e))return;if(!this.hasRoomFor(e))throw notImitated(`a job that waits for its limit '${e.given.limit.key}'`);
+const t=this.keyOf(e);if(this.slotFreedFor(e))t.freed.shift();t.starts=[...this.recentStartsOf(e),this.now()];
+t.running.add(e)}passerOf(t,e){const n=this.waiting.get(t.id);if(!n||n.wasPassed||t.keepsPlace||this.turnMomentOf(t
+)===n.due)return undefined;const s=this.lines.nextOfEachQueue(this.now(),e).map(e=>this.waiting.get(e).job).filter(
+e=>e.queue===t.queue&&priorityOf(e)===priorityOf(t)&&this.hasRoomFor(e)).reduce((e,t)=>byMoment(this.turnMomentOf(t),
+this.turnMomentOf(e))<0?t:e,t);n.wasPassed=s!==t;return n.wasPassed?s:undefined}turnMomentOf(e){const{due:t
+}=this.waiting.get(e.id);const n=this.slotFreedFor(e);return n&&byMoment(n,t)>0?n:t}slotFreedFor(e){const{running:t,
+freed:n}=this.keyOf(e);return t.size+n.length>=(limitOf(e).concurrency??Infinity)?n[0]:undefined}hasRoomFor(e){const{
+rate:t,concurrency:n}=limitOf(e);return this.recentStartsOf(e).length<(t?.count??Infinity)&&this.keyOf(e).running.size<(
+n??Infinity)}recentStartsOf(e){const t=this.now()-inMilliseconds(limitOf(e).rate?.per??0,"per");return this.keyOf(e
+).starts.filter(e=>e>t)}keyOf(e){const t=limitOf(e).key;if(!this.keys.has(t))this.keys.set(t,{running:new Set,starts:[],
+freed:[]});return this.keys.get(t)}}const imitatedJobsMax=1e5;const attemptsShownMax=10;const jobWaitMax=6e4;
+let lastSerial=0;const nextSerial=()=>(++lastSerial).toString(16).padStart(16,"0");function imitatedJobs({now:d,
+waitFor:c}){const l=new Map;const r=new ImitatedTurns;const o=new ImitatedKeys(d);const a=new ImitatedLimits(d);
+const i=(e,t=d())=>t>=(deadlineToStart(e)??Infinity);const f=new ImitatedSequences({now:d,isTooLate:i,cancel:cancel,
+noteChange:e=>setState(e,e.state)});function setState(e,t){const{parent:n}=e;if(n){n.childStates[e.state]--;
+n.childStates[t]++}e.state=t;f.noteChange(e);if(isInLine(e))r.put(turnOf(e));else r.remove(e.id);a.noteChange(e)}
+function waitUntilDue(e,t){e.runAt=t;setState(e,"waiting")}function maybeReplace(e,t){const n=o.replaceable(e,t);if(!n
+)return undefined;const s=dueTimeOf(t,d());const r=t.debounce?n.enqueuedAt+debounceTimesOf(t.debounce).max:Infinity;
+const a=n.runAt>d()||t.replace&&s>d();n.given=t;waitUntilDue(n,a?Math.min(s,r):n.runAt);n.startBy=startByOf(t,Math.max(
+n.runAt,d()));return n}function checkRoomFor(e){if(l.size+e>imitatedJobsMax)throw notImitated(
 `more than ${imitatedJobsMax} jobs`)}function add(e,t,n){checkRoomFor(1);const s=d();const r=dueTimeOf(t,s);const a={
 id:nextSerial(),queue:e,given:t,idempotencyKey:n,state:"waiting",enqueuedAt:s,runAt:r,startBy:startByOf(t,r),attempt:0,
 attempts:[],steps:new ImitatedSteps};l.set(a.id,a);f.maybeJoin(a);setState(a,"waiting");o.noteNew(a);return a}
-function maybeAbsorb(e,t){const n=o.uniqueHolder(e,t);if(!n||n.given.unique.until==="window")return n;if(
-n.state==="waiting"&&r(n)){cancel(n,"expired");return undefined}const s=startByOf(t,dueTimeOf(t,d()));
+function maybeAbsorb(e,t){const n=o.uniqueHolder(e,t);if(!n||n.state==="dead"||n.given.unique.until==="window")return n;
+if(n.state==="waiting"&&i(n)){cancel(n,"expired");return undefined}const s=startByOf(t,dueTimeOf(t,d()));
 n.startBy&&=s&&Math.max(s,n.startBy);return n}function enqueue(e,t,n){const s=e.queue??jobDefaults.queue;
 const r=withTrace(e,t);const a=maybeAbsorb(s,r)??maybeReplace(s,r);return a?{id:a.id,duplicate:true}:{id:add(s,r,n).id}}
 function enqueueOnce(t,n,{headers:s,query:e}){const r=e.get("keyFor");return o.once(t.queue??jobDefaults.queue,n,
@@ -1050,56 +1071,57 @@ checkJob(t,d());checkIdempotencyKey(n,"invalid_parameter");return enqueueOnce(t,
 const e=JSON.parse(n.body);const{jobs:t,keys:s,traces:r}=e;t.forEach((e,t)=>checkJob(e,d(),`/jobs/${t}`));s?.forEach(
 e=>checkIdempotencyKey(e,"invalid_body"));checkRoomFor(t.length);if(!s)return answerWith(202,{results:t.map(e=>enqueue(e
 ,n.headers))});const a=t.map((e,t)=>batchResultOf(()=>enqueueOnce(e,s[t],askedWithTrace(n,r?.[t]))));const i=a.find(
-e=>e.problem);return answerWith(i?.status??202,{...i?.problem,results:a})}function maybeDiscard(e){const t=isOutdated(e
-)?"replaced":r(e)?"expired":undefined;if(t)cancel(e,t);return t!==undefined}function nextDue(t,n){for(let e;e=a.next(d()
-,t,n);){const s=l.get(e);if(i.maybePark(s))continue;const r=i.passerOf(s,t)??s;if(!maybeDiscard(r))return r}
-return undefined}function lease(e){i.takeSlot(e);o.noteStart(e);setState(e,"leased");e.keepsPlace=false;
+e=>e.problem);return answerWith(i?.status??202,{...i?.problem,results:a})}function maybeDiscard(e){
+const t=yieldsToNewer(e)?"replaced":i(e)?"expired":undefined;if(t)cancel(e,t);return t!==undefined}function nextDue(e,t
+){for(;;){f.admit();const n=l.get(r.next(d(),e,t)??"");if(!n)return undefined;const s=a.passerOf(n,e)??n;if(
+!maybeDiscard(s))return s}}function lease(e){a.takeSlot(e);o.noteStart(e);setState(e,"leased");e.keepsPlace=false;
 e.token=nextSerial();e.attempts=[...e.attempts,{number:++e.attempt,outcome:"running"}].slice(-attemptsShownMax);const{
 limit:t,timeout:n}=e.given;return JSON.parse(JSON.stringify({...fieldsOf(e),token:e.token,limitKey:t?.key,...n&&{
 timeout:spanText(inMilliseconds(n,"timeout"))}}))}function stateOf(e){if(e.state!=="waiting")return e.state;if(
-e.isBehind)return"held";if(e.runAt<=d())return i.isHeld(e)?"held":"ready";return e.attempts.at(-1
+e.isBehind)return"held";if(e.runAt<=d())return"ready";return e.attempts.at(-1
 )?.outcome==="failed"?"retrying":"scheduled"}function stateTimeOf(e){if(["ready","held","leased"].includes(stateOf(e))
 )return{};return e.state==="waiting"?{runAt:new Date(e.runAt)}:{finishedAt:new Date(e.finishedAt)}}function isAsSeen(e,t
 ){const{runAt:n,finishedAt:s}=stateTimeOf(e);return t.state===stateOf(e)&&t.at===(n??s)?.toISOString()}function known(e
 ){const t=l.get(e);if(!t)throw new Refusal(404,"not_found","There is no such job.");return t}function end(e,t,n){
-setState(e,t);e.finishedAt=d();e.keepsPlace=false;o.noteEnd(e);if(f.noteEnd(e))admitNextAfter(e);if(e.parent)maybeWake(
-e.parent);const s={completed:e.given.onComplete,dead:e.given.onDead,cancelled:undefined}[t];if(!s)return;const r={
-payload:s.payload??null,parent:{id:e.id,state:t,attempt:e.attempt,...n}};add(e.queue,{...s,payload:r,tags:[...s.tags??[]
-,`parent:${e.id}`]})}function admitNextAfter(e){let t=f.firstOf(e);for(;t&&r(t);t=f.firstOf(e))cancel(t,"expired");if(!t
-)return;t.isBehind=false;waitUntilDue(t,Math.max(t.runAt,d()))}function cancel(e,t){if(e.state==="leased")e.attempts.at(
--1).outcome="cancelled";e.cancelReason=t;end(e,"cancelled")}function maybeWake(e){if(
-e.state==="completed"||e.state==="cancelled")return;const t=joinResultOf(e);if(t&&e.steps.endJoins(t,d())&&isReleased(e)
-)p(e,0)}function addChildren(e,t){e.children??=[];e.childStates??={waiting:0,leased:0,completed:0,dead:0,cancelled:0};
-for(const n of t){const s=add(e.queue,{...n,tags:[...n.tags??[],`parent:${e.id}`]});s.parent=e;e.children.push(s);
-e.childStates.waiting++}}function matching(e){const{queue:t,type:n,state:s,tag:r,parent:a,sequence:i}=filtersOf(e);
-const o=s==="unfinished";const c=a?l.get(a)?.children??[]:undefined;const u=i?c?[]:f.list(t,i):c??[...l.values()];
-return u.filter(e=>e.queue===(t??e.queue)&&e.given.type===(n??e.given.type)&&(o?isUnfinished(e):!s||stateOf(e)===s)&&(
-!r||e.given.tags?.includes(r)))}const u=e=>({...fieldsOf(e),...stateTimeOf(e),...f.standingOf(e),state:stateOf(e),
-result:e.result});function listed(e){const t=stateOf(e);const n=t==="dead"||t==="retrying"?e.attempts.at(-1
-)?.error:undefined;const s=n?{class:n.class,message:n.message}:null;return{...u(e),lastError:s,trace:undefined}}
-function heldWith(e,t){const n=known(t);if(n.state!=="leased"||n.token!==e)throw new Refusal(409,"lease_lost",
-"The lease has ended.");return n}const e=(r,a)=>({body:e},t)=>{const n=JSON.parse(e);const s=heldWith(n.token,t);
+setState(e,t);e.finishedAt=d();e.keepsPlace=false;o.noteEnd(e);if(e.parent)maybeWake(e.parent);const s={
+completed:e.given.onComplete,dead:e.given.onDead,cancelled:undefined}[t];if(!s)return;const r={payload:s.payload??null,
+parent:{id:e.id,state:t,attempt:e.attempt,...n}};add(e.queue,{...s,payload:r,tags:[...s.tags??[],`parent:${e.id}`]})}
+function cancel(e,t){if(e.state==="leased")e.attempts.at(-1).outcome="cancelled";e.cancelReason=t;end(e,"cancelled")}
+function maybeWake(e){if(e.state==="completed"||e.state==="cancelled")return;const t=joinResultOf(e);if(
+t&&e.steps.endJoins(t,d())&&isReleased(e))h(e,0)}function addChildren(e,t){e.children??=[];e.childStates??={waiting:0,
+leased:0,completed:0,dead:0,cancelled:0};for(const n of t){const s=add(e.queue,{...n,tags:[...n.tags??[],
+`parent:${e.id}`]});s.parent=e;e.children.push(s);e.childStates.waiting++}}function matching(e){const{queue:t,type:n,
+state:s,tag:r,parent:a,sequence:i}=filtersOf(e);const o=s==="unfinished";const c=a?l.get(a)?.children??[]:undefined;
+const u=i?c?[]:f.list(t,i):c??[...l.values()];return u.filter(e=>e.queue===(t??e.queue)&&e.given.type===(n??e.given.type
+)&&(o?isUnfinished(e):!s||stateOf(e)===s)&&(!r||e.given.tags?.includes(r)))}const u=e=>({...fieldsOf(e),...stateTimeOf(e
+),...f.standingOf(e),state:stateOf(e),result:e.result});function listed(e){const t=stateOf(e);
+const n=t==="dead"||t==="retrying"?e.attempts.at(-1)?.error:undefined;const s=n?{class:n.class,message:n.message}:null;
+return{...u(e),lastError:s,trace:undefined}}function heldWith(e,t){const n=known(t);
+const s=n.state==="cancelled"&&n.token===e;if(s)throw new Refusal(409,"job_cancelled","The job has been cancelled.");if(
+n.state!=="leased"||n.token!==e)throw new Refusal(409,"lease_lost","The lease has ended.");return n}const e=(r,a)=>({
+body:e},t)=>{const n=JSON.parse(e);if(r!=="running")f.shortenHold(known(t),n.token);const s=heldWith(n.token,t);
 Object.assign(s.attempts.at(-1),{outcome:r},n.error&&{error:n.error});a(s,n);return answerWith(200,{state:stateOf(s)})};
-const p=(e,t)=>waitUntilDue(e,d()+t);function putBackOrExpire(e,t){if(r(e,d()+t))cancel(e,"expired");else p(e,t)}
+const h=(e,t)=>waitUntilDue(e,d()+t);function putBackOrExpire(e,t){if(i(e,d()+t))cancel(e,"expired");else h(e,t)}
 const t=e=>stateOf(e)==="scheduled"&&e.steps.hasOpenWait(d());function reasonToSpare(e){if(e.state==="completed"
 )return"The job has completed.";if(t(e))return"The job is in one of its waits.";if(f.isOvertaken(e)
 )return"Its sequence has gone on, so later jobs may have run.";return o.isTakenOver(e
 )?"A newer job has taken its key.":undefined}function notify(e,{name:t,result:n}){const{step:s,endsWait:r
-}=e.steps.notify(t,n,d(),["completed","cancelled"].includes(e.state));if(r&&isReleased(e))p(e,0);return answerWith(200,s
+}=e.steps.notify(t,n,d(),["completed","cancelled"].includes(e.state));if(r&&isReleased(e))h(e,0);return answerWith(200,s
 )}function cancelWithChildren(e,t){const n=t.get("children")==="false"?[]:descendantsOf(e).filter(isUnfinished);if(
-isUnfinished(e))cancel(e);for(const s of n)cancel(s);return n.length}const m=()=>new Refusal(409,"conflict",
-"The job's current state does not allow this.");const y={"POST /v1/jobs":enqueueOne,"POST /v1/jobs/batch":enqueueBatch,
-async"POST /v1/queues/*/lease"({body:e,signal:t},n){const s=JSON.parse(e);checkLease(s);const{types:r,max:a,wait:i}=s;
-const o=await c(()=>{const t=[];for(let e;t.length<a&&(e=nextDue(r,n));)t.push(lease(e));return t.length?t:undefined},
-inMilliseconds(i,"wait"),t);return answerWith(200,{jobs:o??[]})},"GET /v1/queues/*":(e,t)=>answerWith(200,{name:t,
-paused:false}),"POST /v1/jobs/*/extend":e("running",(e,{progress:t})=>{e.progress=t??e.progress}),
-"POST /v1/jobs/*/complete":e("completed",(e,{result:t})=>{e.result=t;end(e,"completed",{result:t??null})}),
-"POST /v1/jobs/*/fail":e("failed",(e,{error:t,retry:n,retryIn:s,retryAfter:r=0})=>{if(
-n===false||e.attempt>=attemptsMaxOf(e))return end(e,"dead",{error:t});const a=Math.max(pauseAfter(e.attempt,e.given),
+t.has("force"))f.endHoldsOf(e);else f.maybeHold(e);if(isCancellable(e))cancel(e);for(const s of n)cancel(s);
+return n.length}const p=()=>new Refusal(409,"conflict","The job's current state does not allow this.");const m={
+"POST /v1/jobs":enqueueOne,"POST /v1/jobs/batch":enqueueBatch,async"POST /v1/queues/*/lease"({body:e,signal:t},n){
+const s=JSON.parse(e);checkLease(s);const{types:r,max:a,wait:i}=s;const o=await c(()=>{const t=[];for(
+let e;t.length<a&&(e=nextDue(r,n));)t.push(lease(e));return t.length?t:undefined},inMilliseconds(i,"wait"),t);
+return answerWith(200,{jobs:o??[]})},"GET /v1/queues/*":(e,t)=>answerWith(200,{name:t,paused:false}),
+"POST /v1/jobs/*/extend":e("running",(e,{progress:t})=>{e.progress=t??e.progress}),"POST /v1/jobs/*/complete":e(
+"completed",(e,{result:t})=>{e.result=t;end(e,"completed",{result:t??null})}),"POST /v1/jobs/*/fail":e("failed",(e,{
+error:t,retry:n,retryIn:s,retryAfter:r=0})=>{if(n===false||e.attempt>=attemptsMaxOf(e))return end(e,"dead",{error:t});
+if(!e.steps.list().length&&f.isOutdated(e))return cancel(e,"replaced");const a=Math.max(pauseAfter(e.attempt,e.given),
 inMilliseconds(r,"retryAfter"));putBackOrExpire(e,s?inMilliseconds(s,"retryIn"):a)}),"POST /v1/jobs/*/release":e(
 "released",(e,{retryIn:t=0})=>{e.attempt--;const n=inMilliseconds(t,"retryIn");e.keepsPlace=n===0&&e.savedWith===e.token
 putBackOrExpire(e,n)}),"POST /v1/jobs/settle"(s){const e=JSON.parse(s.body).settlements.map(({id:e,outcome:t,...n}
-)=>batchResultOf(()=>y[`POST /v1/jobs/*/${t}`]({...s,body:JSON.stringify(n)},e)));return answerWith(200,{results:e})},
+)=>batchResultOf(()=>m[`POST /v1/jobs/*/${t}`]({...s,body:JSON.stringify(n)},e)));return answerWith(200,{results:e})},
 "GET /v1/jobs/*/steps":(e,t)=>answerWith(200,{steps:known(t).steps.list()}),"POST /v1/jobs/*/step"({body:e},t){const{
 token:n,name:s,result:r}=JSON.parse(e);return answerWith(200,saveStep(heldWith(n,t),s,r).step)},
 "POST /v1/jobs/*/children"({body:e,headers:t},n){const{token:s,name:r,jobs:a}=JSON.parse(e);const i=heldWith(s,n);
@@ -1118,32 +1140,31 @@ if(inMilliseconds(e.get("wait")??0,"wait")>jobWaitMax){throw new Refusal(422,"in
 "waiting for a job to end");const s=deadlineToStart(n);return answerWith(200,{...u(n),attempts:n.attempts,
 progress:n.progress,...s&&{startBy:new Date(s)},...isOneAtATime(n)&&{oneAtATime:true},...n.children&&{
 children:childCountsOf(n)}})},"POST /v1/jobs/*/cancel"({query:e},t){const n=known(t);const s=e.get("children");
-const r=cancelWithChildren(n,e);if(n.state!=="cancelled"&&!r&&s!=="true")throw m();return answerWith(200,{state:n.state,
+const r=cancelWithChildren(n,e);if(n.state!=="cancelled"&&!r&&s!=="true")throw p();return answerWith(200,{state:n.state,
 ...s!=="false"&&{cancelledChildren:r}})},"POST /v1/jobs/cancel"({query:e}){const t=matching(e);const n=t.filter(
-isUnfinished).length;for(const s of t)cancelWithChildren(s,e);return answerWith(200,{jobs:n,next:null,parents:[]})},
-"POST /v1/jobs/*/retry"({body:e,query:t},n){const{seen:s,from:r}=retryRequestOf(e);const a=known(n);if(
-a.state==="leased"||a.isBehind||s&&!isAsSeen(a,s))throw m();if(r&&a.state!=="dead"&&a.state!=="cancelled")throw m();
+isCancellable).length;for(const s of t.reverse())cancelWithChildren(s,e);return answerWith(200,{jobs:n,next:null,
+parents:[]})},"POST /v1/jobs/*/retry"({body:e,query:t},n){const{seen:s,from:r}=retryRequestOf(e);const a=known(n);if(
+a.state==="leased"||a.isBehind||s&&!isAsSeen(a,s))throw p();if(r&&a.state!=="dead"&&a.state!=="cancelled")throw p();
 const i=t.get("force")==="true"?undefined:reasonToSpare(a);if(i)throw new Refusal(409,"job_spared",i);if(r
 )a.steps.forgetFrom(r,Boolean(a.children));if(isReleased(a))a.steps.endOpenWaits();if(a.state!=="waiting"){a.attempt=0;
-a.result=undefined}a.startBy=undefined;a.cancelReason=undefined;o.noteRetry(a);f.maybeJoin(a);if(stateOf(a)!=="ready")p(
-a,0);return answerWith(200)},"PUT /v1/queues/*/schedules/*"({body:e},t,n){const{cron:s,timeZone:r="UTC",job:a,...i
-}=JSON.parse(e);checkSchedule(a,i,d());const{type:o,payload:c,options:u}=shownParts(a);h.set(keyIn(t,n),{id:n,cron:s,
-timeZone:r,type:o,payload:c,queue:t,options:{...u,...i}});return answerWith(200)},"DELETE /v1/queues/*/schedules/*":(e,t
-,n)=>answerWith(h.delete(keyIn(t,n))?204:404)};return{routes:y,waiting:()=>[...l.values()].filter(e=>e.state==="waiting"
-).map(shownJob),schedules:()=>[...h.values()],leaseNext(e){const t=nextDue(e);return t&&{leased:lease(t),shown:shownJob(
-t),isDead:()=>t.state==="dead"}}}}const eventBytesMax=16<<10;const eventKeyBytesMax=512;const eventKeyTime=864e5;
-const grantChannelsMax=32;const grantTimeMax=36e5;const imitatedRecordsMax=1e5;function imitatedChannels({now:o}){
-const c=[];const a=[];const s=[];const u=new Map;function record(e,t){const n=c.length+a.length+s.length;if(
-n>=imitatedRecordsMax)throw notImitated(`more than ${imitatedRecordsMax} events, grants and revocations`);e.push(t);
-return`${Math.floor(o())}-${n}`}const e={"POST /v1/channels/*/events"({body:e,headers:t},n){const s=t["Idempotency-Key"]
-if(utf8Of(e).length>eventBytesMax){throw new Refusal(413,"payload_too_large",
-`The event has more than ${eventBytesMax} bytes.`)}if(s.length>eventKeyBytesMax){throw new Refusal(422,
-"invalid_parameter",`Idempotency-Key has more than ${eventKeyBytesMax} bytes.`)}const r=JSON.stringify([n,s]);
-const a=u.get(r);if(a&&o()<=a.until){if(a.body!==e)throw new Refusal(422,"idempotency_key_reused",
-"This key was used with other data.");return answerWith(200,{id:a.id})}const i=record(c,{channel:n,data:JSON.parse(e)});
-u.set(r,{id:i,body:e,until:o()+eventKeyTime});return answerWith(200,{id:i})},"POST /v1/channels/*/revoke":(e,t
-)=>answerWith(200,{id:record(s,t)}),"POST /v1/grants"({body:e}){const{channels:t,ttl:n="30m"}=JSON.parse(e);
-const s=inMilliseconds(n,"ttl");if(t.length<1||t.length>grantChannelsMax){throw new Refusal(422,"invalid_body",
+a.token=undefined;a.result=undefined}a.startBy=undefined;a.cancelReason=undefined;o.noteRetry(a);f.maybeJoin(a);if(
+stateOf(a)!=="ready")h(a,0);return answerWith(200)}};function withAdmission(e){f.admit();const t=e();f.admit();return t}
+return{routes:Object.fromEntries(Object.entries(m).map(([e,t])=>[e,(...e)=>withAdmission(()=>t(...e))])),waiting:(
+)=>withAdmission(()=>[...l.values()].filter(e=>e.state==="waiting").map(shownJob)),leaseNext(e){const t=nextDue(e);
+return t&&{leased:lease(t),shown:shownJob(t),isDead:()=>t.state==="dead"}}}}const eventBytesMax=16<<10;
+const eventKeyBytesMax=512;const eventKeyTime=864e5;const grantChannelsMax=32;const grantTimeMax=36e5;
+const imitatedRecordsMax=1e5;function imitatedChannels({now:o}){const c=[];const a=[];const s=[];const u=new Map;
+function record(e,t){const n=c.length+a.length+s.length;if(n>=imitatedRecordsMax)throw notImitated(
+`more than ${imitatedRecordsMax} events, grants and revocations`);e.push(t);return`${Math.floor(o())}-${n}`}const e={
+"POST /v1/channels/*/events"({body:e,headers:t},n){const s=t["Idempotency-Key"];if(utf8Of(e).length>eventBytesMax){
+throw new Refusal(413,"payload_too_large",`The event has more than ${eventBytesMax} bytes.`)}if(
+s.length>eventKeyBytesMax){throw new Refusal(422,"invalid_parameter",
+`Idempotency-Key has more than ${eventKeyBytesMax} bytes.`)}const r=JSON.stringify([n,s]);const a=u.get(r);if(a&&o(
+)<=a.until){if(a.body!==e)throw new Refusal(422,"idempotency_key_reused","This key was used with other data.");
+return answerWith(200,{id:a.id})}const i=record(c,{channel:n,data:JSON.parse(e)});u.set(r,{id:i,body:e,until:o(
+)+eventKeyTime});return answerWith(200,{id:i})},"POST /v1/channels/*/revoke":(e,t)=>answerWith(200,{id:record(s,t)}),
+"POST /v1/grants"({body:e}){const{channels:t,ttl:n="30m"}=JSON.parse(e);const s=inMilliseconds(n,"ttl");if(
+t.length<1||t.length>grantChannelsMax){throw new Refusal(422,"invalid_body",
 `/channels must have 1 to ${grantChannelsMax} names`)}if(s<=0||s>grantTimeMax)throw new Refusal(422,"invalid_body",
 `/ttl cannot be ${n}`);const r=new Date(o()+s);record(a,{channels:t,expiresAt:r});return answerWith(200,{
 grant:randomName(),expiresAt:r})}};return{events:c,grants:a,revocations:s,routes:e}}const imitatedWaitsMax=1e4;
@@ -1157,16 +1178,24 @@ function named(e){if(!n.has(e))n.set(e,ownBreaker(t));return n.get(e)}return{set
 state:"forced_open"});const{allow:n,isProbe:s}=named(t).acquire();return answerWith(200,{allow:n,
 state:!n?"open":s?"half_open":"closed"})},"POST /v1/breakers/*/report"({body:e},t){for(const{outcome:n,status:s
 }of JSON.parse(e).reports){if(n!=="ignored"||s)named(t).note(n==="failure"&&!isCallerError({status:s}))}
-return answerWith(204)}}}}function imitatedNode(){const d=testClock();const e=imitatedJobs(d);const t=imitatedChannels(d
-);const n=imitatedBreakers(d);const f=Object.entries({...imitatedCache(d),...e.routes,...t.routes,...n.routes,
-"POST /v1/metrics/events":()=>answerWith(202)}).map(([e,t])=>({pattern:new RegExp(`^${e.replace(/\*/g,"([^/]*)")}$`),
-route:t}));return{jobs:e,channels:t,now:d.now,advance:d.advance,end:d.end,setBreaker:n.setBreaker,async answer(e,t,{
-body:n="",headers:s={},signal:r}){const[a,i=""]=t.split("?");const o=`${e} ${a}`;const c=f.find(({pattern:e})=>e.test(o)
-);if(!c)throw notImitated(o);const u=new URLSearchParams(i.replace(/,/g,"&tags="));try{const l=c.pattern.exec(o).slice(1
-).map(decodeURIComponent);return await c.route({query:u,headers:s,body:n,signal:r},...l)}catch(e){if(
-e instanceof Refusal)return e.answer;throw e}finally{d.wake()}}}}const pageRowsMax=100;const pageBytesMax=256<<10;
-const statementTime=1e4;const parkedErrorLengthMax=1e3;const missingTableCodes=["42P01","P2021","TableDoesNotExist"];
-const insertSQL=`
+return answerWith(204)}}}}function imitatedSchedules({now:d}){const f=new Map;function checkIsNotDoubled(t,n){const e=[
+...f.values()].find(e=>e.id===t&&e.type===n);if(!e)return;
+const s=`The queue '${e.queue}' has a schedule with this id and job type. `+"Delete that one, or keep both with alsoInOtherQueues."
+throw new Refusal(409,"conflict",s,{queue:e.queue})}const e={"PUT /v1/queues/*/schedules/*"({body:e,query:t},n,s){const{
+cron:r,timeZone:a="UTC",job:i,...o}=JSON.parse(e);checkSchedule(i,o,d());if(!f.has(keyIn(n,s))&&!t.has(
+"alsoInOtherQueues"))checkIsNotDoubled(s,i.type);const{type:c,payload:u,options:l}=shownParts(i);f.set(keyIn(n,s),{id:s,
+cron:r,timeZone:a,type:c,payload:u,queue:n,options:{...l,...o}});return answerWith(200)},
+"DELETE /v1/queues/*/schedules/*":(e,t,n)=>answerWith(f.delete(keyIn(t,n))?204:404)};return{routes:e,list:()=>[
+...f.values()]}}function imitatedNode(){const d=testClock();const e=imitatedJobs(d);const t=imitatedSchedules(d);
+const n=imitatedChannels(d);const s=imitatedBreakers(d);const f=Object.entries({...imitatedCache(d),...e.routes,
+...t.routes,...n.routes,...s.routes,"POST /v1/metrics/events":()=>answerWith(202)}).map(([e,t])=>({pattern:new RegExp(
+`^${e.replace(/\*/g,"([^/]*)")}$`),route:t}));return{jobs:e,schedules:t,channels:n,now:d.now,advance:d.advance,
+end:d.end,setBreaker:s.setBreaker,async answer(e,t,{body:n="",headers:s={},signal:r}){const[a,i=""]=t.split("?");
+const o=`${e} ${a}`;const c=f.find(({pattern:e})=>e.test(o));if(!c)throw notImitated(o);const u=new URLSearchParams(
+i.replace(/,/g,"&tags="));try{const l=c.pattern.exec(o).slice(1).map(decodeURIComponent);return await c.route({query:u,
+headers:s,body:n,signal:r},...l)}catch(e){if(e instanceof Refusal)return e.answer;throw e}finally{d.wake()}}}}
+const pageRowsMax=100;const pageBytesMax=256<<10;const statementTime=1e4;const parkedErrorLengthMax=1e3;
+const missingTableCodes=["42P01","P2021","TableDoesNotExist"];const insertSQL=`
   INSERT INTO tribe_outbox (key, line, body, trace, created_at)
   VALUES ($1::text, $2::text, $3::text, $4::text, clock_timestamp())`;const pageSQL=`
   SELECT seq::text AS seq, key::text, line::text, body, trace, found::text FROM (
@@ -1308,7 +1337,7 @@ let e=0;e<drainAttemptsMax;e++){const r=inUse().jobs.leaseNext(Object.keys(t));i
 `drain gives up after ${drainAttemptsMax} attempts. Do jobs enqueue each other?`,0,"endless_drain")}function restore(){
 if(o.standIn()!==s)return;for(const e of s.workers)e.abort();t.end();o.reset(undefined)}restoreCurrent?.();
 restoreCurrent=restore;o.reset(s);return{get jobs(){return inUse().jobs.waiting()},get schedules(){return inUse(
-).jobs.schedules()},get events(){return[...inUse().channels.events]},get grants(){return[...inUse().channels.grants]},
+).schedules.list()},get events(){return[...inUse().channels.events]},get grants(){return[...inUse().channels.grants]},
 get revocations(){return[...inUse().channels.revocations]},drain:drain,restore:restore,advance(e){
 const t=inMilliseconds(e,"advance");if(t<0||t===Infinity)throw optionError(`advance: the clock cannot move by ${e}`);
 inUse().advance(t)},breaker:e=>({open:()=>inUse().setBreaker(e,true),close:()=>inUse().setBreaker(e,false)}),request:(e,

@@ -72,6 +72,8 @@ export interface ScheduleOptions
   misfire?: 'fire_once' | 'skip'
   /** Lets a tick's job start while an earlier one runs. Default: one at a time, unless the job has a `limit`. */
   overlap?: boolean
+  /** Creates the schedule even if another queue has one with this id and job type. Both then fire. */
+  alsoInOtherQueues?: boolean
 }
 
 export interface ProcessOptions extends WorkOptions {
@@ -246,9 +248,9 @@ export interface Tribe {
   receive(handlers: Record<string, Handler<any>>, options?: ReceiveOptions): (request: Request) => Promise<Response>
   /**
    * Has Tribe enqueue a job at each tick of `cron`, and resolves with the next five. Calling it again with the same
-   * `id` replaces the schedule and loses no tick.
+   * `id` replaces the schedule and loses no tick. A new one is refused if another queue has this `id` and `type`.
    *
-   * @example await schedule('nightly', '0 3 * * *', 'report', {}, { timeZone: 'Europe/Brussels' })
+   * @example await schedule('sales-report', '0 3 * * *', 'report', {}, { timeZone: 'Europe/Brussels' })
    */
   schedule(id: string, cron: string, type: string, payload?: unknown, options?: ScheduleOptions): Promise<{ next: string[] }>
   /** Deletes a schedule. False: there was none. */
@@ -263,18 +265,19 @@ export interface Tribe {
    */
   listJobs<Payload = unknown>(filter?: JobFilter): AsyncIterableIterator<ListedJob<Payload>>
   /**
-   * With `children: false`, cancels only the job itself.
+   * With `children: false`, cancels only the job itself. With `force`, its sequence goes on at once.
    *
    * @example await cancelJob(id, { children: false })
    */
-  cancelJob(id: string, options: { children?: boolean } | undefined): Promise<boolean>
+  cancelJob(id: string, options: CancelOptions | undefined): Promise<boolean>
   /**
    * Cancels a job and then its unfinished descendants, even if the job itself has ended. Follow-ups are spared. If it
-   * rejects, repeat it. False: the job is unknown, or is completed or dead and had none to cancel. It fits `ids.map`.
+   * rejects, repeat it. False: the job is unknown, or is completed or dead and had none to cancel. A dead job that
+   * blocks its sequence is cancelled. It fits `ids.map`.
    */
   cancelJob(id: string): Promise<boolean>
   /**
-   * Does `cancelJob` for each job with a tag, and resolves with the number of those that were unfinished. If it
+   * Does `cancelJob` for each job with a tag, and resolves with the number of those that it has cancelled. If it
    * rejects, repeat it.
    *
    * @example await cancelJobs({ tag: `booking:${id}` })
@@ -381,6 +384,8 @@ export class TribeError extends Error {
 export interface TribeError {
   /** From `enqueueMany`: for each job its id, or `null` if it may not be stored. */
   ids?: (string | null)[]
+  /** From `schedule`, with the code `conflict`: the other queue that has this schedule. */
+  queue?: string
 }
 
 /** Thrown by a job's handler: the job has failed for good and is not tried again. */
@@ -428,19 +433,19 @@ export interface EnqueueOptions {
   unique?: string | { key: string; until?: 'finished' | 'started' | TimeSpan }
   /**
    * Runs the job once no other of its type has come with this key `for` some time, with the newest payload and
-   * options. It is due at most `max` after the first (default: ten times `for`). Without a `limit`, the jobs of one key
-   * run one at a time. Not with `unique`, `delay` or `runAt`.
+   * options. It is due at most `max` after the first (default: ten times `for`). The jobs of one key run one at a
+   * time. Not with `unique`, `delay` or `runAt`.
    */
   debounce?: { key: string; for: TimeSpan; max?: TimeSpan }
   /**
    * If a job of this type has this key and has not started, it gets this call's payload, time and options, and no job
-   * is added. Without a `limit`, the jobs of one key run one at a time. Not with `unique` or `debounce`.
+   * is added. The jobs of one key run one at a time. Not with `unique` or `debounce`.
    */
   replace?: string
   /**
    * The jobs of a queue with this key, of any type, start in the order of their enqueue, each once the one before has
-   * ended. A dead job lets the next one start, unless its `onDead` is `'block'`. A key has up to 256 bytes. Not with
-   * `debounce` or `replace`, and not in an ordered queue.
+   * ended. A dead job blocks the rest until it is retried or cancelled, unless its `onDead` is `'continue'`. A key has
+   * up to 256 bytes. Not with `debounce` or `replace`, and not in an ordered queue.
    */
   sequence?: string | { key: string; onDead?: 'continue' | 'block' }
   /** No attempt starts later than this after the job was first due. The job is cancelled instead. */
@@ -481,6 +486,13 @@ export interface ChildJob
   tags?: string[]
 }
 
+export interface CancelOptions {
+  /** `false` cancels only the job itself. */
+  children?: boolean
+  /** Lets the next job of its sequence, schedule or key start at once, even if this one's handler is still running. */
+  force?: boolean
+}
+
 export interface RetryOptions {
   force?: boolean
   /** For a dead or cancelled job: the name of a step that runs again, with all later ones. Notifications are kept. */
@@ -519,7 +531,7 @@ export interface JobDetails<Payload = unknown> {
   /** The job never runs beside another of its schedule, or of its `debounce` or `replace` key. */
   oneAtATime?: boolean
   sequence?: { key: string; onDead: 'continue' | 'block' }
-  /** The id of the first job of its sequence, while this one is `held` behind it. */
+  /** The id of the job that this one is `held` behind, in its sequence, schedule or key. It may be a cancelled one. */
   behind?: string
   /** The context in which it was enqueued; see `traceJobs`. */
   trace?: TraceContext
@@ -1779,7 +1791,9 @@ function connect(settings: Settings) {
 /** As RFC 9457 has it, in one line: `422 Invalid body: /priority expected 0 to 9, got 11`. */
 function problemOf({ status, text }: Pick<Answer, 'status' | 'text'>): TribeError {
   type Fault = { pointer?: string; parameter?: string; header?: string; detail: string }
-  let problem: { title?: string; detail?: string; code?: string; errors?: Fault[]; results?: { id?: string }[] } = {}
+  let problem: {
+    title?: string; detail?: string; code?: string; errors?: Fault[]; results?: { id?: string }[]; queue?: string
+  } = {}
   try {
     problem = Object(JSON.parse(text))
   } catch {
@@ -1790,6 +1804,7 @@ function problemOf({ status, text }: Pick<Answer, 'status' | 'text'>): TribeErro
   const error = new TribeError(`${status} ${title}: ${faults.join('; ') || detail}`, status, code)
   // Some jobs of a batch are stored.
   if (Array.isArray(problem.results)) error.ids = problem.results.map(result => result?.id ?? null)
+  if (typeof problem.queue === 'string') error.queue = problem.queue
   return error
 }
 
@@ -1823,9 +1838,9 @@ const answerWith = (status: number, content: object = {}, headers: Record<string
 class Refusal extends Error {
   answer: Answer
 
-  constructor(status: number, code: string, detail: string) {
+  constructor(status: number, code: string, detail: string, members: object = {}) {
     super(detail)
-    this.answer = answerWith(status, { code, detail })
+    this.answer = answerWith(status, { code, detail, ...members })
   }
 }
 
@@ -3219,6 +3234,12 @@ const enqueuedOf = ({ id, duplicate }: Enqueued): Enqueued => ({ id, duplicate: 
 
 const isDue = ({ state }: JobDetails): boolean => state === 'ready' || state === 'held'
 
+/** Leaves out what is undefined, because older nodes refuse a parameter that they do not know. */
+function queryOf(flags: Record<string, boolean | undefined>): string {
+  const given = Object.entries(flags).filter(([, value]) => value !== undefined)
+  return given.length ? `?${given.map(([name, value]) => `${name}=${Boolean(value)}`).join('&')}` : ''
+}
+
 /** For a call that takes an id first: `ids.map(cancelJob)` passes an index in place of the options. */
 function optionsOf<Given extends object>(call: string, options: Given | undefined, known: string): Partial<Given> {
   if (typeof options === 'number' || options == null) return {}
@@ -3352,10 +3373,10 @@ function jobsOver({ warn, standIn }: Connection, { insist, askQueue, hasOutage }
     throw new TribeError('listJobs would miss some jobs, because their partition does not answer', 503, 'no_quorum')
   }
 
-  async function cancelFamily(id: string): Promise<boolean> {
+  async function cancelFamily(id: string, force?: true): Promise<boolean> {
     let failingSince: number | undefined
     const isLasting = (): boolean => clock() > (failingSince ??= clock()) + familyRepeatTime
-    const path = `/v1/jobs/${segment(id)}/cancel?children=true`
+    const path = `/v1/jobs/${segment(id)}/cancel${queryOf({ children: true, force })}`
     const job = await insist(path, {}, Infinity, { wait: familyCancelTime, isLasting }).catch(error => {
       if (error?.status === 404) return null
       throw error
@@ -3364,9 +3385,9 @@ function jobsOver({ warn, standIn }: Connection, { insist, askQueue, hasOutage }
   }
 
   /** Only a job with children gets the long time limit, or a silent node would hold up every call for minutes. */
-  async function cancel(id: string, withChildren: boolean): Promise<boolean> {
-    if (withChildren && (await findJob(id))?.children) return cancelFamily(id)
-    return await askAbout(id, withChildren ? '/cancel' : '/cancel?children=false', {}) !== null
+  async function cancel(id: string, withChildren: boolean, force?: true): Promise<boolean> {
+    if (withChildren && (await findJob(id))?.children) return cancelFamily(id, force)
+    return await askAbout(id, `/cancel${queryOf({ children: withChildren ? undefined : false, force })}`, {}) !== null
   }
 
   /** For a job that has changed during a retry: whether it has run, or is going to. */
@@ -3437,11 +3458,12 @@ function jobsOver({ warn, standIn }: Connection, { insist, askQueue, hasOutage }
     },
 
     async schedule(id: string, cron: string, type: string, payload?: unknown, options: ScheduleOptions = {}) {
-      const { queue, timeZone, misfire, overlap, ...rest } = options
+      const { queue, timeZone, misfire, overlap, alsoInOtherQueues, ...rest } = options
       checkKeys('schedule', [id])
       refuseSequence('The job of a schedule', rest)
       const content = { cron, timeZone, misfire, overlap, job: jobOf(type, payload, rest, warn) }
-      const { next } = await insist(schedulePath(id, queue), content, clock() + restartTime, { method: 'PUT' })
+      const path = schedulePath(id, queue) + queryOf({ alsoInOtherQueues: alsoInOtherQueues || undefined })
+      const { next } = await insist(path, content, clock() + restartTime, { method: 'PUT' })
       return standIn() ? { get next(): string[] { throw notImitated('the ticks of a schedule') } } : { next }
     },
 
@@ -3480,8 +3502,9 @@ function jobsOver({ warn, standIn }: Connection, { insist, askQueue, hasOutage }
       }
     },
 
-    async cancelJob(id: string, options?: { children?: boolean }): Promise<boolean> {
-      return cancel(id, optionsOf('cancelJob', options, 'children').children ?? true)
+    async cancelJob(id: string, options?: CancelOptions): Promise<boolean> {
+      const { children, force } = optionsOf('cancelJob', options, 'children force')
+      return cancel(id, children ?? true, force || undefined)
     },
 
     async cancelJobs(jobs: Tagged & { children?: boolean }): Promise<number> {
@@ -4319,6 +4342,8 @@ const progressPatience = 2000
 const pauseMax = 10_000
 /** A job that blocks an idle queue for this many milliseconds probably has no worker. */
 const blockedTimeMax = 5000
+/** If a queue has more held jobs than this, `processQueue` does not read them all to learn why they wait. */
+const heldJobsReadMax = 200
 
 /** The pause of a `Retry` replaces the job's backoff. The one that a service has asked for can only lengthen it. */
 function askedPauseOf({ word, error }: Ending): { retryIn?: string; retryAfter?: string } {
@@ -4386,6 +4411,13 @@ function holdWatch(queue: string, type: string, insist: JobRequests['insist'], w
     return undefined
   }
 
+  /** A queue's count of parked jobs leaves out those of a key or a schedule, and one behind a cancelled job. */
+  async function mayLimitHoldAny(): Promise<boolean> {
+    const query = new URLSearchParams({ queue, state: 'held', limit: `${heldJobsReadMax}` })
+    const { items, next } = await insist(`/v1/jobs?${query}`, undefined, 0)
+    return Boolean(next) || items.some((job: JobDetails) => !job.behind)
+  }
+
   /** What jobs of this type are waiting for. */
   async function causeOfWait({ rate, concurrency, breakerState, counts }: any): Promise<WaitingFor | undefined> {
     const held = counts?.held ? await firstJob({ type, state: 'held' }) : undefined
@@ -4396,7 +4428,7 @@ function holdWatch(queue: string, type: string, insist: JobRequests['insist'], w
 
     // Any number of parked jobs may be listed before one that a limit holds.
     const { waiting } = await insist(`/v1/queues/${segment(queue)}/sequences`, undefined, 0)
-    if (counts.held > waiting) return 'limit'
+    if (counts.held > waiting && await mayLimitHoldAny()) return 'limit'
     return counts.leased || counts.ready ? 'sequence' : undefined
   }
 
@@ -6092,7 +6124,7 @@ interface StoredJob {
   queue: string
   given: NewJob
   idempotencyKey?: string | undefined
-  /** `waiting` is shown as `scheduled`, `retrying`, `ready` or `held`, by the clock, its limit and its sequence. */
+  /** `waiting` is shown as `scheduled`, `retrying`, `ready` or `held`, by the clock and its sequence. */
   state: 'waiting' | 'leased' | 'completed' | 'dead' | 'cancelled'
   enqueuedAt: number
   runAt: number
@@ -6102,7 +6134,7 @@ interface StoredJob {
   cancelReason?: 'expired' | 'replaced' | undefined
   /** A newer job has taken its `debounce` or `replace` key. */
   isSuperseded?: boolean
-  /** It waits for an earlier job of its sequence. */
+  /** It waits for its turn in its sequence, which may be an implicit one. */
   isBehind?: boolean
   /** When it last ended. */
   finishedAt?: number
@@ -6114,7 +6146,8 @@ interface StoredJob {
   children?: StoredJob[]
   /** How many of those are in each state. Set with them. */
   childStates?: Record<StoredJob['state'], number>
-  token?: string
+  /** Of its last lease. A restart clears it. */
+  token?: string | undefined
   /** The token of the last lease that saved a result. */
   savedWith?: string
   /** It is only changing runs, and goes before the jobs of every priority. */
@@ -6132,8 +6165,8 @@ function replaceKeyOf(queue: string, { type, debounce, replace }: NewJob): strin
   return key ? keyIn(queue, type, key) : undefined
 }
 
-/** Whether it has the hidden limit that keeps the jobs of one such key from overlapping. */
-const isOneAtATime = ({ given }: StoredJob): boolean => !given.limit && Boolean(given.debounce ?? given.replace)
+/** Whether it is in the implicit sequence of such a key. */
+const isOneAtATime = ({ given }: StoredJob): boolean => Boolean(given.debounce ?? given.replace)
 
 const priorityOf = (job: StoredJob): number => job.given.priority ?? jobDefaults.priority
 const attemptsMaxOf = (job: StoredJob): number => job.given.maxAttempts ?? jobDefaults.maxAttempts
@@ -6147,8 +6180,8 @@ const turnOf = (job: StoredJob): Turn => ({
 const deadlineToStart = (job: StoredJob): number | undefined =>
   job.attempts.length && job.steps.list().length ? undefined : job.startBy
 
-/** A job with steps or notifications goes on, because it may have done half of its work. */
-const isOutdated = (job: StoredJob): boolean => Boolean(job.isSuperseded) && !job.steps.list().length
+/** Whether a lease cancels it. A job with steps or notifications goes on, because it may have done half of its work. */
+const yieldsToNewer = (job: StoredJob): boolean => Boolean(job.isSuperseded) && !job.steps.list().length
 
 const isUnfinished = (job: StoredJob): boolean => job.state === 'waiting' || job.state === 'leased'
 
@@ -6160,8 +6193,13 @@ const isReleased = (job: StoredJob): boolean =>
 
 function sequenceOf({ given }: StoredJob): JobDetails['sequence'] {
   const key = sequenceKeyOf(given)
-  return key === undefined ? undefined : { key, onDead: Object(given.sequence).onDead ?? 'continue' }
+  return key === undefined ? undefined : { key, onDead: Object(given.sequence).onDead ?? 'block' }
 }
+
+/** A dead job that stays first in its sequence. */
+const isBlocking = (job: StoredJob): boolean => job.state === 'dead' && sequenceOf(job)?.onDead === 'block'
+
+const isCancellable = (job: StoredJob): boolean => isUnfinished(job) || isBlocking(job)
 
 function saveStep(job: StoredJob, name: string, result: unknown): { step: StoredStep; isNew: boolean } {
   const saved = job.steps.save(name, result)
@@ -6260,7 +6298,8 @@ class ImitatedKeys {
 
   /** Whether a newer job does this one's work, so that only a forced retry may run it. */
   isTakenOver(job: StoredJob): boolean {
-    if (isUnfinished(job)) return isOutdated(job)
+    if (isUnfinished(job)) return yieldsToNewer(job)
+    if (isBlocking(job)) return false
     return Boolean(job.isSuperseded) || (this.uniqueHolder(job.queue, job.given) ?? job) !== job
   }
 
@@ -6278,7 +6317,7 @@ class ImitatedKeys {
   }
 
   noteEnd(job: StoredJob): void {
-    if (job.given.unique?.until !== 'window') this.freeUniqueKey(job)
+    if (job.given.unique?.until !== 'window' && !isBlocking(job)) this.freeUniqueKey(job)
     const key = replaceKeyOf(job.queue, job.given)
     if (key && job.state === 'completed' && this.replaceKeys.get(key) === job) this.replaceKeys.delete(key)
   }
@@ -6305,79 +6344,198 @@ class ImitatedKeys {
 }
 
 // ---- The sequences of the imitated node (docs/sequences.md) ----
+//
+// The jobs of one `debounce` or `replace` key form an implicit sequence. As on a node, a change only marks its sequence
+// as touched, and `admit` is the one place that lets a job in.
+
+/** Milliseconds from a cancellation to the end of its hold. A lease never expires here, so it sets no earlier end. */
+const holdTime = { min: 2000, max: 600_000 }
+
+/** Keeps a sequence shut after its first job was cancelled. */
+interface Hold {
+  id: string
+  token: string | undefined
+  since: number
+  until: number
+}
+
+/** What the sequences need from the store of jobs. */
+interface SequenceHost {
+  now(): number
+  isTooLate(job: StoredJob): boolean
+  cancel(job: StoredJob, reason: StoredJob['cancelReason']): void
+  /** Its `isBehind` has changed. */
+  noteChange(job: StoredJob): void
+}
+
+/** No sequence has the empty key, so a job without one finds no line. */
+const lineNameOf = (job: StoredJob): string =>
+  replaceKeyOf(job.queue, job.given) ?? keyIn(job.queue, sequenceOf(job)?.key ?? '')
+
+/** The order of an implicit sequence: the job that has been let in, and then the oldest. */
+const byAdmissionAndId = (a: StoredJob, b: StoredJob): number =>
+  Number(a.isBehind) - Number(b.isBehind) || (a.id < b.id ? -1 : 1)
 
 class ImitatedSequences {
+  private readonly host: SequenceHost
   /** The unfinished jobs of each sequence in order, after a dead one that blocks them. No set is empty. */
   private readonly lines = new Map<string, Set<StoredJob>>()
+  /** By the name of their line. No list is empty. */
+  private readonly holds = new Map<string, Hold[]>()
+  /** No hold ends before this time. */
+  private nextHoldEnd = Infinity
+  private readonly touched = new Set<string>()
+
+  constructor(host: SequenceHost) {
+    this.host = host
+  }
 
   list(queue: string, key: string): StoredJob[] {
     return [...this.lines.get(keyIn(queue, key)) ?? []]
   }
 
-  /** The first job of this job's sequence. */
-  firstOf(job: StoredJob): StoredJob | undefined {
-    const [first] = this.lines.get(this.nameOf(job)) ?? []
-    return first
-  }
-
   /** What lists and details show. */
   standingOf(job: StoredJob): object {
-    return { sequence: sequenceOf(job), behind: job.isBehind ? this.firstOf(job)!.id : undefined }
+    const name = lineNameOf(job)
+    const [first] = this.holds.get(name) ?? this.lines.get(name) ?? []
+    return { sequence: sequenceOf(job), behind: job.isBehind ? first!.id : undefined }
   }
 
-  /** Whether its sequence has gone on without it. */
+  /** Whether its sequence has gone on without it. That never applies to an implicit one. */
   isOvertaken(job: StoredJob): boolean {
-    return Boolean(job.given.sequence) && !this.lines.get(this.nameOf(job))?.has(job)
+    return Boolean(job.given.sequence) && !this.lines.get(lineNameOf(job))?.has(job)
   }
 
-  /** Puts a new or retried job at the end, unless it still has its place. */
+  /** Whether a newer job with its `debounce` or `replace` key is in line. */
+  isOutdated(job: StoredJob): boolean {
+    return isOneAtATime(job) && [...this.lines.get(lineNameOf(job)) ?? []].some(other => other.id > job.id)
+  }
+
+  /** Puts a new or retried job in line, unless it still has its place. */
   maybeJoin(job: StoredJob): void {
-    if (!this.isOvertaken(job)) return
-    const line = this.lines.get(this.nameOf(job)) ?? new Set()
-    job.isBehind = line.size > 0
-    this.lines.set(this.nameOf(job), line.add(job))
+    const name = lineNameOf(job)
+    const line = this.lines.get(name) ?? new Set()
+    if (line.has(job) || !job.given.sequence && !isOneAtATime(job)) return
+
+    job.isBehind = line.size > 0 || this.holds.has(name)
+    this.lines.set(name, line.add(job))
+    this.touched.add(name)
+    if (isOneAtATime(job)) this.sortLine(name)
   }
 
-  /** Returns whether the first place has become free. */
-  noteEnd(job: StoredJob): boolean {
-    const line = this.lines.get(this.nameOf(job))
-    if (!line || job.state === 'dead' && sequenceOf(job)!.onDead === 'block') return false
+  /** Call it after each change of a job's state or `runAt`. */
+  noteChange(job: StoredJob): void {
+    const name = lineNameOf(job)
+    const line = this.lines.get(name)
+    if (!line?.has(job)) return
+    this.touched.add(name)
+    if (job.state === 'waiting' || job.state === 'leased' || isBlocking(job)) return
 
-    const wasFirst = !job.isBehind
     job.isBehind = false
     line.delete(job)
-    if (!line.size) this.lines.delete(this.nameOf(job))
-    return wasFirst
+    if (!line.size) this.lines.delete(name)
   }
 
-  /** No sequence has the empty key, so a job without one finds no line. */
-  private nameOf(job: StoredJob): string {
-    return keyIn(job.queue, sequenceOf(job)?.key ?? '')
+  /** Call it before a job is cancelled by hand. One that is first in line counts even if it has not been let in. */
+  maybeHold(job: StoredJob): void {
+    const name = lineNameOf(job)
+    const [first] = this.lines.get(name) ?? []
+    if (first !== job) return
+
+    const since = this.host.now()
+    const until = since + (job.state === 'leased' ? holdTime.max : holdTime.min)
+    const holds = this.holds.get(name) ?? []
+    holds.push({ id: job.id, token: job.token, since, until })
+    this.holds.set(name, holds)
+    this.nextHoldEnd = Math.min(this.nextHoldEnd, until)
+  }
+
+  /** The handler with this token has stopped. */
+  shortenHold(job: StoredJob, token: string): void {
+    const hold = this.holds.get(lineNameOf(job))?.find(each => each.id === job.id && each.token === token)
+    if (!hold) return
+    hold.until = hold.since + holdTime.min
+    this.nextHoldEnd = Math.min(this.nextHoldEnd, hold.until)
+  }
+
+  endHoldsOf(job: StoredJob): void {
+    this.keepHolds(lineNameOf(job), hold => hold.id !== job.id)
+  }
+
+  /** Ends the holds that are due, and lets in the first job of each touched sequence. */
+  admit(): void {
+    this.endDueHolds()
+    // The loop also visits the names that it adds again.
+    for (const name of this.touched) {
+      this.touched.delete(name)
+      const [first, second] = this.lines.get(name) ?? []
+      if (first?.isBehind) this.maybeLetIn(first, name)
+      else if (first && second && isOneAtATime(first)) this.reviewFirst(first, second)
+    }
+  }
+
+  private endDueHolds(): void {
+    const now = this.host.now()
+    if (now < this.nextHoldEnd) return
+    for (const name of this.holds.keys()) this.keepHolds(name, hold => hold.until > now)
+    this.nextHoldEnd = [...this.holds.values()].flat().reduce((end, hold) => Math.min(end, hold.until), Infinity)
+  }
+
+  private keepHolds(name: string, isKept: (hold: Hold) => boolean): void {
+    const kept = this.holds.get(name)?.filter(isKept) ?? []
+    if (kept.length) this.holds.set(name, kept)
+    else if (this.holds.delete(name)) this.touched.add(name)
+  }
+
+  /** The job keeps its `runAt`, and so the place of its enqueue or of its delay's end. */
+  private maybeLetIn(job: StoredJob, name: string): void {
+    if (this.holds.has(name)) return
+    if (this.host.isTooLate(job)) return this.host.cancel(job, 'expired')
+    job.isBehind = false
+    this.host.noteChange(job)
+  }
+
+  /** The first job of an implicit sequence gives way to an older one until it starts, and may be replaced later. */
+  private reviewFirst(first: StoredJob, second: StoredJob): void {
+    if (first.token) {
+      if (this.isOutdated(first) && this.isReplaceable(first)) this.host.cancel(first, 'replaced')
+    } else if (second.id < first.id) {
+      first.isBehind = true
+      this.sortLine(lineNameOf(first))
+      this.host.noteChange(first)
+    }
+  }
+
+  /** A job with steps runs to its end, unless it sleeps or waits for a notification, which may take days. */
+  private isReplaceable(job: StoredJob): boolean {
+    if (job.state !== 'waiting' || job.runAt <= this.host.now()) return false
+    const steps = job.steps.list()
+    const waits = steps.filter(step => step.state === 'waiting')
+    return !steps.length || isReleased(job) && waits.length > 0 && !waits.some(wait => wait.children)
+  }
+
+  private sortLine(name: string): void {
+    this.lines.set(name, new Set([...this.lines.get(name)!].sort(byAdmissionAndId)))
   }
 }
 
 // ---- The limit keys of the imitated node (docs/queues.md) ----
 //
-// Only the hidden limits of `debounce` and `replace` hold a job back here, but all keys take turns as on a node. There,
-// a job's turn is the moment at which it was both due and within its key's concurrency. So it is enough to remember
-// when each of a key's slots became free.
+// No limit holds a job back here, but the keys take turns as on a node. There, a job's turn is the moment at which it
+// was both due and within its key's concurrency. So it is enough to remember when each of a key's slots became free.
 
 /** A time, and a number that orders the changes within one millisecond. */
 type Moment = [time: number, change: number]
 
 const byMoment = (a: Moment, b: Moment): number => a[0] - b[0] || a[1] - b[1]
 
-/** The job's own limit or its hidden one, with a key that is distinct across queues. */
-function limitOf(job: StoredJob): NewJob['limit'] {
-  const { queue, given } = job
-  if (isOneAtATime(job)) return { key: replaceKeyOf(queue, given)!, concurrency: 1 }
+/** The job's limit, with a key that is distinct across queues. */
+function limitOf({ queue, given }: StoredJob): NewJob['limit'] {
   return given.limit && { ...given.limit, key: keyIn(queue, given.limit.key) }
 }
 
 interface LimitKey {
   running: Set<StoredJob>
-  /** Due jobs that were taken out of the turns until the running one stops. */
-  parked: Set<StoredJob>
   /** When its jobs have started, within the period of its rate. */
   starts: number[]
   /** When the slots that have been used and are now free became so, oldest first. */
@@ -6386,50 +6544,33 @@ interface LimitKey {
 
 class ImitatedLimits {
   private readonly now: () => number
-  /** Those of all waiting jobs. */
-  private readonly turns: ImitatedTurns
   private readonly keys = new Map<string, LimitKey>()
   /** The waiting jobs with a key, in one line for each key. */
   private readonly lines = new ImitatedTurns()
   private readonly waiting = new Map<string, { job: StoredJob; due: Moment; wasPassed: boolean }>()
   private changeCount = 0
 
-  constructor(now: () => number, turns: ImitatedTurns) {
+  constructor(now: () => number) {
     this.now = now
-    this.turns = turns
   }
 
   /** Call it after each change of a job's state, options or `runAt`. */
   noteChange(job: StoredJob): void {
+    // A replacement may have taken its limit away.
+    this.waiting.delete(job.id)
+    this.lines.remove(job.id)
     const limit = limitOf(job)
     if (!limit) return
+
     const key = this.keyOf(job)
     const change = ++this.changeCount
     const hasStopped = job.state !== 'leased' && key.running.delete(job)
     if (hasStopped && limit.concurrency) key.freed.push([this.now(), change])
-    if (hasStopped) this.unpark(key)
 
     if (isInLine(job)) {
       this.waiting.set(job.id, { job, due: [job.runAt, change], wasPassed: false })
       this.lines.put({ ...turnOf(job), queue: limit.key })
-    } else {
-      this.waiting.delete(job.id)
-      this.lines.remove(job.id)
     }
-  }
-
-  /** Whether a due job has to wait for another one with its hidden limit. */
-  isHeld(job: StoredJob): boolean {
-    if (!isOneAtATime(job)) return false
-    return !this.hasRoomFor(job) || this.lines.next(this.now(), [job.given.type], limitOf(job)!.key) !== job.id
-  }
-
-  /** Takes a due job out of the turns while another one with its hidden limit runs. */
-  maybePark(job: StoredJob): boolean {
-    if (!isOneAtATime(job) || this.hasRoomFor(job)) return false
-    this.keyOf(job).parked.add(job)
-    this.turns.remove(job.id)
-    return true
   }
 
   /** Counts a job that starts. Throws if its `limit` would hold it back. */
@@ -6454,11 +6595,6 @@ class ImitatedLimits {
       .reduce((best, job) => byMoment(this.turnMomentOf(job), this.turnMomentOf(best)) < 0 ? job : best, head)
     waiting.wasPassed = first !== head
     return waiting.wasPassed ? first : undefined
-  }
-
-  private unpark({ parked }: LimitKey): void {
-    for (const job of parked) if (job.state === 'waiting') this.turns.put(turnOf(job))
-    parked.clear()
   }
 
   private turnMomentOf(job: StoredJob): Moment {
@@ -6486,7 +6622,7 @@ class ImitatedLimits {
 
   private keyOf(job: StoredJob): LimitKey {
     const name = limitOf(job)!.key
-    if (!this.keys.has(name)) this.keys.set(name, { running: new Set(), parked: new Set(), starts: [], freed: [] })
+    if (!this.keys.has(name)) this.keys.set(name, { running: new Set(), starts: [], freed: [] })
     return this.keys.get(name)!
   }
 }
@@ -6507,7 +6643,6 @@ const nextSerial = (): string => (++lastSerial).toString(16).padStart(16, '0')
 interface ImitatedJobs {
   routes: Routes
   waiting(): TestJob[]
-  schedules(): TestSchedule[]
   /** Leases the job that is next among those of these types, in any queue. */
   leaseNext(types: string[]): { leased: LeasedJob; shown: TestJob; isDead(): boolean } | undefined
 }
@@ -6516,9 +6651,9 @@ function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
   const jobs = new Map<string, StoredJob>()
   const turns = new ImitatedTurns()
   const keys = new ImitatedKeys(now)
-  const sequences = new ImitatedSequences()
-  const limits = new ImitatedLimits(now, turns)
-  const schedules = new Map<string, TestSchedule>()
+  const limits = new ImitatedLimits(now)
+  const isTooLate = (job: StoredJob, start = now()): boolean => start >= (deadlineToStart(job) ?? Infinity)
+  const sequences = new ImitatedSequences({ now, isTooLate, cancel, noteChange: job => setState(job, job.state) })
 
   /** Every change of a job's state, options or `runAt` ends here, so that indexes and its parent's counts follow. */
   function setState(job: StoredJob, state: StoredJob['state']): void {
@@ -6529,6 +6664,7 @@ function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
     }
     job.state = state
 
+    sequences.noteChange(job)
     if (isInLine(job)) turns.put(turnOf(job))
     else turns.remove(job.id)
     limits.noteChange(job)
@@ -6554,8 +6690,6 @@ function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
     return job
   }
 
-  const isTooLate = (job: StoredJob, start = now()): boolean => start >= (deadlineToStart(job) ?? Infinity)
-
   function checkRoomFor(count: number): void {
     if (jobs.size + count > imitatedJobsMax) throw notImitated(`more than ${imitatedJobsMax} jobs`)
   }
@@ -6578,8 +6712,8 @@ function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
   /** Returns the job that has the same unique key. Its deadline must not drop the new request unrun. */
   function maybeAbsorb(queue: string, given: NewJob): StoredJob | undefined {
     const holder = keys.uniqueHolder(queue, given)
-    // A window outlasts its job anyway.
-    if (!holder || holder.given.unique!.until === 'window') return holder
+    // A window outlasts its job anyway, and a dead holder blocks its sequence until somebody decides.
+    if (!holder || holder.state === 'dead' || holder.given.unique!.until === 'window') return holder
     if (holder.state === 'waiting' && isTooLate(holder)) {
       cancel(holder, 'expired')
       return undefined
@@ -6630,19 +6764,19 @@ function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
 
   /** Cancels a job that must not run any more. */
   function maybeDiscard(job: StoredJob): boolean {
-    const reason = isOutdated(job) ? 'replaced' : isTooLate(job) ? 'expired' : undefined
+    const reason = yieldsToNewer(job) ? 'replaced' : isTooLate(job) ? 'expired' : undefined
     if (reason) cancel(job, reason)
     return reason !== undefined
   }
 
   function nextDue(types: string[], queue?: string): StoredJob | undefined {
-    for (let id; (id = turns.next(now(), types, queue));) {
-      const head = jobs.get(id)!
-      if (limits.maybePark(head)) continue
+    for (;;) {
+      sequences.admit()
+      const head = jobs.get(turns.next(now(), types, queue) ?? '')
+      if (!head) return undefined
       const job = limits.passerOf(head, types) ?? head
       if (!maybeDiscard(job)) return job
     }
-    return undefined
   }
 
   function lease(job: StoredJob): LeasedJob {
@@ -6662,7 +6796,7 @@ function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
   function stateOf(job: StoredJob): JobDetails['state'] {
     if (job.state !== 'waiting') return job.state
     if (job.isBehind) return 'held'
-    if (job.runAt <= now()) return limits.isHeld(job) ? 'held' : 'ready'
+    if (job.runAt <= now()) return 'ready'
     return job.attempts.at(-1)?.outcome === 'failed' ? 'retrying' : 'scheduled'
   }
 
@@ -6688,20 +6822,11 @@ function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
     job.finishedAt = now()
     job.keepsPlace = false
     keys.noteEnd(job)
-    if (sequences.noteEnd(job)) admitNextAfter(job)
     if (job.parent) maybeWake(job.parent)
     const next = { completed: job.given.onComplete, dead: job.given.onDead, cancelled: undefined }[state]
     if (!next) return
     const payload = { payload: next.payload ?? null, parent: { id: job.id, state, attempt: job.attempt, ...outcome } }
     add(job.queue, { ...next, payload, tags: [...next.tags ?? [], `parent:${job.id}`] })
-  }
-
-  function admitNextAfter(ended: StoredJob): void {
-    let next = sequences.firstOf(ended)
-    for (; next && isTooLate(next); next = sequences.firstOf(ended)) cancel(next, 'expired')
-    if (!next) return
-    next.isBehind = false
-    waitUntilDue(next, Math.max(next.runAt, now()))
   }
 
   function cancel(job: StoredJob, reason?: StoredJob['cancelReason']): void {
@@ -6750,6 +6875,8 @@ function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
 
   function heldWith(token: string, id: string): StoredJob {
     const job = known(id)
+    const isCancelled = job.state === 'cancelled' && job.token === token
+    if (isCancelled) throw new Refusal(409, 'job_cancelled', 'The job has been cancelled.')
     if (job.state !== 'leased' || job.token !== token) throw new Refusal(409, 'lease_lost', 'The lease has ended.')
     return job
   }
@@ -6757,6 +6884,7 @@ function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
   /** A route for the worker that holds a job's lease. `outcome` is noted for the attempt. */
   const forHolder = (outcome: string, change: (job: StoredJob, report: any) => void) => ({ body }: Asked, id: string): Answer => {
     const report = JSON.parse(body)
+    if (outcome !== 'running') sequences.shortenHold(known(id), report.token)
     const job = heldWith(report.token, id)
     Object.assign(job.attempts.at(-1)!, { outcome }, report.error && { error: report.error })
     change(job, report)
@@ -6790,7 +6918,9 @@ function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
   /** Returns how many of its descendants it has cancelled. */
   function cancelWithChildren(job: StoredJob, query: URLSearchParams): number {
     const unfinished = query.get('children') === 'false' ? [] : descendantsOf(job).filter(isUnfinished)
-    if (isUnfinished(job)) cancel(job)
+    if (query.has('force')) sequences.endHoldsOf(job)
+    else sequences.maybeHold(job)
+    if (isCancellable(job)) cancel(job)
     for (const descendant of unfinished) cancel(descendant)
     return unfinished.length
   }
@@ -6826,6 +6956,7 @@ function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
 
     'POST /v1/jobs/*/fail': forHolder('failed', (job, { error, retry, retryIn, retryAfter = 0 }) => {
       if (retry === false || job.attempt >= attemptsMaxOf(job)) return end(job, 'dead', { error })
+      if (!job.steps.list().length && sequences.isOutdated(job)) return cancel(job, 'replaced')
       const pause = Math.max(pauseAfter(job.attempt, job.given), inMilliseconds(retryAfter, 'retryAfter'))
       putBackOrExpire(job, retryIn ? inMilliseconds(retryIn, 'retryIn') : pause)
     }),
@@ -6916,8 +7047,8 @@ function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
 
     'POST /v1/jobs/cancel'({ query }) {
       const tagged = matching(query)
-      const count = tagged.filter(isUnfinished).length
-      for (const job of tagged) cancelWithChildren(job, query)
+      const count = tagged.filter(isCancellable).length
+      for (const job of tagged.reverse()) cancelWithChildren(job, query)
       return answerWith(200, { jobs: count, next: null, parents: [] })
     },
 
@@ -6933,6 +7064,7 @@ function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
       if (isReleased(job)) job.steps.endOpenWaits()
       if (job.state !== 'waiting') {
         job.attempt = 0
+        job.token = undefined
         job.result = undefined
       }
       job.startBy = undefined
@@ -6942,22 +7074,20 @@ function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
       if (stateOf(job) !== 'ready') putBack(job, 0)
       return answerWith(200)
     },
+  }
 
-    'PUT /v1/queues/*/schedules/*'({ body }, queue, id) {
-      const { cron, timeZone = 'UTC', job, ...own } = JSON.parse(body)
-      checkSchedule(job, own, now())
-      const { type, payload, options } = shownParts(job)
-      schedules.set(keyIn(queue, id), { id, cron, timeZone, type, payload, queue, options: { ...options, ...own } })
-      return answerWith(200)
-    },
-
-    'DELETE /v1/queues/*/schedules/*': (_, queue, id) => answerWith(schedules.delete(keyIn(queue, id)) ? 204 : 404),
+  /** A hold may have ended before a request, and the request may open a sequence. */
+  function withAdmission<Result>(act: () => Result): Result {
+    sequences.admit()
+    const result = act()
+    sequences.admit()
+    return result
   }
 
   return {
-    routes,
-    waiting: () => [...jobs.values()].filter(job => job.state === 'waiting').map(shownJob),
-    schedules: () => [...schedules.values()],
+    routes: Object.fromEntries(Object.entries(routes).map(
+      ([pattern, route]) => [pattern, (...request) => withAdmission(() => route(...request))])),
+    waiting: () => withAdmission(() => [...jobs.values()].filter(job => job.state === 'waiting').map(shownJob)),
     leaseNext(types) {
       const job = nextDue(types)
       return job && { leased: lease(job), shown: shownJob(job), isDead: () => job.state === 'dead' }
@@ -7049,6 +7179,7 @@ const imitatedWaitsMax = 10_000
 
 interface ImitatedNode extends Pick<StandIn, 'answer' | 'now'> {
   jobs: ImitatedJobs
+  schedules: { list(): TestSchedule[] }
   channels: ImitatedChannels
   advance(milliseconds: number): void
   /** Opens a breaker until further notice, or closes it and forgets its calls. */
@@ -7130,18 +7261,49 @@ function imitatedBreakers({ now }: TestClock): Pick<ImitatedNode, 'setBreaker'> 
   }
 }
 
+/** They are recorded, but never tick (docs/schedules.md). */
+function imitatedSchedules({ now }: TestClock): ImitatedNode['schedules'] & { routes: Routes } {
+  const schedules = new Map<string, TestSchedule>()
+
+  /** A schedule that was only meant to move would fire in both queues. */
+  function checkIsNotDoubled(id: string, type: string): void {
+    const other = [...schedules.values()].find(each => each.id === id && each.type === type)
+    if (!other) return
+    const detail = `The queue '${other.queue}' has a schedule with this id and job type. `
+      + 'Delete that one, or keep both with alsoInOtherQueues.'
+    throw new Refusal(409, 'conflict', detail, { queue: other.queue })
+  }
+
+  const routes: Routes = {
+    'PUT /v1/queues/*/schedules/*'({ body, query }, queue, id) {
+      const { cron, timeZone = 'UTC', job, ...own } = JSON.parse(body)
+      checkSchedule(job, own, now())
+      if (!schedules.has(keyIn(queue, id)) && !query.has('alsoInOtherQueues')) checkIsNotDoubled(id, job.type)
+
+      const { type, payload, options } = shownParts(job)
+      schedules.set(keyIn(queue, id), { id, cron, timeZone, type, payload, queue, options: { ...options, ...own } })
+      return answerWith(200)
+    },
+
+    'DELETE /v1/queues/*/schedules/*': (_, queue, id) => answerWith(schedules.delete(keyIn(queue, id)) ? 204 : 404),
+  }
+
+  return { routes, list: () => [...schedules.values()] }
+}
+
 function imitatedNode(): ImitatedNode {
   const time = testClock()
   const jobs = imitatedJobs(time)
+  const schedules = imitatedSchedules(time)
   const channels = imitatedChannels(time)
   const breakers = imitatedBreakers(time)
   const routes = Object.entries<Routes[string]>({
-    ...imitatedCache(time), ...jobs.routes, ...channels.routes, ...breakers.routes,
+    ...imitatedCache(time), ...jobs.routes, ...schedules.routes, ...channels.routes, ...breakers.routes,
     'POST /v1/metrics/events': () => answerWith(202),
   }).map(([pattern, route]) => ({ pattern: new RegExp(`^${pattern.replace(/\*/g, '([^/]*)')}$`), route }))
 
   return {
-    jobs, channels, now: time.now, advance: time.advance, end: time.end, setBreaker: breakers.setBreaker,
+    jobs, schedules, channels, now: time.now, advance: time.advance, end: time.end, setBreaker: breakers.setBreaker,
 
     async answer(method, target, { body = '', headers = {}, signal }) {
       const [path, search = ''] = target.split('?')
@@ -7832,7 +7994,7 @@ function testTribeOver(connection: Connection, runLeased: RunLeased, testOptions
 
   return {
     get jobs() { return inUse().jobs.waiting() },
-    get schedules() { return inUse().jobs.schedules() },
+    get schedules() { return inUse().schedules.list() },
     get events() { return [...inUse().channels.events] },
     get grants() { return [...inUse().channels.grants] },
     get revocations() { return [...inUse().channels.revocations] },

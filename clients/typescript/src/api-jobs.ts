@@ -24,19 +24,19 @@ export interface EnqueueOptions {
   unique?: string | { key: string; until?: 'finished' | 'started' | TimeSpan }
   /**
    * Runs the job once no other of its type has come with this key `for` some time, with the newest payload and
-   * options. It is due at most `max` after the first (default: ten times `for`). Without a `limit`, the jobs of one key
-   * run one at a time. Not with `unique`, `delay` or `runAt`.
+   * options. It is due at most `max` after the first (default: ten times `for`). The jobs of one key run one at a
+   * time. Not with `unique`, `delay` or `runAt`.
    */
   debounce?: { key: string; for: TimeSpan; max?: TimeSpan }
   /**
    * If a job of this type has this key and has not started, it gets this call's payload, time and options, and no job
-   * is added. Without a `limit`, the jobs of one key run one at a time. Not with `unique` or `debounce`.
+   * is added. The jobs of one key run one at a time. Not with `unique` or `debounce`.
    */
   replace?: string
   /**
    * The jobs of a queue with this key, of any type, start in the order of their enqueue, each once the one before has
-   * ended. A dead job lets the next one start, unless its `onDead` is `'block'`. A key has up to 256 bytes. Not with
-   * `debounce` or `replace`, and not in an ordered queue.
+   * ended. A dead job blocks the rest until it is retried or cancelled, unless its `onDead` is `'continue'`. A key has
+   * up to 256 bytes. Not with `debounce` or `replace`, and not in an ordered queue.
    */
   sequence?: string | { key: string; onDead?: 'continue' | 'block' }
   /** No attempt starts later than this after the job was first due. The job is cancelled instead. */
@@ -77,6 +77,13 @@ export interface ChildJob
   tags?: string[]
 }
 
+export interface CancelOptions {
+  /** `false` cancels only the job itself. */
+  children?: boolean
+  /** Lets the next job of its sequence, schedule or key start at once, even if this one's handler is still running. */
+  force?: boolean
+}
+
 export interface RetryOptions {
   force?: boolean
   /** For a dead or cancelled job: the name of a step that runs again, with all later ones. Notifications are kept. */
@@ -115,7 +122,7 @@ export interface JobDetails<Payload = unknown> {
   /** The job never runs beside another of its schedule, or of its `debounce` or `replace` key. */
   oneAtATime?: boolean
   sequence?: { key: string; onDead: 'continue' | 'block' }
-  /** The id of the first job of its sequence, while this one is `held` behind it. */
+  /** The id of the job that this one is `held` behind, in its sequence, schedule or key. It may be a cancelled one. */
   behind?: string
   /** The context in which it was enqueued; see `traceJobs`. */
   trace?: TraceContext

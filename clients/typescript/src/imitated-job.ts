@@ -13,7 +13,7 @@ export interface StoredJob {
   queue: string
   given: NewJob
   idempotencyKey?: string | undefined
-  /** `waiting` is shown as `scheduled`, `retrying`, `ready` or `held`, by the clock, its limit and its sequence. */
+  /** `waiting` is shown as `scheduled`, `retrying`, `ready` or `held`, by the clock and its sequence. */
   state: 'waiting' | 'leased' | 'completed' | 'dead' | 'cancelled'
   enqueuedAt: number
   runAt: number
@@ -23,7 +23,7 @@ export interface StoredJob {
   cancelReason?: 'expired' | 'replaced' | undefined
   /** A newer job has taken its `debounce` or `replace` key. */
   isSuperseded?: boolean
-  /** It waits for an earlier job of its sequence. */
+  /** It waits for its turn in its sequence, which may be an implicit one. */
   isBehind?: boolean
   /** When it last ended. */
   finishedAt?: number
@@ -35,7 +35,8 @@ export interface StoredJob {
   children?: StoredJob[]
   /** How many of those are in each state. Set with them. */
   childStates?: Record<StoredJob['state'], number>
-  token?: string
+  /** Of its last lease. A restart clears it. */
+  token?: string | undefined
   /** The token of the last lease that saved a result. */
   savedWith?: string
   /** It is only changing runs, and goes before the jobs of every priority. */
@@ -53,8 +54,8 @@ export function replaceKeyOf(queue: string, { type, debounce, replace }: NewJob)
   return key ? keyIn(queue, type, key) : undefined
 }
 
-/** Whether it has the hidden limit that keeps the jobs of one such key from overlapping. */
-export const isOneAtATime = ({ given }: StoredJob): boolean => !given.limit && Boolean(given.debounce ?? given.replace)
+/** Whether it is in the implicit sequence of such a key. */
+export const isOneAtATime = ({ given }: StoredJob): boolean => Boolean(given.debounce ?? given.replace)
 
 export const priorityOf = (job: StoredJob): number => job.given.priority ?? jobDefaults.priority
 export const attemptsMaxOf = (job: StoredJob): number => job.given.maxAttempts ?? jobDefaults.maxAttempts
@@ -68,8 +69,8 @@ export const turnOf = (job: StoredJob): Turn => ({
 export const deadlineToStart = (job: StoredJob): number | undefined =>
   job.attempts.length && job.steps.list().length ? undefined : job.startBy
 
-/** A job with steps or notifications goes on, because it may have done half of its work. */
-export const isOutdated = (job: StoredJob): boolean => Boolean(job.isSuperseded) && !job.steps.list().length
+/** Whether a lease cancels it. A job with steps or notifications goes on, because it may have done half of its work. */
+export const yieldsToNewer = (job: StoredJob): boolean => Boolean(job.isSuperseded) && !job.steps.list().length
 
 export const isUnfinished = (job: StoredJob): boolean => job.state === 'waiting' || job.state === 'leased'
 
@@ -81,8 +82,13 @@ export const isReleased = (job: StoredJob): boolean =>
 
 export function sequenceOf({ given }: StoredJob): JobDetails['sequence'] {
   const key = sequenceKeyOf(given)
-  return key === undefined ? undefined : { key, onDead: Object(given.sequence).onDead ?? 'continue' }
+  return key === undefined ? undefined : { key, onDead: Object(given.sequence).onDead ?? 'block' }
 }
+
+/** A dead job that stays first in its sequence. */
+export const isBlocking = (job: StoredJob): boolean => job.state === 'dead' && sequenceOf(job)?.onDead === 'block'
+
+export const isCancellable = (job: StoredJob): boolean => isUnfinished(job) || isBlocking(job)
 
 export function saveStep(job: StoredJob, name: string, result: unknown): { step: StoredStep; isNew: boolean } {
   const saved = job.steps.save(name, result)

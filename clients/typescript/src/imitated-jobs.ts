@@ -1,12 +1,12 @@
 import type { JobDetails } from './api-jobs.js'
-import type { TestJob, TestSchedule } from './api-testing.js'
+import type { TestJob } from './api-testing.js'
 import type { TimeSpan } from './api-time.js'
 import { attemptsMaxOf, childCountsOf, descendantsOf, isUnfinished, joinResultOf } from './imitated-job.js'
-import { fieldsOf, isInLine, isOneAtATime, isOutdated, isReleased, saveStep } from './imitated-job.js'
-import { deadlineToStart, keyIn, shownJob, shownParts, turnOf, type StoredJob } from './imitated-job.js'
+import { fieldsOf, isCancellable, isInLine, isOneAtATime, isReleased, saveStep } from './imitated-job.js'
+import { deadlineToStart, shownJob, turnOf, yieldsToNewer, type StoredJob } from './imitated-job.js'
 import { checkIdempotencyKey, ImitatedKeys, ImitatedSequences } from './imitated-keys.js'
 import { ImitatedLimits } from './imitated-limits.js'
-import { checkChildren, checkJob, checkLease, checkSchedule, filtersOf, retryRequestOf } from './imitated-options.js'
+import { checkChildren, checkJob, checkLease, filtersOf, retryRequestOf } from './imitated-options.js'
 import { debounceTimesOf, dueTimeOf, jobDefaults, pauseAfter, startByOf, type NewJob } from './imitated-options.js'
 import { ImitatedSteps, notificationOf } from './imitated-steps.js'
 import { askedWithTrace, withTrace } from './imitated-traces.js'
@@ -35,7 +35,6 @@ export const nextSerial = (): string => (++lastSerial).toString(16).padStart(16,
 export interface ImitatedJobs {
   routes: Routes
   waiting(): TestJob[]
-  schedules(): TestSchedule[]
   /** Leases the job that is next among those of these types, in any queue. */
   leaseNext(types: string[]): { leased: LeasedJob; shown: TestJob; isDead(): boolean } | undefined
 }
@@ -44,9 +43,9 @@ export function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
   const jobs = new Map<string, StoredJob>()
   const turns = new ImitatedTurns()
   const keys = new ImitatedKeys(now)
-  const sequences = new ImitatedSequences()
-  const limits = new ImitatedLimits(now, turns)
-  const schedules = new Map<string, TestSchedule>()
+  const limits = new ImitatedLimits(now)
+  const isTooLate = (job: StoredJob, start = now()): boolean => start >= (deadlineToStart(job) ?? Infinity)
+  const sequences = new ImitatedSequences({ now, isTooLate, cancel, noteChange: job => setState(job, job.state) })
 
   /** Every change of a job's state, options or `runAt` ends here, so that indexes and its parent's counts follow. */
   function setState(job: StoredJob, state: StoredJob['state']): void {
@@ -57,6 +56,7 @@ export function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
     }
     job.state = state
 
+    sequences.noteChange(job)
     if (isInLine(job)) turns.put(turnOf(job))
     else turns.remove(job.id)
     limits.noteChange(job)
@@ -82,8 +82,6 @@ export function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
     return job
   }
 
-  const isTooLate = (job: StoredJob, start = now()): boolean => start >= (deadlineToStart(job) ?? Infinity)
-
   function checkRoomFor(count: number): void {
     if (jobs.size + count > imitatedJobsMax) throw notImitated(`more than ${imitatedJobsMax} jobs`)
   }
@@ -106,8 +104,8 @@ export function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
   /** Returns the job that has the same unique key. Its deadline must not drop the new request unrun. */
   function maybeAbsorb(queue: string, given: NewJob): StoredJob | undefined {
     const holder = keys.uniqueHolder(queue, given)
-    // A window outlasts its job anyway.
-    if (!holder || holder.given.unique!.until === 'window') return holder
+    // A window outlasts its job anyway, and a dead holder blocks its sequence until somebody decides.
+    if (!holder || holder.state === 'dead' || holder.given.unique!.until === 'window') return holder
     if (holder.state === 'waiting' && isTooLate(holder)) {
       cancel(holder, 'expired')
       return undefined
@@ -158,19 +156,19 @@ export function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
 
   /** Cancels a job that must not run any more. */
   function maybeDiscard(job: StoredJob): boolean {
-    const reason = isOutdated(job) ? 'replaced' : isTooLate(job) ? 'expired' : undefined
+    const reason = yieldsToNewer(job) ? 'replaced' : isTooLate(job) ? 'expired' : undefined
     if (reason) cancel(job, reason)
     return reason !== undefined
   }
 
   function nextDue(types: string[], queue?: string): StoredJob | undefined {
-    for (let id; (id = turns.next(now(), types, queue));) {
-      const head = jobs.get(id)!
-      if (limits.maybePark(head)) continue
+    for (;;) {
+      sequences.admit()
+      const head = jobs.get(turns.next(now(), types, queue) ?? '')
+      if (!head) return undefined
       const job = limits.passerOf(head, types) ?? head
       if (!maybeDiscard(job)) return job
     }
-    return undefined
   }
 
   function lease(job: StoredJob): LeasedJob {
@@ -190,7 +188,7 @@ export function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
   function stateOf(job: StoredJob): JobDetails['state'] {
     if (job.state !== 'waiting') return job.state
     if (job.isBehind) return 'held'
-    if (job.runAt <= now()) return limits.isHeld(job) ? 'held' : 'ready'
+    if (job.runAt <= now()) return 'ready'
     return job.attempts.at(-1)?.outcome === 'failed' ? 'retrying' : 'scheduled'
   }
 
@@ -216,20 +214,11 @@ export function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
     job.finishedAt = now()
     job.keepsPlace = false
     keys.noteEnd(job)
-    if (sequences.noteEnd(job)) admitNextAfter(job)
     if (job.parent) maybeWake(job.parent)
     const next = { completed: job.given.onComplete, dead: job.given.onDead, cancelled: undefined }[state]
     if (!next) return
     const payload = { payload: next.payload ?? null, parent: { id: job.id, state, attempt: job.attempt, ...outcome } }
     add(job.queue, { ...next, payload, tags: [...next.tags ?? [], `parent:${job.id}`] })
-  }
-
-  function admitNextAfter(ended: StoredJob): void {
-    let next = sequences.firstOf(ended)
-    for (; next && isTooLate(next); next = sequences.firstOf(ended)) cancel(next, 'expired')
-    if (!next) return
-    next.isBehind = false
-    waitUntilDue(next, Math.max(next.runAt, now()))
   }
 
   function cancel(job: StoredJob, reason?: StoredJob['cancelReason']): void {
@@ -278,6 +267,8 @@ export function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
 
   function heldWith(token: string, id: string): StoredJob {
     const job = known(id)
+    const isCancelled = job.state === 'cancelled' && job.token === token
+    if (isCancelled) throw new Refusal(409, 'job_cancelled', 'The job has been cancelled.')
     if (job.state !== 'leased' || job.token !== token) throw new Refusal(409, 'lease_lost', 'The lease has ended.')
     return job
   }
@@ -285,6 +276,7 @@ export function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
   /** A route for the worker that holds a job's lease. `outcome` is noted for the attempt. */
   const forHolder = (outcome: string, change: (job: StoredJob, report: any) => void) => ({ body }: Asked, id: string): Answer => {
     const report = JSON.parse(body)
+    if (outcome !== 'running') sequences.shortenHold(known(id), report.token)
     const job = heldWith(report.token, id)
     Object.assign(job.attempts.at(-1)!, { outcome }, report.error && { error: report.error })
     change(job, report)
@@ -318,7 +310,9 @@ export function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
   /** Returns how many of its descendants it has cancelled. */
   function cancelWithChildren(job: StoredJob, query: URLSearchParams): number {
     const unfinished = query.get('children') === 'false' ? [] : descendantsOf(job).filter(isUnfinished)
-    if (isUnfinished(job)) cancel(job)
+    if (query.has('force')) sequences.endHoldsOf(job)
+    else sequences.maybeHold(job)
+    if (isCancellable(job)) cancel(job)
     for (const descendant of unfinished) cancel(descendant)
     return unfinished.length
   }
@@ -354,6 +348,7 @@ export function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
 
     'POST /v1/jobs/*/fail': forHolder('failed', (job, { error, retry, retryIn, retryAfter = 0 }) => {
       if (retry === false || job.attempt >= attemptsMaxOf(job)) return end(job, 'dead', { error })
+      if (!job.steps.list().length && sequences.isOutdated(job)) return cancel(job, 'replaced')
       const pause = Math.max(pauseAfter(job.attempt, job.given), inMilliseconds(retryAfter, 'retryAfter'))
       putBackOrExpire(job, retryIn ? inMilliseconds(retryIn, 'retryIn') : pause)
     }),
@@ -444,8 +439,8 @@ export function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
 
     'POST /v1/jobs/cancel'({ query }) {
       const tagged = matching(query)
-      const count = tagged.filter(isUnfinished).length
-      for (const job of tagged) cancelWithChildren(job, query)
+      const count = tagged.filter(isCancellable).length
+      for (const job of tagged.reverse()) cancelWithChildren(job, query)
       return answerWith(200, { jobs: count, next: null, parents: [] })
     },
 
@@ -461,6 +456,7 @@ export function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
       if (isReleased(job)) job.steps.endOpenWaits()
       if (job.state !== 'waiting') {
         job.attempt = 0
+        job.token = undefined
         job.result = undefined
       }
       job.startBy = undefined
@@ -470,22 +466,20 @@ export function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
       if (stateOf(job) !== 'ready') putBack(job, 0)
       return answerWith(200)
     },
+  }
 
-    'PUT /v1/queues/*/schedules/*'({ body }, queue, id) {
-      const { cron, timeZone = 'UTC', job, ...own } = JSON.parse(body)
-      checkSchedule(job, own, now())
-      const { type, payload, options } = shownParts(job)
-      schedules.set(keyIn(queue, id), { id, cron, timeZone, type, payload, queue, options: { ...options, ...own } })
-      return answerWith(200)
-    },
-
-    'DELETE /v1/queues/*/schedules/*': (_, queue, id) => answerWith(schedules.delete(keyIn(queue, id)) ? 204 : 404),
+  /** A hold may have ended before a request, and the request may open a sequence. */
+  function withAdmission<Result>(act: () => Result): Result {
+    sequences.admit()
+    const result = act()
+    sequences.admit()
+    return result
   }
 
   return {
-    routes,
-    waiting: () => [...jobs.values()].filter(job => job.state === 'waiting').map(shownJob),
-    schedules: () => [...schedules.values()],
+    routes: Object.fromEntries(Object.entries(routes).map(
+      ([pattern, route]) => [pattern, (...request) => withAdmission(() => route(...request))])),
+    waiting: () => withAdmission(() => [...jobs.values()].filter(job => job.state === 'waiting').map(shownJob)),
     leaseNext(types) {
       const job = nextDue(types)
       return job && { leased: lease(job), shown: shownJob(job), isDead: () => job.state === 'dead' }

@@ -1,5 +1,6 @@
 import type { TimeSpan } from './api-time.js'
-import { isOutdated, isUnfinished, keyIn, replaceKeyOf, sequenceOf, type StoredJob } from './imitated-job.js'
+import { isBlocking, isOneAtATime, isReleased, isUnfinished, keyIn, replaceKeyOf } from './imitated-job.js'
+import { sequenceOf, yieldsToNewer, type StoredJob } from './imitated-job.js'
 import type { NewJob } from './imitated-options.js'
 import { Refusal } from './imitation.js'
 import { isJobName } from './jobs.js'
@@ -51,7 +52,8 @@ export class ImitatedKeys {
 
   /** Whether a newer job does this one's work, so that only a forced retry may run it. */
   isTakenOver(job: StoredJob): boolean {
-    if (isUnfinished(job)) return isOutdated(job)
+    if (isUnfinished(job)) return yieldsToNewer(job)
+    if (isBlocking(job)) return false
     return Boolean(job.isSuperseded) || (this.uniqueHolder(job.queue, job.given) ?? job) !== job
   }
 
@@ -69,7 +71,7 @@ export class ImitatedKeys {
   }
 
   noteEnd(job: StoredJob): void {
-    if (job.given.unique?.until !== 'window') this.freeUniqueKey(job)
+    if (job.given.unique?.until !== 'window' && !isBlocking(job)) this.freeUniqueKey(job)
     const key = replaceKeyOf(job.queue, job.given)
     if (key && job.state === 'completed' && this.replaceKeys.get(key) === job) this.replaceKeys.delete(key)
   }
@@ -96,53 +98,177 @@ export class ImitatedKeys {
 }
 
 // ---- The sequences of the imitated node (docs/sequences.md) ----
+//
+// The jobs of one `debounce` or `replace` key form an implicit sequence. As on a node, a change only marks its sequence
+// as touched, and `admit` is the one place that lets a job in.
+
+/** Milliseconds from a cancellation to the end of its hold. A lease never expires here, so it sets no earlier end. */
+const holdTime = { min: 2000, max: 600_000 }
+
+/** Keeps a sequence shut after its first job was cancelled. */
+interface Hold {
+  id: string
+  token: string | undefined
+  since: number
+  until: number
+}
+
+/** What the sequences need from the store of jobs. */
+interface SequenceHost {
+  now(): number
+  isTooLate(job: StoredJob): boolean
+  cancel(job: StoredJob, reason: StoredJob['cancelReason']): void
+  /** Its `isBehind` has changed. */
+  noteChange(job: StoredJob): void
+}
+
+/** No sequence has the empty key, so a job without one finds no line. */
+const lineNameOf = (job: StoredJob): string =>
+  replaceKeyOf(job.queue, job.given) ?? keyIn(job.queue, sequenceOf(job)?.key ?? '')
+
+/** The order of an implicit sequence: the job that has been let in, and then the oldest. */
+const byAdmissionAndId = (a: StoredJob, b: StoredJob): number =>
+  Number(a.isBehind) - Number(b.isBehind) || (a.id < b.id ? -1 : 1)
 
 export class ImitatedSequences {
+  private readonly host: SequenceHost
   /** The unfinished jobs of each sequence in order, after a dead one that blocks them. No set is empty. */
   private readonly lines = new Map<string, Set<StoredJob>>()
+  /** By the name of their line. No list is empty. */
+  private readonly holds = new Map<string, Hold[]>()
+  /** No hold ends before this time. */
+  private nextHoldEnd = Infinity
+  private readonly touched = new Set<string>()
+
+  constructor(host: SequenceHost) {
+    this.host = host
+  }
 
   list(queue: string, key: string): StoredJob[] {
     return [...this.lines.get(keyIn(queue, key)) ?? []]
   }
 
-  /** The first job of this job's sequence. */
-  firstOf(job: StoredJob): StoredJob | undefined {
-    const [first] = this.lines.get(this.nameOf(job)) ?? []
-    return first
-  }
-
   /** What lists and details show. */
   standingOf(job: StoredJob): object {
-    return { sequence: sequenceOf(job), behind: job.isBehind ? this.firstOf(job)!.id : undefined }
+    const name = lineNameOf(job)
+    const [first] = this.holds.get(name) ?? this.lines.get(name) ?? []
+    return { sequence: sequenceOf(job), behind: job.isBehind ? first!.id : undefined }
   }
 
-  /** Whether its sequence has gone on without it. */
+  /** Whether its sequence has gone on without it. That never applies to an implicit one. */
   isOvertaken(job: StoredJob): boolean {
-    return Boolean(job.given.sequence) && !this.lines.get(this.nameOf(job))?.has(job)
+    return Boolean(job.given.sequence) && !this.lines.get(lineNameOf(job))?.has(job)
   }
 
-  /** Puts a new or retried job at the end, unless it still has its place. */
+  /** Whether a newer job with its `debounce` or `replace` key is in line. */
+  isOutdated(job: StoredJob): boolean {
+    return isOneAtATime(job) && [...this.lines.get(lineNameOf(job)) ?? []].some(other => other.id > job.id)
+  }
+
+  /** Puts a new or retried job in line, unless it still has its place. */
   maybeJoin(job: StoredJob): void {
-    if (!this.isOvertaken(job)) return
-    const line = this.lines.get(this.nameOf(job)) ?? new Set()
-    job.isBehind = line.size > 0
-    this.lines.set(this.nameOf(job), line.add(job))
+    const name = lineNameOf(job)
+    const line = this.lines.get(name) ?? new Set()
+    if (line.has(job) || !job.given.sequence && !isOneAtATime(job)) return
+
+    job.isBehind = line.size > 0 || this.holds.has(name)
+    this.lines.set(name, line.add(job))
+    this.touched.add(name)
+    if (isOneAtATime(job)) this.sortLine(name)
   }
 
-  /** Returns whether the first place has become free. */
-  noteEnd(job: StoredJob): boolean {
-    const line = this.lines.get(this.nameOf(job))
-    if (!line || job.state === 'dead' && sequenceOf(job)!.onDead === 'block') return false
+  /** Call it after each change of a job's state or `runAt`. */
+  noteChange(job: StoredJob): void {
+    const name = lineNameOf(job)
+    const line = this.lines.get(name)
+    if (!line?.has(job)) return
+    this.touched.add(name)
+    if (job.state === 'waiting' || job.state === 'leased' || isBlocking(job)) return
 
-    const wasFirst = !job.isBehind
     job.isBehind = false
     line.delete(job)
-    if (!line.size) this.lines.delete(this.nameOf(job))
-    return wasFirst
+    if (!line.size) this.lines.delete(name)
   }
 
-  /** No sequence has the empty key, so a job without one finds no line. */
-  private nameOf(job: StoredJob): string {
-    return keyIn(job.queue, sequenceOf(job)?.key ?? '')
+  /** Call it before a job is cancelled by hand. One that is first in line counts even if it has not been let in. */
+  maybeHold(job: StoredJob): void {
+    const name = lineNameOf(job)
+    const [first] = this.lines.get(name) ?? []
+    if (first !== job) return
+
+    const since = this.host.now()
+    const until = since + (job.state === 'leased' ? holdTime.max : holdTime.min)
+    const holds = this.holds.get(name) ?? []
+    holds.push({ id: job.id, token: job.token, since, until })
+    this.holds.set(name, holds)
+    this.nextHoldEnd = Math.min(this.nextHoldEnd, until)
+  }
+
+  /** The handler with this token has stopped. */
+  shortenHold(job: StoredJob, token: string): void {
+    const hold = this.holds.get(lineNameOf(job))?.find(each => each.id === job.id && each.token === token)
+    if (!hold) return
+    hold.until = hold.since + holdTime.min
+    this.nextHoldEnd = Math.min(this.nextHoldEnd, hold.until)
+  }
+
+  endHoldsOf(job: StoredJob): void {
+    this.keepHolds(lineNameOf(job), hold => hold.id !== job.id)
+  }
+
+  /** Ends the holds that are due, and lets in the first job of each touched sequence. */
+  admit(): void {
+    this.endDueHolds()
+    // The loop also visits the names that it adds again.
+    for (const name of this.touched) {
+      this.touched.delete(name)
+      const [first, second] = this.lines.get(name) ?? []
+      if (first?.isBehind) this.maybeLetIn(first, name)
+      else if (first && second && isOneAtATime(first)) this.reviewFirst(first, second)
+    }
+  }
+
+  private endDueHolds(): void {
+    const now = this.host.now()
+    if (now < this.nextHoldEnd) return
+    for (const name of this.holds.keys()) this.keepHolds(name, hold => hold.until > now)
+    this.nextHoldEnd = [...this.holds.values()].flat().reduce((end, hold) => Math.min(end, hold.until), Infinity)
+  }
+
+  private keepHolds(name: string, isKept: (hold: Hold) => boolean): void {
+    const kept = this.holds.get(name)?.filter(isKept) ?? []
+    if (kept.length) this.holds.set(name, kept)
+    else if (this.holds.delete(name)) this.touched.add(name)
+  }
+
+  /** The job keeps its `runAt`, and so the place of its enqueue or of its delay's end. */
+  private maybeLetIn(job: StoredJob, name: string): void {
+    if (this.holds.has(name)) return
+    if (this.host.isTooLate(job)) return this.host.cancel(job, 'expired')
+    job.isBehind = false
+    this.host.noteChange(job)
+  }
+
+  /** The first job of an implicit sequence gives way to an older one until it starts, and may be replaced later. */
+  private reviewFirst(first: StoredJob, second: StoredJob): void {
+    if (first.token) {
+      if (this.isOutdated(first) && this.isReplaceable(first)) this.host.cancel(first, 'replaced')
+    } else if (second.id < first.id) {
+      first.isBehind = true
+      this.sortLine(lineNameOf(first))
+      this.host.noteChange(first)
+    }
+  }
+
+  /** A job with steps runs to its end, unless it sleeps or waits for a notification, which may take days. */
+  private isReplaceable(job: StoredJob): boolean {
+    if (job.state !== 'waiting' || job.runAt <= this.host.now()) return false
+    const steps = job.steps.list()
+    const waits = steps.filter(step => step.state === 'waiting')
+    return !steps.length || isReleased(job) && waits.length > 0 && !waits.some(wait => wait.children)
+  }
+
+  private sortLine(name: string): void {
+    this.lines.set(name, new Set([...this.lines.get(name)!].sort(byAdmissionAndId)))
   }
 }

@@ -1,4 +1,4 @@
-import { isInLine, isOneAtATime, keyIn, priorityOf, replaceKeyOf, turnOf, type StoredJob } from './imitated-job.js'
+import { isInLine, keyIn, priorityOf, turnOf, type StoredJob } from './imitated-job.js'
 import type { NewJob } from './imitated-options.js'
 import { ImitatedTurns } from './imitated-turns.js'
 import { notImitated } from './imitation.js'
@@ -6,26 +6,21 @@ import { inMilliseconds } from './time.js'
 
 // ---- The limit keys of the imitated node (docs/queues.md) ----
 //
-// Only the hidden limits of `debounce` and `replace` hold a job back here, but all keys take turns as on a node. There,
-// a job's turn is the moment at which it was both due and within its key's concurrency. So it is enough to remember
-// when each of a key's slots became free.
+// No limit holds a job back here, but the keys take turns as on a node. There, a job's turn is the moment at which it
+// was both due and within its key's concurrency. So it is enough to remember when each of a key's slots became free.
 
 /** A time, and a number that orders the changes within one millisecond. */
 type Moment = [time: number, change: number]
 
 const byMoment = (a: Moment, b: Moment): number => a[0] - b[0] || a[1] - b[1]
 
-/** The job's own limit or its hidden one, with a key that is distinct across queues. */
-function limitOf(job: StoredJob): NewJob['limit'] {
-  const { queue, given } = job
-  if (isOneAtATime(job)) return { key: replaceKeyOf(queue, given)!, concurrency: 1 }
+/** The job's limit, with a key that is distinct across queues. */
+function limitOf({ queue, given }: StoredJob): NewJob['limit'] {
   return given.limit && { ...given.limit, key: keyIn(queue, given.limit.key) }
 }
 
 interface LimitKey {
   running: Set<StoredJob>
-  /** Due jobs that were taken out of the turns until the running one stops. */
-  parked: Set<StoredJob>
   /** When its jobs have started, within the period of its rate. */
   starts: number[]
   /** When the slots that have been used and are now free became so, oldest first. */
@@ -34,50 +29,33 @@ interface LimitKey {
 
 export class ImitatedLimits {
   private readonly now: () => number
-  /** Those of all waiting jobs. */
-  private readonly turns: ImitatedTurns
   private readonly keys = new Map<string, LimitKey>()
   /** The waiting jobs with a key, in one line for each key. */
   private readonly lines = new ImitatedTurns()
   private readonly waiting = new Map<string, { job: StoredJob; due: Moment; wasPassed: boolean }>()
   private changeCount = 0
 
-  constructor(now: () => number, turns: ImitatedTurns) {
+  constructor(now: () => number) {
     this.now = now
-    this.turns = turns
   }
 
   /** Call it after each change of a job's state, options or `runAt`. */
   noteChange(job: StoredJob): void {
+    // A replacement may have taken its limit away.
+    this.waiting.delete(job.id)
+    this.lines.remove(job.id)
     const limit = limitOf(job)
     if (!limit) return
+
     const key = this.keyOf(job)
     const change = ++this.changeCount
     const hasStopped = job.state !== 'leased' && key.running.delete(job)
     if (hasStopped && limit.concurrency) key.freed.push([this.now(), change])
-    if (hasStopped) this.unpark(key)
 
     if (isInLine(job)) {
       this.waiting.set(job.id, { job, due: [job.runAt, change], wasPassed: false })
       this.lines.put({ ...turnOf(job), queue: limit.key })
-    } else {
-      this.waiting.delete(job.id)
-      this.lines.remove(job.id)
     }
-  }
-
-  /** Whether a due job has to wait for another one with its hidden limit. */
-  isHeld(job: StoredJob): boolean {
-    if (!isOneAtATime(job)) return false
-    return !this.hasRoomFor(job) || this.lines.next(this.now(), [job.given.type], limitOf(job)!.key) !== job.id
-  }
-
-  /** Takes a due job out of the turns while another one with its hidden limit runs. */
-  maybePark(job: StoredJob): boolean {
-    if (!isOneAtATime(job) || this.hasRoomFor(job)) return false
-    this.keyOf(job).parked.add(job)
-    this.turns.remove(job.id)
-    return true
   }
 
   /** Counts a job that starts. Throws if its `limit` would hold it back. */
@@ -102,11 +80,6 @@ export class ImitatedLimits {
       .reduce((best, job) => byMoment(this.turnMomentOf(job), this.turnMomentOf(best)) < 0 ? job : best, head)
     waiting.wasPassed = first !== head
     return waiting.wasPassed ? first : undefined
-  }
-
-  private unpark({ parked }: LimitKey): void {
-    for (const job of parked) if (job.state === 'waiting') this.turns.put(turnOf(job))
-    parked.clear()
   }
 
   private turnMomentOf(job: StoredJob): Moment {
@@ -134,7 +107,7 @@ export class ImitatedLimits {
 
   private keyOf(job: StoredJob): LimitKey {
     const name = limitOf(job)!.key
-    if (!this.keys.has(name)) this.keys.set(name, { running: new Set(), parked: new Set(), starts: [], freed: [] })
+    if (!this.keys.has(name)) this.keys.set(name, { running: new Set(), starts: [], freed: [] })
     return this.keys.get(name)!
   }
 }

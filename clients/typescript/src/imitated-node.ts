@@ -1,8 +1,11 @@
+import type { TestSchedule } from './api-testing.js'
 import { ownBreaker } from './breakers.js'
 import { isCallerError } from './failures.js'
 import { imitatedCache } from './imitated-cache.js'
 import { imitatedChannels, type ImitatedChannels } from './imitated-channels.js'
+import { keyIn, shownParts } from './imitated-job.js'
 import { imitatedJobs, type ImitatedJobs } from './imitated-jobs.js'
+import { checkSchedule } from './imitated-options.js'
 import { answerWith, notImitated, Refusal, type Routes, type TestClock } from './imitation.js'
 import type { StandIn } from './platform.js'
 
@@ -16,6 +19,7 @@ const imitatedWaitsMax = 10_000
 
 export interface ImitatedNode extends Pick<StandIn, 'answer' | 'now'> {
   jobs: ImitatedJobs
+  schedules: { list(): TestSchedule[] }
   channels: ImitatedChannels
   advance(milliseconds: number): void
   /** Opens a breaker until further notice, or closes it and forgets its calls. */
@@ -97,18 +101,49 @@ function imitatedBreakers({ now }: TestClock): Pick<ImitatedNode, 'setBreaker'> 
   }
 }
 
+/** They are recorded, but never tick (docs/schedules.md). */
+function imitatedSchedules({ now }: TestClock): ImitatedNode['schedules'] & { routes: Routes } {
+  const schedules = new Map<string, TestSchedule>()
+
+  /** A schedule that was only meant to move would fire in both queues. */
+  function checkIsNotDoubled(id: string, type: string): void {
+    const other = [...schedules.values()].find(each => each.id === id && each.type === type)
+    if (!other) return
+    const detail = `The queue '${other.queue}' has a schedule with this id and job type. `
+      + 'Delete that one, or keep both with alsoInOtherQueues.'
+    throw new Refusal(409, 'conflict', detail, { queue: other.queue })
+  }
+
+  const routes: Routes = {
+    'PUT /v1/queues/*/schedules/*'({ body, query }, queue, id) {
+      const { cron, timeZone = 'UTC', job, ...own } = JSON.parse(body)
+      checkSchedule(job, own, now())
+      if (!schedules.has(keyIn(queue, id)) && !query.has('alsoInOtherQueues')) checkIsNotDoubled(id, job.type)
+
+      const { type, payload, options } = shownParts(job)
+      schedules.set(keyIn(queue, id), { id, cron, timeZone, type, payload, queue, options: { ...options, ...own } })
+      return answerWith(200)
+    },
+
+    'DELETE /v1/queues/*/schedules/*': (_, queue, id) => answerWith(schedules.delete(keyIn(queue, id)) ? 204 : 404),
+  }
+
+  return { routes, list: () => [...schedules.values()] }
+}
+
 export function imitatedNode(): ImitatedNode {
   const time = testClock()
   const jobs = imitatedJobs(time)
+  const schedules = imitatedSchedules(time)
   const channels = imitatedChannels(time)
   const breakers = imitatedBreakers(time)
   const routes = Object.entries<Routes[string]>({
-    ...imitatedCache(time), ...jobs.routes, ...channels.routes, ...breakers.routes,
+    ...imitatedCache(time), ...jobs.routes, ...schedules.routes, ...channels.routes, ...breakers.routes,
     'POST /v1/metrics/events': () => answerWith(202),
   }).map(([pattern, route]) => ({ pattern: new RegExp(`^${pattern.replace(/\*/g, '([^/]*)')}$`), route }))
 
   return {
-    jobs, channels, now: time.now, advance: time.advance, end: time.end, setBreaker: breakers.setBreaker,
+    jobs, schedules, channels, now: time.now, advance: time.advance, end: time.end, setBreaker: breakers.setBreaker,
 
     async answer(method, target, { body = '', headers = {}, signal }) {
       const [path, search = ''] = target.split('?')

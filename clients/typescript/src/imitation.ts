@@ -31,9 +31,9 @@ export const answerWith = (status: number, content: object = {}, headers: Record
 export class Refusal extends Error {
   answer: Answer
 
-  constructor(status: number, code: string, detail: string) {
+  constructor(status: number, code: string, detail: string, members: object = {}) {
     super(detail)
-    this.answer = answerWith(status, { code, detail })
+    this.answer = answerWith(status, { code, detail, ...members })
   }
 }
 

@@ -1,4 +1,4 @@
-import type { EnqueueOptions, JobDetails, JobToEnqueue, RetryOptions } from './api-jobs.js'
+import type { CancelOptions, EnqueueOptions, JobDetails, JobToEnqueue, RetryOptions } from './api-jobs.js'
 import type { JobFilter, ListedJob } from './api-lists.js'
 import type { TimeSpan } from './api-time.js'
 import { TribeError } from './api.js'
@@ -160,6 +160,12 @@ const enqueuedOf = ({ id, duplicate }: Enqueued): Enqueued => ({ id, duplicate: 
 
 const isDue = ({ state }: JobDetails): boolean => state === 'ready' || state === 'held'
 
+/** Leaves out what is undefined, because older nodes refuse a parameter that they do not know. */
+function queryOf(flags: Record<string, boolean | undefined>): string {
+  const given = Object.entries(flags).filter(([, value]) => value !== undefined)
+  return given.length ? `?${given.map(([name, value]) => `${name}=${Boolean(value)}`).join('&')}` : ''
+}
+
 /** For a call that takes an id first: `ids.map(cancelJob)` passes an index in place of the options. */
 function optionsOf<Given extends object>(call: string, options: Given | undefined, known: string): Partial<Given> {
   if (typeof options === 'number' || options == null) return {}
@@ -293,10 +299,10 @@ export function jobsOver({ warn, standIn }: Connection, { insist, askQueue, hasO
     throw new TribeError('listJobs would miss some jobs, because their partition does not answer', 503, 'no_quorum')
   }
 
-  async function cancelFamily(id: string): Promise<boolean> {
+  async function cancelFamily(id: string, force?: true): Promise<boolean> {
     let failingSince: number | undefined
     const isLasting = (): boolean => clock() > (failingSince ??= clock()) + familyRepeatTime
-    const path = `/v1/jobs/${segment(id)}/cancel?children=true`
+    const path = `/v1/jobs/${segment(id)}/cancel${queryOf({ children: true, force })}`
     const job = await insist(path, {}, Infinity, { wait: familyCancelTime, isLasting }).catch(error => {
       if (error?.status === 404) return null
       throw error
@@ -305,9 +311,9 @@ export function jobsOver({ warn, standIn }: Connection, { insist, askQueue, hasO
   }
 
   /** Only a job with children gets the long time limit, or a silent node would hold up every call for minutes. */
-  async function cancel(id: string, withChildren: boolean): Promise<boolean> {
-    if (withChildren && (await findJob(id))?.children) return cancelFamily(id)
-    return await askAbout(id, withChildren ? '/cancel' : '/cancel?children=false', {}) !== null
+  async function cancel(id: string, withChildren: boolean, force?: true): Promise<boolean> {
+    if (withChildren && (await findJob(id))?.children) return cancelFamily(id, force)
+    return await askAbout(id, `/cancel${queryOf({ children: withChildren ? undefined : false, force })}`, {}) !== null
   }
 
   /** For a job that has changed during a retry: whether it has run, or is going to. */
@@ -378,11 +384,12 @@ export function jobsOver({ warn, standIn }: Connection, { insist, askQueue, hasO
     },
 
     async schedule(id: string, cron: string, type: string, payload?: unknown, options: ScheduleOptions = {}) {
-      const { queue, timeZone, misfire, overlap, ...rest } = options
+      const { queue, timeZone, misfire, overlap, alsoInOtherQueues, ...rest } = options
       checkKeys('schedule', [id])
       refuseSequence('The job of a schedule', rest)
       const content = { cron, timeZone, misfire, overlap, job: jobOf(type, payload, rest, warn) }
-      const { next } = await insist(schedulePath(id, queue), content, clock() + restartTime, { method: 'PUT' })
+      const path = schedulePath(id, queue) + queryOf({ alsoInOtherQueues: alsoInOtherQueues || undefined })
+      const { next } = await insist(path, content, clock() + restartTime, { method: 'PUT' })
       return standIn() ? { get next(): string[] { throw notImitated('the ticks of a schedule') } } : { next }
     },
 
@@ -421,8 +428,9 @@ export function jobsOver({ warn, standIn }: Connection, { insist, askQueue, hasO
       }
     },
 
-    async cancelJob(id: string, options?: { children?: boolean }): Promise<boolean> {
-      return cancel(id, optionsOf('cancelJob', options, 'children').children ?? true)
+    async cancelJob(id: string, options?: CancelOptions): Promise<boolean> {
+      const { children, force } = optionsOf('cancelJob', options, 'children force')
+      return cancel(id, children ?? true, force || undefined)
     },
 
     async cancelJobs(jobs: Tagged & { children?: boolean }): Promise<number> {

@@ -143,3 +143,28 @@ test('cancelJobs refuses a filter that it does not know', async () => {
     await assert.rejects(connect().cancelJobs(filter), { code: 'invalid_option' })
   }
 })
+
+test('onDead, overlap and alsoInOtherQueues are sent only when they are given', async () => {
+  const node = stubNode(() => ({}))
+  const { enqueue, schedule } = connect(node)
+  const sequences = ['s', { key: 's' }, { key: 's', onDead: 'continue' }]
+  for (const sequence of sequences) await enqueue('a', 1, { sequence })
+  assert.deepEqual(node.requests.splice(0).map(({ body }) => body.sequence), sequences)
+
+  for (const flag of [undefined, false, true]) {
+    await schedule('id', '0 3 * * *', 'a', 1, { overlap: flag, alsoInOtherQueues: flag })
+  }
+  assert.deepEqual(node.requests.map(({ body, query }) => [body.overlap, query]),
+    [[undefined, {}], [false, {}], [true, { alsoInOtherQueues: 'true' }]])
+})
+
+test('cancelJob sends force only when it is true, also for a family', async () => {
+  const node = stubNode(({ path }) => ({ body: path.includes('parent') ? { children: {} } : {} }))
+  const { cancelJob } = connect(node)
+  for (const options of [{}, { force: false }, { force: true }, { force: true, children: false }]) {
+    await cancelJob('1', options)
+  }
+  await cancelJob('parent', { force: true })
+  assert.deepEqual(node.requests.filter(({ method }) => method === 'POST').map(({ query }) => query),
+    [{}, {}, { force: 'true' }, { children: 'false', force: 'true' }, { children: 'true', force: 'true' }])
+})

@@ -139,3 +139,18 @@ test("a renewal that meets the job's own wait does not abort its signal", async 
   })
   assert.equal(signal.aborted, false)
 })
+
+test('a cancelled job is renewed until its handler stops, and is then reported without a warning', async test => {
+  const [said, stopped, signals] = [warnings(test), gate(), []]
+  const timers = test.mock.method(globalThis, 'setInterval', () => 0).mock
+  const node = queueOf(1, () => ({ status: 409, body: { code: 'job_cancelled' } }))
+  const counts = work(connect(node), 1, (_, { signal }) => signals.push(signal) && stopped)
+  while (!signals.length) await turn()
+  for (let beats = 1; beats <= 3; beats++) {
+    timers.calls[0].arguments[0]()
+    while (reportsTo(node).length < beats || !signals[0].aborted) await turn()
+  }
+  stopped.open()
+  await counts
+  assert.deepEqual([reportsTo(node), said()], [['0/extend', '0/extend', '0/extend', '0/fail'], ''])
+})
