@@ -1,9 +1,13 @@
 """The dashboard says which job holds a sequence up, and what lets the sequence go on."""
+import json
+from concurrent.futures import ThreadPoolExecutor
+
 import dashboard
 import pytest
 from browser import Page
 from dashboard import assert_tables_fit, click, judge, show
 from dashboard_jobs import confirm, open_page, rows, texts, wait_for_text
+from expectations import post_json
 from http_client import Connection
 from job_client import enqueue, lease, look, new_queue, settle, state
 from servers import Tribe
@@ -74,7 +78,7 @@ def test_the_alert_leads_to_the_dead_job_that_blocks_a_sequence(browser, node, c
     judge(page, "queue-sequences")
 
     follow(page, ".sequences .name")
-    wait_for_text(page, "This job blocks its sequence. Retry or delete it to let the rest go on.")
+    wait_for_text(page, "This job blocks its sequence. Retry or cancel it to let the rest go on.")
     click(page, "Retry")
     wait_for_text(page, "paid will run again.", ".news")
     assert look(client, second)["behind"] == first
@@ -83,7 +87,7 @@ def test_the_alert_leads_to_the_dead_job_that_blocks_a_sequence(browser, node, c
 
 def test_only_its_own_page_retries_a_job_whose_sequence_has_gone_on(browser, node, client):
     queue = new_queue()
-    overtaken = enqueue(client, queue, "paid", sequence=KEY)
+    overtaken = enqueue(client, queue, "paid", sequence={"key": KEY, "onDead": "continue"})
     fail_next(client, queue, retry=False)
     enqueue(client, queue)
     fail_next(client, queue, retry=False)
@@ -104,3 +108,88 @@ def test_only_its_own_page_retries_a_job_whose_sequence_has_gone_on(browser, nod
     click(page, "Run anyway")
     wait_for_text(page, "Waits behind shipped, which is ready")
     assert look(client, overtaken)["behind"] == later
+
+
+def change_all_listed(page: Page, button: str) -> list[str]:
+    """Ticks all rows and confirms. Returns the ids of the jobs in the order of the page's requests."""
+    page.evaluate("""{
+        const send = fetch
+        window.changed = []
+        window.fetch = (path, options) => {
+            changed.push(...(/([0-9a-f]{16})\\/(?:cancel|retry)/.exec(path)?.slice(1) ?? []))
+            return send(path, options)
+        }
+    }""")
+    follow(page, "[aria-label='Select all on this page']")
+    confirm(page, button)
+    page.wait("document.querySelector('.news p')", "the outcome shows")
+    return page.evaluate("changed")
+
+
+@pytest.mark.parametrize("failure", [{"retryIn": "1h"}, {"retry": False}], ids=["retrying", "dead"])
+def test_cancelling_a_stuck_sequence_runs_none_of_its_jobs(browser, node, client, failure):
+    queue = new_queue()
+    jobs = [enqueue(client, queue, "refund", sequence="order:7") for _ in range(20)]
+    fail_next(client, queue, **failure)
+    page = open_page(browser, node.port, f"jobs?queue={queue}&sequence=order:7")
+
+    with Connection(node.port) as worker, ThreadPoolExecutor(1) as pool:
+        leased = pool.submit(lambda: lease(worker, queue, wait="20s"))
+        assert change_all_listed(page, "Cancel 20 jobs") == jobs[::-1]
+        wait_for_text(page, "20 jobs cancelled.", ".news")
+        later = enqueue(client, queue)
+        assert [job["id"] for job in leased.result()] == [later]
+
+
+def test_the_jobs_of_a_sequence_are_retried_in_the_order_of_their_ids(browser, node, client):
+    queue = new_queue()
+    jobs = [enqueue(client, queue, sequence=KEY) for _ in range(12)]
+    for _ in jobs:
+        settle(client, lease(client, queue)[0])
+
+    page = open_page(browser, node.port, f"jobs?queue={queue}")
+    assert change_all_listed(page, "Retry 12 jobs") == jobs
+    for expected in jobs:
+        [job] = lease(client, queue)
+        assert job["id"] == expected
+        settle(client, job)
+
+
+def test_a_blocking_job_is_cancelled_from_its_page(browser, node, client):
+    queue = new_queue()
+    first, second = [enqueue(client, queue, name, sequence=KEY) for name in ("paid", "sent")]
+    fail_next(client, queue, retry=False)
+
+    page = open_page(browser, node.port, f"jobs/{first}")
+    click(page, "Cancel")
+    wait_for_text(page, "paid was cancelled.", ".news")
+    assert [job["id"] for job in lease(client, queue, wait="10s")] == [second]
+
+
+@pytest.mark.parametrize("gate", ["replace", "sequence"])
+def test_a_job_names_the_running_or_cancelled_job_that_it_waits_for(browser, node, client, gate):
+    queue = new_queue()
+    first = enqueue(client, queue, "index", **{gate: KEY})
+    lease(client, queue, lease="5m")
+    second = enqueue(client, queue, "index", **{gate: KEY})
+
+    page = open_page(browser, node.port, f"jobs/{second}")
+    wait_for_text(page, "Waits behind index, which is leased")
+    post_json(client, f"/v1/jobs/{first}/cancel", {})
+    wait_for_text(page, "Waits behind index, which is cancelled but may still run")
+    follow(page, ".job .sequence a")
+    wait_for_text(page, f"Id{first}")
+    assert page.errors == []
+
+
+def test_a_schedule_shows_its_joined_ticks_and_a_gate_beside_its_limit(browser, node, client):
+    queue = new_queue()
+    job = {"type": "payout", "limit": {"key": "bank", "concurrency": 5}}
+    schedule = json.dumps({"cron": "@every 1s", "overlap": False, "job": job}).encode()
+    assert client.request("PUT", f"/v1/queues/{queue}/schedules/payouts", body=schedule).status == 200
+    assert lease(client, queue, wait="10s", lease="5m")
+
+    page = open_page(browser, node.port, "jobs?tab=schedules")
+    wait_for_text(page, "joined a waiting job")
+    wait_for_text(page, "payoutone at a time, limited by bank", "tbody")
+    assert_tables_fit(page)

@@ -23,6 +23,7 @@ export const jobStates = {
 export const isOver = (name) => ['completed', 'dead', 'cancelled'].includes(name)
 export const isDelayed = (name) => name === 'scheduled' || name === 'retrying'
 export const canRetry = (name) => isOver(name) || isDelayed(name)
+export const canCancel = (job) => !isOver(job.state) || isBlocking(job)
 
 /** A job's state. If Tribe itself has cancelled the job, it says why. */
 export function stateOfJob({ state: name, expired, replaced }) {
@@ -53,7 +54,7 @@ const waitWarning = 'The wait will end as if its time were up.'
 export const cancelJob = ({ id }, children) => post(`/v1/jobs/${id}/cancel${query({ children })}`)
 
 /**
- * A job with its `steps`. If only those cannot be read, it has a `stepsProblem`. While it waits in a sequence, `first`
+ * A job with its `steps`. If only those cannot be read, it has a `stepsProblem`. While it waits for its turn, `first`
  * is the job that it waits behind, if that can be read.
  * @param {string} id
  * @param {?object} former The previous result. Steps can take 1 MiB, and those of a finished job stay as they are.
@@ -210,9 +211,11 @@ function actions(job, back, changed) {
   const over = isOver(found.state)
   return [
     canRetry(found.state) && offer(over ? 'Retry' : 'Run now', retry, 'main'),
-    !over && offer(found.children ? 'Cancel…' : 'Cancel', cancel, 'danger'),
+    canCancel(found) && offer(found.children ? 'Cancel…' : 'Cancel', cancel, 'danger'),
     // The counts leave out grandchildren, which may still run when all children have finished.
-    over && found.children && offer('Cancel children…', cancel, found.children.unfinished > 0 ? 'danger' : null),
+    !canCancel(found) &&
+      found.children &&
+      offer('Cancel children…', cancel, found.children.unfinished > 0 ? 'danger' : null),
     found.state === 'dead' && offer('Delete…', remove, 'danger'),
     canCopy(found) && offer('Enqueue a copy…', () => enqueueCopy(found, changed))
   ]
@@ -306,22 +309,32 @@ export const sequenceLink = (queue, sequence) => h.a({ href: `#/jobs${query({ qu
 export const lastErrorOf = ({ lastError }) =>
   [lastError?.class, lastError?.message?.trim().split('\n')[0]].filter(Boolean).join(': ')
 
-/** Reads the list, because the first job's details would bring its payload along each time. */
+/**
+ * Prefers the list, because the first job's details bring its payload along each time. But a cancelled job is not
+ * listed, and the jobs of a key or a schedule have no such list.
+ */
 async function loadFirst({ queue, sequence, behind }, signal) {
-  const path = `/v1/jobs${query({ queue, sequence: sequence.key, with: 'lastError', limit: 1 })}`
-  const list = await get(path, signal).catch(() => null)
-  return list?.items.find(({ id }) => id === behind)
+  const read = (path) => get(path, signal).catch(() => null)
+  const filter = sequence && query({ queue, sequence: sequence.key, with: 'lastError', limit: 1 })
+  const list = filter && (await read(`/v1/jobs${filter}`))
+  const listed = list?.items.find(({ id }) => id === behind)
+  if (listed) return listed
+
+  const first = await read(`/v1/jobs/${behind}`)
+  return first && { type: first.type, state: first.state, lastError: first.attempts.at(-1)?.error }
 }
 
-/** Says why a job waits in its sequence, or that it holds the sequence up. */
+/** Says why a job waits for its turn, or that it holds its sequence up. */
 function sequenceNote(job) {
   const note = (tone, ...text) => h.p({ class: `sequence ${tone}`, key: 'sequence' }, shape(tone), h.span(text))
-  if (isBlocking(job)) return note('bad', 'This job blocks its sequence. Retry or delete it to let the rest go on.')
+  if (isBlocking(job)) return note('bad', 'This job blocks its sequence. Retry or cancel it to let the rest go on.')
   if (!job.behind) return null
+  if (job.behind === job.id) return note('idle', 'Waits for its own cancelled attempt, which may still be running')
 
   const { queue, sequence, behind, first } = job
-  const link = h.a({ href: `#/jobs/${behind}${query({ queue, sequence: sequence.key })}` }, first?.type ?? behind)
+  const link = h.a({ href: `#/jobs/${behind}${query({ queue, sequence: sequence?.key })}` }, first?.type ?? behind)
   if (!first) return note('idle', 'Waits behind ', link)
+  if (first.state === 'cancelled') return note('idle', 'Waits behind ', link, ', which is cancelled but may still run')
 
   const isFailing = first.state === 'retrying' || first.state === 'dead'
   const error = isFailing && lastErrorOf(first)
@@ -353,13 +366,15 @@ function children({ id, queue, children: counts }) {
 const countOf = (count, one, several) => `${exact(count)} ${count === 1 ? one : several}`
 
 /** It is asked even if all children have finished, because they may have unfinished children of their own. */
-function cancelQuestion({ type, state: now, children: { unfinished } }) {
+function cancelQuestion(job) {
+  const { type } = job
+  const { unfinished } = job.children
   const text =
     (unfinished > 0
       ? `${type} has ${countOf(unfinished, 'unfinished child', 'unfinished children')}. `
       : `The children of ${type} have finished, but theirs may not have. `) +
     'Cancelling the children also cancels their own children, but no follow-ups. Keep this page open until it ends.'
-  if (isOver(now)) return { title: 'Cancel the children?', text, action: 'Cancel the children', tone: 'danger' }
+  if (!canCancel(job)) return { title: 'Cancel the children?', text, action: 'Cancel the children', tone: 'danger' }
 
   const options = [
     ['family', 'This job and its children'],

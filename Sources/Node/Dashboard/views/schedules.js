@@ -50,8 +50,16 @@ export async function loadSchedules(signal) {
 /** The health issue that says that pushes or schedules stand still, if there is one. */
 export const stall = () => live.now?.health.issues.find(({ rule }) => rule === 'jobs-stalled')
 
-const overlapOf = ({ overlap, job }) =>
-  overlap ? 'runs may overlap' : job.limit ? `limited by ${job.limit.key}` : 'one at a time'
+/** Until an upgrade is finished, a schedule has no `joinedTicks`, and a limit lets its runs overlap in any case. */
+const isOneAtATime = ({ overlap, job, joinedTicks }) => !overlap && (!job.limit || joinedTicks !== undefined)
+
+function overlapOf(row) {
+  const rules = [isOneAtATime(row) && 'one at a time', row.job.limit && `limited by ${row.job.limit.key}`]
+  return rules.filter(Boolean).join(', ') || 'runs may overlap'
+}
+
+const joinedOf = ({ joinedTicks }) =>
+  joinedTicks > 0 && h.small({ class: 'rules' }, `${plural(joinedTicks, 'tick')} joined a waiting job`)
 
 const columns = [
   {
@@ -65,7 +73,7 @@ const columns = [
   { name: 'Queue', class: 'more', cell: (row) => row.queue },
   { name: 'Job', class: 'more', cell: (row) => [row.job.type, h.small({ class: 'rules' }, overlapOf(row))] },
   { name: 'When', class: 'more', cell: (row) => [h.code(row.cron), ` ${row.timeZone}`] },
-  { name: 'Last', class: 'more', cell: (row) => when(row.last) },
+  { name: 'Last', class: 'more', cell: (row) => [when(row.last), joinedOf(row)] },
   { name: 'Next', cell: (row) => (row.paused ? state('idle', 'Paused') : when(row.next[0])) }
 ]
 
@@ -87,7 +95,8 @@ export function scheduleTable(schedules) {
   )
 }
 
-function actions({ id, queue, paused, overlap, job, next }, schedules) {
+function actions(row, schedules) {
+  const { id, queue, paused, job, next } = row
   const action = (label, word, text, question) => {
     const path = `/v1/queues/${segment(queue)}/schedules/${segment(id)}/${word}`
     const onclick = guarded(path, async () => {
@@ -98,7 +107,7 @@ function actions({ id, queue, paused, overlap, job, next }, schedules) {
     return button(question ? `${label}…` : label, onclick, { 'aria-label': `${label} ${id}` })
   }
   const afterwards = next[0] ? `The schedule still runs again on ${full(next[0])}.` : 'The schedule stays as it is.'
-  const turn = overlap || job.limit ? '' : ' It waits for any earlier run to end.'
+  const turn = isOneAtATime(row) ? ' It waits for any earlier run to end.' : ''
   const text = `This enqueues one extra job, ${job.type}, in ${queue}.${turn} ${afterwards}`
   return [
     action('Run now', 'run', `The job of ${id} is enqueued.`, { title: `Run ${id} now?`, text, action: 'Run now' }),

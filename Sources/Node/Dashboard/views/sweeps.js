@@ -6,6 +6,7 @@ import { exact, plural } from '../format.js'
 import { page } from '../live.js'
 import { ask, button, state, tell } from '../parts.js'
 import {
+  canCancel,
   cancelJob,
   canRetry,
   isBlocking,
@@ -34,7 +35,8 @@ const overtakenNote = 'A dead or cancelled job whose sequence has gone on is lef
 const retry = {
   name: 'Retry',
   send: retrySelected,
-  fits: canRetry,
+  fits: (row) => canRetry(row.state),
+  batchesOf: inOrderOfIds,
   warnings: (rows) => [
     rows.some((row) => row.state === 'completed') && rerunWarning,
     rows.some((row) => isDelayed(row.state)) && 'Waits between steps end as if their time were up.',
@@ -48,7 +50,8 @@ const retry = {
 const retryAll = {
   name: 'Retry',
   send: retryJob,
-  fits: (name) => canRetry(name) && name !== 'completed',
+  fits: (row) => canRetry(row.state) && row.state !== 'completed',
+  batchesOf: inOrderOfIds,
   leavesOut: (row) => row.replaced,
   warnings: (rows) => [
     `Jobs that are ${reasonsToSpare(rows)} are left alone.`,
@@ -61,11 +64,37 @@ const retryAll = {
 const cancel = {
   name: 'Cancel',
   send: cancelJob,
-  fits: (name) => !isOver(name),
+  fits: canCancel,
+  batchesOf: heldFirst,
   warnings: () => ['Unfinished children are cancelled too. Keep this page open until it ends.'],
   done: 'cancelled',
   more: 'More may match: repeat this for the rest.',
   tone: 'danger'
+}
+
+const byId = (a, b) => (a.id < b.id ? -1 : 1)
+
+const inBatches = (rows) =>
+  Array.from({ length: Math.ceil(rows.length / batchSize) }, (_, n) => rows.slice(n * batchSize, (n + 1) * batchSize))
+
+/** Requests that are sent together can overtake each other, so a batch has at most one job of each queue. */
+function inOrderOfIds(rows) {
+  const counts = new Map()
+  const rounds = []
+  for (const row of [...rows].sort(byId)) {
+    const round = counts.get(row.queue) ?? 0
+    counts.set(row.queue, round + 1)
+    rounds[round] ??= []
+    rounds[round].push(row)
+  }
+  return rounds.flatMap(inBatches)
+}
+
+/** Cancelling a job lets in those that wait for it. One that a limit holds may itself be first in a sequence. */
+function heldFirst(rows) {
+  const newestFirst = [...rows].sort(byId).reverse()
+  const phaseOf = (row) => (row.behind ? 0 : row.state === 'held' ? 1 : 2)
+  return [0, 1, 2].flatMap((phase) => inBatches(newestFirst.filter((row) => phaseOf(row) === phase)))
 }
 
 /** Forces only what the question has warned of. A row does not show that a newer job has taken its key. */
@@ -107,7 +136,7 @@ export function sweeps(rows, filter, changed) {
   if (chosen.length === 0) selection.clear()
   else {
     const offers = [retry, cancel].map((change) => {
-      const some = chosen.filter((row) => change.fits(row.state))
+      const some = chosen.filter((row) => change.fits(row))
       const jobs = plural(some.length, 'job')
       const text = withWarnings(`${jobs} of the ${chosen.length} selected.`, change, some)
       const question = { action: `${change.name} ${jobs}`, text }
@@ -115,7 +144,7 @@ export function sweeps(rows, filter, changed) {
     })
     return line(`${chosen.length} selected:`, offers)
   }
-  const fitting = filter.state ? [retryAll, cancel].filter((change) => change.fits(filter.state)) : []
+  const fitting = filter.state ? [retryAll, cancel].filter((change) => change.fits({ state: filter.state })) : []
   if (fitting.length === 0) return line('Select jobs to retry or cancel them.')
   const { type, queue, tag, parent, sequence, search } = filter
   const parts = Object.entries({
@@ -156,7 +185,7 @@ async function everyMatch(filter) {
 }
 
 /** `find` returns the `rows` to change, and `hasMore` if it stopped before the end of the list. */
-async function perform({ send, leavesOut, done, more }, find) {
+async function perform({ send, batchesOf, leavesOut, done, more }, find) {
   const spared = []
   let changed = 0
   let descendants = 0
@@ -179,8 +208,8 @@ async function perform({ send, leavesOut, done, more }, find) {
 
   try {
     const { rows, hasMore } = await find()
-    for (let start = 0; start < rows.length && !trouble; start += batchSize) {
-      await Promise.all(rows.slice(start, start + batchSize).map(change))
+    for (const batch of batchesOf(rows)) {
+      if (!trouble) await Promise.all(batch.map(change))
     }
     if (hasMore) trouble ??= more
   } catch (error) {
