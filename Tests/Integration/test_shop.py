@@ -81,7 +81,7 @@ def test_with_a_signing_key_mails_and_the_report_come_by_push():
         for number in range(5):
             shop.book(number)
         wait_until(lambda: shop.mails() == {f"{number}@{shop.domain}": 1 for number in range(5)}, "all mails", 30)
-        assert ask(re.search(r"\S+/nightly/run", shop.output())[0], method="POST")[0] == 202
+        assert ask(re.search(r"\S+/shop-report/run", shop.output())[0], method="POST")[0] == 202
         wait_until(lambda: ask(shop.mail_url)[1][-1]["subject"] == "Bookings so far: 5", "the report")
         queues = cluster.nodes[0].get("/v1/queues")["items"]
         assert {queue["name"] for queue in queues} == {"bookings", "shop-mail"}, "`default` is left to other examples"

@@ -117,7 +117,7 @@ struct ImplicitSequenceTests {
         try jobs.pass(.hours(1))
         guard case .queues(let all) = try jobs.machine.answer(.queues) else { return }
         #expect(all[0].oldestReadyAt == dueAt && all[0].oldestSequenceAt == nil)
-        #expect(try jobs.machine.answer(.sequences(queue: "q")) == .sequences(SequenceOverview(waiting: 0, oldest: [])))
+        #expect(try jobs.machine.answer(.sequences(queue: "q")) == .sequences(SequenceOverview(waiting: 1, oldest: [])))
     }
 
     // MARK: Schedules

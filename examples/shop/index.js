@@ -78,7 +78,7 @@ const mailing = isPushed
 
 The report is scheduled for every night. To get one now:
 
-    curl -X POST ${node}/v1/queues/shop-mail/schedules/nightly/run`
+    curl -X POST ${node}/v1/queues/shop-mail/schedules/shop-report/run`
   : `two cron routes run it:
 
     curl ${url}/bookings -d '{"tour": 1, "email": "ada@example.com"}'

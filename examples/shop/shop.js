@@ -189,7 +189,7 @@ export const jobs = receive({
 })
 
 export const scheduleReport = () =>
-  schedule('nightly', '0 3 * * *', 'report', null, { queue: 'shop-mail', timeZone: 'Europe/Brussels' })
+  schedule('shop-report', '0 3 * * *', 'report', null, { queue: 'shop-mail', timeZone: 'Europe/Brussels' })
 
 /** The alternative to push: for cron, every five minutes. With `withMetrics` its long runs would pass for slow pages. */
 export async function sendMail() {

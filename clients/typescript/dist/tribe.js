@@ -610,28 +610,26 @@ try{await this.settings.send(JSON.parse(t))}catch(e){if(isPassing(e))this.unsent
 )this.warnOfLoss(e);else if(!this.hasEnded)this.settings.onLeaseEnd()}}warnOfLoss(e){this.settings.warn(
 `the progress of a job is not kept: ${describe(e).message}`,"progress")}}
 const workOptions="queue concurrency lease timeout isFailure keepResult waitsForBreakers onError";const pushLease=15e3;
-const progressPatience=2e3;const pauseMax=1e4;const blockedTimeMax=5e3;const heldJobsReadMax=200;function askedPauseOf({
-word:e,error:t}){if(e!=="fail"||isDiscard(t))return{};if(isRetry(t)&&t.tribeRetry.after!==undefined)return{
-retryIn:spanText(t.tribeRetry.after)};const n=retryAfterOf(t);return n?{retryAfter:spanText(n)}:{}}function giveUpRule({
-lease:e,isWorkerEnding:t}){const n=clock()+e;return e=>clock()>=n&&(!t||t()||!isOutage(e))}const isExpected=({error:e,
+const progressPatience=2e3;const pauseMax=1e4;const blockedTimeMax=5e3;function askedPauseOf({word:e,error:t}){if(
+e!=="fail"||isDiscard(t))return{};if(isRetry(t)&&t.tribeRetry.after!==undefined)return{retryIn:spanText(
+t.tribeRetry.after)};const n=retryAfterOf(t);return n?{retryAfter:spanText(n)}:{}}function giveUpRule({lease:e,
+isWorkerEnding:t}){const n=clock()+e;return e=>clock()>=n&&(!t||t()||!isOutage(e))}const isExpected=({error:e,
 attempt:t=0},n)=>isRetry(e)&&t<n.maxAttempts;function heartbeatOf(s,r){const a=new Map;let n;function beat(){const e=r()
 for(const t of a.keys()){const n=()=>e({id:t.id,token:t.token,outcome:"extend",lease:spanText(s)});keepTrying(n,clock(
 )+s/3).catch(e=>{if(isLeaseOver(e))a.get(t)?.()})}}return(e,t)=>{if(!a.size)n=setInterval(beat,s/3);a.set(e,t);return(
 )=>{a.delete(e);if(!a.size)clearInterval(n)}}}function holdWatch(o,c,u,i){let l;async function firstJob(t){for(
 let e="";e!=null;){const n=new URLSearchParams({queue:o,...t,limit:"1",...e&&{cursor:e}});const s=await u(
-`/v1/jobs?${n}`,undefined,0);if(s.items.length)return s.items[0];e=s.next}return undefined}
-async function mayLimitHoldAny(){const e=new URLSearchParams({queue:o,state:"held",limit:`${heldJobsReadMax}`});const{
-items:t,next:n}=await u(`/v1/jobs?${e}`,undefined,0);return Boolean(n)||t.some(e=>!e.behind)}async function causeOfWait(
-{rate:e,concurrency:t,breakerState:n,counts:s}){const r=s?.held?await firstJob({type:c,state:"held"}):undefined;if(
+`/v1/jobs?${n}`,undefined,0);if(s.items.length)return s.items[0];e=s.next}return undefined}async function causeOfWait({
+rate:e,concurrency:t,breakerState:n,counts:s}){const r=s?.held?await firstJob({type:c,state:"held"}):undefined;if(
 r&&!r.behind)return"limit";const a=e||t||n==="half_open";if(a&&s?.ready&&await firstJob({type:c,state:"ready"})
 )return"limit";if(!r)return undefined;const{waiting:i}=await u(`/v1/queues/${segment(o)}/sequences`,undefined,0);if(
-s.held>i&&await mayLimitHoldAny())return"limit";return s.leased||s.ready?"sequence":undefined}
-async function blockingJob(e,t){const{ordered:n,counts:s,concurrency:r}=e;const a=n?!(s.retrying>=r):t==="sequence";if(
-!a||s.leased)return undefined;const i=await firstJob({state:"ready"});return i?.type===c?undefined:i}
-return async function isHeldBack(){const e=l;l=undefined;const t=await u(`/v1/queues/${segment(o)}`,undefined,0).catch(
-e=>{if(e.status!==404)throw e});if(!t||t.paused||t.breakerState==="open")return false;const n=await causeOfWait(t);if(!n
-)return false;const s=await blockingJob(t,n);if(!s)return true;l=e?.id===s.id?e:{id:s.id,since:clock()};
-const r=inMilliseconds(t.rate?.per??0,"rate");if(clock()-l.since<r+blockedTimeMax)return true;if(!t.ordered)return false
+s.held>i)return"limit";return s.leased||s.ready?"sequence":undefined}async function blockingJob(e,t){const{ordered:n,
+counts:s,concurrency:r}=e;const a=n?!(s.retrying>=r):t==="sequence";if(!a||s.leased)return undefined;
+const i=await firstJob({state:"ready"});return i?.type===c?undefined:i}return async function isHeldBack(){const e=l;
+l=undefined;const t=await u(`/v1/queues/${segment(o)}`,undefined,0).catch(e=>{if(e.status!==404)throw e});if(
+!t||t.paused||t.breakerState==="open")return false;const n=await causeOfWait(t);if(!n)return false;
+const s=await blockingJob(t,n);if(!s)return true;l=e?.id===s.id?e:{id:s.id,since:clock()};const r=inMilliseconds(
+t.rate?.per??0,"rate");if(clock()-l.since<r+blockedTimeMax)return true;if(!t.ordered)return false;
 const a=`they wait for job ${s.id}, and no worker takes '${s.type}'`;i(`jobs are left in the ordered queue '${o}': ${a}`
 ,`blocked ${o} ${s.type}`);return false}}function workersOver(e,{insist:T,askQueue:x},f){const{warn:S,standIn:v,
 inBackground:a}=e;const r=()=>settlerOver((e,t)=>T(e,t,0));function planOf(e,t){const n=inMilliseconds(t.lease??"30s",

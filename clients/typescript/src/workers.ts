@@ -64,8 +64,6 @@ const progressPatience = 2000
 const pauseMax = 10_000
 /** A job that blocks an idle queue for this many milliseconds probably has no worker. */
 const blockedTimeMax = 5000
-/** If a queue has more held jobs than this, `processQueue` does not read them all to learn why they wait. */
-const heldJobsReadMax = 200
 
 /** The pause of a `Retry` replaces the job's backoff. The one that a service has asked for can only lengthen it. */
 function askedPauseOf({ word, error }: Ending): { retryIn?: string; retryAfter?: string } {
@@ -133,13 +131,6 @@ function holdWatch(queue: string, type: string, insist: JobRequests['insist'], w
     return undefined
   }
 
-  /** A queue's count of parked jobs leaves out those of a key or a schedule, and one behind a cancelled job. */
-  async function mayLimitHoldAny(): Promise<boolean> {
-    const query = new URLSearchParams({ queue, state: 'held', limit: `${heldJobsReadMax}` })
-    const { items, next } = await insist(`/v1/jobs?${query}`, undefined, 0)
-    return Boolean(next) || items.some((job: JobDetails) => !job.behind)
-  }
-
   /** What jobs of this type are waiting for. */
   async function causeOfWait({ rate, concurrency, breakerState, counts }: any): Promise<WaitingFor | undefined> {
     const held = counts?.held ? await firstJob({ type, state: 'held' }) : undefined
@@ -150,7 +141,7 @@ function holdWatch(queue: string, type: string, insist: JobRequests['insist'], w
 
     // Any number of parked jobs may be listed before one that a limit holds.
     const { waiting } = await insist(`/v1/queues/${segment(queue)}/sequences`, undefined, 0)
-    if (counts.held > waiting && await mayLimitHoldAny()) return 'limit'
+    if (counts.held > waiting) return 'limit'
     return counts.leased || counts.ready ? 'sequence' : undefined
   }
 

@@ -67,7 +67,8 @@ final class SequenceTable {
         countBlocked = try database.prepare("SELECT count(*) FROM (SELECT 1 \(waiting) AND cause = 0 LIMIT ?)")
         countWaiting = try database.prepare(
             """
-            SELECT count(*) FROM (SELECT queue, key, place \(waiting) AND cause < \(Cause.implicit.rawValue)) AS first
+            SELECT count(*) + (SELECT count(*) \(waiting) AND cause = \(Cause.implicit.rawValue))
+            FROM (SELECT queue, key, place \(waiting) AND cause < \(Cause.implicit.rawValue)) AS first
             CROSS JOIN sequences AS later INDEXED BY sequences_by_place
             WHERE later.queue = first.queue AND later.key = first.key AND later.place > first.place
             """)
@@ -142,9 +143,9 @@ final class SequenceTable {
         try countBlocked.bind(queue.rawValue).bind(max).first { $0.int(0) } ?? 0
     }
 
-    /// The jobs that wait behind another.
+    /// The jobs that wait behind another, in implicit sequences too.
     func waitingCount(in queue: QueueID) throws(DatabaseFault) -> Int {
-        try countWaiting.bind(queue.rawValue).first { $0.int(0) } ?? 0
+        try countWaiting.bind(queue.rawValue).bind(queue.rawValue).first { $0.int(0) } ?? 0
     }
 
     /// Writes the rows of a range of jobs, for the comparison of copies.
