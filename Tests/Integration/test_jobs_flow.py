@@ -103,7 +103,7 @@ def test_retry_after_never_shortens_the_backoff(client, queue, asked, hours):
     ({}, {}, True), ({}, {"timeout": "2m"}, False), ({"timeout": "1m"}, {}, False)])
 def test_a_schedule_that_is_sent_back_gains_no_timeout(client, queue, given, change, is_default):
     def store(job: dict) -> dict:
-        path = f"/v1/queues/{queue}/schedules/s"
+        path = f"/v1/queues/{queue}/schedules/{queue}"
         client.request("PUT", path, body=json.dumps({"cron": "@yearly", "job": job}).encode())
         return client.request("GET", path).json()["job"]
 

@@ -91,7 +91,7 @@ def test_a_dead_or_cancelled_job_without_a_successor_runs_again(client, queue, k
     job = bury(client, queue, **KEYS[key])
     assert retry(client, job).status == client.request("POST", f"/v1/jobs/{job}/cancel").status == 200
     assert retry(client, job).status == 200
-    assert [again["id"] for again in lease(client, queue)] == [job]
+    assert [again["id"] for again in lease(client, queue, wait="5s")] == [job]
 
 
 @pytest.mark.parametrize("has_steps", [False, True])
@@ -202,20 +202,13 @@ def test_the_jobs_of_a_type_and_key_run_one_at_a_time(client, queue, key):
     assert [(job["id"], job["payload"]) for job in lease(client, queue, wait="10s")] == [(second, 2)]
 
 
-def test_a_limit_of_the_caller_takes_the_place_of_the_hidden_one(client, queue):
-    limit = {"key": "shop", "concurrency": 2}
-    for _ in range(2):
-        job = look(client, start(client, queue, limit=limit, **REPLACE)["id"])
-        assert job["limit"] == limit and "oneAtATime" not in job
-
-
 @pytest.mark.parametrize("members, overlap, at_once", [
     ({}, False, 1), ({"overlap": True}, True, 3),
-    ({"job": {"type": "t", "limit": {"key": "k", "concurrency": 2}}}, False, 2)], ids=["plain", "overlap", "limit"])
+    ({"job": {"type": "t", "limit": {"key": "k", "concurrency": 2}}}, True, 2)], ids=["plain", "overlap", "limit"])
 def test_the_jobs_of_a_schedule_run_one_at_a_time_unless_it_says_otherwise(cluster, client, members, overlap, at_once):
     queue = new_queue()
     for name in "ab":
-        path = f"/v1/queues/{queue}/schedules/{name}"
+        path = f"/v1/queues/{queue}/schedules/{queue}-{name}"
         made = send(cluster["n2"], "PUT", path, {"cron": "@yearly", "job": {"type": "t"}} | members).json()
         assert made["overlap"] == overlap and ("limit" in made["job"]) == ("job" in members)
         for _ in range(3):

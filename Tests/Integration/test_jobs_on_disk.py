@@ -121,7 +121,10 @@ def test_salvage_keeps_the_jobs_around_damaged_pages(node):
     assert len(leased) == len(ids) - gone and set(leased) < set(ids)
     with Connection(node.http_port) as connection:
         assert {connection.request("GET", f"/v1/jobs/{job}").json()["state"] for job in {*ids} - {*leased}} == {"dead"}
-    assert Path(f"{file}.damaged").read_bytes() == content
+    # A young file may have got its page checksums only after the restart.
+    kept = Path(f"{file}.damaged").read_bytes()
+    assert len(kept) == len(content)
+    assert all(kept[start:start + PAGE - 8] == content[start:start + PAGE - 8] for start in range(0, len(kept), PAGE))
 
 
 def test_salvage_keeps_rules_schedules_and_the_limits_of_keys(node):

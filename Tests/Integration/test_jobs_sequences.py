@@ -52,7 +52,7 @@ def test_an_operator_finds_a_blocked_sequence_and_lets_it_go_on(node, client, qu
     settle(client, *lease(client, queue, max=9), "fail", **FOR_GOOD)
 
     last = look(client, ids[-1])
-    assert (last["state"], last["behind"], last["sequence"]) == ("held", ids[0], {"key": "o:1", "onDead": "continue"})
+    assert (last["state"], last["behind"], last["sequence"]) == ("held", ids[0], {"key": "o:1", "onDead": "block"})
     assert listed(node, queue, "o:1", limit=2) == ids
     shown = tribe(node, "jobs", "list", "--queue", queue, "--sequence", "o:1", "--json").stdout
     assert [json.loads(line)["id"] for line in shown.splitlines()] == ids
@@ -71,7 +71,8 @@ def test_an_operator_finds_a_blocked_sequence_and_lets_it_go_on(node, client, qu
 
 
 def test_a_dead_job_that_was_overtaken_runs_again_only_by_force(node, client, queue):
-    ids = [enqueue(client, queue, sequence="k") for _ in range(2)]
+    words = ("jobs", "enqueue", "work", "--queue", queue, "--sequence", "k", "--no-block-sequence")
+    ids = [tribe(node, *words).stdout.strip() for _ in range(2)]
     settle(client, *lease(client, queue), "fail", **FOR_GOOD)
     plain = enqueue(client, queue, "plain")
     settle(client, *lease(client, queue, types=["plain"]), "fail", **FOR_GOOD)

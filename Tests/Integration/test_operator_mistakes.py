@@ -1,6 +1,7 @@
 """A mistake is not an order: what is misspelt, left out or only partly done does not pass as a success."""
 import json
 import re
+from unittest.mock import ANY
 
 import pytest
 from cluster import tribe
@@ -98,7 +99,7 @@ def test_setting_a_schedule_keeps_all_that_is_not_given(node):
         done = run(node, "schedules", "set", "nightly", *words)
         assert done.returncode == 0, done.stderr
         expected.update(changes | {"cron": words[0].removeprefix("TZ=Asia/Tokyo ")})
-        assert node.get(path) == expected
+        assert node.get(path) == expected | {"storedAt": ANY}
 
     check(["0 4 * * *"])
     check(["0 5 * * *", "refunds"], job=expected["job"] | {"type": "refunds"})
