@@ -70,7 +70,7 @@ extension OpenAPIComponent {
     ]
 
     static let sequencesSchema = Schema.object([
-        .required("waiting", .integer, "The jobs of the queue that wait behind one of their sequence, schedule or key."),
+        .required("waiting", .integer, "The jobs that wait behind one of their sequence, schedule or key."),
         .required("items", .array(.object(waitingSequence)), "Up to ten."),
     ])
 
