@@ -100,8 +100,10 @@ def test_a_damaged_file_is_set_aside_until_an_operator_begins_anew(node):
 def test_salvage_keeps_the_jobs_around_damaged_pages(node):
     ids = [enqueue(node).json()["id"] for _ in range(300)]
     assert "no damaged file" in jobs(node, "salvage").stderr
-    node.stop()
     [file] = node.data.glob("jobs-*.sqlite")
+    # Otherwise the node would add them after the restart, and so change the damaged file.
+    wait_until(lambda: any(file.read_bytes()[PAGE - 8:PAGE]), "the pages have their checksums")
+    node.stop()
     content = bytearray(file.read_bytes())
     with_payloads = [start for start in range(0, len(content), PAGE) if b"x" * 500 in content[start:start + PAGE]]
     gone = 0
@@ -121,10 +123,7 @@ def test_salvage_keeps_the_jobs_around_damaged_pages(node):
     assert len(leased) == len(ids) - gone and set(leased) < set(ids)
     with Connection(node.http_port) as connection:
         assert {connection.request("GET", f"/v1/jobs/{job}").json()["state"] for job in {*ids} - {*leased}} == {"dead"}
-    # A young file may have got its page checksums only after the restart.
-    kept = Path(f"{file}.damaged").read_bytes()
-    assert len(kept) == len(content)
-    assert all(kept[start:start + PAGE - 8] == content[start:start + PAGE - 8] for start in range(0, len(kept), PAGE))
+    assert Path(f"{file}.damaged").read_bytes() == content
 
 
 def test_salvage_keeps_rules_schedules_and_the_limits_of_keys(node):

@@ -19,10 +19,10 @@ private final class GateRun {
     private var lastOldJob = JobID.lowest
     private(set) var leaseCount = 0
 
-    init(seed: UInt64, version: Int) throws {
+    init(seed: UInt64, version: Int, checksOldJobs: Bool = false) throws {
         jobs = try RaisedMachine(version: version)
         random = SeededRandom(seed: seed)
-        if version < 12 { lastOldJob = .highest }
+        if version < 12, !checksOldJobs { lastOldJob = .highest }
         if seed % 4 == 1 { try jobs.setRules { $0.limit.concurrency = 3 } }
         try jobs.putSchedule("0")
         try jobs.putSchedule("1") { ($0.expiresIn, $0.attemptsMax) = (40_000, 2) }
@@ -171,6 +171,15 @@ private final class GateRun {
 }
 
 struct GateRunTests {
+    @Test func theChecksFindTheOverlapsOfVersion11() throws {
+        let runs = try (0..<5).map { try GateRun(seed: $0, version: 11, checksOldJobs: true) }
+        try withKnownIssue {
+            for run in runs { for _ in 0..<500 { try run.step() } }
+        } matching: { issue in
+            if case .expectationFailed = issue.kind { true } else { false }
+        }
+    }
+
     @Test(arguments: 0..<60 as Range<UInt64>) func jobsOfOneGateTakeTurnsAndAllEnd(seed: UInt64) throws {
         let isRaisedLate = seed % 3 == 0
         let run = try GateRun(seed: seed, version: isRaisedLate ? 11 : 12)

@@ -69,8 +69,10 @@ struct ImplicitSequenceTests {
         let running = try leaseOne(jobs)
         let new = try jobs.enqueue([.replacing("2")])
         if waitsForChild {
-            #expect(try join(running, jobs) == jobs.machine.last.job)
-            try jobs.settle(try leaseOne(jobs))
+            let child = try join(running, jobs)
+            let leased = try leaseOne(jobs)
+            #expect(leased.id == child)
+            try jobs.settle(leased)
         } else {
             try jobs.step(running, "render", .save(running.token, result: nil))
             try jobs.settle(running, .failure(retryIn: 5_000))
@@ -115,8 +117,8 @@ struct ImplicitSequenceTests {
         try jobs.enqueue([.replacing("2")])
         let dueAt = jobs.time
         try jobs.pass(.hours(1))
-        guard case .queues(let all) = try jobs.machine.answer(.queues) else { return }
-        #expect(all[0].oldestReadyAt == dueAt && all[0].oldestSequenceAt == nil)
+        let figures = try #require(try jobs.figures())
+        #expect(figures.oldestReadyAt == dueAt && figures.oldestSequenceAt == nil)
         #expect(try jobs.machine.answer(.sequences(queue: "q")) == .sequences(SequenceOverview(waiting: 1, oldest: [])))
     }
 

@@ -131,6 +131,10 @@ final class RaisedMachine {
     /// The leader's retention step.
     func dropOld() throws { try transact { try machine.dropOld(at: time) } }
 
+    func figures() throws -> QueueFigures? {
+        if case .queues(let all) = try machine.answer(.queues) { all.first } else { nil }
+    }
+
     func cause(of id: JobID) throws -> CancelCause? { try details(of: id)?.summary.cause }
 
     func count(_ state: JobState) -> Int { machine.queues.rows.reduce(0) { $0 + $1[state] } }

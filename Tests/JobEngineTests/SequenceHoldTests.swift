@@ -131,8 +131,7 @@ struct SequenceHoldTests {
         try setPaused(true)
         try jobs.pass(.hours(1))
         try setPaused(false)
-        guard case .queues(let all) = try jobs.machine.answer(.queues) else { return }
-        #expect(all[0].oldestSequenceAt == jobs.time)
+        #expect(try jobs.figures()?.oldestSequenceAt == jobs.time)
     }
 
     /// Returns how many jobs it has deleted.
