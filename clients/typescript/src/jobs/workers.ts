@@ -1,0 +1,437 @@
+import type { JobDetails } from '../api/jobs.js'
+import type { TimeSpan } from '../api/time.js'
+import type { Handler, Job, ProcessOptions, ReceiveOptions, WorkOptions } from '../api.js'
+import type { Connection } from '../transport/connection.js'
+import { describe, isBreakerOpen, isDiscard, isLeaseOver, isNotImitated, isOutage, isPassing } from '../common/failures.js'
+import { isRateLimit, isRetry, isSignal, jobErrorOf, retryAfterOf } from '../common/failures.js'
+import type { HiddenWork } from '../transport/hidden-work.js'
+import { settlerOver, type Settle } from './batches.js'
+import { keepTrying, payloadOf, resultMax, type JobRequests } from './jobs.js'
+import { variable, workerName } from '../transport/platform.js'
+import { progressInterval, ProgressReports } from './progress.js'
+import { isSigned } from './signatures.js'
+import { Run } from '../steps/steps.js'
+import { checkOptions, clock, inMilliseconds, sleep, spanText } from '../common/time.js'
+import { processSpanOf, runInSpan, StepSpans } from '../tracing/tracing.js'
+import { plainJSON, reportLosses, segment } from '../common/values.js'
+
+// ---- Workers ----
+
+export interface LeasedJob extends Omit<Job, 'signal' | 'step' | 'progress'> {
+  queue: string
+  token: string
+  maxAttempts: number
+  payload: unknown
+  /** These two are there only if the job's caller gave them. */
+  limitKey?: string
+  timeout?: TimeSpan
+}
+
+/** Options with times in milliseconds. */
+interface Plan extends Omit<ProcessOptions, 'lease' | 'timeout'> {
+  handler: Handler<never>
+  lease: number
+  timeout: number
+  /** Only `worker` and `processQueue` have it. */
+  isWorkerEnding?(): boolean
+  /** One for each worker, so that no queue waits for another's outage, and no request of a platform for another. */
+  settle: Settle
+  /** A pushed job has none, as the node extends its lease. */
+  heartbeat: Heartbeat | undefined
+}
+
+/** Renews a job's lease until the returned function is called. */
+type Heartbeat = (job: LeasedJob, onLeaseEnd: () => void) => () => void
+
+/** How an attempt ended: the last part of the route, the members of its body, and what was thrown. A `wait` is already reported. */
+interface Ending {
+  word: 'complete' | 'fail' | 'release' | 'wait'
+  report?: object
+  error?: unknown
+  /** Of a failure: the attempt's number as a node counts it, which is from the last new result of a step. */
+  attempt?: number
+}
+
+/** Runs a job that is leased, and reports how it ended. */
+export type RunLeased = (job: LeasedJob, handler: Handler<never>, options: WorkOptions) => Promise<Ending>
+
+const workOptions = 'queue concurrency lease timeout isFailure keepResult waitsForBreakers onError'
+/** How long the lease of a pushed job lasts. The node extends it. */
+const pushLease = 15_000
+/** Milliseconds that a node has for a report of progress. The job's ending waits for the last one. */
+const progressPatience = 2000
+/** After a 429, no job is started for as long as the service asks, up to this time. */
+const pauseMax = 10_000
+/** A job that blocks an idle queue for this many milliseconds probably has no worker. */
+const blockedTimeMax = 5000
+
+/** The pause of a `Retry` replaces the job's backoff. The one that a service has asked for can only lengthen it. */
+function askedPauseOf({ word, error }: Ending): { retryIn?: string; retryAfter?: string } {
+  if (word !== 'fail' || isDiscard(error)) return {}
+  if (isRetry(error) && error.tribeRetry.after !== undefined) return { retryIn: spanText(error.tribeRetry.after) }
+  const asked = retryAfterOf(error)
+  return asked ? { retryAfter: spanText(asked) } : {}
+}
+
+/**
+ * When to give up the report of an ending or a step, whose work would then be done again. It is tried for one lease.
+ * A worker that is not ending also waits out an outage of any length, since nodes take late reports.
+ */
+function giveUpRule({ lease, isWorkerEnding }: Plan): (error: unknown) => boolean {
+  const deadline = clock() + lease
+  return error => clock() >= deadline && (!isWorkerEnding || isWorkerEnding() || !isOutage(error))
+}
+
+/** A `Retry` is no error, except in the last attempt: a job must not die without a word. */
+const isExpected = ({ error, attempt = 0 }: Ending, job: LeasedJob): boolean => isRetry(error) && attempt < job.maxAttempts
+
+/** One timer renews all leases of a worker, so that they share a request. It runs only while there are some. */
+function heartbeatOf(lease: number, newSettler: () => Settle): Heartbeat {
+  const held = new Map<LeasedJob, () => void>()
+  let timer: ReturnType<typeof setInterval>
+
+  function beat(): void {
+    // A new one, so that no beat waits behind a request that hangs.
+    const settle = newSettler()
+    for (const job of held.keys()) {
+      const renew = () => settle({ id: job.id, token: job.token, outcome: 'extend', lease: spanText(lease) })
+      // Silence aborts nothing: a node that returns keeps the lease, and the job would only have to start over.
+      keepTrying(renew, clock() + lease / 3).catch(error => { if (isLeaseOver(error)) held.get(job)?.() })
+    }
+  }
+
+  return (job, onLeaseEnd) => {
+    if (!held.size) timer = setInterval(beat, lease / 3)
+    held.set(job, onLeaseEnd)
+    return () => {
+      held.delete(job)
+      if (!held.size) clearInterval(timer)
+    }
+  }
+}
+
+type WaitingFor = 'limit' | 'sequence'
+
+/**
+ * For one call of `processQueue`. After a lease without jobs, the returned function says whether some are worth waiting
+ * for. Those behind a limit are; a pause or an open breaker may last for hours. So may a sequence, unless some job of
+ * the queue is running or ready.
+ */
+function holdWatch(queue: string, type: string, insist: JobRequests['insist'], warn: Connection['warn']) {
+  let blocked: { id: string; since: number } | undefined
+
+  async function firstJob(filter: Record<string, string>): Promise<JobDetails | undefined> {
+    // A page may be empty before the end of its list.
+    for (let cursor: string | undefined = ''; cursor != null;) {
+      const query: URLSearchParams = new URLSearchParams({ queue, ...filter, limit: '1', ...cursor && { cursor } })
+      const page = await insist(`/v1/jobs?${query}`, undefined, 0)
+      if (page.items.length) return page.items[0]
+      cursor = page.next
+    }
+    return undefined
+  }
+
+  /** What jobs of this type are waiting for. */
+  async function causeOfWait({ rate, concurrency, breakerState, counts }: any): Promise<WaitingFor | undefined> {
+    const held = counts?.held ? await firstJob({ type, state: 'held' }) : undefined
+    if (held && !held.behind) return 'limit'
+    const isLimited = rate || concurrency || breakerState === 'half_open'
+    if (isLimited && counts?.ready && await firstJob({ type, state: 'ready' })) return 'limit'
+    if (!held) return undefined
+
+    // Any number of parked jobs may be listed before one that a limit holds.
+    const { waiting } = await insist(`/v1/queues/${segment(queue)}/sequences`, undefined, 0)
+    if (counts.held > waiting) return 'limit'
+    return counts.leased || counts.ready ? 'sequence' : undefined
+  }
+
+  /** The first ready job, if it has another type, and if the queue is idle and keeps an order. */
+  async function blockingJob(rules: any, cause: WaitingFor): Promise<JobDetails | undefined> {
+    const { ordered, counts, concurrency } = rules
+    const isFirstFree = ordered ? !(counts.retrying >= concurrency) : cause === 'sequence'
+    if (!isFirstFree || counts.leased) return undefined
+    const first = await firstJob({ state: 'ready' })
+    return first?.type === type ? undefined : first
+  }
+
+  return async function isHeldBack(): Promise<boolean> {
+    const earlier = blocked
+    blocked = undefined
+    const rules = await insist(`/v1/queues/${segment(queue)}`, undefined, 0).catch(error => {
+      if (error.status !== 404) throw error
+    })
+    if (!rules || rules.paused || rules.breakerState === 'open') return false
+    const cause = await causeOfWait(rules)
+    if (!cause) return false
+
+    const job = await blockingJob(rules, cause)
+    if (!job) return true
+    blocked = earlier?.id === job.id ? earlier : { id: job.id, since: clock() }
+    // The rate may be keeping that job from its own worker.
+    const rateTime = inMilliseconds(rules.rate?.per ?? 0, 'rate')
+    if (clock() - blocked.since < rateTime + blockedTimeMax) return true
+    // That job need not belong to any sequence.
+    if (!rules.ordered) return false
+
+    const reason = `they wait for job ${job.id}, and no worker takes '${job.type}'`
+    warn(`jobs are left in the ordered queue '${queue}': ${reason}`, `blocked ${queue} ${job.type}`)
+    return false
+  }
+}
+
+export function workersOver(connection: Connection, { insist, askQueue }: JobRequests, hidden: HiddenWork) {
+  const { warn, standIn, inBackground } = connection
+  const newSettler = (): Settle => settlerOver((path, content) => insist(path, content, 0))
+
+  function planOf(handler: Handler<never>, options: ProcessOptions): Plan {
+    const lease = inMilliseconds(options.lease ?? '30s', 'lease')
+    const timeout = inMilliseconds(options.timeout ?? Infinity, 'timeout')
+    return { ...options, handler, lease, timeout, settle: newSettler(), heartbeat: heartbeatOf(lease, newSettler) }
+  }
+
+  /** A result that cannot be kept is no reason to do the job again. */
+  const warnOfLostResult = (error: unknown): void => warn(`the result of a job is not kept: ${describe(error).message}`)
+
+  function kept(value: unknown): object {
+    try {
+      const text = plainJSON(value) ?? 'null'
+      if (new TextEncoder().encode(text).length > resultMax) throw new Error('it has more than 64 KiB')
+      reportLosses(value, warn)
+      return { result: JSON.parse(text) }
+    } catch (error) {
+      warnOfLostResult(error)
+      return {}
+    }
+  }
+
+  /** The job of a test's `request` is in no queue, and has no token. */
+  function progressOf({ id, token }: LeasedJob, onLeaseEnd: () => void): ProgressReports {
+    const send = async (progress: unknown): Promise<unknown> =>
+      token && insist(`/v1/jobs/${segment(id)}/extend`, { token, progress }, 0, { patience: progressPatience })
+    return new ProgressReports({ interval: standIn() ? 0 : progressInterval, send, onLeaseEnd, warn })
+  }
+
+  function callOnError(error: unknown, { token, payload, ...details }: LeasedJob, { onError }: Plan): void {
+    if (onError) inBackground((async () => onError(error, details))())
+  }
+
+  /** The span covers the run rather than the handler, whose promise stays pending for ever at a wait. */
+  function attempt(job: LeasedJob, plan: Plan, controller: AbortController): Promise<Ending> {
+    return runInSpan(processSpanOf(job), async span => {
+      const { waitsForBreakers = false, isWorkerEnding = () => false } = plan
+      const spans = new StepSpans()
+      const progress = progressOf(job, () => run.noteLeaseEnd())
+      const run: Run = new Run({
+        id: job.id, attempt: job.attempt, maxAttempts: job.maxAttempts, token: job.token,
+        timeout: Math.min(plan.timeout, inMilliseconds(job.timeout ?? Infinity, 'timeout')),
+        waitsForBreakers, isWorkerEnding, endsAfterEachStep: standIn()?.replay ?? false,
+        controller, spans, insist, warn,
+        newGiveUpRule: () => giveUpRule(plan),
+        beginTry: name => hidden.beginStep(job.type, name),
+        onSavedFailure: error => callOnError(error, job, plan),
+        beforeWait: () => progress.flush(),
+      })
+
+      const stopRenewing = plan.heartbeat?.(job, () => run.noteLeaseEnd())
+      try {
+        const ending = await runHandler(job, plan, run, progress)
+        await progress.end()
+        const failure = ending.word === 'fail' && !isExpected(ending, job) ? { error: ending.error } : undefined
+        await spans.endAll(failure)
+        if (failure) span.fail(failure.error)
+        return ending
+      } finally {
+        stopRenewing?.()
+      }
+    })
+  }
+
+  async function runHandler(job: LeasedJob, plan: Plan, run: Run, progress: ProgressReports): Promise<Ending> {
+    const { token, payload, ...details } = job
+    const handle = () => plan.handler(payloadOf(job) as never, {
+      ...details,
+      get signal() { return run.readSignal() },
+      // A wrapper around the handler may put its own signal here.
+      set signal(value) { Object.defineProperty(this, 'signal', { value, writable: true }) },
+      step: run.step,
+      progress: progress.report,
+    })
+    try {
+      const stop = await run.followInTime(handle)
+      if (stop.word === 'fail') throw stop.error
+      if (stop.word !== 'complete') return stop
+      const error = jobErrorOf(stop.result, plan.isFailure)
+      if (error) throw error
+      run.checkNotCutShort()
+      return { word: 'complete', report: plan.keepResult ? kept(stop.result) : {} }
+    } catch (error) {
+      if (isSignal(error)) {
+        warn(`the handler of '${job.type}' ended with a signal of Next.js, so its job stays in the queue`)
+        return { word: 'release', report: { retryIn: '1m' }, error }
+      }
+      const { name, ...words } = run.describe(error)
+      // The service is known to be down, which is no fault of the job.
+      if (isBreakerOpen(error) && plan.waitsForBreakers && !isRetry(error)) {
+        return { word: 'release', report: { retryIn: '5s' } }
+      }
+      const report = { error: { class: name, ...words }, ...isDiscard(error) && { retry: false } }
+      const ending: Ending = { word: 'fail', report, error, attempt: run.attempt }
+      if (!isExpected(ending, job)) callOnError(error, job, plan)
+      return ending
+    }
+  }
+
+  /** `isNoted`: a node has taken the report. */
+  async function perform(job: LeasedJob, plan: Plan): Promise<Ending & { isNoted: boolean }> {
+    const ending = await attempt(job, plan, new AbortController())
+    return { ...ending, isNoted: await tell(job, ending, plan) }
+  }
+
+  /** Whether a node knows the ending. */
+  async function tell(job: LeasedJob, ending: Ending, plan: Plan): Promise<boolean> {
+    const { word, report = {} } = ending
+    if (word === 'wait') return true
+    const settlement = { id: job.id, token: job.token, outcome: word, ...report, ...askedPauseOf(ending) }
+    try {
+      await keepTrying(() => plan.settle(settlement), Infinity, { isLasting: giveUpRule(plan) })
+      return true
+    } catch (error) {
+      if ('result' in report && [400, 413, 422].includes(Object(error).status)) {
+        warnOfLostResult(error)
+        return tell(job, { word }, plan)
+      }
+      if (!isLeaseOver(error)) {
+        const reason = `its ending was not noted: ${describe(error).message}`
+        warn(`job ${job.id} (${job.type}) may run again: ${reason}`, `unnoted ${job.type}`)
+      }
+      return false
+    }
+  }
+
+  /** Leases no more jobs than it can start at once: a job that waits here could be done elsewhere. */
+  async function work(type: string, handler: Handler<never>, options: ProcessOptions, stopping?: AbortSignal) {
+    const { queue = 'default', concurrency = 1, max = Infinity } = options
+    const ends = stopping ? Infinity : clock() + inMilliseconds(options.time ?? '50s', 'time')
+    const plan = { ...planOf(handler, options), isWorkerEnding: () => stopping?.aborted || clock() >= ends }
+    const { lease } = plan
+    const counts = { done: 0, failed: 0 }
+    const running = new Set<Promise<unknown>>()
+    const isHeldBack = holdWatch(queue, type, insist, warn)
+    let [started, pausedUntil, isHeld] = [0, 0, false]
+    /** The last lease had jobs, so the next one probably has too. Aborting it would strand them until it expires. */
+    let expectsJobs = false
+    let signal: unknown
+
+    function start(job: LeasedJob) {
+      const run = perform(job, plan).then(({ word, error, isNoted }) => {
+        running.delete(run)
+        if (word === 'release' || word === 'wait') signal ??= error
+        else counts[isNoted && word === 'complete' ? 'done' : 'failed']++
+        // Otherwise every waiting job would spend an attempt on the same rate limit. With a limit key, it may be one
+        // customer's, who must not stop the others.
+        if (isRateLimit(error) && job.limitKey === undefined && !standIn()) {
+          pausedUntil = clock() + Math.min(retryAfterOf(error) ?? 1000, pauseMax)
+        }
+      })
+      running.add(run)
+      started++
+    }
+
+    while (started < max && Math.max(clock(), pausedUntil) < ends && !stopping?.aborted) {
+      if (pausedUntil > clock()) await sleep(pausedUntil - clock())
+      if (stopping?.aborted) break
+      const wasBusy = running.size > 0
+      const isIdlePoll = stopping && !expectsJobs
+      const wait = isIdlePoll ? 20_000 : isHeld ? Math.max(0, Math.min(1000, Math.ceil(ends - clock()))) : 0
+      let jobs: LeasedJob[] = []
+      try {
+        ({ jobs } = await askQueue(queue, `/v1/queues/${segment(queue)}/lease`, {
+          worker: workerName(), types: [type], max: Math.min(concurrency - running.size, max - started, 1000),
+          lease: spanText(lease), wait: spanText(wait),
+        }, { wait, signal: isIdlePoll ? stopping : undefined }))
+        isHeld = !jobs.length && !stopping && await isHeldBack()
+      } catch (error) {
+        if (!stopping && !started || isNotImitated(error)) throw error
+        if (isSignal(error)) signal = error
+        if (!stopping || stopping.aborted) break
+        if (!isPassing(error)) warn(`the worker for '${type}' gets no jobs: ${describe(error).message}`)
+        await sleep(1000)
+      }
+      jobs.forEach(start)
+      expectsJobs = jobs.length > 0
+      // A handler that is still running may enqueue the next job.
+      const isEmpty = !jobs.length && !stopping && !isHeld
+      if (isEmpty && !wasBusy) break
+      if (running.size && (isEmpty || running.size >= concurrency)) await Promise.race(running)
+    }
+    await Promise.all(running)
+    if (signal && !stopping) throw signal
+    return counts
+  }
+
+  async function answerPush(
+    request: Request, handlers: Record<string, Handler<never>>, options: ReceiveOptions,
+  ): Promise<Response> {
+    const body = await request.text()
+    const ownKeys = options.key ?? variable('TRIBE_SIGNING_KEY', true)
+    const keys = [ownKeys, standIn()?.signingKey].filter(key => key).join(' ')
+    if (!keys) warn('receive refuses all jobs: set TRIBE_SIGNING_KEY')
+    if (!keys || !await isSigned(request.headers, body, keys)) return new Response('Wrong signature', { status: 401 })
+    const job: LeasedJob = JSON.parse(body)
+    if (job.type === 'tribe.test') return new Response('{}')
+    if (!Object.keys(handlers).includes(job.type)) return new Response(`No handler for '${job.type}'`, { status: 501 })
+    const plan = { ...planOf(handlers[job.type]!, options), lease: pushLease, heartbeat: undefined }
+    // A node ends its call when the job is cancelled or has timed out.
+    const controller = new AbortController()
+    const abort = (): void => controller.abort(request.signal.reason)
+    if (request.signal?.aborted) abort()
+    request.signal?.addEventListener('abort', abort)
+    const ending = await attempt(job, plan, controller)
+    const { word, report, error } = ending
+    request.signal?.removeEventListener('abort', abort)
+    if (isSignal(error)) throw error
+    if (word === 'wait' || word === 'release') {
+      // While the lease holds, any 2xx would complete the job.
+      if (await tell(job, ending, plan)) return new Response('{}', { status: 202 })
+      return new Response('The job has steps left, and could not be released', { status: 500 })
+    }
+    // A 500 would count against the queue's breaker, and its `Retry-After` cannot shorten the backoff.
+    if (isRetry(error) && job.token && await tell(job, ending, plan)) return new Response('{}', { status: 202 })
+    const { result, retry } = Object(report)
+    const wait = retryAfterOf(error)
+    return new Response(JSON.stringify(word === 'complete' ? result : report), {
+      status: word === 'complete' ? 200 : retry === false ? 410 : 500,
+      headers: wait ? { 'Retry-After': `${Math.ceil(wait / 1000)}` } : {},
+    })
+  }
+
+  const runLeased: RunLeased = (job, handler, options) => perform(job, planOf(handler, options))
+
+  return {
+    runLeased,
+
+    async processQueue(type: string, handler: Handler<never>, options: ProcessOptions = {}) {
+      checkOptions('processQueue', options, `${workOptions} max time`)
+      return work(type, handler, options)
+    },
+
+    receive(handlers: Record<string, Handler<never>>, options: ReceiveOptions = {}) {
+      checkOptions('receive', options, 'key timeout isFailure keepResult onError')
+      return (request: Request) => answerPush(request, handlers, options)
+    },
+
+    worker(type: string, handler: Handler<never>, options: WorkOptions = {}) {
+      checkOptions('worker', options, workOptions)
+      const controller = new AbortController()
+      standIn()?.workers.push(controller)
+      const ended = work(type, handler, options, controller.signal).catch(error =>
+        warn(`the worker for '${type}' cannot start: ${describe(error).message}`))
+      return {
+        async stop() {
+          controller.abort()
+          await ended
+        },
+      }
+    },
+  }
+}
