@@ -5,6 +5,7 @@ import sys
 from dataclasses import dataclass
 from datetime import datetime
 from decimal import Decimal
+from unittest.mock import ANY
 
 import pytest
 import tribe_sdk as tribe
@@ -280,9 +281,11 @@ def test_a_job_can_wait_for_a_breaker_without_spending_an_attempt(scripted):
     assert perform(call)["outcome"] == "fail"
 
 
-@pytest.mark.parametrize("result", [Unstorable(), "x" * 70_000], ids=["unstorable", "long"])
-def test_a_result_that_cannot_be_kept_does_not_fail_its_job(result, caplog):
-    assert perform(lambda: result, keep_result=True) == {"outcome": "complete"}
+@pytest.mark.parametrize(("result", "fields"), [
+    (Unstorable(), {"reason": ANY}), ("é" * 35_000, {"bytes": 70_002, "limit": 65_536})], ids=["unstorable", "long"])
+def test_a_result_that_cannot_be_kept_becomes_a_mark_and_does_not_fail_its_job(result, fields, caplog):
+    mark = {"$tribe": "dropped", **fields}
+    assert perform(lambda: result, keep_result=True) == {"outcome": "complete", "result": mark}
     assert "is not kept" in caplog.text
 
 

@@ -22,7 +22,15 @@ from ._cache import (
 )
 from ._cached import CachedFunction, cached
 from ._channels import agrant, apublish, arevoke_grants, grant, publish, revoke_grants
-from ._errors import BreakerOpen, Discard, Retry, StepFailed, TribeError, Unavailable
+from ._errors import (
+    BreakerOpen,
+    Discard,
+    ResultDropped,
+    Retry,
+    StepFailed,
+    TribeError,
+    Unavailable,
+)
 from ._failures import FailedResponse
 from ._job_options import Options
 from ._job_requests import (
@@ -54,11 +62,11 @@ __version__ = "0.12.0"
 
 __all__ = [
     "Breaker", "BreakerOpen", "CachedFunction", "Discard", "FailedResponse", "Job", "LogFilter", "Options", "Prepared",
-    "Retry", "Run", "StepFailed", "TribeError", "Unavailable", "acancel_job", "acancel_jobs", "adelete", "aenqueue",
-    "aenqueue_many", "aget", "aget_job", "aget_many", "agrant", "ainvalidate", "alist_jobs", "anotify",
-    "anotify_tagged", "apublish", "aretry_job", "arevoke_grants", "around_job", "aschedule", "aset", "aunschedule",
-    "breaker", "cached", "cancel_job", "cancel_jobs", "configure", "current_job", "delete", "enqueue", "enqueue_many",
-    "flush", "get", "get_job", "get_many", "grant", "invalidate", "job", "list_jobs", "notify", "notify_tagged",
-    "on_worker_start", "on_worker_stop", "publish", "retry_job", "revoke_grants", "schedule", "set", "step", "track",
-    "unschedule",
+    "ResultDropped", "Retry", "Run", "StepFailed", "TribeError", "Unavailable", "acancel_job", "acancel_jobs",
+    "adelete", "aenqueue", "aenqueue_many", "aget", "aget_job", "aget_many", "agrant", "ainvalidate", "alist_jobs",
+    "anotify", "anotify_tagged", "apublish", "aretry_job", "arevoke_grants", "around_job", "aschedule", "aset",
+    "aunschedule", "breaker", "cached", "cancel_job", "cancel_jobs", "configure", "current_job", "delete", "enqueue",
+    "enqueue_many", "flush", "get", "get_job", "get_many", "grant", "invalidate", "job", "list_jobs", "notify",
+    "notify_tagged", "on_worker_start", "on_worker_stop", "publish", "retry_job", "revoke_grants", "schedule", "set",
+    "step", "track", "unschedule",
 ]

@@ -34,6 +34,15 @@ class BreakerOpen(TribeError):
     """A circuit breaker is open, so the guarded call was not made."""
 
 
+class ResultDropped(TribeError):
+    """A job has completed, but its result could not be kept. For one that was too large, `bytes` exceeds `limit`."""
+
+    def __init__(self, message: str, bytes: int | None = None, limit: int | None = None) -> None:
+        super().__init__(message, 0, "result_dropped")
+        self.bytes = bytes
+        self.limit = limit
+
+
 class Discard(Exception):
     """Raised by a handler: the job has failed for good, and is not tried again.
 

@@ -27,16 +27,14 @@ from ._failures import (
 )
 from ._io import ASYNC, IO
 from ._jobs import payload_of, registry
-from ._log import log, warn_once
+from ._log import log
 from ._progress import ProgressReports
+from ._results import encode_result
 from ._sentry import job_scope, report_failure
-from ._text import segment, to_json
+from ._text import segment
 from ._time import seconds_of, span_text
 from ._tracing import process_span
-from ._values import encode_plain
 
-RESULT_BYTES_MAX = 65_536
-"""Of a job's result or a step's."""
 RUN_SECONDS_MAX = 20
 """After this time, or a third of its time limit, a run that has saved a step leaves the next one to a new run."""
 UNSUPERVISED_SECONDS = 30
@@ -330,19 +328,7 @@ class Run:
         return retry_of(error) is not None and self.counted_attempt < self.max_attempts
 
     def _kept_result(self, value: Any) -> dict[str, Any]:
-        """A result that cannot be kept is no reason to do the job again."""
-        if not self.job.keep_result:
-            return {}
-        try:
-            result = encode_plain(value)
-        except TypeError as error:
-            reason = str(error)
-        else:
-            if len(to_json(result).encode()) <= RESULT_BYTES_MAX:
-                return {"result": result}
-            reason = "it has more than 64 KiB"
-        warn_once(f"the result of a job '{self.type}' is not kept: {reason}", f"result {self.type}")
-        return {}
+        return {"result": encode_result(value, self.type)} if self.job.keep_result else {}
 
     def _with_open_step(self, message: str) -> str:
         """The dashboard reads this ending."""

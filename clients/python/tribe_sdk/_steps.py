@@ -15,7 +15,8 @@ from ._io import IO
 from ._key_templates import has_address
 from ._log import log, warn_once
 from ._marks import unmarked
-from ._runs import RESULT_BYTES_MAX, Run, step_checks, work_watches
+from ._results import RESULT_BYTES_MAX
+from ._runs import Run, step_checks, work_watches
 from ._sentry import report_failure
 from ._text import is_name, segment, to_json
 from ._tracing import step_span

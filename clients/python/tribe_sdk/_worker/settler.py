@@ -9,6 +9,7 @@ from .._connection import JOB_PATIENCE, insist
 from .._errors import TribeError, Unavailable
 from .._io import ASYNC
 from .._log import log, warn_once
+from .._results import is_dropped, mark_of_dropped
 
 BATCH_MAX = 200
 """A result has up to 64 KiB, and a node takes 16 MiB at once."""
@@ -104,10 +105,10 @@ class Settler:
         # One invalid settlement, such as a result that is nested too deeply, gets the whole batch refused.
         if len(batch) > 1:
             return [status for each in batch for status in await self._send([each])]
-        if "result" not in batch[0]:
+        if "result" not in batch[0] or is_dropped(batch[0]["result"]):
             return [refusal.status]
         warn_once(f"the result of a job is not kept: {refusal}", "refused result")
-        del batch[0]["result"]
+        batch[0]["result"] = mark_of_dropped(f"a node has refused it with {refusal.status} ({refusal.code})")
         return await self._send(batch)
 
 
