@@ -129,7 +129,7 @@ def test_a_cancelled_load_passes_to_a_waiter(dev, key):
     async def scenario():
         has_begun = asyncio.Event()
 
-        @tribe.cached(key)
+        @tribe.cached(key, ignore="name")
         async def load(name):
             has_begun.set()
             return name if name == "waiter" else await asyncio.Event().wait()
@@ -149,7 +149,7 @@ def test_after_a_change_nobody_gets_what_was_being_loaded_before(dev, key):
     has_begun = threading.Event()
     may_end = threading.Event()
 
-    @tribe.cached(key)
+    @tribe.cached(key, ignore="version")
     def load(version):
         has_begun.set()
         return may_end.wait() and version if version == "old" else version
@@ -250,17 +250,6 @@ def test_a_refusal_or_a_later_success_leaves_nothing_to_repair(scripted, monkeyp
     assert [tribe.set("a", 1), tribe.set("b", 1), tribe.set("b", 2)] == [False, False, True]
     tribe.flush()
     assert node.lines("DELETE") == []
-
-
-def test_repairs_are_limited_in_number_and_time(scripted, monkeypatch, skip_time, caplog):
-    monkeypatch.setattr(_cache_repairs, "REPAIRS_MAX", 2)
-    node = scripted(problem(503, "deadline"))
-    assert not any(tribe.set(key, 1) for key in "abc")
-    tribe.flush()
-    skip_time(16)
-    count = len(node.requests)
-    tribe.flush()
-    assert ["are dropped" in caplog.text, "gave up on DELETE" in caplog.text, len(node.requests)] == [True, True, count]
 
 
 def test_values_that_cannot_be_cached_cause_one_warning_for_their_function(dev, key, caplog):

@@ -57,7 +57,8 @@ class Tour:
 
 
 @pytest.mark.parametrize("has_node", [True, False])
-@pytest.mark.parametrize("formats", [{"key": "cart:{user}"}, {"key": "cart:{user!r}"}, {"key": "c", "tags": "{user}"}])
+@pytest.mark.parametrize("formats", [
+    {"key": "cart:{user}"}, {"key": "cart:{user!r}"}, {"key": "c", "tags": "{user}", "ignore": ["user", "owner"]}])
 @pytest.mark.parametrize("make", [
     User, SecretStr, Tour, lambda id: [User(id)], lambda id: Login(password=id), lambda id: DjangoRequest(),
     lambda id: {"request": DjangoRequest()}, lambda id: flask.Request.from_values("/cart"),
@@ -66,7 +67,7 @@ def test_a_field_that_does_not_identify_its_value_caches_nothing(scripted, caplo
     node = scripted(reply(200, "another user's cart"))
     if not has_node:
         tribe.configure()
-    cart = tribe.cached(**formats)(lambda user, owner: owner)
+    cart = tribe.cached(**{"ignore": "owner"} | formats)(lambda user, owner: owner)
 
     assert [cart(make(id), id) for id in ("ada", "bob")] == ["ada", "bob"]
     assert node.lines("/cache") == []
@@ -127,20 +128,20 @@ def test_placeholders_are_filled_in_all_keys_and_tags_of_the_decorator():
     @tribe.job(
         unique={"key": "u{tour.id}", "until": "started"}, debounce={"key": "d{shop:03}", "for": 1},
         limit={"key": "l{shop}", "concurrency": 1}, idempotency_key="i{shop}", queue="{shop}",
-        tags=["t{shop}", "{other} {{shop}} {} {", '{"shop":{shop}}'],
+        tags=["t{shop}", "{{shop}}", '{{"shop":{shop}}}'],
         on_dead={"type": "{shop}", "payload": {"key": "{shop}"}, "limit": {"key": "f{shop}", "concurrency": 1}})
     def reindex(tour: Tour, shop: int = 3): ...
 
     prepared = reindex.prepare(Tour(7))
     body = prepared.body()
     assert [body[name]["key"] for name in ("unique", "debounce", "limit")] == ["u7", "d003", "l3"]
-    assert body["tags"][:3] == ["t3", "{other} {{shop}} {} {", '{"shop":3}']
+    assert body["tags"][:3] == ["t3", "{{shop}}", '{{"shop":3}}']
     assert body["onDead"] == {
         "type": "{shop}", "payload": {"key": "{shop}"}, "limit": {"key": "f3", "concurrency": 1}}
     assert (prepared.idempotency_key, prepared.queue, body["payload"]) == ("i3", "{shop}", {"tour": {"id": 7}})
 
-    body = reindex.using(unique="{shop}").prepare(Tour(7), 4).body()
-    assert (body["unique"]["key"], body["limit"]["key"]) == ("{shop}", "l4")
+    body = reindex.using(unique="{other}").prepare(Tour(7), 4).body()
+    assert (body["unique"]["key"], body["limit"]["key"]) == ("{other}", "l4")
     assert reindex.prepare(Tour(8)).body()["unique"]["key"] == "u8"
 
 
@@ -152,12 +153,47 @@ def test_a_job_is_refused_if_its_key_would_hold_an_address():
         reindex.enqueue(Tour(7))
 
 
-@pytest.mark.parametrize(("text", "filled", "warning_count"), [
-    ("{{data[x]}}", None, 0), ("{{data.x}}", None, 0), ("{{id:03}}", None, 0), ("{{{id}}}", None, 1),
-    ("tour:{tour_id}", None, 1), ("{id}:{shop}", "7:{shop}", 1), ("{{id}}:{data[tour-id]}", "{{id}}:8", 0)])
-def test_doubled_braces_stay_and_others_that_name_no_parameter_warn_once(caplog, text, filled, warning_count):
-    @tribe.job(unique=text, tags=[text])
-    def reindex(id: int, data: dict): ...
+def options_with(text):
+    """One for each place that takes placeholders."""
+    limit = {"key": text, "concurrency": 1}
+    return [
+        *({name: text} for name in ("unique", "replace", "sequence", "idempotency_key")),
+        *({name: {"key": text}} for name in ("unique", "sequence", "debounce")),
+        {"tags": ["plain", text]}, {"limit": limit}, {"on_dead": {"type": "mourn", "limit": limit}}]
 
-    assert ["name no parameter" in message for message in caplog.messages] == [True] * warning_count
-    assert reindex.prepare(7, {"x": 1, "tour-id": 8}).body()["unique"]["key"] == (filled or text)
+
+def reindex(id: int, data: dict): ...
+
+
+@pytest.mark.parametrize(("text", "filled"), [
+    ("{{data[x]}}", None), ("{{data.x}}", None), ("{{id:03}}", None), ("{{{id}}}", "{{7}}"), ("{id:0{id}}", "0000007"),
+    ("{{id}}:{data[tour-id]}", "{{id}}:8")])
+def test_doubled_braces_stay_in_a_jobs_key(caplog, text, filled):
+    body = tribe.job(unique=text, tags=[text])(reindex).prepare(7, {"x": 1, "tour-id": 8}).body()
+    assert [body["unique"]["key"], *body["tags"]] == [filled or text] * 2
+    assert caplog.messages == []
+
+
+@pytest.mark.parametrize("text", ["tour:{tour_id}", "{id}:{shop}", "{}", "{0}", "{ id }", "{id:{width}}", "{id", "id}"])
+def test_braces_that_name_no_parameter_are_refused_at_the_declaration(text):
+    for declare in [tribe.cached(text), tribe.cached("{id}{data}", tags=text)] + [
+            tribe.job(**options) for options in options_with(text)]:
+        with pytest.raises(ValueError, match="is none of the parameters: id, data|is no valid key"):
+            declare(reindex)
+
+
+@pytest.mark.parametrize(("function", "options", "cures"), [
+    (lambda status, user_id: 0, {}, ["'orders:{status}:{user_id}'", "ignore=['user_id']"]),
+    (lambda status, user_id=1: 0, {"tags": "user:{user_id}"}, ["ignore=['user_id']"]),
+    (lambda self, db, status: 0, {"ignore": "db"}, ["'orders:{status}:{self.id}'", "ignore=['db', 'self']"]),
+    (lambda status, *ids, **filters: 0, {}, ["ignore=['ids', 'filters']"]),
+    (lambda status: 0, {"ignore": ["db"]}, ["'db', which is no parameter"])])
+def test_a_cached_function_names_each_parameter_in_its_key_or_ignores_it(function, options, cures):
+    with pytest.raises(ValueError) as refusal:
+        tribe.cached("orders:{status}", **options)(function)
+    assert [cure for cure in cures if cure not in str(refusal.value)] == []
+
+
+def test_calls_that_differ_only_in_an_ignored_parameter_share_a_value(dev, key):
+    find = tribe.cached(key + ":{user.id}", ignore="db")(lambda db, user: db)
+    assert [find("first", User(1)), find("second", User(1)), find("third", User(2))] == ["first", "first", "third"]

@@ -260,7 +260,7 @@ def run_script(url, script):
 def test_without_a_url_nothing_is_cached_and_nothing_is_started():
     run_script("", """if True:
         import itertools, threading, tribe_sdk as tribe
-        count = tribe.cached("a")(tribe.breaker("b")(lambda numbers=itertools.count(): next(numbers)))
+        count = tribe.cached("a", ignore="numbers")(tribe.breaker("b")(lambda numbers=itertools.count(): next(numbers)))
         tribe.track.count("orders")
         assert [count(), count(), tribe.set("a", 1), tribe.get("a"), tribe.delete("a")] == [0, 1, False, None, True]
         assert threading.active_count() == 1""")

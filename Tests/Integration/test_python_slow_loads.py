@@ -16,7 +16,7 @@ def test_the_lease_grows_to_twice_the_longest_load_and_a_late_value_warns_once(s
     lease = reply(404, X_Tribe_Refresh="token")
     node = scripted(lambda request: lease if request.method == "GET" else problem(409, "refresh_stale"))
 
-    @tribe.cached("report")
+    @tribe.cached("report", ignore=["seconds", "error"])
     def report(seconds, error=None):
         skip_time(seconds)
         if error:
@@ -37,7 +37,7 @@ def test_the_lease_grows_to_twice_the_longest_load_and_a_late_value_warns_once(s
 def test_the_lease_shrinks_again_after_five_quick_loads(scripted, skip_time, least):
     node = scripted(lambda request: reply(404, X_Tribe_Refresh="token") if request.method == "GET" else reply(200, {}))
 
-    @tribe.cached("report", load_time=least)
+    @tribe.cached("report", load_time=least, ignore="seconds")
     def report(seconds):
         skip_time(seconds)
 

@@ -26,12 +26,12 @@ def find_tour(id: int) -> str:
     return ""
 
 class Shop:
-    @tribe.cached("price:{id}")
+    @tribe.cached("price:{id}", ignore="self")
     def price(self, id: int) -> int:
         return id
 
     @classmethod
-    @tribe.cached("count")
+    @tribe.cached("count", ignore=["cls"])
     def count(cls) -> int:
         return 0
 

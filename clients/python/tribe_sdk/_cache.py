@@ -8,7 +8,13 @@ from typing import Any, Protocol, TypeVar, cast, overload
 
 from ._cache_memory import memory
 from ._cache_reads import read_many, read_together
-from ._cache_repairs import STORE_PATIENCE, deletion_of, send_change
+from ._cache_repairs import (
+    STORE_PATIENCE,
+    deletion_of,
+    is_deletion_pending,
+    path_of_group,
+    send_change,
+)
 from ._connection import Request, all_nodes, try_to_ask
 from ._http import Answer
 from ._io import IO, T, both
@@ -66,7 +72,9 @@ async def _get(io: IO, key: str, type: Any = Any, *, default: Any = None) -> Any
     if not (path := path_of(key)):
         return default
     change_count = memory().change_count
-    answer = await read_together(io, key) or await try_to_ask(io, Request("GET", path))
+    answer = None
+    if not is_deletion_pending(path):
+        answer = await read_together(io, key) or await try_to_ask(io, Request("GET", path))
     return _value_of(_text_of(key, answer, change_count), type, default)
 
 
@@ -81,9 +89,10 @@ async def _get_many(io: IO, keys: Iterable[str], type: Any = Any, *, default: An
     warn_of_addresses("get_many", asked)
     paths = {key: path for key in asked if (path := path_of(key))}
     change_count = memory().change_count
+    texts = {key: memory().recall(key) for key, path in paths.items() if is_deletion_pending(path)}
+    paths = {key: path for key, path in paths.items() if key not in texts}
     answers = await read_many(io, paths)
 
-    texts = {}
     for key, path in paths.items():
         answer = answers.get(key)
         if answer and answer.status >= 500:
@@ -142,8 +151,8 @@ async def _delete(io: IO, key: str) -> bool:
 
         tribe.delete("rates")
 
-    After silence or a 5xx, the client goes on trying in the background for 15 seconds. If that fails too, others may
-    get the old value until its `ttl` ends.
+    After silence or a 5xx, this process goes on trying in the background until a node answers. Meanwhile it does not
+    return the old value, but other processes may.
     """
     warn_of_addresses("delete", [key])
     path = path_of(key)
@@ -161,13 +170,13 @@ async def _invalidate(io: IO, *, tag: str | Sequence[str] | None = None, prefix:
         raise TypeError("invalidate takes either tag= or prefix=")
     warn_of_addresses("invalidate", [tag, prefix])
     if prefix is not None:
-        queries = [f"prefix={segment(prefix)}"]
+        paths = [path_of_group("prefix", prefix)]
     else:
-        queries = [f"tag={segment(each)}" for each in dict.fromkeys(list_of(() if tag is None else tag))]
+        paths = [path_of_group("tag", each) for each in dict.fromkeys(list_of(() if tag is None else tag))]
     if not all_nodes():
         return True
     # A node takes one tag in a request.
-    results = [await remove(io, f"/v1/cache?{query}", None) for query in queries]
+    results = [await remove(io, path, None) for path in paths]
     return all(results)
 
 

@@ -2,22 +2,26 @@
 
 A change that meets silence or a 5xx may leave an old value in the cache. A repair then deletes that value in the
 background. It never repeats a `set`: a late deletion costs one miss, but a late write could replace a newer value.
+A deletion is repeated until a node answers, and until then this process does not read that value from the nodes.
 """
 import dataclasses
 import threading
 import time
+from collections.abc import Sequence
+from typing import Literal
 
 from ._background import run_later
 from ._connection import Request, ask_for_verdict, try_to_ask
 from ._io import BLOCKING, IO, finish
 from ._log import warn_once
 from ._process import per_process
+from ._text import segment
 
 LEASE_HEADER = "X-Tribe-Refresh"
 STORE_PATIENCE = 1
 DELETE_PATIENCE = 2
 INVALIDATE_PATIENCE = 5
-REPAIR_SECONDS = 15
+LEASE_REPAIR_SECONDS = 15
 """Long enough for a cluster to replace a silent node."""
 PAUSE_MIN = 0.25
 PAUSE_MAX = 2
@@ -27,6 +31,8 @@ REPAIRS_MAX = 1000
 LEASE_REPAIRS_MAX = 500
 """From this many repairs on, only deletions are added: a lease ends by itself, but an old value may not."""
 
+_KEYS_PATH = "/v1/cache/"
+
 
 @dataclasses.dataclass
 class _Repair:
@@ -35,6 +41,7 @@ class _Repair:
     lease_name: str | None
     """With this, the repair deletes nothing, but gives back the refresh lease that has this name."""
     failed_at: float
+    tried_at: float = 0
 
     @property
     def is_for_lease(self) -> bool:
@@ -64,43 +71,52 @@ class _Repairs:
         if repair and repair.failed_at <= began:
             self._remove(repair)
 
+    def covers(self, path: str, tags: Sequence[str] | None) -> bool:
+        if not self._pending:
+            return False
+        with self._lock:
+            if (path, None) in self._pending:
+                return True
+            groups = [each for each, _ in self._pending if not each.startswith(_KEYS_PATH)]
+
+        key_as_prefix = path_of_group("prefix", "") + path.removeprefix(_KEYS_PATH)
+        if key_as_prefix.startswith(tuple(groups)):
+            return True
+        if tags is None:
+            return any(each.startswith(path_of_group("tag", "")) for each in groups)
+        return any(path_of_group("tag", tag) in groups for tag in tags)
+
     def _run_round(self) -> None:
-        """Deletions go before leases. Each kind stops at its first failure, which goes to the end of the line."""
+        """Deletions go before leases, and new repairs before the others. Each kind stops at its first failure."""
         if self is not _repairs():  # `configure` may have named another cluster.
             return
         began = time.monotonic()
         with self._lock:
-            repairs = sorted(self._pending.values(), key=lambda repair: repair.is_for_lease)
+            repairs = sorted(self._pending.values(), key=lambda repair: (repair.is_for_lease, repair.tried_at))
 
         failed_kinds: set[bool] = set()
         for repair in repairs:
             now = time.monotonic()
-            if now > repair.failed_at + REPAIR_SECONDS:
-                self._give_up(repair)
+            if repair.is_for_lease and now > repair.failed_at + LEASE_REPAIR_SECONDS:
+                self._remove(repair)
             elif now < began + ROUND_SECONDS_MAX and repair.is_for_lease not in failed_kinds:
+                repair.tried_at = now
                 if self._is_pending(repair) and not finish(_perform_repair(repair)):
                     failed_kinds.add(repair.is_for_lease)
-                self._remove(repair, is_kept_for_later=repair.is_for_lease in failed_kinds)
+                else:
+                    self._remove(repair)
 
         self._pause = min(self._pause * 2, PAUSE_MAX) if failed_kinds else PAUSE_MIN
         if self._pending:
             run_later(self._run_round, self._pause if failed_kinds else 0)
 
-    def _give_up(self, repair: _Repair) -> None:
-        if self._is_pending(repair) and not repair.lease_name:
-            text = f"gave up on DELETE {repair.path} after {REPAIR_SECONDS} s; old values may stay in the cache"
-            warn_once(text, "repair")
-        self._remove(repair)
-
     def _is_pending(self, repair: _Repair) -> bool:
         return self._pending.get((repair.path, repair.lease_name)) is repair
 
-    def _remove(self, repair: _Repair, is_kept_for_later: bool = False) -> None:
+    def _remove(self, repair: _Repair) -> None:
         with self._lock:
             if self._is_pending(repair):
                 del self._pending[repair.path, repair.lease_name]
-                if is_kept_for_later:
-                    self._pending[repair.path, repair.lease_name] = repair
 
 
 _repairs = per_process(_Repairs)
@@ -117,6 +133,15 @@ async def _perform_repair(repair: _Repair) -> bool:
     if answer and (token := answer.header(b"x-tribe-refresh")):
         await give_back_lease(BLOCKING, repair.path, token)
     return answer is not None
+
+
+def path_of_group(kind: Literal["tag", "prefix"], text: str) -> str:
+    return f"/v1/cache?{kind}={segment(text)}"
+
+
+def is_deletion_pending(path: str, tags: Sequence[str] | None = None) -> bool:
+    """Whether a node may still have a value here that this process has deleted. Without `tags`, any tag counts."""
+    return _repairs().covers(path, tags)
 
 
 def deletion_of(path: str) -> Request:

@@ -19,6 +19,7 @@ from ._cache_repairs import (
     deletion_of,
     give_back_lease,
     give_back_lease_later,
+    is_deletion_pending,
 )
 from ._connection import Request, try_to_ask
 from ._failures import is_not_found, returned_error
@@ -37,6 +38,8 @@ JOINS_MAX = 2
 """A caller waits in vain for so many loads of its process, and then loads by itself."""
 FULL_WAIT_SHARE = 0.9
 """A wait that ends before this share of its time was ended by the node, because the load has failed."""
+
+_EXAMPLE_FIELDS = {"self": "self.id", "cls": "cls.__name__"}
 
 Result_co = TypeVar("Result_co", covariant=True)
 
@@ -78,7 +81,7 @@ class _Decorator(Protocol):
 
 def cached(
     key: str, *, ttl: Span | None = None, stale: Span = 0, tags: str | Sequence[str] = (),
-    load_time: Span | None = None,
+    ignore: str | Sequence[str] = (), load_time: Span | None = None,
 ) -> _Decorator:
     """Caches a function, blocking or async. Of all callers that miss a key together, in all processes, one loads.
 
@@ -88,6 +91,7 @@ def cached(
         find_tour.delete(7)
 
     - `key` and `tags` are format strings over the function's parameters, such as "tour:{id}" or "cart:{user.id}".
+    - `ignore` lists the parameters that the result does not depend on. The key must name all others, even `self`.
     - `ttl` is how long the value is fresh. Default: until it is deleted.
     - `stale` is how long after that others still get the old value, while one caller loads a new one.
     - `load_time` is how long a load may take, up to 10 minutes. Default: 20 s. Recent slow loads raise it.
@@ -96,10 +100,12 @@ def cached(
     """
     lifetime = Lifetime(ttl, stale)
     tag_formats = list_of(tags)
+    ignored = list_of(ignore)
 
     def decorate(function: Callable[..., Any]) -> Any:
         signature = signature_of(function)
         key_template, *tag_templates = (_template_of(each, list(signature.parameters)) for each in (key, *tag_formats))
+        _check_names_all(key_template, list(signature.parameters), ignored)
         learned_time = LoadTime(load_time)
 
         async def call(io: IO, args: tuple[Any, ...], kwargs: Mapping[str, Any]) -> Any:
@@ -145,7 +151,21 @@ async def _delete_call(io: IO, template: KeyTemplate, arguments: Mapping[str, An
 def _template_of(text: str, parameters: list[str]) -> KeyTemplate:
     if not isinstance(text, str):
         raise TypeError('cached takes a key, as in @cached("tour:{id}")')
-    return KeyTemplate.from_format(text, parameters)
+    return KeyTemplate(text, parameters)
+
+
+def _check_names_all(key: KeyTemplate, parameters: list[str], ignored: list[str]) -> None:
+    """Raises ValueError if calls with different arguments would share a value, unless `ignore` says that they may."""
+    for name in ignored:
+        if name not in parameters:
+            raise ValueError(f"ignore= of the key '{key.text}' has {name!r}, which is no parameter of the function")
+
+    omitted = [name for name in parameters if name not in key.names and name not in ignored]
+    if omitted:
+        fields = "".join(f":{{{_EXAMPLE_FIELDS.get(name, name)}}}" for name in omitted)
+        raise ValueError(
+            f"The key '{key.text}' omits {', '.join(omitted)}, so one caller could get another's value. Write a key "
+            f"such as '{key.text}{fields}', or, if that makes no difference to the result, ignore={ignored + omitted}")
 
 
 def _fill_tags(templates: list[KeyTemplate], arguments: Mapping[str, Any], are_used: bool) -> list[str]:
@@ -222,14 +242,16 @@ class _Lookup:
     async def _find_or_load(self, share_stale: Callable[[str], None]) -> _Found:
         known = memory()
         change_count = known.change_count
+        if is_deletion_pending(self.path, self.tags):
+            return await self._recall_or_load(change_count)
+
         shared_answer = await read_together(self.io, self.key)
         for is_first_try in (True, False):
             # A batch gives no lease and no stale value, so only its hits count.
             is_hit = is_first_try and shared_answer is not None and shared_answer.status == 200
             answer = shared_answer if is_hit else await self._ask_for_value()
             if answer is None:
-                text = known.recall(self.key)
-                return (self._decode(text) if text else None) or await self._load_missing(change_count)
+                return await self._recall_or_load(change_count)
             if answer.status != 200:
                 break
 
@@ -243,6 +265,11 @@ class _Lookup:
             if is_first_try:
                 await self._delete_value()
         return await self._load_missing(change_count)
+
+    async def _recall_or_load(self, change_count: int) -> _Found:
+        """Does without the nodes. What this process remembers is newer than its last change."""
+        text = memory().recall(self.key)
+        return (self._decode(text) if text else None) or await self._load_missing(change_count)
 
     async def _ask_for_value(self) -> Answer | None:
         """One caller gets the lease, and the others wait. The first request has no wait, to find a node that hangs."""

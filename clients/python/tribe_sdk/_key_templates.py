@@ -8,11 +8,8 @@ from typing import Any
 from ._key_fields import FieldContents
 from ._log import warn_once
 
-_PLACEHOLDER = re.compile(r"\{\{+|\{(?P<field>(?P<name>\w+)(?:\.\w+|\[[^][{}]+\])*)(?:!(?P<conversion>[rsa]))?"
-                          r"(?::(?P<spec>[^{}]*))?\}")
-"""The first branch takes doubled braces, so that they stay as they are."""
-_DOUBLED_BRACES = re.compile(r"\{\{[^{}]*\}\}")
-_BRACES = re.compile(r"\{[^{}]*\}")
+_PLACEHOLDER = re.compile(r"\{\{+|\{(?P<name>\w+)(?:\.\w+|\[[^][{}]+\])*(?:![rsa])?(?::[^{}]*)?\}")
+"""Finds a field in text that need not be a valid format string. The first branch passes over doubled braces."""
 _MEMORY_ADDRESS = re.compile(r" at 0x[0-9a-f]+>")
 _formatter = string.Formatter()
 
@@ -37,6 +34,13 @@ def refuse_addresses(subject: str, names: Iterable[object]) -> None:
         raise TypeError(f"{subject}: a key, tag or name has a memory address, which other objects reuse; use an id")
 
 
+def refuse_placeholders(text: str, parameters: Collection[str]) -> None:
+    """For text that is never filled in. It may be a visitor's, so any other braces pass."""
+    for match in _PLACEHOLDER.finditer(text):
+        if match["name"] in parameters:
+            raise ValueError(f"using() does not fill in {{{match['name']}}}; write an f-string, or declare the key")
+
+
 @dataclasses.dataclass(frozen=True)
 class _Field:
     path: str
@@ -46,39 +50,36 @@ class _Field:
 
 
 class KeyTemplate:
-    def __init__(self, text: str, parts: list[str | _Field]) -> None:
+    """A format string over a function's parameters. Raises ValueError for braces that name none of them."""
+
+    def __init__(self, text: str, parameters: Collection[str], *, keeps_doubled_braces: bool = False) -> None:
+        """A job's key keeps doubled braces, and the cache's makes them single. Stored keys depend on both."""
         self.text = text
-        self._parts = parts
+        self.names: set[str] = set()
+        """The parameters that it names."""
+        self._parts: list[str | _Field] = []
+        for literal, field in self._parse(text, parameters):
+            self._parts.append(literal.replace("{", "{{").replace("}", "}}") if keeps_doubled_braces else literal)
+            if field:
+                self._parse(field.spec, parameters)  # As in {id:0{width}}.
+                self._parts.append(field)
 
-    @classmethod
-    def from_format(cls, text: str, parameters: Collection[str]) -> "KeyTemplate":
-        """For a format string. Raises ValueError for a field that is no parameter."""
-        parts: list[str | _Field] = []
-        for literal, path, spec, conversion in _formatter.parse(text):
-            parts.append(literal)
-            if path is None:
-                continue
-            if re.split(r"[.\[]", path)[0] not in parameters:
-                raise ValueError(f"{{{path}}} in '{text}' is none of the parameters: {', '.join(parameters)}")
-            parts.append(_Field(path, conversion, spec or ""))
-        return cls(text, parts)
+    def _parse(self, text: str, parameters: Collection[str]) -> list[tuple[str, _Field | None]]:
+        """Returns each piece of plain text with the field after it, and notes the fields' names."""
+        try:
+            pieces = list(_formatter.parse(text))
+        except ValueError as error:
+            raise ValueError(f"'{self.text}' is no valid key or tag: {error}") from None
 
-    @classmethod
-    def from_any_text(cls, text: str, parameters: Collection[str]) -> "KeyTemplate | None":
-        """For text in which only the braces around a parameter are placeholders. None: it has no placeholder."""
-        parts: list[str | _Field] = []
-        end = 0
-        for match in _PLACEHOLDER.finditer(text):
-            if match["name"] in parameters:
-                parts += [text[end:match.start()], _Field(match["field"], match["conversion"], match["spec"] or "")]
-                end = match.end()
-        parts.append(text[end:])
-
-        unfilled = "".join(part for part in parts if isinstance(part, str))
-        if _BRACES.search(_DOUBLED_BRACES.sub("", unfilled)):
-            names = ", ".join(parameters) or "none"
-            warn_once(f"'{text}' has braces that name no parameter, so they are not filled in; parameters: {names}")
-        return cls(text, parts) if len(parts) > 1 else None
+        for path in (path for _, path, _, _ in pieces if path is not None):
+            name = re.split(r"[.\[]", path)[0]
+            if name not in parameters:
+                known = ", ".join(parameters) or "the function has none"
+                raise ValueError(f"{{{path}}} in '{self.text}' is none of the parameters: {known}")
+            self.names.add(name)
+        return [
+            (literal, None if path is None else _Field(path, conversion, spec or ""))
+            for literal, path, spec, conversion in pieces]
 
     def fill(self, arguments: Mapping[str, Any]) -> str:
         """Raises `AmbiguousField` if the result could stand for other arguments too."""

@@ -1,26 +1,44 @@
 """Fills a call's arguments into the keys and tags that `@job` declares, as in `unique="tour:{id}"`."""
-from collections.abc import Collection, Mapping
+from collections.abc import Callable, Collection, Mapping
 from typing import Any
 
-from ._key_templates import KeyTemplate
+from ._key_templates import KeyTemplate, refuse_placeholders
 
 _TEXT_NAMES = ("unique", "replace", "sequence", "idempotency_key", "key", "tags")
 _GROUP_NAMES = ("unique", "debounce", "sequence", "limit", "on_complete", "on_dead")
 
 
 def find_templates(options: Mapping[str, Any], parameters: Collection[str]) -> dict[str, Any]:
-    """The options that have a placeholder, with a `KeyTemplate` in place of each such text."""
+    """The options that have a placeholder, with a `KeyTemplate` in place of each such text.
+
+    Raises ValueError for braces that name no parameter, because all calls would share that key.
+    """
+
+    def parse(text: str) -> KeyTemplate | None:
+        template = KeyTemplate(text, parameters, keeps_doubled_braces=True)
+        return template if template.names else None
+
+    return _parse_keys(options, parse)
+
+
+def refuse_templates(options: Mapping[str, Any], parameters: Collection[str]) -> None:
+    """For the options of `using`, which are data. Raises ValueError if one looks as if it were to be filled in."""
+    _parse_keys(options, lambda text: refuse_placeholders(text, parameters))
+
+
+def _parse_keys(options: Mapping[str, Any], parse: Callable[[str], KeyTemplate | None]) -> dict[str, Any]:
+    """Calls `parse` with each key and tag, and returns the options for which it has given a template."""
     found: dict[str, Any] = {}
     for name, value in options.items():
         if name in _GROUP_NAMES and isinstance(value, Mapping):
-            if members := find_templates(value, parameters):
+            if members := _parse_keys(value, parse):
                 found[name] = _Group({**value, **members})
         elif name in _TEXT_NAMES and isinstance(value, str):
-            if template := KeyTemplate.from_any_text(value, parameters):
+            if template := parse(value):
                 found[name] = template
         elif name == "tags" and value:
             tags = sorted(value) if isinstance(value, set | frozenset) else value
-            templates = [KeyTemplate.from_any_text(str(tag), parameters) for tag in tags]
+            templates = [parse(str(tag)) for tag in tags]
             if any(templates):
                 found[name] = _Tags(template or tag for template, tag in zip(templates, tags))
     return found

@@ -86,7 +86,7 @@ async def time_reads(count: int, round_count: int) -> dict[str, float]:
 
 
 def time_cached_function(count: int) -> float:
-    @tribe_sdk.cached("tours:{id}", ttl="1h", tags="shop:{shop}")
+    @tribe_sdk.cached("tours:{id}", ttl="1h", tags="shop:{shop}", ignore="shop")
     def find_tour(id: str, shop: int = 3) -> dict[str, Any]:
         return VALUE
 
