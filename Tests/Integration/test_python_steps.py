@@ -13,6 +13,7 @@ from python_client import *
 from python_client import problem, reply
 from tribe_sdk import step, testing
 from tribe_sdk._io import BLOCKING, finish
+from tribe_sdk._time import seconds_of
 
 
 @dataclass
@@ -264,6 +265,24 @@ def test_an_attempt_saves_only_its_last_failure(scripted, attempt, steps_before,
     assert is_saved or error["message"] == "the hotel is down (in the step 'b')"
 
 
+@pytest.mark.parametrize(("attempt", "kind"), [(8, "OSError"), (9, "tribe_sdk.StepFailed")])
+def test_an_attempt_without_a_number_has_the_jobs_attempts(scripted, attempt, kind):
+    scripted(saving())
+    assert perform(lambda: step.attempt("confirm", None, fail), attempt)["error"]["class"] == kind
+
+
+@pytest.mark.parametrize(("retry_after", "least", "most"), [("0ms", 1, 1.2), ("30s", 25, 36), ("1h", 50, 60)])
+def test_a_job_names_its_breaker_and_waits_for_its_time_up_to_a_minute(scripted, retry_after, least, most):
+    scripted(reply(200, {"state": "open", "allow": False, "retryAfter": retry_after}))
+    send = tribe.breaker("postmark")(lambda: pytest.fail("the call was made"))
+    endings = [perform(send, waits_for_breakers=True) for _ in range(10)]
+
+    assert {(each["outcome"], each["reason"]) for each in endings} == {("release", "the breaker postmark is open")}
+    waits = {seconds_of(each["retryIn"]) for each in endings}
+    assert least <= min(waits) < max(waits) <= most
+    assert perform(send)["error"]["class"] == "tribe_sdk.BreakerOpen"
+
+
 def test_a_job_can_wait_for_a_breaker_without_spending_an_attempt(scripted):
     def call():
         raise tribe.BreakerOpen("open")
@@ -277,7 +296,8 @@ def test_a_job_can_wait_for_a_breaker_without_spending_an_attempt(scripted):
     rolled_back = []
     scripted(saving())
     ending = perform(lambda: step.attempt("a", 1, call), waits_for_breakers=True)
-    assert (ending, rolled_back) == ({"outcome": "release", "retryIn": "5s"}, ["<lambda>"])
+    assert ending == {"outcome": "release", "retryIn": ANY, "reason": "a breaker is open"}
+    assert rolled_back == ["<lambda>"]
     assert perform(call)["outcome"] == "fail"
 
 

@@ -81,6 +81,13 @@ class BreakerState:
         if report is not None:
             self._add_report(call, {**report, "wasRunning": True} if call.was_reported_slow else report)
 
+    def find_time_left(self) -> float:
+        """After a refusal: the seconds until a call may pass, by the nodes' recent verdict or this process's own."""
+        now = time.monotonic()
+        verdict = self._verdict
+        is_by_nodes = now - verdict.heard_at < VERDICT_SECONDS and now < verdict.denied_until
+        return max((verdict.denied_until if is_by_nodes else self._local.open_until) - now, 0)
+
     async def _ask_permission(self, io: IO) -> Call | None:
         """Asks a node only if there is no recent verdict, or if the breaker is about to let single calls through."""
         now = time.monotonic()

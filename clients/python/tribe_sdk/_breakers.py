@@ -109,7 +109,10 @@ class Breaker:
         guards = tuple(guard for guard in _open_guards.get() if not guard.call.has_ended)
         call = await state.begin_call(io, is_nested=any(guard.state is state for guard in guards))
         if call is None:
-            raise BreakerOpen(f"The circuit breaker '{self.name}' is open", 503, "breaker_open")
+            refusal = BreakerOpen(f"The circuit breaker '{self.name}' is open", 503, "breaker_open")
+            refusal.name = self.name
+            refusal.retry_after = state.find_time_left()
+            raise refusal
         guard = _Guard(state, call)
         self._guards[guard] = True
         _open_guards.set((*guards, guard))

@@ -30,6 +30,7 @@ RESTART_SECONDS = 2
 """How long a node takes to start again, and so how long a request about jobs is repeated."""
 REPEAT_PAUSE_MIN = 0.1
 REPEAT_PAUSE_MAX = 2
+SETTLE_PATH = "/v1/jobs/settle"
 
 _NOT_SERVING = re.compile(rb'^(draining|joining|refused)|"code":"draining"')
 _jitter = random.SystemRandom()
@@ -196,7 +197,7 @@ async def _ask_in_order(io: IO, nodes: list[Node], request: Request) -> Answer:
         answer = await node.ask(io, request)
         if answer is None:
             continue
-        if answer.status != 503 or problem_of(answer).code != "no_quorum":
+        if not _lacks_quorum(request, answer):
             return answer
         no_quorum = answer
         node.doubted_until = time.monotonic() + DOUBT_SECONDS
@@ -204,6 +205,14 @@ async def _ask_in_order(io: IO, nodes: list[Node], request: Request) -> Answer:
     if no_quorum:
         return no_quorum
     raise Unavailable(f"No Tribe node answers ({'; '.join(node.failure for node in nodes)})")
+
+
+def _lacks_quorum(request: Request, answer: Answer) -> bool:
+    """Nodes of 0.11.0 answer a batch of settlements with 200, even if none of them had a quorum."""
+    if answer.status == 200 and request.path == SETTLE_PATH and b"no_quorum" in answer.body:
+        results = json_object_of(answer).get("results", [])
+        return all(each.get("problem", {}).get("code") == "no_quorum" for each in results)
+    return answer.status == 503 and problem_of(answer).code == "no_quorum"
 
 
 async def ask_for_verdict(io: IO, request: Request) -> Answer | None:

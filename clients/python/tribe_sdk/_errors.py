@@ -33,6 +33,11 @@ class Unavailable(TribeError):
 class BreakerOpen(TribeError):
     """A circuit breaker is open, so the guarded call was not made."""
 
+    name: str | None = None
+    """The breaker's."""
+    retry_after: float | None = None
+    """Seconds until it may let a call through."""
+
 
 class ResultDropped(TribeError):
     """A job has completed, but its result could not be kept. For one that was too large, `bytes` exceeds `limit`."""

@@ -122,6 +122,12 @@ def is_breaker_open(error: BaseException) -> bool:
     return all(any(map(is_refusal, _causes(leaf))) for leaf in leaves_of(error))
 
 
+def refusals_of(error: BaseException) -> list[BreakerOpen]:
+    """The open breakers among an exception's leaves and their causes."""
+    causes = (cause for leaf in leaves_of(error) for cause in _causes(leaf) if isinstance(cause, BaseException))
+    return [each for cause in causes for each in leaves_of(cause) if isinstance(each, BreakerOpen)]
+
+
 def is_discard(error: BaseException) -> bool:
     return any(isinstance(leaf, Discard) for leaf in leaves_of(error))
 

@@ -15,20 +15,20 @@ class LocalBreaker:
         """When each ended, and whether it failed."""
         self._streak_length = 0
         self._streak_began = 0.0
-        self._open_until = 0.0
+        self.open_until = 0.0
         """0: it is closed."""
 
     def allows_call(self, now: float) -> bool:
-        if now < self._open_until:
+        if now < self.open_until:
             return False
         # After a break, one call goes first, and the others wait for how it ends.
-        if self._open_until:
-            self._open_until = now + OPEN_SECONDS
+        if self.open_until:
+            self.open_until = now + OPEN_SECONDS
         return True
 
     def note_call(self, now: float, has_failed: bool) -> None:
-        if not has_failed and self._open_until:
-            self._open_until = 0
+        if not has_failed and self.open_until:
+            self.open_until = 0
             self._calls.clear()
         self._calls.append((now, has_failed))
         if not has_failed:
@@ -42,4 +42,4 @@ class LocalBreaker:
         is_frequent = len(recent) == CALLS_MIN and sum(recent) * 2 >= CALLS_MIN
         is_lasting = self._streak_length >= FAILURES_IN_A_ROW and now - self._streak_began > WINDOW_SECONDS
         if is_frequent or is_lasting:
-            self._open_until = now + OPEN_SECONDS
+            self.open_until = now + OPEN_SECONDS

@@ -9,6 +9,7 @@ import contextvars
 import dataclasses
 import inspect
 import logging
+import random
 import time
 import types
 from collections.abc import AsyncIterator, Callable, Iterator, Mapping
@@ -21,6 +22,7 @@ from ._failures import (
     describe,
     is_breaker_open,
     is_discard,
+    refusals_of,
     retry_after_of,
     retry_of,
     returned_failure,
@@ -39,9 +41,15 @@ RUN_SECONDS_MAX = 20
 """After this time, or a third of its time limit, a run that has saved a step leaves the next one to a new run."""
 UNSUPERVISED_SECONDS = 30
 """How long a run in a test repeats a request."""
-BREAKER_WAIT = "5s"
+BREAKER_WAIT_MIN = 1
+BREAKER_WAIT_MAX = 60
+"""Seconds that a job waits for a breaker. An operator may close it long before its time is up."""
+BREAKER_JITTER = 1.2
+"""A wait is longer by up to this factor, so that jobs do not all come back at once."""
 LEASE_TYPES_MAX = 1000
 """In one request for jobs."""
+UNLEASED_TOKEN = "0" * 16
+"""For a run in a test that has no node."""
 RETRY_CLASS = "Retry"
 """Nodes know this class of error, and raise no alert for it."""
 FAILURE_LINE = "job %s (%s) failed in attempt %d"
@@ -92,6 +100,17 @@ def time_limit_of(leased: Mapping[str, Any], handler_limit: float | None) -> flo
     return min(job_limit, handler_limit or job_limit)
 
 
+def _release_for_breaker(error: BaseException) -> Ending:
+    """Of several open breakers, the job waits for the one that stays open longest."""
+    refusal = max(refusals_of(error), key=lambda each: each.retry_after or 0)
+    seconds = min(max(refusal.retry_after or 0, BREAKER_WAIT_MIN), BREAKER_WAIT_MAX / BREAKER_JITTER)
+    return {
+        "outcome": "release",
+        "retryIn": span_text(seconds * random.SystemRandom().uniform(1, BREAKER_JITTER)),
+        "reason": f"the breaker {refusal.name} is open" if refusal.name else "a breaker is open",
+    }
+
+
 def around_job(hook: Hook) -> Hook:
     """Registers a generator that takes the running job and yields once, while the handler runs.
 
@@ -135,7 +154,10 @@ class Supervision:
 
 
 class Run:
-    """A running job. Handlers read `id`, `type`, `queue`, `attempt`, `max_attempts`, `enqueued_at` and `key`."""
+    """A running job.
+
+    Handlers read `id`, `type`, `queue`, `attempt`, `max_attempts`, `enqueued_at`, `key` and `token`.
+    """
 
     def __init__(self, leased: Mapping[str, Any], supervision: Supervision | None = None) -> None:
         self.id: str = leased["id"]
@@ -146,6 +168,8 @@ class Run:
         self.max_attempts: int = leased["maxAttempts"]
         self.key: str = self.id
         """An idempotency key for other services: the job's id, followed inside a step by the step's name."""
+        self.token: str = leased.get("token", UNLEASED_TOKEN)
+        """The lease's. Each later lease of this job has a greater one, compared as text, which shows up late writes."""
 
         self.leased = leased
         self.job = registry[self.type]
@@ -217,7 +241,7 @@ class Run:
                     self.ending |= pause
                 return
         if self.job.waits_for_breakers and is_breaker_open(error) and not is_final and not retry:
-            self.ending = {"outcome": "release", "retryIn": BREAKER_WAIT}
+            self.ending = _release_for_breaker(error)
             self._refusal = error
             return
 
@@ -278,7 +302,7 @@ class Run:
         if route == "wait":  # It may end the lease.
             await self._reports.flush(io)
         method = "GET" if content is None else "POST"
-        body = content and {"token": self.leased["token"], **content}
+        body = content and {"token": self.token, **content}
         path = f"/v1/jobs/{segment(self.id)}/{route}"
         seconds = self._supervision.lease_seconds if self._supervision else UNSUPERVISED_SECONDS
         while True:

@@ -80,25 +80,32 @@ async def arun(name: str, work: Callable[P, Awaitable[T]], /, *args: P.args, **k
     return cast(T, await WorkStep(current_job(), name, work, args, kwargs).settle(ASYNC))
 
 
-def attempt(name: str, attempts: int, work: Callable[P, T], /, *args: P.args, **kwargs: P.kwargs) -> T:
+def attempt(name: str, attempts: int | None, work: Callable[P, T], /, *args: P.args, **kwargs: P.kwargs) -> T:
     """Like `run`, but raises `StepFailed` once `work` raises `Discard` or fails the last of its `attempts`.
 
         try:
-            step.attempt("confirm", 5, confirm_with_hotel, order)
+            step.attempt("confirm", None, confirm_with_hotel, order)
         except tribe.StepFailed:
             step.run("refund", refund, payment)
 
-    You can catch that. The failure is saved, so every run takes the same branch. The job's `max_attempts` is the upper
-    limit for `attempts`.
+    You can catch that. The failure is saved, so every run takes the same branch. With None for `attempts`, the step has
+    the job's `max_attempts`, which is also the upper limit.
     """
-    return cast(T, finish(WorkStep(current_job(), name, work, args, kwargs, attempts).settle(BLOCKING)))
+    return cast(T, finish(_attempt_step(name, attempts, work, args, kwargs).settle(BLOCKING)))
 
 
 async def aattempt(
-    name: str, attempts: int, work: Callable[P, Awaitable[T]], /, *args: P.args, **kwargs: P.kwargs,
+    name: str, attempts: int | None, work: Callable[P, Awaitable[T]], /, *args: P.args, **kwargs: P.kwargs,
 ) -> T:
     """Like `attempt`, for asyncio."""
-    return cast(T, await WorkStep(current_job(), name, work, args, kwargs, attempts).settle(ASYNC))
+    return cast(T, await _attempt_step(name, attempts, work, args, kwargs).settle(ASYNC))
+
+
+def _attempt_step(
+    name: str, attempts: int | None, work: Callable[..., Any], args: tuple[Any, ...], kwargs: Mapping[str, Any],
+) -> WorkStep:
+    job = current_job()
+    return WorkStep(job, name, work, args, kwargs, job.max_attempts if attempts is None else attempts)
 
 
 async def _sleep(io: IO, name: str, until: Deadline) -> None:

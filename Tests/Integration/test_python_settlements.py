@@ -1,0 +1,76 @@
+"""How the Python worker's renewals and endings reach a node that takes them."""
+import asyncio
+from typing import Any
+
+import pytest
+import tribe_sdk as tribe
+from python_client import *
+from python_client import Received, problem, reply
+from tribe_sdk import testing
+from tribe_sdk._worker.settler import Settler
+
+TAKEN = {"status": 200}
+NO_QUORUM = {"status": 503, "problem": {"code": "no_quorum"}}
+
+
+def take_all(request: Received) -> bytes:
+    return reply(200, {"results": [TAKEN for _ in request.json()["settlements"]]})
+
+
+def settle(*endings: dict[str, Any]) -> None:
+    async def run() -> None:
+        settler = Settler(30)
+        for ending in endings:
+            settler.add({"id": "1", "token": "t", **ending})
+        task = asyncio.create_task(settler.run())
+        await asyncio.wait_for(settler.is_idle.wait(), 30)
+        task.cancel()
+
+    asyncio.run(run())
+
+
+@pytest.mark.parametrize(
+    "refusal", [problem(503, "no_quorum"), reply(200, {"results": [NO_QUORUM] * 2})], ids=["whole", "each"])
+def test_a_worker_leaves_a_node_that_is_cut_off(scripted, refusal: bytes) -> None:
+    cut_off, sound = scripted(refusal, take_all)
+    assert asyncio.run(Settler(30).renew([("1", "t"), ("2", "t")])) == set()
+    settle({"outcome": "complete"})
+    assert (len(cut_off.requests), len(sound.requests)) == (1, 2)
+
+
+def test_only_the_settlement_that_had_no_quorum_is_sent_again(scripted) -> None:
+    answers = [[TAKEN, NO_QUORUM], [TAKEN]]
+    first, second = scripted(lambda _: reply(200, {"results": answers.pop(0)}), take_all)
+    settle({"outcome": "complete"}, {"outcome": "release"})
+    assert (first.requests[1].json()["settlements"][0]["outcome"], second.requests) == ("release", [])
+
+
+def test_a_node_that_knows_no_reason_gets_the_whole_batch_again_without_it(scripted) -> None:
+    refusal = reply(422, {"code": "invalid_body", "errors": [{"pointer": "/settlements/1/reason", "detail": "Unknown"}]})
+    node = scripted(lambda request: refusal if b"reason" in request.body else take_all(request))
+    settle({"outcome": "complete"}, {"outcome": "release", "retryIn": "5s", "reason": "the breaker mail is open"})
+    assert [request.json()["settlements"] for request in node.requests[1:]] == [[
+        {"id": "1", "token": "t", "outcome": "complete"},
+        {"id": "1", "token": "t", "outcome": "release", "retryIn": "5s"}]]
+
+
+def test_a_result_that_a_node_refuses_becomes_a_mark(scripted) -> None:
+    node = scripted(lambda request: problem(400, "too_deep") if b"[[" in request.body else take_all(request))
+    settle({"outcome": "complete", "result": [[1]]})
+    assert node.requests[-1].json()["settlements"][0]["result"] == {
+        "$tribe": "dropped", "reason": "a node has refused it with 400 (too_deep)"}
+
+
+def test_each_run_of_a_job_gets_a_greater_token(dev, key: str) -> None:
+    tokens = []
+
+    @tribe.job(name=key)
+    def export() -> None:
+        tokens.append(tribe.current_job().token)
+        if len(tokens) == 2:
+            raise tribe.Retry(after=0)
+
+    testing.run(export.prepare())
+    export.enqueue()
+    assert testing.drain(skip_waits=True).completed == 1
+    assert tokens[0] < tokens[1] < tokens[2]
