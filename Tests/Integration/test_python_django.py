@@ -146,7 +146,7 @@ def test_a_row_in_a_cache_key_warns_also_behind_a_lazy_object(shop):
 
 def test_an_application_can_test_its_jobs_in_a_test_case(shop):
     assert "No changes detected" in shop.run("manage.py", "makemigrations", "--check")
-    assert "Ran 3 tests" in shop.run("manage.py", "test", "django_shop", TRIBE_URL="")
+    assert "Ran 5 tests" in shop.run("manage.py", "test", "django_shop", TRIBE_URL="")
 
 
 def test_the_worker_minds_transactions_threads_and_connections(dev, shop, database):

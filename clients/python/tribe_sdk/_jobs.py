@@ -10,6 +10,7 @@ from collections.abc import Callable, Iterable, Iterator, Mapping
 from types import CodeType
 from typing import Any, Generic, Unpack, overload
 
+from . import _transaction_hooks
 from ._connection import insist_unless_down
 from ._errors import TribeError
 from ._hints import hint_of, signature_of
@@ -78,11 +79,23 @@ class Prepared:
 
     def enqueue(self) -> str:
         """Returns the job's id once it is stored. Raises `Unavailable` if it may not be."""
-        return finish(send(BLOCKING, self))
+        return finish(_send_outside_transaction(BLOCKING, self))
 
     async def aenqueue(self) -> str:
         """Like `enqueue`, for asyncio."""
+        return await _send_outside_transaction(ASYNC, self)
+
+    def enqueue_now(self) -> str:
+        """Like `enqueue`, but also inside Django's `atomic()`. The job then runs even after a rollback."""
+        return finish(send(BLOCKING, self))
+
+    async def aenqueue_now(self) -> str:
+        """Like `enqueue_now`, for asyncio."""
         return await send(ASYNC, self)
+
+    def enqueue_on_commit(self) -> None:
+        """With Django: the job is enqueued if and only if the open transaction commits."""
+        _transaction_hooks.current.enqueue_on_commit(self)
 
 
 class Job(Generic[P, T]):
@@ -154,6 +167,18 @@ class Job(Generic[P, T]):
     async def aenqueue(self, /, *args: P.args, **kwargs: P.kwargs) -> str:
         """Like `enqueue`, for asyncio."""
         return await self.prepare(*args, **kwargs).aenqueue()
+
+    def enqueue_now(self, /, *args: P.args, **kwargs: P.kwargs) -> str:
+        """Like `enqueue`, but also inside Django's `atomic()`. The job then runs even after a rollback."""
+        return self.prepare(*args, **kwargs).enqueue_now()
+
+    async def aenqueue_now(self, /, *args: P.args, **kwargs: P.kwargs) -> str:
+        """Like `enqueue_now`, for asyncio."""
+        return await self.prepare(*args, **kwargs).aenqueue_now()
+
+    def enqueue_on_commit(self, /, *args: P.args, **kwargs: P.kwargs) -> None:
+        """With Django: the job is enqueued if and only if the open transaction commits."""
+        self.prepare(*args, **kwargs).enqueue_on_commit()
 
     def call_with(self, payload: Any) -> T:
         """Calls the function with the arguments in a payload, whose marks are already undone."""
@@ -308,6 +333,11 @@ def payload_of(job: Mapping[str, Any]) -> Any:
     return unmarked(job.get("payload")) if TYPED_TAG in job.get("tags", ()) else job.get("payload")
 
 
+async def _send_outside_transaction(io: IO, job: Prepared) -> str:
+    await _transaction_hooks.current.refuse_plain_enqueue(io, job)
+    return await send(io, job)
+
+
 async def send(io: IO, job: Prepared) -> str:
     """Enqueues one job, and returns its id."""
     body = job.body()
@@ -355,7 +385,8 @@ async def _enqueue(io: IO, type: str, payload: Any = None, **options: Unpack[Enq
     if not isinstance(type, str):
         raise TypeError("enqueue takes the name of a type; a declared or prepared job has its own method enqueue")
     check_options(options, EnqueueOptions)
-    return await send(io, Prepared(type, encode(payload, marks_dates=False, is_exact=False), options))
+    prepared = Prepared(type, encode(payload, marks_dates=False, is_exact=False), options)
+    return await _send_outside_transaction(io, prepared)
 
 
 async def _enqueue_many(io: IO, jobs: Iterable[Prepared]) -> list[str]:
@@ -369,6 +400,8 @@ async def _enqueue_many(io: IO, jobs: Iterable[Prepared]) -> list[str]:
     prepared = list(jobs)
     if not all(isinstance(each, Prepared) for each in prepared):
         raise TypeError("enqueue_many takes prepared jobs, such as send_mail.prepare(to)")
+    if prepared:
+        await _transaction_hooks.current.refuse_plain_enqueue(io, prepared[0])
     if captures:
         return [await send(io, each) for each in prepared]
 

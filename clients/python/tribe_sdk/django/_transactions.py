@@ -1,11 +1,46 @@
 """How jobs and steps get along with Django's transactions."""
+import contextlib
+
+from asgiref.sync import AsyncToSync, sync_to_async
 from django.conf import settings
 from django.db import DEFAULT_DB_ALIAS, connections, transaction
 
 from .._errors import Discard
+from .._io import ASYNC, IO
 from .._jobs import Prepared, captures
 from .._outbox.rows import PAYLOAD_BYTES_MAX, make_row, tag_of
 from .._runs import step_checks
+from .._transaction_hooks import Transactions
+
+
+class DjangoTransactions(Transactions):
+    async def refuse_plain_enqueue(self, io: IO, job: Prepared) -> None:
+        if await _is_caller_in_transaction(io):
+            raise RuntimeError(
+                f"The job '{job.type}' is enqueued inside atomic(), so it would run even after a rollback. Call the "
+                "job's method enqueue_on_commit to make it part of the transaction, or enqueue_now to start it at "
+                "once. Prepared jobs have both methods too. ATOMIC_REQUESTS puts every view inside atomic()")
+
+    def enqueue_on_commit(self, job: Prepared) -> None:
+        enqueue_on_commit(job)
+
+
+async def _is_caller_in_transaction(io: IO) -> bool:
+    """Async code has no transaction, unless blocking code has called it with `async_to_sync`."""
+    if io is not ASYNC:
+        return bool(_aliases_in_transaction())
+    if getattr(AsyncToSync.executors, "current", None):
+        with contextlib.suppress(RuntimeError):  # This task has outlived that call.
+            return bool(await sync_to_async(_aliases_in_transaction)())
+    return False
+
+
+def _aliases_in_transaction() -> list[str]:
+    """Those on which this thread is inside `atomic()`, apart from replicas and the blocks of a TestCase."""
+    return [
+        connection.alias for connection in connections.all(initialized_only=True)
+        if not all(map(_is_from_test_case, connection.atomic_blocks))
+        and not connection.settings_dict["TEST"]["MIRROR"]]
 
 
 def enqueue_on_commit(job: Prepared, using: str | None = None) -> None:
@@ -22,10 +57,10 @@ def enqueue_on_commit(job: Prepared, using: str | None = None) -> None:
     row = make_row(job, getattr(settings, "TRIBE_PAYLOAD_MAX", PAYLOAD_BYTES_MAX))
     alias = using or DEFAULT_DB_ALIAS
     if captures or any(map(_is_from_test_case, connections[alias].atomic_blocks)):
-        transaction.on_commit(job.enqueue, alias, robust=True)
+        transaction.on_commit(job.enqueue_now, alias, robust=True)
     elif outbox_of(alias).awaits_migration():
         tags = [*(job.options.get("tags") or ()), tag_of(row["key"])]
-        transaction.on_commit(Prepared(job.type, job.payload, {**job.options, "tags": tags}).enqueue, alias)
+        transaction.on_commit(Prepared(job.type, job.payload, {**job.options, "tags": tags}).enqueue_now, alias)
     else:
         outbox_of(alias).add(row)
 

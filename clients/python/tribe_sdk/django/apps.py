@@ -2,7 +2,9 @@
 from django.apps import AppConfig
 from django.db.models.signals import post_migrate, pre_migrate
 
+from .. import _transaction_hooks
 from .._worker_hooks import start_preparations
+from ._transactions import DjangoTransactions
 
 
 class TribeConfig(AppConfig):
@@ -14,6 +16,7 @@ class TribeConfig(AppConfig):
         """Any worker that sets Django up relays its outboxes."""
         from ._outbox import declare_outboxes, note_migration
 
+        _transaction_hooks.current = DjangoTransactions()
         start_preparations.append(declare_outboxes)
         for signal in (pre_migrate, post_migrate):
             signal.connect(note_migration, sender=self)

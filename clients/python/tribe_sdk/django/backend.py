@@ -96,7 +96,7 @@ class Backend(BaseTaskBackend):
         options = self._job_options_for(task, args, kwargs) | {"run_at": run_at}
         alias = alias_awaiting_commit() if self._option_of(task, "wait_for_commit", True) else None
         if alias is None:
-            id = Prepared(task.module_path, encode(payload, is_exact=False), options).enqueue()
+            id = Prepared(task.module_path, encode(payload, is_exact=False), options).enqueue_now()
         else:
             id = new_task_key(alias)
             payload["id"] = id
