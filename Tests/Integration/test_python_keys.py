@@ -182,6 +182,18 @@ def test_braces_that_name_no_parameter_are_refused_at_the_declaration(text):
             declare(reindex)
 
 
+@pytest.mark.parametrize("text", ["invoice:{id}", "{other}:{data[x].y}", "{id!r:>9}"])
+def test_using_refuses_braces_around_a_parameter(text):
+    for options in options_with(text):
+        with pytest.raises(ValueError, match="does not fill in"):
+            tribe.job(reindex).using(**options)
+
+
+@pytest.mark.parametrize("text", ["{other}", "{{id}}", '{"id": 7}', "{id", "}{", "{identity}"])
+def test_using_takes_a_visitors_other_braces_as_they_are(text):
+    assert tribe.job(reindex).using(unique=text).prepare(7, {}).body()["unique"]["key"] == text
+
+
 @pytest.mark.parametrize(("function", "options", "cures"), [
     (lambda status, user_id: 0, {}, ["'orders:{status}:{user_id}'", "ignore=['user_id']"]),
     (lambda status, user_id=1: 0, {"tags": "user:{user_id}"}, ["ignore=['user_id']"]),

@@ -46,7 +46,8 @@ def test_only_the_settlement_that_had_no_quorum_is_sent_again(scripted) -> None:
 
 
 def test_a_node_that_knows_no_reason_gets_the_whole_batch_again_without_it(scripted) -> None:
-    refusal = reply(422, {"code": "invalid_body", "errors": [{"pointer": "/settlements/1/reason", "detail": "Unknown"}]})
+    fault = {"pointer": "/settlements/1/reason", "detail": 'unknown member "reason"'}
+    refusal = reply(422, {"code": "invalid_body", "errors": [fault]})
     node = scripted(lambda request: refusal if b"reason" in request.body else take_all(request))
     settle({"outcome": "complete"}, {"outcome": "release", "retryIn": "5s", "reason": "the breaker mail is open"})
     assert [request.json()["settlements"] for request in node.requests[1:]] == [[

@@ -35,6 +35,11 @@ class Shop:
     def count(cls) -> int:
         return 0
 
+pay = tribe.remote_job("pay", Payment, queue="payments")
+assert_type(pay.using(delay=1).enqueue(Payment(1)), str)
+pay.enqueue({"total": 1})  # arg-type
+tribe.remote_job("either", int | str).enqueue(1)
+
 def blocking(untyped: step.Notification) -> None:
     if paid := step.wait_for("paid", "1h", Payment):
         print(paid.data.total, untyped.data.anything)

@@ -32,6 +32,7 @@ from ._errors import (
     Unavailable,
 )
 from ._failures import FailedResponse
+from ._job_edits import aedit_job, edit_job
 from ._job_options import Options
 from ._job_requests import (
     acancel_job,
@@ -54,6 +55,7 @@ from ._job_requests import (
     unschedule,
 )
 from ._jobs import Job, Prepared, aenqueue, aenqueue_many, enqueue, enqueue_many, job
+from ._remote_jobs import remote_job
 from ._runs import LogFilter, Run, around_job, current_job
 from ._settings import configure
 from ._worker_hooks import on_worker_start, on_worker_stop
@@ -63,10 +65,10 @@ __version__ = "0.12.0"
 __all__ = [
     "Breaker", "BreakerOpen", "CachedFunction", "Discard", "FailedResponse", "Job", "LogFilter", "Options", "Prepared",
     "ResultDropped", "Retry", "Run", "StepFailed", "TribeError", "Unavailable", "acancel_job", "acancel_jobs",
-    "adelete", "aenqueue", "aenqueue_many", "aget", "aget_job", "aget_many", "agrant", "ainvalidate", "alist_jobs",
-    "anotify", "anotify_tagged", "apublish", "aretry_job", "arevoke_grants", "around_job", "aschedule", "aset",
-    "aunschedule", "breaker", "cached", "cancel_job", "cancel_jobs", "configure", "current_job", "delete", "enqueue",
-    "enqueue_many", "flush", "get", "get_job", "get_many", "grant", "invalidate", "job", "list_jobs", "notify",
-    "notify_tagged", "on_worker_start", "on_worker_stop", "publish", "retry_job", "revoke_grants", "schedule", "set",
-    "step", "track", "unschedule",
+    "adelete", "aedit_job", "aenqueue", "aenqueue_many", "aget", "aget_job", "aget_many", "agrant", "ainvalidate",
+    "alist_jobs", "anotify", "anotify_tagged", "apublish", "aretry_job", "arevoke_grants", "around_job", "aschedule",
+    "aset", "aunschedule", "breaker", "cached", "cancel_job", "cancel_jobs", "configure", "current_job", "delete",
+    "edit_job", "enqueue", "enqueue_many", "flush", "get", "get_job", "get_many", "grant", "invalidate", "job",
+    "list_jobs", "notify", "notify_tagged", "on_worker_start", "on_worker_stop", "publish", "remote_job", "retry_job",
+    "revoke_grants", "schedule", "set", "step", "track", "unschedule",
 ]

@@ -8,6 +8,7 @@ from ._errors import TribeError, Unavailable
 from ._io import ASYNC, BLOCKING, IO, both, finish
 from ._jobs import Prepared, payload_of
 from ._key_templates import refuse_addresses
+from ._results import guard_result
 from ._text import is_name, segment
 from ._time import Span, seconds_of, span_text
 from ._values import encode
@@ -38,10 +39,12 @@ async def _get_job(io: IO, id: str, *, wait: Span = 0) -> dict[str, Any] | None:
     """The job as the node describes it, or None. `wait`: for up to a minute, until the job has ended.
 
         job = tribe.get_job(id, wait="30s")
+
+    If its result could not be kept, reading `job["result"]` raises `ResultDropped`.
     """
     seconds = max(seconds_of(wait), 0)
     job = await _ask_about_job(io, "GET", id, f"?wait={span_text(seconds)}" if seconds else "", wait=seconds)
-    return job and job | {"payload": payload_of(job)}
+    return job and _decode_job(job)
 
 
 def list_jobs(**filter: Unpack[JobFilter]) -> Iterator[dict[str, Any]]:
@@ -111,7 +114,11 @@ def _whole_job_pages(filter: Mapping[str, object]) -> Pages:
 def _listed_jobs(jobs: list[dict[str, Any]], pages: Pages) -> list[dict[str, Any]]:
     if pages.is_partial:
         raise Unavailable("The list would miss some jobs, because their partition does not answer", 503, "no_quorum")
-    return [job | {"payload": payload_of(job)} for job in jobs]
+    return [_decode_job(job) for job in jobs]
+
+
+def _decode_job(job: dict[str, Any]) -> dict[str, Any]:
+    return guard_result(job | {"payload": payload_of(job)})
 
 
 async def _cancel_job(io: IO, id: str, *, children: bool = True, force: bool = False) -> bool:

@@ -18,7 +18,8 @@ from ._io import ASYNC, BLOCKING, IO, P, T, both, finish
 from ._job_options import EnqueueOptions, Options, check_options, members_of
 from ._key_templates import refuse_addresses
 from ._marks import has_marks, unmarked
-from ._option_templates import fill_templates, find_templates
+from ._option_templates import fill_templates, find_templates, refuse_templates
+from ._results import guard_result
 from ._text import header_text, is_name, to_json
 from ._time import Span, seconds_of
 from ._tracing import TraceContext, current_trace, send_span, trace_header
@@ -133,11 +134,14 @@ class Job(Generic[P, T]):
         return f"<Job {self.name}>"
 
     def using(self, **options: Unpack[Options]) -> "Job[P, T]":
-        """The same job with further options, as in `send_mail.using(delay="1h").enqueue(to)`."""
+        """The same job with further options, as in `send_mail.using(delay="1h").enqueue(to)`.
+
+        Their keys and tags are not filled in, so it raises ValueError for braces around a parameter's name.
+        """
         check_options(options)
+        refuse_templates(options, self._signature.parameters)
         changed = copy.copy(self)
         changed.options = {**self.options, **copy.deepcopy(options)}
-        # These options are data, so their braces are no placeholders.
         changed._templates = {name: each for name, each in self._templates.items() if name not in options}
         return changed
 
@@ -150,7 +154,7 @@ class Job(Generic[P, T]):
         payload = {}
         for name, value in bound.arguments.items():
             try:
-                payload[name] = encode(value, hint_of(self.function, name), marks_dates=False)
+                payload[name] = self._encode_argument(name, value)
             except TypeError as error:
                 raise TypeError(f"The argument '{name}' of the job '{self.name}': {error}") from error.__cause__
 
@@ -190,13 +194,21 @@ class Job(Generic[P, T]):
             raise TypeError(f"The payload of the job '{self.name}' is not an object of its arguments; {advice}")
         return function(**{name: self._decode_argument(name, data) for name, data in (payload or {}).items()})
 
+    def _encode_argument(self, name: str, value: Any) -> Any:
+        return encode(value, hint_of(self.function, name), marks_dates=False)
+
     def _decode_argument(self, name: str, data: Any) -> Any:
         if name not in self._signature.parameters:
             raise TypeError(f"The job '{self.name}' has no parameter '{name}'")
         try:
-            return typed(data, hint_of(self.function, name))
+            value = typed(data, hint_of(self.function, name))
         except ValueError as error:
             raise TypeError(f"The argument '{name}' of the job '{self.name}' does not fit its annotation") from error
+
+        # A follow-up gets its parent's result, in its own parameter or inside the whole payload.
+        if name == self._whole_payload and isinstance(value, dict) and "parent" in value:
+            value["parent"] = guard_result(value["parent"])
+        return guard_result(value) if name == "parent" else value
 
 
 def _whole_payload_parameter(job_name: str, signature: inspect.Signature) -> str | None:
@@ -251,13 +263,14 @@ def job(
     - `name` is the job's type. Default: the function's name.
     - `timeout` ends a run that takes longer, which fails its attempt. Default: no limit.
     - `keep_result` stores what the handler returns, up to 64 KiB of JSON, for `get_job`.
-    - `waits_for_breakers` lets a job that meets an open breaker wait 5 s, without spending an attempt.
+    - `waits_for_breakers` lets a job that meets an open breaker wait for it, without spending an attempt.
     - `cron`, such as "0 3 * * *", runs the job on a schedule, which a worker stores when it starts.
     - `time_zone` is that of `cron`, such as "Europe/Brussels". Default: UTC.
     - `overlap` lets a tick's job start while an earlier one is unfinished. Default: only with a `limit`.
     - `also_in_other_queues` stores the schedule even if a job of this name has one in another queue.
 
-    Keys and tags may name the function's parameters, as in `unique="tour:{id}"`.
+    Keys and tags may name the function's parameters, as in `unique="tour:{id}"`. Other braces raise ValueError,
+    unless they are doubled.
     """
     check_options(options)
     seconds = None if timeout is None else seconds_of(timeout)
@@ -287,9 +300,13 @@ def job(
     return declare if function is None else declare(function)
 
 
+def check_job_name(name: str) -> None:
+    if not is_name(name):
+        raise ValueError(f"{name!r} is no name for a job: it needs 1 to 512 bytes without control characters")
+
+
 def _register(declared: Job[..., Any]) -> None:
-    if not is_name(declared.name):
-        raise ValueError(f"{declared.name!r} is no name for a job: it needs 1 to 512 bytes without control characters")
+    check_job_name(declared.name)
     earlier = registry.get(declared.name, declared)
     is_same = earlier.function == declared.function or _is_reloaded(earlier, declared)
     if not is_same and not _is_imported_twice(earlier, declared):

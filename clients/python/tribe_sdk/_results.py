@@ -4,9 +4,10 @@ Such a job still completes, because it must not do its work again. The mark keep
 has returned nothing.
 """
 from collections.abc import Mapping
-from typing import Any
+from typing import Any, cast
 
 from ._errors import ResultDropped
+from ._io import T
 from ._log import warn_once
 from ._text import to_json
 from ._values import encode_plain
@@ -53,9 +54,11 @@ def stored_result_of(job: Mapping[str, Any]) -> Any:
     return dict(job.items()).get("result")
 
 
-def guard_result(job: dict[str, Any]) -> dict[str, Any]:
+def guard_result(job: T) -> T:
     """Returns the job. If its result was dropped, reading that field raises, and reading any other does not."""
-    return _JobWithoutResult(job) if is_dropped(stored_result_of(job)) else job
+    if isinstance(job, dict) and is_dropped(stored_result_of(job)):
+        return cast(T, _JobWithoutResult(job))
+    return job
 
 
 class _JobWithoutResult(dict[str, Any]):

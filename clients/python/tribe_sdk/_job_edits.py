@@ -1,0 +1,77 @@
+"""Replaces a job's payload, or the result of one of its steps."""
+import enum
+from typing import Any
+
+from ._connection import JOB_PATIENCE, Request, ask, content_of, insist
+from ._errors import Unavailable
+from ._io import IO, both
+from ._jobs import TYPED_TAG, Prepared, payload_of
+from ._marks import unmarked, without_marks
+from ._text import segment, to_json
+from ._values import encode
+
+
+class _Absent(enum.Enum):
+    """None is a valid payload or result."""
+
+    ABSENT = enum.auto()
+
+
+async def _edit_job(
+    io: IO, id: str, *, payload: Any = _Absent.ABSENT, step: str | None = None, result: Any = _Absent.ABSENT,
+    if_edits: int | None = None,
+) -> dict[str, Any]:
+    """Replaces a job's payload or one step's result. The job keeps its id, its place and its other steps.
+
+        tribe.edit_job(id, payload=send_mail.prepare("ada@example.com"))    # or a dict of the arguments
+        tribe.edit_job(id, step="commission", result=520)
+        tribe.edit_job(id, step="commission")                               # that step runs again
+
+    It returns `id`, the job's count of `edits`, and `old`, with which `edit_job(id, **old)` undoes the edit. It starts
+    nothing, so a dead job still needs `retry_job`.
+
+    It raises a `TribeError` with status 404 for an unknown job or step, and 409 if the job is running or completed, or
+    if its `edits` differs from `if_edits`.
+    """
+    if (payload is _Absent.ABSENT) == (step is None) or (step is None and result is not _Absent.ABSENT):
+        raise TypeError("edit_job takes either payload=, or step= with or without result=")
+    if not id:
+        raise ValueError("edit_job needs a job's id")
+
+    path = f"/v1/jobs/{segment(id)}"
+    job = await insist(io, "GET", path)
+    content: dict[str, Any] = {"payload": _encode_payload(payload, job)} if step is None else {"step": step}
+    if result is not _Absent.ABSENT:
+        content["result"] = encode(result, is_exact=False)
+    content["if"] = job.get("edits", 0) if if_edits is None else if_edits
+
+    edit = await _send_edit(io, f"{path}/edit", content)
+    old = edit["old"]
+    if "payload" in old:
+        old["payload"] = payload_of(job | old)
+    if "result" in old:
+        old["result"] = unmarked(old["result"])
+    return edit
+
+
+def _encode_payload(payload: Any, job: dict[str, Any]) -> Any:
+    """An edit cannot add the tag that makes a worker read marks. Without it, only an annotation restores a set."""
+    if not isinstance(payload, Prepared):
+        data = encode(payload, marks_dates=False, is_exact=False)
+    elif payload.type == job["type"]:
+        data = payload.payload
+    else:
+        raise ValueError(f"The job {job['id']} has the type '{job['type']}', and not '{payload.type}'")
+    return data if TYPED_TAG in job.get("tags", ()) else without_marks(data)
+
+
+async def _send_edit(io: IO, path: str, content: dict[str, Any]) -> dict[str, Any]:
+    """With `if`, an edit that goes to a second node is not made twice. But its conflict may then be with itself."""
+    request = Request("POST", path, to_json(content), patience=JOB_PATIENCE, insists=True)
+    answer = await ask(io, request)
+    if answer.status == 409 and request.was_given_up:
+        raise Unavailable("A response was lost, so the edit may have been made; look at the job")
+    return content_of(answer)
+
+
+edit_job, aedit_job = both(_edit_job)
