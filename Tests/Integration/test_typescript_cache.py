@@ -126,8 +126,9 @@ def test_a_page_never_fails_though_nodes_are_killed(cluster):
         assert application.run(page)["name"] == "Ada"
 
 
-@pytest.mark.parametrize("urls", [[], ["http://127.0.0.1:1", "127.0.0.1:2"]], ids=["no variable", "nobody listens"])
-def test_without_any_node_pages_work_and_enqueue_rejects(urls):
+@pytest.mark.parametrize("hosts", [[], ["http://127.0.0.1", "127.0.0.1"]], ids=["no variable", "nobody listens"])
+def test_without_any_node_pages_work_and_enqueue_rejects(hosts):
+    urls = [f"{host}:{free_port()}" for host in hosts]
     with Application(*urls) as application:
         for _ in range(3):
             assert application.run(LOAD + "return tribe.cacheWithRefresh('page', load, { ttl: 300 })")["number"] == 1

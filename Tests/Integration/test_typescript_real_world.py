@@ -173,9 +173,9 @@ def test_a_worker_that_cannot_work_says_so_once(start_node, tmp_path):
         application.run("""
             const [real, asked] = [fetch, kept.asked = []]
             globalThis.fetch = (url, options) => real(url, options).finally(() => asked.push(url))
-            kept.workers = [tribe, tribe.createTribe({ url: '' }), tribe.createTribe({ url: 'localhost:2' })]
+            kept.workers = [tribe, tribe.createTribe({ url: '' }), tribe.createTribe({ url: `localhost:${port}` })]
               .map(each => each.worker('mail', () => {}))
-            tribe.worker('mail', () => {}, { lease: '5 min' })""")
+            tribe.worker('mail', () => {}, { lease: '5 min' })""", port=free_port())
         wait_until(lambda: sum("127.0.0.1" in url for url in application.run("return kept.asked")) >= 3, "it retries")
         application.run("await Promise.all(kept.workers.map(worker => worker.stop()))")
         said = application.end()

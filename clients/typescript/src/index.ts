@@ -7,6 +7,9 @@ import { cacheOver } from './cache/cache.js'
 import { channelsOver } from './channels/channels.js'
 import { connect, type Connection } from './transport/connection.js'
 import { hiddenWorkOver } from './transport/hidden-work.js'
+import { currentJob } from './jobs/current.js'
+import { definitionsOver } from './jobs/definitions.js'
+import { editsOver } from './jobs/edits.js'
 import { jobRequestsOver, jobsOver } from './jobs/jobs.js'
 import { metricsOver } from './metrics/metrics.js'
 import { outboxOver } from './outbox/outbox.js'
@@ -23,8 +26,10 @@ function assemble(settings: Settings): { tribe: Tribe; connection: Connection; r
   const hidden = hiddenWorkOver(connection, metrics.track)
   const requests = jobRequestsOver(connection)
   const { runLeased, ...workers } = workersOver(connection, requests, hidden)
+  const jobs = jobsOver(connection, requests)
   const tribe = {
-    ...cacheOver(connection, hidden), ...jobsOver(connection, requests), ...workers, ...channelsOver(connection),
+    ...cacheOver(connection, hidden), ...jobs, ...workers, ...channelsOver(connection),
+    defineJob: definitionsOver(jobs.enqueue), editJob: editsOver(connection, requests),
     ...breakersOver(connection, metrics.track, hidden), ...metrics, adminHandler: adminOver(connection),
     createOutbox: (outboxSettings: OutboxSettings) => outboxOver(connection, outboxSettings),
   }
@@ -43,19 +48,20 @@ const standard = standardParts.tribe
  * For unit tests: makes the functions below use memory instead of nodes, until `restore`. Clients from `createTribe`
  * are not affected. What only a real node can do throws a `TribeError` with the code `'not_imitated'`.
  *
- * @example const tribe = useTestTribe(); await signUp('ada@example.com'); await tribe.drain({ send_email: send })
+ * @example const tribe = useTestTribe(); await signUp('ada@example.com'); await tribe.drain([mail.handle(send)])
  */
 export function useTestTribe(options: TestOptions = {}): TestTribe {
   return testTribeOver(standardParts.connection, standardParts.runLeased, options)
 }
 
-export { openTelemetryTracer, sentryTracer, traceJobs }
+export { currentJob, openTelemetryTracer, sentryTracer, traceJobs }
 
 export const cacheWithRefresh: Tribe['cacheWithRefresh'] = standard.cacheWithRefresh
 export const get: Tribe['get'] = standard.get
 export const set: Tribe['set'] = standard.set
 export const del: Tribe['del'] = standard.del
 export const invalidate: Tribe['invalidate'] = standard.invalidate
+export const defineJob: Tribe['defineJob'] = standard.defineJob
 export const enqueue: Tribe['enqueue'] = standard.enqueue
 export const enqueueMany: Tribe['enqueueMany'] = standard.enqueueMany
 export const createOutbox: Tribe['createOutbox'] = standard.createOutbox
@@ -69,6 +75,7 @@ export const listJobs: Tribe['listJobs'] = standard.listJobs
 export const cancelJob: Tribe['cancelJob'] = standard.cancelJob
 export const cancelJobs: Tribe['cancelJobs'] = standard.cancelJobs
 export const retryJob: Tribe['retryJob'] = standard.retryJob
+export const editJob: Tribe['editJob'] = standard.editJob
 export const notifyJob: Tribe['notifyJob'] = standard.notifyJob
 export const publish: Tribe['publish'] = standard.publish
 export const grant: Tribe['grant'] = standard.grant

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { connect, gate, passTime, startNode, stubNode } from './scripted-node.js'
+import { connect, downNode, gate, passTime, startNode, stubNode } from './scripted-node.js'
 
 const closed = { body: { allow: true, state: 'closed' } }
 const works = async () => 'answer'
@@ -52,7 +52,7 @@ test('a failed call gives the fallback, or throws what it threw', async test => 
 })
 
 test('without a node a process decides by its own calls, and tries again after 5 s', async test => {
-  const { breaker } = connect({ url: 'http://127.0.0.1:1' })
+  const { breaker } = connect(downNode)
   const call = (work, fallback) => breaker('stripe').call(work, fallback)
   for (let number = 0; number < 10; number++) await call(works)
   for (let number = 0; number < 10; number++) await call(fails, null)
@@ -65,7 +65,7 @@ test('without a node a process decides by its own calls, and tries again after 5
 })
 
 test("the caller's own mistakes open nothing", async test => {
-  const { breaker } = connect({ url: 'http://127.0.0.1:1' })
+  const { breaker } = connect(downNode)
   const declined = () => { throw Object.assign(new Error('card declined'), { statusCode: 402 }) }
   for (let number = 0; number < 30; number++) await breaker('stripe').call(declined, null)
   assert.equal(await breaker('stripe').call(works, null), 'answer')

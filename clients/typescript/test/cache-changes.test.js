@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { AsyncLocalStorage } from 'node:async_hooks'
 import { test } from 'node:test'
 import { del, useTestTribe } from '../dist/tribe.js'
-import { connect, gate, passTime, stubNode, warnings } from './scripted-node.js'
+import { connect, gate, stubNode, warnings } from './scripted-node.js'
 import { useVirtualTime } from './virtual-time.js'
 
 const unavailable = { status: 503 }
@@ -22,7 +22,7 @@ function failingScene(test) {
 }
 
 for (const [name, [change, path, query]] of Object.entries(changes)) {
-  for (const [failure, answer] of [['a 5xx', unavailable], ['silence', gate()]]) {
+  for (const [failure, answer] of [['a 5xx', unavailable], ['a 429', { status: 429 }], ['silence', gate()]]) {
     test(`after ${failure}, ${name} returns false and deletes in the background`, async test => {
       const scene = failingScene(test)
       scene.answer = answer
@@ -35,13 +35,13 @@ for (const [name, [change, path, query]] of Object.entries(changes)) {
       await scene.pass(20_000)
       const last = scene.node.requests.at(-1)
       assert.deepEqual([scene.sent(), last.path, last.query], [['DELETE'], path, query])
-      assert.doesNotMatch(scene.said(), /gave up/)
+      assert.doesNotMatch(scene.said(), /no node has taken/)
     })
   }
 
   test(`${name} leaves nothing pending after a 4xx, or without nodes`, async test => {
     const scene = failingScene(test)
-    for (const status of [403, 404, 409, 413, 429]) {
+    for (const status of [403, 404, 409, 413]) {
       scene.answer = { status }
       assert.equal(await change(scene.tribe), false)
     }
@@ -50,26 +50,89 @@ for (const [name, [change, path, query]] of Object.entries(changes)) {
   })
 }
 
-test('a repair keeps a serverless function alive, and gives up with a warning after 15 s', async test => {
+test('a repair keeps a function or a process alive for 15 s, warns, and goes on until a node takes it', async test => {
   const scene = failingScene(test)
   await scene.tribe.del('key')
-  scene.answer = gate()
   const endedAt = scene.tribe.settled().then(() => performance.now())
   await scene.pass(14_999)
   assert.equal(scene.said(), '')
   await scene.pass(1)
-  assert.match(scene.said(), /gave up on DELETE \/v1\/cache\/key/)
+  assert.match(scene.said(), /no node has taken DELETE \/v1\/cache\/key/)
+  assert.equal(await endedAt, 15_000)
+
+  await scene.pass(600_000)
+  assert.deepEqual([...scene.timers].map(timer => timer.isUnreferenced), [true])
   scene.sent()
+  scene.answer = {}
   await scene.pass(20_000)
-  assert.deepEqual([await endedAt >= 15_000, scene.sent(), scene.timers.size], [true, [], 0])
+  assert.deepEqual([scene.sent(), scene.timers.size], [['DELETE'], 0])
 })
 
-test('a process that was frozen for over 15 s sends no late deletion', async test => {
+test('late deletions go eight at a time, and those that keep failing hold up no other', async test => {
   const scene = failingScene(test)
-  await scene.tribe.del('key')
-  passTime(test, 16_000)
-  await scene.pass(1000)
-  assert.deepEqual([scene.sent(), scene.timers.size], [['DELETE'], 0])
+  let isDown = () => true
+  const node = stubNode(({ path }) => isDown(path) ? unavailable : {})
+  const tribe = connect(node)
+  for (let count = 0; count < 40; count++) await tribe.del(count < 20 ? `lost${count}` : `kept${count}`)
+  await scene.pass(15_000)
+  node.requests.length = 0
+  await scene.pass(2000)
+  assert.equal(node.requests.length, 8)
+
+  isDown = path => path.includes('lost')
+  node.requests.length = 0
+  await scene.pass(20_000)
+  assert.equal(node.requests.filter(({ path }) => path.includes('kept')).length, 20)
+})
+
+for (const [name, call] of Object.entries({
+  get: tribe => tribe.get('other'), set: tribe => tribe.set('other', 1),
+  cacheWithRefresh: tribe => tribe.cacheWithRefresh('other', () => 1),
+})) {
+  for (const droppedAfter of [0, 20_000]) {
+    test(`${name} restarts a deletion whose timers were dropped after ${droppedAfter} ms`, async test => {
+      const scene = failingScene(test)
+      await scene.tribe.del('key')
+      await scene.pass(droppedAfter)
+      scene.timers.clear()
+      await scene.pass(60_000)
+      scene.sent()
+      scene.answer = {}
+      await call(scene.tribe)
+      await scene.pass(0)
+      assert(scene.sent().includes('DELETE'))
+    })
+  }
+}
+
+for (const [name, change, other] of [
+  ['del', tribe => tribe.del('tour:7'), 'old'], ['a prefix', tribe => tribe.invalidate({ prefix: 'tour:' }), 'old'],
+  ['a tag', tribe => tribe.invalidate({ tag: 'tours' }), null],
+]) {
+  test(`while ${name} waits for a node, this process does not serve the old value`, async test => {
+    const { pass } = failingScene(test)
+    let deletion = unavailable
+    const tribe = connect(stubNode(({ method }) => method === 'DELETE' ? deletion : { body: 'old' }))
+    assert.equal(await tribe.get('tour:7'), 'old')
+    await change(tribe)
+    await pass(60_000)
+    assert.deepEqual([await tribe.get('tour:7'), await tribe.get('user:1')], [null, other])
+    assert.equal(await tribe.cacheWithRefresh('tour:7', () => 'new'), 'new')
+
+    deletion = {}
+    await pass(2000)
+    assert.equal(await tribe.get('tour:7'), 'old')
+  })
+}
+
+test('a read that a failed deletion has overtaken neither serves nor remembers the old value', async test => {
+  failingScene(test)
+  const slow = gate()
+  const tribe = connect(stubNode(({ method }) => method === 'DELETE' ? unavailable : slow))
+  const reads = [tribe.get('key')]
+  await tribe.del('key')
+  slow.open({ body: 'old' })
+  assert.deepEqual([await reads[0], await tribe.get('key')], [null, null])
 })
 
 test('a path has one repair, and a 4xx ends it', async test => {

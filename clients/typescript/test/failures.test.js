@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { Discard } from '../dist/tribe.js'
-import { connect, passTime, startNode } from './scripted-node.js'
+import { connect, downNode, passTime, startNode } from './scripted-node.js'
 
 const thrown = members => Object.assign(new Error('thrown'), members)
 const throwing = error => () => { throw error }
@@ -104,11 +104,13 @@ test('a signal that fetch throws reaches the caller, and the node stays in use',
   const node = await startNode(test, () => ({ body: 'value' }))
   const tribe = connect(node)
   const error = thrown({ digest: 'DYNAMIC_SERVER_USAGE' })
-  const { mock } = test.mock.method(globalThis, 'fetch', async () => { throw error })
+  const realFetch = fetch
+  globalThis.fetch = async () => { throw error }
+  test.after(() => { globalThis.fetch = realFetch })
   for (const name of ['get', 'del', 'enqueue', 'cacheWithRefresh', 'safeDatabaseCall', 'processQueue']) {
     await assert.rejects(tribe[name]('key', name === 'safeDatabaseCall' ? null : () => 1), error)
   }
-  mock.restore()
+  globalThis.fetch = realFetch
   assert.equal(await tribe.get('key'), 'value')
 })
 
@@ -135,7 +137,7 @@ test('reasons survive', async test => {
 test('a result that is too large to keep does not fail its job', async test => {
   test.mock.method(console, 'warn', () => {})
   const { ending, result } = await settle(test, () => 'x'.repeat(70_000), { keepResult: true })
-  assert.deepEqual([ending, result], ['complete', undefined])
+  assert.deepEqual([ending, result], ['complete', { $tribe: 'dropped', bytes: 70_002, limit: 65_536 }])
 })
 
 test('after a 429 the next job waits for as long as the service asks', async test => {
@@ -151,7 +153,7 @@ test('after a 429 the next job waits for as long as the service asks', async tes
 
 test('without a node, five failures in a row open the breaker of a quiet service', async test => {
   test.mock.method(console, 'warn', () => {})
-  const { safeDatabaseCall } = connect({ url: 'http://127.0.0.1:1' })
+  const { safeDatabaseCall } = connect(downNode)
   for (let call = 0; call < 4; call++) await safeDatabaseCall(throwing('down'), null)
   passTime(test, 31_000)
   await safeDatabaseCall(throwing('down'), null)

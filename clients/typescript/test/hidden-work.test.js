@@ -20,7 +20,8 @@ async function eventsOf(use, job) {
     .map(({ kind, name, route, outcome }) => `${name ?? route}: ${outcome ?? kind}`)
 }
 
-const tries = (name, work) => tribe => tribe.processQueue('order', (_, { step }) => step.try(name, work), { max: 1 })
+const tries = (name, work) => tribe =>
+  tribe.processQueue('order', (_, { step }) => step.try(name, work, { attempts: 3 }), { max: 1 })
 
 test('a breaker reports a 401, and a 403 that its fallback hides', async test => {
   warnings(test)

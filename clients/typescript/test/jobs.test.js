@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { Discard, Retry } from '../dist/tribe.js'
-import { connect, gate, shopNode, silence, startNode, stubNode, timed, warnings } from './scripted-node.js'
+import { connect, downNode, gate, shopNode, silence, startNode, stubNode, timed, warnings } from './scripted-node.js'
 
 /** A node with these jobs in its queue. `settle` answers what comes later. */
 function startQueue(test, payloads, settle = () => ({})) {
@@ -38,7 +38,7 @@ test('enqueue says at once what is wrong with a job', async test => {
 
 test('without a node enqueue rejects, and soon, once the outage is known', async test => {
   const node = await startNode(test, () => silence)
-  const { enqueue } = connect({ url: 'http://127.0.0.1:1' }, node)
+  const { enqueue } = connect(downNode, node)
   await assert.rejects(enqueue('greet', {}), { name: 'TribeError', code: 'unreachable' })
   const before = node.requests.length
   await assert.rejects(enqueue('greet', {}), { code: 'unreachable', message: /no answer in 1000 ms/ })
@@ -135,8 +135,10 @@ test('retryJob returns false for a job that is gone, and throws other refusals',
   await assert.rejects(retry(dead, { status: 422 }), { status: 422 })
 })
 
+const droppedFor = status => ({ $tribe: 'dropped', reason: `${status} Refused: no reason given` })
+
 for (const [status, keepResult, results] of [
-  [400, true, [7, undefined]], [413, true, [7, undefined]], [422, true, [7, undefined]],
+  ...[400, 413, 422].map(status => [status, true, [7, droppedFor(status)]]),
   [409, true, [7]], [422, false, [undefined]],
 ]) {
   test(`after ${status}, a completion with keepResult ${keepResult} is sent ${results.length} times`, async test => {
@@ -248,7 +250,7 @@ test('all workers of a process have one name, even from two copies of the client
     for (const type of ['resize', 'send']) await tribe.processQueue(type, assert.fail)
   }
   const names = node.requests.filter(({ path }) => path.endsWith('/lease')).map(({ body }) => body.worker)
-  assert.match(names[0], /^.+-.{6}$/)
+  assert.match(names[0], RegExp(`-${process.pid}(-.{6})?$`))
   assert.deepEqual(names, Array(4).fill(names[0]))
 })
 

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { createTribe } from '../dist/tribe.js'
-import { connect, passTime, silence, startNode, stubNode, warnings } from './scripted-node.js'
+import { connect, downNode, passTime, silence, startNode, stubNode, warnings } from './scripted-node.js'
 
 test('after a pause, and beside a running request, there is time for a new connection', async test => {
   const node = await startNode(test, () => ({ body: 'value' }))
@@ -121,7 +121,7 @@ test('the admin routes let in only those for whom the check says true', async te
     [405, true, '/api/admin/metrics', reset('application/json')],
     [415, true, '/api/admin/circuit-breakers', reset('text/plain')],
     [200, true, '/api/admin/circuit-breakers', reset('application/json')],
-    [503, false, '/api/health', {}, connect({ url: 'http://127.0.0.1:1' })],
+    [503, false, '/api/health', {}, connect(downNode)],
   ]) assert.equal((await ask(...request)).status, status)
   assert.deepEqual(node.requests.at(-1).body, { action: 'reset' })
   await ask(true, '/api/admin/circuit-breakers?create&slug=x', reset('application/json'))

@@ -32,6 +32,16 @@ export async function startNode(test, answer) {
 const stubs = new Map()
 const realFetch = fetch
 globalThis.fetch = (url, init) => (stubs.get(new URL(url).host) ?? realFetch)(url, init)
+// With the mark of Next.js' wrapper, real sockets still get `node:http`. Set NODE_USE_ENV_PROXY=1 to test `fetch`.
+globalThis.fetch.__nextPatched = true
+
+/** A port that this process has just closed, so that connections to it are refused. */
+export const downNode = await new Promise(resolve => {
+  const server = createServer().listen(0, '127.0.0.1', () => {
+    const url = `http://127.0.0.1:${server.address().port}`
+    server.close(() => resolve({ url }))
+  })
+})
 
 /** Like `startNode`, but without a socket, so a busy machine cannot make an answer late. Requests also have `text`. */
 export function stubNode(answer) {

@@ -67,9 +67,10 @@ test('each job hears its own result, and one without a verdict asks again by its
 
 test('a result that gets its batch refused is the only one that is lost', async test => {
   const said = warnings(test)
+  const dropped = { $tribe: 'dropped', reason: '422 Refused: no reason given' }
   const node = queueOf(3, ({ body }) => body.settlements || body.result === 1 ? { status: 422 } : {})
   assert.deepEqual(await work(connect(node), 3, id => id, { keepResult: true }), { done: 3, failed: 0 })
-  assert.deepEqual(node.requests.slice(2).map(({ body }) => body.result), [0, 1, 2, undefined])
+  assert.deepEqual(node.requests.slice(2).map(({ body }) => body.result), [0, 1, 2, dropped])
   assert.match(said(), /^Tribe: the result of a job is not kept[^\n]*$/)
 })
 
@@ -78,6 +79,22 @@ test('the endings of a batch that fails are sent again', async () => {
   const node = queueOf(3, request => answers.shift() ?? settling()(request))
   assert.deepEqual(await work(connect(node), 3, () => {}), { done: 3, failed: 0 })
   assert.equal(reportsTo(node).slice(1).flat().length, 3)
+})
+
+test('endings get past a node that answers their batch with no_quorum', async () => {
+  const [cutOff, other] = [queueOf(2, () => ({ status: 503, body: noQuorum.problem })), queueOf(0)]
+  assert.deepEqual(await work(connect(cutOff, other), 2, () => {}), { done: 2, failed: 0 })
+  assert.deepEqual(reportsTo(other), [['0', '1']])
+})
+
+test('a node that takes no reason still gets each release, and the endings beside it', async () => {
+  const node = queueOf(3, request => /"reason"/.test(request.text) ? { status: 422 } : settling()(request))
+  const refusal = Object.assign(new Error('open'), { code: 'breaker_open', breaker: 'bank' })
+  const counts = await work(connect(node), 3, async id => { if (id) throw refusal }, { waitsForBreakers: true })
+  const taken = node.requests.slice(1).filter(({ text }) => !/"reason"/.test(text))
+    .flatMap(({ path, body }) => body.settlements?.map(each => `/v1/jobs/${each.id}/${each.outcome}`) ?? path)
+  assert.deepEqual(counts, { done: 1, failed: 0 })
+  assert.deepEqual(taken.sort(), ['/v1/jobs/0/complete', '/v1/jobs/1/release', '/v1/jobs/2/release'])
 })
 
 test('endings get past a node that is cut off, although it answers a batch with 200', async () => {

@@ -41,7 +41,7 @@ for (const { name, blame, failure, isThrown, call } of shapes) {
     warnings(test)
     const guarded = await observe(tribe => tribe.safeDatabaseCall(call, 'fallback'))
     const job = await runJob(call)
-    const tried = await runJob(async (_, { step }) => assert((await step.try('charge', call)).failure))
+    const tried = await runJob(async (_, { step }) => assert((await step.try('charge', call, { attempts: 3 })).failure))
     const miss = await observe(tribe => tribe.cacheWithRefresh('new', call))
     const refresh = await observe(tribe => tribe.cacheWithRefresh('stale', call))
 

@@ -7,7 +7,7 @@ export function useVirtualTime(mock) {
   mock.method(performance, 'now', () => now)
   mock.method(globalThis, 'clearTimeout', timer => timers.delete(timer))
   mock.method(globalThis, 'setTimeout', (action, time) => {
-    const timer = { action, time, dueAt: now + time }
+    const timer = { action, time, dueAt: now + time, unref() { this.isUnreferenced = true } }
     timers.add(timer)
     return timer
   })

@@ -86,10 +86,20 @@ export interface CancelOptions {
 
 export interface RetryOptions {
   force?: boolean
-  /** For a dead or cancelled job: the name of a step that runs again, with all later ones. Notifications are kept. */
+  /** The name of a step that runs again, with all later ones. Notifications are kept. */
   from?: string
   /** @deprecated The opposite of `force`. */
   safe?: boolean
+}
+
+/** `if`: the edit is refused unless the job has had this many `edits`. */
+export type JobEdit = ({ payload: unknown } | { step: string; result?: unknown }) & { if?: number }
+
+export interface EditedJob {
+  /** How often the job has been edited now. */
+  edits: number
+  /** The value that was replaced. As an edit, it undoes a replacement. */
+  old: { payload: unknown } | { step: string; result: unknown }
 }
 
 /** How many of a job's children have ended in each state. */
@@ -106,7 +116,7 @@ export interface JobDetails<Payload = unknown> {
   type: string
   state: 'scheduled' | 'ready' | 'held' | 'leased' | 'retrying' | 'completed' | 'dead' | 'cancelled'
   payload: Payload
-  /** With the option `keepResult`. */
+  /** With the option `keepResult`. If it could not be kept, reading it throws the code `result_dropped`. */
   result?: unknown
   /** The last value of `job.progress`. */
   progress?: unknown
@@ -126,6 +136,9 @@ export interface JobDetails<Payload = unknown> {
   behind?: string
   /** The context in which it was enqueued; see `traceJobs`. */
   trace?: TraceContext
+  /** For a job that has been edited: how often, and when last. */
+  edits?: number
+  editedAt?: string
   /** For a job that has spawned some. */
   children?: ChildCounts & { unfinished: number }
   /** The last ten. */

@@ -24,8 +24,8 @@ export interface Steps {
    */
   run<Result>(name: string, work: (key: string) => Result | PromiseLike<Result>): Promise<Result>
   /**
-   * Like `run`, but returns a `failure` once `work` throws a `Discard` or fails the last of its `attempts` (default: 3,
-   * at most the job's). That outcome is saved, so every run takes the same branch. A step that fails for every job
+   * Like `run`, but returns a `failure` once `work` throws a `Discard` or fails the last of its `attempts` (the job's,
+   * unless you give fewer). That outcome is saved, so every run takes the same branch. A step that fails for every job
    * raises the alert `only-failing`.
    *
    * @example if ((await step.try('confirm', confirm)).failure) await step.run('refund', refund)

@@ -1,3 +1,5 @@
+import type { JobHandler } from './definitions.js'
+import type { JobToEnqueue } from './jobs.js'
 import type { TimeSpan } from './time.js'
 import type { TraceContext } from './tracing.js'
 import type { Handler, WorkOptions } from '../api.js'
@@ -49,14 +51,19 @@ export interface TestTribe {
   readonly grants: { channels: string[]; expiresAt: Date }[]
   /** The channel of each `revokeGrants`. */
   readonly revocations: string[]
-  /** Runs the due jobs of these types in all queues, one at a time, until none is due. Other types keep waiting. */
-  drain(handlers: Record<string, Handler<any>>, options?: DrainOptions): Promise<Drained>
+  /**
+   * Runs the due jobs of these handlers, one at a time, until none is due. Other jobs keep waiting. A declared job's
+   * handler takes those of its queue, and a handler by type those of all queues.
+   */
+  drain(handlers: readonly JobHandler[] | Record<string, Handler<any>>, options?: DrainOptions): Promise<Drained>
   /** Moves the clock of delays, waits, backoff and expiry forward. `Date` is not affected. */
   advance(span: TimeSpan): void
   /** After `open`, the breaker refuses all calls until `close`. */
   breaker(name: string): { open(): void; close(): void }
   /** A signed request for a route of `receive`, with the first attempt of a job that is in no queue and can run no steps. */
   request(type: string, payload?: unknown): Request
+  /** The same for a declared job: `request(mail.prepare(message))`. */
+  request(job: JobToEnqueue): Request
   /** Forgets everything, including what the client itself remembers. */
   reset(): void
   /** Forgets everything, stops the workers that were started meanwhile, and lets the client use real nodes again. */

@@ -3,6 +3,7 @@ import type { Connection } from '../transport/connection.js'
 import { blameOf, describe, isBreakerOpen, isCallerError, isSchemaMismatch, isSignal } from '../common/failures.js'
 import { deniedResponse, isRetry, outcomeOf, retryAfterOf, returnedError, statusOf, type Failure } from '../common/failures.js'
 import type { HiddenWork } from '../transport/hidden-work.js'
+import { mayBeInJob } from '../jobs/current.js'
 import { isBuilding, type Answer } from '../transport/platform.js'
 import { after, checkOptions, clock, inMilliseconds, limited, spanText, stopTimer } from '../common/time.js'
 import { segment } from '../common/values.js'
@@ -243,15 +244,26 @@ function makeBreaker(name: string, connection: Connection, track: Tracker, hidde
       subject)
   }
 
+  /** Without a node's verdict, the refusal is that of this process's own breaker. */
+  function refusal(): TribeError {
+    const left = verdict.deniedUntil - clock()
+    // A test's clock is not the real one.
+    const retryAfter = spanText(left > 0 && !connection.standIn() ? left : ownRule.openFor)
+    const error = new TribeError(`The circuit breaker '${name}' is open`, 503, 'breaker_open')
+    return Object.assign(error, { breaker: name, retryAfter })
+  }
+
   async function guard(
     hasEffect: boolean, work: (signal?: AbortSignal) => unknown, fallback?: unknown, options?: CallOptions,
   ): Promise<unknown> {
     checkOptions('a breaker', options ?? {}, 'timeout throwCallerErrors throwIfTried isCallerError isFailure')
     const timeout = inMilliseconds(options?.timeout ?? Infinity, 'timeout')
+    const throwsIfTried = options?.throwIfTried ?? hasEffect
     const permission = await askPermission()
     if (!permission.allow) {
-      if (fallback !== undefined) return fallback
-      throw new TribeError(`The circuit breaker '${name}' is open`, 503, 'breaker_open')
+      // A job that went on with the fallback would complete without its effect.
+      if (fallback !== undefined && !(throwsIfTried && mayBeInJob())) return fallback
+      throw refusal()
     }
     const finish = watch(permission)
     try {
@@ -267,8 +279,7 @@ function makeBreaker(name: string, connection: Connection, track: Tracker, hidde
       return result
     } catch (error) {
       const isMistake = classify(error, options)
-      const isThrown = fallback === undefined || isSignal(error) || isRetry(error)
-        || (options?.throwIfTried ?? hasEffect)
+      const isThrown = fallback === undefined || isSignal(error) || isRetry(error) || throwsIfTried
         || options?.throwCallerErrors && (isMistake ?? isCallerError(error))
       // A schema mismatch that reaches the caller is usually a bad form. Behind a fallback, it may be an outage.
       const needsReport = isReported(error, !isThrown) || !isThrown && isSchemaMismatch(error)

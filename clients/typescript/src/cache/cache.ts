@@ -215,7 +215,15 @@ export function cacheOver(connection: Connection, hidden: HiddenWork) {
     return value
   }
 
+  /** For when no node answers, or its value must not be served. */
+  function recallOrLoad(key: string, load: () => unknown, storing: Storing): Found {
+    const text = recall(key)
+    if (text === undefined) return loadAndStore(key, () => loadInForeground(key, load), storing)
+    return Promise.resolve(() => decode(text))
+  }
+
   async function findOrLoad(key: string, load: () => unknown, storing: Storing): Found {
+    if (cacheChanges.mayBeOutdated(key)) return recallOrLoad(key, load, storing)
     // A request that was given up may still get the lease, and this caller must not wait for itself.
     const lateAnswers: Promise<Answer | undefined>[] = []
     function onGivenUp(late: Promise<Answer | undefined>) {
@@ -242,15 +250,15 @@ export function cacheOver(connection: Connection, hidden: HiddenWork) {
     }
     if (!answer && lateAnswers.length) inBackground(giveBackUnknown(key, leaseName, lateAnswers))
 
-    const lease = answer?.headers.get(leaseField)
-    if (answer?.status === 200) {
+    if (!answer) return recallOrLoad(key, load, storing)
+    const lease = answer.headers.get(leaseField)
+    // A deletion may have failed while this read was under way.
+    if (answer.status === 200 && !cacheChanges.mayBeOutdated(key)) {
       const { text } = answer
       rememberAnswer(key, answer)
       if (lease) inBackground(refresh(key, load, storing, lease))
       return () => decode(text)
     }
-    const text = answer ? undefined : recall(key)
-    if (text !== undefined) return () => decode(text)
     return loadAndStore(key, () => loadInForeground(key, load), storing, lease)
   }
 
@@ -280,6 +288,13 @@ export function cacheOver(connection: Connection, hidden: HiddenWork) {
     else loading.delete(key)
   }
 
+  /** Undefined: no node answers, or a deletion of the value is waiting. */
+  async function readIfCurrent(key: string): Promise<Answer | undefined> {
+    if (cacheChanges.mayBeOutdated(key)) return undefined
+    const answer = await freshHit(key) ?? await tryToAsk('GET', `/v1/cache/${segment(key)}`)
+    return cacheChanges.mayBeOutdated(key) ? undefined : answer
+  }
+
   async function remove(path: string, key?: string): Promise<boolean> {
     const isRemoved = await cacheChanges.remove(path)
     hasChanged(key)
@@ -298,7 +313,7 @@ export function cacheOver(connection: Connection, hidden: HiddenWork) {
 
     async get<Value>(key: string) {
       warnOfKeys('get', [key], warn)
-      const answer = await freshHit(key) ?? await tryToAsk('GET', `/v1/cache/${segment(key)}`)
+      const answer = await readIfCurrent(key)
       if (answer?.status === 200) rememberAnswer(key, answer)
       else if (answer) forget(key)
       const text = answer?.status === 200 ? answer.text : recall(key)

@@ -94,7 +94,7 @@ export function readsOver({ ask, onReset }: Connection) {
     const index = keys.push(name) - 1
     try {
       const result = (await results)[index]
-      // Only `fetch` unpacks a compressed value.
+      // Only a single read unpacks a compressed value.
       return result?.status === 200 && !result.contentEncoding ? answerOfHit(result) : undefined
     } catch {
       // The single read brings the warning, or the signal of Next.js, to the caller that it is meant for.

@@ -19,8 +19,12 @@ export const isSignal = (error: unknown) => causes(error).some(each =>
   signalDigest.test(each?.digest) || each?.code === 'NEXT_STATIC_GEN_BAILOUT'
   || each?.$$typeof === Symbol.for('react.postpone'))
 
+/** The refusal of an open breaker among the causes of an error. */
+export const refusalIn = (error: unknown): TribeError | undefined =>
+  causes(error).find(each => each?.code === 'breaker_open')
+
 /** A breaker's refusal is no failure of any service. */
-export const isBreakerOpen = (error: unknown) => causes(error).some(each => each?.code === 'breaker_open')
+export const isBreakerOpen = (error: unknown): boolean => refusalIn(error) !== undefined
 
 /** The job must not be tried again. */
 export const isDiscard = (error: unknown): boolean => Object(error).isDiscard === true || describe(error).name === 'Discard'
@@ -37,10 +41,10 @@ const unconnected = new RegExp([
   'ENOTFOUND|EAI_AGAIN|getaddrinfo|dns error',
   'ECONNREFUSED|\\bconnect E[A-Z]+|UND_ERR_CONNECT_TIMEOUT|Connection ?Refused|FailedToOpenSocket|Unable to connect',
   'tcp connect error|error trying to connect|\\(Connect\\)',
-  'cert|WRONG_VERSION_NUMBER|before secure TLS connection',
+  'cert|wrong.version.number|before secure TLS connection',
 ].join('|'), 'i')
 
-/** Whether `fetch` is known to have sent nothing. A message may quote the URL, where a key can be any word. */
+/** Whether a request is known not to have left. A message may quote the URL, where a key can be any word. */
 export const isUnconnected = (error: unknown): boolean => causes(error).some(each =>
   unconnected.test(`${each?.code} ${String(each?.message).replace(/\w+:\/\/\S*/g, '')}`))
 

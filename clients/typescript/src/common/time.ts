@@ -56,6 +56,13 @@ export function stopTimer(timer: Timer | undefined): void {
   if (timer !== undefined) clearTimeout(timer)
 }
 
+/** The timer no longer keeps the process alive. Deno's timers are numbers. */
+export function letProcessEnd(timer: Timer): Timer {
+  if (typeof timer === 'number') Object(globalThis).Deno?.unrefTimer?.(timer)
+  else Object(timer).unref?.()
+  return timer
+}
+
 export const sleep = (milliseconds: number) => new Promise<void>(resolve => after(milliseconds, resolve))
 
 /** The result of `work`, or of `otherwise` once the time is over. */

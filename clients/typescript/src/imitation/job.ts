@@ -90,6 +90,13 @@ export const isBlocking = (job: StoredJob): boolean => job.state === 'dead' && s
 
 export const isCancellable = (job: StoredJob): boolean => isUnfinished(job) || isBlocking(job)
 
+/** Of the running attempt. A release replaces one just before it, so a long wait pushes no error out of the history. */
+export function noteOutcome(job: StoredJob, outcome: string, report: { error?: object; reason?: string }): void {
+  const error = report.error ?? (report.reason && { class: '', message: report.reason, detail: '' })
+  Object.assign(job.attempts.at(-1)!, { outcome }, error && { error })
+  if (outcome === 'released' && job.attempts.at(-2)?.outcome === 'released') job.attempts.splice(-2, 1)
+}
+
 export function saveStep(job: StoredJob, name: string, result: unknown): { step: StoredStep; isNew: boolean } {
   const saved = job.steps.save(name, result)
   if (saved.isNew) {

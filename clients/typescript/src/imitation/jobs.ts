@@ -3,7 +3,7 @@ import type { TestJob } from '../api/testing.js'
 import type { TimeSpan } from '../api/time.js'
 import { attemptsMaxOf, childCountsOf, descendantsOf, isUnfinished, joinResultOf } from './job.js'
 import { fieldsOf, isCancellable, isInLine, isOneAtATime, isReleased, saveStep } from './job.js'
-import { deadlineToStart, shownJob, turnOf, yieldsToNewer, type StoredJob } from './job.js'
+import { deadlineToStart, noteOutcome, shownJob, turnOf, yieldsToNewer, type StoredJob } from './job.js'
 import { checkIdempotencyKey, ImitatedKeys, ImitatedSequences } from './keys.js'
 import { ImitatedLimits } from './limits.js'
 import { checkChildren, checkJob, checkLease, filtersOf, retryRequestOf } from './options.js'
@@ -35,8 +35,8 @@ export const nextSerial = (): string => (++lastSerial).toString(16).padStart(16,
 export interface ImitatedJobs {
   routes: Routes
   waiting(): TestJob[]
-  /** Leases the job that is next among those of these types, in any queue. */
-  leaseNext(types: string[]): { leased: LeasedJob; shown: TestJob; isDead(): boolean } | undefined
+  /** Leases the job that is next among those of these types. Without `queue`, it may be in any. */
+  leaseNext(types: string[], queue?: string): { leased: LeasedJob; shown: TestJob; isDead(): boolean } | undefined
 }
 
 export function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
@@ -125,7 +125,7 @@ export function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
   function enqueueOnce(given: NewJob, key: string, { headers, query }: Asked): Answer {
     // The client sends `keyFor` with the keys that it makes up itself.
     const keyFor = query.get('keyFor') as TimeSpan | null
-    return keys.once(given.queue ?? jobDefaults.queue, key, JSON.stringify(given), keyFor ?? '24h', () => {
+    return keys.once(given.queue ?? jobDefaults.queue, key, given, keyFor ?? '24h', () => {
       const enqueued = enqueue(given, headers, keyFor || key.endsWith(fillerKeyEnd) ? undefined : key)
       return answerWith(enqueued.duplicate ? 200 : 202, enqueued)
     })
@@ -278,7 +278,7 @@ export function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
     const report = JSON.parse(body)
     if (outcome !== 'running') sequences.shortenHold(known(id), report.token)
     const job = heldWith(report.token, id)
-    Object.assign(job.attempts.at(-1)!, { outcome }, report.error && { error: report.error })
+    noteOutcome(job, outcome, report)
     change(job, report)
     return answerWith(200, { state: stateOf(job) })
   }
@@ -294,9 +294,9 @@ export function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
   const isParkedOnWait = (job: StoredJob): boolean => stateOf(job) === 'scheduled' && job.steps.hasOpenWait(now())
 
   /** Why only a forced retry may run the job, if that is so. */
-  function reasonToSpare(job: StoredJob): string | undefined {
+  function reasonToSpare(job: StoredJob, from: string | undefined): string | undefined {
     if (job.state === 'completed') return 'The job has completed.'
-    if (isParkedOnWait(job)) return 'The job is in one of its waits.'
+    if (!from && isParkedOnWait(job)) return 'The job is in one of its waits.'
     if (sequences.isOvertaken(job)) return 'Its sequence has gone on, so later jobs may have run.'
     return keys.isTakenOver(job) ? 'A newer job has taken its key.' : undefined
   }
@@ -390,7 +390,7 @@ export function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
       const step = children ? job.steps.join(name, until, now(), joinResultOf(job))
         : job.steps.wait(name, until, now(), { on })
       if (step.state === 'waiting') {
-        job.attempts.at(-1)!.outcome = 'released'
+        noteOutcome(job, 'released', {})
         job.attempt--
         waitUntilDue(job, step.until!)
       }
@@ -448,8 +448,8 @@ export function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
       const { seen, from } = retryRequestOf(body)
       const job = known(id)
       if (job.state === 'leased' || job.isBehind || seen && !isAsSeen(job, seen)) throw wrongState()
-      if (from && job.state !== 'dead' && job.state !== 'cancelled') throw wrongState()
-      const reason = query.get('force') === 'true' ? undefined : reasonToSpare(job)
+      if (from && job.state === 'completed') throw wrongState()
+      const reason = query.get('force') === 'true' ? undefined : reasonToSpare(job, from)
       if (reason) throw new Refusal(409, 'job_spared', reason)
 
       if (from) job.steps.forgetFrom(from, Boolean(job.children))
@@ -480,8 +480,8 @@ export function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
     routes: Object.fromEntries(Object.entries(routes).map(
       ([pattern, route]) => [pattern, (...request) => withAdmission(() => route(...request))])),
     waiting: () => withAdmission(() => [...jobs.values()].filter(job => job.state === 'waiting').map(shownJob)),
-    leaseNext(types) {
-      const job = nextDue(types)
+    leaseNext(types, queue) {
+      const job = nextDue(types, queue)
       return job && { leased: lease(job), shown: shownJob(job), isDead: () => job.state === 'dead' }
     },
   }

@@ -27,15 +27,16 @@ export class ImitatedKeys {
     this.now = now
   }
 
-  /** Calls `enqueue` unless the key is known in this queue, and returns the key's first answer. */
-  once(queue: string, key: string, body: string, keyFor: TimeSpan, enqueue: () => Answer): Answer {
-    const first = this.idempotencyKeys.get(keyIn(queue, key))
+  /** Calls `enqueue` unless the key is known for this queue and type, and returns the key's first answer. */
+  once(queue: string, key: string, given: NewJob, keyFor: TimeSpan, enqueue: () => Answer): Answer {
+    const [name, body] = [keyIn(queue, given.type, key), JSON.stringify(given)]
+    const first = this.idempotencyKeys.get(name)
     if (first && this.now() < first.until) {
       if (first.body === body) return first.answer
       throw new Refusal(422, 'idempotency_key_reused', 'This Idempotency-Key was already used with a different body.')
     }
     const answer = enqueue()
-    this.idempotencyKeys.set(keyIn(queue, key), { body, answer, until: this.now() + inMilliseconds(keyFor, 'keyFor') })
+    this.idempotencyKeys.set(name, { body, answer, until: this.now() + inMilliseconds(keyFor, 'keyFor') })
     return answer
   }
 

@@ -1,7 +1,8 @@
 import type { ChildCounts } from '../api/jobs.js'
 import { delayMax } from './options.js'
 import { Refusal, utf8Of } from './imitation.js'
-import { isJobName, resultMax, stepsMax, type StoredStep } from '../jobs/jobs.js'
+import { isJobName, stepsMax, type StoredStep } from '../jobs/jobs.js'
+import { resultMax } from '../jobs/results.js'
 import { stepLabel, type WaitCause } from '../steps/steps.js'
 
 // ---- The steps of one job in the imitated node (docs/steps.md) ----

@@ -1,12 +1,14 @@
+import type { JobToEnqueue } from '../api/jobs.js'
 import type { Drained, DrainOptions, TestOptions, TestTribe } from '../api/testing.js'
-import { TribeError, type Handler } from '../api.js'
+import { TribeError } from '../api.js'
 import type { Connection } from '../transport/connection.js'
 import { isSignal } from '../common/failures.js'
-import { nextSerial } from './jobs.js'
+import { nextSerial, type ImitatedJobs } from './jobs.js'
 import { imitatedNode, type ImitatedNode } from './node.js'
 import { jobDefaults } from './options.js'
 import { parseTrace } from './traces.js'
 import { base64Of, utf8Of } from './imitation.js'
+import { findHandler, listHandlers, type Handlers, type RoutedHandler } from '../jobs/definitions.js'
 import { jobOf } from '../jobs/jobs.js'
 import { randomName, type StandIn } from '../transport/platform.js'
 import { hmacOf } from '../jobs/signatures.js'
@@ -28,7 +30,7 @@ function pushedRequest(job: object, secret: Uint8Array): Request {
   const [id, time] = [nextSerial(), Math.floor(Date.now() / 1000)]
   const trace = parseTrace(traceHeader()[traceHeaderName])
   const body = JSON.stringify(
-    { id, queue, priority, maxAttempts, attempt: 1, enqueuedAt: new Date(), tags: [], trace, ...job })
+    { id, queue, priority, maxAttempts, attempt: 1, token: '', enqueuedAt: new Date(), tags: [], trace, ...job })
   const signature = base64Of(hmacOf(secret, utf8Of(`${id}.${time}.${body}`)))
   return new Request('http://localhost/', {
     method: 'POST', body,
@@ -57,13 +59,26 @@ export function testTribeOver(connection: Connection, runLeased: RunLeased, test
     throw new TribeError('This test has restored the client. Call useTestTribe() again.', 0, 'restored')
   }
 
-  async function drain(handlers: Record<string, Handler<any>>, options: DrainOptions = {}): Promise<Drained> {
+  function leaseNext(handlers: readonly RoutedHandler[]): ReturnType<ImitatedJobs['leaseNext']> {
+    const { jobs } = inUse()
+    for (const queue of new Set(handlers.map(handler => handler.queue))) {
+      const next = jobs.leaseNext(handlers.filter(handler => handler.queue === queue).map(({ type }) => type), queue)
+      if (next) return next
+    }
+    return undefined
+  }
+
+  async function drain(given: Handlers, options: DrainOptions = {}): Promise<Drained> {
     connection.checkOptions('drain', options, 'timeout isFailure keepResult waitsForBreakers onError')
+    const handlers = listHandlers('drain', given)
     const drained: Drained = { completed: [], failed: [] }
     for (let attempts = 0; attempts < drainAttemptsMax; attempts++) {
-      const next = inUse().jobs.leaseNext(Object.keys(handlers))
+      const next = leaseNext(handlers)
       if (!next) return drained
-      const { word, error } = await runLeased(next.leased, handlers[next.leased.type]!, options)
+      const handler = findHandler(handlers, next.leased)!
+      // The test gets each failure in the result, so none is logged.
+      const allOptions = { onError: () => undefined, ...options, ...handler.options }
+      const { word, error } = await runLeased(next.leased, handler.run, allOptions)
       if (isSignal(error)) throw error
       if (word === 'complete') drained.completed.push(next.shown)
       if (word === 'fail') drained.failed.push({ ...next.shown, error, isDead: next.isDead() })
@@ -99,7 +114,11 @@ export function testTribeOver(connection: Connection, runLeased: RunLeased, test
 
     breaker: name => ({ open: () => inUse().setBreaker(name, true), close: () => inUse().setBreaker(name, false) }),
 
-    request: (type, payload) => pushedRequest(jobOf(type, payload ?? null, {}, connection.warn), secret),
+    request(job: string | JobToEnqueue, given?: unknown) {
+      const { type, payload, queue = jobDefaults.queue, tags = [] }: JobToEnqueue =
+        typeof job === 'string' ? { type: job, payload: given } : job
+      return pushedRequest(jobOf(type, payload ?? null, { queue, tags }, connection.warn), secret)
+    },
 
     reset() {
       inUse().end()

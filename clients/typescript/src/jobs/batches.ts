@@ -4,7 +4,7 @@ import { segment } from '../common/values.js'
 
 // ---- Many jobs in one request ----
 //
-// A `fetch` costs more CPU than all else that the client does for a job. So the jobs of `enqueueMany` share requests,
+// A request costs more CPU than all else that the client does for a job. So the jobs of `enqueueMany` share requests,
 // and so do a worker's settlements.
 
 /** A node takes 1,000 jobs and 4 MiB of payloads at once. */
@@ -83,8 +83,8 @@ export function settlerOver(postOnce: (path: string, content: object) => Promise
       if (isPassing(error)) return batch.forEach(each => each.reject(error))
     }
 
-    // A settlement without a verdict goes again by itself. One that is invalid gets the whole batch refused. And a node
-    // that is cut off answers a batch with 200, so only a single request moves on to the next node.
+    // A settlement without a verdict goes again by itself. One that is invalid gets the whole batch refused. And one
+    // without a quorum moves on to the next node only in a request of its own.
     batch.forEach((each, index) => {
       const { status = 0, problem } = results?.[index] ?? {}
       if (status === 200) each.resolve()

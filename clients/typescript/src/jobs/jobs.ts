@@ -8,6 +8,7 @@ import { DebounceOrder, SequenceOrder, type Enqueued } from './debounce-order.js
 import { isPassing } from '../common/failures.js'
 import { notImitated } from '../imitation/imitation.js'
 import { splitIntoBatches, type PreparedJob } from './batches.js'
+import { guardResult } from './results.js'
 import { randomName } from '../transport/platform.js'
 import { checkOptions, clock, inMilliseconds, optionError, sleep, spanText } from '../common/time.js'
 import { runInSpan, sendSpanOf, traceHeader } from '../tracing/tracing.js'
@@ -16,7 +17,7 @@ import { checkKeys, decode, encode, refuse, reportLosses, segment } from '../com
 // ---- Jobs ----
 
 /** How long a node takes to start again: so long a request is tried before it fails. */
-const restartTime = 2000
+export const restartTime = 2000
 /** How long a node may take to cancel a family. The `fetch` of Node.js gives up after five minutes. */
 const familyCancelTime = 240_000
 /** How long that request is repeated after its first failure: enough for a new leader to take over. */
@@ -30,8 +31,6 @@ export const typedTag = 'tribe:typed'
 export const payloadOf = ({ payload, tags }: { payload: unknown; tags?: string[] }) =>
   tags?.includes(typedTag) ? decode(JSON.stringify(payload)) : payload
 
-/** Bytes of a result that a node keeps, for a job or a step. */
-export const resultMax = 65_536
 const nameBytesMax = 512
 /** Steps of one job, including waits and notifications. */
 export const stepsMax = 1000
@@ -158,6 +157,8 @@ interface Tagged {
 
 const enqueuedOf = ({ id, duplicate }: Enqueued): Enqueued => ({ id, duplicate: duplicate === true })
 
+const stateTimeIn = (job: any): string | undefined => job.runAt ?? job.readyAt ?? job.finishedAt
+
 const isDue = ({ state }: JobDetails): boolean => state === 'ready' || state === 'held'
 
 /** Leaves out what is undefined, because older nodes refuse a parameter that they do not know. */
@@ -181,6 +182,10 @@ function retryOptionsOf(options: RetryOptions | undefined): { force: boolean; fr
   if (from !== undefined && !isJobName(from)) throw optionError('from needs the name of a step')
   return { force: force ?? safe === false, from }
 }
+
+/** The last arguments of `schedule`: a type, a payload and options, or a prepared job and options. */
+const scheduledJobOf = ([first, second, third]: any[]): JobToEnqueue & ScheduleOptions =>
+  typeof first === 'object' ? { ...first, ...second } : { ...third, type: first, payload: second }
 
 /** Repeats `tryOnce` while its errors may pass. After `deadline` it throws what stood in the way. */
 export async function keepTrying<Result>(
@@ -316,10 +321,11 @@ export function jobsOver({ warn, standIn }: Connection, { insist, askQueue, hasO
     return await askAbout(id, `/cancel${queryOf({ children: withChildren ? undefined : false, force })}`, {}) !== null
   }
 
-  /** For a job that has changed during a retry: whether it has run, or is going to. */
-  async function hasGoneOn(id: string): Promise<boolean> {
+  /** For a job whose retry has met a conflict: whether it has changed since `seen`, and has run or is going to. */
+  async function hasGoneOn(id: string, seen: JobDetails): Promise<boolean> {
     const job = await findJob(id)
-    return job !== null && !job.expired && !job.replaced && !(isDue(job) && job.startBy)
+    if (!job || job.state === seen.state && stateTimeIn(job) === stateTimeIn(seen)) return false
+    return !job.expired && !job.replaced && !(isDue(job) && job.startBy)
   }
 
   /** Yields a node's answer for each step. If some queues cannot be searched, it throws after the last one. */
@@ -383,8 +389,8 @@ export function jobsOver({ warn, standIn }: Connection, { insist, askQueue, hasO
       return answers
     },
 
-    async schedule(id: string, cron: string, type: string, payload?: unknown, options: ScheduleOptions = {}) {
-      const { queue, timeZone, misfire, overlap, alsoInOtherQueues, ...rest } = options
+    async schedule(id: string, cron: string, ...job: unknown[]) {
+      const { type, payload, queue, timeZone, misfire, overlap, alsoInOtherQueues, ...rest } = scheduledJobOf(job)
       checkKeys('schedule', [id])
       refuseSequence('The job of a schedule', rest)
       const content = { cron, timeZone, misfire, overlap, job: jobOf(type, payload, rest, warn) }
@@ -401,7 +407,7 @@ export function jobsOver({ warn, standIn }: Connection, { insist, askQueue, hasO
     async getJob<Payload>(id: string, options?: { wait?: TimeSpan }): Promise<JobDetails<Payload> | null> {
       const wait = Math.max(inMilliseconds(optionsOf('getJob', options, 'wait').wait ?? 0, 'wait'), 0)
       const job = id ? await askAbout(id, wait ? `?wait=${spanText(wait)}` : '', undefined, wait) : null
-      return job && { ...job, payload: payloadOf(job) }
+      return job && guardResult({ ...job, payload: payloadOf(job) })
     },
 
     async *listJobs<Payload>(filter: JobFilter = {}): AsyncIterableIterator<ListedJob<Payload>> {
@@ -422,7 +428,7 @@ export function jobsOver({ warn, standIn }: Connection, { insist, askQueue, hasO
         for (const job of items) {
           if (seen?.has(job.id)) continue
           seen?.add(job.id)
-          yield { ...job, payload: payloadOf(job) as Payload }
+          yield guardResult({ ...job, payload: payloadOf(job) as Payload })
         }
         cursor = next
       }
@@ -455,16 +461,16 @@ export function jobsOver({ warn, standIn }: Connection, { insist, askQueue, hasO
       const job = id ? await askAbout(id, '') : null
       // A node answers these with a conflict, which below means that the job has changed meanwhile.
       if (!job || job.state === 'leased' || job.behind) return false
-      if (from !== undefined && job.state !== 'dead' && job.state !== 'cancelled') return false
+      if (from !== undefined && job.state === 'completed') return false
 
       // Without the condition, a request that is sent again would also end the job's next wait.
-      const content = { if: { state: job.state, at: job.runAt ?? job.readyAt ?? job.finishedAt }, from }
+      const content = { if: { state: job.state, at: stateTimeIn(job) }, from }
       const path = `/v1/jobs/${segment(id)}/retry${force ? '?force=true' : ''}`
       return insist(path, content, clock() + restartTime).then(() => true, error => {
         if (!(error instanceof TribeError && [404, 409].includes(error.status))) throw error
         if (error.status === 404 || error.code === 'job_spared') return false
         // A conflict may come from this call's own first try, whose answer was lost.
-        return hasGoneOn(id)
+        return hasGoneOn(id, job)
       })
     },
 

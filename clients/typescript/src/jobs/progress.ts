@@ -1,5 +1,5 @@
 import { describe, isLeaseOver, isPassing } from '../common/failures.js'
-import { resultMax } from './jobs.js'
+import { resultMax } from './results.js'
 import { after, clock, stopTimer, type Timer } from '../common/time.js'
 import { plainJSON } from '../common/values.js'
 

@@ -1,25 +1,29 @@
-import type { JobDetails } from '../api/jobs.js'
+import type { JobHandler, WorkerOptions } from '../api/definitions.js'
 import type { TimeSpan } from '../api/time.js'
-import type { Handler, Job, ProcessOptions, ReceiveOptions, WorkOptions } from '../api.js'
+import type { Handler, Job, ProcessOptions, ReceiveOptions, TribeError, WorkOptions } from '../api.js'
 import type { Connection } from '../transport/connection.js'
-import { describe, isBreakerOpen, isDiscard, isLeaseOver, isNotImitated, isOutage, isPassing } from '../common/failures.js'
-import { isRateLimit, isRetry, isSignal, jobErrorOf, retryAfterOf } from '../common/failures.js'
+import { describe, isDiscard, isLeaseOver, isNotImitated, isOutage, isPassing } from '../common/failures.js'
+import { isRateLimit, isRetry, isSignal, jobErrorOf, refusalIn, retryAfterOf } from '../common/failures.js'
 import type { HiddenWork } from '../transport/hidden-work.js'
 import { settlerOver, type Settle } from './batches.js'
-import { keepTrying, payloadOf, resultMax, type JobRequests } from './jobs.js'
+import { runAsJob } from './current.js'
+import { checkHandlers, findHandler, handlerOptions, listHandlers } from './definitions.js'
+import type { Handlers } from './definitions.js'
+import { holdWatch } from './hold-watch.js'
+import { keepTrying, payloadOf, type JobRequests } from './jobs.js'
+import { dropResultFor, guardResult, isDropped, storedResultOf } from './results.js'
 import { variable, workerName } from '../transport/platform.js'
 import { progressInterval, ProgressReports } from './progress.js'
 import { isSigned } from './signatures.js'
 import { Run } from '../steps/steps.js'
 import { checkOptions, clock, inMilliseconds, sleep, spanText } from '../common/time.js'
 import { processSpanOf, runInSpan, StepSpans } from '../tracing/tracing.js'
-import { plainJSON, reportLosses, segment } from '../common/values.js'
+import { segment } from '../common/values.js'
 
 // ---- Workers ----
 
 export interface LeasedJob extends Omit<Job, 'signal' | 'step' | 'progress'> {
   queue: string
-  token: string
   maxAttempts: number
   payload: unknown
   /** These two are there only if the job's caller gave them. */
@@ -46,7 +50,7 @@ type Heartbeat = (job: LeasedJob, onLeaseEnd: () => void) => () => void
 /** How an attempt ended: the last part of the route, the members of its body, and what was thrown. A `wait` is already reported. */
 interface Ending {
   word: 'complete' | 'fail' | 'release' | 'wait'
-  report?: object
+  report?: Record<string, unknown>
   error?: unknown
   /** Of a failure: the attempt's number as a node counts it, which is from the last new result of a step. */
   attempt?: number
@@ -55,15 +59,14 @@ interface Ending {
 /** Runs a job that is leased, and reports how it ended. */
 export type RunLeased = (job: LeasedJob, handler: Handler<never>, options: WorkOptions) => Promise<Ending>
 
-const workOptions = 'queue concurrency lease timeout isFailure keepResult waitsForBreakers onError'
 /** How long the lease of a pushed job lasts. The node extends it. */
 const pushLease = 15_000
 /** Milliseconds that a node has for a report of progress. The job's ending waits for the last one. */
 const progressPatience = 2000
 /** After a 429, no job is started for as long as the service asks, up to this time. */
 const pauseMax = 10_000
-/** A job that blocks an idle queue for this many milliseconds probably has no worker. */
-const blockedTimeMax = 5000
+/** Milliseconds for which a job waits for an open breaker. An operator may close one early, so no wait is long. */
+const breakerWait = { min: 1000, max: 60_000, jitter: 0.25 }
 
 /** The pause of a `Retry` replaces the job's backoff. The one that a service has asked for can only lengthen it. */
 function askedPauseOf({ word, error }: Ending): { retryIn?: string; retryAfter?: string } {
@@ -71,6 +74,21 @@ function askedPauseOf({ word, error }: Ending): { retryIn?: string; retryAfter?:
   if (isRetry(error) && error.tribeRetry.after !== undefined) return { retryIn: spanText(error.tribeRetry.after) }
   const asked = retryAfterOf(error)
   return asked ? { retryAfter: spanText(asked) } : {}
+}
+
+/** Gives a job back while a service is known to be down. `chance` is from 0 to 1, and spreads the jobs' returns. */
+function releaseFor({ breaker, retryAfter = '5s', message }: TribeError, chance: number): Ending {
+  const { min, max, jitter } = breakerWait
+  const wait = Math.min(Math.max(inMilliseconds(retryAfter, 'retryAfter'), min), max / (1 + jitter))
+  const reason = breaker === undefined ? message : `the breaker ${breaker} is open`
+  return { word: 'release', report: { retryIn: spanText(wait * (1 + jitter * chance)), reason } }
+}
+
+/** A stack begins with the error's name and message, but a returned failure has none. */
+function logFailure({ id, type, maxAttempts }: LeasedJob, { attempt }: Ending, words: ReturnType<typeof describe>): void {
+  const frames = words.detail.replace(/^[^]*?(?=\n {4}at |$)/, '')
+  const subject = `job ${id} (${type}) failed in attempt ${attempt} of ${maxAttempts}`
+  console.error(`Tribe: ${subject}: ${words.name}: ${words.message}${frames}`)
 }
 
 /**
@@ -110,73 +128,23 @@ function heartbeatOf(lease: number, newSettler: () => Settle): Heartbeat {
   }
 }
 
-type WaitingFor = 'limit' | 'sequence'
+type WorkArguments =
+  | [type: string, handler: Handler<any>, options?: ProcessOptions | undefined]
+  | [handlers: readonly JobHandler[], options?: WorkerOptions | undefined]
 
-/**
- * For one call of `processQueue`. After a lease without jobs, the returned function says whether some are worth waiting
- * for. Those behind a limit are; a pause or an open breaker may last for hours. So may a sequence, unless some job of
- * the queue is running or ready.
- */
-function holdWatch(queue: string, type: string, insist: JobRequests['insist'], warn: Connection['warn']) {
-  let blocked: { id: string; since: number } | undefined
-
-  async function firstJob(filter: Record<string, string>): Promise<JobDetails | undefined> {
-    // A page may be empty before the end of its list.
-    for (let cursor: string | undefined = ''; cursor != null;) {
-      const query: URLSearchParams = new URLSearchParams({ queue, ...filter, limit: '1', ...cursor && { cursor } })
-      const page = await insist(`/v1/jobs?${query}`, undefined, 0)
-      if (page.items.length) return page.items[0]
-      cursor = page.next
-    }
-    return undefined
+/** The handlers that a call names, each with all of its options. `moreOptions` are those that only this call has. */
+function tasksOf(call: string, given: WorkArguments, moreOptions: string): Omit<JobHandler, 'queue'>[] {
+  const known = `${handlerOptions} ${moreOptions}`.trim()
+  if (typeof given[0] === 'string') {
+    const [type, run, options = {}] = given as [string, Handler<unknown>, ProcessOptions?]
+    checkOptions(call, options, `queue ${known}`)
+    return [{ type, run, options }]
   }
 
-  /** What jobs of this type are waiting for. */
-  async function causeOfWait({ rate, concurrency, breakerState, counts }: any): Promise<WaitingFor | undefined> {
-    const held = counts?.held ? await firstJob({ type, state: 'held' }) : undefined
-    if (held && !held.behind) return 'limit'
-    const isLimited = rate || concurrency || breakerState === 'half_open'
-    if (isLimited && counts?.ready && await firstJob({ type, state: 'ready' })) return 'limit'
-    if (!held) return undefined
-
-    // Any number of parked jobs may be listed before one that a limit holds.
-    const { waiting } = await insist(`/v1/queues/${segment(queue)}/sequences`, undefined, 0)
-    if (counts.held > waiting) return 'limit'
-    return counts.leased || counts.ready ? 'sequence' : undefined
-  }
-
-  /** The first ready job, if it has another type, and if the queue is idle and keeps an order. */
-  async function blockingJob(rules: any, cause: WaitingFor): Promise<JobDetails | undefined> {
-    const { ordered, counts, concurrency } = rules
-    const isFirstFree = ordered ? !(counts.retrying >= concurrency) : cause === 'sequence'
-    if (!isFirstFree || counts.leased) return undefined
-    const first = await firstJob({ state: 'ready' })
-    return first?.type === type ? undefined : first
-  }
-
-  return async function isHeldBack(): Promise<boolean> {
-    const earlier = blocked
-    blocked = undefined
-    const rules = await insist(`/v1/queues/${segment(queue)}`, undefined, 0).catch(error => {
-      if (error.status !== 404) throw error
-    })
-    if (!rules || rules.paused || rules.breakerState === 'open') return false
-    const cause = await causeOfWait(rules)
-    if (!cause) return false
-
-    const job = await blockingJob(rules, cause)
-    if (!job) return true
-    blocked = earlier?.id === job.id ? earlier : { id: job.id, since: clock() }
-    // The rate may be keeping that job from its own worker.
-    const rateTime = inMilliseconds(rules.rate?.per ?? 0, 'rate')
-    if (clock() - blocked.since < rateTime + blockedTimeMax) return true
-    // That job need not belong to any sequence.
-    if (!rules.ordered) return false
-
-    const reason = `they wait for job ${job.id}, and no worker takes '${job.type}'`
-    warn(`jobs are left in the ordered queue '${queue}': ${reason}`, `blocked ${queue} ${job.type}`)
-    return false
-  }
+  const [handlers, shared = {}] = given as [JobHandler[], WorkerOptions?]
+  checkHandlers(call, handlers)
+  checkOptions(call, shared, known)
+  return handlers.map(({ type, queue, run, options }) => ({ type, run, options: { ...shared, ...options, queue } }))
 }
 
 export function workersOver(connection: Connection, { insist, askQueue }: JobRequests, hidden: HiddenWork) {
@@ -189,21 +157,6 @@ export function workersOver(connection: Connection, { insist, askQueue }: JobReq
     return { ...options, handler, lease, timeout, settle: newSettler(), heartbeat: heartbeatOf(lease, newSettler) }
   }
 
-  /** A result that cannot be kept is no reason to do the job again. */
-  const warnOfLostResult = (error: unknown): void => warn(`the result of a job is not kept: ${describe(error).message}`)
-
-  function kept(value: unknown): object {
-    try {
-      const text = plainJSON(value) ?? 'null'
-      if (new TextEncoder().encode(text).length > resultMax) throw new Error('it has more than 64 KiB')
-      reportLosses(value, warn)
-      return { result: JSON.parse(text) }
-    } catch (error) {
-      warnOfLostResult(error)
-      return {}
-    }
-  }
-
   /** The job of a test's `request` is in no queue, and has no token. */
   function progressOf({ id, token }: LeasedJob, onLeaseEnd: () => void): ProgressReports {
     const send = async (progress: unknown): Promise<unknown> =>
@@ -211,7 +164,7 @@ export function workersOver(connection: Connection, { insist, askQueue }: JobReq
     return new ProgressReports({ interval: standIn() ? 0 : progressInterval, send, onLeaseEnd, warn })
   }
 
-  function callOnError(error: unknown, { token, payload, ...details }: LeasedJob, { onError }: Plan): void {
+  function callOnError(error: unknown, { payload, ...details }: LeasedJob, { onError }: Plan): void {
     if (onError) inBackground((async () => onError(error, details))())
   }
 
@@ -247,36 +200,37 @@ export function workersOver(connection: Connection, { insist, askQueue }: JobReq
   }
 
   async function runHandler(job: LeasedJob, plan: Plan, run: Run, progress: ProgressReports): Promise<Ending> {
-    const { token, payload, ...details } = job
-    const handle = () => plan.handler(payloadOf(job) as never, {
+    const { payload, ...details } = job
+    const given: Job = {
       ...details,
       get signal() { return run.readSignal() },
       // A wrapper around the handler may put its own signal here.
       set signal(value) { Object.defineProperty(this, 'signal', { value, writable: true }) },
       step: run.step,
       progress: progress.report,
-    })
+    }
+    guardResult(Object(payload).parent)
     try {
-      const stop = await run.followInTime(handle)
+      const stop = await runAsJob(given, () => run.followInTime(() => plan.handler(payloadOf(job) as never, given)))
       if (stop.word === 'fail') throw stop.error
       if (stop.word !== 'complete') return stop
       const error = jobErrorOf(stop.result, plan.isFailure)
       if (error) throw error
       run.checkNotCutShort()
-      return { word: 'complete', report: plan.keepResult ? kept(stop.result) : {} }
+      return { word: 'complete', report: plan.keepResult ? { result: storedResultOf(stop.result, warn) } : {} }
     } catch (error) {
       if (isSignal(error)) {
         warn(`the handler of '${job.type}' ended with a signal of Next.js, so its job stays in the queue`)
         return { word: 'release', report: { retryIn: '1m' }, error }
       }
       const { name, ...words } = run.describe(error)
-      // The service is known to be down, which is no fault of the job.
-      if (isBreakerOpen(error) && plan.waitsForBreakers && !isRetry(error)) {
-        return { word: 'release', report: { retryIn: '5s' } }
-      }
+      const refusal = plan.waitsForBreakers && !isRetry(error) && refusalIn(error)
+      if (refusal) return releaseFor(refusal, standIn() ? 0 : Math.random())
       const report = { error: { class: name, ...words }, ...isDiscard(error) && { retry: false } }
       const ending: Ending = { word: 'fail', report, error, attempt: run.attempt }
-      if (!isExpected(ending, job)) callOnError(error, job, plan)
+      if (isExpected(ending, job)) return ending
+      if (plan.onError) callOnError(error, job, plan)
+      else logFailure(job, ending, { name, ...words })
       return ending
     }
   }
@@ -285,6 +239,12 @@ export function workersOver(connection: Connection, { insist, askQueue }: JobReq
   async function perform(job: LeasedJob, plan: Plan): Promise<Ending & { isNoted: boolean }> {
     const ending = await attempt(job, plan, new AbortController())
     return { ...ending, isNoted: await tell(job, ending, plan) }
+  }
+
+  /** What to send in place of a report that a node has refused. Older nodes take no `reason`. */
+  function plainerReport({ reason, result, ...rest }: Record<string, unknown>, error: unknown): Ending['report'] {
+    if (result !== undefined && !isDropped(result)) return { result: dropResultFor(error, warn) }
+    return reason === undefined && result === undefined ? undefined : rest
   }
 
   /** Whether a node knows the ending. */
@@ -296,10 +256,8 @@ export function workersOver(connection: Connection, { insist, askQueue }: JobReq
       await keepTrying(() => plan.settle(settlement), Infinity, { isLasting: giveUpRule(plan) })
       return true
     } catch (error) {
-      if ('result' in report && [400, 413, 422].includes(Object(error).status)) {
-        warnOfLostResult(error)
-        return tell(job, { word }, plan)
-      }
+      const plainer = [400, 413, 422].includes(Object(error).status) && plainerReport(report, error)
+      if (plainer) return tell(job, { word, report: plainer }, plan)
       if (!isLeaseOver(error)) {
         const reason = `its ending was not noted: ${describe(error).message}`
         warn(`job ${job.id} (${job.type}) may run again: ${reason}`, `unnoted ${job.type}`)
@@ -369,9 +327,7 @@ export function workersOver(connection: Connection, { insist, askQueue }: JobReq
     return counts
   }
 
-  async function answerPush(
-    request: Request, handlers: Record<string, Handler<never>>, options: ReceiveOptions,
-  ): Promise<Response> {
+  async function answerPush(request: Request, handlers: Handlers, options: ReceiveOptions): Promise<Response> {
     const body = await request.text()
     const ownKeys = options.key ?? variable('TRIBE_SIGNING_KEY', true)
     const keys = [ownKeys, standIn()?.signingKey].filter(key => key).join(' ')
@@ -379,8 +335,9 @@ export function workersOver(connection: Connection, { insist, askQueue }: JobReq
     if (!keys || !await isSigned(request.headers, body, keys)) return new Response('Wrong signature', { status: 401 })
     const job: LeasedJob = JSON.parse(body)
     if (job.type === 'tribe.test') return new Response('{}')
-    if (!Object.keys(handlers).includes(job.type)) return new Response(`No handler for '${job.type}'`, { status: 501 })
-    const plan = { ...planOf(handlers[job.type]!, options), lease: pushLease, heartbeat: undefined }
+    const handler = findHandler(listHandlers('receive', handlers), job)
+    if (!handler) return new Response(`No handler for '${job.type}' in the queue '${job.queue}'`, { status: 501 })
+    const plan = { ...planOf(handler.run, { ...options, ...handler.options }), lease: pushLease, heartbeat: undefined }
     // A node ends its call when the job is cancelled or has timed out.
     const controller = new AbortController()
     const abort = (): void => controller.abort(request.signal.reason)
@@ -407,31 +364,42 @@ export function workersOver(connection: Connection, { insist, askQueue }: JobReq
 
   const runLeased: RunLeased = (job, handler, options) => perform(job, planOf(handler, options))
 
+  /** Waits for all handlers, so that no job is left running when one of them throws. */
+  async function processQueue(...given: WorkArguments): Promise<{ done: number; failed: number }> {
+    const works = tasksOf('processQueue', given, 'max time').map(({ type, run, options }) => work(type, run, options))
+    await Promise.allSettled(works)
+    const counts = await Promise.all(works)
+    const sumOf = (name: 'done' | 'failed'): number => counts.reduce((sum, each) => sum + each[name], 0)
+    return { done: sumOf('done'), failed: sumOf('failed') }
+  }
+
+  function worker(...given: WorkArguments): { stop(): Promise<void> } {
+    const isList = typeof given[0] !== 'string'
+    const tasks = tasksOf('worker', given, isList ? 'outbox' : '')
+    const relay = isList ? (given[1] as WorkerOptions | undefined)?.outbox?.relay() : undefined
+    // One for each, since Node.js warns of a signal with more than ten listeners.
+    const controllers = tasks.map(() => new AbortController())
+    standIn()?.workers.push(...controllers)
+    const ends = tasks.map(({ type, run, options }, index) => work(type, run, options, controllers[index]!.signal)
+      .catch(error => warn(`the worker for '${type}' cannot start: ${describe(error).message}`)))
+
+    return {
+      async stop() {
+        for (const controller of controllers) controller.abort()
+        await Promise.all(ends)
+        // The last jobs may have added rows.
+        await relay?.stop()
+      },
+    }
+  }
+
   return {
-    runLeased,
+    runLeased, processQueue, worker,
 
-    async processQueue(type: string, handler: Handler<never>, options: ProcessOptions = {}) {
-      checkOptions('processQueue', options, `${workOptions} max time`)
-      return work(type, handler, options)
-    },
-
-    receive(handlers: Record<string, Handler<never>>, options: ReceiveOptions = {}) {
+    receive(handlers: Handlers, options: ReceiveOptions = {}) {
       checkOptions('receive', options, 'key timeout isFailure keepResult onError')
+      listHandlers('receive', handlers)
       return (request: Request) => answerPush(request, handlers, options)
-    },
-
-    worker(type: string, handler: Handler<never>, options: WorkOptions = {}) {
-      checkOptions('worker', options, workOptions)
-      const controller = new AbortController()
-      standIn()?.workers.push(controller)
-      const ended = work(type, handler, options, controller.signal).catch(error =>
-        warn(`the worker for '${type}' cannot start: ${describe(error).message}`))
-      return {
-        async stop() {
-          controller.abort()
-          await ended
-        },
-      }
     },
   }
 }

@@ -7,7 +7,8 @@ import { blameOf, describe, isBreakerOpen, isDiscard, isRetry } from '../common/
 import { isLeaseOver, isNotImitated, isSignal, jobErrorOf } from '../common/failures.js'
 import type { HiddenCall } from '../transport/hidden-work.js'
 import { areEventsOf, awaitsUpgrade, isJobName, jobOf, refuseSequence, stepResultOf } from '../jobs/jobs.js'
-import { resultMax, spawnJobsMax, stepsMax, waitEventsMax, type JobRequests, type StoredStep } from '../jobs/jobs.js'
+import { resultMax } from '../jobs/results.js'
+import { spawnJobsMax, stepsMax, waitEventsMax, type JobRequests, type StoredStep } from '../jobs/jobs.js'
 import { RunEnd, type RunLimits } from './run-end.js'
 import { StepOrder } from './order.js'
 import { checkOptions, inMilliseconds, limited, spanText, timeOf, within } from '../common/time.js'
@@ -58,7 +59,6 @@ interface RunSettings extends RunLimits {
   beforeWait(): Promise<void> | undefined
 }
 
-const tryAttemptsDefault = 3
 /** The member of a stored result that holds the failure of a `step.try`. */
 const failureMark = '$tribe.failure'
 /** How long open steps get after another one was stopped. They may have started it, and then never finish. */
@@ -230,7 +230,7 @@ export class Run {
 
   private tryStep(name: string, label: string, work: StepWork, options?: { attempts?: number }): Promise<Tried<any>> {
     this.orDiscard(`The ${label} has an invalid option`, () => checkOptions('step.try', options ?? {}, 'attempts'))
-    const { attempts = tryAttemptsDefault } = options ?? {}
+    const { attempts = this.settings.maxAttempts } = options ?? {}
     if (!(attempts >= 1 && Math.floor(attempts) === attempts)) {
       this.discard(`The ${label} needs a whole number of attempts, at least 1`)
     }

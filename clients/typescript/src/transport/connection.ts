@@ -2,12 +2,14 @@ import { TribeError, type Settings } from '../api.js'
 import { describe, isNotImitated, isSignal, isUnconnected } from '../common/failures.js'
 import { makePlaces } from './places.js'
 import { isBuilding, platformOf, variable, type Answer } from './platform.js'
+import { transportTo, type Head, type Sent, type Transport } from './sending.js'
 import { after, checkOptions, clock, stopTimer, type Timer } from '../common/time.js'
 
 // ---- Asking nodes ----
 
 interface Node {
   url: string
+  send: Transport
   /** When each of its connections became idle. */
   idle: number[]
   /** Milliseconds of its quickest answer, about the round trip; 0: it has never answered. */
@@ -46,9 +48,6 @@ const cutOffTime = 10_000
 /** The connection broke, so the request may have taken effect. Each runtime has its own words for the `cause`. */
 class ConnectionCut extends Error {}
 
-const readAnswer = async (response: Response): Promise<Answer> =>
-  ({ status: response.status, headers: response.headers, text: await response.text() })
-
 const isTurnedAway = ({ status, text }: Answer): boolean =>
   status === 503 && /^(draining|joining|refused)|"code":"draining"/.test(text)
 
@@ -67,9 +66,9 @@ function checkServes(answer: Answer) {
 /** A miss and a conflict are ordinary answers. */
 const isRefused = ({ status }: Answer): boolean => status >= 400 && ![404, 409].includes(status)
 
-function lateAnswer(sent: Promise<Response>, abort: () => void): Promise<Answer | undefined> {
+function lateAnswer(head: Promise<Head>, abort: () => void): Promise<Answer | undefined> {
   const timer = after(lateTime, abort)
-  return sent.then(readAnswer).catch(() => undefined).finally(() => clearTimeout(timer))
+  return head.then(({ read }) => read()).catch(() => undefined).finally(() => clearTimeout(timer))
 }
 
 /** The addresses in a list with commas. */
@@ -84,7 +83,7 @@ export function connect(settings: Settings) {
   const places = makePlaces<Node>()
   let nodes: Node[] | undefined
   let token: string | undefined
-  checkOptions('createTribe', settings, 'url browserUrl token waitUntil')
+  checkOptions('createTribe', settings, 'url browserUrl token waitUntil fetch')
   platform.onReset(() => { nodes = undefined })
 
   /** Variables are read when they are first needed: frameworks load `.env` files after they import this one. */
@@ -95,14 +94,24 @@ export function connect(settings: Settings) {
       warn('TRIBE_TOKEN has a character that no token has, and is not sent')
       token = undefined
     }
-    return nodes = urlsIn(settings.url ?? variable('TRIBE_URL', true))
-      .map(url => ({ url, idle: [], distance: 0, failingSince: 0, askAgainAt: 0, doubtedUntil: 0 }))
+    return nodes = urlsIn(settings.url ?? variable('TRIBE_URL', true)).map(url => ({
+      url, send: transportTo(url, settings.fetch), idle: [], distance: 0, failingSince: 0, askAgainAt: 0,
+      doubtedUntil: 0,
+    }))
   }
 
   /** The addresses at which pages listen. */
   function browserUrls(): string[] {
     const urls = urlsIn(settings.browserUrl ?? variable('TRIBE_BROWSER_URL', settings.url === undefined))
     return (urls.length ? urls : allNodes().map(node => node.url)).map(withoutPassword)
+  }
+
+  function headersOf({ body, headers }: Question, patience: number): Record<string, string> {
+    // So that a node which waits for another one says so in time, and is not taken for dead itself.
+    const own: Record<string, string> = { 'X-Request-Timeout': `${Math.round(patience * 0.8)}ms` }
+    if (token) own.Authorization = `Bearer ${token}`
+    if (body !== undefined) own['Content-Type'] = 'application/json'
+    return Object.assign(own, headers)
   }
 
   /** Throws if the node does not answer, or says that it does not serve now. */
@@ -113,19 +122,24 @@ export function connect(settings: Settings) {
     const isNew = node.idle.pop() === undefined
     const patience = (!node.failingSince && question.patience || 250) + (isNew ? 750 : 0)
     const limit = patience + node.distance * (isNew ? 3 : 1) + (question.wait ?? 0)
-    const controller = new AbortController()
     const timedOut = () => new Error(`no answer in ${limit} ms`)
-    const abort = () => controller.abort(timedOut())
+    if (question.signal?.aborted) throw timedOut()
+    let sent: Sent | undefined
+    let isAborted = false
+    function abort(): void {
+      isAborted = true
+      sent?.abort(timedOut())
+    }
     let giveUp = abort
     function rethrow(cause: unknown): never {
-      const isCut = !controller.signal.aborted && !isSignal(cause) && !isUnconnected(cause)
+      const isCut = !isAborted && !isSignal(cause) && !isUnconnected(cause)
       throw isCut ? new ConnectionCut('', { cause }) : cause
     }
-    if (question.signal?.aborted) abort()
     question.signal?.addEventListener('abort', abort)
     let timer: Timer | undefined
     let hasEnded = false
-    function startTimer(): void {
+    function onSent(): void {
+      if (timer !== undefined || hasEnded) return
       began = clock()
       // A process that was busy or frozen until the time was over still gets to read what came meanwhile.
       timer = after(limit / 2, () => {
@@ -134,36 +148,19 @@ export function connect(settings: Settings) {
       })
     }
     try {
-      const sent = fetch(node.url + path, {
-        method,
-        headers: {
-          // So that a node which waits for another one says so in time, and is not taken for dead itself.
-          'X-Request-Timeout': `${Math.round(patience * 0.8)}ms`,
-          ...token && { Authorization: `Bearer ${token}` },
-          ...question.body !== undefined && { 'Content-Type': 'application/json' },
-          ...question.headers,
-        },
-        ...question.body !== undefined && { body: question.body },
-        // During a prerender, the `fetch` of Next.js hangs without sending or reading this. The node is not at fault.
-        get signal() {
-          if (timer === undefined && !hasEnded) startTimer()
-          return controller.signal
-        },
-        cache: 'no-store',
-        // Without this undocumented option, Next.js fails the request or holds it back while it regenerates a page.
-        ...{ next: { internal: true } } as object,
-      })
-      const response = await new Promise<Response>((resolve, reject) => {
-        sent.catch(rethrow).then(resolve, reject)
+      sent = node.send(path, { method, headers: headersOf(question, patience), body: question.body, onSent })
+      const { head } = sent
+      const { read } = await new Promise<Head>((resolve, reject) => {
+        head.catch(rethrow).then(resolve, reject)
         giveUp = () => {
           reject(timedOut())
-          if (question.onGivenUp) question.onGivenUp(lateAnswer(sent, abort))
+          if (question.onGivenUp) question.onGivenUp(lateAnswer(head, abort))
           else abort()
         }
       })
       stopTimer(timer)
       timer = after(10_000, abort)
-      const answer = await readAnswer(response).catch(rethrow)
+      const answer = await read().catch(rethrow)
       if (answer.status >= 500 && !isTurnedAway(answer)) question.onGivenUp?.(Promise.resolve(undefined))
       checkServes(answer)
       node.idle.push(clock())

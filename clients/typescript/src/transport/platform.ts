@@ -26,13 +26,33 @@ export const globals = globalThis as { crypto?: typeof crypto; navigator?: { use
 
 const isCloudflare = () => globals.navigator?.userAgent === 'Cloudflare-Workers'
 
+/** Other runtimes imitate the modules of Node.js, but their own `fetch` is the quicker way. */
+export const isNodeJS = (): boolean => !isCloudflare() && !['Bun', 'Deno', 'EdgeRuntime'].some(name => name in globalThis)
+
+/** A module of Node.js, without an import that a bundler would follow. Undefined before Node.js 20.16. */
+export function builtinModule(name: string): any {
+  try {
+    return Object(globalThis).process?.getBuiltinModule?.(`node:${name}`)
+  } catch {
+    // The edge runtime of Next.js throws for each member of `process` that it lacks.
+    return undefined
+  }
+}
+
 export const randomName = () => globals.crypto?.randomUUID?.()
   ?? [Date.now(), Math.random(), Math.random()].map(number => number.toString(36).replace('0.', '')).join('-')
+
+/** The host and the process id. Where one of them is unknown, random letters keep processes apart. */
+function newWorkerName(): string {
+  const host = isNodeJS() && builtinModule('os')?.hostname() || variable('HOSTNAME')
+  const pid = isCloudflare() || 'EdgeRuntime' in globalThis ? undefined : Object(globalThis).process?.pid
+  return [host || 'client', pid, !(host && pid) && randomName().slice(-6)].filter(part => part).join('-')
+}
 
 /** A node keeps crash suspects apart by worker, and a crash ends a whole process. A bundle may load this file twice. */
 export function workerName(): string {
   const shared = globalThis as unknown as Record<symbol, string | undefined>
-  return shared[Symbol.for('tribe.workerName')] ??= `${variable('HOSTNAME') || 'client'}-${randomName().slice(-6)}`
+  return shared[Symbol.for('tribe.workerName')] ??= newWorkerName()
 }
 
 /** The request that the caller serves, where Next.js or Vercel tells. */
@@ -48,7 +68,7 @@ export function currentRequest(): Pick<Settings, 'waitUntil'> | undefined {
 
 export interface Answer {
   status: number
-  headers: Headers
+  headers: Pick<Headers, 'get' | 'has'>
   text: string
 }
 
