@@ -8,7 +8,7 @@ from application import Application
 from browser import Page
 from busy_shop import MARKUP
 from dashboard import click, judge, show
-from dashboard_jobs import confirm, open_page, rows, texts, wait_for_text
+from dashboard_jobs import confirm, open_page, rows, wait_for_text
 from expectations import post_json
 from http_client import Connection
 from job_client import enqueue, lease, settle, state
@@ -78,18 +78,6 @@ def test_a_job_shows_the_events_of_its_wait_and_the_steps_that_failed(browser, n
             wait_for_text(page, text, ".steps")
         judge(page, "jobs-failed-step")
     assert page.errors == []
-
-
-def test_a_worker_that_varies_the_order_of_its_queues_has_one_row(browser, node, client):
-    page = open_page(browser, node.port)
-    with Connection(node.port) as second:
-        for connection, queues in (client, ["reports", "mail"]), (second, ["mail", "reports"]):
-            assert post_json(connection, "/v1/lease", {"worker": "shop", "queues": queues}).status == 200
-    assert len(client.request("GET", "/v1/workers").json()["items"]) == 2
-
-    show(page, "jobs?tab=workers")
-    wait_for_text(page, "shop", "section[aria-label=Workers]")
-    assert texts(page, "section[aria-label=Workers] .rules") == ["on 127.0.0.1, for mail, reports"]
 
 
 def test_errors_workers_and_run_times_are_readable_and_stay_text(browser, node, client, axe):

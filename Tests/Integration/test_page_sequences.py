@@ -6,7 +6,7 @@ import dashboard
 import pytest
 from browser import Page
 from dashboard import assert_tables_fit, click, judge, show
-from dashboard_jobs import confirm, open_page, rows, texts, wait_for_text
+from dashboard_jobs import confirm, follow, open_page, rows, texts, wait_for_text
 from expectations import post_json
 from http_client import Connection
 from job_client import enqueue, lease, look, new_queue, settle, state
@@ -30,11 +30,6 @@ def fail_next(client: Connection, queue: str, **members) -> None:
     assert answer.status == 200, answer
 
 
-def follow(page: Page, selector: str) -> None:
-    page.wait(f"document.querySelector({selector!r})", selector)
-    page.evaluate(f"document.querySelector({selector!r}).click()")
-
-
 def test_a_waiting_job_leads_to_the_first_job_and_to_its_sequence(browser, node, client, axe):
     queue = new_queue()
     first, _, last = [enqueue(client, queue, name, sequence=KEY) for name in ("paid", "packed", "shipped")]
@@ -43,12 +38,12 @@ def test_a_waiting_job_leads_to_the_first_job_and_to_its_sequence(browser, node,
 
     page = open_page(browser, node.port, f"jobs/{last}")
     wait_for_text(page, "Waits behind")
-    assert texts(page, ".job .sequence") == ["Waits behind paid, which is retrying: Timeout: no answer"]
+    assert texts(page, ".job .notice") == ["Waits behind paid, which is retrying: Timeout: no answer"]
     assert texts(page, ".headline button") == ["Cancel", "Enqueue a copy…"]
     page.evaluate(f"{axe}; 0")
     judge(page, "job-in-sequence")
 
-    follow(page, ".job .sequence a")
+    follow(page, ".job .notice a")
     wait_for_text(page, f"Id{first}")
     follow(page, ".facts a[href*='sequence=']")
     wait_for_text(page, f"Only the sequence {KEY}")
@@ -177,7 +172,7 @@ def test_a_job_names_the_running_or_cancelled_job_that_it_waits_for(browser, nod
     wait_for_text(page, "Waits behind index, which is leased")
     post_json(client, f"/v1/jobs/{first}/cancel", {})
     wait_for_text(page, "Waits behind index, which is cancelled but may still run")
-    follow(page, ".job .sequence a")
+    follow(page, ".job .notice a")
     wait_for_text(page, f"Id{first}")
     assert page.errors == []
 

@@ -1,7 +1,10 @@
 """The page of a job with steps shows its workflow: a row for each step and wait, and each failure at its step."""
+import re
+from itertools import pairwise
+
 import dashboard
 import pytest
-from browser import Page
+from browser import Browser, Page
 from dashboard import click, judge
 from dashboard_jobs import open_page, texts, wait_for_text
 from expectations import post_json
@@ -49,7 +52,7 @@ def workflow(page: Page) -> list[list[str]]:
 
 def reruns(page: Page) -> list[str]:
     """The rows that offer a rerun."""
-    return texts(page, ".steps li > p:has(> button) > b")
+    return texts(page, ".steps li > p:has([aria-label^=Rerun]) > b")
 
 
 def test_each_failure_is_at_its_step_and_the_open_wait_is_named(browser, node, client, axe):
@@ -72,9 +75,10 @@ def test_each_failure_is_at_its_step_and_the_open_wait_is_named(browser, node, c
     joined, waiting = texts(page, ".steps .awaited")
     assert joined == "Waited for its children: 1 dead." and waiting.startswith("Waits for review until ")
     assert texts(page, ".steps li.bad .state.bad") == ["Failed", "Joined"]
-    assert reruns(page) == []
+    assert reruns(page) == ["sent", "review"], "a rerun cannot go back over a spawn"
+    assert texts(page, ".steps li > p:has([aria-label^=Edit]) > b") == ["charge"], "nor can a spawn or a wait be edited"
     [text] = texts(page, ".details")
-    assert [word for word in ("Released", "0 of 20", "took", "may be missing") if word in text] == []
+    assert [word for word in ("Released", "0 of 20", "may be missing") if word in text] == []
     assert page.evaluate("document.querySelectorAll('img').length") == 0
     page.evaluate(f"{axe}; 0")
     judge(page, "job-workflow")
@@ -83,7 +87,7 @@ def test_each_failure_is_at_its_step_and_the_open_wait_is_named(browser, node, c
     click(page, "Cancel the job")
     wait_for_text(page, "reviewUnfinished", ".steps")
     assert "Waits for" not in texts(page, ".details")[0]
-    assert reruns(page) == ["sent", "review"], "a rerun cannot go back over a spawn"
+    assert reruns(page) == ["sent", "review"]
     assert page.errors == []
 
 
@@ -107,7 +111,46 @@ def test_a_rerun_names_and_deletes_the_steps_from_its_row_on(browser, node, clie
     wait_for_text(page, "Ready", ".headline")
     saved = client.request("GET", f"/v1/jobs/{job}/steps").json()["steps"]
     assert [one["name"] for one in saved] == ["reserve", "approved"]
-    assert reruns(page) == [] and page.errors == []
+    assert reruns(page) == ["reserve"] and page.errors == []
+
+
+def test_a_waiting_job_is_rerun_without_a_cancellation(browser: Browser, node: Tribe, client: Connection) -> None:
+    queue = new_queue()
+    job = enqueue(client, queue, "booking")
+    run(client, queue, step("charge"), step("commission"), wait("review", "3d"))
+    post_json(client, f"/v1/jobs/{job}/notify", {"name": "cancelled"})
+
+    page = open_page(browser, node.port, f"jobs/{job}")
+    click(page, "Rerun from here: commission")
+    for text in ("run again: commission, review. ", "has forgotten the key", "Notifications are kept."):
+        wait_for_text(page, text, "dialog")
+    click(page, "Rerun")
+    wait_for_text(page, "Ready", ".headline")
+    saved = client.request("GET", f"/v1/jobs/{job}/steps").json()["steps"]
+    assert [one["name"] for one in saved] == ["charge", "cancelled"]
+    assert page.errors == []
+
+
+def test_steps_and_waits_share_one_time_axis(browser: Browser, node: Tribe, client: Connection) -> None:
+    queue = new_queue()
+    job = enqueue(client, queue, "booking")
+    run(client, queue, step("reserve"), fail("declined (in the step 'charge')", "1s"))
+    run(client, queue, step("charge"), wait("nap", "1s"))
+    run(client, queue, wait("nap", "1s"), step("mail"), wait("review", "3d"))
+
+    page = open_page(browser, node.port, f"jobs/{job}")
+    wait_for_text(page, "review", ".timeline")
+    assert texts(page, ".timeline .state") == ["reserve", "charge", "nap", "mail", "review"]
+    _, charge, nap, mail, _ = texts(page, ".timeline .row > small")
+    assert re.fullmatch(r"waited [\d.]+ s, took [\d.]+ m?s", charge) and re.fullmatch(r"waited [\d.]+ s", nap)
+    assert "took" in mail and "up to" not in mail
+
+    lanes = page.evaluate("""[...document.querySelectorAll('.timeline .lane')].map((lane) => [...lane.children]
+        .map(({className: kind, style}) => ({kind, left: parseFloat(style.left), width: parseFloat(style.width)})))""")
+    assert [bar["kind"] for bar in lanes[1]] == ["wait idle", "run bad", "run good"]
+    for lane, following in pairwise(lanes):
+        assert max(bar["left"] + bar["width"] for bar in lane) <= following[0]["left"] + 0.01
+    assert page.errors == []
 
 
 def test_a_step_that_keeps_failing_has_one_row_apart_from_the_wait_of_its_name(browser, node, client):

@@ -106,6 +106,24 @@ static const uint8_t views_steps_js[] = {
 static const uint8_t views_timeline_js[] = {
 #embed "../../Node/Dashboard/views/timeline.js"
 };
+static const uint8_t source_js[] = {
+#embed "../../Node/Dashboard/source.js"
+};
+static const uint8_t views_edit_js[] = {
+#embed "../../Node/Dashboard/views/edit.js"
+};
+static const uint8_t views_enqueue_js[] = {
+#embed "../../Node/Dashboard/views/enqueue.js"
+};
+static const uint8_t views_outbox_js[] = {
+#embed "../../Node/Dashboard/views/outbox.js"
+};
+static const uint8_t views_waits_js[] = {
+#embed "../../Node/Dashboard/views/waits.js"
+};
+static const uint8_t timeline_css[] = {
+#embed "../../Node/Dashboard/timeline.css"
+};
 static const uint8_t tribe_ts[] = {
 #embed "../../../clients/typescript/dist/tribe.ts"
 };
@@ -156,6 +174,12 @@ static const tribe_asset assets[] = {
     ASSET("page/views/finder.js", views_finder_js),
     ASSET("page/views/steps.js", views_steps_js),
     ASSET("page/views/timeline.js", views_timeline_js),
+    ASSET("page/source.js", source_js),
+    ASSET("page/views/edit.js", views_edit_js),
+    ASSET("page/views/enqueue.js", views_enqueue_js),
+    ASSET("page/views/outbox.js", views_outbox_js),
+    ASSET("page/views/waits.js", views_waits_js),
+    ASSET("page/timeline.css", timeline_css),
     ASSET("tribe.ts", tribe_ts),
     ASSET("tribe-browser.js", tribe_browser_js),
     ASSET("tribe-client.tgz", tribe_client_tgz),

@@ -33,11 +33,12 @@ export const signIn = { needed: () => {} }
 
 const headers = () => (session.token ? { authorization: `Bearer ${session.token}` } : {})
 
+/** A `body` that is a string is JSON already. */
 export async function request(method, path, body, signal, moreHeaders = {}) {
   const options = { method, headers: { ...headers(), ...moreHeaders }, signal, credentials: 'omit' }
   if (body !== undefined) {
     options.headers['content-type'] = 'application/json'
-    options.body = JSON.stringify(body)
+    options.body = typeof body === 'string' ? body : JSON.stringify(body)
   }
   let response
   try {
@@ -58,7 +59,7 @@ export const parseExact = (text) =>
     return isChanged && JSON.rawJSON ? JSON.rawJSON(context.source) : value
   })
 
-export const getExact = async (path, signal) => parseExact(await (await request('GET', path, undefined, signal)).text())
+export const getText = async (path, signal) => (await request('GET', path, undefined, signal)).text()
 export const get = async (path, signal) => (await request('GET', path, undefined, signal)).json()
 
 export async function post(path, body = {}) {

@@ -85,4 +85,11 @@ export const hour = (time) => clock.format(new Date(time))
 export const moments = (times) => (times.at(-1) - times[0] > 86_400_000 ? (time) => day.format(new Date(time)) : hour)
 export const full = (time) => (time ? moment.format(new Date(time)) : '–')
 
+/** The most names that a sentence lists. */
+const namesMax = 20
+
+/** `a, b, c and 12 more`. @param {string[]} names */
+export const listOf = (names) =>
+  names.slice(0, namesMax).join(', ') + (names.length > namesMax ? ` and ${exact(names.length - namesMax)} more` : '')
+
 export const plural = (number, one, many = `${one}s`) => `${exact(number)} ${number === 1 ? one : many}`

@@ -3,6 +3,7 @@
 import { focusKeeper, h, render } from './dom.js'
 import { count, percent } from './format.js'
 import { page } from './live.js'
+import { faultOf } from './source.js'
 
 const shapes = {
   good: () => h.circle({ cx: 6, cy: 6, r: 4.5 }),
@@ -164,10 +165,24 @@ export async function attempt(action, done) {
 }
 
 /**
- * Opens a dialog. fields: [{ name, label, value, hint, options, required }]. Resolves to their values, or to null if
- * the user cancels. If `submit(values)` throws, the dialog shows the error and keeps what was typed.
+ * @typedef {object} Question
+ * @property {string} title
+ * @property {unknown} [text]
+ * @property {object[]} [fields] See `field`. One with `isJSON` is checked as the user types.
+ * @property {unknown} [notes] Elements below the fields.
+ * @property {string} action The label of the main button.
+ * @property {string} [tone]
+ * @property {string} [dismissal] The label of the button that changes nothing.
+ * @property {string} [alternative] The label of a third button, which resolves to `{ isAlternative: true }`.
+ * @property {(values: Record<string, string>) => unknown} [submit] If it throws, the dialog shows the error and keeps
+ *   what was typed.
  */
-export function ask({ title, text, fields = [], action, tone = '', submit }) {
+
+/**
+ * Opens a dialog. Resolves to the values of its fields, or to null if the user dismisses it.
+ * @param {Question} question
+ */
+export function ask(question) {
   return new Promise((resolve) => {
     const dialog = document.createElement('dialog')
     document.body.append(dialog)
@@ -185,45 +200,74 @@ export function ask({ title, text, fields = [], action, tone = '', submit }) {
       event.preventDefault()
       finish(null)
     }
-    let isSubmitting = false
-    const onsubmit = async (event) => {
-      event.preventDefault()
-      if (isSubmitting) return
-      isSubmitting = true
-      const values = Object.fromEntries(new FormData(event.target))
-      try {
-        await submit?.(values)
-        finish(values)
-      } catch (error) {
-        dialog.open ? draw(error) : tell(error.message, 'bad')
-      } finally {
-        isSubmitting = false
-      }
-    }
-    // The double click that opens a dialog must not also confirm it.
-    const onclick = (click) => {
-      if (isRepeated(click)) click.preventDefault()
-    }
-    const draw = (error) =>
-      render(
-        dialog,
-        h.form(
-          { method: 'dialog', onsubmit },
-          h.h2({ id: 'question' }, title),
-          text && h.p(text),
-          fields.map(field),
-          error && problem({ message: error.faults ? `Not saved: ${error.faults}.` : error.message }),
-          h.div(
-            { class: 'actions', key: 'actions' },
-            button('Cancel', () => finish(null)),
-            h.button({ class: `main ${tone}`, onclick }, action)
-          )
-        )
-      )
-    draw()
+    runForm(dialog, question, finish)
     dialog.showModal()
   })
 }
+
+/** @type {(dialog: HTMLDialogElement, question: Question, finish: (values: ?object) => void) => void} */
+function runForm(dialog, question, finish) {
+  const { title, text, fields = [], notes, submit } = question
+  let faults = new Map()
+  let isSubmitting = false
+  const check = (form) => {
+    const values = Object.fromEntries(new FormData(form))
+    faults = new Map(fields.filter(({ isJSON }) => isJSON).map(({ name }) => [name, faultOf(values[name])]))
+    draw()
+    return [...faults.values()].some(Boolean) ? null : values
+  }
+  const onsubmit = async (event) => {
+    event.preventDefault()
+    const values = !isSubmitting && check(event.target)
+    if (!values) return
+    isSubmitting = true
+    try {
+      await submit?.(values)
+      finish(values)
+    } catch (error) {
+      dialog.open ? draw(error) : tell(error.message, 'bad')
+    } finally {
+      isSubmitting = false
+    }
+  }
+  const draw = (error) =>
+    render(
+      dialog,
+      h.form(
+        { method: 'dialog', onsubmit, oninput: ({ currentTarget }) => check(currentTarget) },
+        h.h2({ id: 'question' }, title),
+        text && h.p(text),
+        fields.map(({ isJSON, ...one }) => (isJSON ? jsonField(one, faults.get(one.name)) : field(one))),
+        notes,
+        error && problem({ message: error.faults ? `Not saved: ${error.faults}.` : error.message }),
+        dialogButtons(question, [...faults.values()].some(Boolean), finish)
+      )
+    )
+  draw()
+}
+
+/** @type {(question: Question, hasFault: boolean, finish: (values: ?object) => void) => unknown} */
+function dialogButtons({ action, tone = '', dismissal, alternative }, hasFault, finish) {
+  // The double click that opens a dialog must not also confirm it.
+  const onclick = (click) => {
+    if (isRepeated(click)) click.preventDefault()
+  }
+  return h.div(
+    { class: 'actions', key: 'actions' },
+    alternative && button(alternative, () => finish({ isAlternative: true }), { class: 'quiet' }),
+    // Beside "Cancel 20 jobs", nobody could tell what "Cancel" does.
+    button(dismissal ?? (action.startsWith('Cancel') ? 'Go back' : 'Cancel'), () => finish(null)),
+    h.button({ class: `main ${tone}`, onclick, 'aria-disabled': hasFault && 'true' }, action)
+  )
+}
+
+/** @type {(options: { name: string }, fault: ?string) => unknown} */
+const jsonField = (options, fault) =>
+  h.div(
+    { class: 'json', key: `json-${options.name}` },
+    field({ ...options, class: 'payload', autocapitalize: 'off', 'aria-invalid': Boolean(fault) && 'true' }),
+    h.small({ role: 'status' }, fault ? state('bad', fault) : state('good', 'Valid JSON'))
+  )
 
 /** A labelled form field. With `rows` it takes several lines. */
 export const field = ({

@@ -46,11 +46,12 @@ const statesByRule = new Map([
 
 /** @type {(issue: Issue) => boolean} */
 export const isAboutJobs = ({ check, rule = '' }) =>
-  check === 'jobs' || rule.includes('jobs') || adviceByQueueRule.has(rule)
+  check === 'jobs' || rule.includes('jobs') || rule === 'outbox-late' || adviceByQueueRule.has(rule)
 
 /** @type {(issue: Issue) => Place | undefined} */
 function placeOf(issue) {
   if (!isAboutJobs(issue)) return placesByCheck[issue.check ?? 'cluster']
+  if (issue.rule === 'outbox-late') return { href: '#/jobs?tab=outbox', advice: 'View outbox' }
 
   // Beyond 100 queues, a node reports the rest under one name.
   const queue = issue.subject === '(others)' ? null : issue.subject

@@ -1,4 +1,4 @@
-// Shows stored values as JSON, text or bytes, and reads the JSON that a user has typed.
+// Shows stored values as JSON, text or bytes.
 
 import { parseExact } from './api.js'
 import { h } from './dom.js'
@@ -71,49 +71,4 @@ function dump(bytes) {
   }
   if (bytes.length > dumpMax) lines.push('… the rest is not shown')
   return lines.join('\n')
-}
-
-// MARK: Typed JSON
-
-/** Like `parseExact`, but its error names the line. Browsers give the place of only some mistakes. */
-export function parseTyped(text) {
-  try {
-    return parseExact(text)
-  } catch {
-    const before = text.trimEnd().slice(0, validLength(text))
-    throw new Error(`Invalid JSON in line ${before.split('\n').length}.`)
-  }
-}
-
-const spacePattern = /[ \t\r\n]*/y
-const stringPattern = /"(?:[^"\\\u0000-\u001f]|\\["\\/bfnrt]|\\u[\da-fA-F]{4})*"/y
-const wordPattern = /true|false|null|-?(?:0|[1-9]\d*)(?:\.\d+)?(?:[eE][+-]?\d+)?/y
-
-/** The number of characters before the first token that breaks JSON's grammar. */
-function validLength(text) {
-  let place = 0
-  const advance = (pattern) => {
-    pattern.lastIndex = place
-    const isFound = pattern.test(text)
-    if (isFound) place = pattern.lastIndex
-    return isFound
-  }
-  const take = (pattern) => advance(pattern) && advance(spacePattern)
-  const items = (item, end) => {
-    if (take(end)) return true
-    do {
-      if (!item()) return false
-    } while (take(/,/y))
-    return take(end)
-  }
-  const member = () => take(stringPattern) && take(/:/y) && value()
-  const value = () => {
-    if (take(/\{/y)) return items(member, /\}/y)
-    if (take(/\[/y)) return items(value, /\]/y)
-    return take(stringPattern) || take(wordPattern)
-  }
-
-  advance(spacePattern)
-  value()
-  return place
 }

@@ -26,6 +26,11 @@ def wait_for_text(page: Page, text: str, within: str = "main"):
     page.wait(f"document.querySelector({json.dumps(within)}).textContent.includes({json.dumps(text)})", text)
 
 
+def follow(page: Page, selector: str) -> None:
+    page.wait(f"document.querySelector({selector!r})", selector)
+    page.evaluate(f"document.querySelector({selector!r}).click()")
+
+
 def confirm(page: Page, name: str):
     click(page, name)
     page.wait("document.querySelector('dialog .main')", "the dialog is open")

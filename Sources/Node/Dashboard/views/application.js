@@ -7,6 +7,7 @@ import { live, page, Resource } from '../live.js'
 import { plot, tableSwitch } from '../plot.js'
 import { button, empty, problem, section, share, state, table } from '../parts.js'
 import { errorList, loadErrors } from './errors.js'
+import { isOutboxGauge } from './outbox.js'
 
 const rowsMax = 25
 /** Milliseconds between two points of a plot, and the least number of points. */
@@ -87,7 +88,8 @@ const timed = (name, trouble = 'Failed') => [
 const amount = (value) => (Math.abs(value) < 1 && value ? String(Number(value.toPrecision(3))) : exact(value))
 
 function tables({ routes, queries, operations, custom }) {
-  const of = (kind, rows = custom.filter((row) => row.kind === kind)) =>
+  // Outboxes are shown under Jobs.
+  const of = (kind, rows = custom.filter((row) => row.kind === kind && !isOutboxGauge(row))) =>
     rows.map((row) => ({ ...row, series: `${kind}:${row.name}` }))
   const database = queries.lastHour.count > 0 ? [{ ...queries, name: 'All queries', series: 'queries' }] : []
   const counters = [

@@ -26,6 +26,9 @@ export const outcomes = {
   cancelled: ['idle', 'Cancelled']
 }
 
+/** A released attempt can have an `error` too, whose message is the worker's reason. @param {Attempt} attempt */
+export const isFailure = ({ outcome }) => outcome === 'failed' || outcome === 'lost'
+
 /** The latest comes first. @param {Attempt[]} attempts */
 export const attemptList = (attempts) =>
   attempts.length > 0 &&
@@ -45,7 +48,7 @@ function attemptItem({ number, outcome, startedAt, endedAt, worker, error }) {
       worker && h.span(`by ${worker}`)
     ),
     Boolean(error?.class || error?.message || error?.detail) &&
-      h.div({ class: 'error' }, errorLine(error), error.detail && errorTrace(error))
+      h.div({ class: outcome === 'released' ? 'remark' : 'error' }, errorLine(error), error.detail && errorTrace(error))
   )
 }
 

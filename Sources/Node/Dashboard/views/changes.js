@@ -1,5 +1,7 @@
 // Words for the entries of `GET /v1/audit`.
 
+import { h } from '../dom.js'
+import { segment } from '../api.js'
 import { plural } from '../format.js'
 
 /** @typedef {{ key: string, action: 'changed' | 'deleted', value?: Record<string, any> }} Change */
@@ -8,6 +10,7 @@ import { plural } from '../format.js'
 const kinds = [
   [/^queues\/(.+)\/schedules\/(.+)$/s, (change, queue, id) => `Schedule ${id} of queue ${queue} ${ofSchedule(change)}`],
   [/^queues\/(.+)$/s, (change, queue) => `Queue ${queue} ${ofQueue(change.value ?? {})}`],
+  [/^jobs\/(.+)$/s, (change, id) => ['Job ', h.a({ href: `#/jobs/${segment(id)}` }, id), ` ${ofJob(change)}`]],
   [/^nodes\/(.+)$/s, ({ value }, id) => `Node ${id} ${value?.draining ? 'drained' : 'undrained'}`],
   [/^tokens\/(.+)$/s, ({ action }, name) => `Token ${name} ${action === 'deleted' ? 'revoked' : 'added'}`],
   [/^roster$/, ({ value }) => `List of nodes changed${value?.nodes ? `: ${value.nodes.join(', ')}` : ''}`],
@@ -30,6 +33,13 @@ export function describe(change) {
 function ofOther({ action, value }) {
   const now = value && (value.state ?? (value.enabled === false ? 'off' : null))
   return `${action}${now ? `: ${String(now).replace('_', ' ')}` : ''}`
+}
+
+/** The node records what was edited, but no values. @param {Change} change */
+function ofJob({ action, value }) {
+  if (!value?.edited) return action
+  if (value.edited === 'payload') return 'edited: payload replaced'
+  return `edited: ${value.forgot ? `step ${value.step} forgotten` : `result of step ${value.step} replaced`}`
 }
 
 /** @param {Change} change */

@@ -5,9 +5,11 @@ import { get, query, segment } from '../api.js'
 import { ago, count, exact, full } from '../format.js'
 import { page, Resource } from '../live.js'
 import { button, empty, field, section, shape, table } from '../parts.js'
-import { enqueueNew, isOver, jobStates, stateOfJob } from './job.js'
+import { enqueueNew } from './enqueue.js'
+import { isBlocking, isOver, jobStates, stateOfJob } from './job.js'
 import { gaps, itemsOf } from './schedules.js'
 import { selection, selectionColumn, sweeps } from './sweeps.js'
+import { waitOf } from './waits.js'
 
 /**
  * @typedef {'queue' | 'state' | 'type' | 'tag' | 'parent' | 'sequence' | 'since' | 'search'} FilterName
@@ -24,9 +26,13 @@ const idPattern = /^[0-9a-f]{16}$/
 const pageSize = 25
 /** A request reads only so many jobs and may find none. After this many requests, the user is asked to go on. */
 const requestsMax = 50
+/** The most matches of a search that are counted. */
+const matchesMax = 1_000
 
 /** @type {?Resource} */
 let list = null
+/** The matches in all states, while the filter has more than a queue and a state. @type {?Resource} */
+let matches = null
 /** @type {Filter} */
 let filter = {}
 /** `since` as a fixed time. If it moved, the cursors of the list would become invalid. */
@@ -44,14 +50,18 @@ export function startList({ queue, state, type, tag, parent, sequence, since, se
   if (list && JSON.stringify(asked) === JSON.stringify(filter)) return false
 
   from = since ? new Date(Date.now() - since * 1000).toISOString() : null
+  const isSameSearch = list && JSON.stringify({ ...asked, state: null }) === JSON.stringify({ ...filter, state: null })
   filter = asked
   turnTo([])
+  if (!isSameSearch) startCounting()
   return true
 }
 
 export function stopList() {
   list?.stop()
+  matches?.stop()
   list = null
+  matches = null
 }
 
 /**
@@ -78,20 +88,26 @@ function turnTo(cursors) {
 export function reloadList() {
   selection.clear()
   list?.refresh()
+  matches?.refresh()
 }
 
 async function loadPage(asked, cursor, signal) {
-  const found = { items: [], next: cursor }
-  let requests = 0
+  const found = await loadJobs({ ...asked, with: 'preview' }, cursor, pageSize, signal)
+  // The more a page costs, the less often it is loaded.
+  if (list?.interval > 0) list.interval = 3_000 * found.requests
+  return found
+}
+
+/** Reads on from `cursor` until it has `size` jobs. */
+async function loadJobs(asked, cursor, size, signal) {
+  const found = { items: [], next: cursor, requests: 0 }
   do {
-    const limit = pageSize - found.items.length
-    const part = await get(`/v1/jobs${query({ ...asked, with: 'preview', limit, cursor: found.next })}`, signal)
+    const limit = size - found.items.length
+    const part = await get(`/v1/jobs${query({ ...asked, limit, cursor: found.next })}`, signal)
     found.items.push(...part.items)
     found.next = part.next
     found.missing ??= part.missing
-  } while (++requests < requestsMax && found.next && found.items.length < pageSize)
-  // The more a page costs, the less often it is loaded.
-  if (list?.interval > 0) list.interval = 3_000 * requests
+  } while (++found.requests < requestsMax && found.next && found.items.length < size)
   return found
 }
 
@@ -138,15 +154,38 @@ const stateChoices = [
   }))
 ]
 
-/** Queues count their jobs only by state, so the rest of the search leaves these numbers alone. */
-function stateLinks(queues) {
+/** @typedef {{ amounts: ?[string, number][], isPartial?: boolean }} Counts Numbers of jobs by state, if known. */
+
+/** Queues count their jobs only by state, so the matches of a search have to be listed. */
+function startCounting() {
+  matches?.stop()
+  matches = null
+  if (!['type', 'tag', 'parent', 'sequence', 'since', 'search'].some((name) => filter[name])) return
+
+  const load = async (signal) => {
+    const { items, next, missing, requests } = await loadJobs({ ...wanted(), state: null }, null, matchesMax, signal)
+    if (matches?.interval > 0) matches.interval = 3_000 * (requests + items.length / 100)
+    // A job that changes its state meanwhile can be listed twice.
+    const states = new Map(items.map(({ id, state }) => [id, state]))
+    return { amounts: [...states.values()].map((state) => [state, 1]), isPartial: Boolean(next || missing) }
+  }
+  matches = new Resource(load, filter.search ? 0 : 3_000)
+}
+
+/** @type {(queues: Resource) => Counts} */
+function countsOf(queues) {
+  if (matches) return (!matches.problem && matches.data) || { amounts: null }
   const chosen = itemsOf(queues).filter(({ name }) => !filter.queue || name === filter.queue)
   const { missing, next } = queues.data ?? {}
   const isComplete = queues.data && !queues.problem && ((!missing && !next) || (filter.queue && chosen.length > 0))
-  const amounts = chosen.flatMap(({ counts }) => Object.entries(counts))
+  return { amounts: isComplete ? chosen.flatMap(({ counts }) => Object.entries(counts)) : null }
+}
 
+/** @param {Resource} queues */
+function stateLinks(queues) {
+  const { amounts, isPartial } = countsOf(queues)
   const link = ({ state, name, tone, includes }) => {
-    const total = isComplete ? amounts.reduce((sum, [other, jobs]) => sum + (includes(other) ? jobs : 0), 0) : null
+    const total = amounts?.reduce((sum, [other, jobs]) => sum + (includes(other) ? jobs : 0), 0)
     const isCurrent = (filter.state || undefined) === state
     return h.a(
       { key: name, href: address(null, { state }), 'aria-current': isCurrent ? 'true' : null },
@@ -154,16 +193,15 @@ function stateLinks(queues) {
       h.b(
         { class: total > 0 ? null : 'zero', title: exact(total) },
         total > 0 && (tone === 'warn' || tone === 'bad') && shape(tone),
-        count(total)
+        isPartial ? (total > 0 ? `${count(total)}+` : '–') : count(total)
       )
     )
   }
-  const isNarrowed = ['type', 'tag', 'parent', 'sequence', 'since', 'search'].some((name) => filter[name])
   return h.nav(
     { class: 'states', 'aria-label': 'Jobs by state', key: 'states' },
     // A node lists unfinished jobs only within a family or a tag, because it has to read the finished ones too.
     stateChoices.filter(({ state }) => state !== 'unfinished' || filter.parent).map(link),
-    isNarrowed && h.small(`These count all jobs${filter.queue ? ` of ${filter.queue}` : ''}, not only the matches.`)
+    isPartial && h.small('These count only the first matches. Choose a state to search all its jobs.')
   )
 }
 
@@ -236,6 +274,7 @@ const columns = [
     cell: (row) => [
       h.a({ class: 'name', href: address(row.id), 'data-job': row.id }, row.type),
       h.span({ class: 'phone zero' }, `${row.queue}, ${ago(row.enqueuedAt)}`),
+      standing(row),
       row.payloadStart && row.payloadStart !== 'null' && h.small({ class: 'brief payload' }, row.payloadStart),
       row.lastError && h.small([row.lastError.class, row.lastError.message].filter(Boolean).join(': '))
     ]
@@ -254,6 +293,12 @@ const columns = [
   },
   { name: 'Id', class: 'id', cell: (row) => h.code(row.id) }
 ]
+
+/** What a listed job waits for, or holds up. */
+function standing(row) {
+  const text = isBlocking(row) ? `Blocks the sequence ${row.sequence.key}` : waitOf(row, itemsOf(list))
+  return text && h.small({ class: 'waits' }, text)
+}
 
 function pages() {
   const next = list.data?.next

@@ -1,13 +1,16 @@
 // The details of one job.
 
 import { h } from '../dom.js'
-import { get, getExact, post, query, request, segment } from '../api.js'
-import { ago, bytes, exact, full, span } from '../format.js'
+import { get, getText, parseExact, post, query, request, segment } from '../api.js'
+import { ago, bytes, exact, full } from '../format.js'
 import { ask, attempt, button, empty, guarded, problem, section, shape, state, stateIn, tell } from '../parts.js'
-import { parseTyped, valueOf } from '../value.js'
-import { attemptList } from './attempts.js'
-import { awaited, rerunText, stepList, workflowOf } from './steps.js'
-import { timeline } from './timeline.js'
+import { valueOf } from '../value.js'
+import { attemptList, isFailure } from './attempts.js'
+import { canEditPayload, canEditStep, editPayload, editStep } from './edit.js'
+import { canCopy, enqueueCopy } from './enqueue.js'
+import { awaited, pageOfRows, rerunText, stepList, stepsToRerun, workflowOf } from './steps.js'
+import { attemptTimeline, stepTimeline } from './timeline.js'
+import { firstJobLink, ownAttemptText, timeUntil, waitOf } from './waits.js'
 
 export const jobStates = {
   ready: ['idle', 'Ready'],
@@ -55,20 +58,22 @@ export const cancelJob = ({ id }, children) => post(`/v1/jobs/${id}/cancel${quer
 
 /**
  * A job with its `steps`. If only those cannot be read, it has a `stepsProblem`. While it waits for its turn, `first`
- * is the job that it waits behind, if that can be read.
+ * is the job that it waits behind, if that can be read. `source` and `stepsSource` are the node's responses as text.
  * @param {string} id
- * @param {?object} former The previous result. Steps can take 1 MiB, and those of a finished job stay as they are.
+ * @param {?object} former The previous result. Steps can take 1 MiB, and only an edit changes those of a finished job.
  * @param {AbortSignal} signal
  */
 export async function loadJob(id, former, signal) {
   const path = `/v1/jobs/${segment(id)}`
-  const job = await getExact(path, signal)
+  const source = await getText(path, signal)
+  const job = { ...parseExact(source), source }
   if (job.behind) job.first = await loadFirst(job, signal)
-  const hasSameSteps = job.finishedAt && job.finishedAt === former?.finishedAt && !former.stepsProblem
-  if (hasSameSteps) return { ...job, steps: former.steps }
+  const isUnchanged = job.finishedAt && job.finishedAt === former?.finishedAt && job.edits === former.edits
+  if (isUnchanged && !former.stepsProblem) return { ...job, steps: former.steps, stepsSource: former.stepsSource }
 
   try {
-    return { ...job, steps: (await getExact(`${path}/steps`, signal)).steps }
+    const stepsSource = await getText(`${path}/steps`, signal)
+    return { ...job, steps: parseExact(stepsSource).steps, stepsSource }
   } catch (error) {
     return { ...job, steps: [], stepsProblem: error }
   }
@@ -99,6 +104,7 @@ export function jobDetails(id, job, back, changed) {
   // Without its saved steps, a step that has long succeeded would look failed.
   const workflow = found.stepsProblem ? [] : workflowOf(found.steps, found.attempts)
   const hasSteps = workflow.length > 0
+  const shown = pageOfRows(id, workflow)
   return section(
     found.type,
     more,
@@ -110,14 +116,14 @@ export function jobDetails(id, job, back, changed) {
       timeLeft(openWait(found)) ?? when(found),
       h.span({ class: 'actions' }, actions(job, back, changed))
     ),
-    sequenceNote(found),
+    waitNotice(found),
     facts(found, hasSteps),
     found.children && children(found),
-    !hasSteps && timeline(found.attempts),
+    hasSteps ? stepTimeline(found, workflow, shown.rows) : attemptTimeline(found.attempts),
     h.div(
       { class: 'halves', key: 'halves' },
-      hasSteps && stepList(found, workflow, (steps) => rerun(job, steps, changed)),
-      h.div({ key: 'values' }, values(found)),
+      hasSteps && stepList(found, workflow, shown, (row) => stepActions(job, row, changed)),
+      h.div({ key: 'values' }, values(found, payloadAction(job, changed))),
       !hasSteps && attemptList(found.attempts)
     )
   )
@@ -135,7 +141,6 @@ function facts(job, hasSteps) {
   const worker = hasSteps && job.attempts.at(-1)?.worker
   const parent = tags.map((tag) => /^parent:([0-9a-f]{16})$/.exec(tag)?.[1]).findLast(Boolean)
   const traceId = traceIdOf(trace)
-  const tagLink = (tag) => h.a({ class: 'tag', key: tag, href: `#/jobs${query({ tag })}` }, tag)
   return h.dl(
     { class: 'facts', key: 'facts' },
     fact('Id', h.code(id)),
@@ -145,6 +150,7 @@ function facts(job, hasSteps) {
     attemptFact(job, hasSteps),
     worker && fact(job.state === 'leased' ? 'Worker' : 'Last worker', worker),
     fact('Enqueued', `${full(enqueuedAt)}, ${ago(enqueuedAt)}`),
+    job.edits > 0 && editFact(job),
     startBy && fact(expired ? 'Had to start by' : 'Must start by', full(startBy)),
     oneAtATime && fact('Runs', 'one at a time with the other jobs of its key or schedule'),
     parent && fact('Parent', h.a({ href: `#/jobs/${parent}` }, h.code(parent))),
@@ -152,6 +158,16 @@ function facts(job, hasSteps) {
     tags.length > 0 && fact('Tags', tags.map(tagLink))
   )
 }
+
+/** The hash in an outbox's tag tells a reader nothing. @param {string} tag */
+const tagLink = (tag) =>
+  h.a(
+    { class: 'tag', key: tag, title: tag, href: `#/jobs${query({ tag })}` },
+    tag.replace(/^(outbox:[\w-]{8})[\w-]{8,}$/, '$1…')
+  )
+
+const editFact = ({ edits, editedAt }) =>
+  fact('Edited', `${edits > 1 ? `${exact(edits)} times, last on ` : ''}${full(editedAt)}, ${ago(editedAt)}`)
 
 /** Each saved result gives a job all its attempts again, so its own number says little about a job with steps. */
 function attemptFact({ attempt: number, maxAttempts }, hasSteps) {
@@ -169,33 +185,31 @@ function traceIdOf(trace) {
   return ids.find((id) => id && /[^0]/.test(id))
 }
 
-const values = ({ payload, progress, result, trace }) => [
-  h.h3('Payload', h.small(bytes(JSON.stringify(payload)?.length ?? 0))),
+const values = ({ payload, progress, result, trace }, action) => [
+  h.div({ class: 'titled' }, h.h3('Payload', h.small(bytes(JSON.stringify(payload)?.length ?? 0))), action),
   valueOf(payload),
   progress !== undefined && [h.h3('Progress'), valueOf(progress)],
   result !== undefined && [h.h3('Result'), valueOf(result)],
   trace && [h.h3('Trace context'), valueOf(trace)]
 ]
 
+// MARK: Actions
+
+/** Sends a request about the job, and shows its outcome. */
+async function act(job, changed, send, news) {
+  await attempt(send, news)
+  changed()
+  await job.refresh()
+}
+
 function actions(job, back, changed) {
   const found = job.data
-  const act = async (send, text) => {
-    await attempt(send, text)
-    changed()
-    await job.refresh()
-  }
-  const retry = async () => {
-    const question = retryQuestion(found)
-    if (question && !(await ask(question))) return
-    const send = () => (question ? retryJob(found, true) : retryOrAsk(found))
-    await act(send, (answer) => `${found.type} ${answer ? 'will run again' : 'was left alone'}.`)
-  }
   const cancel = async () => {
-    if (!found.children) return act(() => cancelJob(found), cancelNews)
+    if (!found.children) return act(job, changed, () => cancelJob(found), cancelNews)
     const answer = await ask(cancelQuestion(found))
     if (!answer) return
     const withChildren = answer.scope !== 'job'
-    await act(() => cancelJob(found, withChildren), withChildren ? familyNews : cancelNews)
+    await act(job, changed, () => cancelJob(found, withChildren), withChildren ? familyNews : cancelNews)
   }
   const remove = async () => {
     const text = `1 dead job, ${found.type}, is deleted with its payload and attempts.`
@@ -210,7 +224,7 @@ function actions(job, back, changed) {
   const offer = (label, action, tone) => button(label, guarded(found.id, action), { class: tone, key: label })
   const over = isOver(found.state)
   return [
-    canRetry(found.state) && offer(over ? 'Retry' : 'Run now', retry, 'main'),
+    canRetry(found.state) && offer(over ? 'Retry' : 'Run now', () => retry(job, found, changed), 'main'),
     canCancel(found) && offer(found.children ? 'Cancel…' : 'Cancel', cancel, 'danger'),
     // The counts leave out grandchildren, which may still run when all children have finished.
     !canCancel(found) &&
@@ -219,6 +233,57 @@ function actions(job, back, changed) {
     found.state === 'dead' && offer('Delete…', remove, 'danger'),
     canCopy(found) && offer('Enqueue a copy…', () => enqueueCopy(found, changed))
   ]
+}
+
+/** @param {object} found The job as the user has seen it. */
+async function retry(job, found, changed) {
+  const question = retryQuestion(found)
+  if (question && !(await ask(question))) return
+  const send = () => (question ? retryJob(found, true) : retryOrAsk(found))
+  await act(job, changed, send, (answer) => `${found.type} ${answer ? 'will run again' : 'was left alone'}.`)
+}
+
+/** @type {(job: { id: string }, label: string, name: string, action: () => Promise<void>) => unknown} */
+const quietButton = ({ id }, label, name, action) =>
+  button(label, guarded(id, action), { class: 'quiet', key: label, 'aria-label': name })
+
+function payloadAction(job, changed) {
+  const found = job.data
+  const open = () => edit(job, editPayload(found), changed)
+  return canEditPayload(found) && quietButton(found, 'Edit…', 'Edit the payload', open)
+}
+
+function stepActions(job, row, changed) {
+  const found = job.data
+  const open = () => edit(job, editStep(found, row.name), changed)
+  const steps = stepsToRerun(found, row)
+  return [
+    canEditStep(found, row) && quietButton(found, 'Edit…', `Edit the result of ${row.name}`, open),
+    steps && quietButton(found, 'Rerun from here…', `Rerun from here: ${row.name}`, () => rerun(job, steps, changed))
+  ]
+}
+
+/**
+ * Offers a retry after an edit, unless that would cut a wait or a delay short.
+ * @param {import('../live.js').Resource} job
+ * @param {Promise<?string>} dialog Resolves to what has changed.
+ * @param {() => void} changed
+ */
+async function edit(job, dialog, changed) {
+  const news = await dialog
+  if (!news) return
+  changed()
+  await job.refresh()
+
+  const found = job.data
+  const isStuck = ['dead', 'cancelled', 'retrying'].includes(found.state) && !openWait(found)
+  if (!isStuck) return tell(`${news} It takes effect when the job next runs.`)
+
+  const rest = found.state === 'retrying' ? `tries again ${ago(found.runAt)}` : `stays ${found.state}`
+  const text = `${news} Without a retry, ${found.type} ${rest}.`
+  if (await ask({ title: 'Retry this job now?', text, action: 'Retry now', dismissal: 'Not now' })) {
+    await retry(job, found, changed)
+  }
 }
 
 /**
@@ -234,9 +299,7 @@ async function rerun(job, steps, changed) {
   }
 
   const news = (answer) => `${found.type} ${answer ? `will run again from ${from}` : 'was left alone'}.`
-  await attempt(() => retryOrAsk(found, from), news)
-  changed()
-  await job.refresh()
+  await act(job, changed, () => retryOrAsk(found, from), news)
 }
 
 /** Only the node knows whether a newer job holds this one's key. Returns null if the user then declines. */
@@ -290,10 +353,7 @@ function openWait({ state: now, steps, attempts }) {
 /** `Waits for review, 3 days left`, or null without a wait. */
 function timeLeft(wait) {
   if (!wait) return null
-  const left = (Date.parse(wait.runAt) - Date.now()) / 1000
-  // `span` rounds down, so a wait of three days would begin with two left.
-  const unit = left >= 2 * 86_400 ? 86_400 : ([3_600, 60].find((size) => left >= size) ?? 1)
-  const text = `Waits for ${awaited(wait)}, ${span(Math.round(left / unit) * unit)} left`
+  const text = `Waits for ${awaited(wait)}, ${timeUntil(wait.runAt)}`
   return h.time({ class: 'standing', datetime: wait.runAt, title: full(wait.runAt) }, text)
 }
 
@@ -321,18 +381,18 @@ async function loadFirst({ queue, sequence, behind }, signal) {
   if (listed) return listed
 
   const first = await read(`/v1/jobs/${behind}`)
-  return first && { type: first.type, state: first.state, lastError: first.attempts.at(-1)?.error }
+  return first && { type: first.type, state: first.state, lastError: first.attempts.findLast(isFailure)?.error }
 }
 
-/** Says why a job waits for its turn, or that it holds its sequence up. */
-function sequenceNote(job) {
-  const note = (tone, ...text) => h.p({ class: `sequence ${tone}`, key: 'sequence' }, shape(tone), h.span(text))
+/** Says that a job holds its sequence up, or why it waits. The headline has delays and the waits of steps. */
+function waitNotice(job) {
+  const note = (tone, ...text) => h.p({ class: `notice ${tone}`, key: 'notice' }, shape(tone), h.span(text))
   if (isBlocking(job)) return note('bad', 'This job blocks its sequence. Retry or cancel it to let the rest go on.')
-  if (!job.behind) return null
-  if (job.behind === job.id) return note('idle', 'Waits for its own cancelled attempt, which may still be running')
+  if (!job.behind) return ['release', 'limit'].includes(job.waitsFor?.kind) && note('idle', waitOf(job))
+  if (job.behind === job.id) return note('idle', ownAttemptText)
 
-  const { queue, sequence, behind, first } = job
-  const link = h.a({ href: `#/jobs/${behind}${query({ queue, sequence: sequence?.key })}` }, first?.type ?? behind)
+  const { first } = job
+  const link = firstJobLink(job, first?.type)
   if (!first) return note('idle', 'Waits behind ', link)
   if (first.state === 'cancelled') return note('idle', 'Waits behind ', link, ', which is cancelled but may still run')
 
@@ -389,67 +449,3 @@ const cancelNews = (job) => (job.cancelledChildren > 0 ? familyNews(job) : `${jo
 
 const familyNews = ({ type, state: now, cancelledChildren }) =>
   `Cancelled ${now === 'cancelled' ? `${type} and ` : ''}${countOf(cancelledChildren, 'descendant', 'descendants')}.`
-
-// MARK: New jobs and copies
-
-/** A QStash message has a secret target, which a copy would lack. */
-const canCopy = ({ type, payload }) => type !== 'qstash' && payload !== 'REDACTED'
-
-/** Tribe's own tags say where the original came from. */
-const originPattern = /^(parent|schedule|tick):/
-
-function enqueueCopy(job, changed) {
-  const { priority, maxAttempts, limit, sequence, onComplete, onDead } = job
-  const tags = job.tags.filter((tag) => !originPattern.test(tag))
-  const kept = { priority, maxAttempts, limit, sequence, onComplete, onDead, tags }
-  const text =
-    'The copy runs all steps anew. It keeps the priority, number of attempts, tags, limit and follow-ups, ' +
-    'and gets the default timeout and backoff. The original stays as it is.' +
-    (sequence ? ` The copy joins the end of the sequence ${sequence.key}.` : '')
-  const former = location.hash
-  return askForJob({ title: 'Enqueue a copy', text, draft: job, kept }, ({ id, queue }) => {
-    tell(`The copy is enqueued in ${queue}.`)
-    if (location.hash === former) location.hash = former.replace(job.id, id)
-    changed()
-  })
-}
-
-/**
- * @param {{ type?: string, queue?: string }} filter The search, which suggests the type and the queue.
- * @param {(id: string) => string} addressOf
- * @param {() => void} changed
- */
-export function enqueueNew({ type, queue }, addressOf, changed) {
-  const draft = { type: type ?? '', queue: queue || 'default', payload: {} }
-  const text = 'The job is ready at once, and gets the default priority, attempts, timeout and backoff.'
-  const former = location.hash
-  return askForJob({ title: 'New job', text, draft }, (job) => {
-    tell(`The job is enqueued in ${job.queue}.`)
-    if (location.hash === former) location.hash = addressOf(job.id)
-    changed()
-  })
-}
-
-/**
- * Lets the user edit the type, queue and payload of `draft`, and enqueues them with the options in `kept`.
- * @param {{ title: string, text: string, draft: object, kept?: object }} form
- * @param {(job: { id: string, queue: string }) => void} enqueued
- */
-function askForJob({ title, text, draft, kept }, enqueued) {
-  // One key for the dialog, so that a second try after a lost answer adds nothing. `randomUUID` would need HTTPS.
-  const headers = { 'idempotency-key': `dashboard-${crypto.getRandomValues(new Uint32Array(4)).join('-')}` }
-  const submit = async ({ type, queue, payload }) => {
-    const job = { ...kept, type: type.trim(), queue: queue.trim(), payload: parseTyped(payload) }
-    // The key is brief, because a mistyped queue cannot be deleted while it has one.
-    const { id } = await (await request('POST', '/v1/jobs?keyFor=10m', job, undefined, headers)).json()
-    enqueued({ id, queue: job.queue })
-  }
-
-  const payload = JSON.stringify(draft.payload, null, 2)
-  const fields = [
-    { name: 'type', label: 'Type', value: draft.type, required: true },
-    { name: 'queue', label: 'Queue', value: draft.queue, required: true },
-    { name: 'payload', label: 'Payload, as JSON', value: payload, rows: 10, class: 'payload' }
-  ]
-  return ask({ title, text, action: 'Enqueue', fields, submit })
-}

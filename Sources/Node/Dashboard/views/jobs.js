@@ -1,5 +1,5 @@
-// The view of jobs. Its tabs have the list of jobs, the queues, the schedules and the workers. An opened job takes the
-// place of the list.
+// The view of jobs. Its tabs have the list of jobs, the queues, the schedules, the workers and the outboxes. An
+// opened job takes the place of the list.
 
 import { h } from '../dom.js'
 import { get, query } from '../api.js'
@@ -8,16 +8,19 @@ import { badge } from '../parts.js'
 import { isAboutJobs } from '../trouble.js'
 import { address, finder, queueOptions, reloadList, startList, stopList } from './finder.js'
 import { jobDetails, loadJob } from './job.js'
+import { loadOutboxes, outboxTable, outboxTrouble } from './outbox.js'
 import { lacksWorkers, loadQueues, queueTable, queueTrouble } from './queues.js'
 import { itemsOf, loadSchedules, scheduleTable, stall } from './schedules.js'
 import { loadRunTimes, runTimeTable, unservedQueues, workerTable } from './workers.js'
 
 /** @typedef {import('./finder.js').Filter & { item: ?string, tab?: string }} Here */
 
-/** The badges need these two on every tab. @type {?Resource} */
+/** The badges need these three on every tab. @type {?Resource} */
 let queues = null
 /** @type {?Resource} */
 let schedules = null
+/** @type {?Resource} */
+let outboxes = null
 /** @type {?Resource} */
 let workers = null
 /** @type {?Resource} */
@@ -56,6 +59,12 @@ const tabs = {
       unservedQueues(queues),
       h.div({ class: 'columns', key: 'work' }, workerTable(workers), runTimeTable(runTimes, queueChooser(here)))
     ]
+  },
+  outbox: {
+    title: 'Outbox',
+    isUnused: () => !outboxes.data?.items.length,
+    tones: () => itemsOf(outboxes).map(outboxTrouble),
+    draw: () => outboxTable(outboxes)
   }
 }
 
@@ -76,11 +85,12 @@ export const jobs = {
   open(here) {
     queues = new Resource(loadQueues, 3_000)
     schedules = new Resource(loadSchedules, 5_000)
+    outboxes = new Resource(loadOutboxes, 10_000)
     adopt(here)
     addEventListener('keydown', handleKey)
     return () => {
       removeEventListener('keydown', handleKey)
-      for (const resource of [queues, schedules, workers, runTimes, opened?.job]) resource?.stop()
+      for (const resource of [queues, schedules, outboxes, workers, runTimes, opened?.job]) resource?.stop()
       stopList()
       opened = null
     }
@@ -137,7 +147,8 @@ function openJob(id) {
 
 /** @param {string} current */
 function tabLinks(current) {
-  const link = ([name, { title, tones }]) => {
+  const link = ([name, { title, tones, isUnused }]) => {
+    if (name !== current && isUnused?.()) return null
     const found = tones().filter(Boolean)
     const href = `#/jobs${query({ tab: name === 'jobs' ? null : name })}`
     return h.a(

@@ -8,6 +8,7 @@ import { plot, tableSwitch } from '../plot.js'
 import { ask, attempt, button, empty, figure, problem, section, state as stateMark, table, tell } from '../parts.js'
 import { fact, isBlocking, jobStates, lastErrorOf, sequenceLink, stateOfJob } from './job.js'
 import { queueActions, queueState } from './queues.js'
+import { unservedCard } from './workers.js'
 
 /**
  * @typedef {object} Queue
@@ -26,6 +27,8 @@ import { queueActions, queueState } from './queues.js'
 let shown = null
 /** A sample of the failing jobs. @type {?Resource} */
 let failing = null
+/** The types of ready jobs that no worker asks for. @type {?Resource} */
+let unserved = null
 
 export const queue = {
   title: 'Queue',
@@ -42,6 +45,7 @@ export const queue = {
       (shown.data
         ? [
             summary(shown.data),
+            unservedTypes(shown.data),
             sequenceTable(shown.data),
             failures(shown.data),
             h.div({ class: 'columns', key: 'settings' }, limits(shown.data), target(shown.data))
@@ -55,11 +59,13 @@ function adopt({ item }) {
   stop()
   shown = new Resource((signal) => loadWithSequences(item, signal), 3_000)
   failing = new Resource((signal) => loadFailing(item, signal), 10_000)
+  unserved = new Resource((signal) => get(`/v1/queues/${segment(item ?? '')}/unserved`, signal), 5_000)
 }
 
 function stop() {
   shown?.stop()
   failing?.stop()
+  unserved?.stop()
 }
 
 /** @param {Queue} found */
@@ -86,6 +92,13 @@ function summary(found) {
     h.div({ class: 'caption' }, h.small('Ready and retrying jobs, last hour'), tableSwitch()),
     chart(name)
   )
+}
+
+/** @param {Queue} found */
+function unservedTypes({ name: queue, counts }) {
+  const types = unserved.problem || counts.ready === 0 ? [] : (unserved.data?.types ?? [])
+  const item = (type) => h.li({ key: type }, h.a({ href: `#/jobs${query({ queue, type, state: 'ready' })}` }, type))
+  return unservedCard('Jobs of these types are ready, but no worker asks for them', types.map(item))
 }
 
 /** @param {Queue} found */

@@ -1,13 +1,11 @@
 // The workflow of a job with steps: what its author wrote, rather than the runs in which a worker got through it.
-//
-// A node stores when a step ended, but not when it began. An attempt spans many steps. So no row has a duration.
 
 import { h } from '../dom.js'
-import { ago, exact, full, plural } from '../format.js'
+import { ago, exact, full, listOf, plural } from '../format.js'
 import { page } from '../live.js'
-import { button, guarded, state as stateMark } from '../parts.js'
+import { button, state as stateMark } from '../parts.js'
 import { indentedJSON, valueOf } from '../value.js'
-import { attemptsKeptMax, errorLine, errorTrace, outcomes } from './attempts.js'
+import { attemptsKeptMax, errorLine, errorTrace, isFailure, outcomes } from './attempts.js'
 
 /**
  * @typedef {import('./attempts.js').Attempt} Attempt
@@ -46,7 +44,7 @@ export function workflowOf(steps, attempts) {
   })
 
   const added = []
-  for (const attempt of attempts.filter(({ outcome }) => outcome === 'failed' || outcome === 'lost')) {
+  for (const attempt of attempts.filter(isFailure)) {
     const { kind, name = null } = placePattern.exec(attempt.error?.message ?? '')?.groups ?? {}
     const isWait = kind === 'wait'
     const isPlace = (row) => name !== null && row.name === name && row.isWait === isWait
@@ -67,14 +65,25 @@ export const awaited = (wait) => (wait.children ? 'its children' : (wait.on?.joi
 
 // MARK: Reruns
 
-/** The most steps that a confirmation names. */
-const namesMax = 20
-
 /** Nobody would send a notification again, so a rerun keeps it. */
-const isNotification = ({ state, on, children }) => state === 'notified' && !on && !children
+export const isNotification = ({ state, on, children }) => state === 'notified' && !on && !children
 
-/** Other steps can have such a result too, so only the first is sure not to follow the last spawn. */
-const mayBeSpawn = ({ state, result }) => state === 'done' && /^{"count":\d+}$/.test(JSON.stringify(result))
+const mayBeSpawn = ({ state, result }) =>
+  state === 'done' && Number.isInteger(result?.count) && Object.keys(result).length === 1
+
+const sumOf = (numbers) => numbers.reduce((sum, number) => sum + number, 0)
+
+/**
+ * Whether the node surely takes a step for a spawn. Other steps can have such a result too, so it counts only while
+ * the steps before it do not account for all children.
+ * @param {{ steps: object[], children?: Record<string, number> }} job
+ * @param {number} index
+ */
+export function isSpawn({ steps, children }, index) {
+  if (!children || !mayBeSpawn(steps[index])) return false
+  const earlier = steps.slice(0, index).filter(mayBeSpawn)
+  return sumOf(earlier.map(({ result }) => result.count)) < sumOf(Object.values(children))
+}
 
 /**
  * The saved steps that a rerun from this row deletes. Null if the node would surely refuse it, or begin at another
@@ -83,32 +92,37 @@ const mayBeSpawn = ({ state, result }) => state === 'done' && /^{"count":\d+}$/.
  * @param {Row} row
  * @returns {?object[]}
  */
-function stepsToRerun({ state, steps, children }, { name, isWait }) {
-  if (state !== 'dead' && state !== 'cancelled') return null
+export function stepsToRerun(job, { name, isWait }) {
+  const { state, steps } = job
+  if (state === 'leased' || state === 'completed') return null
   const start = steps.findIndex((step) => step.name === name && !isNotification(step))
   if (start < 0 || isWait !== (steps[start].state !== 'done')) return null
 
   const usedEvents = new Set(steps.slice(0, start).map(({ event }) => event))
   const isKept = (step) => isNotification(step) || (step.state !== 'done' && usedEvents.has(step.name))
   const deleted = steps.slice(start).filter((step) => !isKept(step))
-  return deleted[0] !== steps[start] || (children && deleted.includes(steps.find(mayBeSpawn))) ? null : deleted
+  return deleted[0] !== steps[start] || steps.some((_, index) => index >= start && isSpawn(job, index)) ? null : deleted
 }
+
+export const keyWarning =
+  'A step keeps its idempotency key, so a provider may repeat its old answer. ' +
+  'But a provider that has forgotten the key does the work again, and may charge twice.'
 
 /**
  * Tells the user what a rerun does.
  * @param {{ steps: object[] }} job
- * @param {{ name: string }[]} deleted
+ * @param {{ name: string, state: string }[]} deleted
  */
 export function rerunText({ steps }, deleted) {
-  const names = deleted.slice(0, namesMax).map(({ name }) => name)
-  const more = deleted.length > namesMax ? ` and ${exact(deleted.length - namesMax)} more` : ''
   const subject =
     deleted.length === 1 ? 'This step loses its result and runs' : 'These steps lose their results and run'
-  return (
-    `${subject} again: ${names.join(', ')}${more}. ` +
-    'A step keeps its idempotency key, so a provider may repeat its old answer.' +
-    (steps.some(isNotification) ? ' Notifications are kept.' : '')
-  )
+  return [
+    `${subject} again: `,
+    h.b(listOf(deleted.map(({ name }) => name))),
+    `. ${keyWarning}`,
+    deleted.some(({ state }) => state !== 'done') && ' Waits among them begin anew.',
+    steps.some(isNotification) && ' Notifications are kept.'
+  ]
 }
 
 // MARK: List
@@ -133,14 +147,15 @@ const hasFailure = (row) => row.failures.length > 0 || Boolean(row.savedFailure)
 const isWanted = (row) =>
   (row.name ?? '').toLowerCase().includes(wanted.toLowerCase()) && (!wantsOnlyFailures || hasFailure(row))
 
+/** @typedef {{ rows: Row[], first: number, last: number, total: number }} Page `total` counts the matching rows. */
+
 /**
  * A job can have 1,000 steps, so they are shown a page at a time.
- * @param {{ id: string, attempts: Attempt[], finishedAt?: string }} job
+ * @param {string} id
  * @param {Row[]} rows
- * @param {(steps: object[]) => Promise<void>} rerun Gets the saved steps that are to run again.
+ * @returns {Page}
  */
-export function stepList(job, rows, rerun) {
-  const { id, attempts, finishedAt } = job
+export function pageOfRows(id, rows) {
   if (id !== owner) {
     owner = id
     wanted = ''
@@ -151,13 +166,22 @@ export function stepList(job, rows, rerun) {
   const matches = rows.filter(isWanted)
   const last = Math.min(end ?? Infinity, matches.length)
   const first = Math.max(0, last - pageSize)
-  const item = (row) => rowItem(row, Boolean(finishedAt), rerunButton(job, row, rerun))
-  const items = matches.slice(first, last).map(item)
+  return { rows: matches.slice(first, last), first, last, total: matches.length }
+}
+
+/**
+ * @param {{ attempts: Attempt[], finishedAt?: string }} job
+ * @param {Row[]} rows
+ * @param {Page} shown
+ * @param {(row: Row) => unknown[]} actionsOf
+ */
+export function stepList({ attempts, finishedAt }, rows, shown, actionsOf) {
+  const items = shown.rows.map((row) => rowItem(row, Boolean(finishedAt), actionsOf(row)))
   const hasPager = rows.length > pageSize || wanted !== '' || wantsOnlyFailures
   return h.div(
     { key: 'steps' },
     h.h3('Steps', h.small(exact(rows.filter(({ name }) => name !== null).length))),
-    hasPager && pager(first, last, matches.length, rows.some(hasFailure)),
+    hasPager && pager(shown, rows.some(hasFailure)),
     items.length > 0 && h.ol({ class: 'attempts steps', key: 'list' }, items),
     attempts.length >= attemptsKeptMax &&
       h.small(
@@ -167,8 +191,8 @@ export function stepList(job, rows, rerun) {
   )
 }
 
-/** @type {(first: number, last: number, total: number, hasFailures: boolean) => unknown} */
-function pager(first, last, total, hasFailures) {
+/** @type {(shown: Page, hasFailures: boolean) => unknown} */
+function pager({ first, last, total }, hasFailures) {
   const turn = (label, to, isPossible) => {
     const onclick = () => {
       if (!isPossible) return
@@ -216,20 +240,12 @@ const rowStates = {
 /** A result whose JSON is at most this long is shown on one line. */
 const briefResultMax = 60
 
-/** @type {(job: object, row: Row, rerun: (steps: object[]) => Promise<void>) => unknown} */
-function rerunButton(job, row, rerun) {
-  const steps = stepsToRerun(job, row)
-  const more = { class: 'quiet', key: 'rerun', 'aria-label': `Rerun from here: ${row.name}` }
-  return steps && button('Rerun from here…', guarded(job.id, () => rerun(steps)), more)
-}
-
-/** @type {(row: Row, isJobOver: boolean, action: unknown) => unknown} */
-function rowItem(row, isJobOver, action) {
+/** @type {(row: Row, isJobOver: boolean, actions: unknown[]) => unknown} */
+function rowItem(row, isJobOver, actions) {
   const { name, isWait, at, result, savedFailure, children: isJoin } = row
   const shown = shownState(row, isJobOver)
   const note = isWait && waitNote(row, shown)
-  const [stateTone, word] = rowStates[shown] ?? ['idle', shown]
-  const markTone = hasDeadChild(row) ? 'bad' : stateTone
+  const [markTone, word] = markOf(row, isJobOver)
   // A saved failure does not stop the job, so it must not draw the eye from the row that does.
   const tone = savedFailure ? null : markTone
   return h.li(
@@ -238,13 +254,20 @@ function rowItem(row, isJobOver, action) {
       name === null ? h.i('The handler') : h.b(name),
       stateMark(markTone, word),
       shown === 'done' && row.failures.length > 0 && h.span('on a retry'),
-      action,
-      h.time({ datetime: at, title: ago(at) }, row.state === 'waiting' && 'since ', full(at))
+      h.time({ datetime: at, title: ago(at) }, row.state === 'waiting' && 'since ', full(at)),
+      actions.some(Boolean) && h.span({ class: 'actions', key: 'actions' }, actions)
     ),
     note && h.p({ class: 'awaited' }, note),
     failureList(row),
     result != null && !savedFailure && !isJoin && resultOf(result)
   )
+}
+
+/** The `[tone, word]` of a row. @type {(row: Row, isJobOver: boolean) => [string, string]} */
+export function markOf(row, isJobOver) {
+  const shown = shownState(row, isJobOver)
+  const [tone, word] = rowStates[shown] ?? ['idle', shown]
+  return [hasDeadChild(row) ? 'bad' : tone, word]
 }
 
 /** A node leaves a wait `waiting` until the job runs again. @type {(row: Row, isJobOver: boolean) => string} */

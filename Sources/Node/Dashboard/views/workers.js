@@ -2,7 +2,7 @@
 
 import { h } from '../dom.js'
 import { get, query, segment } from '../api.js'
-import { ago, count, milliseconds, plural, seconds } from '../format.js'
+import { ago, count, listOf, milliseconds, plural, seconds } from '../format.js'
 import { empty, section, state, table } from '../parts.js'
 import { lacksWorkers, loadQueues } from './queues.js'
 import { gaps, itemsOf } from './schedules.js'
@@ -11,18 +11,38 @@ const rowsMax = 50
 /** Without a queue in the filter, run times are loaded for this many of the busiest. */
 const queuesMax = 10
 
-/** Nodes list each connection. Here, those with the same name, host and queues are one worker. */
-function merged(connections) {
-  const workers = new Map()
-  for (const { name, address, queues: asked, jobs, seenAt } of connections) {
-    // A worker may vary the order of its queues from one request to the next.
-    const queues = [...asked].sort()
-    const host = address.replace(/:\d+$/, '')
-    const key = JSON.stringify([name, host, queues])
-    const known = workers.get(key) ?? { key, name, host, queues, jobs: 0, seenAt }
-    workers.set(key, { ...known, jobs: known.jobs + jobs, seenAt: seenAt > known.seenAt ? seenAt : known.seenAt })
+/**
+ * @typedef {{ name: string, address: string, queues: string[], types?: Record<string, string[]> }} Listed
+ * @typedef {{ key: string, name: string, host: string, items: (Listed & { jobs: number, seenAt: string })[] }} Process
+ */
+
+/** Each node lists the workers that have asked it. @type {(items: Listed[]) => Process[]} */
+function processesOf(items) {
+  const processes = new Map()
+  for (const item of items) {
+    const host = item.address.replace(/:\d+$/, '')
+    const key = JSON.stringify([item.name, host])
+    if (!processes.has(key)) processes.set(key, { key, name: item.name, host, items: [] })
+    processes.get(key).items.push(item)
   }
-  return [...workers.values()].sort((one, other) => one.key.localeCompare(other.key))
+  return [...processes.values()].sort((one, other) => one.key.localeCompare(other.key))
+}
+
+const distinct = (names) => [...new Set(names)].sort()
+
+/** A line for each queue, with the job types that the process asks for. @param {Process} process */
+function queueLines({ items }) {
+  const line = (queue) => {
+    const asked = items
+      .filter(({ queues }) => queues.includes(queue))
+      .map(({ types = {} }) => (Object.hasOwn(types, queue) ? types[queue] : null))
+    return h.small(
+      { class: 'rules served', key: queue },
+      h.a({ href: `#/queue/${segment(queue)}` }, queue),
+      `: ${asked.includes(null) ? 'all types' : listOf(distinct(asked.flat()))}`
+    )
+  }
+  return distinct(items.flatMap(({ queues }) => queues)).map(line)
 }
 
 function card(title, { note, actions }, list, trouble, rows, nothing, columns) {
@@ -36,34 +56,28 @@ function card(title, { note, actions }, list, trouble, rows, nothing, columns) {
   )
 }
 
+/** Nothing without items. @type {(title: string, items: unknown[]) => unknown} */
+export const unservedCard = (title, items) =>
+  items.length > 0 && h.div({ class: 'issues card unserved', key: 'unserved' }, state('bad', title), h.ul(items))
+
 /** The queues whose jobs no worker takes. `queues` is a `Resource`. */
 export function unservedQueues(queues) {
   const unserved = itemsOf(queues).filter(lacksWorkers)
   const item = ({ name, counts }) =>
     h.li({ key: name }, h.a({ href: `#/queue/${segment(name)}` }, name), `: ${plural(counts.ready, 'job')} ready`)
-  return (
-    unserved.length > 0 &&
-    h.div(
-      { class: 'issues card', key: 'unserved' },
-      state('bad', 'No worker takes the jobs of these queues'),
-      h.ul(unserved.map(item))
-    )
-  )
+  return unservedCard('No worker takes the jobs of these queues', unserved.map(item))
 }
 
 export function workerTable(workers) {
-  const rows = merged(itemsOf(workers))
+  const rows = processesOf(itemsOf(workers))
   const nothing = 'No worker has asked for jobs.'
   return card('Workers', { note: 'in the last minute' }, workers, gaps(workers, 'workers'), rows, nothing, [
     {
       name: 'Worker',
-      cell: ({ name, host, queues }) => [
-        h.b(name || 'Unnamed'),
-        h.small({ class: 'rules' }, `on ${host}, for ${queues.join(', ')}`)
-      ]
+      cell: (row) => [h.b(row.name || 'Unnamed'), h.small({ class: 'rules' }, `on ${row.host}`), queueLines(row)]
     },
-    { name: 'Jobs', number: true, cell: (row) => count(row.jobs) },
-    { name: 'Last asked', cell: (row) => ago(row.seenAt) }
+    { name: 'Jobs', number: true, cell: ({ items }) => count(items.reduce((sum, { jobs }) => sum + jobs, 0)) },
+    { name: 'Last asked', cell: ({ items }) => ago(distinct(items.map(({ seenAt }) => seenAt)).at(-1)) }
   ])
 }
 
