@@ -136,7 +136,10 @@ def test_the_shorter_time_limit_of_a_job_and_its_handler_counts(dev, queue, work
 def test_handlers_can_fork_and_a_result_that_a_node_refuses_spoils_no_other(enqueue, work):
     ids = [enqueue("nest", depth=100), enqueue("nest", depth=1), enqueue("use_forks")]
     work("--concurrency", "2")
-    assert [result_of(id) for id in ids] == [None, [[]], [[1, 2], 7]]
+    assert [result_of(id) for id in ids[1:]] == [[[]], [[1, 2], 7]]
+    assert wait_for_end(ids[0])["state"] == "completed"
+    with pytest.raises(tribe.ResultDropped, match="a node has refused it"):
+        tribe.get_job(ids[0])["result"]
 
 
 def test_sigterm_to_all_processes_finishes_jobs_and_begins_no_further_step(enqueue, work, tmp_path):
