@@ -4,6 +4,7 @@ import gzip
 import pytest
 from application import Application, JavaScriptError
 from expectations import expect_value, is_served
+from servers import free_port
 from waiting import wait_until
 
 pytestmark = [pytest.mark.clustered, pytest.mark.usefixtures("way")]

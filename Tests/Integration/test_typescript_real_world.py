@@ -5,6 +5,7 @@ from alerting import ask
 from application import Application, JavaScriptError
 from cluster import Cluster
 from job_client import new_queue
+from servers import free_port
 from waiting import wait_until
 
 pytestmark = [pytest.mark.full, pytest.mark.usefixtures("way")]

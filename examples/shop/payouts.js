@@ -1,7 +1,8 @@
 // Once a month the shop transfers what its guides have earned. Each transfer is a child job with retries of its own.
 
-import { enqueue, listJobs, schedule } from '../../clients/typescript/dist/tribe.js'
+import { listJobs, schedule } from '../../clients/typescript/dist/tribe.js'
 import * as database from './database.js'
+import { mailJob, payoutJob, transferJob } from './jobs.js'
 
 /** One step spawns up to 1,000 children. A page leaves room for payouts that fall due before it is spawned. */
 const spawnMax = 1000
@@ -10,27 +11,24 @@ const pageSize = 500
 const namesMax = 100
 
 export const scheduleMonthly = () =>
-  schedule('monthly', '0 4 1 * *', 'monthly_payout', null, { queue: 'bookings', timeZone: 'Europe/Brussels' })
+  schedule('monthly', '0 4 1 * *', payoutJob.prepare(), { timeZone: 'Europe/Brussels' })
 
 /** Each page's last key is saved before the page is spawned, so a new run goes through the same pages. */
-async function payAll(_, { id, step }) {
+export async function payAll(_, { id, step }) {
   for (let after = ''; ;) {
     const findLast = async () => (await database.findDuePayoutKeys({ after, limit: pageSize })).at(-1)
     const through = await step.run(`find ${after}`, findLast)
     if (!through) break
     await step.spawn(`transfer ${after}`, async () =>
-      (await database.findDuePayoutKeys({ after, through, limit: spawnMax })).map(transferJob))
+      (await database.findDuePayoutKeys({ after, through, limit: spawnMax })).map(key => transferJob.prepare(key)))
     after = through
   }
 
   const counts = await step.join('all transferred', '1d')
   // The mail is saved first, because an enqueue that is repeated with its key must have the same content.
   const mail = await step.run('write report', () => writeReport(id, counts))
-  await step.run('report', key => enqueue('send_mail', mail, { queue: 'shop-mail', idempotencyKey: key }))
+  await step.run('report', key => mailJob.enqueue(mail, { idempotencyKey: key }))
 }
-
-/** Bookings share the queue, and go first with their default priority of 5. */
-const transferJob = key => ({ type: 'transfer', payload: key, priority: 1, maxAttempts: 10 })
 
 async function writeReport(parent, counts) {
   const subject = counts
@@ -55,6 +53,6 @@ async function findUnpaid(parent, states) {
 }
 
 /** A job can run twice, so a real shop gives the payout's key to its bank as an idempotency key. */
-const transfer = key => database.markTransferred(key)
+export const transfer = key => database.markTransferred(key)
 
-export const handlers = { monthly_payout: payAll, transfer }
+export const handlers = [payoutJob.handle(payAll), transferJob.handle(transfer)]

@@ -4,10 +4,11 @@ import { randomUUID } from 'node:crypto'
 import { setTimeout as sleep } from 'node:timers/promises'
 // An application imports this from 'tribe-client', or from its own copy of tribe.ts.
 import {
-  adminHandler, cacheWithRefresh, Discard, enqueue, invalidate, notifyJob, processQueue, receive, safeEmailCall,
+  adminHandler, cacheWithRefresh, Discard, invalidate, notifyJob, processQueue, receive, safeEmailCall,
   safeStripeCall, schedule, track, withMetrics,
 } from '../../clients/typescript/dist/tribe.js'
 import * as database from './database.js'
+import { bookingJob, mailJob, reportJob } from './jobs.js'
 import { resendAt, stripeAt } from './libraries.js'
 import * as payouts from './payouts.js'
 import * as progress from './progress.js'
@@ -65,7 +66,9 @@ export const book = withMetrics(async request => {
 /** The booking's job keeps a review that comes before it waits for one. */
 export const review = withMetrics(async request => {
   const { booking, stars } = await request.json()
-  if (await notifyJob({ tag: `booking:${booking}`, queue: 'bookings' }, 'review', { stars })) return Response.json({})
+  if (await notifyJob({ tag: `booking:${booking}`, queue: bookingJob.queue }, 'review', { stars })) {
+    return Response.json({})
+  }
   return Response.json({ error: 'No such booking waits for a review.' }, { status: 404 })
 })
 
@@ -74,10 +77,9 @@ export async function followBooking({ id }, { step }) {
   const booking = await database.findBooking(id)
   // This shop's database forgets its bookings at a restart.
   if (!booking) return
-  // Mails have a queue of their own, because a queue's rate and breaker apply to whole runs and not to steps.
   const mail = subject => async key => {
     const text = `Your booking number is ${booking.id}.`
-    await enqueue('send_mail', { to: booking.email, subject, text }, { queue: 'shop-mail', idempotencyKey: key })
+    await mailJob.enqueue({ to: booking.email, subject, text }, { idempotencyKey: key })
   }
   const show = (name, text) => step.run(`show ${name}`, key => progress.report(booking, text, key))
 
@@ -138,7 +140,7 @@ async function settlePayment(booking) {
   }
 }
 
-/** A full tour fails for good at once. Any other error gets three attempts. */
+/** A full tour fails for good at once. Any other error gets all the job's attempts. */
 async function confirmSeat(booking) {
   if (!await database.takeSeat(booking)) throw new Discard('The tour is full.')
 }
@@ -149,14 +151,11 @@ async function refund(booking, idempotencyKey) {
   return database.setPayment(booking, 'refunded')
 }
 
-/**
- * Leaves the rest of a booking to its job. Should no node take it, the report or a cron route tries again: the first
- * try may have got through all the same, so all give the job the same key, under which it is added once.
- */
+/** Leaves the rest of a booking to its job. Should no node take it, the report or a cron route tries again. */
 async function startJob(booking) {
   const { id, email } = booking
   try {
-    await enqueue('booking', { email, id }, { queue: 'bookings', tags: [`booking:${id}`], idempotencyKey: id })
+    await bookingJob.enqueue({ email, id })
     await database.markStarted(booking)
   } catch (error) {
     track.error(error)
@@ -167,7 +166,7 @@ async function startMissingJobs() {
   for (const booking of await database.findBookingsWithoutJob()) await startJob(booking)
 }
 
-/** No fallback: the job has to fail while the breaker is open. The key keeps a second attempt from sending twice. */
+/** The job fails while the breaker is open. The key keeps a second attempt from sending twice. */
 const deliver = (mail, job) => safeEmailCall(async () => {
   const message = { from: 'tours@example.com', ...mail }
   const { error, headers } = await resend.emails.send(message, { idempotencyKey: job.id })
@@ -175,35 +174,33 @@ const deliver = (mail, job) => safeEmailCall(async () => {
   if (error) throw Object.assign(error, { headers })
 }, undefined, { timeout: '10s' })
 
+async function report(_, job) {
+  await startMissingJobs()
+  const subject = `Bookings so far: ${await database.countBookings()}`
+  const mail = { to: 'owner@example.com', subject, text: 'This is your nightly report.' }
+  await mailJob.enqueue(mail, { idempotencyKey: job.id })
+}
+
 /** Tribe calls this route the moment a job is ready, at the rate that the queue allows. */
-export const jobs = receive({
-  send_mail: deliver,
-  booking: followBooking,
-  ...payouts.handlers,
-  async report(_, job) {
-    await startMissingJobs()
-    const subject = `Bookings so far: ${await database.countBookings()}`
-    const mail = { to: 'owner@example.com', subject, text: 'This is your nightly report.' }
-    await enqueue('send_mail', mail, { queue: 'shop-mail', idempotencyKey: job.id })
-  },
-})
+export const jobs = receive([
+  mailJob.handle(deliver), bookingJob.handle(followBooking), reportJob.handle(report), ...payouts.handlers,
+])
 
 export const scheduleReport = () =>
-  schedule('shop-report', '0 3 * * *', 'report', null, { queue: 'shop-mail', timeZone: 'Europe/Brussels' })
+  schedule('shop-report', '0 3 * * *', reportJob.prepare(), { timeZone: 'Europe/Brussels' })
 
 /** The alternative to push: for cron, every five minutes. With `withMetrics` its long runs would pass for slow pages. */
 export async function sendMail() {
-  return Response.json(await processQueue('send_mail', async (mail, job) => {
-    // The mail service takes two calls a second.
-    await deliver(mail, job).finally(() => sleep(500))
-  }, { queue: 'shop-mail' }))
+  // The mail service takes two calls a second.
+  const deliverSlowly = (mail, job) => deliver(mail, job).finally(() => sleep(500))
+  return Response.json(await processQueue([mailJob.handle(deliverSlowly)]))
 }
 
 /** The cron route for bookings. A payment that hangs must not hold up the others. */
 export async function followBookings() {
   await startMissingJobs()
-  const options = { queue: 'bookings', concurrency: 10, waitsForBreakers: true }
-  return Response.json(await processQueue('booking', followBooking, options))
+  const options = { concurrency: 10, waitsForBreakers: true }
+  return Response.json(await processQueue([bookingJob.handle(followBooking, options)]))
 }
 
 /** A real shop looks at the user's session instead. */

@@ -2,8 +2,9 @@
 
 import assert from 'node:assert/strict'
 import { after, beforeEach, test } from 'node:test'
-import { Discard, enqueue, useTestTribe } from '../../clients/typescript/dist/tribe.js'
+import { Discard, useTestTribe } from '../../clients/typescript/dist/tribe.js'
 import { addPayout, findBooking, findPayouts } from './database.js'
+import { bookingJob, mailJob, payoutJob, reportJob, transferJob } from './jobs.js'
 import * as payouts from './payouts.js'
 import * as shop from './shop.js'
 
@@ -17,7 +18,9 @@ const post = (path, content) => new Request(`http://localhost${path}`, { method:
 async function mailsAfter(span) {
   const subjects = []
   tribe.advance(span)
-  const { failed } = await tribe.drain({ booking: shop.followBooking, send_mail: mail => subjects.push(mail.subject) })
+  const { failed } = await tribe.drain([
+    bookingJob.handle(shop.followBooking), mailJob.handle(mail => subjects.push(mail.subject)),
+  ])
   assert.deepEqual(failed, [])
   return subjects
 }
@@ -68,8 +71,8 @@ test('a new tour shows at once, though the list was cached', async () => {
 
 test('the nightly report mails the owner once, even if its job arrives twice', async () => {
   await shop.scheduleReport()
-  const [{ type, payload }] = tribe.schedules
-  const request = tribe.request(type, payload)
+  assert.deepEqual(tribe.schedules.map(({ type }) => type), [reportJob.type])
+  const request = tribe.request(reportJob.prepare())
   for (const call of [request.clone(), request]) assert.equal((await shop.jobs(call)).status, 200)
   assert.deepEqual(tribe.jobs.map(job => job.payload.to), ['owner@example.com'])
 })
@@ -78,19 +81,19 @@ test('the monthly payout names a failed transfer in its report, and leaves it fo
   for (let number = 0; number < 1001; number++) await addPayout(`payout ${number}`, {})
   const { length } = await findPayouts()
   await payouts.scheduleMonthly()
-  const [{ type, payload, queue }] = tribe.schedules
+  assert.deepEqual(tribe.schedules.map(({ type }) => type), [payoutJob.type])
   function transfer(key) {
     if (key === 'payout 7') throw new Discard('The account is closed.')
-    return payouts.handlers.transfer(key)
+    return payouts.transfer(key)
   }
 
-  await enqueue(type, payload, { queue })
-  const { failed } = await tribe.drain({ ...payouts.handlers, transfer })
+  await payoutJob.enqueue()
+  const { failed } = await tribe.drain([payoutJob.handle(payouts.payAll), transferJob.handle(transfer)])
   assert.equal(failed[0].options.priority, 1)
   assert.deepEqual(tribe.jobs[0].payload.text.split('\n').slice(2), ['payout 7: The account is closed.'])
   assert.deepEqual(await mailsAfter(0), [`Payouts: ${length - 1} sent, 1 not sent`])
 
-  await enqueue(type, payload, { queue })
+  await payoutJob.enqueue()
   await tribe.drain(payouts.handlers)
   assert.deepEqual(await mailsAfter(0), ['Payouts: 1 sent, 0 not sent'])
 })

@@ -1,6 +1,7 @@
 // The application that `scripts/bench typescript` measures. It prints microseconds of processor time by name, as JSON.
 //
 //   typescript_load.mjs CLIENT values COUNT               misses and hits of a large value
+//   typescript_load.mjs CLIENT calls COUNT                hits of a small value, and enqueues
 //   typescript_load.mjs CLIENT jobs COUNT CONCURRENCY     a worker, and a bare loop that does its work
 //
 // CLIENT is the path of an ES module, and TRIBE_URL names the node.
@@ -62,6 +63,30 @@ async function post(path, content) {
   return response.json()
 }
 
+/** A client from before `defineJob` makes the same requests with its calls that take strings. */
+function emptyJobIn(queue) {
+  const job = tribe.defineJob?.('empty', { queue })
+  return {
+    enqueue: payload => job ? job.enqueue(payload) : tribe.enqueue('empty', payload, { queue }),
+    work: (handler, options) =>
+      job ? tribe.worker([job.handle(handler, options)]) : tribe.worker('empty', handler, { queue, ...options }),
+  }
+}
+
+async function timeSmallCalls(count) {
+  const [name, value] = [randomUUID(), { id: 7, name: 'Ada', email: 'ada@example.com' }]
+  const { enqueue } = emptyJobIn(name)
+  await tribe.set(name, value)
+  const hit = () => tribe.cacheWithRefresh(name, () => assert.fail('the value is not cached'), { ttl: 60 })
+  const bareHit = async () => (await fetch(`${process.env.TRIBE_URL}/v1/cache/${name}`)).json()
+  return {
+    'a hit, small': await timeCalls(count, hit),
+    'an enqueue': await timeCalls(count, () => enqueue(value)),
+    'bare: a hit, small': await timeCalls(count, bareHit),
+    'bare: an enqueue': await timeCalls(count, () => post('/v1/jobs', { type: 'empty', queue: name, payload: value })),
+  }
+}
+
 async function workBare(queue, count, concurrency) {
   for (let done = 0; done < count;) {
     const { jobs } = await post(`/v1/queues/${queue}/lease`, { max: concurrency })
@@ -73,7 +98,7 @@ async function workBare(queue, count, concurrency) {
 async function work(queue, count, concurrency) {
   let [worker, done] = [undefined, 0]
   await new Promise(resolve => {
-    worker = tribe.worker('empty', async () => { if (++done === count) resolve() }, { queue, concurrency })
+    worker = emptyJobIn(queue).work(async () => { if (++done === count) resolve() }, { concurrency })
   })
   await worker.stop()
 }
@@ -90,4 +115,5 @@ async function timeJobs(count, concurrency) {
   return { [name]: await timeOne(work, count), [`bare: ${name}`]: await timeOne(workBare, count) }
 }
 
-console.log(JSON.stringify(await { values: timeValues, jobs: timeJobs }[load](...numbers.map(Number))))
+const loads = { values: timeValues, calls: timeSmallCalls, jobs: timeJobs }
+console.log(JSON.stringify(await loads[load](...numbers.map(Number))))

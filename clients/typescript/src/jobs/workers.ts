@@ -76,6 +76,24 @@ function askedPauseOf({ word, error }: Ending): { retryIn?: string; retryAfter?:
   return asked ? { retryAfter: spanText(asked) } : {}
 }
 
+const runKey = Symbol('run')
+
+/** All jobs share these accessors. With a pair for each, every job would outlive the young generation of the heap. */
+const signalProperty: PropertyDescriptor = {
+  enumerable: true,
+  configurable: true,
+  get(this: { [runKey]: Run }) { return this[runKey].readSignal() },
+  // A wrapper around the handler may put its own signal here.
+  set(value) { Object.defineProperty(this, 'signal', { value, writable: true }) },
+}
+
+/** The second argument of a handler. */
+function handlerJobOf({ payload, ...details }: LeasedJob, run: Run, progress: ProgressReports): Job {
+  const job = Object.assign(details, { step: run.step, progress: progress.report })
+  Object.defineProperty(job, runKey, { value: run })
+  return Object.defineProperty(job, 'signal', signalProperty) as typeof job & Pick<Job, 'signal'>
+}
+
 /** Gives a job back while a service is known to be down. `chance` is from 0 to 1, and spreads the jobs' returns. */
 function releaseFor({ breaker, retryAfter = '5s', message }: TribeError, chance: number): Ending {
   const { min, max, jitter } = breakerWait
@@ -200,16 +218,8 @@ export function workersOver(connection: Connection, { insist, askQueue }: JobReq
   }
 
   async function runHandler(job: LeasedJob, plan: Plan, run: Run, progress: ProgressReports): Promise<Ending> {
-    const { payload, ...details } = job
-    const given: Job = {
-      ...details,
-      get signal() { return run.readSignal() },
-      // A wrapper around the handler may put its own signal here.
-      set signal(value) { Object.defineProperty(this, 'signal', { value, writable: true }) },
-      step: run.step,
-      progress: progress.report,
-    }
-    guardResult(Object(payload).parent)
+    const given = handlerJobOf(job, run, progress)
+    guardResult(Object(job.payload).parent)
     try {
       const stop = await runAsJob(given, () => run.followInTime(() => plan.handler(payloadOf(job) as never, given)))
       if (stop.word === 'fail') throw stop.error
@@ -287,7 +297,7 @@ export function workersOver(connection: Connection, { insist, askQueue }: JobReq
         else counts[isNoted && word === 'complete' ? 'done' : 'failed']++
         // Otherwise every waiting job would spend an attempt on the same rate limit. With a limit key, it may be one
         // customer's, who must not stop the others.
-        if (isRateLimit(error) && job.limitKey === undefined && !standIn()) {
+        if (error && isRateLimit(error) && job.limitKey === undefined && !standIn()) {
           pausedUntil = clock() + Math.min(retryAfterOf(error) ?? 1000, pauseMax)
         }
       })
