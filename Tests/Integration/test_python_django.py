@@ -102,6 +102,59 @@ def test_a_worker_sends_what_an_outage_has_left_in_each_database(dev, shop, data
         assert "WARNING" not in worker.output()
 
 
+def test_a_second_outbox_that_is_not_in_the_setting_is_named_and_left_alone(dev, shop):
+    unlisted = PREAMBLE.replace('"commits"', '"unlisted"')
+    shop.shell(unlisted + '        add("left before", "other")', TRIBE_URL="")
+    output = shop.shell(unlisted + """
+        from unittest import TestCase
+        from django.core.management import call_command
+
+        for call in (lambda: add("named", "other"), transaction.atomic("other")(lambda: add("implied")),
+                     lambda: call_command("tribe_outbox", "send", "--database", "other")):
+            with TestCase().assertRaisesRegex(Exception, r"TRIBE_OUTBOXES = ..default., .other.."):
+                call()
+        with transaction.atomic(), transaction.atomic("other"):
+            add("both are open")
+        print("all have raised")
+    """, OUTBOXES="null")
+    assert "all have raised" in output
+
+    with shop.start(*WORKER, OUTBOXES="null") as worker:
+        wait_until(lambda: "'other' has the table tribe_outbox" in worker.output(), "the worker warns", 60)
+        assert run_job("note", text="it works")["state"] == "completed"
+    assert "Sent: 1" in shop.run("manage.py", "tribe_outbox", "send", "--database", "other")
+    assert queued_notes("unlisted") == ["both are open", "left before"]
+
+
+def test_a_database_that_the_setting_leaves_out_enqueues_after_its_commit(dev, shop):
+    shop.shell(PREAMBLE.replace('"commits"', '"without"') + """
+        from django.db import connections
+        from tribe_sdk.django import cancel_on_commit
+
+        note.using(queue="without", tags=["t"]).enqueue("outside")
+        with transaction.atomic("other"):
+            add("committed")
+            cancel_on_commit("t", queue="without")
+            assert [job["state"] for job in list_jobs(queue="without")] == ["ready"]
+        with transaction.atomic("other"):
+            add("rolled back")
+            transaction.set_rollback(True, "other")
+        add("at once")
+        assert not table.outboxes and connection.connection is None
+
+        connections.settings["replica"]["TEST"]["MIRROR"] = "default"
+        with transaction.atomic("replica"):
+            note.using(queue="without").enqueue("beside a replica")
+    """, OUTBOXES="[]")
+    assert queued_notes("without") == ["outside", "committed", "at once", "beside a replica"]
+    assert [job["payload"]["text"] for job in tribe.list_jobs(queue="without", state="cancelled")] == ["outside"]
+
+
+@pytest.mark.parametrize(("setting", "error"), [('"default"', "is a list of aliases"), ('["x"]', "not in DATABASES")])
+def test_a_wrong_list_of_outboxes_fails_the_start(shop, setting, error):
+    assert error in shop.run("manage.py", "check", code=1, OUTBOXES=setting)
+
+
 def test_an_operator_lists_retries_and_drops_rows(dev, shop, database):
     shop.shell(PREAMBLE.replace('"commits"', '"parked"') + "        for text in 'abc': add(text)", TRIBE_URL="")
     first, second, third = database.query("SELECT seq FROM tribe_outbox ORDER BY seq")

@@ -64,7 +64,6 @@ def test_a_task_runs_and_its_result_comes_back(shop):
         assert signals_of(counted) == ["RUNNING", "SUCCESSFUL"]
 
         assert ended(echo.using(queue_name="mail").enqueue()).status == "SUCCESSFUL"
-        assert ended(echo.enqueue("x" * 70_000)).return_value is None
 
         woken = ended(wait_between_steps.enqueue())
         assert (woken.return_value, woken.attempts) == ("woken", 1), woken
@@ -141,6 +140,15 @@ def test_bad_input_is_refused(shop):
         for options in ({"retries": 3}, {"unique": "all"}, {"timeout": "soon"}, {"wait_for_commit": "no"}):
             with raises(ImproperlyConfigured, "The OPTIONS of the task backend 'other'"):
                 Backend("other", {"OPTIONS": options})
+    """)
+
+
+def test_a_result_that_is_too_large_raises_when_it_is_read(shop):
+    shop.shell(PREAMBLE + """
+        result = ended(echo.enqueue("x" * 70_000))
+        assert result.status == "SUCCESSFUL"
+        with raises(tribe.ResultDropped, "the limit is 65536"):
+            result.return_value
     """)
 
 
@@ -267,6 +275,22 @@ def test_a_transaction_needs_no_node_and_its_task_uses_the_open_database(shop):
         assert ended(result).status == "SUCCESSFUL"
         (error,) = ended(parked).errors
         assert (parked.status, error.exception_class) == ("FAILED", tribe.TribeError)
+    """)
+
+
+def test_a_task_follows_the_transaction_of_a_database_without_an_outbox_only_if_the_setting_says_so(shop):
+    shop.shell(TRANSACTIONS + """
+        from django.core.exceptions import ImproperlyConfigured
+        from django.test import override_settings
+
+        with override_settings(TRIBE_OUTBOXES=None):
+            with raises(ImproperlyConfigured, "TRIBE_OUTBOXES"), transaction.atomic("other"):
+                echo.enqueue()
+        with override_settings(TRIBE_OUTBOXES=["default"]), transaction.atomic("other"):
+            result = echo.enqueue()
+            with raises(TaskResultDoesNotExist, ""):
+                result.refresh()
+        assert ended(result).status == "SUCCESSFUL"
     """)
 
 

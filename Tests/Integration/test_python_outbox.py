@@ -2,59 +2,25 @@
 import json
 import time
 from datetime import UTC, datetime, timedelta
+from unittest import mock
 
 import pytest
 import tokens
 import tribe_sdk as tribe
 from outbox_contract import Queue, outage
+from outbox_sqlite import *
+from outbox_sqlite import Shop
 from python_client import *
 from python_client import SILENCE, DevNode, problem, reply
 from receiver import send
-from sqlalchemy import MetaData, create_engine, event
-from sqlalchemy.orm import Session
+from sqlalchemy import event
 from tribe_sdk import testing
-from tribe_sdk._outbox import delivery, table
+from tribe_sdk._io import IO
+from tribe_sdk._outbox import delivery, sweep, table
 from tribe_sdk._outbox.relay import Relay
 from tribe_sdk._outbox.rows import PAYLOAD_BYTES_MAX, make_row
-from tribe_sdk.sqlalchemy import Outbox, enqueue_on_commit
+from tribe_sdk._outbox.statements import PAGE_ROWS
 from waiting import wait_until
-
-
-class Shop:
-    def __init__(self, folder):
-        self.engine = create_engine(f"sqlite:///{folder}/shop.db")
-        self.outbox = Outbox(MetaData(), self.engine)
-        self.outbox.table.create(self.engine)
-        self.table = self.outbox._relayed
-
-    def sell(self, *jobs):
-        with Session(self.engine) as session, session.begin():
-            for job in jobs:
-                enqueue_on_commit(session, job)
-
-    def leave(self, *jobs):
-        with outage():
-            self.sell(*jobs)
-
-    def change(self, **values):
-        with self.engine.begin() as connection:
-            connection.execute(self.outbox.table.update().values(**values))
-
-    def counts(self):
-        return self.table.read_backlog()[:2]
-
-
-@pytest.fixture
-def shop(tmp_path, fresh_client):
-    shop = Shop(tmp_path)
-    yield shop
-    shop.engine.dispose()
-
-
-@pytest.fixture
-def queue():
-    return Queue()
-
 
 FOLLOW_UP = {"type": "next"}
 OPTIONS = [
@@ -155,20 +121,20 @@ def test_a_debounced_job_has_its_whole_window_after_its_pause(dev, shop, queue):
 ])
 def test_rows_wait_out_every_answer_that_is_not_about_them(scripted, shop, queue, answer):
     node = scripted(answer)
-    shop.leave(*map(queue.job, range(2 * table.PAGE_ROWS)))
+    shop.leave(*map(queue.job, range(2 * PAGE_ROWS)))
     with pytest.raises(tribe.TribeError):
         shop.outbox.flush()
-    assert shop.counts() == (2 * table.PAGE_ROWS, 0)
+    assert shop.counts() == (2 * PAGE_ROWS, 0)
     assert len(node.lines("/v1/jobs")) <= 2
 
 
 def test_a_queue_that_is_forbidden_holds_up_no_other(shop, queue, tmp_path):
     file = tokens.write(tmp_path / "tokens.json", [tokens.entry("shop", ["jobs"], queues=[queue.name])])
-    shop.leave(*map(Queue().job, range(table.PAGE_ROWS + 1)), queue.job("allowed"))
+    shop.leave(*map(Queue().job, range(PAGE_ROWS + 1)), queue.job("allowed"))
     with DevNode(tokens=file) as node:
         tribe.configure(url=node.url, token=tokens.text("shop"))
         assert shop.table.flush().problem.status == 403
-        assert (queue.payloads(), shop.counts()) == (["allowed"], (table.PAGE_ROWS + 1, 0))
+        assert (queue.payloads(), shop.counts()) == (["allowed"], (PAGE_ROWS + 1, 0))
 
 
 def test_each_job_of_a_batch_has_its_own_verdict(scripted, shop, queue):
@@ -216,7 +182,7 @@ def test_a_commit_has_one_try_which_a_silent_node_cannot_hold_up(scripted, shop,
     monkeypatch.setattr(table, "TRY_PAUSE_FACTOR", 1000)
     node = scripted(SILENCE)  # The client's own patience is now over 20 s.
     began = time.monotonic()
-    shop.sell(*map(queue.job, range(3 * table.PAGE_ROWS)))
+    shop.sell(*map(queue.job, range(3 * PAGE_ROWS)))
     shop.sell(queue.job("during the pause"))
     assert time.monotonic() - began < 15
     assert len(node.lines("/v1/jobs")) <= 1
@@ -229,6 +195,58 @@ def test_without_a_relay_the_next_commit_sends_what_the_last_has_left(dev, shop,
     skip_time(1000)
     shop.sell(queue.job("next"))
     assert (queue.payloads(), shop.counts()) == (["left", "next"], (0, 0))
+
+
+def test_the_first_try_of_a_process_sends_what_an_earlier_one_has_left(dev, shop, queue, patient_tries, tmp_path):
+    shop.leave(queue.job("left"))
+    Shop(tmp_path).sell(queue.job("next"))
+    assert (queue.payloads(), shop.counts()) == (["left", "next"], (0, 0))
+
+
+def test_a_commit_sends_the_older_rows_of_its_line(dev, shop, queue, patient_tries, tmp_path):
+    running = Shop(tmp_path)
+    running.sell(queue.job("first try"))
+    shop.leave(queue.job("not its own"), queue.job("older", sequence="k"))
+    running.sell(queue.job("newer", sequence="k"))
+    assert queue.payloads() == ["first try", "older", "newer"]
+
+
+def test_a_commit_does_not_read_a_whole_backlog_that_is_stuck(dev, shop, queue, patient_tries, tmp_path):
+    shop.leave(*[queue.job("stuck")] * 3 * sweep.PASSED_OVER_MAX)
+    shop.change(error="422")
+    restarted = Shop(tmp_path)
+    statements = []
+    event.listen(restarted.engine, "before_cursor_execute", lambda *arguments: statements.append(arguments[2]))
+    restarted.sell(queue.job("new"))
+    assert queue.payloads() == ["new"]
+    assert [each.split()[0] for each in statements] == ["INSERT", *["SELECT"] * 4, "DELETE"]
+
+
+def test_a_relay_leaves_a_young_row_for_one_round_even_if_its_clock_is_behind(dev, shop, queue):
+    shop.leave(queue.job("young"))
+    shop.change(created_at=datetime.now(UTC) + timedelta(hours=1))
+    relay = Relay(shop.table)
+    relay._relay_once()
+    assert queue.payloads() == []
+    relay._relay_once()
+    assert queue.payloads() == ["young"]
+
+
+def test_an_idle_relay_rests_until_it_finds_a_row_or_tribe_is_out_of_reach(dev, shop, queue):
+    def next_pause():
+        io = IO()
+        io.sleep = mock.AsyncMock()
+        relay._relay_once()
+        relay._rest(io)
+        return sum(call.args[0] for call in io.sleep.call_args_list)
+
+    relay = Relay(shop.table)
+    assert [next_pause() for _ in range(5)] == [2, 4, 8, 10, 10]
+    with outage():
+        assert next_pause() == 1
+    assert [next_pause() for _ in range(2)] == [2, 4]
+    shop.leave(queue.job("left"))
+    assert next_pause() == 1
 
 
 def test_a_drain_finds_the_rows_that_a_commit_has_left(dev, shop, queue):

@@ -1,8 +1,11 @@
 """The outbox's table and statements in SQLAlchemy."""
 import contextlib
 import contextvars
+import functools
 import importlib
+import itertools
 import os
+import re
 from collections.abc import Callable, Iterator, Sequence
 from concurrent import futures
 from datetime import UTC
@@ -14,25 +17,21 @@ from sqlalchemy.exc import DBAPIError
 from sqlalchemy.util import await_only, greenlet_spawn
 
 from ._io import ASYNC, IO, T
-from ._outbox.rows import DIGEST_LENGTH, SEQUENCE_MARK, NewRow
-from ._outbox.table import (
-    LISTED_BODY_BYTES_MAX,
-    PAGE_ROWS,
-    TABLE,
-    Backlog,
-    OutboxTable,
-    Page,
-)
+from ._outbox.rows import DIGEST_LENGTH, NewRow
+from ._outbox.statements import TABLE, Dialect, Page, revocation_for
+from ._outbox.table import Backlog, OutboxTable
+from ._outbox.watch import note_response, using_connection
 from ._text import NAME_BYTES_MAX
 
 _MYSQL_NAMES = ("mysql", "mariadb")
 _ENGINE_ATTRIBUTE = "_tribe_outboxes"
+_REVOCATION = sql.DDL(revocation_for("%(fullname)s")).execute_if(dialect="postgresql")
 
 _lent_connection = contextvars.ContextVar[sql.Connection | None]("lent_connection", default=None)
 
 
 def define_table(metadata: sql.MetaData) -> sql.Table:
-    return sql.Table(
+    table = sql.Table(
         TABLE, metadata,
         # SQLite numbers only a key of the type INTEGER.
         sql.Column("seq", sql.BigInteger().with_variant(sql.Integer(), "sqlite"), primary_key=True),
@@ -46,6 +45,9 @@ def define_table(metadata: sql.MetaData) -> sql.Table:
         # Otherwise SQLite uses a number again, and a slow relay would delete the new row that has it.
         sqlite_autoincrement=True,
         keep_existing=True)
+    if not sql.event.contains(table, "after_create", _REVOCATION):
+        sql.event.listen(table, "after_create", _REVOCATION)
+    return table
 
 
 class _GreenletIO(IO):
@@ -75,18 +77,13 @@ class EngineOutbox(OutboxTable):
         self.is_async = engine.dialect.is_async
         if self.is_async:
             self.io = _GreenletIO()
+        self.needs_ascii = engine.dialect.name in _MYSQL_NAMES
 
         self.insertion = table.insert()
-        self.deletion = table.delete().where(table.c.seq.in_(sql.bindparam("seqs", expanding=True)))
         # The relay reads one table, so the schema that a session has chosen for its tenant must not apply.
         self._schemas = {"schema_translate_map": engine.get_execution_options().get("schema_translate_map")}
-        length = sql.func.octet_length if engine.name == "postgresql" else sql.func.length
-        short_body = sql.case((length(table.c.body) <= LISTED_BODY_BYTES_MAX, table.c.body))
-        self._page_query = (
-            sql.select(table.c.seq, table.c["key"], table.c.line, short_body, table.c.trace)
-            .where(table.c.seq >= sql.bindparam("first_seq"), _is_sendable(table, engine.dialect))
-            .order_by(table.c.seq).limit(PAGE_ROWS))
-        self._locking_page_query = self._page_query.with_for_update(skip_locked=True)
+        self._needs_level: bool | None = True if engine.dialect.name in _MYSQL_NAMES else None
+        """Whether transactions begin above READ COMMITTED. None: PostgreSQL has not been asked yet."""
 
     def for_relay(self) -> "EngineOutbox":
         """An async connection belongs to one event loop, and jobs may run others. So the relay gets its own pool."""
@@ -128,76 +125,66 @@ class EngineOutbox(OutboxTable):
     @contextlib.contextmanager
     def open_page(self, first_seq: int) -> Iterator[Page]:
         with self._connect() as connection:
-            locks = _can_skip_locked_rows(connection.dialect)
-            query = self._locking_page_query if locks else self._page_query
-            page = _Page(self, connection, connection.execute(query, {"first_seq": first_seq}).all())
-            if not locks:
+            dialect = self._dialect_of(connection)
+            if dialect.locks:
+                self._maybe_lower_level(connection)
+            page = Page(dialect, functools.partial(_execute, connection), first_seq)
+            if not dialect.locks:
                 connection.commit()  # SQLite's read lock would hold up all writers while the rows are sent.
             yield page
             connection.commit()
 
     @contextlib.contextmanager
     def _connect(self) -> Iterator[sql.Connection]:
-        """At a level above READ COMMITTED, MySQL also locks the gap behind the last row, which blocks every new job."""
         if lent := _lent_connection.get():
             try:
-                if lent.dialect.name in _MYSQL_NAMES:
-                    lent.exec_driver_sql("SET TRANSACTION ISOLATION LEVEL READ COMMITTED")
                 yield lent
             finally:
                 lent.rollback()
             return
-        with self.engine.connect() as connection:
-            if _can_skip_locked_rows(connection.dialect):
-                connection.execution_options(isolation_level="READ COMMITTED")
+        with self.engine.connect() as connection, using_connection(connection.connection.driver_connection):
             yield connection
+
+    def _dialect_of(self, connection: sql.Connection) -> Dialect:
+        """Only a dialect that has connected knows its server's version."""
+        own = connection.dialect
+        quoting = own.identifier_preparer
+        schema = (self._schemas["schema_translate_map"] or {}).get(self.table.schema, self.table.schema)
+        return Dialect(
+            vendor="mysql" if own.name in _MYSQL_NAMES else own.name,
+            table=f"{quoting.quote_schema(schema)}.{TABLE}" if schema else TABLE,
+            key_column=quoting.quote("key"), locks=_can_skip_locked_rows(own), keeps_plans=own.name == "postgresql")
+
+    def _maybe_lower_level(self, connection: sql.Connection) -> None:
+        """Above READ COMMITTED, MySQL's locks block new jobs, and PostgreSQL fails at a row that another has sent.
+
+        The statement holds for one transaction. SQLAlchemy's own option would reset what the driver was told.
+        """
+        if self._needs_level is None:
+            self._needs_level = connection.exec_driver_sql("SHOW transaction_isolation").scalar() != "read committed"
+        if self._needs_level:
+            connection.exec_driver_sql("SET TRANSACTION ISOLATION LEVEL READ COMMITTED")
 
     def read_backlog(self) -> Backlog:
         columns = self.table.c
         waiting_since = sql.case((columns.error.is_(None), columns.created_at))
         query = sql.select(sql.func.count(waiting_since), sql.func.count(columns.error), sql.func.min(waiting_since))
-        with _explain_errors(), self.engine.connect() as connection:
+        with _explain_errors(), self._connect() as connection:
             waiting, parked, oldest = connection.execute(query).one()
         # SQLite and MySQL keep no time zone.
         return Backlog(waiting, parked, oldest and oldest.replace(tzinfo=oldest.tzinfo or UTC))
 
 
-class _Page(Page):
-    def __init__(self, outbox: EngineOutbox, connection: sql.Connection, listed: Sequence[Sequence[Any]]) -> None:
-        self._outbox = outbox
-        self._connection = connection
-        super().__init__(listed, deletes_singly=connection.dialect.name in _MYSQL_NAMES)
-
-    def read_body(self, seq: int) -> str | None:
-        columns = self._outbox.table.c
-        body: str | None = self._connection.scalar(sql.select(columns.body).where(columns.seq == seq))
-        return body
-
-    def delete(self, seqs: list[int]) -> None:
-        self._connection.execute(self._outbox.deletion, {"seqs": seqs})
-
-    def park(self, seq: int, error: str) -> None:
-        table = self._outbox.table
-        self._connection.execute(table.update().where(table.c.seq == seq).values(error=error))
-
-    def list_parked(self, lines: list[str]) -> list[tuple[int, str]]:
-        columns = self._outbox.table.c
-        query = sql.select(columns.seq, columns.line).where(columns.error.is_not(None), columns.line.in_(lines))
-        return [(seq, line) for seq, line in self._connection.execute(query)]
+def _execute(connection: sql.Connection, statement: str, values: Sequence[object]) -> Sequence[Sequence[Any]]:
+    result = connection.execute(_text_of(statement), {f"p{place}": value for place, value in enumerate(values)})
+    note_response()
+    return result.all() if result.returns_rows else []
 
 
-def _is_sendable(table: sql.Table, dialect: sql.Dialect) -> sql.ColumnElement[bool]:
-    own = table.c
-    other = table.alias("other").c
-    holds_up = other.error.is_(None) | (sql.func.substr(other.line, 1, 1) == SEQUENCE_MARK)
-    if dialect.name != "postgresql":
-        has_earlier = sql.exists().where(other.line == own.line, other.seq < own.seq, holds_up)
-        return own.error.is_(None) & (own.line.is_(None) | ~has_earlier)
-
-    first_seq = (
-        sql.select(other.seq).where(other.line >= own.line, sql.case((holds_up, sql.true())))
-        .order_by(other.line, other.seq).limit(sql.literal_column("1")).scalar_subquery())
-    return sql.case((own.error.is_not(None), sql.false()), (own.line.is_(None), sql.true()), else_=own.seq == first_seq)
+@functools.lru_cache(maxsize=256)
+def _text_of(statement: str) -> sql.TextClause:
+    places = itertools.count()
+    return sql.text(re.sub("%s", lambda _: f":p{next(places)}", statement))
 
 
 def _can_skip_locked_rows(dialect: sql.Dialect) -> bool:

@@ -18,6 +18,13 @@ from sqlalchemy.orm import Session, SessionTransaction, scoped_session
 
 from ._jobs import Prepared, captures
 from ._log import log
+from ._outbox.calls import (
+    Call,
+    make_cancellation,
+    make_invalidation,
+    make_notification,
+    record,
+)
 from ._outbox.relay import send_waiting_rows
 from ._outbox.rows import PAYLOAD_BYTES_MAX, NewRow, make_row
 from ._outbox.table import outboxes
@@ -28,7 +35,9 @@ from ._uncommitted_writes import note_waiting_job, watch_writes
 if TYPE_CHECKING:  # These need greenlet, which blocking applications may lack.
     from sqlalchemy.ext.asyncio import AsyncEngine, AsyncSession, async_scoped_session
 
-__all__ = ["Outbox", "enqueue_on_commit"]
+    AnySession = Session | AsyncSession | scoped_session[Any] | async_scoped_session[Any]
+
+__all__ = ["Outbox", "cancel_on_commit", "enqueue_on_commit", "invalidate_on_commit", "notify_on_commit"]
 
 # Keys of `Session.info`.
 _WAITING = "tribe_sdk.waiting"
@@ -80,7 +89,7 @@ _declared: dict[object, Outbox] = {}
 
 @dataclasses.dataclass
 class _WaitingJob:
-    job: Prepared
+    job: Prepared | Call
     row: NewRow
     outbox: EngineOutbox
     bind: Engine | Connection
@@ -91,10 +100,7 @@ class _WaitingJob:
     is_dropped: bool = False
 
 
-def enqueue_on_commit(
-    session: "Session | AsyncSession | scoped_session[Any] | async_scoped_session[Any]", job: Prepared, *,
-    using: Outbox | None = None,
-) -> None:
+def enqueue_on_commit(session: "AnySession", job: Prepared, *, using: Outbox | None = None) -> None:
     """Makes a prepared job part of the session's transaction: it exists exactly if that commits.
 
         enqueue_on_commit(session, welcome.prepare(user.id))
@@ -102,16 +108,42 @@ def enqueue_on_commit(
     Like `session.add`, it begins a transaction if there is none, and needs no `await`. It needs an `Outbox`, which
     `using` chooses if the session has several databases. Raises TypeError or ValueError if a node would refuse the job.
     """
+    _add(session, job, using)
+
+
+def notify_on_commit(
+    session: "AnySession", tag: str, name: str, data: Any = None, *, queue: str, using: Outbox | None = None,
+) -> None:
+    """Notifies the jobs with a tag if and only if the transaction commits, also those that are still in the outbox.
+
+        notify_on_commit(session, f"booking:{id}", "cancelled", queue="default")
+    """
+    _add(session, make_notification(tag, name, data, queue), using)
+
+
+def cancel_on_commit(session: "AnySession", tag: str, *, queue: str, using: Outbox | None = None) -> None:
+    """Like `notify_on_commit`, but cancels those jobs and their descendants. A job that is enqueued later is spared."""
+    _add(session, make_cancellation(tag, queue), using)
+
+
+def invalidate_on_commit(
+    session: "AnySession", *, key: str | None = None, tag: str | None = None, using: Outbox | None = None,
+) -> None:
+    """Deletes a cached value, or all those with a tag, if and only if the transaction commits."""
+    _add(session, make_invalidation(key, tag), using)
+
+
+def _add(session: "AnySession", job: Prepared | Call, using: Outbox | None) -> None:
     unscoped = session() if callable(session) else session
     blocking = unscoped if isinstance(unscoped, Session) else unscoped.sync_session
     declared, bind = _choose_outbox(blocking, using)
-    row = make_row(job, declared._payload_max)
-
-    transaction = _innermost_transaction(blocking) or blocking.begin()
-    waiting = _jobs_of(blocking, transaction)
     # `execution_options` makes another engine on the same pool.
     is_declared = bind.engine.pool is declared._relayed.engine.pool
     outbox = declared._relayed if is_declared else EngineOutbox.of(declared.table, bind.engine)
+    row = make_row(job, declared._payload_max, outbox.needs_ascii)
+
+    transaction = _innermost_transaction(blocking) or blocking.begin()
+    waiting = _jobs_of(blocking, transaction)
     waiting.append(_WaitingJob(job, row, outbox, bind, captures[-1] if captures else None))
     note_waiting_job(transaction)
     if transaction.is_active and outbox.can_execute():
@@ -242,7 +274,7 @@ def _send_jobs(jobs: list[_WaitingJob]) -> None:
     first_jobs: dict[EngineOutbox, tuple[Engine | Connection, int]] = {}
     for each in jobs:
         if each.capture is not None:
-            each.capture.append(each.job)
+            record(each.capture, each.job)
             continue
         if each.seq is None:  # A listener has added it after the commit.
             each.seq = each.outbox.insert_alone(each.bind, each.row)

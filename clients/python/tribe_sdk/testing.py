@@ -17,12 +17,13 @@ from ._errors import BreakerOpen, TribeError
 from ._io import ASYNC, BLOCKING, IO, both, finish
 from ._job_requests import Pages, ask_if_there
 from ._jobs import Prepared, captures, registry
+from ._outbox.calls import Call, Captured
 from ._outbox.table import outboxes
 from ._runs import LEASE_TYPES_MAX, Ending, Run
 from ._text import to_json
 from ._values import encode
 
-__all__ = ["Drained", "Rehearsed", "adrain", "arun", "capture", "drain", "run"]
+__all__ = ["Call", "Captured", "Drained", "Rehearsed", "adrain", "arun", "capture", "drain", "run"]
 
 _DRAIN_RUNS_MAX = 10_000
 _LEASE_QUEUES_MAX = 100
@@ -31,14 +32,16 @@ _job_numbers = itertools.count(1)
 
 
 @contextlib.contextmanager
-def capture() -> Iterator[list[Prepared]]:
+def capture() -> Iterator[Captured]:
     """Yields a list that gets every job which any thread enqueues meanwhile. None of them reaches a node.
 
         with testing.capture() as jobs:
             sign_up("ada")
         assert jobs == [welcome.prepare("ada")]
+
+    Its `calls` gets the calls that follow a transaction, such as `Call("cancel", "reminder:7", queue="default")`.
     """
-    jobs: list[Prepared] = []
+    jobs = Captured()
     captures.append(jobs)
     try:
         yield jobs

@@ -3,13 +3,16 @@ import os
 
 from django.db import connection, transaction
 from outbox_contract import CHECKS, Queue
-from tribe_sdk.django import enqueue_on_commit
+from tribe_sdk import django as on_commit
 from tribe_sdk.django._outbox import outbox_of
 
 
 class Application:
     transaction = staticmethod(transaction.atomic)
-    add = staticmethod(enqueue_on_commit)
+    add = staticmethod(on_commit.enqueue_on_commit)
+    notify = staticmethod(on_commit.notify_on_commit)
+    cancel = staticmethod(on_commit.cancel_on_commit)
+    invalidate = staticmethod(on_commit.invalidate_on_commit)
     table = outbox_of("default")
     name = connection.vendor
     quote = connection.ops.quote_name("key")[0]
@@ -21,9 +24,6 @@ class Application:
             return cursor.fetchall() if cursor.description else []
 
     write = sql
-
-    def ask(self, page, text):
-        return self.sql(text)[0][0]
 
 
 for check in CHECKS:

@@ -22,6 +22,7 @@ def adapt(settings):
         "eager": {"BACKEND": BACKEND, "QUEUES": [], "OPTIONS": {"wait_for_commit": False}},
     }
     settings["DATABASES"]["other"] = {"ENGINE": "django.db.backends.sqlite3", "NAME": "other.sqlite3"}
+    settings["TRIBE_OUTBOXES"] = json.loads(os.environ.get("OUTBOXES", '["default", "other"]'))
     settings["USE_TZ"] = "NAIVE_TIMES" not in os.environ
     settings["TIME_ZONE"] = "UTC" if settings["USE_TZ"] else "Asia/Tokyo"
     if port := os.environ.get("POSTGRES_PORT"):

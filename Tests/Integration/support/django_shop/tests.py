@@ -5,7 +5,7 @@ from django.contrib.auth.models import Group
 from django.db import transaction
 from django.test import TestCase
 from tribe_sdk import Discard, testing
-from tribe_sdk.django import enqueue_on_commit
+from tribe_sdk.django import cancel_on_commit, enqueue_on_commit
 
 from . import jobs
 
@@ -42,5 +42,7 @@ class JobTests(TestCase):
     def test_a_job_on_commit_can_be_captured(self):
         with testing.capture() as captured, self.captureOnCommitCallbacks(execute=True):
             enqueue_on_commit(jobs.note.prepare("hello"))
-            self.assertEqual(captured, [])
+            cancel_on_commit("reminder:7", queue="mail")
+            self.assertEqual((captured, captured.calls), ([], []))
+        self.assertEqual(captured.calls, [testing.Call("cancel", "reminder:7", queue="mail")])
         self.assertEqual(captured, [jobs.note.prepare("hello")])

@@ -7,8 +7,12 @@ number of processes may send, with no leader. Row locks only save them double wo
 Rows that replace each other share a *line*, of which only the first may be sent. Otherwise an old payload could arrive
 after a newer one. A row that a node refuses is *parked* with its error, and waits for an operator.
 
-    rows        turns a job into a row, after `checks` has judged it as a node would
-    table       sweeps the table page by page; Django and SQLAlchemy supply the statements
-    delivery    sends a page, and says what is to become of each row
-    relay       sweeps once a second in a worker, and reports what is left
+A row can also hold a *call*, which notifies or cancels the jobs with a tag, or deletes from the cache.
+
+    rows        turns a job or one of the `calls` into a row, after `checks` has judged it as a node would
+    table       says when rows are sent; Django and SQLAlchemy supply the connection
+    sweep       goes through the table page by page, with the SQL in `statements`
+    order       says which rows of a page may be sent
+    delivery    sends them, and says what is to become of each
+    relay       sweeps in a worker, and reports what is left; `watch` replaces it if its database goes silent
 """

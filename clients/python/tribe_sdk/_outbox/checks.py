@@ -20,8 +20,12 @@ _Check = Callable[[Any], None]
 def check_job(body: Mapping[str, Any]) -> None:
     """Raises ValueError with the option's name. `body` is what `Prepared.body` returns."""
     _check_job(body)
-    _expect(_count_levels(body) <= LEVELS_MAX, f"a payload of fewer than {LEVELS_MAX} levels")
+    check_levels(body)
     _expect(body.get("queue") not in (".", ".."), "a queue other than . and ..")
+
+
+def check_levels(body: Mapping[str, Any]) -> None:
+    _expect(_count_levels(body) <= LEVELS_MAX, f"a payload of fewer than {LEVELS_MAX} levels")
 
 
 def _count_levels(body: Mapping[str, Any]) -> int:

@@ -1,7 +1,9 @@
 """Sends rows of the outbox to a node, and says what is to become of each."""
 import dataclasses
+import functools
 import json
-from collections.abc import Iterator
+import re
+from collections.abc import Iterator, Mapping
 from datetime import UTC, datetime
 from typing import Any
 
@@ -16,8 +18,11 @@ from .._connection import (
 )
 from .._errors import TribeError
 from .._io import IO, HurriedIO, OutOfTime, finish
+from .._jobs import TYPED_TAG
 from .._log import log
 from .._text import header_text, to_json
+from .calls import perform_call
+from .rows import OWN_TAG_PREFIX
 
 BATCH_CHARACTERS_MAX = 256 << 10
 """A request has a fixed time limit, which a slow link must be able to meet."""
@@ -34,15 +39,50 @@ class Row:
     line: str | None
     body: str
     trace: str | None
+    is_parked: bool
+    is_sendable: bool
+    """It is neither parked nor another relay's, and no row before its page holds up its line."""
 
     def __post_init__(self) -> None:
         # The table is the application's, so a row may have been edited by hand.
         self.key = header_text(self.key)
         self.trace = self.trace and header_text(self.trace)
-        job = job_of(self.body)
-        self.type = str(job.get("type"))
-        self.queue = str(job.get("queue", "default"))
-        self.start_by = job.get("startBy")
+
+    @functools.cached_property
+    def content(self) -> dict[str, Any]:
+        return job_of(self.body)
+
+    @functools.cached_property
+    def call(self) -> str:
+        """Its kind, or the empty text for a job."""
+        return str(self.content.get("call", ""))
+
+    @property
+    def is_invalidation(self) -> bool:
+        return self.call == "invalidate"
+
+    @property
+    def queue(self) -> str:
+        return str(self.content.get("queue", "default"))
+
+    @property
+    def subject(self) -> str:
+        return subject_of(self.content)
+
+    @functools.cached_property
+    def tags(self) -> set[tuple[str, str]]:
+        """The application's tags by which the row is ordered, each with its queue."""
+        tags = [self.content.get("tag")] if self.call else self.content.get("tags")
+        if self.is_invalidation or not isinstance(tags, list):
+            return set()
+        own = [tag for tag in map(str, tags) if self.call or not (tag == TYPED_TAG or tag.startswith(OWN_TAG_PREFIX))]
+        return {(self.queue, tag) for tag in own}
+
+
+def subject_of(content: Mapping[str, Any]) -> str:
+    if "call" in content:
+        return f"call '{content['call']}' of '{content.get('tag', content.get('key'))}'"
+    return f"job '{content.get('type')}'"
 
 
 def job_of(body: str) -> dict[str, Any]:
@@ -69,15 +109,47 @@ class Delivery:
         self._io = io
         self._waiting_queues: set[str] = set()
         """A row of each has failed. Skipping their other rows keeps the order, and leaves time for the other queues."""
+        self._waiting_calls: set[str] = set()
+        """The kinds of which one has failed for a reason that the others would meet too, and no job would."""
         self.problem: Exception | None = None
         """Why rows are left waiting."""
         self.is_given_up = False
 
-    def send(self, rows: list[Row]) -> Verdicts:
-        verdicts = Verdicts()
-        for batch in _split_into_batches(rows):
+    def send(self, rows: list[Row], verdicts: Verdicts) -> None:
+        """No row may have to wait for another. Jobs go first, so that a slow cache does not hold them up."""
+        for batch in _split_into_batches([row for row in rows if not row.call]):
             self._send_batch(batch, verdicts)
-        return verdicts
+        for row in sorted((row for row in rows if row.call), key=lambda row: row.is_invalidation):
+            self._send_call(row, verdicts)
+
+    def _send_call(self, row: Row, verdicts: Verdicts) -> None:
+        is_queue_waiting = not row.is_invalidation and row.queue in self._waiting_queues
+        if self.is_given_up or is_queue_waiting or row.call in self._waiting_calls:
+            return
+        try:
+            perform_call(row.content, row.key, self.ask)
+        except OutOfTime as error:
+            self._give_up(error)
+        except TribeError as error:
+            self._handle_failed_call(row, error, verdicts)
+        else:
+            verdicts.done.append(row)
+
+    def _handle_failed_call(self, row: Row, error: TribeError, verdicts: Verdicts) -> None:
+        if error.status in _GENERAL_STATUSES:
+            self._give_up(error)
+        elif row.is_invalidation and error.status == 403:
+            advice = "an invalidation needs a token with the role 'write' for its key"
+            verdicts.refused.append((row, TribeError(f"{error} ({advice})", error.status, error.code)))
+        elif _lacks_once(error) or (row.is_invalidation and error.status not in _PARKING_STATUSES):
+            self.problem = error
+            self._waiting_calls.add(row.call)
+        else:
+            self._note_error(row, error, verdicts)
+
+    def _give_up(self, error: Exception) -> None:
+        self.problem = error
+        self.is_given_up = True
 
     def _send_batch(self, rows: list[Row], verdicts: Verdicts) -> None:
         rows = [row for row in rows if row.queue not in self._waiting_queues]
@@ -86,8 +158,7 @@ class Delivery:
         try:
             self._post(rows)
         except OutOfTime as error:
-            self.problem = error
-            self.is_given_up = True
+            self._give_up(error)
         except TribeError as error:
             self._handle_failure(rows, error, verdicts)
         else:
@@ -105,10 +176,12 @@ class Delivery:
             keys = to_json([row.key for row in rows])
             traces = to_json([row.trace or "" for row in rows])
             request = Request("POST", "/v1/jobs/batch", f'{{"jobs":[{jobs}],"keys":{keys},"traces":{traces}}}')
+        self.ask(request)
 
+    def ask(self, request: Request) -> dict[str, Any]:
         request.insists = not isinstance(self._io, HurriedIO)
         request.patience = JOB_PATIENCE if request.insists else PATIENCE
-        content_of(finish(ask(self._io, request)))
+        return content_of(finish(ask(self._io, request)))
 
     def _handle_failure(self, rows: list[Row], error: TribeError, verdicts: Verdicts) -> None:
         if error._results:
@@ -120,8 +193,7 @@ class Delivery:
                 else:
                     self._note_error(row, own, verdicts)
         elif error.status in _GENERAL_STATUSES:
-            self.problem = error
-            self.is_given_up = True
+            self._give_up(error)
         elif (error.status < 500 or awaits_upgrade(error)) and len(rows) > 1:
             # One job can make a node refuse the whole batch.
             for row in rows:
@@ -133,13 +205,13 @@ class Delivery:
     def _note_stored(self, row: Row, verdicts: Verdicts) -> None:
         """A row that is past its deadline is sent all the same, because it may have to replace an older job."""
         verdicts.done.append(row)
-        if row.start_by and datetime.fromisoformat(row.start_by) <= datetime.now(UTC):
-            log.warning("a job '%s' has expired in the outbox: it had to start by %s", row.type, row.start_by)
+        if (start_by := row.content.get("startBy")) and datetime.fromisoformat(start_by) <= datetime.now(UTC):
+            log.warning("a %s has expired in the outbox: it had to start by %s", row.subject, start_by)
 
     def _note_error(self, row: Row, error: TribeError, verdicts: Verdicts) -> None:
         if error.code == "idempotency_key_reused":
             # Even two equal calls differ in their rows, once `delay` has become a time.
-            log.warning("a job '%s' is not added, because an earlier job has its idempotency_key", row.type)
+            log.warning("a %s is not added, because an earlier job has its idempotency_key", row.subject)
             verdicts.done.append(row)
         elif error.status in _PARKING_STATUSES:
             verdicts.refused.append((row, error))
@@ -147,6 +219,11 @@ class Delivery:
             self.problem = error
             if not awaits_upgrade(error):  # That concerns only the job's options.
                 self._waiting_queues.add(row.queue)
+
+
+def _lacks_once(error: TribeError) -> bool:
+    """Whether the cluster cannot tell a call's repeat yet. A node of the previous release refuses the parameter."""
+    return awaits_upgrade(error) or (error.code == "invalid_parameter" and bool(re.search(r"\bonce\b", str(error))))
 
 
 def _split_into_batches(rows: list[Row]) -> Iterator[list[Row]]:

@@ -7,6 +7,11 @@
 The worker imports the modules `tasks` and `jobs` of every app, so this app must have none of those names.
 """
 from ._middleware import metrics
-from ._transactions import enqueue_on_commit
+from ._transactions import (
+    cancel_on_commit,
+    enqueue_on_commit,
+    invalidate_on_commit,
+    notify_on_commit,
+)
 
-__all__ = ["enqueue_on_commit", "metrics"]
+__all__ = ["cancel_on_commit", "enqueue_on_commit", "invalidate_on_commit", "metrics", "notify_on_commit"]

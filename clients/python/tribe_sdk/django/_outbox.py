@@ -2,6 +2,7 @@
 import contextlib
 import functools
 import os
+import threading
 import weakref
 from collections.abc import Iterator, Sequence
 from datetime import UTC
@@ -15,29 +16,17 @@ from django.db.models.signals import pre_migrate
 from django.dispatch import Signal
 from django.utils import timezone
 
-from .._outbox.rows import SEQUENCE_MARK, NewRow
-from .._outbox.table import (
-    LISTED_BODY_BYTES_MAX,
-    PAGE_ROWS,
-    TABLE,
-    Backlog,
-    OutboxTable,
-    Page,
-    outboxes,
-)
+from .._log import log
+from .._outbox.rows import NewRow
+from .._outbox.statements import TABLE, Dialect, Page, marks_for
+from .._outbox.table import Backlog, OutboxTable, outboxes
+from .._outbox.watch import note_response, using_connection
+from ._aliases import are_outboxes_listed, is_replica, outbox_aliases
 from .models import OutboxRow
 
-_HOLDS_UP = f"(e.error IS NULL OR substr(e.line, 1, 1) = '{SEQUENCE_MARK}')"
-_SENDABLE = (
-    "error IS NULL AND (line IS NULL OR NOT EXISTS"
-    f" (SELECT 1 FROM {TABLE} e WHERE e.line = o.line AND e.seq < o.seq AND {_HOLDS_UP}))")
-_SENDABLE_IN_POSTGRESQL = (
-    "CASE WHEN error IS NOT NULL THEN false WHEN line IS NULL THEN true ELSE seq ="
-    f" (SELECT e.seq FROM {TABLE} e WHERE e.line >= o.line AND CASE WHEN {_HOLDS_UP} THEN true END"
-    " ORDER BY e.line, e.seq LIMIT 1) END")
-_READ_ONLY_QUERIES = {
-    "postgresql": "SELECT current_setting('transaction_read_only') = 'on'", "mysql": "SELECT @@read_only"}
+_DUMMY_ENGINE = "django.db.backends.dummy"
 
+_migrating_aliases: set[str] = set()
 _first_seqs: weakref.WeakKeyDictionary[BaseDatabaseWrapper, int] = weakref.WeakKeyDictionary()
 """Of each open transaction. Its first callback takes the entry, so a commit has one try, however many jobs it has."""
 
@@ -47,8 +36,6 @@ class DjangoOutbox(OutboxTable):
         super().__init__(os.path.basename(settings.DATABASES[alias].get("NAME") or alias))
         self.alias = alias
         self.rows = OutboxRow.objects.using(alias)
-        self.is_being_migrated = False
-        self._is_known_to_exist = alias == DEFAULT_DB_ALIAS
 
     def add(self, row: NewRow) -> None:
         connection = connections[self.alias]
@@ -80,31 +67,37 @@ class DjangoOutbox(OutboxTable):
             return f"If Tribe's table is missing, have 'tribe_sdk.django' in INSTALLED_APPS, and run `{migrate}`."
         return (
             f"Your router keeps the app 'tribe_sdk' out of the database '{self.alias}'. Allow it in allow_migrate, and "
-            f"run `{migrate} --fake tribe_sdk zero` and `{migrate}`. Or give the task wait_for_commit=False.")
+            f"run `{migrate} --fake tribe_sdk zero` and `{migrate}`. "
+            "Or leave that database out of the setting TRIBE_OUTBOXES.")
 
     def awaits_migration(self) -> bool:
         """The migrations of other apps can run before the one that makes the table, and enqueue jobs."""
-        return self.is_being_migrated and TABLE not in connections[self.alias].introspection.table_names()
+        return self.alias in _migrating_aliases and not _has_table(self.alias)
 
     @contextlib.contextmanager
     def open_page(self, first_seq: int) -> Iterator[Page]:
         connection = connections[self.alias]
-        features = connection.features
-        locks = features.has_select_for_update_skip_locked and features.supports_select_for_update_with_limit
-        with transaction.atomic(self.alias) if locks else contextlib.nullcontext(), connection.cursor() as cursor:
+        options = connection.settings_dict["OPTIONS"]
+        locks = connection.vendor in ("postgresql", "mysql") and connection.features.has_select_for_update_skip_locked
+        keeps_plans = bool(options.get("server_side_binding"))
+        dialect = Dialect(connection.vendor, TABLE, connection.ops.quote_name("key"), locks, keeps_plans)
+        with (
+            self._connect(), transaction.atomic(self.alias) if locks else contextlib.nullcontext(),
+            connection.cursor() as cursor,
+        ):
             # At a stricter level, MySQL also locks the gap behind the last row, and so blocks every new job.
-            if locks and "isolation_level" in connection.settings_dict["OPTIONS"]:
+            if locks and "isolation_level" in options:
                 cursor.execute("SET TRANSACTION ISOLATION LEVEL READ COMMITTED")
-            cursor.execute(_page_query(connection, locks), [first_seq])
-            yield _Page(cursor, cursor.fetchall())
+            yield Page(dialect, functools.partial(_execute, cursor), first_seq)
 
-    def read_backlog(self) -> Backlog | None:
-        self._is_known_to_exist = self._is_known_to_exist or self._has_own_table()
-        if not self._is_known_to_exist:
-            return None
+    def _connect(self) -> contextlib.AbstractContextManager[None]:
+        connection = connections[self.alias]
+        connection.ensure_connection()
+        return using_connection(connection.connection)
 
+    def read_backlog(self) -> Backlog:
         is_waiting = Q(error=None)
-        with self.explain_errors():
+        with self.explain_errors(), self._connect():
             found = self.rows.aggregate(
                 waiting=Count("seq", filter=is_waiting), parked=Count("error"),
                 oldest=Min("created_at", filter=is_waiting))
@@ -113,44 +106,19 @@ class DjangoOutbox(OutboxTable):
             oldest = timezone.make_aware(oldest, timezone.get_default_timezone()).astimezone(UTC)
         return Backlog(found["waiting"], found["parked"], oldest)
 
-    def _has_own_table(self) -> bool:
-        """`migrate` makes it only in the default database, unless it is asked for another. A replica has a copy."""
-        connection = connections[self.alias]
-        with connection.cursor() as cursor:
-            if query := _READ_ONLY_QUERIES.get(connection.vendor):
-                cursor.execute(query)
-                if cursor.fetchone()[0]:
-                    return False
-            return TABLE in connection.introspection.table_names(cursor)
-
     def end_round(self, has_failed: bool) -> None:
         """Keeps the connection whatever CONN_MAX_AGE says, or each second would open a new one."""
         connection = connections[self.alias]
-        if has_failed or not self._is_known_to_exist or connection.settings_dict["OPTIONS"].get("pool"):
+        if has_failed or connection.settings_dict["OPTIONS"].get("pool"):
             connection.close()
         elif connection.connection and not connection.get_autocommit():
             connection.commit()
 
 
-class _Page(Page):
-    def __init__(self, cursor: Any, listed: Sequence[Sequence[Any]]) -> None:
-        self._cursor = cursor
-        super().__init__(listed, deletes_singly=cursor.db.vendor == "mysql")
-
-    def read_body(self, seq: int) -> str | None:
-        self._cursor.execute(f"SELECT body FROM {TABLE} WHERE seq = %s", [seq])
-        return next((body for body, in self._cursor.fetchall()), None)
-
-    def delete(self, seqs: list[int]) -> None:
-        self._cursor.execute(f"DELETE FROM {TABLE} WHERE seq IN ({_placeholders_for(seqs)})", seqs)
-
-    def park(self, seq: int, error: str) -> None:
-        self._cursor.execute(f"UPDATE {TABLE} SET error = %s WHERE seq = %s", [error, seq])
-
-    def list_parked(self, lines: list[str]) -> list[tuple[int, str]]:
-        self._cursor.execute(
-            f"SELECT seq, line FROM {TABLE} WHERE error IS NOT NULL AND line IN ({_placeholders_for(lines)})", lines)
-        return list(self._cursor.fetchall())
+def _execute(cursor: Any, statement: str, values: Sequence[object]) -> Sequence[Sequence[Any]]:
+    cursor.execute(statement, values)
+    note_response()
+    return list(cursor.fetchall()) if cursor.description else []
 
 
 def _insert_row(connection: BaseDatabaseWrapper, row: NewRow) -> int:
@@ -160,7 +128,7 @@ def _insert_row(connection: BaseDatabaseWrapper, row: NewRow) -> int:
         time = timezone.make_naive(time, timezone.get_default_timezone())
     values = [row["key"], row["line"], row["body"], row["trace"], connection.ops.adapt_datetimefield_value(time)]
     columns = f"{connection.ops.quote_name('key')}, line, body, trace, created_at"
-    statement = f"INSERT INTO {TABLE} ({columns}) VALUES ({_placeholders_for(values)})"
+    statement = f"INSERT INTO {TABLE} ({columns}) VALUES ({marks_for(values)})"
 
     with connection.cursor() as cursor:
         if connection.vendor == "postgresql":
@@ -170,34 +138,38 @@ def _insert_row(connection: BaseDatabaseWrapper, row: NewRow) -> int:
         return int(cursor.lastrowid) if connection.vendor in ("sqlite", "mysql") else 1
 
 
-def _page_query(connection: BaseDatabaseWrapper, locks: bool) -> str:
-    is_sendable = _SENDABLE_IN_POSTGRESQL if connection.vendor == "postgresql" else _SENDABLE
-    length = "octet_length" if connection.vendor == "postgresql" else "length"
-    return (
-        f"SELECT seq, {connection.ops.quote_name('key')}, line,"
-        f" CASE WHEN {length}(body) <= {LISTED_BODY_BYTES_MAX} THEN body END, trace FROM {TABLE} o"
-        f" WHERE seq >= %s AND {is_sendable}"
-        f" ORDER BY seq {connection.ops.limit_offset_sql(0, PAGE_ROWS)}{' FOR UPDATE SKIP LOCKED' if locks else ''}")
-
-
-def _placeholders_for(values: Sequence[object]) -> str:
-    return ", ".join(["%s"] * len(values))
+def _has_table(alias: str) -> bool:
+    return TABLE in connections[alias].introspection.table_names()
 
 
 def outbox_of(alias: str) -> DjangoOutbox:
-    """Raises Django's error for an unknown alias."""
-    outbox = outboxes.get(alias) or outboxes.setdefault(alias, DjangoOutbox(connections[alias].alias))
+    """Only for one of `outbox_aliases`, because a worker relays it from now on."""
+    outbox = outboxes.get(alias) or outboxes.setdefault(alias, DjangoOutbox(alias))
     assert isinstance(outbox, DjangoOutbox)
     return outbox
 
 
 def note_migration(signal: Signal, using: str, **details: object) -> None:
-    outbox_of(using).is_being_migrated = signal is pre_migrate
+    (_migrating_aliases.add if signal is pre_migrate else _migrating_aliases.discard)(using)
 
 
-def declare_outboxes() -> list[DjangoOutbox]:
-    """Those of all databases that could have the table. Tests know a replica by its MIRROR."""
-    return [
-        outbox_of(alias) for alias, database in connections.settings.items()
-        if database["ENGINE"] != "django.db.backends.dummy" and not database["TEST"]["MIRROR"]
-        and router.allow_migrate_model(alias, OutboxRow)]
+def declare_outboxes() -> None:
+    aliases = [alias for alias, database in connections.settings.items() if database["ENGINE"] != _DUMMY_ENGINE]
+    for alias in set(outbox_aliases()).intersection(aliases):
+        outbox_of(alias)
+
+    others = [alias for alias in aliases if alias != DEFAULT_DB_ALIAS and not is_replica(alias)]
+    if not are_outboxes_listed():
+        for alias in others:
+            # A database that is slow to answer must not hold up the worker.
+            threading.Thread(target=_warn_if_it_has_table, args=[alias], name="tribe-outboxes", daemon=True).start()
+
+
+def _warn_if_it_has_table(alias: str) -> None:
+    # It may be down, or closed to workers. The first job for its outbox raises all the same.
+    with contextlib.suppress(Exception), contextlib.closing(connections[alias]):
+        if router.allow_migrate_model(alias, OutboxRow) and _has_table(alias):
+            log.warning(
+                "the database '%s' has the table %s, but no worker sends its rows. Set TRIBE_OUTBOXES to the aliases "
+                "whose outboxes are this application's own, such as ['default', '%s']. Never list a replica",
+                alias, TABLE, alias)

@@ -14,6 +14,7 @@ from django.tasks.base import TaskError
 from django.utils import timezone
 
 from .._io import P, T
+from .._results import stored_result_of, value_of_result
 from .._runs import RETRY_CLASS
 
 _STATUS_BY_STATE = {
@@ -23,6 +24,15 @@ _STATUS_BY_STATE = {
     "cancelled": TaskResultStatus.FAILED,
 }
 """In every other state, a job is READY."""
+
+
+class TribeTaskResult(TaskResult):  # type: ignore[type-arg]
+    __slots__ = ()
+
+    @property
+    def return_value(self) -> Any:
+        """Raises `ResultDropped` if the value could not be kept, such as one that is too large."""
+        return value_of_result(super().return_value)
 
 
 def result_of(declared: Task[P, T], job: Mapping[str, Any]) -> TaskResult[P, T]:
@@ -38,7 +48,7 @@ def result_of(declared: Task[P, T], job: Mapping[str, Any]) -> TaskResult[P, T]:
     attempts = [each for each in job.get("attempts", []) if each["outcome"] != "released"]
     # A node keeps only the last ten attempts, and Django counts attempts by their workers.
     forgotten_workers = [""] * (job.get("attempt", 0) - len(attempts))
-    result = TaskResult(
+    result: TaskResult[P, T] = TribeTaskResult(
         task=task,
         id=payload.get("id", job["id"]),
         status=_STATUS_BY_STATE.get(job.get("state", "ready"), TaskResultStatus.READY),
@@ -53,7 +63,7 @@ def result_of(declared: Task[P, T], job: Mapping[str, Any]) -> TaskResult[P, T]:
         worker_ids=forgotten_workers + [each.get("worker", "") for each in attempts],
     )
     # The class is frozen, and Django's own backends set this field in the same way.
-    object.__setattr__(result, "_return_value", job.get("result"))
+    object.__setattr__(result, "_return_value", stored_result_of(job))
     return result
 
 

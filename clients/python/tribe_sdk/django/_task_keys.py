@@ -3,7 +3,7 @@ import re
 from typing import Any
 from urllib.parse import unquote
 
-from django.db import DEFAULT_DB_ALIAS, connections
+from django.db import DEFAULT_DB_ALIAS
 
 from .._errors import Unavailable
 from .._io import BLOCKING, finish
@@ -12,6 +12,7 @@ from .._jobs import new_idempotency_key, payload_of
 from .._outbox.delivery import job_of
 from .._outbox.rows import tag_of
 from .._text import segment
+from ._aliases import outbox_aliases
 
 _KEY = re.compile(r"[0-9a-f]+-[0-9a-f]{24}(?:@(?P<alias>[!-~]+))?")
 
@@ -33,7 +34,7 @@ def _find_row(key: str, alias: str) -> dict[str, Any] | None:
     """A parked row counts as a dead job, or a caller would wait for it for ever."""
     from ._outbox import outbox_of  # Django may load the backend before its models.
 
-    row = outbox_of(alias).rows.filter(key=key).first() if alias in connections else None
+    row = outbox_of(alias).rows.filter(key=key).first() if alias in outbox_aliases() else None
     if row is None or not (body := job_of(row.body)):
         return None
 

@@ -1,16 +1,29 @@
 """How jobs and steps get along with Django's transactions."""
 import contextlib
+import functools
+from collections.abc import Callable
+from typing import Any
 
 from asgiref.sync import AsyncToSync, sync_to_async
 from django.conf import settings
 from django.db import DEFAULT_DB_ALIAS, connections, transaction
 
 from .._errors import Discard
-from .._io import ASYNC, IO
+from .._io import ASYNC, BLOCKING, IO
 from .._jobs import Prepared, captures
+from .._outbox.calls import (
+    Call,
+    make_cancellation,
+    make_invalidation,
+    make_notification,
+    perform_call,
+    record,
+)
+from .._outbox.delivery import Delivery
 from .._outbox.rows import PAYLOAD_BYTES_MAX, make_row, tag_of
 from .._runs import step_checks
 from .._transaction_hooks import Transactions
+from ._aliases import check_has_outbox, choose_alias, is_replica, outbox_aliases
 
 
 class DjangoTransactions(Transactions):
@@ -39,8 +52,7 @@ def _aliases_in_transaction() -> list[str]:
     """Those on which this thread is inside `atomic()`, apart from replicas and the blocks of a TestCase."""
     return [
         connection.alias for connection in connections.all(initialized_only=True)
-        if not all(map(_is_from_test_case, connection.atomic_blocks))
-        and not connection.settings_dict["TEST"]["MIRROR"]]
+        if not all(map(_is_from_test_case, connection.atomic_blocks)) and not is_replica(connection.alias)]
 
 
 def enqueue_on_commit(job: Prepared, using: str | None = None) -> None:
@@ -48,29 +60,80 @@ def enqueue_on_commit(job: Prepared, using: str | None = None) -> None:
 
         enqueue_on_commit(welcome.prepare(user.id))
 
-    Outside `atomic()`, it commits the job at once. `using` is the alias of the database. Raises TypeError or ValueError
-    if a node would refuse the job.
+    Outside `atomic()`, it commits the job at once. `using` is one of the aliases in TRIBE_OUTBOXES, by default the one
+    whose transaction is open. Raises TypeError or ValueError if a node would refuse the job.
     """
+    add_on_commit(job, _alias_for(using))
+
+
+def notify_on_commit(tag: str, name: str, data: Any = None, *, queue: str, using: str | None = None) -> None:
+    """Notifies the jobs with a tag if and only if the transaction commits, also those that are still in the outbox.
+
+        notify_on_commit(f"booking:{booking.id}", "cancelled", queue="default")
+    """
+    add_on_commit(make_notification(tag, name, data, queue), _alias_for(using))
+
+
+def cancel_on_commit(tag: str, *, queue: str, using: str | None = None) -> None:
+    """Like `notify_on_commit`, but cancels those jobs and their descendants. A job that is enqueued later is spared."""
+    add_on_commit(make_cancellation(tag, queue), _alias_for(using))
+
+
+def invalidate_on_commit(*, key: str | None = None, tag: str | None = None, using: str | None = None) -> None:
+    """Deletes a cached value, or all those with a tag, if and only if the transaction commits."""
+    add_on_commit(make_invalidation(key, tag), _alias_for(using))
+
+
+def _alias_for(using: str | None) -> str:
+    if using:
+        check_has_outbox(using)
+    return using or choose_alias(_aliases_in_transaction()) or next(iter(outbox_aliases()), DEFAULT_DB_ALIAS)
+
+
+def add_on_commit(item: Prepared | Call, alias: str) -> None:
+    """Without an outbox to hold it, it is sent after the commit, which then raises if Tribe is down."""
     # Its model cannot be imported while Django is still loading this package.
     from ._outbox import outbox_of
 
-    row = make_row(job, getattr(settings, "TRIBE_PAYLOAD_MAX", PAYLOAD_BYTES_MAX))
-    alias = using or DEFAULT_DB_ALIAS
-    if captures or any(map(_is_from_test_case, connections[alias].atomic_blocks)):
-        transaction.on_commit(job.enqueue_now, alias, robust=True)
-    elif outbox_of(alias).awaits_migration():
-        tags = [*(job.options.get("tags") or ()), tag_of(row["key"])]
-        transaction.on_commit(Prepared(job.type, job.payload, {**job.options, "tags": tags}).enqueue_now, alias)
-    else:
+    has_outbox = alias in outbox_aliases()
+    payload_bytes_max = getattr(settings, "TRIBE_PAYLOAD_MAX", PAYLOAD_BYTES_MAX)
+    row = make_row(item, payload_bytes_max, is_ascii=has_outbox and connections[alias].vendor == "mysql")
+    if captures or _is_in_test_case(alias):
+        transaction.on_commit(lambda: _send_now(item), alias, robust=True)
+    elif has_outbox and not outbox_of(alias).awaits_migration():
         outbox_of(alias).add(row)
+    else:
+        if isinstance(item, Prepared):  # A task's result is found by this tag.
+            tags = [*(item.options.get("tags") or ()), tag_of(row["key"])]
+            item = Prepared(item.type, item.payload, {**item.options, "tags": tags})
+        _call_after_commit(functools.partial(_send_now, item), alias)
+
+
+def _call_after_commit(work: Callable[[], None], alias: str) -> None:
+    """Django's `on_commit` would connect to the database even outside a transaction."""
+    if connections[alias].in_atomic_block or not connections.settings[alias]["AUTOCOMMIT"]:
+        transaction.on_commit(work, alias)
+    else:
+        work()
+
+
+def _send_now(item: Prepared | Call) -> None:
+    if isinstance(item, Prepared):
+        item.enqueue_now()
+    elif captures:
+        record(captures[-1], item)
+    else:
+        perform_call(item.body(), None, Delivery(BLOCKING).ask)
 
 
 def alias_awaiting_commit() -> str | None:
-    """A database on which this thread is inside `atomic()`, the default one first. A TestCase never commits."""
-    aliases = [
-        connection.alias for connection in connections.all(initialized_only=True)
-        if connection.atomic_blocks and not any(map(_is_from_test_case, connection.atomic_blocks))]
-    return DEFAULT_DB_ALIAS if DEFAULT_DB_ALIAS in aliases else next(iter(aliases), None)
+    """The database whose transaction a task is to follow. A TestCase never commits."""
+    alias = choose_alias(_aliases_in_transaction())
+    return None if alias is None or _is_in_test_case(alias) else alias
+
+
+def _is_in_test_case(alias: str) -> bool:
+    return any(map(_is_from_test_case, connections[alias].atomic_blocks))
 
 
 def _is_from_test_case(block: object) -> bool:

@@ -4,6 +4,7 @@ from django.db.models.signals import post_migrate, pre_migrate
 
 from .. import _transaction_hooks
 from .._worker_hooks import start_preparations
+from ._aliases import outbox_aliases
 from ._transactions import DjangoTransactions
 
 
@@ -16,6 +17,7 @@ class TribeConfig(AppConfig):
         """Any worker that sets Django up relays its outboxes."""
         from ._outbox import declare_outboxes, note_migration
 
+        outbox_aliases()  # A wrong setting fails the start, and not a request.
         _transaction_hooks.current = DjangoTransactions()
         start_preparations.append(declare_outboxes)
         for signal in (pre_migrate, post_migrate):

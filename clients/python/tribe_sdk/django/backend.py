@@ -36,7 +36,7 @@ from .._worker_hooks import lost_run_hooks
 from ._results import result_of
 from ._task_class import TribeTask, bind_call, declared_options, options_for_call
 from ._task_keys import find_job, new_task_key
-from ._transactions import alias_awaiting_commit, enqueue_on_commit
+from ._transactions import add_on_commit, alias_awaiting_commit
 
 __all__ = ["Backend", "WorkerLost"]
 
@@ -101,7 +101,7 @@ class Backend(BaseTaskBackend):
             id = new_task_key(alias)
             payload["id"] = id
             options["idempotency_key"] = id
-            enqueue_on_commit(Prepared(task.module_path, encode(payload, is_exact=False), options), alias)
+            add_on_commit(Prepared(task.module_path, encode(payload, is_exact=False), options), alias)
 
         result = result_of(task, {"id": id, "queue": task.queue_name, "payload": payload, "enqueuedAt": _now()})
         signals.task_enqueued.send(type(self), task_result=result)

@@ -4,7 +4,7 @@ from typing import ClassVar
 from django.db import models
 
 from .._outbox.rows import DIGEST_LENGTH
-from .._outbox.table import TABLE
+from .._outbox.statements import TABLE
 from .._text import NAME_BYTES_MAX
 
 

@@ -1,12 +1,14 @@
 """`manage.py tribe_outbox`"""
 from typing import Any
 
+from django.core.exceptions import ImproperlyConfigured
 from django.core.management.base import BaseCommand, CommandError, CommandParser
 from django.db import DEFAULT_DB_ALIAS, DatabaseError, connections
 
 from ...._errors import TribeError
-from ...._outbox.delivery import job_of
+from ...._outbox.delivery import job_of, subject_of
 from ...._outbox.relay import report_backlog, send_waiting_rows
+from ..._aliases import check_has_outbox
 from ..._outbox import DjangoOutbox, outbox_of
 
 LISTED_ROWS_MAX = 100
@@ -32,8 +34,9 @@ class Command(BaseCommand):
         if action in ("list", "send") and choice_count:
             raise CommandError(f"{action} takes no rows")
 
-        outbox = outbox_of(options["database"])
         try:
+            check_has_outbox(options["database"])
+            outbox = outbox_of(options["database"])
             with outbox.explain_errors():
                 if action == "list":
                     self._list_rows(outbox)
@@ -41,7 +44,7 @@ class Command(BaseCommand):
                     self.stdout.write(f"Sent: {send_waiting_rows(outbox)}")
                 else:
                     self._change_rows(outbox, action, seqs)
-        except (DatabaseError, TribeError) as error:
+        except (DatabaseError, ImproperlyConfigured, TribeError) as error:
             raise CommandError(error) from error
 
     def _list_rows(self, outbox: DjangoOutbox) -> None:
@@ -51,7 +54,7 @@ class Command(BaseCommand):
             for row in rows.order_by("seq")[:LISTED_ROWS_MAX]:
                 job = job_of(row.body)
                 time = row.created_at.isoformat(" ", "seconds")
-                words = f"{row.seq:>8}  {time}  {job.get('queue', 'default')}  {job.get('type')}  {row.error or ''}"
+                words = f"{row.seq:>8}  {time}  {job.get('queue', 'default')}  {subject_of(job)}  {row.error or ''}"
                 self.stdout.write(words.rstrip())
             if count > LISTED_ROWS_MAX:
                 self.stdout.write(f"and {count - LISTED_ROWS_MAX} more")
