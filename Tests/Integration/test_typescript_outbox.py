@@ -1,10 +1,8 @@
 """The outbox of the TypeScript client, with PostgreSQL, node-pg and a node."""
-import contextlib
 import hashlib
 import json
 import re
 import time
-import uuid
 from datetime import datetime
 
 import pytest
@@ -12,9 +10,9 @@ import tokens
 from application import JavaScriptError
 from cluster_node import ClusterNode
 from http_client import Connection
-from postgres import Postgres
 from servers import REPOSITORY, Tribe
-from typescript_outbox import GUIDE, Database, OutboxApplication
+from typescript_outbox import *
+from typescript_outbox import GUIDE, jobs_of, payloads_of
 from waiting import wait_until
 
 pytestmark = pytest.mark.full
@@ -23,48 +21,6 @@ TRACER = REPOSITORY / "clients/typescript/test/recording-tracer.js"
 NOTHING_LEFT = {"waiting": 0, "parked": 0}
 # The node of these tests refuses this payload, which the client lets through.
 TOO_LARGE = "'x'.repeat(400_000)"
-
-
-@pytest.fixture(scope="module")
-def postgres():
-    with Postgres() as server:
-        yield server
-
-
-@pytest.fixture(scope="module")
-def node():
-    with Tribe(settings={"TRIBE_JOBS_PAYLOADMAX": "300KiB"}) as server:
-        yield server
-
-
-@pytest.fixture
-def database(postgres) -> Database:
-    """Its name is also that of the test's queue."""
-    return Database(postgres.port, f"shop_{uuid.uuid4().hex[:8]}")
-
-
-@pytest.fixture
-def start_app(database):
-    with contextlib.ExitStack() as stack:
-        yield lambda *ports, **variables: stack.enter_context(
-            OutboxApplication(database, *(f"http://127.0.0.1:{port}" for port in ports), **variables))
-
-
-@pytest.fixture
-def app(start_app, node) -> OutboxApplication:
-    return start_app(node.port)
-
-
-def jobs_of(app: OutboxApplication, queue: str | None = None) -> list[dict]:
-    """Oldest first."""
-    return app.run("""
-        const jobs = []
-        for await (const job of tribe.listJobs({ queue: name ?? queue })) jobs.push(job)
-        return jobs.sort((a, b) => a.id < b.id ? -1 : 1)""", name=queue)
-
-
-def payloads_of(app: OutboxApplication, queue: str | None = None) -> list:
-    return [job["payload"] for job in jobs_of(app, queue)]
 
 
 def gauges_of(node: Tribe) -> dict[str, float]:
@@ -361,8 +317,8 @@ def test_a_locked_row_is_neither_awaited_nor_sent_again_and_again(app, database)
     app.run("await commitMany(2, { replace: 'locked', delay: '1h' }); await commitMany(3, { replace: 'free' })")
     with database.connect() as python_relay:
         python_relay.execute("SELECT FROM tribe_outbox WHERE seq = 1 FOR UPDATE")
-        assert app.run("return [await drain(), kept.requests.length]") == [{"sent": 3, "waiting": 2, "parked": 0}, 3]
-    assert app.run("return drain()") == {"sent": 2} | NOTHING_LEFT
+        assert app.run("return [await drain(), kept.requests.length]") == [{"sent": 4, "waiting": 1, "parked": 0}, 3]
+    assert app.run("return drain()") == {"sent": 1} | NOTHING_LEFT
     assert payloads_of(app) == [1, 2]
 
 
@@ -372,21 +328,6 @@ def test_requests_have_a_hundred_rows_or_256_kib(app):
         for (const size of [100_000, 100_000, 100_000, 280_000, 1]) await commit('x'.repeat(size))
         await drain()
         return kept.requests.map(({ body }) => JSON.parse(body).jobs?.length ?? 1)""") == [100, 3, 1, 1, 1]
-
-
-def test_a_backlog_without_statistics_is_read_through_the_index_of_lines(app, database):
-    database.execute("""
-        INSERT INTO tribe_outbox (key, line, body, created_at)
-        SELECT n, 'a', '{}', now() FROM generate_series(1, 500) n""")
-    plan = app.run("""
-        let plan
-        async function query(sql, values) {
-          plan ??= JSON.stringify((await pool.query(`EXPLAIN ${sql}`, values)).rows)
-          return []
-        }
-        await tribe.createOutbox({ query }).flush({ time: '30s' })
-        return plan""")
-    assert "Index Scan using tribe_outbox_line" in plan
 
 
 def test_flushes_share_a_sweep_that_has_seen_their_rows(app):
@@ -430,7 +371,7 @@ def test_a_relay_outlasts_its_database_and_idles_with_one_query(app, node):
         await kept.relay.stop()
         await pool.end()
         return times""")
-    assert second - first > 900
+    assert second - first > 1900
     assert app.end() == ""
 
 

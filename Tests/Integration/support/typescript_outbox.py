@@ -1,12 +1,18 @@
 """An application in Node.js with node-pg and an outbox, whose table is that of the manual."""
+import contextlib
 import re
+import uuid
 
 import psycopg
+import pytest
 from application import Application
+from postgres import Postgres
 from psycopg.rows import dict_row
-from servers import REPOSITORY
+from servers import REPOSITORY, Tribe
 
-GUIDE = (REPOSITORY / "docs/nextjs.md").read_text()
+__all__ = ["app", "database", "node", "postgres", "start_app"]
+
+GUIDE = (REPOSITORY / "docs/outbox.md").read_text()
 TABLE = re.search(r"```sql\n(.*?)```", GUIDE, re.DOTALL)[1]
 
 SET_UP = """
@@ -26,13 +32,13 @@ SET_UP = """
     }
     kept.outbox = tribe.createOutbox({
       async query(sql, values) {
-        kept.statements.push(sql.trim().split(' ')[0])
+        kept.statements.push(/DELETE|UPDATE(?= tribe)/.exec(sql)?.[0] ?? 'SELECT')
         await kept.before?.(kept.statements.at(-1))
         return kept.pool.query(sql, values)
       },
     })
 """
-# `transact` gives its work an `add` for the test's queue, and the connection.
+# `transact` gives its work an `add` for the test's queue, the connection, and its `query`.
 PRELUDE = """
     const { outbox, pool } = kept
     async function transact(work) {
@@ -40,7 +46,7 @@ PRELUDE = """
       const query = (sql, values) => client.query(sql, values)
       try {
         await client.query('BEGIN')
-        await work((payload, options) => outbox.enqueue(query, 'mail', payload, { queue, ...options }), client)
+        await work((payload, options) => outbox.enqueue(query, 'mail', payload, { queue, ...options }), client, query)
         await client.query('COMMIT')
       } catch (error) {
         await client.query('ROLLBACK')
@@ -90,3 +96,45 @@ class OutboxApplication(Application):
 
     def warnings(self) -> str:
         return "\n".join(self.run("return kept.warnings"))
+
+
+@pytest.fixture(scope="module")
+def postgres():
+    with Postgres() as server:
+        yield server
+
+
+@pytest.fixture(scope="module")
+def node():
+    with Tribe(settings={"TRIBE_JOBS_PAYLOADMAX": "300KiB"}) as server:
+        yield server
+
+
+@pytest.fixture
+def database(postgres) -> Database:
+    """Its name is also that of the test's queue."""
+    return Database(postgres.port, f"shop_{uuid.uuid4().hex[:8]}")
+
+
+@pytest.fixture
+def start_app(database):
+    with contextlib.ExitStack() as stack:
+        yield lambda *ports, **variables: stack.enter_context(
+            OutboxApplication(database, *(f"http://127.0.0.1:{port}" for port in ports), **variables))
+
+
+@pytest.fixture
+def app(start_app, node) -> OutboxApplication:
+    return start_app(node.port)
+
+
+def jobs_of(app: OutboxApplication, queue: str | None = None) -> list[dict]:
+    """Oldest first."""
+    return app.run("""
+        const jobs = []
+        for await (const job of tribe.listJobs({ queue: name ?? queue })) jobs.push(job)
+        return jobs.sort((a, b) => a.id < b.id ? -1 : 1)""", name=queue)
+
+
+def payloads_of(app: OutboxApplication, queue: str | None = None) -> list:
+    return [job["payload"] for job in jobs_of(app, queue)]

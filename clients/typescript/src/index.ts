@@ -13,6 +13,7 @@ import { editsOver } from './jobs/edits.js'
 import { jobRequestsOver, jobsOver } from './jobs/jobs.js'
 import { metricsOver } from './metrics/metrics.js'
 import { outboxOver } from './outbox/outbox.js'
+import { drizzleQuery } from './outbox/table.js'
 import { testTribeOver } from './imitation/testing.js'
 import { openTelemetryTracer, sentryTracer } from './tracing/tracers.js'
 import { traceJobs } from './tracing/tracing.js'
@@ -65,6 +66,7 @@ export const defineJob: Tribe['defineJob'] = standard.defineJob
 export const enqueue: Tribe['enqueue'] = standard.enqueue
 export const enqueueMany: Tribe['enqueueMany'] = standard.enqueueMany
 export const createOutbox: Tribe['createOutbox'] = standard.createOutbox
+export { drizzleQuery }
 export const processQueue: Tribe['processQueue'] = standard.processQueue
 export const worker: Tribe['worker'] = standard.worker
 export const receive: Tribe['receive'] = standard.receive

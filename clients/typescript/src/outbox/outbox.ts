@@ -1,4 +1,6 @@
-import type { Flushed, Outbox, OutboxSettings } from './api.js'
+import type { EnqueueOptions, JobToEnqueue } from '../api/jobs.js'
+import type { Flushed, Outbox, OutboxQuery, OutboxSettings } from './api.js'
+import { cancellationRowOf, invalidationRowOf, notificationRowOf } from './calls.js'
 import type { Connection } from '../transport/connection.js'
 import { jobDefaults } from '../imitation/options.js'
 import { outboxRowOf } from './rows.js'
@@ -12,9 +14,11 @@ import { runInSpan, sendSpanOf, traceHeader, traceHeaderName } from '../tracing/
 /** How long a flush after a commit keeps its caller waiting, and how long it goes on in all. */
 const commitFlushWait = 250
 const commitFlushTime = 5000
-/** Such a flush ends once it has passed over this many rows, or each sale would read a whole backlog that is stuck. */
-const commitFlushPassedOverMax = 1000
 const relayPause = 1000
+/** Pauses between two looks at a table that has long been empty. */
+const relayPausesMax = 10
+/** A relay leaves younger rows to their own process, which is probably sending them. */
+const relayGraceSeconds = 1
 /** How long `stop` waits for a statement that is under way. */
 const relayStopWait = 1000
 /** Gauges that have not changed are reported this often. */
@@ -41,7 +45,7 @@ class SharedSweeps {
     const earlier = this.running
     while (earlier && this.running === earlier && earlier.sweep.isWanted()) {
       await within(sweepCheckInterval, earlier.ended, () => undefined)
-      if (!caller.wantsMore(0)) return
+      if (!caller.wantsMore()) return
     }
 
     if (!this.running || this.running === earlier) return this.startSweep(caller)
@@ -92,6 +96,21 @@ function pauseUnlessAborted(milliseconds: number, signal: AbortSignal): Promise<
   })
 }
 
+/**
+ * OpenTelemetry, and Sentry through it, would make a trace of each query of an idle relay. Its context is found by the
+ * symbols that all copies of that library share, so that the client imports nothing.
+ */
+function withoutTraces<Result>(work: () => Result): Result {
+  const contexts = Reflect.get(globalThis, Symbol.for('opentelemetry.js.api.1'))?.context
+  const suppressed = contexts?.active().setValue(Symbol.for('OpenTelemetry SDK Context Key SUPPRESS_TRACING'), true)
+  return suppressed ? contexts.with(suppressed, work) : work()
+}
+
+function checkQuery(call: string, query: OutboxQuery): OutboxQuery {
+  if (typeof query === 'function') return query
+  throw optionError(`outbox.${call} first takes the transaction's query: (sql, values) => tx.query(sql, values)`)
+}
+
 function checkOutboxSettings(settings: OutboxSettings): void {
   if (typeof settings?.query !== 'function') {
     throw optionError('createOutbox needs { query: (sql, values) => pool.query(sql, values) }')
@@ -118,10 +137,10 @@ export function outboxOver(connection: Connection, settings: OutboxSettings): Ou
   }
 
   /** Sweeps for up to `time`, and waits for up to `wait` of it. Returns how many rows were sent meanwhile. */
-  async function sweepWithin(wait: number, time: number, passedOverMax: number): Promise<number> {
+  async function sweepWithin(wait: number, time: number, followsCommit: boolean): Promise<number> {
     const sentBefore = sweeps.sent
     const deadline = clock() + time
-    const ended = sweeps.sweepFor({ wantsMore: passedOver => clock() < deadline && passedOver < passedOverMax })
+    const ended = sweeps.sweepFor({ wantsMore: () => clock() < deadline, followsCommit })
     inBackground(ended)
     await within(wait, ended, () => undefined)
     return sweeps.sent - sentBefore
@@ -130,20 +149,23 @@ export function outboxOver(connection: Connection, settings: OutboxSettings): Ou
   async function flushAfterCommit(): Promise<Flushed> {
     // A test must see its jobs, however slow its database is.
     const [wait, time] = standIn() ? [Infinity, Infinity] : [commitFlushWait, commitFlushTime]
-    return { sent: await sweepWithin(wait, time, commitFlushPassedOverMax) }
+    return { sent: await sweepWithin(wait, time, true) }
   }
 
   async function flushOnSchedule(time: number): Promise<Flushed> {
-    const sent = await sweepWithin(time, time, Infinity)
+    const sent = await sweepWithin(time, time, false)
     const counts = await countAndReport()
     return counts ? { sent, waiting: counts.waiting, parked: counts.parked } : { sent }
   }
 
-  /** The count comes first, so that an idle relay makes no other query. */
-  async function relayOnce(signal: AbortSignal): Promise<void> {
+  /** The count comes first, so that an idle relay makes no other query. Returns whether the table is empty. */
+  async function relayOnce(signal: AbortSignal): Promise<boolean> {
     const counts = await count()
-    if (!counts || signal.aborted) return
-    if (!counts.waiting) return report(counts, signal)
+    if (!counts || signal.aborted) return false
+    if (!counts.waiting || counts.oldestSeconds < relayGraceSeconds && !standIn()) {
+      await report(counts, signal)
+      return !counts.waiting && !counts.parked
+    }
 
     // A relay that falls behind stays in one sweep, and has to say so meanwhile.
     const ended = sweeps.sweepFor({ wantsMore: () => !signal.aborted }).then(() => true)
@@ -151,26 +173,48 @@ export function outboxOver(connection: Connection, settings: OutboxSettings): Ou
       hasEnded = await within(gaugeInterval, ended, () => false)
       await countAndReport(signal)
     }
+    return false
+  }
+
+  /** False: it has ended early, because Tribe is out of reach. Rows are left mostly then. */
+  async function rest(pauses: number, signal: AbortSignal): Promise<boolean> {
+    await pauseUnlessAborted(relayPause, signal)
+    for (let count = 1; count < pauses && !signal.aborted; count++) {
+      if (!await connection.askForVerdict('GET', '/readyz', { signal })) return false
+      await pauseUnlessAborted(relayPause, signal)
+    }
+    return true
   }
 
   async function relayUntilAborted(signal: AbortSignal): Promise<void> {
     signal.addEventListener('abort', () => sweeps.maybeAbort())
-    while (!signal.aborted) {
-      await relayOnce(signal)
-      await pauseUnlessAborted(relayPause, signal)
+    for (let pauses = 1; !signal.aborted;) {
+      pauses = await relayOnce(signal) && !standIn() ? Math.min(2 * pauses, relayPausesMax) : 1
+      if (!await rest(pauses, signal)) pauses = 1
     }
   }
 
+  async function addJob(query: OutboxQuery, { type, payload, trace, ...options }: JobToEnqueue): Promise<void> {
+    const now = standIn()?.now() ?? Date.now()
+    const row = outboxRowOf(type, payload, options, { now, payloadMax: settings.payloadMax, warn })
+    await runInSpan(sendSpanOf(type, options.queue ?? jobDefaults.queue), () =>
+      insertOutboxRow(query, { ...row, trace: trace === false ? null : traceHeader()[traceHeaderName] ?? null }))
+  }
+
   return {
-    async enqueue(query, type, payload, { trace, ...options } = {}) {
-      if (typeof query !== 'function') {
-        throw optionError("outbox.enqueue first takes the transaction's query: (sql, values) => tx.query(sql, values)")
-      }
-      const now = standIn()?.now() ?? Date.now()
-      const row = outboxRowOf(type, payload, options, { now, payloadMax: settings.payloadMax, warn })
-      await runInSpan(sendSpanOf(type, options.queue ?? jobDefaults.queue), () =>
-        insertOutboxRow(query, { ...row, trace: trace === false ? null : traceHeader()[traceHeaderName] ?? null }))
+    async enqueue(query: OutboxQuery, job: string | JobToEnqueue, payload?: unknown, options?: EnqueueOptions) {
+      checkQuery('enqueue', query)
+      if (typeof job !== 'object' || !job) return addJob(query, { ...options, type: job, payload })
+      if (payload === undefined && options === undefined) return addJob(query, job)
+      throw optionError('outbox.enqueue takes nothing after a prepared job, which has its own payload and options')
     },
+
+    notify: async (query, jobs, name, data) =>
+      insertOutboxRow(checkQuery('notify', query), notificationRowOf(jobs, name, data, warn)),
+
+    cancel: async (query, jobs) => insertOutboxRow(checkQuery('cancel', query), cancellationRowOf(jobs)),
+
+    invalidate: async (query, values) => insertOutboxRow(checkQuery('invalidate', query), invalidationRowOf(values)),
 
     async flush(options = {}) {
       checkOptions('flush', options, 'time')
@@ -181,7 +225,7 @@ export function outboxOver(connection: Connection, settings: OutboxSettings): Ou
     relay() {
       const controller = new AbortController()
       standIn()?.workers.push(controller)
-      const ended = relayUntilAborted(controller.signal)
+      const ended = withoutTraces(() => relayUntilAborted(controller.signal))
       return {
         async stop() {
           controller.abort()

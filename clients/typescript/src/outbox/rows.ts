@@ -3,7 +3,7 @@ import { problemOf } from '../transport/connection.js'
 import { checkJob, dueTimeOf, jobDefaults, jobTagsMax, startByOf, type NewJob } from '../imitation/options.js'
 import { Refusal } from '../imitation/imitation.js'
 import { isJobName, jobOf, newKey, sentKeyOf, sequenceKeyOf, typedTag } from '../jobs/jobs.js'
-import type { NewOutboxRow } from './table.js'
+import { sequenceMark, type NewOutboxRow } from './table.js'
 import { sha256Hex } from '../jobs/signatures.js'
 import { optionError } from '../common/time.js'
 import { checkKeys } from '../common/values.js'
@@ -21,12 +21,14 @@ interface RowContext {
 }
 
 /** Levels of JSON that a node reads in a request. */
-const jobDepthMax = 64
+export const jobDepthMax = 64
+/** Begins the tag that finds a row's job. */
+export const ownTagPrefix = 'outbox:'
 
-const isDeeperThan = (levels: number, value: unknown): boolean => typeof value === 'object' && value !== null
+export const isDeeperThan = (levels: number, value: unknown): boolean => typeof value === 'object' && value !== null
   && (levels === 0 || Object.values(value).some(member => isDeeperThan(levels - 1, member)))
 
-const shortHashOf = (text: string): string => sha256Hex(text).slice(0, 32)
+export const shortHashOf = (text: string): string => sha256Hex(text).slice(0, 32)
 
 /** Throws a `TribeError` for a job that a node would refuse. */
 export function outboxRowOf(
@@ -38,15 +40,15 @@ export function outboxRowOf(
   const key = sentKeyOf(idempotencyKey || newKey())
   if (!isJobName(key)) throw optionError('An idempotencyKey has 1 to 512 bytes')
 
-  const tags = [...job.tags ?? [], `outbox:${shortHashOf(key)}`]
+  const tags = [...job.tags ?? [], ownTagPrefix + shortHashOf(key)]
   return { key, line: outboxLineOf(job), body: JSON.stringify({ ...withFixedTimes(job, context.now), tags }) }
 }
 
-/** A sequence counts across types. Its line begins with "s", which is no hex digit, so that SQL can recognise it. */
+/** A sequence counts across types. */
 function outboxLineOf(job: NewJob): string | null {
   const queue = job.queue ?? jobDefaults.queue
   const sequence = sequenceKeyOf(job)
-  if (sequence) return `s${shortHashOf([queue, '', sequence].join('\n')).slice(0, -1)}`
+  if (sequence) return sequenceMark + shortHashOf([queue, '', sequence].join('\n')).slice(0, -1)
 
   const key = job.debounce?.key ?? job.replace
   return key ? shortHashOf([queue, job.type, key].join('\n')) : null

@@ -1,16 +1,16 @@
 import { TribeError } from '../api.js'
 import { problemOf, type Connection } from '../transport/connection.js'
-import { jobDefaults } from '../imitation/options.js'
 import { awaitsUpgrade } from '../jobs/jobs.js'
-import type { OutboxRow, OutboxTable } from './table.js'
-import { timeOf } from '../common/time.js'
-import { fitsTraceHeader, traceHeaderName } from '../tracing/tracing.js'
+import { traceHeaderName } from '../tracing/tracing.js'
+import { performCall, type AskForCall } from './calls.js'
+import { membersOf, OutboxOrder, rowToSendOf, type RowToSend } from './order.js'
+import { compareSeqs, type OutboxPage, type OutboxTable } from './table.js'
 
 // ---- One sweep of an outbox ----
 //
 // A sweep sends the table's rows page by page, and deletes those that a node has stored. It holds no lock, so another
-// process may send the same rows. That does no harm: a row's key makes a node ignore the repeat, and the next row of a
-// line is not read before the first is gone. Each sweep starts at the beginning, as a lower `seq` can commit later.
+// process may send the same rows. That does no harm: a row's key makes a node ignore the repeat, and no row is sent
+// before a node has those that come before it. Each pass starts at the beginning, as a lower `seq` can commit later.
 
 /** Milliseconds that a node has for a page, and the characters that even a slow link carries in each further one. */
 const pagePatience = 5000
@@ -19,16 +19,13 @@ const uploadRateMin = 50
 /** A node will never take the row as it is. */
 const parkingStatuses = [400, 413, 422]
 
+/** After this many rows that it cannot send, a commit's flush turns to the newest. Or each would read a backlog. */
+const passedOverMax = 300
+
 /** A flush or a relay, for which a sweep goes on. */
 export interface SweepCaller {
-  /** `passedOver`: the rows that the sweep has had to leave so far. */
-  wantsMore(passedOver: number): boolean
-}
-
-interface RowToSend extends OutboxRow {
-  type: string
-  queue: string
-  isExpired: boolean
+  wantsMore(): boolean
+  followsCommit?: boolean
 }
 
 /** What the rows of one page have come to. */
@@ -39,20 +36,9 @@ interface PageOutcome {
   refused: { row: RowToSend; reason: string }[]
 }
 
-/** Members of a JSON object, or none. A node has the last word on a row, and a proxy may answer anything. */
-function membersOf(text: string): Record<string, any> {
-  try {
-    return Object(JSON.parse(text))
-  } catch {
-    return {}
-  }
-}
-
-function rowToSendOf(row: OutboxRow): RowToSend {
-  const { type, queue, startBy } = membersOf(row.body)
-  const trace = row.trace && fitsTraceHeader(row.trace) ? row.trace : null
-  return { ...row, trace, type, queue: queue ?? jobDefaults.queue, isExpired: timeOf(startBy) <= Date.now() }
-}
+/** The cluster cannot tell a call's repeat yet. A node of the previous release refuses the parameter. */
+const lacksOnce = (error: TribeError): boolean =>
+  awaitsUpgrade(error) || error.code === 'invalid_parameter' && /\bonce\b/.test(error.message)
 
 /** The bodies go in as they are, so that a key meets the same bytes here as in a single request. */
 function batchBodyOf(rows: RowToSend[]): string {
@@ -68,13 +54,17 @@ export class OutboxSweep {
   private readonly controller = new AbortController()
   /** A row of each has to wait. Their later rows wait too, which keeps the order and spares the nodes. */
   private readonly heldQueues = new Set<string>()
+  /** The kinds of call of which one has failed for a reason that the others would meet too, and no job would. */
+  private readonly heldCalls = new Set<string>()
+  private readonly order = new OutboxOrder()
   /** The `seq` of rows that have had their verdict, and that another relay has locked or ended. */
   private readonly leftToOthers = new Set<string>()
   private passedOver = 0
   /** No node answers, or the token is wrong, so no row can be sent. */
   private isCutOff = false
-  /** A row has left the head of its line during this pass, so the next one may be sent. */
-  private hasLineMoved = false
+  private needsPass = false
+  /** Where the first whole pass has ended. Newer rows cause no further pass, or a sweep might never end. */
+  private lastSeq: string | undefined
 
   constructor(connection: Connection, table: OutboxTable, onSent: (count: number) => void) {
     this.connection = connection
@@ -84,7 +74,7 @@ export class OutboxSweep {
 
   isWanted(): boolean {
     if (this.isCutOff || this.controller.signal.aborted) return false
-    for (const caller of this.callers) if (caller.wantsMore(this.passedOver)) return true
+    for (const caller of this.callers) if (caller.wantsMore()) return true
     return false
   }
 
@@ -96,37 +86,113 @@ export class OutboxSweep {
   /** Rejects if the database fails. */
   async run(): Promise<void> {
     do {
-      this.hasLineMoved = false
-      await this.passThroughTable()
-    } while (this.hasLineMoved)
+      this.needsPass = false
+      this.order.beginPass()
+      for (let afterSeq: string | undefined = '0'; afterSeq && this.isWanted();) {
+        afterSeq = await this.handlePage(afterSeq)
+      }
+    } while (this.needsPass && !this.hasSeenEnough())
   }
 
-  private async passThroughTable(): Promise<void> {
-    for (let afterSeq = '0'; this.isWanted();) {
-      const { rows, isLast } = await this.table.readPage(afterSeq)
-      const sendable = rows.map(rowToSendOf).filter(row => !this.isHeld(row))
-      this.passedOver += rows.length - sendable.length
-      await this.recordOutcome(await this.sendPage(sendable))
-
-      if (isLast) return
-      afterSeq = rows.at(-1)!.seq
-    }
+  private hasSeenEnough(): boolean {
+    return this.passedOver >= passedOverMax && [...this.callers].every(caller => caller.followsCommit)
   }
 
-  private isHeld(row: RowToSend): boolean {
-    return this.heldQueues.has(row.queue) || this.leftToOthers.has(row.seq)
-  }
-
-  private async sendPage(rows: RowToSend[]): Promise<PageOutcome> {
+  /** Returns the `seq` after which the pass goes on, unless it has ended. */
+  private async handlePage(afterSeq: string): Promise<string | undefined> {
+    const page = await this.table.readPage(afterSeq)
     const outcome: PageOutcome = { stored: [], dropped: [], refused: [] }
-    if (rows.length > 1 && await this.sendBatch(rows, outcome)) return outcome
+    const unsent = await this.sendPage(page, outcome)
+    const endedCount = await this.recordOutcome(outcome)
 
-    for (const [index, row] of rows.entries()) {
-      // A page that has been read gets at least one request.
-      if (index > 0 && !this.isWanted()) break
-      if (!this.isHeld(row)) this.judgeRow(row, await this.sendRow(row), outcome)
+    this.passedOver += unsent.length
+    const unjudgedSeq = this.order.endPage(page, unsent)
+    if (unjudgedSeq && (!this.lastSeq || compareSeqs(unjudgedSeq, this.lastSeq) <= 0)) this.needsPass = true
+    return this.chooseNextPage(page, page.rows.at(-1)?.seq ?? afterSeq, endedCount)
+  }
+
+  private chooseNextPage(page: OutboxPage, endSeq: string, endedCount: number): string | undefined {
+    if (page.isLast) {
+      this.lastSeq ??= endSeq
+      return undefined
     }
-    return outcome
+    if (!this.hasSeenEnough()) {
+      // The first page needs no earlier pass, so stay on it while most of its rows go.
+      const stays = page.hasCalls && page.isFirst && 2 * endedCount > page.rows.length
+      this.needsPass ||= stays
+      return stays ? undefined : endSeq
+    }
+    if (!page.tailSeq || compareSeqs(page.tailSeq, endSeq) <= 0 || endedCount) return endSeq
+    this.order.noteSkippedRows()
+    return page.tailSeq
+  }
+
+  /** Sends it in rounds, each with the rows that the last has freed. Returns the rows that are not sent. */
+  private async sendPage(page: OutboxPage, outcome: PageOutcome): Promise<RowToSend[]> {
+    let unsent = page.rows.map(rowToSendOf)
+    const tried = new Set<RowToSend>()
+    // A page that has been read gets at least one request.
+    do {
+      const picked = this.order.pickRows(page, unsent).filter(row => !tried.has(row) && !this.isHeld(row))
+      if (!picked.length) break
+      for (const row of picked) tried.add(row)
+      await this.sendRound(picked, outcome)
+      const sent = new Set([...outcome.stored, ...outcome.dropped])
+      unsent = unsent.filter(row => !sent.has(row))
+    } while (this.isWanted())
+    return unsent
+  }
+
+  private isHeld({ seq, call, queue }: RowToSend): boolean {
+    return this.leftToOthers.has(seq) || this.heldCalls.has(call) || call !== 'invalidate' && this.heldQueues.has(queue)
+  }
+
+  /** Jobs go first, so that a slow cache does not hold them up. */
+  private async sendRound(rows: RowToSend[], outcome: PageOutcome): Promise<void> {
+    const jobs = rows.filter(row => !row.call)
+    const calls = rows.filter(row => row.call)
+      .sort((first, second) => Number(first.call === 'invalidate') - Number(second.call === 'invalidate'))
+    const singles = jobs.length > 1 && await this.sendBatch(jobs, outcome) ? calls : [...jobs, ...calls]
+
+    for (const row of singles) {
+      if (row !== (jobs[0] ?? calls[0]) && !this.isWanted()) break
+      if (this.isHeld(row)) continue
+      if (row.call) await this.sendCall(row, outcome)
+      else this.judgeRow(row, await this.sendRow(row), outcome)
+    }
+  }
+
+  private async sendCall(row: RowToSend, outcome: PageOutcome): Promise<void> {
+    try {
+      if (!await performCall(row.members, row.key, this.askForCall)) {
+        this.connection.warn(`a ${row.subject} has found no unfinished job with that tag`, `outbox ${row.call}`)
+      }
+      outcome.stored.push(row)
+    } catch (error) {
+      if (!(error instanceof TribeError)) throw error
+      this.judgeFailedCall(row, error, outcome)
+    }
+  }
+
+  private readonly askForCall: AskForCall = async (method, path, body, wait = 0) => {
+    const question = { ...body && { body }, patience: pagePatience, wait, insist: true, signal: this.controller.signal }
+    const answer = await this.connection.ask(method, path, question)
+    const members = membersOf(answer.text)
+    if (answer.status >= 300 || answer.status !== 204 && !Object.keys(members).length) throw problemOf(answer)
+    return members
+  }
+
+  private judgeFailedCall(row: RowToSend, error: TribeError, outcome: PageOutcome): void {
+    const isInvalidation = row.call === 'invalidate'
+    if (isInvalidation && error.status === 403) {
+      const advice = "an invalidation needs a token with the role 'write' for its key"
+      outcome.refused.push({ row, reason: `${error.message} (${advice})` })
+    } else if (lacksOnce(error) || isInvalidation && !parkingStatuses.includes(error.status)) {
+      this.heldCalls.add(row.call)
+      this.noteWaiting(error)
+    } else {
+      this.judgeRow(row, error, outcome)
+    }
   }
 
   /** False: a node has refused the batch as a whole, which may be the fault of one row. */
@@ -176,37 +242,40 @@ export class OutboxSweep {
   }
 
   private holdQueue(queue: string, error: TribeError): void {
-    const { status, code, message } = error
     // That refusal concerns only the job's options.
     if (!awaitsUpgrade(error)) this.heldQueues.add(queue)
+    this.noteWaiting(error)
+  }
+
+  private noteWaiting({ status, code, message }: TribeError): void {
     if (status === 0 || status === 401) this.isCutOff = true
     if (!this.controller.signal.aborted) this.connection.warn(`jobs wait in the outbox: ${message}`, `outbox ${code}`)
   }
 
-  private async recordOutcome({ stored, dropped, refused }: PageOutcome): Promise<void> {
+  /** Returns how many rows have been parked or deleted here. */
+  private async recordOutcome({ stored, dropped, refused }: PageOutcome): Promise<number> {
     const { warn } = this.connection
-    for (const { type } of stored.filter(row => row.isExpired)) {
-      warn(`a job '${type}' has waited in the outbox beyond its expiresIn, and will not run`)
+    for (const { subject } of stored.filter(row => row.isExpired)) {
+      warn(`a ${subject} has waited in the outbox beyond its expiresIn, and will not run`)
     }
-    for (const { type } of dropped) {
-      warn(`the outbox drops a job '${type}', because its idempotencyKey already belongs to a job that differs`)
+    for (const { subject } of dropped) {
+      warn(`the outbox drops a ${subject}, because its idempotencyKey already belongs to a job that differs`)
     }
 
+    const ended = stored.length || dropped.length ? await this.table.deleteRows(stored, dropped) : new Set<string>()
+    this.onSent(stored.filter(row => ended.has(row.seq)).length)
     for (const { row, reason } of refused) {
-      const isParked = await this.table.parkRow(row, reason)
-      this.noteEnd(row, isParked)
+      if (!await this.table.parkRow(row, reason)) continue
+      ended.add(row.seq)
       // Unlike other warnings, each of these needs a person.
-      if (isParked) console.warn(`Tribe: the outbox has parked row ${row.seq}, a job '${row.type}': ${reason}`)
+      console.warn(`Tribe: the outbox has parked row ${row.seq}, a ${row.subject}: ${reason}`)
     }
 
-    if (!stored.length && !dropped.length) return
-    const deleted = await this.table.deleteRows(stored, dropped)
-    for (const row of [...stored, ...dropped]) this.noteEnd(row, deleted.has(row.seq))
-    this.onSent(stored.filter(row => deleted.has(row.seq)).length)
-  }
-
-  private noteEnd(row: RowToSend, hasEndedHere: boolean): void {
-    if (!hasEndedHere) this.leftToOthers.add(row.seq)
-    else if (row.line) this.hasLineMoved = true
+    for (const row of [...stored, ...dropped, ...refused.map(each => each.row)]) {
+      if (!ended.has(row.seq)) this.leftToOthers.add(row.seq)
+      // The next row of its line may have been committed meanwhile.
+      else if (row.line) this.needsPass = true
+    }
+    return ended.size
   }
 }
