@@ -5,6 +5,7 @@
     outbox_shop.py leave COUNT      leaves so many rows in the outbox, if TRIBE_URL is empty
     outbox_shop.py send             prints how many rows a relay sends in a second
     outbox_shop.py list             prints the numbers of the sales and those of the jobs
+    outbox_shop.py reminders        prints each reminder's last round, and the state and notifications of each job
 """
 import contextlib
 import json
@@ -17,11 +18,17 @@ import tribe_sdk as tribe
 from django.conf import settings
 from django.core.management import call_command, execute_from_command_line
 from django.db import connection, transaction
-from tribe_sdk.django import enqueue_on_commit
+from tribe_sdk._connection import insist
+from tribe_sdk._io import BLOCKING, finish
+from tribe_sdk.django import cancel_on_commit, enqueue_on_commit, notify_on_commit
 
 QUEUES = ("mail", "invoices", "stock")
 """No worker serves them, so that every job stays to be counted."""
 WARM_UP_SALES = 200
+REMINDER_QUEUE = "reminders"
+REMINDER_COUNT = 7
+"""Each is moved by many transactions, which lock its row."""
+SALES_PER_MOVE = 3
 
 
 class RolledBack(Exception):
@@ -30,6 +37,10 @@ class RolledBack(Exception):
 
 @tribe.job
 def confirm(number: int) -> None: ...
+
+
+@tribe.job(queue=REMINDER_QUEUE, tags=["reminder:{id}"])
+def remind(id: int, round: int) -> None: ...
 
 
 def job_for(number: int) -> tribe.Prepared:
@@ -43,6 +54,16 @@ def sell(number: int) -> None:
     enqueue_on_commit(job_for(number))
 
 
+def move_reminder(id: int) -> None:
+    """Tells the job of the last round that it is moved, cancels it, and enqueues the next under the same tag."""
+    with connection.cursor() as cursor:
+        cursor.execute("UPDATE reminders SET round = round + 1 WHERE id = %s RETURNING round", [id])
+        round = cursor.fetchone()[0]
+    notify_on_commit(f"reminder:{id}", f"moved in {round}", queue=REMINDER_QUEUE)
+    cancel_on_commit(f"reminder:{id}", queue=REMINDER_QUEUE)
+    remind.enqueue_on_commit(id, round)
+
+
 def take_number() -> int:
     with connection.cursor() as cursor:
         cursor.execute("SELECT nextval('numbers')")
@@ -54,6 +75,8 @@ def sell_until(last: int) -> None:
         with contextlib.suppress(RolledBack), transaction.atomic():
             with contextlib.suppress(RolledBack), transaction.atomic():
                 sell(number)
+                if number % SALES_PER_MOVE == 0:
+                    move_reminder(number % REMINDER_COUNT)
                 if number % 20 == 10:
                     raise RolledBack
             if number % 20 == 0:
@@ -86,7 +109,18 @@ def list_numbers() -> None:
     from django.contrib.auth.models import Group
 
     sales = [int(name) for name in Group.objects.values_list("name", flat=True)]
-    print(json.dumps([sales, [job["payload"]["number"] for job in tribe.list_jobs()]]))
+    print(json.dumps([sales, [job["payload"]["number"] for job in tribe.list_jobs(type="confirm")]]))
+
+
+def list_reminders() -> None:
+    with connection.cursor() as cursor:
+        cursor.execute("SELECT id, round FROM reminders")
+        last_rounds = cursor.fetchall()
+    jobs = []
+    for job in tribe.list_jobs(queue=REMINDER_QUEUE):
+        steps = finish(insist(BLOCKING, "GET", f"/v1/jobs/{job['id']}/steps"))["steps"]
+        jobs.append({**job["payload"], "state": job["state"], "notifications": [step["name"] for step in steps]})
+    print(json.dumps([last_rounds, jobs]))
 
 
 def main() -> None:
@@ -100,6 +134,8 @@ def main() -> None:
         case ["migrate"]:
             call_command("migrate", verbosity=0)
             connection.cursor().execute("CREATE SEQUENCE numbers")
+            connection.cursor().execute(
+                f"CREATE TABLE reminders AS SELECT generate_series(0, {REMINDER_COUNT - 1}) AS id, 0 AS round")
         case ["sell", last]:
             sell_until(int(last))
         case ["time", count]:
@@ -110,6 +146,8 @@ def main() -> None:
             time_relay()
         case ["list"]:
             list_numbers()
+        case ["reminders"]:
+            list_reminders()
         case _:
             execute_from_command_line()
 

@@ -1,6 +1,9 @@
 """Sales in Django on PostgreSQL have exactly one job each, while web processes, relays and nodes are killed.
 
 A tenth of the transactions are rolled back, half of those by a savepoint. Every fourth kill of a node takes all three.
+
+Every third transaction also notifies and cancels the job with a tag, and enqueues another under that tag. Each of these
+jobs but the last must end up cancelled, with just the notification of the transaction that followed its own.
 """
 import argparse
 import collections
@@ -9,6 +12,7 @@ import json
 import random
 import signal
 import time
+from typing import Any
 
 import report
 from cluster import Cluster
@@ -48,17 +52,33 @@ def prove(arguments: argparse.Namespace) -> tuple[str, bool]:
         wait_until(lambda: count_rows(shop) == 0, "the outbox is empty", SENDING_SECONDS_MAX, interval=0.2)
         cluster.wait_until_settled()
         sales, jobs = json.loads(shop.run("list"))
+        last_rounds, reminders = json.loads(shop.run("reminders"))
 
     faults = {
         "commits without a job": len(set(sales) - set(jobs)),
         "jobs without a commit": len(set(jobs) - set(sales)),
         "second jobs": len(jobs) - len(set(jobs)),
+        **count_faults_of_calls(dict(last_rounds), reminders),
     }
     figures = {
         "seed": arguments.seed, "transactions": arguments.transactions, "commits": len(sales), "jobs": len(jobs),
+        "reminders": len(reminders),
         **{f"kills of {name}": count for name, count in sorted(kills.items())}, "most rows waiting": backlog, **faults}
     is_clean = not any(faults.values()) and len(sales) > arguments.transactions * 0.8 and len(kills) == 3
     return report.table(["", "count"], [[name, f"{count:,}"] for name, count in figures.items()]), is_clean
+
+
+def count_faults_of_calls(last_rounds: dict[int, int], reminders: list[dict[str, Any]]) -> dict[str, int]:
+    found = collections.Counter((job["id"], job["round"]) for job in reminders)
+    committed = collections.Counter((id, round) for id, last in last_rounds.items() for round in range(1, last + 1))
+    wrong_states = wrong_notifications = 0
+    for job in reminders:
+        is_last = job["round"] == last_rounds[job["id"]]
+        wrong_states += job["state"] != ("ready" if is_last else "cancelled")
+        wrong_notifications += job["notifications"] != ([] if is_last else [f"moved in {job['round'] + 1}"])
+    return {
+        "reminders missing or too many": ((found - committed) + (committed - found)).total(),
+        "reminders in a wrong state": wrong_states, "reminders with wrong notifications": wrong_notifications}
 
 
 def kill_while_selling(
