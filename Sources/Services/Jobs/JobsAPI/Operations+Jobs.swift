@@ -145,7 +145,8 @@ extension Operation {
     private static let repetition: [Parameter] = [
         .header(
             "Idempotency-Key", .string,
-            "Repeating a key with the same body returns the first answer and enqueues nothing. Keys are per queue."),
+            "Repeating a key with the same body returns the first answer and enqueues nothing. Keys are per queue, "
+                + "and a single job's is per type too."),
         .query(EnqueueHandlers.keyFor),
     ]
 

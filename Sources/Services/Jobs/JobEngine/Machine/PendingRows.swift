@@ -8,6 +8,8 @@ struct PendingRows {
 
     struct Key {
         let key: IdempotencyKey
+        /// The job type within which the key counts, if any.
+        let type: String?
         let answer: [UInt8]
         let queue: QueueID
     }
