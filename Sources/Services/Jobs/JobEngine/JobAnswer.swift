@@ -29,6 +29,7 @@ package enum JobAnswer: Hashable, Sendable {
     /// Like `changed`. `superseded` more jobs were cancelled.
     case redriven(count: Int, superseded: Int, hasMore: Bool)
     case sequences(SequenceOverview)
+    case fence(JobID)
 
     /// The answer to `JobQuery.suspect` if the worker runs one.
     package static let runsSuspect = JobAnswer.changed(count: 1, hasMore: false)

@@ -53,6 +53,8 @@ package enum JobLimits {
     static let suspectPause: ClosedRange<Interval> = .seconds(1) ... .seconds(60)
     /// How long the outcome of a request is known (Job rule 5): longer than any request lives.
     package static let requestMemory = Interval.minutes(2)
+    /// How long the repeats of a call by tag are recognised.
+    package static let fenceKeptFor = Interval.days(1)
     /// How long dead jobs are kept at least (Job rule 25).
     package static let deadKeptFor = Interval.days(30)
     /// A death counts as recent for this long. At most `rowsPerPageMax` are counted.

@@ -7,15 +7,24 @@ import Web
 /// `POST /v1/jobs/cancel` and `POST /v1/jobs/notify`: one step through the jobs with a tag, newest first.
 ///
 /// A step ends after a page of the list, or after half of the request's timeout. Its cursor leads to the next one.
+///
+/// With `once`, a repeat reaches no job that is newer than the first try (Job rule 106).
 struct TaggedJobs: Sendable {
     private let call: JobExchange
     private let search: JobSearch
     private let end: MonotonicTime
+    /// Nil without `once`.
+    private let fenceKey: String?
 
     static let children = QueryParameter("children", .boolean, "false: let their children run.")
+    static let once = QueryParameter(
+        "once", .text(max: JobLimits.nameBytesMax),
+        "With queue: a key for this call. For 24 hours, a repeat reaches no job that is newer than the first try.")
 
     /// If the parameters are invalid, responds with an error and returns nil.
-    private init?(_ call: JobExchange) {
+    ///
+    /// - Parameter event: the name of the notification, or empty for a cancellation.
+    private init?(_ call: JobExchange, event: String = "") {
         var filter = JobFilter()
         filter.tag = call.exchange[JobListParameters.tag]
         filter.queue = call.exchange[JobListParameters.queue]
@@ -23,11 +32,19 @@ struct TaggedJobs: Sendable {
             call.exchange.respond(invalid: [JobListParameters.tag.fault("This is required.")])
             return nil
         }
+        let once = call.exchange[Self.once]
+        guard once == nil || filter.queue != nil else {
+            call.exchange.respond(invalid: [Self.once.fault("This needs queue.")])
+            return nil
+        }
+
         var search = JobSearch(filter, text: nil, after: nil, limit: JobLimits.rowsPerPageMax)
         guard call.admits(filter.queue.map { [$0] } ?? []), call.resume(&search) else { return nil }
         self.call = call
         self.search = search
         end = call.exchange.loop.monotonicNow + call.time / 2
+        // A caller may use one key for all calls about a booking.
+        fenceKey = once.map { [filter.queue ?? "", filter.tag ?? "", event, $0].joined(separator: "\n") }
     }
 
     static let cancel: APIRoute.Handler = { service, exchange, body in
@@ -45,7 +62,7 @@ struct TaggedJobs: Sendable {
             let result = StepHandlers.readResult(&fields)
             return name.map { ($0, result) }
         }
-        guard let event, let tagged = TaggedJobs(JobExchange(service, exchange)) else { return }
+        guard let event, let tagged = TaggedJobs(JobExchange(service, exchange), event: event.name) else { return }
         exchange.perform { try await tagged.notify(event.name, result: event.result) }
     }
 
@@ -56,7 +73,7 @@ struct TaggedJobs: Sendable {
             var walk = FamilyCancellation(call)
             let ended = try await walk.cancel(jobs.filter(\.mayBeCancelled).map(\.id))
             count += walk.cancelledCount
-            guard withChildren else { return }
+            guard withChildren else { return true }
 
             // A finished job may have unfinished descendants, as when an earlier request broke off.
             let finished = try await call.details(of: jobs.filter { !$0.mayBeCancelled }.map(\.id))
@@ -65,6 +82,7 @@ struct TaggedJobs: Sendable {
                     parents.append(parent.id)
                 }
             }
+            return parents.isEmpty
         }
         call.answer { json in
             json.member("jobs", count)
@@ -84,6 +102,7 @@ struct TaggedJobs: Sendable {
                 guard try Self.isNotified(reply) else { continue }
                 if job.state.isSettled { counts.notifiedFinished += 1 } else { counts.notified += 1 }
             }
+            return true
         }
         call.answer { json in
             json.member("unfinished", counts.unfinished)
@@ -102,29 +121,46 @@ struct TaggedJobs: Sendable {
         }
     }
 
-    /// Passes this step's jobs to `body`, a few at a time. Returns the writer of the members `next` and `missing`.
-    private func forEachBatch(_ body: ([JobSummary]) async throws -> Void) async throws -> (inout JSONWriter) -> Void {
+    /// Passes this step's jobs to `body`, a few at a time, which returns false if it leaves work to the caller. Returns
+    /// the writer of the members `next` and `missing`.
+    private func forEachBatch(_ body: ([JobSummary]) async throws -> Bool) async throws -> (inout JSONWriter) -> Void {
+        let fence = try await askForFence(closes: false)
+        // A cursor may be from a request without this fence.
+        let starts = [search.position, fence.map { JobPosition(rank: 0, id: JobID(rawValue: $0.rawValue + 1)) }]
+        let start = starts.compactMap(\.self).min { $0.id < $1.id }
         let filter = search.filter
         let (merging, missing, _) = try await call.pages(
-            of: .list(filter, after: search.position, limit: search.limit), filter,
+            of: .list(filter, after: start, limit: search.limit), filter,
             in: filter.queue.map { [call.jobs.partition(of: $0)] } ?? call.jobs.partitions)
         let page = merging.page(limit: search.limit) { call.permits($0.queue) }
         var rest = page.0[...]
         var next = page.next
+        var isWhole = search.position == nil
         while !rest.isEmpty {
             let batch = Array(rest.prefix(FamilyCancellation.batchMax))
             rest = rest.dropFirst(batch.count)
             // A silent partition may have used up the time for the list.
             call.allow(wait: .zero)
-            try await body(batch)
+            if try await !body(batch) { isWhole = false }
             guard !rest.isEmpty, !call.mayGoOn(until: end) else { continue }
             next = batch.last.map(filter.position)
             break
         }
+        // A job below the fence can still get the tag from a `replace`, or be retried after its cancellation.
+        if isWhole, next == nil, fence != .lowest { _ = try await askForFence(closes: true) }
         return { [next] json in
             json.member("next", orNull: next?.text(of: search, call.node.sharedCursorSecret))
             missing.write(to: &json)
         }
+    }
+
+    private func askForFence(closes: Bool) async throws -> JobID? {
+        guard let fenceKey, let queue = search.filter.queue else { return nil }
+        call.allow(wait: .zero)
+        let answer = try await call.run(.fence(key: fenceKey, closes: closes), in: call.jobs.partition(of: queue))
+        guard case .fence(let id) = answer else { throw Problem.unexpectedAnswer }
+        call.allow(wait: .zero)
+        return id
     }
 }
 
@@ -162,7 +198,8 @@ extension Operation {
             detail:
                 "A request takes up to \(JobLimits.rowsPerPageMax) jobs. Repeat it with a cursor until next is null.",
             tag: .jobs, role: .jobs,
-            parameters: [tag, .query(JobListParameters.queue), .query(JobPaging.cursor)] + parameters, body: body,
+            parameters: [tag, .query(JobListParameters.queue), .query(JobPaging.cursor), .query(TaggedJobs.once)]
+                + parameters, body: body,
             answers: [Answer(200, "This step is done.", [.json(.object(answer + OpenAPIComponent.pageEnd))])],
             problems: [.badCursor] + jobProblems)
     }

@@ -151,6 +151,14 @@ extension JobMachine {
         return .changed(count: count, hasMore: false)
     }
 
+    func fence(_ key: String, closes: Bool) throws(DatabaseFault) -> JobAnswer {
+        if !closes, let known = try keys.fence(key, at: time) { return .fence(known) }
+        let fence = closes ? .lowest : last.job
+        beginChange()
+        try keys.setFence(key, to: fence, at: time)
+        return .fence(fence)
+    }
+
     func resume() throws(DatabaseFault) -> JobAnswer {
         guard automation.isSuspended else { return .changed(count: 0, hasMore: false) }
         beginChange()

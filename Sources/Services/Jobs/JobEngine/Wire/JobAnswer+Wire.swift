@@ -37,6 +37,7 @@ extension JobAnswer {
         case redriven = 25
         case sequences = 26
         case schedulesWithCounts = 27
+        case fence = 28
     }
 
     package var bytes: [UInt8] {
@@ -118,6 +119,9 @@ extension JobAnswer {
         case .sequences(let overview):
             writer.append(Kind.sequences.rawValue)
             overview.write(to: &writer)
+        case .fence(let id):
+            writer.append(Kind.fence.rawValue)
+            writer.append(id.rawValue)
         }
     }
 
@@ -258,6 +262,7 @@ extension JobAnswer {
             self = .found(jobs, next: try reader.optional(JobPosition.init(reading:)))
         case .runTimes: self = .runTimes(try reader.list(max: JobLimits.rowsPerPageMax, RunTimes.init(reading:)))
         case .sequences: self = .sequences(try SequenceOverview(reading: &reader))
+        case .fence: self = .fence(try reader.jobID())
         case .durable: self = .durable(try DurableLogAnswer(reading: &reader))
         case .steps: self = .steps(try reader.list(max: JobLimits.stepsMax, JobStep.init(reading:)))
         case .stepsWithEvents:

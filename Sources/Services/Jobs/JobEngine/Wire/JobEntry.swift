@@ -20,7 +20,7 @@ package struct JobEntry: Hashable, Sendable {
         .automation: 11, .summedSteps: 21, .strictTurns: 23, .strictOrder: 25, .families: 26, .fairTurns: 31,
         .safeDefaults: 32, .gates: 36,
     ]
-    static let kindMax: UInt8 = 38
+    static let kindMax: UInt8 = 39
     private static let noID = WriteID(high: 0, low: 0)
 
     enum Kind: UInt8 {
@@ -58,6 +58,7 @@ package struct JobEntry: Hashable, Sendable {
         // 36 raises the rules to version 12.
         case cancelForced = 37
         case manyWithPlans = 38
+        case fence = 39
     }
 
     package init(_ command: JobCommand, id: WriteID? = nil, time: WallTime = .zero) {
@@ -121,6 +122,7 @@ extension JobCommand {
         case .step(let request) where request.concernsChildren: request.isJoin ? .join : .spawn
         case .step(let request): request.events.isEmpty ? .step : .waitForAny
         case .deleteQueue: .deleteQueue
+        case .fence: .fence
         }
     }
 
@@ -159,6 +161,9 @@ extension JobCommand {
         case .removeDead(let ids): writer.append(list: ids) { $0.append($1.rawValue) }
         case .resume: break
         case .deleteQueue(let queue): writer.append(text: queue)
+        case .fence(let key, let closes):
+            writer.append(text: key)
+            writer.append(closes)
         case .durable(let call): call.write(to: &writer)
         case .step(let request): request.write(to: &writer)
         case .many(let requests):
@@ -222,6 +227,7 @@ extension JobCommand {
         case .step, .spawn: self = .step(try StepRequest(reading: &reader, hasEvents: false))
         case .waitForAny, .join: self = .step(try StepRequest(reading: &reader, hasEvents: true))
         case .deleteQueue: self = .deleteQueue(try reader.text())
+        case .fence: self = .fence(key: try reader.text(), closes: try reader.flag())
         case .many, .manyWithPlans:
             var requests = try reader.list(max: JobLimits.jobsPerEntryMax, EnqueueRequest.init(reading:))
             for index in requests.indices where kind == .manyWithPlans { try requests[index].readPlans(&reader) }

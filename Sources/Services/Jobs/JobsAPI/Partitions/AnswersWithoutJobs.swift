@@ -5,7 +5,7 @@ extension JobCommand {
     /// The answer of a partition that has never had a job. Nil if the command needs the partition's file.
     var answerWithoutJobs: JobAnswer? {
         switch self {
-        case .enqueue, .many, .configure, .setRules: nil
+        case .enqueue, .many, .configure, .setRules, .fence: nil
         case .schedule(let request): if case .put = request.change { nil } else { .refused(.notFound) }
         case .durable(let call): call.request == .claim ? nil : .refused(.conflict)
         case .fire: .timings([])
