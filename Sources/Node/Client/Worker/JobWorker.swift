@@ -114,7 +114,7 @@ final class JobWorker: @unchecked Sendable {
     // MARK: Running
 
     private func start(_ job: WorkerJob) {
-        let run = JobRun(job, now: loop.monotonicNow)
+        let run = JobRun(job)
         runs.append(run)
         do {
             run.command = try ShellCommand(plan.command, for: job, loop: loop) { [self] source, line in
@@ -145,20 +145,13 @@ final class JobWorker: @unchecked Sendable {
     private func extend(_ run: JobRun) {
         let plan = plan
         let job = run.job
-        let asked = loop.monotonicNow
         loop.offload {
             plan.report("extend", job) { $0.member("lease", "\(plan.lease)ms") }
         } completion: { [self] status in
-            if status == 200 { run.extendedAt = max(run.extendedAt, loop.monotonicNow) }
-            let isRefused = status == 404 || status == 409
-            guard isRefused || asked > run.extendedAt + plan.lease, !run.isLost, let command = run.command else {
-                return
-            }
-            let reason =
-                isRefused ? "was cancelled or given to another worker" : "has lost its lease, as no node extends it"
-            printMessage("job \(job.id) \(reason): stopping its command")
+            // Silence is no reason to stop: a cluster that comes back takes the late report, and the work is done once.
+            guard status == 404 || status == 409, !run.isLost, let command = run.command else { return }
+            printMessage("job \(job.id) was cancelled or given to another worker: stopping its command")
             run.isLost = true
-            run.isRefused = isRefused
             command.stop()
         }
     }
@@ -180,7 +173,6 @@ final class JobWorker: @unchecked Sendable {
 
     /// Lets the sequence of a cancelled job go on. One try is enough, since the wait also ends with the lease.
     private func reportStop(of run: JobRun) {
-        guard run.isRefused else { return finish(run, "lost") }
         loop.offload { [plan, job = run.job] in
             plan.report("release", job)
         } completion: { [self] _ in
@@ -262,17 +254,10 @@ private final class JobRun {
     /// Extends the lease.
     var heartbeat: LoopTimer?
     var timeout: LoopTimer?
-    /// When a node last granted or extended the lease.
-    var extendedAt: MonotonicTime
-    /// Another worker has the job, or nobody is to do it.
+    /// A node has said that another worker has the job, or that nobody is to do it.
     var isLost = false
-    /// A node has said so.
-    var isRefused = false
     var isTimedOut = false
     var errors = ErrorOutput()
 
-    init(_ job: WorkerJob, now: MonotonicTime) {
-        self.job = job
-        extendedAt = now
-    }
+    init(_ job: WorkerJob) { self.job = job }
 }

@@ -14,9 +14,9 @@ package struct WorkerCommand: ParsableCommand {
             error as its reason. Processes that the command leaves in the background do not keep the job.
 
             The lease is renewed while the command runs, without limit unless --timeout or the job's own timeout \
-            sets one for an attempt. If the shorter of those is over, the job is cancelled or the lease is lost, the \
-            command gets SIGTERM, and 5 seconds later it and all its children get SIGKILL. If the worker dies, they \
-            get SIGKILL at once.
+            sets one for an attempt. If the shorter of those is over, or a node says that the job was cancelled or \
+            given to another worker, the command gets SIGTERM, and 5 seconds later it and all its children get \
+            SIGKILL. If the worker dies, they get SIGKILL at once. While no node answers, the command goes on.
 
             On SIGTERM or Ctrl-C the worker takes no more jobs, waits for running commands and exits with 0. A second \
             signal stops the commands too; their jobs go to another worker when the leases expire.

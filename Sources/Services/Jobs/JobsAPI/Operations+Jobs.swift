@@ -58,6 +58,7 @@ extension Operation {
 
     static let settleJobs = Operation(
         "settleJobs", "Settle several jobs",
+        detail: "If no partition could take its settlements, the whole request fails, so try another node.",
         tag: .jobs, role: .jobs,
         body: .json(
             .object([
@@ -65,7 +66,8 @@ extension Operation {
                     "settlements", .array(.component(.settlement)),
                     "At most \(JobLimits.jobsPerEntryMax), of any queues.")
             ]), "The settlements."),
-        answers: [Answer(200, "A result for each, in order.", [.json(.component(.settledJobs))])])
+        answers: [Answer(200, "A result for each, in order.", [.json(.component(.settledJobs))])],
+        problems: jobProblems)
 
     static let completeJob = settling(
         "completeJob", "Complete a job", [.optional("result", .any, "JSON that is kept with the job, up to 64 KiB.")])
