@@ -207,6 +207,7 @@ package struct JobSummary: Hashable, Sendable {
     /// Nil unless the job is cancelled, and version 11 of the tables has recorded why.
     package var cause: CancelCause?
     @Boxed package var standing: SequenceStanding?
+    @Boxed package var waitsFor: WaitCause?
 
     package init(
         id: JobID, queue: String, type: String, state: JobState, priority: UInt8, attempt: UInt32,

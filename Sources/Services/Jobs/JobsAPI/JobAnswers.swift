@@ -52,6 +52,12 @@ extension JobSummary {
         if cause == .expired { json.member("expired", true) }
         if cause == .replaced { json.member("replaced", true) }
         standing?.write(to: &json)
+        if let waitsFor {
+            json.object("waitsFor") { json in
+                json.member("kind", "\(waitsFor.kind)")
+                if !waitsFor.name.isEmpty { json.member("name", waitsFor.name) }
+            }
+        }
         json.member("tags", texts: JobTrace.split(tags).tags)
     }
 

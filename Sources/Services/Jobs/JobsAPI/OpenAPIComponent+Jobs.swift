@@ -144,7 +144,11 @@ extension OpenAPIComponent {
             jobID, leaseToken,
             .required("outcome", .words(["complete", "fail", "extend", "release"]), "What to do with the job."),
             .optional("result", .any, "With complete: JSON that is kept with the job, up to 64 KiB."),
+            releaseReason,
         ] + failureMembers + extensionMembers)
+
+    static let releaseReason = Schema.Member.optional(
+        "reason", .string, "With release: what the job waits for. Its history and its waitsFor show this text.")
 
     private static let settledMembers: [Schema.Member] = [
         .optional("state", stateWords, "The job's new state."),
@@ -187,7 +191,15 @@ extension OpenAPIComponent {
         .optional("replaced", .boolean, "true: it was cancelled because a newer job has taken over its work."),
         .optional("sequence", .object(sequence), "If it was enqueued with one."),
         .optional("behind", .string, "The job of its sequence, schedule, debounce or replace key that it waits for."),
+        .optional("waitsFor", .object(waitsFor), "Why it is scheduled or held."),
         .required("tags", .array(.string), "Its tags."),
+    ]
+
+    private static let waitsFor: [Schema.Member] = [
+        .required(
+            "kind", .words(WaitCause.Kind.allCases.map { "\($0)" }),
+            "Its delay, a step's wait, its children, a worker's release, its sequence, or the limit of its key."),
+        .optional("name", .string, "The wait's name, the reason for the release, or the key."),
     ]
 
     static let jobSummarySchema = Schema.object(
@@ -227,6 +239,6 @@ extension OpenAPIComponent {
         .optional("worker", .string, "The worker's name."),
         .required("startedAt", .formatted("date-time"), "When the worker got the job."),
         .optional("endedAt", .formatted("date-time"), "When the attempt ended."),
-        .optional("error", .object(error), "What went wrong."),
+        .optional("error", .object(error), "What went wrong, or in message the reason for a release."),
     ]
 }

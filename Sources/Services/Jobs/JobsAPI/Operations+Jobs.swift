@@ -78,7 +78,10 @@ extension Operation {
 
     static let releaseJob = settling(
         "releaseJob", "Return a job", detail: "Another worker gets it, and no attempt is counted.",
-        [.optional("retryIn", .component(.duration), "Delay before it is ready again. Default: none.")])
+        [
+            .optional("retryIn", .component(.duration), "Delay before it is ready again. Default: none."),
+            OpenAPIComponent.releaseReason,
+        ])
 
     private static func settling(
         _ id: String, _ summary: String, detail: String = "", _ members: [Schema.Member]

@@ -13,7 +13,7 @@ enum SettlementBody {
         let word: Word? = fields.required("outcome", .word)
         guard let word else {
             // Consume the members of all outcomes, so that they are not also reported as unknown.
-            for name in ["token", "result", "error", "retryIn", "retryAfter", "retry", "lease", "progress"] {
+            for name in ["token", "result", "error", "retryIn", "retryAfter", "retry", "lease", "progress", "reason"] {
                 _ = fields.value(name)
             }
             return nil
@@ -44,7 +44,9 @@ enum SettlementBody {
         case .extend:
             let lease = fields.optional("lease", .duration(in: JobRanges.lease))
             outcome = .extend(lease: lease, progress: fields.optional("progress", .shortSource))
-        case .release: outcome = .release(after: fields.optional("retryIn", .duration(in: JobRanges.delay)))
+        case .release:
+            let delay = fields.optional("retryIn", .duration(in: JobRanges.delay))
+            outcome = .release(after: delay, reason: fields.optional("reason", .errorText))
         }
         return token.map { ($0, outcome) }
     }

@@ -33,6 +33,7 @@ extension JobMachine {
     func summary(of job: JobRow) throws(DatabaseFault) -> JobSummary {
         var summary = job.summary(queue: queues.name(of: job.queue))
         if job.head.$sequence || job.extras.contains(.gated) { summary.standing = try standing(of: job) }
+        if let cause = try waitCause(of: job) { summary.waitsFor = cause }
         return summary
     }
 

@@ -29,7 +29,7 @@ extension JobMachine {
         case .complete(let result): return try complete(&job, result)
         case .fail(let error, let retryIn, let isFinal): return try fail(&job, error, retryIn, isFinal)
         case .extend(let lease, let progress): return try extend(&job, lease, progress)
-        case .release(let delay): return try release(&job, delay)
+        case .release(let delay, let reason): return try release(&job, delay, reason)
         case .postpone(let error, let wait):
             return try fail(&job, error, max(wait, job.head.wait(after: job.attempt, of: job.id)), false)
         case .giveBack: return try giveBack(&job)
@@ -145,8 +145,10 @@ extension JobMachine {
         return .done(.leased, expiresAt: WallTime(milliseconds: job.rank))
     }
 
-    private func release(_ job: inout JobRow, _ delay: Interval?) throws(DatabaseFault) -> Settled {
-        try endAttempt(&job, .released, nil)
+    private func release(_ job: inout JobRow, _ delay: Interval?, _ reason: String?) throws(DatabaseFault) -> Settled {
+        // A job that is released again and again would push its errors out of its history.
+        if rules >= .gates, job.extras.contains(.attempts) { try notes.deleteIdleRelease(of: job.id) }
+        try endAttempt(&job, .released, reason.map { JobError(message: $0) })
         job.attempt -= 1
         clearSuspicion(of: &job)
         let start = time + min(delay ?? .zero, JobLimits.waitMax)

@@ -12,6 +12,8 @@ final class JobNotes {
     private let insertAttempt: Statement
     private let setError: Statement
     private let deleteAttempt: Statement
+    private let deleteIdleRelease: Statement
+    private let selectReason: Statement
     private let trimAttempts: Statement
     private let deleteAttempts: Statement
     private let insertTag: Statement
@@ -39,6 +41,14 @@ final class JobNotes {
             """)
         setError = try database.prepare("UPDATE attempts SET error = ? WHERE job = ? AND token = ?")
         deleteAttempt = try database.prepare("DELETE FROM attempts WHERE job = ? AND token = ?")
+        deleteIdleRelease = try database.prepare(
+            """
+            DELETE FROM attempts WHERE job = ?1 AND token = (SELECT max(token) FROM attempts WHERE job = ?1)
+                AND ending = \(JobAttempt.Ending.released.rawValue)
+                AND NOT EXISTS (SELECT 1 FROM steps WHERE job = ?1 AND steps.number > attempts.token)
+            """)
+        selectReason = try database.prepare(
+            "SELECT error FROM attempts WHERE job = ? AND token = ? AND error IS NOT NULL")
         trimAttempts = try database.prepare(
             """
             DELETE FROM attempts WHERE job = ?1 AND token <= (
@@ -89,6 +99,14 @@ extension JobNotes {
 
     func deleteAttempt(of id: JobID, _ token: JobToken) throws(DatabaseFault) {
         try deleteAttempt.bind(id.rawValue).bind(token.rawValue).run()
+    }
+
+    /// Deletes the latest attempt if it was released, and the job has reached no new step since that began.
+    func deleteIdleRelease(of id: JobID) throws(DatabaseFault) { try deleteIdleRelease.bind(id.rawValue).run() }
+
+    /// The reason that the worker gave when it released this lease.
+    func reason(of id: JobID, _ token: JobToken) throws(DatabaseFault) -> String? {
+        try selectReason.bind(id.rawValue).bind(token.rawValue).first { Self.error($0.blob(0))?.message } ?? nil
     }
 
     func deleteAttempts(of id: JobID) throws(DatabaseFault) { try deleteAttempts.bind(id.rawValue).run() }

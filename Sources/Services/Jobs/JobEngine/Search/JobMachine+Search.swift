@@ -48,7 +48,7 @@ extension JobMachine {
         return JobError(kind: Self.shortened(error.kind), message: Self.shortened(error.message))
     }
 
-    private static func shortened(_ text: String) -> String {
+    static func shortened(_ text: String) -> String {
         let start = text.unicodeScalars.prefix(JobLimits.listedErrorLengthMax)
         return start.endIndex == text.endIndex ? text : String(start) + "…"
     }

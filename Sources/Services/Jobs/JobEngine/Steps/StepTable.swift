@@ -9,6 +9,7 @@ final class StepTable {
     private let upsert: Statement
     private let selectResult: Statement
     private let selectWaits: Statement
+    private let selectOpenWait: Statement
     private let selectAll: Statement
     private let selectLaterResult: Statement
     private let selectExpectedBytes: Statement
@@ -34,6 +35,7 @@ final class StepTable {
         let select = "SELECT * FROM steps WHERE job = ?"
         selectResult = try database.prepare("\(select) AND is_wait = 0 AND name = ?")
         selectWaits = try database.prepare("\(select) AND is_wait = 1 ORDER BY number")
+        selectOpenWait = try database.prepare("\(select) AND is_wait = 1 AND \(Self.isWaiting) AND until = ?")
         selectAll = try database.prepare("\(select) ORDER BY number")
         selectLaterResult = try database.prepare("SELECT 1 FROM steps WHERE job = ? AND is_wait = 0 AND number > ?")
         selectExpectedBytes = try database.prepare(
@@ -57,6 +59,11 @@ final class StepTable {
 
     /// The waits and notifications, in the order of their creation.
     func waits(of id: JobID) throws(DatabaseFault) -> [StepRow] { try read(selectWaits.bind(id.rawValue)) }
+
+    /// The wait on which a job with this due time is parked.
+    func openWait(of id: JobID, until: WallTime) throws(DatabaseFault) -> JobStep? {
+        try read(selectOpenWait.bind(id.rawValue).bind(until)).last?.step
+    }
 
     /// In the order of their creation.
     func all(of id: JobID) throws(DatabaseFault) -> [StepRow] { try read(selectAll.bind(id.rawValue)) }

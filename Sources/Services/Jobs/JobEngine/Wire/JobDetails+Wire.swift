@@ -76,13 +76,17 @@ extension JobSummary {
     private static let stateBits: UInt8 = 4
     /// In that byte too. The job's standing in its sequence follows.
     private static let standingBit: UInt8 = 0x80
+    /// Likewise for `waitsFor`, which comes next.
+    private static let waitBit: UInt8 = 0x40
 
     func write(to writer: inout WireWriter) {
         writer.append(id.rawValue)
         writer.append(text: queue)
         writer.append(text: type)
-        writer.append((cause?.rawValue ?? 0) << Self.stateBits | state.rawValue | ($standing ? Self.standingBit : 0))
+        let marks = ($standing ? Self.standingBit : 0) | ($waitsFor ? Self.waitBit : 0)
+        writer.append((cause?.rawValue ?? 0) << Self.stateBits | state.rawValue | marks)
         standing?.write(to: &writer)
+        waitsFor?.write(to: &writer)
         writer.append(priority)
         writer.append(attempt)
         writer.append(attemptsMax)
@@ -96,8 +100,9 @@ extension JobSummary {
         queue = try reader.text()
         type = try reader.text()
         let marked: UInt8 = try reader.number()
-        let byte = marked & ~Self.standingBit
-        let standing = byte == marked ? nil : try SequenceStanding(reading: &reader)
+        let byte = marked & ~(Self.standingBit | Self.waitBit)
+        let standing = marked & Self.standingBit == 0 ? nil : try SequenceStanding(reading: &reader)
+        let waitsFor = marked & Self.waitBit == 0 ? nil : try WaitCause(reading: &reader)
         cause = CancelCause(rawValue: byte >> Self.stateBits)
         guard let state = JobState(rawValue: byte ^ ((cause?.rawValue ?? 0) << Self.stateBits)) else { throw .invalid }
         self.state = state
@@ -108,6 +113,7 @@ extension JobSummary {
         stateAt = try reader.time()
         tags = try reader.tags()
         self.standing = standing
+        self.waitsFor = waitsFor
     }
 }
 

@@ -226,7 +226,7 @@ extension JobRetention {
 }
 
 extension Settlement {
-    private enum Word: UInt8 { case complete, fail, extend, release, postpone, giveBack }
+    private enum Word: UInt8 { case complete, fail, extend, release, postpone, giveBack, releaseWithReason }
 
     func write(to writer: inout WireWriter) {
         writer.append(id.rawValue)
@@ -244,9 +244,10 @@ extension Settlement {
             writer.append(Word.extend.rawValue)
             writer.append(optional: lease) { $0.append($1) }
             writer.append(optional: progress) { $0.append(data: $1) }
-        case .release(let delay):
-            writer.append(Word.release.rawValue)
+        case .release(let delay, let reason):
+            writer.append((reason == nil ? Word.release : .releaseWithReason).rawValue)
             writer.append(optional: delay) { $0.append($1) }
+            if let reason { writer.append(text: reason) }
         case .postpone(let error, let wait):
             writer.append(Word.postpone.rawValue)
             error.write(to: &writer)
@@ -266,6 +267,7 @@ extension Settlement {
             outcome = .fail(error, retryIn: retryIn, isFinal: try reader.flag())
         case .extend: outcome = .extend(lease: try reader.optionalInterval(), progress: try reader.optionalData())
         case .release: outcome = .release(after: try reader.optionalInterval())
+        case .releaseWithReason: outcome = .release(after: try reader.optionalInterval(), reason: try reader.text())
         case .postpone: outcome = .postpone(try JobError(reading: &reader), atLeast: try reader.interval())
         case .giveBack: outcome = .giveBack
         }

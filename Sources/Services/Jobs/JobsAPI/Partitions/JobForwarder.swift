@@ -112,6 +112,12 @@ final class JobForwarder {
 extension JobForwarder {
     /// `completion` is called on this loop within `time`.
     func begin(_ work: Work, in partition: JobPartitionID, time: Interval, completion: @escaping (JobReply) -> Void) {
+        var work = work
+        // A refusal would cost the job its release, which matters more than the reason.
+        if held.isUpgradeFinished != true, case .command(.settle(let settlements), let id) = work {
+            work = .command(.settle(settlements.map(\.withoutReason)), id: id)
+        }
+
         let index = Int(partition.rawValue)
         if case .command(let command, let id) = work, index < gathered.count, !mayBeRefused(command) {
             if gathered[index]?.add(command, time: time, completion) == true { return }

@@ -165,8 +165,9 @@ extension Pusher {
         if let outcome { failures.note(outcome, of: job) }
         var outcome = outcome
         // The queue's breaker says that the service is down, so the failure does not count against the job.
-        if case .fail(_, let retryIn, isFinal: false) = outcome, leases.passage(of: job.queue) != .all {
-            outcome = .release(after: retryIn ?? job.push?.backoff)
+        if case .fail(let error, let retryIn, isFinal: false) = outcome, leases.passage(of: job.queue) != .all {
+            let reason = JobError.cut("the breaker of its queue is not closed: \(error.message)")
+            outcome = .release(after: retryIn ?? job.push?.backoff, reason: reason)
         }
 
         let word =
