@@ -6,13 +6,16 @@ import Web
 struct PushCall: Sendable {
     let job: LeasedJob
     let order: PushOrder
-    /// For a QStash callback, the job that it reports on. Nil if that job is gone.
-    var parent: JobDetails?
+    /// For a QStash callback, the message that it reports on.
+    var source: CallbackSource?
 
     /// The longest delay before the next attempt that a response can ask for.
     static let delayMax = Interval.days(1)
     /// An error quotes at most this many bytes of the response.
     private static let excerptMax = 2 << 10
+
+    /// A queue's target is set once by an admin, who can correct it. A message's URL comes from an application.
+    var redirectsMax: Int { if case .message = order.destination { 3 } else { 0 } }
 
     /// Returns nil if the job has no destination.
     func request(_ keys: PushKeys, at now: WallTime) -> HTTPTransfer.Request? {
@@ -67,6 +70,14 @@ struct PushCall: Sendable {
 extension HTTPTransfer.Response {
     var isSuccess: Bool { (200..<300).contains(status) }
 
+    /// Where a 307 or 308 leads, unless that is another origin, which must not get the request's secret headers.
+    func redirect(within url: String) -> String? {
+        guard status == 307 || status == 308, let base = HTTPURL(url),
+            let target = header("Location").flatMap({ HTTPURL($0, relativeTo: base) }), target.hasOrigin(of: base)
+        else { return nil }
+        return target.text
+    }
+
     /// A login page answers like this, and so does Next.js to a POST to any page. No handler has run then.
     fileprivate var isWebPage: Bool {
         let text = body.trimmingPrefix("\u{FEFF}".utf8).drop { $0 <= UInt8(ascii: " ") }
@@ -119,12 +130,12 @@ extension JobError {
         self.init(kind: kind, message: "\(fault)")
     }
 
-    init(_ response: HTTPTransfer.Response, detail: String) {
+    init(_ response: HTTPTransfer.Response, detail: String, redirects: String = "redirects are not followed") {
         // Drop the query: a redirect to a login page repeats the original URL there, secrets included.
         let place =
             response.header("Location").map { " with the location " + $0.prefix { $0 != "?" && $0 != "#" }.prefix(512) }
             ?? ""
-        let hint = (300..<400).contains(response.status) ? "\(place), and redirects are not followed" : ""
+        let hint = (300..<400).contains(response.status) ? "\(place), and \(redirects)" : ""
         self.init(
             kind: "http_\(response.status)", message: "The target answered \(response.status)\(hint).", detail: detail)
     }

@@ -27,10 +27,27 @@ final class PushLoop: @unchecked Sendable {
             guard var request = call.request(keys, at: now) else { return completion(.noTarget) }
             request.objection = { addresses.objection(to: $0) }
             let began = loop.monotonicNow
-            tickets[number] = client.send(request) { [self] result in
-                tickets[number] = nil
+            transfer(number, request, redirectsLeft: call.redirectsMax) { [self] result in
                 completion(call.outcome(of: result, at: now + loop.monotonicNow.since(began)))
             }
+        }
+    }
+
+    /// The redirects share the request's timeout.
+    private func transfer(
+        _ number: UInt64, _ request: HTTPTransfer.Request, redirectsLeft: Int,
+        completion: @escaping (HTTPClient.Outcome) -> Void
+    ) {
+        let began = loop.monotonicNow
+        tickets[number] = client.send(request) { [self] result in
+            tickets[number] = nil
+            guard redirectsLeft > 0, case .success(let response) = result,
+                let url = response.redirect(within: request.url)
+            else { return completion(result) }
+            var next = request
+            next.url = url
+            next.timeout = max(1, request.timeout - Int(loop.monotonicNow.since(began).milliseconds))
+            transfer(number, next, redirectsLeft: redirectsLeft - 1, completion: completion)
         }
     }
 

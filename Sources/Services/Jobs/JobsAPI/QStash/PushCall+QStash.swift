@@ -50,8 +50,9 @@ extension PushCall {
             return .complete(result: KeptResponse.json(of: response, bytesMax: bytesMax))
         case .success(let response):
             let kept = KeptResponse.json(of: response, bytesMax: JobLimits.errorBytesMax)
+            let redirects = "only \(redirectsMax) redirects of 307 or 308 within the origin are followed"
             return .fail(
-                JobError(response, detail: String(decoding: kept, as: UTF8.self)),
+                JobError(response, detail: String(decoding: kept, as: UTF8.self), redirects: redirects),
                 retryIn: Self.askedDelay(of: response, at: now).map { max($0, delay ?? order.backoff) } ?? delay,
                 isFinal: response.status == 489 && response.header("Upstash-NonRetryable-Error")?.lowercased() == "true"
             )
