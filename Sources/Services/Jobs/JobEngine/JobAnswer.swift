@@ -147,6 +147,9 @@ package struct LeasedJob: Hashable, Sendable {
     /// Always empty before version 11 of the tables.
     package var terms = Terms()
 
+    /// The bytes of its payload, and of the message's that a callback carries.
+    package var byteCount: Int { payload.count + ($push ? push?.source?.payload.count ?? 0 : 0) }
+
     package struct Terms: Hashable, Sendable {
         package var isSuspect = false
         /// Only a key that the job's caller gave.

@@ -159,4 +159,5 @@ package struct PushOrder: Hashable, Sendable {
     /// Whether a follow-up receives the result.
     package var passesResultOn: Bool
     package var timeout: Interval
+    package var source: CallbackSource?
 }

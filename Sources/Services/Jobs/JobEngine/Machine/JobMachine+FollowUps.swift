@@ -16,8 +16,23 @@ extension JobMachine {
             var new = followUp.job
             new.payload = Self.payload(new.payload, parent: job, result, error)
             new.tags.append(job.id.parentTag)
-            _ = try enqueue(new, queues.index(of: job.queue), job.queue)
+            let source = try callbackSource(of: job, plan)
+            if let source { new.payload += source.suffix }
+            let id = try enqueue(new, queues.index(of: job.queue), job.queue).id
+            guard source != nil else { continue }
+            var callback = try namedJob(id)
+            callback.extras.insert(.source)
+            try tables.update(callback)
         }
+    }
+
+    /// All follow-ups of a QStash message are its callbacks.
+    private func callbackSource(of job: JobRow, _ plan: JobPlan) throws(DatabaseFault) -> CallbackSource? {
+        guard rules >= .gates, plan.message != nil else { return nil }
+        let summary = job.summary(queue: queues.name(of: job.queue))
+        var details = JobDetails(summary: summary, payload: try tables.payload(of: job.id) ?? [])
+        details.plan = plan
+        return CallbackSource(details)
     }
 
     /// All copies must write the same bytes, so this layout never changes.

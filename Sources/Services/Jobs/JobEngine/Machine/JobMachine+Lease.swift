@@ -65,7 +65,7 @@ extension JobMachine {
 
         mutating func append(_ job: LeasedJob) {
             jobs.append(job)
-            bytes += job.payload.count
+            bytes += job.byteCount
         }
     }
 
@@ -205,7 +205,8 @@ extension JobMachine {
         try tables.update(job)
     }
 
-    func leased(_ job: JobRow, _ payload: [UInt8]) throws(DatabaseFault) -> LeasedJob {
+    func leased(_ job: JobRow, _ stored: [UInt8]) throws(DatabaseFault) -> LeasedJob {
+        let payload = job.json(of: stored)
         var leased = LeasedJob(
             id: job.id, queue: queues.name(of: job.queue), type: job.type, payload: payload, attempt: job.attempt,
             attemptsMax: job.head.attemptsMax, token: job.token, expiresAt: WallTime(milliseconds: job.rank),
@@ -225,7 +226,8 @@ extension JobMachine {
             plan?.message.map { .message($0) } ?? rules.target.map { .queue($0) } ?? .none
         leased.push = PushOrder(
             destination: destination, backoff: job.head.wait(after: job.attempt, of: job.id),
-            passesResultOn: plan?.followUps.contains { $0.trigger != .dead } ?? false, timeout: job.head.timeout)
+            passesResultOn: plan?.followUps.contains { $0.trigger != .dead } ?? false, timeout: job.head.timeout,
+            source: job.extras.contains(.source) ? try? CallbackSource(suffix: Array(stored[payload.count...])) : nil)
         return leased
     }
 

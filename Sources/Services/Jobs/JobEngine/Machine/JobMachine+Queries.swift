@@ -74,7 +74,7 @@ extension JobMachine {
         if let latest = latestAttempt(of: job) { attempts.append(latest) }
         var details = JobDetails(
             summary: try summary(of: job),
-            payload: try tables.payload(of: id) ?? Array("null".utf8),
+            payload: try tables.payload(of: id).map(job.json) ?? Array("null".utf8),
             progress: progress, result: result, attempts: attempts.suffix(JobLimits.attemptsKeptMax))
         details.startBy = job.startBy
         details.plan = try automation.plan(of: job)

@@ -60,6 +60,8 @@ struct JobRow: Sendable {
         static let overtaken = Extras(rawValue: 32_768)
         /// It runs only in its turn in an implicit sequence, whether or not it has a row in `sequences` now.
         static let gated = Extras(rawValue: 65_536)
+        /// Its stored payload ends with a `CallbackSource`.
+        static let source = Extras(rawValue: 131_072)
 
         var isInFamily: Bool { !isDisjoint(with: [.child, .parent]) }
         /// Whether it can have a row in `spared`.

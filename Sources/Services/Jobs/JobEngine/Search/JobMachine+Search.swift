@@ -27,7 +27,7 @@ extension JobMachine {
         guard let text else { return true }
         let payload = try tables.payload(of: job.id) ?? []
         bytesRead += payload.count
-        if text.occurs(inJSON: payload.span) {
+        if case let json = job.json(of: payload), text.occurs(inJSON: json.span) {
             let plan = try automation.plan(of: job)
             bytesRead += plan?.bytes.count ?? 0
             // A match would give away a body that no route shows.

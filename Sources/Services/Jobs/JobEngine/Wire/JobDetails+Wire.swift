@@ -187,7 +187,7 @@ extension WireReader {
 
     mutating func state() throws(WireFault) -> JobState { try word() }
 
-    fileprivate mutating func tags() throws(WireFault) -> [String] {
+    mutating func tags() throws(WireFault) -> [String] {
         try list(max: JobLimits.tagsMax) { reader throws(WireFault) in try reader.text() }
     }
 }

@@ -132,14 +132,15 @@ extension Pusher {
             return queueSettlement(job.givenBack, for: number)
         }
         flights[number] = Flight(job: job, renewedAt: loop.monotonicNow)
-        bytes += job.payload.count
+        bytes += job.byteCount
         startTicking()
 
-        var call = PushCall(job: job, order: order)
-        guard let parent = call.reportedJob else { return send(number, call) }
+        var call = PushCall(job: job, order: order, source: order.source)
+        // Only a callback from before version 12 of the tables lacks a copy of its message.
+        guard call.source == nil, let parent = call.reportedJob else { return send(number, call) }
         calls.begin(.query(.job(parent)), in: job.id.jobPartition, time: Self.extendAfter) { [self] reply in
             switch reply {
-            case .answer(.job(let details)): call.parent = details
+            case .answer(.job(let details)): call.source = CallbackSource(details)
             case .answer(.refused(.notFound)): break
             default: return end(number, .release(after: Self.tickTime))
             }
@@ -161,7 +162,7 @@ extension Pusher {
     /// Ends a call. `outcome` is nil if the lease was lost, so that there is nothing to settle.
     private func end(_ number: UInt64, _ outcome: Settlement.Outcome?) {
         guard let job = flights.removeValue(forKey: number)?.job else { return }
-        bytes -= job.payload.count
+        bytes -= job.byteCount
         if let outcome { failures.note(outcome, of: job) }
         var outcome = outcome
         // The queue's breaker says that the service is down, so the failure does not count against the job.

@@ -81,7 +81,6 @@ extension PushCall {
         }
 
         let response = KeptResponse(kept)
-        let source = parent.flatMap(QStashMessage.init)
         let id = reportedJob.map(QStashName.text) ?? ""
         var json = JSONWriter()
         json.object { json in
@@ -89,16 +88,16 @@ extension PushCall {
             json.member("header", json: response.headers)
             json.member("body", response.body.base64)
             json.member("retried", max(0, attempt - 1))
-            json.member("maxRetries", source?.retriesMax ?? 0)
+            json.member("maxRetries", source.map { Int($0.attemptsMax) - 1 } ?? 0)
             json.member("sourceMessageId", id)
             if isFailure { json.member("dlqId", id) }
             json.member("url", source?.message.target.url ?? "")
             json.member("method", source?.message.method ?? "POST")
             json.member("sourceHeader", json: (source?.message.target.headers ?? []).json)
-            json.member("sourceBody", source.map { $0.message.body(of: $0.details.payload).base64 } ?? "")
+            json.member("sourceBody", source.map { $0.message.body(of: $0.payload).base64 } ?? "")
             json.member("notBefore", number: (source?.notBefore ?? job.enqueuedAt).milliseconds)
             json.member("createdAt", number: reportedJob?.milliseconds ?? job.enqueuedAt.milliseconds)
-            if let schedule = source?.scheduleID { json.member("scheduleId", schedule) }
+            if let schedule = source?.tags.value(after: QStashName.schedule) { json.member("scheduleId", schedule) }
         }
         return json.bytes
     }

@@ -29,13 +29,9 @@ struct QStashMessage: Sendable {
     var retriesMax: Int { Int(summary.attemptsMax) - 1 }
     var scheduleID: String? { summary.tags.value(after: QStashName.schedule) }
 
-    var notBefore: WallTime {
-        summary.state == .scheduled || summary.state == .retrying ? summary.stateAt : summary.enqueuedAt
-    }
-
     func write(to json: inout JSONWriter) {
         writeHead(to: &json)
-        json.member("notBefore", number: notBefore.milliseconds)
+        json.member("notBefore", number: summary.notBefore.milliseconds)
         json.member("createdAt", number: summary.enqueuedAt.milliseconds)
         details.plan?.writeBody(details.payload, to: &json)
     }
