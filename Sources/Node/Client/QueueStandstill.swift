@@ -21,7 +21,9 @@ struct QueueStandstill: Decodable {
     private static let patienceMilliseconds: Int64 = 5_000
 
     /// Returns nil if the queue moves, has nothing to do, or the cause is not known.
-    func cause(of queue: QueueReport) -> String? {
+    ///
+    /// - Parameter unserved: asks for the types of ready jobs that no worker takes.
+    func cause(of queue: QueueReport, unserved: () -> [String] = { [] }) -> String? {
         let counts = queue.counts
         if queue.paused { return "paused" }
         if let breaker = breakers.first(where: { $0.name == queue.breaker }), breaker.state.hasSuffix("open") {
@@ -34,9 +36,12 @@ struct QueueStandstill: Decodable {
         }
         if let limit = queue.concurrency, counts.leased >= limit { return "at its concurrency limit of \(limit)" }
 
-        guard queue.ageMilliseconds ?? 0 >= Self.patienceMilliseconds, queue.push == nil,
-            let figures = queues.first(where: { $0.name == queue.name })
-        else { return nil }
+        guard queue.ageMilliseconds ?? 0 >= Self.patienceMilliseconds, queue.push == nil else { return nil }
+        if case let types = unserved(), !types.isEmpty {
+            return "no worker asks for jobs of type " + Terminal.cut(types.joined(separator: ", "), to: 80)
+        }
+
+        guard let figures = queues.first(where: { $0.name == queue.name }) else { return nil }
         let workers = figures.waitingWorkers ?? 0
         let isUnserved = workers == 0 && counts.leased == 0
         guard let rate = queue.rate.map({ "\($0.count) per \(Terminal.printable($0.per))" }) else {

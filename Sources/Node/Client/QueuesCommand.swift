@@ -46,7 +46,8 @@ extension QueuesCommand {
                         HostProcess.writeToStandardOutput(item.sourceText + "\n")
                     } else {
                         let queue = try QueueReport(item: item)
-                        rows.append(Self.row(queue, cause: standstill.cause(of: queue)))
+                        let cause = standstill.cause(of: queue) { Self.unservedTypes(of: queue.name, client) }
+                        rows.append(Self.row(queue, cause: cause))
                     }
                 }
                 if !options.json { HostProcess.writeToStandardOutput(Terminal.table(rows)) }
@@ -58,6 +59,11 @@ extension QueuesCommand {
         private static func standstill(_ client: NodeClient) throws -> QueueStandstill {
             let answer = try client.ask("GET", "/v1/metrics/figures")
             return answer.status == 200 ? try QueueStandstill(answer: answer.body) : QueueStandstill()
+        }
+
+        private static func unservedTypes(of queue: String, _ client: NodeClient) -> [String] {
+            struct Unserved: Decodable { let types: [String] }
+            return (try? client.get(QueuesCommand.path(queue, "unserved"), as: Unserved.self))?.types ?? []
         }
 
         private static func row(_ queue: QueueReport, cause: String?) -> [String] {

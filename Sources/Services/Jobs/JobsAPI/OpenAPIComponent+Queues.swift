@@ -89,9 +89,11 @@ extension OpenAPIComponent {
 
     private static let worker: [Schema.Member] = [
         .required("name", .string, "The worker's name."),
-        .required("address", .string, "The address it connects from."),
+        .required("address", .string, "The address of its latest connection."),
         .required("node", .string, "The node it is connected to."),
         .required("queues", .array(.string), "Those that it has asked for in the last minute."),
+        .optional(
+            "types", .dictionary(of: .array(.string)), "By queue, unless it has asked for all types of that queue."),
         .required("jobs", .integer, "Jobs it has leased since it was first seen."),
         .required("seenAt", .formatted("date-time"), "When it was last seen."),
     ]
