@@ -287,12 +287,3 @@ extension JobsCommand {
         }
     }
 }
-
-extension JSONLimits {
-    /// For JSON that holds payloads. Nodes take half an emoji, as JavaScript writes it, and hand it out unchanged.
-    static var payloads: JSONLimits {
-        var limits = JSONLimits(depthMax: JSONLimits().depthMax + 8, nodesMax: 1 << 24, bytesMax: 1 << 30)
-        limits.halfPairs = .replaced
-        return limits
-    }
-}

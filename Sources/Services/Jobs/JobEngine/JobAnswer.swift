@@ -30,6 +30,8 @@ package enum JobAnswer: Hashable, Sendable {
     case redriven(count: Int, superseded: Int, hasMore: Bool)
     case sequences(SequenceOverview)
     case fence(JobID)
+    /// The number of the job's edits so far, and the change that undoes this one.
+    indirect case edited(count: Int, undo: JobEdit.Change)
 
     /// The answer to `JobQuery.suspect` if the worker runs one.
     package static let runsSuspect = JobAnswer.changed(count: 1, hasMore: false)
@@ -100,6 +102,16 @@ package enum JobRefusal: UInt8, CaseIterable, Sendable {
     case noSuchStep = 22
     /// A rerun from that step would add the job's children again.
     case rerunsSpawn = 23
+    /// The job is leased or has completed, so a change would have no effect on its run.
+    case runsOrHasCompleted = 24
+    /// The job's count of edits is not the expected one.
+    case editedMeanwhile = 25
+    case editsMessage = 26
+    case editsSpawn = 27
+    /// The step is a wait or a notification.
+    case editsWait = 28
+    case noSuchResult = 29
+    case damagedPayload = 30
 }
 
 /// A piece of a partition's file as it was at one moment, and the figures of that moment.
@@ -242,6 +254,8 @@ package struct JobDetails: Hashable, Sendable {
     package var children: ChildCounts?
     /// No attempt starts from then on.
     package var startBy: WallTime?
+    /// Nil if it was never edited.
+    package var edits: EditHistory?
 
     /// Without a recorded cause: it was cancelled after its deadline, and not in mid-run.
     package var isExpired: Bool {

@@ -25,7 +25,7 @@ enum EnqueueHandlers {
         let limits = JSONLimits(bytesMax: bodyMax(service.node))
         let blocks = !service.node.live.awaitsFinish
         guard var job = exchange.readJSON(body, limits: limits, { JobBody.read(&$0, blocksByDefault: blocks) }),
-            call.admits([job.queue]), call.checkPayloadSizes([job])
+            call.admits([job.queue]), call.checkPayloadSizes([job.job.payload.count])
         else { return }
         JobTrace(of: exchange.head)?.attach(to: &job.job, as: .enqueued)
         let request = EnqueueRequest(queue: job.queue, jobs: [job.job], idempotency: repetition.key)
@@ -43,7 +43,7 @@ enum EnqueueHandlers {
         let blocks = !service.node.live.awaitsFinish
         guard var batch = exchange.readJSON(body, limits: limits, { Batch.read(&$0, blockByDefault: blocks) }),
             let repetition = call.readIdempotency(of: body, hasKeys: batch.keys != nil),
-            call.admits(batch.jobs.map(\.queue)), call.checkPayloadSizes(batch.jobs)
+            call.admits(batch.jobs.map(\.queue)), call.checkPayloadSizes(batch.jobs.map(\.job.payload.count))
         else { return }
         batch.attachTraces(orElse: JobTrace(of: exchange.head))
         guard let keys = batch.keys else { return enqueue(batch.jobs, repetition.key, call) }
@@ -208,11 +208,11 @@ extension Problem {
 
 extension JobExchange {
     /// Checks the payloads' sizes. If one is too large, responds with an error and returns false.
-    func checkPayloadSizes(_ bodies: [JobBody]) -> Bool {
+    func checkPayloadSizes(_ sizes: [Int]) -> Bool {
         let max = node.live.jobPayloadMax
-        guard let position = bodies.firstIndex(where: { $0.job.payload.count > max }) else { return true }
-        let which = bodies.count == 1 ? "The payload" : "The payload of job \(position)"
-        let length = bodies[position].job.payload.count
+        guard let position = sizes.firstIndex(where: { $0 > max }) else { return true }
+        let which = sizes.count == 1 ? "The payload" : "The payload of job \(position)"
+        let length = sizes[position]
         exchange.respond(
             .payloadTooLarge, "\(which) has \(length) bytes; the limit is \(ByteSize.render(max)) (jobs.payloadMax).")
         return false

@@ -103,7 +103,5 @@ extension JobExchange {
 
 extension JobDetails {
     /// Follow-ups have their parent's tag too. Only the payload that the machine gives them tells them from children.
-    func isFollowUp(of parent: JobID) -> Bool {
-        payload.starts(with: #"{"payload":"#.utf8) && payload.contains(#","parent":{"id":"\#(parent)","state":""#.utf8)
-    }
+    func isFollowUp(of parent: JobID) -> Bool { FollowUpPayload.isOne(payload, of: parent) }
 }

@@ -97,6 +97,7 @@ extension JobDetails {
         summary.write(to: &json)
         JobTrace.split(summary.tags).trace?.write(to: &json)
         json.member("payload", json: plan.shown(payload))
+        edits?.write(to: &json)
         plan?.write(to: &json)
         if let startBy { json.member("startBy", time: startBy) }
         if plan?.limit?.isSerial == true || summary.standing?.isImplicit == true { json.member("oneAtATime", true) }
@@ -112,6 +113,13 @@ extension JobDetails {
             }
         }
         json.array("attempts") { json in for attempt in attempts { attempt.write(to: &json) } }
+    }
+}
+
+extension EditHistory {
+    func write(to json: inout JSONWriter) {
+        json.member("edits", count)
+        json.member("editedAt", time: lastAt)
     }
 }
 

@@ -126,7 +126,10 @@ struct JobListing: Sendable {
             let text = String(decoding: payload.prefix(4 * Self.previewLength), as: UTF8.self)
             json.member("payloadStart", String(text.unicodeScalars.prefix(Self.previewLength)))
         }
-        if extras.contains(.payload) { json.member("payload", json: payload) }
+        if extras.contains(.payload) {
+            json.member("payload", json: payload)
+            job.edits?.write(to: &json)
+        }
         if extras.contains(.result), let result = job.result { json.member("result", json: result) }
     }
 }

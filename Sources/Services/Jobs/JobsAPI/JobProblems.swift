@@ -84,9 +84,17 @@ extension Problem {
             self.init(member: "/sequence", "an ordered queue keeps all its jobs in order: leave it out")
         case .noSuchStep:
             self.init(
-                member: "/from", "expected a step of this job, or a wait that no notification of its name has ended")
+                member: "/from", "the job has no such step, or it is a wait that its notification has ended")
         case .rerunsSpawn:
             self.init(member: "/from", "the job would add its children again: name a step after its spawn")
+        case .runsOrHasCompleted: self.init(.conflict, "A job that is running or has completed cannot be edited.")
+        case .editedMeanwhile:
+            self.init(.conflict, "The job's count of edits differs from `if`: read the job again.")
+        case .editsMessage: self.init(member: "", "a QStash message cannot be edited: publish a new one")
+        case .editsSpawn: self.init(member: "/step", "that step has added the job's children, and cannot be edited")
+        case .editsWait: self.init(member: "/step", "a wait or a notification cannot be edited")
+        case .noSuchResult: self.init(.notFound, "The job has saved no step of that name.")
+        case .damagedPayload: self.init(.conflict, "This job was damaged on the disk: enqueue a new one.")
         case .busy: self.init(.overloaded, "Too many requests are waiting for the disk.")
         case .restoring:
             self.init(.overloaded, "A backup is being restored, or awaited (jobs.awaitRestore). Try again afterwards.")

@@ -80,6 +80,9 @@ extension JobService {
         APIRoute(Route(.delete, "/v1/jobs/{id}", .deleteJob, .anywhere(JobHandlers.delete))),
         APIRoute(Route(.post, "/v1/jobs/{id}/cancel", .cancelJob, .anywhere(JobHandlers.cancel))),
         APIRoute(Route(.post, "/v1/jobs/{id}/retry", .retryJob, .anywhere(RetryRequest.handler))),
+        APIRoute(
+            Route(.post, "/v1/jobs/{id}/edit", .editJob, .anywhere(EditHandler.handle)),
+            bodyMax: EnqueueHandlers.bodyMax),
     ]
 
     private static let queueRoutes: [APIRoute] = [

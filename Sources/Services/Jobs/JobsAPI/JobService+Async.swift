@@ -69,7 +69,7 @@ extension Problem {
     /// Reports an invalid member of the body that was detected by a lookup, after parsing.
     init(member pointer: String, _ detail: String) {
         self.init(
-            .invalidBody, "The body is valid JSON, but not what this route expects.",
+            .invalidBody, "\(detail.prefix(1).uppercased())\(detail.dropFirst()).",
             faults: [Fault(pointer: pointer, detail: detail)])
     }
 }

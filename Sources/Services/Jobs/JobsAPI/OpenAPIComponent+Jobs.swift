@@ -202,8 +202,13 @@ extension OpenAPIComponent {
         .optional("name", .string, "The wait's name, the reason for the release, or the key."),
     ]
 
+    private static let edits: [Schema.Member] = [
+        .optional("edits", .integer, "With the payload: how often it or a step was edited, if ever."),
+        .optional("editedAt", .formatted("date-time"), "When that last happened."),
+    ]
+
     static let jobSummarySchema = Schema.object(
-        summary + [
+        summary + edits + [
             .optional("payloadStart", .string, "With preview: 200 characters of the payload, until 4 MiB are read."),
             .optional("payload", .any, "In lists that ask for it."),
             .optional("result", .any, "In lists that ask for it, if the job has one."),
@@ -215,8 +220,8 @@ extension OpenAPIComponent {
         ])
 
     static let jobSchema = Schema.object(
-        summary + [
-            .required("payload", .any, "As it was enqueued, byte for byte."),
+        summary + edits + [
+            .required("payload", .any, "As it was enqueued or edited, byte for byte."),
             .trace,
             .optional("startBy", .formatted("date-time"), "With expiresIn: no attempt starts from then on."),
             .optional(

@@ -135,7 +135,8 @@ extension Operation {
         body: .json(
             .object([
                 .optional("if", .object(seenState), "Answer 409 unless the job is still as the caller saw it."),
-                .optional("from", .string, "For a dead or cancelled job: this step and all later ones run again."),
+                .optional(
+                    "from", .string, "Unless the job runs or has completed: this step and all later ones run again."),
             ]), "A condition that makes the request safe to repeat, and a step to begin with.", isRequired: false),
         answers: [Answer(200, "The job as it is now.", [.json(.component(.jobSummary))])],
         problems: [.notFound, .conflict, .jobSpared] + jobProblems)

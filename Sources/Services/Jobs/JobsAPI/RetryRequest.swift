@@ -45,19 +45,26 @@ struct RetryRequest: Sendable {
 extension RetryRequest {
     private func perform(_ call: JobExchange, _ id: JobID) async throws -> JobAnswer {
         let job = try await read(id, call)
-        if step != nil, job.summary.state != .dead, job.summary.state != .cancelled {
-            throw Problem(.conflict, "Only a dead or cancelled job can run again from a step.")
-        }
+        if step != nil { try requireRerunnable(job.summary.state, call) }
         if let first = job.summary.standing?.behind {
             throw Problem(.conflict, "The job waits behind job \(first), and runs after that one.")
         }
         guard !isForced else { return try await retry(id, if: seen, call) }
 
         guard job.summary.state != .completed else { throw Problem(.jobSpared, "The job has completed.") }
-        guard try await !isParkedOnWait(job, call) else {
+        if step == nil, try await isParkedOnWait(job, call) {
             throw Problem(.jobSpared, "The job is in one of its waits, which a retry would end.")
         }
         return try await retry(id, if: SeenState(job.summary.state, at: job.summary.shownAt), call)
+    }
+
+    private func requireRerunnable(_ state: JobState, _ call: JobExchange) throws {
+        guard state != .leased, state != .completed else {
+            throw Problem(.conflict, "A job that is running or has completed cannot run again from a step.")
+        }
+        guard state.isSettled || !call.node.live.awaitsFinish else {
+            throw Problem(.upgradePending, "Until `tribe upgrade finish`, cancel the job before you rerun its steps.")
+        }
     }
 
     /// Throws unless the job meets the caller's condition.

@@ -135,6 +135,13 @@ extension SparedChildren {
         if job.state.isSettled { try unlist(job) }
     }
 
+    /// Call it when an edit changes the job's size.
+    func noteGrowth(of job: JobRow, by growth: Int) throws(DatabaseFault) {
+        guard job.state != .dead, try listedParent(of: job.id) != nil else { return }
+        try database.prepare("UPDATE spared SET size = size + ? WHERE job = ?").bind(growth).bind(job.id.rawValue).run()
+        shares[job.queue, default: Share()].bytes += growth
+    }
+
     /// Call it after a child of this parent has been removed.
     func noteRemovedChild(of parent: JobID, in queue: QueueID) throws(DatabaseFault) {
         guard try listedParent(of: parent) == Self.ownChildren, try !hasChildren(parent) else { return }

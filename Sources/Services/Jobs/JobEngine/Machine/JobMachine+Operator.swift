@@ -43,6 +43,12 @@ extension JobMachine {
 
         switch job.state {
         case .leased: return .refused(.conflict)
+        case .ready where step != nil, .scheduled where step != nil, .retrying where step != nil,
+            .held where step != nil:
+            revokeLostLease(of: &job, number: beginChange())
+            try reprieve(&job)
+            if job.state == .scheduled || job.state == .retrying { try makeReady(&job, at: time) }
+            try forget(forgotten, of: &job)
         case .ready:
             guard try reprieve(&job) else { return try details(of: id) }
             beginChange()

@@ -77,6 +77,7 @@ extension JobMachine {
             payload: try tables.payload(of: id).map(job.json) ?? Array("null".utf8),
             progress: progress, result: result, attempts: attempts.suffix(JobLimits.attemptsKeptMax))
         details.startBy = job.startBy
+        details.edits = try editHistory(of: job)
         details.plan = try automation.plan(of: job)
         if job.extras.contains(.parent) { details.children = try families.counts(of: job) }
         return .job(details)

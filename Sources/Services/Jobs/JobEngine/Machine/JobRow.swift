@@ -62,6 +62,8 @@ struct JobRow: Sendable {
         static let gated = Extras(rawValue: 65_536)
         /// Its stored payload ends with a `CallbackSource`.
         static let source = Extras(rawValue: 131_072)
+        /// It has a row in `edits`.
+        static let edited = Extras(rawValue: 262_144)
 
         var isInFamily: Bool { !isDisjoint(with: [.child, .parent]) }
         /// Whether it can have a row in `spared`.

@@ -127,6 +127,7 @@ enum JobSchema {
         CREATE TABLE purged (
             queue INTEGER NOT NULL, states INTEGER NOT NULL, job INTEGER NOT NULL,
             PRIMARY KEY (queue, states, job)) WITHOUT ROWID;
+        CREATE TABLE edits (job INTEGER PRIMARY KEY, count INTEGER NOT NULL, time INTEGER NOT NULL);
         ALTER TABLE schedules ADD COLUMN gated INTEGER NOT NULL DEFAULT 0;
         ALTER TABLE schedules ADD COLUMN joined INTEGER NOT NULL DEFAULT 0;
         ALTER TABLE schedules ADD COLUMN stored INTEGER;

@@ -11,7 +11,9 @@ extension JobMachine {
     /// Finds the step with this name and all later ones. Notifications stay, because nobody would send them again. Nor
     /// can a rerun begin at one: it may have come before steps that its wait follows.
     func planRerun(of job: JobRow, from name: String) throws(DatabaseFault) -> RerunPlan {
-        guard job.state == .dead || job.state == .cancelled else { return .refuse(.conflict) }
+        guard job.state != .leased, job.state != .completed, job.state.isSettled || rules >= .gates else {
+            return .refuse(.conflict)
+        }
         let rows = try steps.all(of: job.id)
         guard try !hasDamagedSteps(job.id), rows.allSatisfy(\.isSound) else { return .refuse(.damagedSteps) }
         guard let start = rows.firstIndex(where: { $0.step.isNamed(name) && !$0.step.isNotification }) else {
@@ -23,12 +25,15 @@ extension JobMachine {
             !row.step.isNotification && (row.step.state == .done || !usedEvents.contains(where: row.step.isNamed))
         }
         // The children exist, and a second spawn would add them again.
-        if job.extras.contains(.parent), let time = forgotten.filter(\.step.mayBeSpawn).map(\.step.at).min(),
-            try !families.hasSpawnedAll(job, before: time)
-        {
-            return .refuse(.rerunsSpawn)
+        return try includesSpawn(forgotten, of: job) ? .refuse(.rerunsSpawn) : .forget(forgotten)
+    }
+
+    /// Whether one of these steps may have added some of the job's children.
+    func includesSpawn(_ rows: [StepRow], of job: JobRow) throws(DatabaseFault) -> Bool {
+        guard job.extras.contains(.parent), let time = rows.filter(\.step.mayBeSpawn).map(\.step.at).min() else {
+            return false
         }
-        return .forget(forgotten)
+        return try !families.hasSpawnedAll(job, before: time)
     }
 
     /// The job must not be settled, because then its size would be part of its queue's `settledBytes`.

@@ -31,6 +31,7 @@ extension JobSalvage {
         let orphans = try new.prepare("SELECT id FROM bodies WHERE id NOT IN (SELECT id FROM jobs)")
         goneJobs = Set(try orphans.all { JobID(rawValue: $0.uint(0)) } + unreadable.jobs).sorted()
         try new.execute(Self.repairs)
+        if rules >= .gates { try new.execute("DELETE FROM edits WHERE job NOT IN (SELECT id FROM jobs)") }
         if !partialTables.isDisjoint(with: ["keys", "jobs"]) { try Self.spareJobsWithoutKeys(in: copy.machine) }
         try repairSteps(of: copy.machine)
         damage = try JobDamage(in: new)
@@ -52,7 +53,7 @@ extension JobSalvage {
     private mutating func copyTables(from old: Database, to machine: JobMachine) throws(DatabaseFault) {
         let introduced: [(EntryRules, [String])] = [
             (.automation, ["rules", "plans", "suspension", "schedules"]), (.durableDatabases, ["groups", "chunks"]),
-            (.steps, ["steps"]), (.families, ["families"]), (.gates, ["holds"]),
+            (.steps, ["steps"]), (.families, ["families"]), (.gates, ["holds", "edits"]),
         ]
         let version = try JobSchema.evidentVersion(of: old)
         let tables =

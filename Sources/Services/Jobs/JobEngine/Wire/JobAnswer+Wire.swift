@@ -38,6 +38,9 @@ extension JobAnswer {
         case sequences = 26
         case schedulesWithCounts = 27
         case fence = 28
+        case edited = 29
+        /// An `EditHistory`, and then one of the four kinds of job.
+        case editedJob = 30
     }
 
     package var bytes: [UInt8] {
@@ -53,6 +56,7 @@ extension JobAnswer {
         case .job(let details): 1_024 + details.payload.count
         case .filePart(let part): 256 + part.bytes.count
         case .durable(let answer): answer.chunks.reduce(256) { $0 + 20 + $1.bytes.count }
+        case .edited(_, let undo): 1_024 + (undo.json?.count ?? 0)
         case .many(let answers): 256 + 32 * answers.count
         case .steps(let steps): steps.reduce(256) { $0 + 32 + $1.size }
         default: 256
@@ -119,6 +123,10 @@ extension JobAnswer {
         case .sequences(let overview):
             writer.append(Kind.sequences.rawValue)
             overview.write(to: &writer)
+        case .edited(let count, let undo):
+            writer.append(Kind.edited.rawValue)
+            writer.append(count: count)
+            undo.write(to: &writer)
         case .fence(let id):
             writer.append(Kind.fence.rawValue)
             writer.append(id.rawValue)
@@ -173,6 +181,10 @@ extension JobAnswer {
     }
 
     private static func write(_ details: JobDetails, to writer: inout WireWriter) {
+        if let edits = details.edits {
+            writer.append(Kind.editedJob.rawValue)
+            edits.write(to: &writer)
+        }
         if let startBy = details.startBy {
             writer.append(Kind.expiringJob.rawValue)
             writer.append(startBy)
@@ -187,8 +199,16 @@ extension JobAnswer {
     }
 
     private static func readDetails(_ kind: Kind, _ reader: inout WireReader) throws(WireFault) -> JobDetails {
+        var kind = kind
+        let edits = kind == .editedJob ? try EditHistory(reading: &reader) : nil
+        if edits != nil { kind = try reader.word() }
+        let startBy = kind == .expiringJob ? try reader.time() : nil
+        if startBy != nil { kind = try reader.word() }
         guard [.job, .jobWithPlan, .parent].contains(kind) else { throw .invalid }
+
         var details = try JobDetails(reading: &reader)
+        details.edits = edits
+        details.startBy = startBy
         if kind == .parent { details.children = try ChildCounts(reading: &reader) }
         let hasPlan = kind == .parent ? try reader.flag() : kind == .jobWithPlan
         if hasPlan { details.plan = try JobPlan(reading: &reader) }
@@ -225,12 +245,8 @@ extension JobAnswer {
             self = .redriven(count: try reader.count(), superseded: try reader.count(), hasMore: try reader.flag())
         case .settled: self = .settled(try reader.list(max: jobsMax, Settled.init(reading:)))
         case .leftovers: self = .leftovers(try QueueLeftovers(reading: &reader))
-        case .job, .jobWithPlan, .parent: self = .job(try Self.readDetails(kind, &reader))
-        case .expiringJob:
-            let startBy = try reader.time()
-            var details = try Self.readDetails(try reader.word(), &reader)
-            details.startBy = startBy
-            self = .job(details)
+        case .job, .jobWithPlan, .parent, .expiringJob, .editedJob: self = .job(try Self.readDetails(kind, &reader))
+        case .edited: self = .edited(count: try reader.count(), undo: try JobEdit.Change(reading: &reader))
         case .jobs:
             let jobs = try reader.list(max: JobLimits.rowsPerPageMax, JobSummary.init(reading:))
             self = .jobs(jobs, next: try reader.optional(JobPosition.init(reading:)))

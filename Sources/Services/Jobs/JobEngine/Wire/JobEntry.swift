@@ -20,7 +20,7 @@ package struct JobEntry: Hashable, Sendable {
         .automation: 11, .summedSteps: 21, .strictTurns: 23, .strictOrder: 25, .families: 26, .fairTurns: 31,
         .safeDefaults: 32, .gates: 36,
     ]
-    static let kindMax: UInt8 = 39
+    static let kindMax: UInt8 = 40
     private static let noID = WriteID(high: 0, low: 0)
 
     enum Kind: UInt8 {
@@ -59,6 +59,7 @@ package struct JobEntry: Hashable, Sendable {
         case cancelForced = 37
         case manyWithPlans = 38
         case fence = 39
+        case edit = 40
     }
 
     package init(_ command: JobCommand, id: WriteID? = nil, time: WallTime = .zero) {
@@ -123,6 +124,7 @@ extension JobCommand {
         case .step(let request): request.events.isEmpty ? .step : .waitForAny
         case .deleteQueue: .deleteQueue
         case .fence: .fence
+        case .edit: .edit
         }
     }
 
@@ -164,6 +166,7 @@ extension JobCommand {
         case .fence(let key, let closes):
             writer.append(text: key)
             writer.append(closes)
+        case .edit(let edit): edit.write(to: &writer)
         case .durable(let call): call.write(to: &writer)
         case .step(let request): request.write(to: &writer)
         case .many(let requests):
@@ -228,6 +231,7 @@ extension JobCommand {
         case .waitForAny, .join: self = .step(try StepRequest(reading: &reader, hasEvents: true))
         case .deleteQueue: self = .deleteQueue(try reader.text())
         case .fence: self = .fence(key: try reader.text(), closes: try reader.flag())
+        case .edit: self = .edit(try JobEdit(reading: &reader))
         case .many, .manyWithPlans:
             var requests = try reader.list(max: JobLimits.jobsPerEntryMax, EnqueueRequest.init(reading:))
             for index in requests.indices where kind == .manyWithPlans { try requests[index].readPlans(&reader) }

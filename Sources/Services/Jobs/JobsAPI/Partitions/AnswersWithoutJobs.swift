@@ -12,7 +12,7 @@ extension JobCommand {
         case .removeDead, .resume: .changed(count: 0, hasMore: false)
         case .lease: .leased([])
         case .settle(let settlements): .settled(settlements.map { _ in .notFound })
-        case .cancel, .retry, .purge, .redrive, .step, .deleteQueue: .refused(.notFound)
+        case .cancel, .retry, .purge, .redrive, .step, .deleteQueue, .edit: .refused(.notFound)
         }
     }
 }

@@ -52,7 +52,9 @@ enum StepHandlers {
             guard let name, let token, let children else { return nil }
             return (name, token, children)
         }
-        guard case (let name, let token, var children)? = found, call.checkPayloadSizes(children) else { return }
+        guard case (let name, let token, var children)? = found,
+            call.checkPayloadSizes(children.map(\.job.payload.count))
+        else { return }
         JobTrace(of: exchange.head)?.attach(to: &children, as: .child)
         let queues = Set(children.map(\.queue)).subtracting([""])
         guard queues.count <= 1 else { return exchange.respond(Problem(JobRefusal.otherQueue)) }
