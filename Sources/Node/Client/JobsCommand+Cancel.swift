@@ -41,7 +41,7 @@ extension JobsCommand {
                 let isHeld = { jobs[JobsCommand.path(of: $0)]?.isHeld == true }
                 let held = ids.filter(isHeld).sorted(by: >)
                 try JobsCommand.forEach(held + ids.filter { !isHeld($0) }, groupEnd: held.count) {
-                    [keepChildren, force] path in
+                    [keepChildren, force] _, path in
                     let hasFamily = !keepChildren && jobs[path]?.mayHaveChildren == true
                     // With `true`, a family that has finished is no conflict.
                     let children = hasFamily || keepChildren ? ["children=\(hasFamily)"] : []

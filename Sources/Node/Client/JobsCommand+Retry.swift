@@ -10,6 +10,9 @@ extension JobsCommand {
                 Leaves a job alone if it has completed, is in a wait, a newer job has taken its key, or its sequence \
                 has gone on. The oldest job goes first.
 
+                --from also takes a job that is in a wait, and keeps its notifications. The forgotten steps run \
+                again, and a payment provider may have forgotten their idempotency keys.
+
                 EXAMPLES
                   tribe jobs retry 019b4c2f8a100003
                   tribe jobs retry --force 019b4c2f8a100003
@@ -33,7 +36,7 @@ extension JobsCommand {
                 var json = JSONWriter()
                 json.object { json in if let from { json.member("from", from) } }
                 // The jobs of a sequence or an ordered queue run in the order of their retries.
-                try JobsCommand.forEach(ids.sorted(), isInOrder: true) { [force, body = json.bytes] path in
+                try JobsCommand.forEach(ids.sorted(), isInOrder: true) { [force, body = json.bytes] _, path in
                     try client.ask("POST", path + (force ? "/retry?force=true" : "/retry"), body: body)
                 } show: { id, answer in
                     guard !answer.hasProblem(.jobSpared) else { return try reportSpared(id, answer) }

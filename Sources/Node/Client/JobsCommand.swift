@@ -5,7 +5,7 @@ import Reactor
 package struct JobsCommand: ParsableCommand {
     package static let configuration = CommandConfiguration(
         commandName: "jobs",
-        abstract: "Enqueue, inspect, cancel and retry jobs.",
+        abstract: "Enqueue, inspect, edit, cancel and retry jobs.",
         discussion: """
             EXAMPLES
               tribe jobs enqueue send_email '{"to":"user@example.com"}'
@@ -14,9 +14,8 @@ package struct JobsCommand: ParsableCommand {
               tribe jobs retry 019b4c2f8a100003
             """,
         subcommands: [
-            Enqueue.self, List.self, Show.self, Notify.self, Cancel.self, Retry.self, Delete.self, Begin.self,
-            Recover.self,
-            Salvage.self, Resume.self,
+            Enqueue.self, List.self, Show.self, Notify.self, Edit.self, Cancel.self, Retry.self, Delete.self,
+            Begin.self, Recover.self, Salvage.self, Resume.self,
         ])
 
     package init() {}
@@ -149,21 +148,23 @@ extension JobsCommand {
     /// Reads an argument, or with - standard input. Nil if none is given.
     static func readJSON(_ payload: String?, called noun: String) throws -> [UInt8]? {
         guard let payload else { return nil }
-        let bytes: [UInt8]
-        do {
-            bytes = Array(
-                (payload == "-" ? try HostFile.pipedText(of: "/dev/stdin", bytesMax: payloadMax) : payload).utf8)
-        } catch {
-            throw CommandFailure(kind: .usage, message: "\(error)")
-        }
+        let bytes = Array((payload == "-" ? try readInput() : payload).utf8)
         if let fault = Self.fault(in: bytes) {
             throw CommandFailure(kind: .usage, message: "the \(noun) is not valid JSON: \(fault)")
         }
         return bytes
     }
 
-    /// The longest that a node may be set up to take.
-    private static let payloadMax = 64 << 20
+    static func readInput() throws(CommandFailure) -> String {
+        do {
+            return try HostFile.pipedText(of: "/dev/stdin", bytesMax: inputBytesMax)
+        } catch {
+            throw CommandFailure(kind: .usage, message: "\(error)")
+        }
+    }
+
+    /// Room for a thousand edits of the largest payloads that nodes take by default.
+    private static let inputBytesMax = 1 << 30
 
     private static func fault(in json: [UInt8]) -> JSONFault? {
         do throws(JSONFault) {
@@ -202,14 +203,14 @@ extension JobsCommand {
                 let answer = try client.ask("GET", path + query, waitingFor: time)
                 guard answer.status == 200 else { throw NodeClient.failure(answer) }
                 let steps = try client.ask("GET", path + "/steps")
-                try print(answer.body, steps: steps.status == 200 ? steps.body : nil)
+                try print(answer.body, steps: steps.status == 200 ? steps.body : nil, client)
                 // The job may have just been removed.
                 if steps.status != 200, steps.status != 404 { throw NodeClient.failure(steps) }
             }
         }
 
         /// Both are JSON objects.
-        private func print(_ job: [UInt8], steps: [UInt8]?) throws {
+        private func print(_ job: [UInt8], steps: [UInt8]?, _ client: NodeClient) throws {
             guard !options.json else {
                 guard let steps, let end = job.lastIndex(of: UInt8(ascii: "}")) else {
                     return Terminal.print(json: job)
@@ -217,9 +218,17 @@ extension JobsCommand {
                 return Terminal.print(json: Array(job[..<end]) + [UInt8(ascii: ",")] + steps.dropFirst())
             }
             let document = try JSONDocument(job, limits: .payloads)
-            guard let steps else { return HostProcess.writeToStandardOutput(JobText.details(document.root)) }
-            let list = try JSONDocument(steps, limits: .payloads)
-            HostProcess.writeToStandardOutput(StepText.details(list.root, of: document.root))
+            let first = (document.root.member("behind")?.string).flatMap { describe($0, client) }
+            let list = try JSONDocument(steps ?? Array("{}".utf8), limits: .payloads)
+            HostProcess.writeToStandardOutput(StepText.details(list.root, of: document.root, behind: first))
+        }
+
+        /// The job that this one waits behind, unless it has just gone.
+        private func describe(_ id: String, _ client: NodeClient) -> String? {
+            guard let answer = try? client.request("GET", JobsCommand.path(of: id)),
+                let job = try? JSONDocument(answer.body, limits: .payloads)
+            else { return nil }
+            return JobText.brief(job.root)
         }
     }
 
@@ -229,12 +238,12 @@ extension JobsCommand {
     static let requestsAtOnce = 32
 
     /// Makes a request for each job, and shows the answers in order. Goes on after a job that is refused, and names it.
-    /// Stops at any other failure, such as a lost node.
+    /// Stops at any other failure, such as a lost node. The requests for one job keep their order.
     ///
     /// - Parameter groupEnd: the requests from this index on wait for all earlier ones.
     static func forEach(
         _ ids: [String], isInOrder: Bool = false, groupEnd: Int = 0,
-        ask: @escaping @Sendable (_ path: String) throws -> HTTPTransfer.Response,
+        ask: @escaping @Sendable (_ index: Int, _ path: String) throws -> HTTPTransfer.Response,
         show: (_ id: String, HTTPTransfer.Response) throws -> Void
     ) throws {
         var exit: ExitCode?
@@ -244,9 +253,13 @@ extension JobsCommand {
         while !rest.isEmpty, !isOutage {
             // Requests go alone until one has succeeded, so that a lasting outage is reported once.
             let end = rest.startIndex < groupEnd ? groupEnd : rest.endIndex
-            let group = Array(rest[..<end].prefix(isGoingWell && !isInOrder ? requestsAtOnce : 1))
+            var seen: Set<String> = []
+            let group = rest[..<end].prefix(isGoingWell && !isInOrder ? requestsAtOnce : 1).prefix {
+                seen.insert($0).inserted
+            }
             rest = rest.dropFirst(group.count)
-            let answers = group.mapOnThreads { try ask(path(of: $0)) }
+            let answers = Array(group.indices).mapOnThreads { try ask($0, path(of: ids[$0])) }
+            var fatal: (any Error)?
             for (id, answer) in zip(group, answers) {
                 do {
                     try show(id, try answer.get())
@@ -254,10 +267,15 @@ extension JobsCommand {
                 } catch let failure as CommandFailure where failure.kind == .negative {
                     let untried = failure.isOutage && !isOutage ? rest.joined(separator: " ") : ""
                     let jobs = "job \(id)" + (untried.isEmpty ? "" : "; not tried: \(untried)")
-                    exit = CommandFailure(kind: .negative, message: "\(failure.message) (\(jobs))").report()
+                    let message = failure.namingOptions(among: CommandLine.arguments).message
+                    exit = CommandFailure(kind: .negative, message: "\(message) (\(jobs))").report()
                     isOutage = isOutage || failure.isOutage
+                } catch {
+                    // The later requests of this group have taken effect, so their answers must still be shown.
+                    fatal = fatal ?? error
                 }
             }
+            if let fatal { throw fatal }
         }
         if let exit { throw exit }
     }
@@ -278,7 +296,7 @@ extension JobsCommand {
         func run() throws {
             try reportingFailures {
                 let client = try options.client()
-                try JobsCommand.forEach(ids) { path in
+                try JobsCommand.forEach(ids) { _, path in
                     try client.request("DELETE", path)
                 } show: { id, _ in
                     if options.json { Terminal.print { $0.member("deleted", id) } }

@@ -13,7 +13,8 @@ package struct QueuesCommand: ParsableCommand {
               tribe queues redrive mail --type send_email --dry-run
             """,
         subcommands: [
-            List.self, Show.self, Pause.self, Resume.self, Purge.self, Redrive.self, Push.self, Limit.self, Delete.self,
+            List.self, Show.self, Sequences.self, Pause.self, Resume.self, Purge.self, Redrive.self, Push.self,
+            Limit.self, Delete.self,
         ],
         defaultSubcommand: List.self)
 

@@ -4,12 +4,12 @@ import Web
 /// The steps of a job, for people.
 enum StepText {
     /// A job for `tribe jobs show`. One with steps shows its workflow in place of its attempts.
-    static func details(_ list: JSONValue, of job: JSONValue) -> String {
+    static func details(_ list: JSONValue, of job: JSONValue, behind: String? = nil) -> String {
         let workflow = Workflow(list, of: job)
-        guard !workflow.rows.isEmpty else { return JobText.details(job) }
+        guard !workflow.rows.isEmpty else { return JobText.details(job, behind: behind) }
         let deadline = job.member("runAt")?.string ?? ""
         let wait = openWait(in: list, of: job).map { "\nwaits for \($0), \(timeLeft(until: deadline)) left\n" }
-        return JobText.details(job, hasAttempts: false) + "\n" + workflow.text + (wait ?? "")
+        return JobText.details(job, behind: behind, hasAttempts: false) + "\n" + workflow.text + (wait ?? "")
     }
 
     /// The name or the events of the wait on which the job is parked.

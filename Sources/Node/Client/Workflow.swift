@@ -92,7 +92,10 @@ struct Workflow {
         let table = Terminal.table([["STEP", "STATE", "AT", "RESULT"]] + cells).split(separator: "\n").map(String.init)
 
         var lines = [table[0]]
-        for (line, row) in zip(table.dropFirst(), shown) { lines += [line] + row.failures.flatMap(\.lines) }
+        var stacks = RepeatedStacks()
+        for (line, row) in zip(table.dropFirst(), shown) {
+            lines += [line] + row.failures.flatMap { $0.lines(&stacks) }
+        }
         if shown.count < rows.count { lines.append("\(rows.count - shown.count) earlier steps are only in --json") }
         if mayLackFailures { lines.append("earlier failures may be missing: Tribe keeps a job's last ten runs") }
         return lines.joined(separator: "\n") + "\n"
@@ -123,8 +126,8 @@ extension Workflow.Row {
 }
 
 extension Workflow.Failure {
-    fileprivate var lines: [String] {
-        let details = [error, detail ?? ""].flatMap { Terminal.printable($0).split(separator: "\n") }
+    fileprivate func lines(_ stacks: inout RepeatedStacks) -> [String] {
+        let details = [error, stacks.shown(detail ?? "")].flatMap { Terminal.printable($0).split(separator: "\n") }
         return ["  " + Terminal.plain(title)] + details.map { "    " + $0 }
     }
 }

@@ -110,16 +110,25 @@ struct Health: Equatable, Sendable {
         let text = values.isEmpty ? alert.summary : "\(alert.summary): \(values.joined(separator: ", "))"
         var issue = Issue(
             text, rule: alert.key.rule, subject: values.first, topic: Self.topic(of: alert),
-            remedy: Self.remedy(forRule: alert.key.rule))
+            remedy: Self.remedy(for: alert))
         issue.severity = alert.severity
         // After a split, both sides have the same alert for a while.
         if !isListed, !alerts.issues.contains(issue) { alerts.issues.append(issue) }
     }
 
-    private static func remedy(forRule rule: String) -> String {
-        rule == "backup-overdue"
-            ? "on each server, `journalctl -u tribe-offsite -u tribe-backup` shows why backups fail"
-            : "the alert ends with its cause. `tribe alerts silence \(rule)` mutes it for an hour"
+    /// The command that finds the cause. Of an operator's own rule, only the way to mute it is known.
+    private static func remedy(for alert: Alert) -> String {
+        let queue = alert.key.labels.first { $0.name == "queue" }.map { " " + shellWord($0.value) } ?? ""
+        let list = "tribe jobs list" + (queue.isEmpty ? "" : " --queue" + queue)
+        return switch alert.key.rule {
+        case "backup-overdue": "on each server, `journalctl -u tribe-offsite -u tribe-backup` shows why backups fail"
+        case "dead-jobs": "`\(list) --state dead` shows their errors"
+        case "jobs-failing", "push-failing": "`\(list) --state retrying` shows their errors"
+        case "sequence-stuck": "`tribe queues sequences\(queue)` shows the job that holds each sequence up"
+        case "outbox-late":
+            "in the application's database, `SELECT seq, created_at, error FROM tribe_outbox` shows the rows"
+        default: "the alert ends with its cause. `tribe alerts silence \(alert.key.rule)` mutes it for an hour"
+        }
     }
 
     /// Some of the default rules report what the status says in more detail.

@@ -1,0 +1,150 @@
+import ArgumentParser
+import Reactor
+
+extension JobsCommand {
+    struct Edit: ParsableCommand {
+        static let configuration = CommandConfiguration(
+            abstract: "Replace the payload of a job, or the result of one step.",
+            discussion: """
+                The job keeps its id, state and place, and nothing starts. With - for the id, each line of standard \
+                input is an edit: {"id", "payload"}, {"id", "step", "result"} or {"id", "step"}. A line may have \
+                "if", the job's count of edits. The old values are printed as such lines, so they undo the edits.
+
+                EXAMPLES
+                  tribe jobs edit 019b4c2f8a100003 --payload '{"order":7}'
+                  tribe jobs edit 019b4c2f8a100003 --step commission --result 520
+                  tribe jobs list --state dead --type pay --limit 1000 --json |
+                    jq -c '{id, payload: (.payload | .currency = "EUR")}' |
+                    tribe jobs edit - > undo.jsonl
+                  tribe jobs edit - < undo.jsonl
+                """)
+
+        @Argument(help: "Id of the job; - reads edits from standard input.")
+        var id: String
+
+        @Option(
+            parsing: .unconditional, help: ArgumentHelp("The new payload; - reads standard input.", valueName: "json"))
+        var payload: String?
+
+        @Option(help: ArgumentHelp("A saved step. Without --result, it runs again.", valueName: "name"))
+        var step: String?
+
+        @Option(
+            parsing: .unconditional,
+            help: ArgumentHelp("The step's new result; - reads standard input.", valueName: "json"))
+        var result: String?
+
+        @OptionGroup var options: ClientOptions
+
+        func validate() throws {
+            if id == "-" {
+                guard payload == nil, step == nil, result == nil else {
+                    throw ValidationError("With -, the lines say what to change: leave out the options.")
+                }
+            } else if (payload == nil) == (step == nil) || (result != nil && step == nil) {
+                throw ValidationError("Give either --payload JSON, or --step NAME with or without --result JSON.")
+            }
+        }
+
+        func run() throws {
+            try reportingFailures {
+                let edits = id == "-" ? try EditLine.all(in: try JobsCommand.readInput()) : [try editOfOptions()]
+                let client = try options.client()
+                try JobsCommand.forEach(edits.map(\.id)) { index, path in
+                    try client.send("POST", path + "/edit", edits[index].body)
+                } show: { id, answer in
+                    HostProcess.writeToStandardOutput(try EditLine.undoing(answer.body, of: id) + "\n")
+                }
+            }
+        }
+
+        private func editOfOptions() throws -> EditLine {
+            let value = try readJSON(payload ?? result, called: step == nil ? "payload" : "result")
+            var json = JSONWriter()
+            json.object { json in
+                if let step { json.member("step", step) }
+                guard let value else { return }
+                json.key(step == nil ? "payload" : "result")
+                json.raw(value.span)
+            }
+            return EditLine(id: id, body: json.bytes)
+        }
+    }
+}
+
+/// A line that `tribe jobs edit` reads or prints: the body of an edit, with the job's id. Values keep their text, so
+/// that large numbers survive.
+struct EditLine: Equatable, Sendable {
+    let id: String
+    let body: [UInt8]
+
+    private static let names = ["payload", "step", "result", "restore", "if"]
+
+    /// Throws at the first bad line, before any job is changed.
+    static func all(in text: String) throws(CommandFailure) -> [EditLine] {
+        let lines = text.trimmingPrefix("\u{FEFF}").utf8.split(
+            separator: UInt8(ascii: "\n"), omittingEmptySubsequences: false)
+        var edits: [EditLine] = []
+        for (index, line) in lines.enumerated() where line.contains(where: { $0 > UInt8(ascii: " ") }) {
+            do throws(CommandFailure) {
+                edits.append(try EditLine(Array(line)))
+            } catch {
+                throw CommandFailure(kind: .usage, message: "line \(index + 1) \(error.message); nothing was edited")
+            }
+        }
+        return edits
+    }
+
+    /// The line for the answer's `old`.
+    static func undoing(_ answer: [UInt8], of id: String) throws -> String {
+        let document = try JSONDocument(answer, limits: .payloads)
+        var json = JSONWriter()
+        json.object { json in
+            json.member("id", id)
+            if let old = document.root.member("old") { copyMembers(of: old, to: &json) }
+        }
+        return JobText.oneLine(json.bytes)
+    }
+
+    private static func copyMembers(of object: JSONValue, to json: inout JSONWriter) {
+        for name in names {
+            guard let value = object.member(name) else { continue }
+            json.key(name)
+            json.raw(value.span)
+        }
+    }
+}
+
+extension EditLine {
+    private init(_ line: [UInt8]) throws(CommandFailure) {
+        func failure(_ text: String) -> CommandFailure { CommandFailure(kind: .usage, message: text) }
+        let document: JSONDocument
+        do {
+            document = try JSONDocument(line, limits: .payloads)
+        } catch {
+            throw failure("is not valid JSON (\(error.message)). Each edit takes one line, as from jq -c")
+        }
+
+        guard let id = document.root.member("id")?.string else { throw failure("has no \"id\"") }
+        if let name = Self.unknownName(in: document.root) { throw failure("has the unknown field \"\(name)\"") }
+        guard (document.root.member("payload") == nil) != (document.root.member("step") == nil) else {
+            throw failure("needs either \"payload\" or \"step\"")
+        }
+
+        self.init(id: id, body: Self.body(of: document))
+    }
+
+    private static func unknownName(in object: JSONValue) -> String? {
+        guard var members = object.members else { return nil }
+        while let member = members.next() {
+            if let name = member.name.string, name != "id", !names.contains(name) { return name }
+        }
+        return nil
+    }
+
+    private static func body(of line: JSONDocument) -> [UInt8] {
+        var json = JSONWriter()
+        json.object { copyMembers(of: line.root, to: &$0) }
+        return json.bytes
+    }
+}
