@@ -9,8 +9,9 @@ from pathlib import Path
 import pytest
 from http_client import Connection
 from job_client import enqueue, look, new_queue, state
+from job_clusters import running
 from job_commands import start_worker, tribe
-from pushing import configure
+from pushing import configure, job_in
 from receiver import send
 from servers import TRIBE, Tribe, free_port
 from waiting import wait_until
@@ -72,12 +73,22 @@ def test_all_processes_end_when_the_worker_dies(node, client, queue, tmp_path, n
         worker.send_signal(number)
 
 
-def test_all_processes_end_when_no_node_extends_the_lease(queue, tmp_path):
-    with Tribe() as node:
-        with Connection(node.port) as client:
-            enqueue(client, queue)
-        with stubborn_worker(node, queue, tmp_path / "ids", "--lease", "1s"):
-            node.kill()
+def test_a_command_outlasts_an_outage_and_its_job_runs_once(queue, tmp_path):
+    log = tmp_path / "log"
+    with running(1) as cluster:
+        node = cluster["n1"]
+        job = send(node, "POST", "/v1/jobs", {"type": "work", "queue": queue}).json()["id"]
+        command = f"echo began >> {log}; sleep 3; echo ended >> {log}"
+        with start_worker(node, "--queue", queue, "--lease", "1s", "--exec", command) as worker:
+            try:
+                wait_until(log.exists, "the command runs", 60)
+                node.kill()
+                wait_until(lambda: "ended" in log.read_text(), "the command has ended", 20)
+                node.start()
+                job_in(node, job, "completed", 30)
+            finally:
+                worker.kill()
+    assert log.read_text().split() == ["began", "ended"]
 
 
 def test_a_timeout_ends_the_attempt(node, client, queue, tmp_path):

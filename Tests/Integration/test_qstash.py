@@ -401,3 +401,36 @@ def test_one_dead_message_is_retried_by_its_path(sdk, node, target):
     assert send(node, "POST", f"/v2/dlq/retry/{message}").json() == {"messageId": message}
     assert {call.headers["upstash-message-id"] for call in calls(target, 2)} == {message}
     assert send(node, "POST", "/v2/dlq/retry/msg_0000000000000000").status == 404
+
+
+@pytest.mark.parametrize("places, status, arrives", [
+    (["/1", "2", "{origin}/3?a=b"], 308, True), (["/1"], 307, True), (["/1", "/2", "/3", "/4"], 308, False),
+    (["/1"], 302, False), (["{other}/1"], 308, False), (["//localhost:{port}/1"], 308, False)])
+def test_a_message_follows_three_redirects_within_its_origin(sdk, node, target, places, status, arrives):
+    def answer(_):
+        if len(shop.calls) > len(places):
+            return Reply()
+        place = places[len(shop.calls) - 1].format(origin=shop.url, other=target.url, port=shop.port)
+        return Reply(status, headers={"Location": place})
+
+    with Receiver(answer) as shop:
+        sent = sdk.message.publish(url=shop.url + "/mail", body="ada", method="PUT", retries=0).message_id
+        job = job_in(node, sent[4:], "completed" if arrives else "dead")
+    assert (len(shop.calls) > len(places)) == arrives and target.calls == []
+    for call in shop.calls:
+        assert (call.method, call.body) == ("PUT", b"ada")
+        qstash.Receiver(KEY, NEXT_KEY).verify(signature=call.headers["upstash-signature"], body="ada",
+                                              url=shop.url + "/mail")
+    assert arrives or "within the origin" in job["attempts"][0]["error"]["message"]
+
+
+def test_a_failure_callback_outlives_its_message_and_shows_none_of_its_secrets(sdk, node, target):
+    headers = {"Upstash-Retries": "0", "Upstash-Forward-X-Key": "hunter2", "Upstash-Failure-Callback": target.url,
+               "Upstash-Failure-Callback-Delay": "1h"}
+    sent = send(node, "POST", f"/v2/publish/{target.url}/489", 7, **headers).json()["messageId"]
+    (callback,) = wait_until(lambda: node.get(f"/v1/jobs?tag=parent:{sent[4:]}&with=payload")["items"], "the callback")
+    sdk.dlq.delete(sent)
+    assert "hunter2" not in json.dumps(callback) and node.get("/v1/jobs?search=hunter2")["items"] == []
+    assert send(node, "POST", f"/v1/jobs/{callback['id']}/retry").status == 200
+    report = calls(target, 2)[1].json()
+    assert (report["url"], base64.b64decode(report["sourceBody"])) == (target.url + "/489", b"7")

@@ -164,12 +164,19 @@ enum JobSamples {
         (replaced.state, replaced.cause) = (.cancelled, .replaced)
         var behind = summary
         behind.standing = SequenceStanding(JobSequence(key: "order:7"), place: 2, behind: id)
+        var parked = summary
+        parked.waitsFor = WaitCause(.step, "paid")
+        var edited = JobDetails(summary: summary, payload: [49])
+        (edited.edits, edited.startBy) = (EditHistory(count: 2, lastAt: time), time)
         let waiting = WaitingSequence(first: FoundJob(behind, lastError: nil), waiting: 3, since: time)
         return [
             ("answer-leased-terms", .leased([leased])), ("answer-cause", .jobs([replaced], next: nil)),
             ("answer-redriven", .redriven(count: 3, superseded: 2, hasMore: true)),
             ("answer-superseded", .refused(.superseded)), ("answer-behind", .jobs([behind], next: nil)),
             ("answer-sequences", .sequences(SequenceOverview(waiting: 3, oldest: [waiting]))),
+            ("answer-fence", .fence(id)), ("answer-waits-for", .jobs([parked], next: nil)),
+            ("answer-edited", .edited(count: 2, undo: .restore([49], step: "fee", number: 7))),
+            ("answer-edited-job", .job(edited)),
         ]
     }
 
@@ -177,7 +184,14 @@ enum JobSamples {
     static var finishedCommands: [(String, JobCommand)] {
         var gated = schedule
         gated.isGatedBesideLimit = true
+        let release = Settlement(id: id, token: JobToken(rawValue: 7), outcome: .release(after: 500, reason: "open"))
         return [
+            ("entry-fence", .fence(key: "mail\nbooking:7\n\nkey", closes: true)),
+            ("entry-release-reason", .settle([release])),
+            ("entry-edit-payload", .edit(JobEdit(id: id, .payload([49]), if: 2))),
+            ("entry-edit-result", .edit(JobEdit(id: id, .result([49], step: "fee")))),
+            ("entry-edit-forget", .edit(JobEdit(id: id, .forget(step: "fee")))),
+            ("entry-edit-restore", .edit(JobEdit(id: id, .restore(nil, step: "fee", number: 7)))),
             ("entry-cancel-forced", .cancel(id, isForced: true)),
             ("entry-many-plans", .many([job, planned].map { EnqueueRequest(queue: "mail", jobs: [$0]) })),
             ("entry-schedule-gated", .schedule(ScheduleRequest(name, .put(gated, isPaused: nil, rules: nil)))),

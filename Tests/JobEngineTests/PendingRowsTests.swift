@@ -36,8 +36,8 @@ struct PendingRowsTests {
     @Test(arguments: UInt64(1)...20)
     func aBundleHasTheTablesAndAnswersOfSingleRequests(seed: UInt64) throws {
         var random = SeededRandom(seed: seed)
-        let bundled = try RaisedMachine.withFamilies()
-        let single = try RaisedMachine.withFamilies()
+        let bundled = try RaisedMachine(version: seed.isMultiple(of: 2) ? 9 : 12)
+        let single = try RaisedMachine(version: seed.isMultiple(of: 2) ? 9 : 12)
         for count in [7, 8, 9, 16, 50, 100] {
             let requests = requests(count, &random)
             #expect(try bundled.apply(.many(requests)) == .many(requests.map { try single.apply(.enqueue($0)) }))
