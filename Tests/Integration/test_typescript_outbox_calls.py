@@ -37,7 +37,7 @@ def test_a_call_reaches_the_earlier_jobs_if_and_only_if_it_commits(app, is_imita
         await transact(async (add, client, query) => {
           await outbox.notify(query, { queue, tag: 'u' }, 'paid', 7n)
           await outbox.cancel(query, { queue, tag: 't' })
-          await outbox.enqueue(query, { type: 'other', payload: 'newer', queue, tags: ['t'] })
+          await outbox.enqueue(query, tribe.defineJob('other', { queue }).prepare('newer', { tags: ['t'] }))
           await outbox.invalidate(query, { key: keys[0] })
           await outbox.invalidate(query, { tag: keys[1] })
         })
