@@ -129,8 +129,8 @@ def test_typed_values_survive_an_edit_and_its_undoing(application: Application, 
         await tribe.editJob(id, undone.old)
         await tribe.retryJob(id, { force: true })
         await work()
-        return [isSame(edits, [{ edits: 1, old: { payload: { cents: 1n } } }, { edits: 2, old: { step: 'fee', result: 1 } }]),
-          isSame(kept.seen, [payload, result]), kept.fees]""", key=key) == [True, True, 1]
+        const expected = [{ edits: 1, old: { payload: { cents: 1n } } }, { edits: 2, old: { step: 'fee', result: 1 } }]
+        return [isSame(edits, expected), isSame(kept.seen, [payload, result]), kept.fees]""", key=key) == [True, True, 1]
 
 
 def test_a_forgotten_step_runs_again_and_a_plain_payload_stays_plain(application: Application, key: str) -> None:
@@ -138,13 +138,14 @@ def test_a_forgotten_step_runs_again_and_a_plain_payload_stays_plain(application
         const { id } = await booking.enqueue('old')
         await work()
         await tribe.editJob(id, { payload: '$bigint:5' })
-        await tribe.editJob(id, { step: 'fee' })
+        const { old } = await tribe.editJob(id, { step: 'fee' })
+        await tribe.editJob(id, (await tribe.editJob(id, old)).old)
         await tribe.retryJob(id, { force: true })
         await work()
         return kept.seen""", key=key) == ["$bigint:5", 2]
 
 
-@pytest.mark.parametrize("edit, status", [("{ payload: 1, if: 5 }", "409"), ("{ step: 'none', result: 1 }", "404")])
+@pytest.mark.parametrize("edit, status", [("{ payload: 1, if: 5 }", "409"), ("{ step: 'none', result: 1 }", "404 .*step")])
 def test_an_edit_that_a_node_refuses_rejects(application: Application, key: str, edit: str, status: str) -> None:
     with pytest.raises(JavaScriptError, match=status):
         application.run(BOOKING + f"await tribe.editJob((await booking.enqueue()).id, {edit})", key=key)

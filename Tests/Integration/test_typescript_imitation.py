@@ -79,7 +79,7 @@ def test_a_handler_is_told_of_its_job_and_its_result_is_kept(run: Run) -> None:
         return [state, attempt, maxAttempts, tags, ...result, await tribe.getJob('unknown')]""") == [
             "completed", 1, 20, ["t"], None,
             ["attempt", "enqueuedAt", "id", "maxAttempts", "priority", "progress", "queue", "signal", "step", "tags",
-             "type"], None]
+             "token", "type"], None]
 
 
 def test_a_delayed_job_fails_until_it_is_dead(run: Run) -> None:

@@ -10,7 +10,7 @@ HELPERS = """
     const text = length => 'x'.repeat(length)
     const names = length => Array.from({ length }, (_, number) => `${number}`)
     const inDays = days => new Date(Date.now() + days * 86_400_000)
-    const plan = (payload, options) => tribe.schedule('s', '0 3 * * *', 'a', payload, { queue: key, ...options })
+    const plan = (payload, options) => tribe.schedule(key, '0 3 * * *', 'a', payload, { queue: key, ...options })
     const cancelled = () => add('a', 1).then(({ id }) => tribe.cancelJob(id).then(() => id))
 """
 

@@ -145,6 +145,7 @@ def test_a_retry_from_a_join_counts_again_and_keeps_the_earlier_steps(run: Run) 
         let child
         await checkout()
         const answers = [await retryFrom('labelled')]
+        await checkout()
         await work('label', (_, job) => fail(child = job.id))
         await checkout()
         await tribe.retryJob(child)
@@ -152,7 +153,7 @@ def test_a_retry_from_a_join_counts_again_and_keeps_the_earlier_steps(run: Run) 
         for (const from of ['unknown', '', 'charge', 'labels', 'labelled']) answers.push(await retryFrom(from))
         await checkout()
         return [answers, seen, await tribe.retryJob(id, { from: 'ship', force: true })]
-        """) == [[False, 422, 422, 422, 422, True], ["charged", "shipped"], False]
+        """) == [[True, 422, 422, 422, 422, True], ["charged", "shipped"], False]
 
 
 def test_a_retry_from_a_step_runs_the_later_ones_again_and_keeps_notifications(run: Run) -> None:

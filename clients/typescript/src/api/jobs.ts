@@ -92,14 +92,17 @@ export interface RetryOptions {
   safe?: boolean
 }
 
+/** `restore` comes only from an edit's `old`, and puts a forgotten step back in its place. */
+export type JobChange = { payload: unknown } | { step: string; result?: unknown; restore?: number }
+
 /** `if`: the edit is refused unless the job has had this many `edits`. */
-export type JobEdit = ({ payload: unknown } | { step: string; result?: unknown }) & { if?: number }
+export type JobEdit = JobChange & { if?: number }
 
 export interface EditedJob {
   /** How often the job has been edited now. */
   edits: number
-  /** The value that was replaced. As an edit, it undoes a replacement. */
-  old: { payload: unknown } | { step: string; result: unknown }
+  /** The old value, as a change that undoes the edit. */
+  old: JobChange
 }
 
 /** How many of a job's children have ended in each state. */
@@ -134,6 +137,8 @@ export interface JobDetails<Payload = unknown> {
   sequence?: { key: string; onDead: 'continue' | 'block' }
   /** The id of the job that this one is `held` behind, in its sequence, schedule or key. It may be a cancelled one. */
   behind?: string
+  /** Why it is scheduled or held. `name` is that of the wait, the reason for the release, or the key. */
+  waitsFor?: { kind: 'delay' | 'step' | 'children' | 'release' | 'sequence' | 'limit'; name?: string }
   /** The context in which it was enqueued; see `traceJobs`. */
   trace?: TraceContext
   /** For a job that has been edited: how often, and when last. */

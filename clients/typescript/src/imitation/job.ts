@@ -39,6 +39,8 @@ export interface StoredJob {
   token?: string | undefined
   /** The token of the last lease that saved a result. */
   savedWith?: string
+  /** How many steps it had when each of its last two attempts began. */
+  stepCounts?: number[]
   /** It is only changing runs, and goes before the jobs of every priority. */
   keepsPlace?: boolean
   progress?: unknown
@@ -90,11 +92,12 @@ export const isBlocking = (job: StoredJob): boolean => job.state === 'dead' && s
 
 export const isCancellable = (job: StoredJob): boolean => isUnfinished(job) || isBlocking(job)
 
-/** Of the running attempt. A release replaces one just before it, so a long wait pushes no error out of the history. */
+/** Of the running attempt. A release replaces one that reached no new step, so that errors stay in the history. */
 export function noteOutcome(job: StoredJob, outcome: string, report: { error?: object; reason?: string }): void {
   const error = report.error ?? (report.reason && { class: '', message: report.reason, detail: '' })
   Object.assign(job.attempts.at(-1)!, { outcome }, error && { error })
-  if (outcome === 'released' && job.attempts.at(-2)?.outcome === 'released') job.attempts.splice(-2, 1)
+  if (outcome !== 'released' || job.attempts.at(-2)?.outcome !== 'released') return
+  if (job.stepCounts![0] === job.steps.list().length) job.attempts.splice(-2, 1)
 }
 
 export function saveStep(job: StoredJob, name: string, result: unknown): { step: StoredStep; isNew: boolean } {

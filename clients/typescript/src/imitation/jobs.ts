@@ -177,6 +177,7 @@ export function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
     setState(job, 'leased')
     job.keepsPlace = false
     job.token = nextSerial()
+    job.stepCounts = [...job.stepCounts ?? [], job.steps.list().length].slice(-2)
     job.attempts = [...job.attempts, { number: ++job.attempt, outcome: 'running' }].slice(-attemptsShownMax)
     const { limit, timeout } = job.given
     return JSON.parse(JSON.stringify({

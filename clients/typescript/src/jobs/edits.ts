@@ -15,6 +15,7 @@ interface EditedPart {
   payload?: unknown
   step?: string
   result?: unknown
+  restore?: number
 }
 
 interface EditedState {
@@ -25,7 +26,7 @@ interface EditedState {
 
 function checkEdit(id: string, edit: EditedPart): void {
   if (!isJobName(id)) throw optionError("editJob needs a job's id")
-  checkOptions('editJob', edit ?? {}, 'payload step result if')
+  checkOptions('editJob', edit ?? {}, 'payload step result restore if')
   const isValid = edit?.step === undefined ? edit?.payload !== undefined && !('result' in edit) : !('payload' in edit)
   if (!isValid) throw optionError('editJob takes { payload }, { step, result } or { step }')
   // A variable that happens to be undefined must not make a step run again.
@@ -44,7 +45,7 @@ function editedPayloadOf(payload: unknown, tags: string[], warn: Connection['war
 
 function shownPart(part: EditedPart, tags: string[]): EditedJob['old'] {
   if (part.step === undefined) return { payload: payloadOf({ payload: part.payload, tags }) }
-  return { step: part.step, result: decode(JSON.stringify(part.result ?? null)) }
+  return { ...part, step: part.step, ...'result' in part && { result: decode(JSON.stringify(part.result)) } }
 }
 
 export function editsOver({ warn, standIn }: Connection, { insist }: JobRequests) {
@@ -67,7 +68,7 @@ export function editsOver({ warn, standIn }: Connection, { insist }: JobRequests
   }
 
   return async function editJob(id: string, edit: JobEdit): Promise<EditedJob> {
-    const { payload, step, result }: EditedPart = edit ?? {}
+    const { payload, step, result, restore }: EditedPart = edit ?? {}
     checkEdit(id, edit)
     if (standIn()) throw notImitated('editJob')
     const before = await readState(id, step)
@@ -75,7 +76,7 @@ export function editsOver({ warn, standIn }: Connection, { insist }: JobRequests
       : { step, ...result !== undefined && { result: stepResultOf(result, warn, refuse) ?? null } }
 
     const seen = edit.if ?? before.edits
-    const { edits, old } = await askJob(id, '/edit', { ...part, if: seen }).catch(async error => {
+    const { edits, old } = await askJob(id, '/edit', { ...part, restore, if: seen }).catch(async error => {
       if (seen !== before.edits || !await wasApplied(error, id, before, part)) throw error
       return { edits: seen + 1, old: before.part }
     })
