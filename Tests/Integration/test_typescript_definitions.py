@@ -32,7 +32,8 @@ enqueueMany([mail.prepare(m), parsed.prepare({ at: '2031' })])
 outbox.enqueue(query, mail.prepare(m))
 schedule('nightly', '@daily', report.prepare(), { timeZone: 'UTC' })
 const handlers = [
-  mail.handle(({ at, seen, span, data, extra }) => [at.trim(), seen?.get('a')?.trim(), span?.[0].trim(), data, extra.x]),
+  mail.handle(({ at, seen, span, data, extra }) =>
+    [at.trim(), seen?.get('a')?.trim(), span?.[0].trim(), data, extra.x]),
   parsed.handle(({ at }, job) => at.getTime() + job.token.trim(), { concurrency: 10 }),
   report.handle((_, { step }) => step.spawn('all', [report.prepare()])),
 ]
@@ -108,7 +109,8 @@ def test_one_worker_runs_a_scheduled_parent_its_children_and_another_queue(appli
           child.handle(() => {}), mail.handle(resolve),
         ]))
         await running.stop()
-        return [counts.completed, (await tribe.listJobs({ tag: `${key}:2` }).next()).value.payload]""", key=key) == [2, 2]
+        const { value } = await tribe.listJobs({ tag: `${key}:2` }).next()
+        return [counts.completed, value.payload]""", key=key) == [2, 2]
 
 
 def test_a_child_of_another_queue_ends_its_parent(application: Application, key: str) -> None:
@@ -130,7 +132,8 @@ def test_typed_values_survive_an_edit_and_its_undoing(application: Application, 
         await tribe.retryJob(id, { force: true })
         await work()
         const expected = [{ edits: 1, old: { payload: { cents: 1n } } }, { edits: 2, old: { step: 'fee', result: 1 } }]
-        return [isSame(edits, expected), isSame(kept.seen, [payload, result]), kept.fees]""", key=key) == [True, True, 1]
+        return [isSame(edits, expected), isSame(kept.seen, [payload, result]), kept.fees]
+        """, key=key) == [True, True, 1]
 
 
 def test_a_forgotten_step_runs_again_and_a_plain_payload_stays_plain(application: Application, key: str) -> None:
@@ -145,7 +148,8 @@ def test_a_forgotten_step_runs_again_and_a_plain_payload_stays_plain(application
         return kept.seen""", key=key) == ["$bigint:5", 2]
 
 
-@pytest.mark.parametrize("edit, status", [("{ payload: 1, if: 5 }", "409"), ("{ step: 'none', result: 1 }", "404 .*step")])
+@pytest.mark.parametrize("edit, status", [
+    ("{ payload: 1, if: 5 }", "409"), ("{ step: 'none', result: 1 }", "404 .*step")])
 def test_an_edit_that_a_node_refuses_rejects(application: Application, key: str, edit: str, status: str) -> None:
     with pytest.raises(JavaScriptError, match=status):
         application.run(BOOKING + f"await tribe.editJob((await booking.enqueue()).id, {edit})", key=key)

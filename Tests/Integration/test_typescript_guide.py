@@ -11,7 +11,7 @@ from http_client import Connection
 from node_versions import path_with_node
 from postgres import Postgres
 from servers import REPOSITORY, Server, Tribe
-from typescript_outbox import Database
+from typescript_outbox import Database, OutboxApplication
 from waiting import wait_until
 
 pytestmark = pytest.mark.full
@@ -99,16 +99,20 @@ def test_a_booking_changes_the_cached_page_and_is_mailed_by_a_worker_that_stops_
             database.execute("UPDATE tours SET seats = 5")
             assert seats() == 12
             (order,) = re.findall(r"curl localhost:3000/bookings .* -d '(.*)'", GUIDE)
-            assert visitor.request("POST", "/bookings", {"Content-Type": "application/json"}, order.encode()).status == 201
-            assert seats() == 4
+            response = visitor.request("POST", "/bookings", {"Content-Type": "application/json"}, order.encode())
+            assert (response.status, seats()) == (201, 4)
+
+        # A row that only the worker's relay can send.
+        with OutboxApplication(database) as other:
+            other.run("await commit(1, { queue: 'left' })")
 
         with Program(project / "worker.ts", "To ada@example.com: Booking 1 of 20", variables) as worker:
+            wait_until(lambda: not database.rows(), "the relay has sent all rows", 30)
             worker.process.terminate()
             assert worker.process.wait(timeout=30) == 0
         with Connection(node.port) as client:
             path = "/v1/jobs?queue=mail&tag=booking:1&state=completed"
             wait_until(lambda: json.loads(client.request("GET", path).body)["items"], "the job has completed")
-        assert database.rows() == []
 
 
 def test_its_unit_test_passes(project: Path) -> None:

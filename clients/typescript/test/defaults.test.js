@@ -19,7 +19,8 @@ test('inside a job, an open breaker throws for a call with an effect, whatever i
   for (const [call, isThrown] of [
     [() => safeEmailCall(fails, null), true], [() => safeStripeCall(fails, null), true],
     [() => breaker('bank').call(fails, null, { throwIfTried: true }), true],
-    [() => safeEmailCall(fails, null, { throwIfTried: false }), false], [() => breaker('bank').call(fails, null), false],
+    [() => safeEmailCall(fails, null, { throwIfTried: false }), false],
+    [() => breaker('bank').call(fails, null), false],
   ]) {
     await enqueue('mail', null, { maxAttempts: 1 })
     const { failed } = await tribe.drain({ mail: call })
@@ -39,7 +40,7 @@ test('beside a running job, a page keeps its fallback if the runtime can tell th
   await drained
 })
 
-test('currentJob follows each job, in every copy of the client, until its run ends', { skip: !hasContext }, async () => {
+test('currentJob follows each job in every copy of the client, for one run', { skip: !hasContext }, async () => {
   const copy = await import('../dist/tribe.js?copy')
   const [seen, afterwards, ended] = [[], [], gate()]
   async function note(_, job) {
@@ -51,7 +52,8 @@ test('currentJob follows each job, in every copy of the client, until its run en
   await processQueue('a', (_, job) => job.step.run('note', () => note(_, job)), { concurrency: 2 })
   await receive({ a: note })(tribe.request('a'))
   ended.open()
-  assert.deepEqual([seen, await Promise.all(afterwards), currentJob()], [[true, true, true], Array(3).fill(), undefined])
+  assert.deepEqual(seen, [true, true, true])
+  assert.deepEqual([...await Promise.all(afterwards), currentJob()], Array(4).fill(undefined))
 })
 
 test('a job that waits for a breaker names it, and keeps the error of its real attempt', async () => {
@@ -67,14 +69,15 @@ test('a job that waits for a breaker names it, and keeps the error of its real a
 })
 
 for (const [retryAfter, least, most] of [['1ms', 1000, 1250], ['20s', 19_000, 25_000], ['1h', 48_000, 60_000]]) {
-  test(`a breaker that is open for ${retryAfter} makes jobs wait ${least} to ${most} ms, each differently`, async () => {
+  test(`a breaker that is open for ${retryAfter} makes jobs wait ${least} to ${most} ms, with jitter`, async () => {
     const jobs = Array.from({ length: 20 }, (_, id) => ({ id: `${id}`, type: 'a', token: 't', attempt: 1 }))
     const node = stubNode(({ path }) => ({
       body: path.endsWith('/lease') ? { jobs: jobs.splice(0, 1) } : { allow: false, state: 'open', retryAfter },
     }))
     const client = connect(node)
     await client.processQueue('a', () => client.safeEmailCall(fails, null), { waitsForBreakers: true, max: 20 })
-    const waits = node.requests.filter(({ path }) => path.endsWith('/release')).map(({ body }) => parseInt(body.retryIn))
+    const waits = node.requests.filter(({ path }) => path.endsWith('/release'))
+      .map(({ body }) => parseInt(body.retryIn))
     // A refusal that has just run out says nothing of the next one.
     const known = waits.filter(wait => retryAfter !== '1ms' || wait < 5000)
     assert(waits.length === 20 && known.every(wait => wait >= least && wait <= most), `${waits}`)
@@ -138,7 +141,8 @@ test("a worker's name has the host and the process id", async () => {
   const node = shopNode()
   await connect(node).processQueue('order', () => {}, { max: 1 })
   const host = hasContext ? hostname() : process.env.HOSTNAME
-  assert.match(node.requests[0].body.worker, RegExp(host ? `^${host}-${process.pid}$` : `^client-${process.pid}-\\S{6}$`))
+  const pattern = host ? `^${host}-${process.pid}$` : `^client-${process.pid}-\\S{6}$`
+  assert.match(node.requests[0].body.worker, RegExp(pattern))
 })
 
 test('an idempotency key counts within its job type', async () => {

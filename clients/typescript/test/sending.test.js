@@ -42,7 +42,7 @@ for (const [setUp, transport, variables] of [
   ...['Bun', 'EdgeRuntime'].map(name => [`globalThis.${name} = {}`, 'fetch']),
   ["Object.defineProperty(globalThis, 'navigator', { value: { userAgent: 'Cloudflare-Workers' } })", 'fetch'],
 ]) {
-  test(`a script uses ${transport}, and ends with its socket idle: ${setUp} ${Object.keys(variables ?? {})}`, async test => {
+  test(`a script uses ${transport}, and ends by itself: ${setUp} ${Object.keys(variables ?? {})}`, async test => {
     const { url } = await serve(test, ({ headers }, response) =>
       response.end(headers['sec-fetch-mode'] ? '"fetch"' : '"http"'))
     const code = `const settings = {}; ${setUp}; console.log(await tribe.createTribe(settings).get('key'))`

@@ -121,7 +121,8 @@ export function definitionsOver(enqueue: Tribe['enqueue']): Tribe['defineJob'] {
       handle(handler, options = {}) {
         checkOptions('handle', options, handlerOptions)
         if (typeof handler !== 'function') throw optionError(`The handler of the job '${type}' is not a function`)
-        const run: Handler<unknown> = (payload, job) => handler(schema ? validated(type, schema, payload) : payload, job)
+        const run: Handler<unknown> = (payload, job) =>
+          handler(schema ? validated(type, schema, payload) : payload, job)
         return { type, queue, run, options: withoutUndefined(options) }
       },
     }

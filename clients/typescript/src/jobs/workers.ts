@@ -103,7 +103,8 @@ function releaseFor({ breaker, retryAfter = '5s', message }: TribeError, chance:
 }
 
 /** A stack begins with the error's name and message, but a returned failure has none. */
-function logFailure({ id, type, maxAttempts }: LeasedJob, { attempt }: Ending, words: ReturnType<typeof describe>): void {
+function logFailure(
+  { id, type, maxAttempts }: LeasedJob, { attempt }: Ending, words: ReturnType<typeof describe>): void {
   const frames = words.detail.replace(/^[^]*?(?=\n {4}at |$)/, '')
   const subject = `job ${id} (${type}) failed in attempt ${attempt} of ${maxAttempts}`
   console.error(`Tribe: ${subject}: ${words.name}: ${words.message}${frames}`)

@@ -27,7 +27,8 @@ export const globals = globalThis as { crypto?: typeof crypto; navigator?: { use
 const isCloudflare = () => globals.navigator?.userAgent === 'Cloudflare-Workers'
 
 /** Other runtimes imitate the modules of Node.js, but their own `fetch` is the quicker way. */
-export const isNodeJS = (): boolean => !isCloudflare() && !['Bun', 'Deno', 'EdgeRuntime'].some(name => name in globalThis)
+export const isNodeJS = (): boolean =>
+  !isCloudflare() && !['Bun', 'Deno', 'EdgeRuntime'].some(name => name in globalThis)
 
 /** A module of Node.js, without an import that a bundler would follow. Undefined before Node.js 20.16. */
 export function builtinModule(name: string): any {

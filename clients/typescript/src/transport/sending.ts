@@ -36,7 +36,7 @@ const agents = new Map<string, any>()
 let fetchSetup: { fetch: unknown; dispatcher: unknown; isPlain: boolean } | undefined
 const dispatcherKeys = [Symbol.for('undici.globalDispatcher.2'), Symbol.for('undici.globalDispatcher.1')] as const
 
-/** Whether this is the agent that `fetch` makes for itself. Anything that looks different counts as the application's. */
+/** Whether this is the agent that `fetch` makes for itself. Any that looks different is the application's. */
 function isDefaultDispatcher(dispatcher: any): boolean {
   const key = Object.getOwnPropertySymbols(dispatcher).find(symbol => symbol.description === 'options')
   const { constructor, dispatch } = Object.getPrototypeOf(dispatcher) ?? {}
