@@ -117,10 +117,11 @@ def test_a_dead_job_triggers_its_follow_up_and_can_be_retried(dev):
     assert [tribe.retry_job(id), tribe.retry_job(id, force=True), testing.drain().completed] == [False, True, 1]
 
 
-def test_an_idempotency_key_cannot_serve_another_job(dev, key):
-    tribe.enqueue("mail", queue="keys", idempotency_key=key)
+def test_an_idempotency_key_counts_within_its_type_and_cannot_serve_another_payload(dev, key):
+    first = tribe.enqueue("mail", queue="keys", idempotency_key=key)
+    assert tribe.enqueue("booking", queue="keys", idempotency_key=key) != first
     with pytest.raises(tribe.TribeError) as raised:
-        tribe.enqueue("booking", queue="keys", idempotency_key=key)
+        tribe.enqueue("mail", "another payload", queue="keys", idempotency_key=key)
     assert raised.value.status == 422
 
 

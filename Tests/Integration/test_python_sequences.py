@@ -6,7 +6,7 @@ import uuid
 import pytest
 import tribe_sdk as tribe
 from python_client import *
-from python_client import reply, wait_for_end
+from python_client import problem, reply, wait_for_end
 from tribe_sdk import step, testing
 from waiting import wait_until
 
@@ -141,13 +141,35 @@ def test_a_retry_from_a_step_keeps_the_earlier_ones(dev):
             raise tribe.Discard("the quote is wrong")
 
     id = checkout.enqueue()
-    assert not tribe.retry_job(id, from_step="quote")
     testing.drain()
     with pytest.raises(tribe.TribeError, match="/from"):
         tribe.retry_job(id, from_step="typo")
     assert tribe.retry_job(id, from_step="quote")
     testing.drain()
     assert (runs, tribe.get_job(id)["state"]) == (["charge", "quote", "quote"], "completed")
+    assert not tribe.retry_job(id, from_step="quote")
+
+
+def test_a_waiting_job_runs_again_from_a_step_without_a_cancellation(dev):
+    runs = []
+
+    @tribe.job(name="waiting", queue=uuid.uuid4().hex)
+    def checkout() -> None:
+        step.run("charge", runs.append, "charge")
+        step.run("quote", runs.append, "quote")
+        step.wait_for("paid", "1h")
+
+    id = checkout.enqueue()
+    testing.drain()
+    assert tribe.retry_job(id, from_step="quote")
+    testing.drain()
+    assert (runs, tribe.get_job(id)["state"]) == (["charge", "quote", "quote"], "scheduled")
+
+
+def test_a_rerun_that_a_node_refuses_is_not_taken_for_done(scripted):
+    job = reply(200, {"id": "1", "state": "scheduled", "runAt": "2027-01-01T00:00:00Z"})
+    scripted(lambda request: job if request.method == "GET" else problem(409, "conflict"))
+    assert not tribe.retry_job("1", from_step="quote")
 
 
 @pytest.mark.parametrize("options", [

@@ -62,6 +62,24 @@ def test_a_result_that_a_node_refuses_becomes_a_mark(scripted) -> None:
         "$tribe": "dropped", "reason": "a node has refused it with 400 (too_deep)"}
 
 
+def test_a_job_that_waits_for_a_breaker_names_it_and_keeps_its_real_error(dev, key: str) -> None:
+    @tribe.job(name=key, waits_for_breakers=True)
+    def mail() -> None:
+        if tribe.current_job().attempt == 1:
+            raise OSError("the provider said 503")
+        with tribe.breaker("postmark"):
+            pytest.fail("the call was made")
+
+    assert dev.request("POST", "/v1/breakers/postmark/open?create", {}).status == 200
+    id = mail.enqueue()
+    for _ in range(12):
+        tribe.retry_job(id)
+        testing.drain()
+    messages = [attempt["error"]["message"] for attempt in tribe.get_job(id)["attempts"]]
+    assert messages == ["the provider said 503", "the breaker postmark is open"]
+    tribe.cancel_job(id)
+
+
 def test_each_run_of_a_job_gets_a_greater_token(dev, key: str) -> None:
     tokens = []
 

@@ -80,7 +80,7 @@ class Options(TypedDict, total=False):
     on_complete: FollowUp | None
     on_dead: FollowUp | None
     idempotency_key: object
-    """Of all calls with the same key within 24 hours, one adds a job. It is turned into text."""
+    """Of all calls with the same job type and key within 24 hours, one adds a job. It is turned into text."""
     trace: bool | None
     """False: the job begins a trace of its own."""
 

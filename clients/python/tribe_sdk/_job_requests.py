@@ -195,7 +195,7 @@ async def _retry_job(
     `force` runs those too, and ends a wait as if its time were up. Nothing lets a job pass others of its sequence. A
     retry removes the deadline of `expires_in`, also from a job that is due.
 
-    With `from_step`, it takes only a dead or cancelled job, and runs that step and all later ones again.
+    With `from_step`, it runs that step and all later ones again. The job may be waiting, retrying, dead or cancelled.
     """
     if safe and force:
         raise ValueError("safe is the opposite of force; leave out safe")
@@ -204,13 +204,11 @@ async def _retry_job(
     job = await _ask_about_job(io, "GET", id, "")
     if job is None or job["state"] == "leased" or "behind" in job:
         return False
-    if from_step is not None and job["state"] not in ("dead", "cancelled"):
+    if from_step is not None and job["state"] == "completed":
         return False
 
     # Without the condition, a request that is sent again would also end the job's next wait.
-    condition = {"state": job["state"]}
-    if since := job.get("runAt") or job.get("readyAt") or job.get("finishedAt"):
-        condition["at"] = since
+    condition = _condition_of(job)
     content = {"if": condition} if from_step is None else {"if": condition, "from": from_step}
     try:
         await insist(io, "POST", f"/v1/jobs/{segment(id)}/retry{'?force=true' if force else ''}", content)
@@ -220,14 +218,21 @@ async def _retry_job(
         if error.status == 404 or error.code == "job_spared":
             return False
         # A conflict may come from this call's own first try, whose answer was lost.
-        return await _has_gone_ahead(io, id)
+        return await _has_gone_ahead(io, id, None if from_step is None else condition)
     return True
 
 
-async def _has_gone_ahead(io: IO, id: str) -> bool:
-    """For a job that has changed during a retry. False: it was cancelled, as expired or replaced, or may yet expire."""
+def _condition_of(job: Mapping[str, Any]) -> dict[str, Any]:
+    since = job.get("runAt") or job.get("readyAt") or job.get("finishedAt")
+    return {"state": job["state"]} | ({"at": since} if since else {})
+
+
+async def _has_gone_ahead(io: IO, id: str, before_rerun: Mapping[str, Any] | None) -> bool:
+    """After a conflict. False: the job was cancelled, as expired or replaced, may yet expire, or was not rerun."""
     job = await _ask_about_job(io, "GET", id, "")
-    return job is not None and job["state"] != "cancelled" and not (job["state"] in _DUE_STATES and "startBy" in job)
+    if job is None or _condition_of(job) == before_rerun:
+        return False
+    return job["state"] != "cancelled" and not (job["state"] in _DUE_STATES and "startBy" in job)
 
 
 async def _notify(io: IO, id: str, name: str, data: Any = None) -> bool:
