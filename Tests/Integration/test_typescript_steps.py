@@ -235,7 +235,7 @@ def test_a_timeout_names_its_step_and_is_not_a_saved_failure(run: Run) -> None:
 @pytest.mark.parametrize("work, options, calls, name", [
     ("fail()", {}, 4, "RangeError"), ("fail()", {"attempts": 1}, 1, "RangeError"),
     ("fail()", {"attempts": 9}, 4, "RangeError"), ("throw new tribe.Discard('too far')", {}, 1, "Discard"),
-    ("return { data: null, error: new RangeError('too far') }", {}, 3, "RangeError"),
+    ("return { data: null, error: new RangeError('too far') }", {}, 4, "RangeError"),
     ("return step.run('inner', fail)", {"attempts": 4}, 4, "RangeError")])
 def test_try_saves_the_failure_of_its_last_attempt(run: Run, work: str, options: dict, calls: int, name: str) -> None:
     assert run(f"""
