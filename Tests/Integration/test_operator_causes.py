@@ -34,7 +34,8 @@ def test_a_queue_that_stands_still_names_the_cause(node, client):
     assert tribe("queues", "limit", limited, "--concurrency", "1", "--url", node.url).returncode == 0
     assert len(lease(client, limited, max=2)) == 1
 
-    causes = {idle: "no worker asks for jobs", barred: "breaker email is open", limited: "concurrency limit of 1"}
+    causes = {idle: "no worker asks for jobs of type work", barred: "breaker email is open",
+              limited: "concurrency limit of 1"}
     wait_until(lambda: all(line_of(node, queue, "queues").endswith(cause) for queue, cause in causes.items()),
                "each line ends with its cause", interval=0.5)
     assert "no worker" not in tribe("queues", "--json", "--url", node.url).stdout
