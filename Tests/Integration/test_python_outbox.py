@@ -219,7 +219,7 @@ def test_a_commit_does_not_read_a_whole_backlog_that_is_stuck(dev, shop, queue, 
     event.listen(restarted.engine, "before_cursor_execute", lambda *arguments: statements.append(arguments[2]))
     restarted.sell(queue.job("new"))
     assert queue.payloads() == ["new"]
-    assert [each.split()[0] for each in statements] == ["INSERT", *["SELECT"] * 4, "DELETE"]
+    assert [each.split()[0] for each in statements] == ["INSERT", *["SELECT"] * 5, "DELETE"]
 
 
 def test_a_relay_leaves_a_young_row_for_one_round_even_if_its_clock_is_behind(dev, shop, queue):

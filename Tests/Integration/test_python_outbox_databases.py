@@ -2,6 +2,7 @@
 import contextlib
 import functools
 import json
+import math
 import os
 import signal
 import threading
@@ -68,8 +69,11 @@ class Application(threading.local):
 
 
 @pytest.mark.parametrize("check", CHECKS, ids=lambda check: check.__name__.removeprefix("check_"))
-def test_sqlalchemy(dev, database, check):
+@pytest.mark.parametrize("large_until", [0, math.inf], ids=["small", "large"])
+def test_sqlalchemy(dev, database, check, large_until):
+    """A table with few rows has a query of its own."""
     with application(create_engine(database[1]), dev.url) as app:
+        app.table._large_until = large_until
         check(app, Queue())
 
 

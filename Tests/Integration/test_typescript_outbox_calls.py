@@ -212,7 +212,7 @@ def test_a_backlog_is_read_by_its_indexes_also_with_prepared_statements(app, lin
         kept.answer = ({ path, body }) => !path.startsWith('/v1/jobs') ? undefined
           : Response.json({ id: '1', results: JSON.parse(body).jobs?.map(() => ({ id: '1' })) })
         for (let sale = 0; sale < 12; sale++) {
-          await own.enqueue(query, 'mail', sale)
+          await own.enqueue(query, 'mail', 'x'.repeat(20_000))  // Too large for the query of a small table.
           await own.flush({ time: '30s' })
           if (!sale) await client.query('ANALYZE tribe_outbox')
         }
@@ -228,13 +228,23 @@ def test_a_backlog_is_read_by_its_indexes_also_with_prepared_statements(app, lin
     assert read[0] == 3000 and read[1] < 10 * 3000
 
 
+def test_a_parked_row_of_an_earlier_page_is_superseded_or_holds_up_its_sequence(app, database):
+    assert app.run("""
+        for (const options of [{ replace: 'k' }, { sequence: 'k' }]) await commit('refused', options)
+        await pool.query("UPDATE tribe_outbox SET error = '422'")
+        await commitMany(100)
+        for (const options of [{ replace: 'k' }, { sequence: 'k' }]) await commit('newer', options)
+        return drain()""") == {"sent": 101, "waiting": 1, "parked": 1}
+    assert [row["line"][0] for row in database.rows()] == ["s", "s"]
+
+
 def test_the_flush_of_a_commit_reaches_its_row_without_reading_a_whole_backlog_that_is_stuck(app, database):
     database.execute("""
         INSERT INTO tribe_outbox (key, body, created_at, error)
         SELECT n, '{}', now(), '422' FROM generate_series(1, 2000) n""")
     app.run("await commit('new'); await outbox.flush()")
     wait_until(lambda: len(database.rows()) == 2000, "the row is sent")
-    assert app.run("return kept.statements").index("DELETE") == 4
+    assert app.run("return kept.statements").index("DELETE") == 5
 
 
 def test_a_relay_makes_no_traces(app):

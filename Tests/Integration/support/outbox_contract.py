@@ -242,7 +242,8 @@ def check_a_page_reads_few_rows_whatever_the_statistics(app, queue):
         for statement in history:
             app.sql(statement)
         for _ in range(12):
-            app.table.flush()
+            with app.table.open_page(0) as page:
+                Page(page.dialect, page.execute, 0).delete(list(range(PAGE_ROWS)))
         app.sql(insertion(line, 10_000))
         with app.table.open_page(2**62) as page:
             before = page.execute(read, [])[0][0]

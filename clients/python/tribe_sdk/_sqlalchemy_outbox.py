@@ -128,7 +128,7 @@ class EngineOutbox(OutboxTable):
             dialect = self._dialect_of(connection)
             if dialect.locks:
                 self._maybe_lower_level(connection)
-            page = Page(dialect, functools.partial(_execute, connection), first_seq)
+            page = self.read_page(dialect, functools.partial(_execute, connection), first_seq)
             if not dialect.locks:
                 connection.commit()  # SQLite's read lock would hold up all writers while the rows are sent.
             yield page

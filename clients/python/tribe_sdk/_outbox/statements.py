@@ -13,6 +13,8 @@ from .rows import CALL_MARK, SEQUENCE_MARK
 
 TABLE = "tribe_outbox"
 PAGE_ROWS = 100
+SMALL_TABLE_ROWS = 16
+"""A table with fewer rows is read whole, which costs less than planning the lookups of a page."""
 LISTED_BODY_BYTES_MAX = 16 << 10
 """A page's query leaves out longer bodies, or a backlog of large jobs would fill the memory of each web process."""
 ERROR_BYTES_MAX = 2000
@@ -25,7 +27,8 @@ always follows an index. Otherwise the planner sorts a whole backlog, which it t
 _PLAN_AFRESH = "(%s = 1 OR (SELECT count(*) FROM generate_series(1, 5000000)) = 0) AND"
 """Always true. It makes a plan for all parameters look so dear that PostgreSQL never keeps one from an empty table."""
 
-Execute = Callable[[str, Sequence[object]], Sequence[Sequence[Any]]]
+Listed = Sequence[Sequence[Any]]
+Execute = Callable[[str, Sequence[object]], Listed]
 """Runs a statement whose placeholders are `%s`, and returns its rows, if it has any."""
 
 
@@ -63,10 +66,9 @@ class Dialect:
         first, start = (
             f"CASE WHEN line IS NOT NULL THEN (SELECT e.seq FROM {self.table} e{hint}"
             f" WHERE e.line = o.line{condition} ORDER BY e.seq {self._limit(1)}) END" for condition in ("", _HOLDS_UP))
-        lock = f"seq = (SELECT seq FROM {self.table} l WHERE l.seq = o.seq AND error IS NULL FOR UPDATE SKIP LOCKED)"
         call = f"(SELECT c.line FROM {self.table} c WHERE c.line >= '{CALL_MARK}' ORDER BY c.line {self._limit(1)})"
         return (
-            f"SELECT {self._columns('length', lock if self.locks else '1 = 1')}, {first}, {start}, {call}"
+            f"SELECT {self._columns(self._row_lock())}, {first}, {start}, {call}"
             f" FROM {self.table} o WHERE seq >= %s ORDER BY seq {self._limit(PAGE_ROWS)}")
 
     def _page_query_for_postgresql(self) -> str:
@@ -83,10 +85,20 @@ class Dialect:
         call = f"(SELECT line FROM {self.table}, many WHERE line >= '{CALL_MARK}' ORDER BY line LIMIT 1)"
         return (
             f"WITH {_MANY}, o AS (SELECT p.* FROM {self.table} p, many WHERE seq >= %s ORDER BY seq LIMIT {PAGE_ROWS})"
-            f" SELECT {self._columns('octet_length', lock)}, {first}, {start}, {call} FROM o ORDER BY seq")
+            f" SELECT {self._columns(lock)}, {first}, {start}, {call} FROM o ORDER BY seq")
 
-    def _columns(self, length: str, lock: str) -> str:
+    def small_table_query(self) -> str:
+        """It locks only the rows from its parameter on."""
+        columns = self._columns(f"seq >= %s AND {self._row_lock()}")
+        return f"SELECT {columns} FROM {self.table} o ORDER BY seq {self._limit(SMALL_TABLE_ROWS)}"
+
+    def _row_lock(self) -> str:
+        lock = f"seq = (SELECT seq FROM {self.table} l WHERE l.seq = o.seq AND error IS NULL FOR UPDATE SKIP LOCKED)"
+        return lock if self.locks else "1 = 1"
+
+    def _columns(self, lock: str) -> str:
         """`lock` locks the row, and is false if another process has done so."""
+        length = "octet_length" if self.vendor == "postgresql" else "length"
         return (
             f"seq, {self.key_column}, line, CASE WHEN {length}(body) <= {LISTED_BODY_BYTES_MAX} THEN body END, trace,"
             f" CASE WHEN error IS NULL THEN 0 ELSE 1 END, CASE WHEN error IS NULL AND {lock} THEN 1 ELSE 0 END")
@@ -95,14 +107,31 @@ class Dialect:
         return f"FETCH FIRST {count} ROWS ONLY" if self.vendor == "oracle" else f"LIMIT {count}"
 
 
+def list_small_table(dialect: Dialect, execute: Execute, first_seq: int) -> Listed | None:
+    """What the page's query would give. None: the table is not small."""
+    listed = execute(dialect.small_table_query(), [first_seq])
+    if len(listed) >= SMALL_TABLE_ROWS:
+        return None
+    firsts: dict[str, int] = {}
+    starts: dict[str, int] = {}
+    for seq, _, line, _, _, is_parked, _ in listed:
+        if line:
+            firsts.setdefault(line, seq)
+        if line and (not is_parked or line.startswith(SEQUENCE_MARK)):
+            starts.setdefault(line, seq)
+    call = next((line for line in firsts if line.startswith(CALL_MARK)), None)
+    return [(*row, firsts.get(row[2]), starts.get(row[2]), call) for row in listed if row[0] >= first_seq]
+
+
 class Page:
     """Up to PAGE_ROWS rows from `first_seq` on, without a gap, and the statements that settle them."""
 
-    def __init__(self, dialect: Dialect, execute: Execute, first_seq: int) -> None:
+    def __init__(self, dialect: Dialect, execute: Execute, first_seq: int, listed: Listed | None = None) -> None:
         self.dialect = dialect
         self.execute = execute
         self.first_seq = first_seq
-        listed = execute(dialect.page_query(), [first_seq])
+        if listed is None:
+            listed = execute(dialect.page_query(), [first_seq])
         self.next_seq: int | None = listed[-1][0] + 1 if len(listed) == PAGE_ROWS else None
         """Where the next page begins, unless this is the last."""
         self.has_calls = any(str(lowest_line).startswith(CALL_MARK) for *_, lowest_line in listed[:1])
@@ -114,7 +143,7 @@ class Page:
             row.line for row in self.rows if row.is_parked}
         """Those with a parked row in this page, or before their start."""
 
-    def _complete_rows(self, listed: Sequence[Sequence[Any]]) -> list[Row]:
+    def _complete_rows(self, listed: Listed) -> list[Row]:
         rows = []
         length = 0
         for seq, key, line, body, trace, is_parked, is_locked_here, *_ in listed:
@@ -158,7 +187,7 @@ class Page:
             " AND seq < %s AND error IS NOT NULL", [*lines, before_seq])
         return [(seq, line) for seq, line in found]
 
-    def _run(self, statement: str, compared: Sequence[object], *assigned: object) -> Sequence[Sequence[Any]]:
+    def _run(self, statement: str, compared: Sequence[object], *assigned: object) -> Listed:
         return self.execute(statement, [*assigned, *[1] * self.dialect.keeps_plans, *compared])
 
 

@@ -9,13 +9,15 @@ from typing import NamedTuple
 from .._io import BLOCKING, IO, HurriedIO, T
 from .._log import log
 from .order import FIRST_SEQ
-from .statements import Page
+from .statements import Dialect, Execute, Page, list_small_table
 from .sweep import Sweep, Swept
 
 TRY_SECONDS = 0.25
 """How long a commit waits for Tribe."""
 TRY_PAUSE_FACTOR = 4
 """A failed try is followed by no other for this many times its length, so a silent node slows down few requests."""
+LARGE_TABLE_SECONDS = 10
+"""How long a table that was not small is taken to stay so."""
 
 outboxes: dict[object, "OutboxTable"] = {}
 """Those that a worker relays."""
@@ -41,6 +43,7 @@ class OutboxTable(abc.ABC):
         self._next_try_from: int | None = FIRST_SEQ
         """In case no relay runs, a try takes along what this process, or one before it, has left."""
         self._paused_until = 0.0
+        self._large_until = 0.0
 
     @abc.abstractmethod
     def open_page(self, first_seq: int) -> contextlib.AbstractContextManager[Page]:
@@ -49,6 +52,13 @@ class OutboxTable(abc.ABC):
     @abc.abstractmethod
     def read_backlog(self) -> Backlog:
         """In one query."""
+
+    def read_page(self, dialect: Dialect, execute: Execute, first_seq: int) -> Page:
+        if time.monotonic() >= self._large_until:
+            if (listed := list_small_table(dialect, execute, first_seq)) is not None:
+                return Page(dialect, execute, first_seq, listed)
+            self._large_until = time.monotonic() + LARGE_TABLE_SECONDS
+        return Page(dialect, execute, first_seq)
 
     def for_relay(self) -> "OutboxTable":
         return self

@@ -88,7 +88,7 @@ class DjangoOutbox(OutboxTable):
             # At a stricter level, MySQL also locks the gap behind the last row, and so blocks every new job.
             if locks and "isolation_level" in options:
                 cursor.execute("SET TRANSACTION ISOLATION LEVEL READ COMMITTED")
-            yield Page(dialect, functools.partial(_execute, cursor), first_seq)
+            yield self.read_page(dialect, functools.partial(_execute, cursor), first_seq)
 
     def _connect(self) -> contextlib.AbstractContextManager[None]:
         connection = connections[self.alias]

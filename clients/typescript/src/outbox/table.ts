@@ -1,7 +1,7 @@
 import type { OutboxQuery } from './api.js'
 import { TribeError } from '../api.js'
 import { hasCode } from '../common/failures.js'
-import { optionError, within } from '../common/time.js'
+import { clock, optionError, within } from '../common/time.js'
 import { shortened } from '../common/values.js'
 
 // ---- The table of an outbox (docs/outbox.md) ----
@@ -15,6 +15,10 @@ import { shortened } from '../common/values.js'
 /** Rows and bytes of one page, which is one request to a node. A larger row is a page by itself. */
 export const pageRowsMax = 100
 const pageBytesMax = 256 << 10
+/** A table with fewer rows, none of them large, is read whole. That costs less than planning the lookups of a page. */
+const smallTableRows = 16
+/** How long a table that was not small is taken to stay so. */
+const largeTableTime = 10_000
 /** A statement without an answer after this time is given up, so that a dead connection cannot stop a relay. */
 const statementTime = 10_000
 const parkedErrorLengthMax = 1000
@@ -70,6 +74,11 @@ export interface OutboxCounts {
 const insertSQL = `
   INSERT INTO tribe_outbox (key, line, body, trace, created_at)
   VALUES ($1::text, $2::text, $3::text, $4::text, clock_timestamp())`
+
+const smallTableSQL = `
+  SELECT seq::text AS seq, key::text, line::text, trace, (error IS NOT NULL)::text AS parked,
+    CASE WHEN octet_length(body) <= ${pageBytesMax / smallTableRows} THEN body END AS body
+  FROM tribe_outbox ORDER BY tribe_outbox.seq LIMIT ${smallTableRows}`
 
 /**
  * Always true. It makes a plan for all parameters look so dear that PostgreSQL never keeps one from an empty table,
@@ -181,6 +190,7 @@ export const compareSeqs = (first: string, second: string): number => Number(Big
 /** The statements of a relay. Each may use another connection, so none relies on a lock or a transaction. */
 export class OutboxTable {
   private readonly query: OutboxQuery
+  private largeUntil = 0
 
   constructor(query: OutboxQuery) {
     this.query = query
@@ -188,6 +198,9 @@ export class OutboxTable {
 
   /** It lists parked and waiting rows too, because they hold up others. */
   async readPage(afterSeq: string): Promise<OutboxPage> {
+    const whole = afterSeq === '0' && clock() >= this.largeUntil && await this.readSmallTable()
+    if (whole) return whole
+
     const listed = await this.rowsOf<ListedRow>(pageSQL, [afterSeq], 'found')
     const rows = listed.map(({ seq, key, line, body, trace, parked, sendable, parked_in_line }) => ({
       seq, key, line, body, trace,
@@ -196,6 +209,21 @@ export class OutboxTable {
     const { found = 0, calls, tail = null } = listed[0] ?? {}
     const isLast = rows.length < pageRowsMax && rows.length === Number(found)
     return { isFirst: afterSeq === '0', rows, isLast, hasCalls: calls === 'true', tailSeq: tail }
+  }
+
+  /** Undefined: the table is not small. */
+  private async readSmallTable(): Promise<OutboxPage | undefined> {
+    const listed = await this.rowsOf<NewOutboxRow & { seq: string; parked: string }>(smallTableSQL, [])
+    if (listed.length >= smallTableRows || listed.some(row => row.body === null)) {
+      this.largeUntil = clock() + largeTableTime
+      return undefined
+    }
+    const parkedLines = new Set(listed.filter(row => row.parked === 'true').map(row => row.line))
+    const rows = listed.map(({ parked, ...row }) => ({
+      ...row, isParked: parked === 'true', isSendable: parked !== 'true', hasParkedInLine: parkedLines.has(row.line),
+    }))
+    const hasCalls = rows.some(row => row.line?.startsWith(callMark))
+    return { isFirst: true, rows, isLast: true, hasCalls, tailSeq: null }
   }
 
   /** Also deletes the parked rows that the `stored` ones supersede. Returns the `seq` of each deleted row. */
