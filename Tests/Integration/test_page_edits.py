@@ -182,7 +182,8 @@ def test_an_edit_changes_only_what_was_typed(browser: Browser, node: Tribe, clie
     assert state(client, job) == "dead" and page.errors == []
 
 
-def test_one_step_is_forgotten_and_the_audit_list_says_so(browser: Browser, node: Tribe, client: Connection) -> None:
+def test_one_step_is_forgotten_and_the_audit_list_says_so(
+        browser: Browser, node: Tribe, client: Connection, axe: str) -> None:
     job = enqueue(client, "default")
     [leased] = lease(client, "default")
     for name in ("reserve", "quote", "charge"):
@@ -193,6 +194,8 @@ def test_one_step_is_forgotten_and_the_audit_list_says_so(browser: Browser, node
     click(page, "Edit the result of quote")
     click(page, "Forget this step…")
     wait_for_text(page, "has forgotten the key", "dialog")
+    page.evaluate(f"{axe}; 0")
+    judge(page, "edit-forget")
     click(page, "Forget")
     click(page, "Not now")
     page.wait("document.querySelectorAll('.steps b').length === 2", "the step is gone")
@@ -203,6 +206,7 @@ def test_one_step_is_forgotten_and_the_audit_list_says_so(browser: Browser, node
     show(page, "alerts")
     for words in ("step quote forgotten", "payload replaced", "result of step charge replaced"):
         wait_for_text(page, f"Job {job} edited: {words}")
+    judge(page, "alerts-edits")
     assert page.errors == []
 
 

@@ -28,7 +28,7 @@ def test_a_list_says_what_each_job_waits_for(browser: Browser, node: Tribe, clie
     enqueue(client, "mail", "booking")
     settle(client, lease(client, "mail")[0], "wait", name="review", delay="3d")
     released = enqueue(client, "mail", "welcome")
-    assert settle(client, lease(client, "mail")[0], "release", delay="1h", reason=REASON).status == 200
+    assert settle(client, lease(client, "mail")[0], "release", retryIn="1h", reason=REASON).status == 200
     enqueue(client, "payouts", "month")
     [parent] = lease(client, "payouts")
     settle(client, parent, "children", name="pay", jobs=[{"type": "payout"}])
@@ -105,7 +105,7 @@ def test_a_queue_names_the_types_that_no_worker_asks_for(
     lease(client, "mail", worker="shop", types=["welcome"])
     page = open_page(browser, node.port, "queue/mail")
     wait_for_text(page, "no worker asks for them")
-    assert texts(page, ".unserved li") == ["welcom"]
+    assert texts(page, ".unserved li") == ["welcom"] and texts(page, ".headline .state") != ["OK"]
     page.evaluate(f"{axe}; 0")
     judge(page, "queue-unserved")
     follow(page, ".unserved a")
@@ -128,7 +128,8 @@ def test_outbox_rows_are_shown_under_jobs(browser: Browser, node: Tribe, client:
     wait_for_text(page, "carts")
     assert "outbox_" not in texts(page, "main")[0]
 
-    show(page, "jobs?tab=outbox")
+    show(page, "overview")
+    follow(page, "main a[href$='tab=outbox']")
     wait_for_text(page, "Outbox2need attention", ".tabs")
     assert texts(page, ".outbox td > :is(b, .state), .outbox td.number") == [
         "billing", "OK", "0", "–", "0", "crm", "Late", "3", "1 min", "0", "shop", "Parked rows", "12", "3 min", "2"]

@@ -106,6 +106,7 @@ def test_a_rerun_names_and_deletes_the_steps_from_its_row_on(browser, node, clie
 
     click(page, "Rerun from here: quote")
     wait_for_text(page, f"run again: quote, {IMAGE}. ", "dialog")
+    judge(page, "job-rerun-question")
     click(page, "Rerun")
     wait_for_text(page, "booking will run again from quote.", ".news")
     wait_for_text(page, "Ready", ".headline")

@@ -201,7 +201,7 @@ function stateLinks(queues) {
     { class: 'states', 'aria-label': 'Jobs by state', key: 'states' },
     // A node lists unfinished jobs only within a family or a tag, because it has to read the finished ones too.
     stateChoices.filter(({ state }) => state !== 'unfinished' || filter.parent).map(link),
-    isPartial && h.small('These count only the first matches. Choose a state to search all its jobs.')
+    isPartial && h.small('These count only the first matches. Choose a state to list all its matches.')
   )
 }
 

@@ -7,7 +7,7 @@ import { live, line, Resource } from '../live.js'
 import { plot, tableSwitch } from '../plot.js'
 import { ask, attempt, button, empty, figure, problem, section, state as stateMark, table, tell } from '../parts.js'
 import { fact, isBlocking, jobStates, lastErrorOf, sequenceLink, stateOfJob } from './job.js'
-import { queueActions, queueState } from './queues.js'
+import { queueActions, queueState, queueTrouble } from './queues.js'
 import { unservedCard } from './workers.js'
 
 /**
@@ -44,8 +44,8 @@ export const queue = {
     problem(shown.problem) ??
       (shown.data
         ? [
+            unservedList(shown.data),
             summary(shown.data),
-            unservedTypes(shown.data),
             sequenceTable(shown.data),
             failures(shown.data),
             h.div({ class: 'columns', key: 'settings' }, limits(shown.data), target(shown.data))
@@ -76,10 +76,10 @@ function summary(found) {
     figure(word, counts[state] > 0 ? h.a({ href: address(state) }, count(counts[state])) : '0')
   return section(
     'Jobs',
-    { actions: h.a({ href: address(null) }, 'Find jobs') },
+    { key: 'summary', actions: h.a({ href: address(null) }, 'Find jobs') },
     h.p(
       { class: 'headline' },
-      queueState(found),
+      unservedTypes(found).length > 0 && !queueTrouble(found) ? stateMark('bad', 'Lacks a worker') : queueState(found),
       h.span(
         { class: 'actions' },
         queueActions(found, shown),
@@ -94,11 +94,14 @@ function summary(found) {
   )
 }
 
+/** @type {(found: Queue) => string[]} */
+const unservedTypes = ({ counts }) => (unserved.problem || counts.ready === 0 ? [] : (unserved.data?.types ?? []))
+
 /** @param {Queue} found */
-function unservedTypes({ name: queue, counts }) {
-  const types = unserved.problem || counts.ready === 0 ? [] : (unserved.data?.types ?? [])
+function unservedList(found) {
+  const queue = found.name
   const item = (type) => h.li({ key: type }, h.a({ href: `#/jobs${query({ queue, type, state: 'ready' })}` }, type))
-  return unservedCard('Jobs of these types are ready, but no worker asks for them', types.map(item))
+  return unservedCard('Jobs of these types are ready, but no worker asks for them', unservedTypes(found).map(item))
 }
 
 /** @param {Queue} found */

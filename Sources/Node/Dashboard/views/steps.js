@@ -88,13 +88,13 @@ export function isSpawn({ steps, children }, index) {
 /**
  * The saved steps that a rerun from this row deletes. Null if the node would surely refuse it, or begin at another
  * row of that name. These are the rules of the node's `planRerun`. They follow its order of steps, not the rows'.
- * @param {{ state: string, steps: object[], children?: object }} job
+ * @param {{ state: string, steps: object[], children?: object, behind?: string }} job
  * @param {Row} row
  * @returns {?object[]}
  */
 export function stepsToRerun(job, { name, isWait }) {
-  const { state, steps } = job
-  if (state === 'leased' || state === 'completed') return null
+  const { state, steps, behind } = job
+  if (state === 'leased' || state === 'completed' || behind) return null
   const start = steps.findIndex((step) => step.name === name && !isNotification(step))
   if (start < 0 || isWait !== (steps[start].state !== 'done')) return null
 
