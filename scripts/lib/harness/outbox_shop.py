@@ -26,6 +26,7 @@ QUEUES = ("mail", "invoices", "stock")
 """No worker serves them, so that every job stays to be counted."""
 WARM_UP_SALES = 200
 REMINDER_QUEUE = "reminders"
+"""No worker serves it either."""
 REMINDER_COUNT = 7
 """Each is moved by many transactions, which lock its row."""
 SALES_PER_MOVE = 3
@@ -39,7 +40,7 @@ class RolledBack(Exception):
 def confirm(number: int) -> None: ...
 
 
-@tribe.job(queue=REMINDER_QUEUE, tags=["reminder:{id}"])
+@tribe.job(tags=["reminder:{id}"])
 def remind(id: int, round: int) -> None: ...
 
 
@@ -61,7 +62,7 @@ def move_reminder(id: int) -> None:
         round = cursor.fetchone()[0]
     notify_on_commit(f"reminder:{id}", f"moved in {round}", queue=REMINDER_QUEUE)
     cancel_on_commit(f"reminder:{id}", queue=REMINDER_QUEUE)
-    remind.enqueue_on_commit(id, round)
+    remind.using(queue=REMINDER_QUEUE).enqueue_on_commit(id, round)
 
 
 def take_number() -> int:
