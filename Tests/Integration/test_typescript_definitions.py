@@ -57,12 +57,12 @@ WRONG = {
     "worker([mail])": "JobHandler",
 }
 
-# A booking that has saved one step, and sleeps. `kept.seen` has what each run was given.
+# A booking that has saved one step, and waits. `kept.seen` has what each run was given.
 BOOKING = """
     const booking = tribe.defineJob('booking', { queue: key })
     const work = () => tribe.processQueue([booking.handle(async (payload, { step }) => {
       kept.seen = [payload, await step.run('fee', () => (kept.fees = (kept.fees ?? 0) + 1))]
-      await step.sleep('tour', '1d')
+      await step.waitFor('review', '1d')
     })])
     const { isDeepStrictEqual: isSame } = await import('node:util')
 """
