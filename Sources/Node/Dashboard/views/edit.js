@@ -111,7 +111,7 @@ function editor(label, source) {
 function consequences(job, later) {
   // A notification that no wait has taken yet has used nothing.
   const names = later.filter((step) => !isNotification(step) || step.runAt).map(({ name }) => name)
-  const subject = names.length === 1 ? 'This step may have used the old value, and stays as it is' : laterSteps
+  const subject = names.length === 1 ? laterStep : laterSteps
   return [
     job.stepsProblem && h.p('The steps of this job cannot be read. Some may have used the old value.'),
     names.length > 0 && h.p({ class: 'later' }, `${subject}: `, h.b(listOf(names)), '.'),
@@ -119,7 +119,8 @@ function consequences(job, later) {
   ]
 }
 
-const laterSteps = 'These steps may have used the old value, and stay as they are'
+const laterStep = 'A later step may have used the old value, and stays as it is'
+const laterSteps = 'Later steps may have used the old value, and stay as they are'
 const namesWarning = 'If the handler names a step after this value, that step gets a new name and runs again.'
 
 /**

@@ -95,7 +95,8 @@ function summary(found) {
 }
 
 /** @type {(found: Queue) => string[]} */
-const unservedTypes = ({ counts }) => (unserved.problem || counts.ready === 0 ? [] : (unserved.data?.types ?? []))
+const unservedTypes = ({ counts, paused }) =>
+  unserved.problem || paused || counts.ready === 0 ? [] : (unserved.data?.types ?? [])
 
 /** @param {Queue} found */
 function unservedList(found) {
