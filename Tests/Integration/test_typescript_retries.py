@@ -130,6 +130,8 @@ def test_a_job_whose_result_is_too_deep_completes_without_it(shop: Application) 
     assert run_in(new_queue(), shop, """
         const { id } = await add('a', null)
         const counts = await work('a', () => JSON.parse('['.repeat(100) + ']'.repeat(100)), { keepResult: true })
-        const { state, attempt, result = null } = await tribe.getJob(id)
-        return [counts, state, attempt, result]""") == [{"done": 1, "failed": 0}, "completed", 1, None]
+        const job = await tribe.getJob(id)
+        const read = await (async () => job.result)().catch(error => error.code)
+        return [counts, job.state, job.attempt, read]
+        """) == [{"done": 1, "failed": 0}, "completed", 1, "result_dropped"]
     assert "the result of a job is not kept: 400" in shop.end()
