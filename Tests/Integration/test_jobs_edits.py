@@ -10,7 +10,7 @@ from job_clusters import running, takes_jobs, wait_until_all_is_well
 from job_commands import tribe
 from node_requests import succeed
 from pushing import leader_of
-from receiver import send
+from receiver import Receiver, Reply, send
 from upgraded_clusters import finish, upgraded
 from waiting import wait_until
 
@@ -127,6 +127,32 @@ def test_a_refused_job_is_named_and_the_others_are_edited(node, client, queue):
     done = tribe(node, "jobs", "edit", "-", text="".join(json.dumps({"id": id, "payload": 9}) + "\n" for id in ids))
     assert done.returncode == 1 and f"(job {ids[0]})" in done.stderr and len(done.stdout.splitlines()) == 2
     assert [look(client, id)["payload"] for id in ids] == [0, 9, 9]
+
+
+def test_a_lost_answer_loses_no_old_value_and_the_jobs_that_are_left_are_named():
+    def answer(call):
+        return Reply(0) if call.method == "POST" else Reply(body=b'{"payload":{"n":\n7}}')
+
+    with Receiver(answer) as node:
+        done = tribe(node, "jobs", "edit", "-", text='{"id":"a","payload":1}\n{"id":"b","payload":1}')
+    assert (done.returncode, json.loads(done.stdout)) == (3, {"id": "a", "payload": {"n": 7}})
+    assert "the edit may have been made (job a; not tried: b)" in done.stderr
+
+
+def test_a_follow_up_takes_its_inner_payload_or_the_whole_but_no_change_around_it(client, queue):
+    enqueue(client, queue, onComplete={"type": "pay", "payload": {"order": 1}})
+    assert settle(client, lease(client, queue)[0], result=["é" * 10_000, 1.0]).status == 200
+    (listed,) = client.request("GET", f"/v1/jobs?queue={queue}&type=pay&with=payload").json()["items"]
+    job_id, whole = listed["id"], listed["payload"] | {"payload": "x" * ((1 << 20) - 2)}
+    assert edit(client, job_id, payload=whole).status == 200
+
+    undo = edit(client, job_id, payload={"order": 2}).json()["old"]
+    assert look(client, job_id)["payload"] == whole | {"payload": {"order": 2}}
+    for wrong in (whole | {"currency": "EUR"}, whole | {"parent": whole["parent"] | {"result": 1}}):
+        assert ".payload.payload" in expect_problem(edit(client, job_id, payload=wrong), 422)["detail"]
+    respelled = json.dumps(undo, ensure_ascii=False).replace("1.0", "1").encode()
+    assert client.request("POST", f"/v1/jobs/{job_id}/edit", {}, respelled).status == 200
+    assert look(client, job_id)["payload"] == whole
 
 
 def test_a_waiting_job_reruns_from_a_step_without_a_cancellation(node, client, queue):

@@ -56,6 +56,8 @@ def test_a_call_that_broke_off_goes_on_below_its_fence(node, client, queue):
     while page["next"]:
         page = cancel(client, queue, f"&once=k&cursor={page['next']}")
     assert node.get(f"/v1/queues/{queue}")["counts"]["cancelled"] == 1_200 and state(client, new) == "ready"
+    retried = node.get(f"/v1/jobs?queue={queue}&state=cancelled&limit=1")["items"][0]["id"]
+    assert post_json(client, f"/v1/jobs/{retried}/retry", {}).status == 200 and cancel(client, queue)["jobs"] == 0
 
 
 def test_one_key_serves_different_calls(node, client, queue):

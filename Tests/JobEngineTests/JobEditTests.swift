@@ -23,10 +23,10 @@ struct JobEditTests {
         return try #require(try jobs.lease().first { $0.id == id })
     }
 
-    /// A job with the steps a, b and c, of which b has no result, in the wait `paid`.
+    /// A job with the steps a, b and c, in the wait `paid`.
     private func waitingJob() throws -> LeasedJob {
         let job = try start()
-        for (name, result) in [("a", json("1")), ("b", nil), ("c", json("3"))] {
+        for (name, result) in [("a", json("1")), ("b", json("null")), ("c", json("3"))] {
             try jobs.step(job, name, .save(job.token, result: result))
         }
         try jobs.step(job, "early", .notify(result: json("true")))
@@ -78,6 +78,24 @@ struct JobEditTests {
         #expect(try jobs.leasedIDs() == [id])
     }
 
+    @Test func aForgottenStepThatIsSavedAgainKeepsItsPlaceForALaterRerun() throws {
+        let id = try waitingJob().id
+        try edit(id, .forget(step: "a"))
+        try jobs.apply(.retry(id))
+        let job = try jobs.lease()[0]
+        try jobs.step(job, "a", .save(job.token, result: json("9")))
+        try jobs.settle(job, .death)
+        try jobs.apply(.retry(id, from: "c"))
+        #expect(try steps(of: id) == ["a9", "bnull", "earlytrue"] && jobs.rows(in: "forgotten") == 0)
+    }
+
+    @Test(arguments: ["a", "b"]) func aRerunTakesTheForgottenStepsWithIt(start: String) throws {
+        let id = try waitingJob().id
+        try edit(id, .forget(step: "b"))
+        try jobs.apply(.retry(id, from: start))
+        #expect(try steps(of: id) == (start == "a" ? [] : ["a1"]) + ["earlytrue"] && jobs.rows(in: "forgotten") == 0)
+    }
+
     @Test func aRefusalChangesNothing() throws {
         let job = try start()
         try jobs.step(job, "spawn", .spawn(job.token, jobs: [.make("child") { $0.start = .after(9) }], queue: nil))
@@ -88,7 +106,7 @@ struct JobEditTests {
 
         let before = try (steps(of: job.id), jobs.machine.last.number)
         let refusals: [JobEdit.Change: JobRefusal] = [
-            .forget(step: "spawn"): .editsSpawn, .restore([49], step: "spawn", number: 1): .editsSpawn,
+            .forget(step: "spawn"): .editsSpawn, .result([49], step: "spawn"): .editsSpawn,
             .result([49], step: "paid"): .editsWait, .result([49], step: "typo"): .noSuchResult,
             .result(Array(repeating: 49, count: JobLimits.stepBytesMax), step: "a"): .tooManySteps,
         ]
@@ -135,15 +153,18 @@ struct JobEditTests {
         let parent = try start(.make { $0.plan = JobPlan(followedBy: .make("after", #"{"parent":1}"#)) })
         try jobs.settle(parent, .complete(result: json("7")))
         let id = jobs.machine.last.job
-        func whole(_ own: String, result: String = "7") -> [UInt8] {
-            let facts = #""id":"\#(parent.id)","state":"completed","attempt":1,"result":\#(result)"#
+        func whole(_ own: String) -> [UInt8] {
+            let facts = #""id":"\#(parent.id)","state":"completed","attempt":1,"result":7"#
             return json(#"{"payload":\#(own),"parent":{\#(facts)}}"#)
         }
 
         #expect(try edit(id, .payload(json("[ 2 ]"))) == .edited(count: 1, undo: .payload(whole(#"{"parent":1}"#))))
         #expect(try jobs.details(of: id)?.payload == whole("[ 2 ]"))
-        try edit(id, .payload(whole("3", result: "8")))
-        #expect(try jobs.details(of: id)?.payload == whole("3"))
+
+        let alike = String(decoding: whole(" 3"), as: UTF8.self)
+        let copy = try jobs.enqueue([.make("after", alike) { $0.tags = [parent.id.parentTag] }])[0]
+        try edit(copy, .payload(json("4")))
+        #expect(try jobs.details(of: copy)?.payload == json("4"))
     }
 
     @Test func aMessageIsNotEditedAndItsCallbackHidesItsCopy() throws {

@@ -175,7 +175,7 @@ enum JobSamples {
             ("answer-superseded", .refused(.superseded)), ("answer-behind", .jobs([behind], next: nil)),
             ("answer-sequences", .sequences(SequenceOverview(waiting: 3, oldest: [waiting]))),
             ("answer-fence", .fence(id)), ("answer-waits-for", .jobs([parked], next: nil)),
-            ("answer-edited", .edited(count: 2, undo: .restore([49], step: "fee", number: 7))),
+            ("answer-edited", .edited(count: 2, undo: .result([49], step: "fee"))),
             ("answer-edited-job", .job(edited)),
         ]
     }
@@ -191,7 +191,6 @@ enum JobSamples {
             ("entry-edit-payload", .edit(JobEdit(id: id, .payload([49]), if: 2))),
             ("entry-edit-result", .edit(JobEdit(id: id, .result([49], step: "fee")))),
             ("entry-edit-forget", .edit(JobEdit(id: id, .forget(step: "fee")))),
-            ("entry-edit-restore", .edit(JobEdit(id: id, .restore(nil, step: "fee", number: 7)))),
             ("entry-cancel-forced", .cancel(id, isForced: true)),
             ("entry-many-plans", .many([job, planned].map { EnqueueRequest(queue: "mail", jobs: [$0]) })),
             ("entry-schedule-gated", .schedule(ScheduleRequest(name, .put(gated, isPaused: nil, rules: nil)))),

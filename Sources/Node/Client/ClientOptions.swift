@@ -81,6 +81,13 @@ package struct CommandFailure: Error {
     /// The node has answered with a server error, so further requests are likely to fail too.
     let isOutage: Bool
     var refused: [RefusedValue] = []
+    /// Of the node's answer, if there was one.
+    var status: Int?
+
+    /// A request about another job would fail too. A token may be bound to some queues, so a 403 is no such case.
+    var wouldRecur: Bool { isOutage || (kind != .negative && status != 403) }
+    /// The request may have taken effect all the same.
+    var isUncertain: Bool { isOutage || kind == .unreachable }
 
     package init(kind: Kind, message: String, isOutage: Bool = false) {
         self.kind = kind

@@ -1,5 +1,6 @@
 import ArgumentParser
 import Reactor
+import Synchronization
 
 extension JobsCommand {
     struct Edit: ParsableCommand {
@@ -13,9 +14,9 @@ extension JobsCommand {
                 EXAMPLES
                   tribe jobs edit 019b4c2f8a100003 --payload '{"order":7}'
                   tribe jobs edit 019b4c2f8a100003 --step commission --result 520
-                  tribe jobs list --state dead --type pay --limit 1000 --json |
-                    jq -c '{id, payload: (.payload | .currency = "EUR")}' |
-                    tribe jobs edit - > undo.jsonl
+                  tribe jobs list --state dead --limit 1000 --json > dead.jsonl
+                  jq -c '{id, payload: (.payload | .vat = 19), if: (.edits // 0)}' \\
+                    dead.jsonl | tribe jobs edit - >> undo.jsonl
                   tribe jobs edit - < undo.jsonl
                 """)
 
@@ -51,10 +52,31 @@ extension JobsCommand {
                 let edits = id == "-" ? try EditLine.all(in: try JobsCommand.readInput()) : [try editOfOptions()]
                 let client = try options.client()
                 try JobsCommand.forEach(edits.map(\.id)) { index, path in
-                    try client.send("POST", path + "/edit", edits[index].body)
+                    try Self.send(edits[index], to: path, client)
                 } show: { id, answer in
                     HostProcess.writeToStandardOutput(try EditLine.undoing(answer.body, of: id) + "\n")
                 }
+            }
+        }
+
+        /// Keeps the lines of several threads apart.
+        private static let output = Mutex(())
+
+        /// Reads the old value first, because the answer that has it may be lost although the edit is made.
+        private static func send(_ edit: EditLine, to path: String, _ client: NodeClient) throws
+            -> HTTPTransfer.Response
+        {
+            let before = try client.request("GET", path + (edit.step == nil ? "" : "/steps"))
+            do {
+                return try client.send("POST", path + "/edit", edit.body)
+            } catch {
+                guard error.isUncertain else { throw error }
+                if let line = try edit.undoing(before: before.body) {
+                    output.withLock { _ in HostProcess.writeToStandardOutput(line + "\n") }
+                }
+                throw CommandFailure(
+                    kind: error.kind, message: error.message + "; the edit may have been made", isOutage: error.isOutage
+                )
             }
         }
 
@@ -67,7 +89,7 @@ extension JobsCommand {
                 json.key(step == nil ? "payload" : "result")
                 json.raw(value.span)
             }
-            return EditLine(id: id, body: json.bytes)
+            return EditLine(id: id, step: step, body: json.bytes)
         }
     }
 }
@@ -76,9 +98,10 @@ extension JobsCommand {
 /// that large numbers survive.
 struct EditLine: Equatable, Sendable {
     let id: String
+    let step: String?
     let body: [UInt8]
 
-    private static let names = ["payload", "step", "result", "restore", "if"]
+    private static let names = ["payload", "step", "result", "if"]
 
     /// Throws at the first bad line, before any job is changed.
     static func all(in text: String) throws(CommandFailure) -> [EditLine] {
@@ -106,6 +129,30 @@ struct EditLine: Equatable, Sendable {
         return JobText.oneLine(json.bytes)
     }
 
+    /// The line that undoes this edit, from the job or its steps as they were. Nil if there is no such step.
+    func undoing(before: [UInt8]) throws -> String? {
+        let document = try JSONDocument(before, limits: .payloads)
+        let old = step == nil ? document.root.member("payload")?.sourceText : result(in: document)
+        guard let bytes = old.map({ Array($0.utf8) }) else { return nil }
+        var json = JSONWriter()
+        json.object { json in
+            json.member("id", id)
+            if let step { json.member("step", step) }
+            json.key(step == nil ? "payload" : "result")
+            json.raw(bytes.span)
+        }
+        return JobText.oneLine(json.bytes)
+    }
+
+    private func result(in document: JSONDocument) -> String? {
+        guard var steps = document.root.member("steps")?.elements else { return nil }
+        while let saved = steps.next() {
+            guard saved.member("name")?.string == step, saved.member("state")?.string == "done" else { continue }
+            return saved.member("result")?.sourceText ?? "null"
+        }
+        return nil
+    }
+
     private static func copyMembers(of object: JSONValue, to json: inout JSONWriter) {
         for name in names {
             guard let value = object.member(name) else { continue }
@@ -131,7 +178,7 @@ extension EditLine {
             throw failure("needs either \"payload\" or \"step\"")
         }
 
-        self.init(id: id, body: Self.body(of: document))
+        self.init(id: id, step: document.root.member("step")?.string, body: Self.body(of: document))
     }
 
     private static func unknownName(in object: JSONValue) -> String? {

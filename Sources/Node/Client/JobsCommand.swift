@@ -238,7 +238,8 @@ extension JobsCommand {
     static let requestsAtOnce = 32
 
     /// Makes a request for each job, and shows the answers in order. Goes on after a job that is refused, and names it.
-    /// Stops at any other failure, such as a lost node. The requests for one job keep their order.
+    /// Stops at any other failure, such as a lost node, and names the jobs that are left. The requests for one job keep
+    /// their order.
     ///
     /// - Parameter groupEnd: the requests from this index on wait for all earlier ones.
     static func forEach(
@@ -248,9 +249,9 @@ extension JobsCommand {
     ) throws {
         var exit: ExitCode?
         var rest = ids[...]
-        var isOutage = false
+        var isStopped = false
         var isGoingWell = false
-        while !rest.isEmpty, !isOutage {
+        while !rest.isEmpty, !isStopped {
             // Requests go alone until one has succeeded, so that a lasting outage is reported once.
             let end = rest.startIndex < groupEnd ? groupEnd : rest.endIndex
             var seen: Set<String> = []
@@ -259,23 +260,19 @@ extension JobsCommand {
             }
             rest = rest.dropFirst(group.count)
             let answers = Array(group.indices).mapOnThreads { try ask($0, path(of: ids[$0])) }
-            var fatal: (any Error)?
             for (id, answer) in zip(group, answers) {
                 do {
                     try show(id, try answer.get())
                     isGoingWell = true
-                } catch let failure as CommandFailure where failure.kind == .negative {
-                    let untried = failure.isOutage && !isOutage ? rest.joined(separator: " ") : ""
+                } catch let failure as CommandFailure {
+                    let untried = failure.wouldRecur && !isStopped ? rest.joined(separator: " ") : ""
                     let jobs = "job \(id)" + (untried.isEmpty ? "" : "; not tried: \(untried)")
                     let message = failure.namingOptions(among: CommandLine.arguments).message
-                    exit = CommandFailure(kind: .negative, message: "\(message) (\(jobs))").report()
-                    isOutage = isOutage || failure.isOutage
-                } catch {
-                    // The later requests of this group have taken effect, so their answers must still be shown.
-                    fatal = fatal ?? error
+                    let code = CommandFailure(kind: failure.kind, message: "\(message) (\(jobs))").report()
+                    if !isStopped { exit = code }
+                    isStopped = isStopped || failure.wouldRecur
                 }
             }
-            if let fatal { throw fatal }
         }
         if let exit { throw exit }
     }

@@ -99,6 +99,7 @@ package struct NodeClient: Sendable {
         let faults = refused.map { "\n  " + ($0.place.isEmpty ? "" : "\($0.place): ") + $0.detail }.joined()
         var failure = CommandFailure(
             kind: kind, message: "\(response.status)\(code): \(words)\(hint)\(faults)", isOutage: isOutage)
+        failure.status = response.status
         if response.status == 422 { failure.refused = refused }
         return failure
     }

@@ -19,7 +19,8 @@ struct TaggedJobs: Sendable {
     static let children = QueryParameter("children", .boolean, "false: let their children run.")
     static let once = QueryParameter(
         "once", .text(max: JobLimits.nameBytesMax),
-        "With queue: a key for this call. For 24 hours, a repeat reaches no job that is newer than the first try.")
+        "With queue: a key for this call. For 24 hours, a repeat reaches no job that is newer than the first try, and "
+            + "none at all after the last step. So cancel each step's parents before you ask for the next.")
 
     /// If the parameters are invalid, responds with an error and returns nil.
     ///
@@ -135,19 +136,19 @@ struct TaggedJobs: Sendable {
         let page = merging.page(limit: search.limit) { call.permits($0.queue) }
         var rest = page.0[...]
         var next = page.next
-        var isWhole = search.position == nil
+        var leavesWork = false
         while !rest.isEmpty {
             let batch = Array(rest.prefix(FamilyCancellation.batchMax))
             rest = rest.dropFirst(batch.count)
             // A silent partition may have used up the time for the list.
             call.allow(wait: .zero)
-            if try await !body(batch) { isWhole = false }
+            if try await !body(batch) { leavesWork = true }
             guard !rest.isEmpty, !call.mayGoOn(until: end) else { continue }
             next = batch.last.map(filter.position)
             break
         }
         // A job below the fence can still get the tag from a `replace`, or be retried after its cancellation.
-        if isWhole, next == nil, fence != .lowest { _ = try await askForFence(closes: true) }
+        if !leavesWork, next == nil, fence != .lowest { _ = try await askForFence(closes: true) }
         return { [next] json in
             json.member("next", orNull: next?.text(of: search, call.node.sharedCursorSecret))
             missing.write(to: &json)

@@ -4,13 +4,11 @@ package import Reactor
 /// An operator's correction of a job's payload, or of one step's result (Job rule 107).
 package struct JobEdit: Hashable, Sendable {
     package enum Change: Hashable, Sendable {
-        /// JSON.
+        /// JSON. For a follow-up it is the inner payload, but an undo has the whole.
         case payload([UInt8])
-        /// Replaces the result of a step that exists.
+        /// Replaces the result of a step that exists, or puts a forgotten one back.
         case result([UInt8], step: String)
         case forget(step: String)
-        /// Undoes what `result` cannot: the step may be gone, and may have had no result. `number` is its old place.
-        case restore([UInt8]?, step: String, number: UInt64)
     }
 
     package var id: JobID
@@ -41,7 +39,7 @@ extension JobEdit.Change {
     package var step: String? {
         switch self {
         case .payload: nil
-        case .result(_, let step), .forget(let step), .restore(_, let step, _): step
+        case .result(_, let step), .forget(let step): step
         }
     }
 
@@ -49,7 +47,6 @@ extension JobEdit.Change {
     package var json: [UInt8]? {
         switch self {
         case .payload(let json), .result(let json, _): json
-        case .restore(let json, _, _): json
         case .forget: nil
         }
     }
@@ -72,7 +69,7 @@ extension JobEdit {
 }
 
 extension JobEdit.Change {
-    private enum Word: UInt8 { case payload, result, forget, restore }
+    private enum Word: UInt8 { case payload, result, forget }
 
     func write(to writer: inout WireWriter) {
         switch self {
@@ -86,11 +83,6 @@ extension JobEdit.Change {
         case .forget(let step):
             writer.append(Word.forget.rawValue)
             writer.append(text: step)
-        case .restore(let result, let step, let number):
-            writer.append(Word.restore.rawValue)
-            writer.append(optional: result) { $0.append(data: $1) }
-            writer.append(text: step)
-            writer.append(number)
         }
     }
 
@@ -99,7 +91,6 @@ extension JobEdit.Change {
         case .payload: self = .payload(try reader.data())
         case .result: self = .result(try reader.data(), step: try reader.text())
         case .forget: self = .forget(step: try reader.text())
-        case .restore: self = .restore(try reader.optionalData(), step: try reader.text(), number: try reader.number())
         }
     }
 }

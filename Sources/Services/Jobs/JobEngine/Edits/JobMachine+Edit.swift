@@ -41,6 +41,7 @@ extension JobMachine {
 
     func deleteEditHistory(of id: JobID) throws(DatabaseFault) {
         try database.prepare("DELETE FROM edits WHERE job = ?").bind(id.rawValue).run()
+        try ForgottenSteps(database, of: id).delete(from: 0)
     }
 
     /// The worker of a lost lease may only be slow, and its report would be about the job as it was. So the job gets a
@@ -64,7 +65,7 @@ extension JobMachine {
     {
         if let name = change.step { return try rewriteStep(name, change, of: job) }
         let given = change.json ?? []
-        let new = FollowUpPayload(payload, of: job)?.replacingOwn(with: given) ?? given
+        let new = FollowUpPayload(payload, tags: job.head.tags)?.replacingOwn(with: given) ?? given
         try tables.replacePayload(of: job.id, with: new)
         return .done(undo: .payload(payload), growth: new.count - payload.count)
     }
@@ -73,38 +74,38 @@ extension JobMachine {
         -> EditOutcome
     {
         guard try !hasDamagedSteps(job.id) else { return .refused(.damagedSteps) }
+        let forgotten = ForgottenSteps(database, of: job.id)
         guard let old = try steps.result(name, of: job.id) else {
-            guard case .restore(let result, _, let number) = change else {
+            guard let result = change.json, var row = try forgotten.row(name) else {
                 let isWait = try steps.waits(of: job.id).contains { $0.step.isNamed(name) }
                 return .refused(isWait ? .editsWait : .noSuchResult)
             }
-            let step = JobStep(name: name, state: .done, at: time, result: result)
-            return try save(StepRow(job: job.id, number: min(number, last.number), step: step), over: nil)
+            row.step.result = result
+            guard try hasRoom(in: job, forBytes: row.step.size, isNewStep: true) else { return .refused(.tooManySteps) }
+            try steps.save(row)
+            try forgotten.delete(name)
+            return .done(undo: .forget(step: name), growth: row.step.size)
         }
         guard try !includesSpawn([old], of: job) else { return .refused(.editsSpawn) }
 
-        guard case .forget = change else {
-            var row = old
-            row.step.result = change.json
-            return try save(row, over: old)
+        // Without a result, the undo would forget the step.
+        let undo = JobEdit.Change.result(old.step.result ?? Array("null".utf8), step: name)
+        guard let result = change.json else {
+            try steps.delete(old)
+            try forgotten.add(old)
+            return .done(undo: undo, growth: -old.step.size)
         }
-        try steps.delete(old)
-        return .done(undo: old.restoration, growth: -old.step.size)
-    }
-
-    private func save(_ row: StepRow, over old: StepRow?) throws(DatabaseFault) -> EditOutcome {
-        let growth = row.step.size - (old?.step.size ?? 0)
-        let totals = try steps.totals(of: row.job)
-        guard old != nil || totals.count < JobLimits.stepsMax,
-            growth <= 0 || totals.bytes + growth <= JobLimits.stepBytesMax
-        else { return .refused(.tooManySteps) }
+        var row = old
+        row.step.result = result
+        let growth = row.step.size - old.step.size
+        guard try hasRoom(in: job, forBytes: growth, isNewStep: false) else { return .refused(.tooManySteps) }
         try steps.save(row)
-
-        guard let old else { return .done(undo: .forget(step: row.step.name), growth: growth) }
-        return .done(undo: old.step.result.map { .result($0, step: old.step.name) } ?? old.restoration, growth: growth)
+        return .done(undo: undo, growth: growth)
     }
-}
 
-extension StepRow {
-    fileprivate var restoration: JobEdit.Change { .restore(step.result, step: step.name, number: number) }
+    private func hasRoom(in job: JobRow, forBytes growth: Int, isNewStep: Bool) throws(DatabaseFault) -> Bool {
+        let totals = try steps.totals(of: job.id)
+        return (!isNewStep || totals.count < JobLimits.stepsMax)
+            && (growth <= 0 || totals.bytes + growth <= JobLimits.stepBytesMax)
+    }
 }

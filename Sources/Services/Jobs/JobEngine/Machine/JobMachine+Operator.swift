@@ -33,11 +33,11 @@ extension JobMachine {
         guard !job.extras.contains(.behind) else { return .refused(.behindInSequence) }
         guard !spares || !job.extras.contains(.overtaken) else { return .refused(.overtaken) }
 
-        var forgotten: [StepRow] = []
+        var forgotten: (rows: [StepRow], from: UInt64) = ([], .max)
         if let step {
             switch try planRerun(of: job, from: step) {
             case .refuse(let refusal): return .refused(refusal)
-            case .forget(let rows): forgotten = rows
+            case .forget(let rows, let number): forgotten = (rows, number)
             }
         }
 
@@ -48,7 +48,7 @@ extension JobMachine {
             revokeLostLease(of: &job, number: beginChange())
             try reprieve(&job)
             if job.state == .scheduled || job.state == .retrying { try makeReady(&job, at: time) }
-            try forget(forgotten, of: &job)
+            try forget(forgotten.rows, from: forgotten.from, of: &job)
         case .ready:
             guard try reprieve(&job) else { return try details(of: id) }
             beginChange()
@@ -62,7 +62,9 @@ extension JobMachine {
         case .completed, .dead, .cancelled:
             beginChange()
             try restart(&job)
-            if !forgotten.isEmpty { try forget(forgotten, of: &job) }
+            if !forgotten.rows.isEmpty || (step != nil && rules >= .gates) {
+                try forget(forgotten.rows, from: forgotten.from, of: &job)
+            }
         }
         try admitHeld()
         return try details(of: id)

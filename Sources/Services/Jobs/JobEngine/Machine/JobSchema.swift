@@ -128,6 +128,9 @@ enum JobSchema {
             queue INTEGER NOT NULL, states INTEGER NOT NULL, job INTEGER NOT NULL,
             PRIMARY KEY (queue, states, job)) WITHOUT ROWID;
         CREATE TABLE edits (job INTEGER PRIMARY KEY, count INTEGER NOT NULL, time INTEGER NOT NULL);
+        CREATE TABLE forgotten (
+            job INTEGER NOT NULL, name TEXT NOT NULL, number INTEGER NOT NULL, at INTEGER NOT NULL,
+            PRIMARY KEY (job, name)) WITHOUT ROWID;
         ALTER TABLE schedules ADD COLUMN gated INTEGER NOT NULL DEFAULT 0;
         ALTER TABLE schedules ADD COLUMN joined INTEGER NOT NULL DEFAULT 0;
         ALTER TABLE schedules ADD COLUMN stored INTEGER;

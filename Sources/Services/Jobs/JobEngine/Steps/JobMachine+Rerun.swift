@@ -4,7 +4,8 @@ import Reactor
 
 extension JobMachine {
     enum RerunPlan {
-        case forget([StepRow])
+        /// `from`: the number of the first step that runs again.
+        case forget([StepRow], from: UInt64)
         case refuse(JobRefusal)
     }
 
@@ -16,16 +17,17 @@ extension JobMachine {
         }
         let rows = try steps.all(of: job.id)
         guard try !hasDamagedSteps(job.id), rows.allSatisfy(\.isSound) else { return .refuse(.damagedSteps) }
-        guard let start = rows.firstIndex(where: { $0.step.isNamed(name) && !$0.step.isNotification }) else {
-            return .refuse(.noSuchStep)
-        }
+        let first = rows.first { $0.step.isNamed(name) && !$0.step.isNotification }
+        let edited = job.extras.contains(.edited) ? try ForgottenSteps(database, of: job.id).row(name) : nil
+        guard let start = [first?.number, edited?.number].compactMap(\.self).min() else { return .refuse(.noSuchStep) }
 
-        let usedEvents = rows[..<start].compactMap(\.step.event)
-        let forgotten = rows[start...].filter { row in
-            !row.step.isNotification && (row.step.state == .done || !usedEvents.contains(where: row.step.isNamed))
+        let usedEvents = rows.filter { $0.number < start }.compactMap(\.step.event)
+        let forgotten = rows.filter { row in
+            row.number >= start && !row.step.isNotification
+                && (row.step.state == .done || !usedEvents.contains(where: row.step.isNamed))
         }
         // The children exist, and a second spawn would add them again.
-        return try includesSpawn(forgotten, of: job) ? .refuse(.rerunsSpawn) : .forget(forgotten)
+        return try includesSpawn(forgotten, of: job) ? .refuse(.rerunsSpawn) : .forget(forgotten, from: start)
     }
 
     /// Whether one of these steps may have added some of the job's children.
@@ -37,7 +39,8 @@ extension JobMachine {
     }
 
     /// The job must not be settled, because then its size would be part of its queue's `settledBytes`.
-    func forget(_ rows: [StepRow], of job: inout JobRow) throws(DatabaseFault) {
+    func forget(_ rows: [StepRow], from number: UInt64, of job: inout JobRow) throws(DatabaseFault) {
+        if job.extras.contains(.edited) { try ForgottenSteps(database, of: job.id).delete(from: number) }
         for row in rows {
             try steps.delete(row)
             job.size -= row.step.size

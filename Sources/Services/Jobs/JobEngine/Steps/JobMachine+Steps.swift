@@ -172,6 +172,11 @@ extension JobMachine {
         row.step = step
         // A notification that came too late is no longer one. A rerun needs its wait where the handler has reached it.
         if isProgress, step.state == .elapsed { row.number = number }
+        if job.extras.contains(.edited), step.state == .done {
+            let forgotten = ForgottenSteps(database, of: job.id)
+            row.number = try forgotten.row(step.name)?.number ?? number
+            try forgotten.delete(step.name)
+        }
         try steps.save(row)
 
         var job = job

@@ -31,7 +31,9 @@ extension JobSalvage {
         let orphans = try new.prepare("SELECT id FROM bodies WHERE id NOT IN (SELECT id FROM jobs)")
         goneJobs = Set(try orphans.all { JobID(rawValue: $0.uint(0)) } + unreadable.jobs).sorted()
         try new.execute(Self.repairs)
-        if rules >= .gates { try new.execute("DELETE FROM edits WHERE job NOT IN (SELECT id FROM jobs)") }
+        for table in ["edits", "forgotten"] where rules >= .gates {
+            try new.execute("DELETE FROM \(table) WHERE job NOT IN (SELECT id FROM jobs)")
+        }
         if !partialTables.isDisjoint(with: ["keys", "jobs"]) { try Self.spareJobsWithoutKeys(in: copy.machine) }
         try repairSteps(of: copy.machine)
         damage = try JobDamage(in: new)
@@ -53,14 +55,16 @@ extension JobSalvage {
     private mutating func copyTables(from old: Database, to machine: JobMachine) throws(DatabaseFault) {
         let introduced: [(EntryRules, [String])] = [
             (.automation, ["rules", "plans", "suspension", "schedules"]), (.durableDatabases, ["groups", "chunks"]),
-            (.steps, ["steps"]), (.families, ["families"]), (.gates, ["holds", "edits"]),
+            (.steps, ["steps"]), (.families, ["families"]), (.gates, ["holds", "edits", "forgotten"]),
         ]
         let version = try JobSchema.evidentVersion(of: old)
         let tables =
             ["meta", "queues", "jobs", "bodies", "notes", "attempts", "tags", "keys"]
             + introduced.filter { $0.0.rawValue <= version }.flatMap(\.1)
 
-        let keys = ["attempts": "job", "tags": "hash", "keys": "queue", "steps": "job", "holds": "job"]
+        let keys = [
+            "attempts": "job", "tags": "hash", "keys": "queue", "steps": "job", "holds": "job", "forgotten": "job",
+        ]
         for table in tables
         where try !SalvagedRows.copy(table, key: keys[table] ?? "rowid", from: old, to: machine.database) {
             partialTables.insert(table)
