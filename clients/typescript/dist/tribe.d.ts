@@ -19,6 +19,8 @@ export interface Settings {
     token?: string | undefined;
     /** Keeps a serverless function alive for work that outlasts the response. Default: that of the platform, if any. */
     waitUntil?: (work: Promise<unknown>) => void;
+    /** Sends all requests to nodes. Default: `node:http` in Node.js, unless the global `fetch` has a proxy or a mock. */
+    fetch?: ((url: string, options: RequestInit) => Promise<Response>) | undefined;
 }
 export interface CacheOptions {
     /** How long the value is fresh. Default: until it is deleted. */
@@ -45,11 +47,11 @@ export interface WorkOptions {
     isFailure?: (result: any) => boolean;
     /** Stores what the handler returns, up to 64 KiB of JSON, for `getJob`. */
     keepResult?: boolean;
-    /** A job that meets an open breaker waits 5 s and spends no attempt. Default: it fails. */
+    /** A job that meets an open breaker waits for it, and spends no attempt. Default: it fails. */
     waitsForBreakers?: boolean;
     /**
      * Called for each failed attempt, and for each failure that `step.try` saves. The job does not wait for it, and is
-     * not affected if it throws.
+     * not affected if it throws. Default: each failed attempt is logged.
      */
     onError?: (error: any, job: Omit<Job, 'signal' | 'step' | 'progress'>) => unknown;
 }
@@ -78,6 +80,8 @@ export interface Job {
     type: string;
     /** 1 for the first attempt. */
     attempt: number;
+    /** Of this lease. A later lease of the job has a greater one, compared as text, so a table can refuse late writes. */
+    token: string;
     /** An RFC 3339 time. */
     enqueuedAt: string;
     /** The context in which it was enqueued; see `traceJobs`. */
@@ -110,7 +114,8 @@ export interface CallOptions<Result = unknown> {
     throwCallerErrors?: boolean;
     /**
      * Gives the fallback only if the call was not made, and throws every error. For payments and the like: a call that
-     * failed or timed out may still have taken effect. Default: on for `safeStripeCall` and `safeEmailCall`.
+     * failed or timed out may still have taken effect. Inside a job, an open breaker then throws too, so
+     * that the job does not complete without the call. Default: on for `safeStripeCall` and `safeEmailCall`.
      */
     throwIfTried?: boolean;
     /** Whether a thrown error is the caller's mistake, and so no outage. `undefined` leaves it to the built-in rule. */
@@ -172,8 +177,8 @@ export interface Tribe {
     /** Caches a value. False: no node confirmed it. In an outage, the key is then deleted as by `del`. */
     set(key: string, value: unknown, options?: CacheOptions): Promise<boolean>;
     /**
-     * Deletes a cached value. False: no node confirmed it. After silence or a 5xx, the client goes on trying in the
-     * background for 15 seconds. If that fails too, others may get the old value until its `ttl` ends.
+     * Deletes a cached value. False: no node confirmed it. After silence, a 429 or a 5xx, the client goes on trying
+     * for as long as this process lives, and does not serve the old value meanwhile.
      */
     del(key: string): Promise<boolean>;
     /**
@@ -187,6 +192,22 @@ export interface Tribe {
     } | {
         prefix: string;
     }): Promise<boolean>;
+    /**
+     * Declares a job whose payload is checked by a Standard Schema, both at the enqueue and before the handler.
+     *
+     * @example export const mail = defineJob('mail', { schema: z.object({ to: z.string() }) })
+     */
+    defineJob<Input, Output>(type: string, options: DefinitionOptions<Input> & {
+        schema: PayloadSchema<Input, Output>;
+    }): JobDefinition<Input, Output>;
+    /**
+     * Declares a job's type, queue, options and payload once, so that the compiler checks every use.
+     *
+     * @example export const mail = defineJob<Mail>('mail', { queue: 'mail', sequence: ({ user }) => `user:${user}` })
+     */
+    defineJob<Payload = void>(type: string, options?: DefinitionOptions<Payload> & {
+        schema?: never;
+    }): JobDefinition<Payload>;
     /**
      * Adds a job and resolves once it is on disk. Rejects with a `TribeError` if it may not be. `duplicate`: a job with
      * the same `unique`, `debounce` or `replace` key was there, and `id` is that one's.
@@ -228,6 +249,19 @@ export interface Tribe {
         done: number;
         failed: number;
     }>;
+    /** The same for declared jobs. All handlers work at once, and each has its own `max`. */
+    processQueue(handlers: readonly JobHandler[], options?: Omit<ProcessOptions, 'queue'>): Promise<{
+        done: number;
+        failed: number;
+    }>;
+    /**
+     * Does declared jobs as they come, until it is stopped. `stop` resolves when the last one has ended.
+     *
+     * @example const running = worker([mail.handle(send), booking.handle(run, { concurrency: 10 })], { outbox })
+     */
+    worker(handlers: readonly JobHandler[], options?: WorkerOptions): {
+        stop(): Promise<void>;
+    };
     /** Does jobs of a type as they come, until it is stopped. `stop` resolves when the last one has ended. */
     worker<Payload>(type: string, handler: Handler<Payload>, options?: WorkOptions): {
         stop(): Promise<void>;
@@ -236,9 +270,10 @@ export interface Tribe {
      * A route handler for the jobs that Tribe pushes, with a handler for each type. It refuses calls without a valid
      * signature.
      *
+     * @example export const POST = receive([mail.handle(send)])
      * @example export const POST = receive({ send_email: (mail: Mail) => mailer.send(mail) })
      */
-    receive(handlers: Record<string, Handler<any>>, options?: ReceiveOptions): (request: Request) => Promise<Response>;
+    receive(handlers: readonly JobHandler[] | Record<string, Handler<any>>, options?: ReceiveOptions): (request: Request) => Promise<Response>;
     /**
      * Has Tribe enqueue a job at each tick of `cron`, and resolves with the next five. Calling it again with the same
      * `id` replaces the schedule and loses no tick. A new one is refused if another queue has this `id` and `type`.
@@ -246,6 +281,14 @@ export interface Tribe {
      * @example await schedule('sales-report', '0 3 * * *', 'report', {}, { timeZone: 'Europe/Brussels' })
      */
     schedule(id: string, cron: string, type: string, payload?: unknown, options?: ScheduleOptions): Promise<{
+        next: string[];
+    }>;
+    /**
+     * The same for a declared job.
+     *
+     * @example await schedule('sales-report', '0 3 * * *', report.prepare(), { timeZone: 'Europe/Brussels' })
+     */
+    schedule(id: string, cron: string, job: JobToEnqueue, options?: Omit<ScheduleOptions, 'queue'>): Promise<{
         next: string[];
     }>;
     /** Deletes a schedule. False: there was none. */
@@ -288,8 +331,8 @@ export interface Tribe {
     }): Promise<number>;
     /**
      * With `force`, also reruns a completed job, ends a wait as if its time were up, and runs a job that a newer one has
-     * taken over, or whose sequence has gone on. With `from`, a dead or cancelled job runs again from that step, and the
-     * result is false for a job in any other state.
+     * taken over, or whose sequence has gone on. With `from`, a job runs again from that step, unless it is running
+     * or has completed.
      *
      * @example await retryJob(id, { force: true })
      * @example await retryJob(id, { from: 'labelled' })
@@ -304,6 +347,13 @@ export interface Tribe {
      * replaced, or is due with its deadline.
      */
     retryJob(id: string): Promise<boolean>;
+    /**
+     * Replaces the payload or one step's result of a job that is neither running nor completed. It starts nothing, and no
+     * other step runs again. `{ step }` alone forgets that step.
+     *
+     * @example const { old } = await editJob(id, { step: 'commission', result: 520 })
+     */
+    editJob(id: string, edit: JobEdit): Promise<EditedJob>;
     /**
      * Ends the wait for this name, in the job with an id or in all jobs with a tag. A job that is not waiting yet
      * keeps the notification, and the first one stands. False: it came too late, or there is no such job. If some jobs
@@ -384,6 +434,9 @@ export declare class TribeError extends Error {
 export interface TribeError {
     /** From `enqueueMany`: for each job its id, or `null` if it may not be stored. */
     ids?: (string | null)[];
+    /** With the code `breaker_open`: the breaker's name, and how long it will probably refuse calls. */
+    breaker?: string;
+    retryAfter?: TimeSpan;
     /** From `schedule`, with the code `conflict`: the other queue that has this schedule. */
     queue?: string;
 }
@@ -508,10 +561,28 @@ export interface CancelOptions {
 }
 export interface RetryOptions {
     force?: boolean;
-    /** For a dead or cancelled job: the name of a step that runs again, with all later ones. Notifications are kept. */
+    /** The name of a step that runs again, with all later ones. Notifications are kept. */
     from?: string;
     /** @deprecated The opposite of `force`. */
     safe?: boolean;
+}
+/** `restore` comes only from an edit's `old`, and puts a forgotten step back in its place. */
+export declare type JobChange = {
+    payload: unknown;
+} | {
+    step: string;
+    result?: unknown;
+    restore?: number;
+};
+/** `if`: the edit is refused unless the job has had this many `edits`. */
+export declare type JobEdit = JobChange & {
+    if?: number;
+};
+export interface EditedJob {
+    /** How often the job has been edited now. */
+    edits: number;
+    /** The old value, as a change that undoes the edit. */
+    old: JobChange;
 }
 /** How many of a job's children have ended in each state. */
 export interface ChildCounts {
@@ -526,7 +597,7 @@ export interface JobDetails<Payload = unknown> {
     type: string;
     state: 'scheduled' | 'ready' | 'held' | 'leased' | 'retrying' | 'completed' | 'dead' | 'cancelled';
     payload: Payload;
-    /** With the option `keepResult`. */
+    /** With the option `keepResult`. If it could not be kept, reading it throws the code `result_dropped`. */
     result?: unknown;
     /** The last value of `job.progress`. */
     progress?: unknown;
@@ -547,8 +618,16 @@ export interface JobDetails<Payload = unknown> {
     };
     /** The id of the job that this one is `held` behind, in its sequence, schedule or key. It may be a cancelled one. */
     behind?: string;
+    /** Why it is scheduled or held. `name` is that of the wait, the reason for the release, or the key. */
+    waitsFor?: {
+        kind: 'delay' | 'step' | 'children' | 'release' | 'sequence' | 'limit';
+        name?: string;
+    };
     /** The context in which it was enqueued; see `traceJobs`. */
     trace?: TraceContext;
+    /** For a job that has been edited: how often, and when last. */
+    edits?: number;
+    editedAt?: string;
     /** For a job that has spawned some. */
     children?: ChildCounts & {
         unfinished: number;
@@ -563,6 +642,82 @@ export interface JobDetails<Payload = unknown> {
             detail: string;
         };
     }[];
+}
+declare type Unchanged = string | number | boolean | bigint | null | undefined;
+/** A value as a handler gets it: a `Date` is a string, and an instance has lost its methods. */
+export declare type Arrived<Value> = unknown extends Value ? Value : Value extends Unchanged ? Value : Value extends {
+    toJSON(): infer Json;
+} ? Arrived<Json> : Value extends ReadonlyMap<infer Key, infer Item> ? Map<Arrived<Key>, Arrived<Item>> : Value extends ReadonlySet<infer Item> ? Set<Arrived<Item>> : Value extends readonly (infer Item)[] ? number extends Value['length'] ? Arrived<Item>[] : {
+    [Index in keyof Value]: Arrived<Value[Index]>;
+} : Value extends object ? {
+    [Name in keyof Value as Value[Name] extends Function ? never : Name]: Arrived<Value[Name]>;
+} : null;
+/** What the client uses of a Standard Schema, such as one of Zod, Valibot or ArkType. */
+export interface PayloadSchema<Input = unknown, Output = Input> {
+    readonly '~standard': {
+        readonly validate: (value: unknown) => unknown;
+        readonly types?: {
+            readonly input: Input;
+            readonly output: Output;
+        } | undefined;
+    };
+}
+/** The same text for every job, or a function that makes it from the payload. */
+export declare type KeyOf<Payload> = string | ((payload: Payload) => string);
+/** The options of `enqueue`, with keys and tags that may depend on the payload. */
+export interface DefinitionOptions<Payload> extends Omit<EnqueueOptions, 'runAt' | 'tags' | 'unique' | 'debounce' | 'replace' | 'sequence' | 'limit' | 'idempotencyKey'> {
+    tags?: KeyOf<Payload>[] | ((payload: Payload) => string[]);
+    unique?: KeyOf<Payload> | {
+        key: KeyOf<Payload>;
+        until?: 'finished' | 'started' | TimeSpan;
+    };
+    debounce?: {
+        key: KeyOf<Payload>;
+        for: TimeSpan;
+        max?: TimeSpan;
+    };
+    replace?: KeyOf<Payload>;
+    sequence?: KeyOf<Payload> | {
+        key: KeyOf<Payload>;
+        onDead?: 'continue' | 'block';
+    };
+    limit?: {
+        key: KeyOf<Payload>;
+        concurrency?: number;
+        rate?: {
+            count: number;
+            per: TimeSpan;
+        };
+    };
+    /** Only a function, since one fixed key would allow one job a day. */
+    idempotencyKey?: (payload: Payload) => string;
+}
+/** A declared job with its handler, for `worker`, `processQueue`, `receive` and `drain`. */
+export interface JobHandler {
+    readonly type: string;
+    readonly queue: string;
+    /** Checks the payload against the schema, and calls the function that `handle` was given. */
+    readonly run: Handler<unknown>;
+    readonly options: Omit<WorkOptions, 'queue'>;
+}
+/** What `defineJob` returns. The options of a call replace the declared ones, except that its tags are added. */
+export interface JobDefinition<Payload, Handled = Arrived<Payload>> {
+    readonly type: string;
+    readonly queue: string;
+    /** Like the function `enqueue`. It also rejects a payload that the schema refuses. */
+    enqueue: (payload: Payload, options?: Omit<EnqueueOptions, 'queue'>) => Promise<{
+        id: string;
+        duplicate: boolean;
+    }>;
+    /** The job for `outbox.enqueue`, `enqueueMany`, `step.spawn` or `schedule`. Nothing is sent. */
+    prepare: (payload: Payload, options?: Omit<EnqueueOptions, 'queue'>) => JobToEnqueue;
+    /** Starts nothing: pass the result to `worker`, in a list. */
+    handle: (handler: Handler<Handled>, options?: Omit<WorkOptions, 'queue'>) => JobHandler;
+}
+/** For a list of handlers. Each handler's own options come first, and each has a `concurrency` of its own. */
+export interface WorkerOptions extends Omit<WorkOptions, 'queue'> {
+    /** The worker also runs this outbox's relay. */
+    outbox?: Pick<Outbox, 'relay'>;
 }
 /** Which jobs `listJobs` yields. A job has to match every member. */
 export interface JobFilter {
@@ -599,13 +754,24 @@ export interface OutboxSettings {
     payloadMax?: number | undefined;
 }
 export interface Flushed {
-    /** Rows that this outbox has turned into jobs during the call. */
+    /** Rows that this outbox has sent during the call. */
     sent: number;
     /** Rows that are still to be sent. Counted only with the option `time`, and if the database answers. */
     waiting?: number;
     /** Rows that a node has refused. Counted like `waiting`. */
     parked?: number;
 }
+/** The jobs of a queue that have a tag. */
+export interface TaggedJobs {
+    queue: string;
+    tag: string;
+}
+/** One value of the cache, or all those with a tag. */
+export declare type CachedValues = {
+    key: string;
+} | {
+    tag: string;
+};
 /** Jobs that wait in the table `tribe_outbox` of the application's own database. */
 export interface Outbox {
     /**
@@ -615,6 +781,18 @@ export interface Outbox {
      * @example await outbox.enqueue((sql, values) => client.query(sql, values), 'welcome', { id })
      */
     enqueue<Payload>(query: OutboxQuery, type: string, payload: Payload, options?: EnqueueOptions): Promise<void>;
+    /** @example await outbox.enqueue(query, welcome.prepare({ id })) */
+    enqueue(query: OutboxQuery, job: JobToEnqueue): Promise<void>;
+    /**
+     * Notifies the jobs with a tag if and only if the transaction commits, also those that are still in the outbox.
+     *
+     * @example await outbox.notify(query, { queue: 'default', tag: `booking:${id}` }, 'cancelled')
+     */
+    notify(query: OutboxQuery, jobs: TaggedJobs, name: string, data?: unknown): Promise<void>;
+    /** Like `notify`, but cancels those jobs and their descendants. A job that is enqueued later is spared. */
+    cancel(query: OutboxQuery, jobs: TaggedJobs): Promise<void>;
+    /** Deletes from the cache if and only if the transaction commits. */
+    invalidate(query: OutboxQuery, values: CachedValues): Promise<void>;
     /**
      * Sends the committed rows. It never rejects because of Tribe or the database: the rows wait for the next try.
      *
@@ -624,7 +802,7 @@ export interface Outbox {
     flush(options?: {
         time?: TimeSpan;
     }): Promise<Flushed>;
-    /** Sends the committed rows once a second, and reports the gauges, until it is stopped. */
+    /** Sends the rows that are left, and reports the gauges, until it is stopped. */
     relay(): {
         stop(): Promise<void>;
     };
@@ -657,8 +835,8 @@ export interface Steps {
      */
     run<Result>(name: string, work: (key: string) => Result | PromiseLike<Result>): Promise<Result>;
     /**
-     * Like `run`, but returns a `failure` once `work` throws a `Discard` or fails the last of its `attempts` (default: 3,
-     * at most the job's). That outcome is saved, so every run takes the same branch. A step that fails for every job
+     * Like `run`, but returns a `failure` once `work` throws a `Discard` or fails the last of its `attempts` (the job's,
+     * unless you give fewer). That outcome is saved, so every run takes the same branch. A step that fails for every job
      * raises the alert `only-failing`.
      *
      * @example if ((await step.try('confirm', confirm)).failure) await step.run('refund', refund)
@@ -755,8 +933,11 @@ export interface TestTribe {
     }[];
     /** The channel of each `revokeGrants`. */
     readonly revocations: string[];
-    /** Runs the due jobs of these types in all queues, one at a time, until none is due. Other types keep waiting. */
-    drain(handlers: Record<string, Handler<any>>, options?: DrainOptions): Promise<Drained>;
+    /**
+     * Runs the due jobs of these handlers, one at a time, until none is due. Other jobs keep waiting. A declared job's
+     * handler takes those of its queue, and a handler by type those of all queues.
+     */
+    drain(handlers: readonly JobHandler[] | Record<string, Handler<any>>, options?: DrainOptions): Promise<Drained>;
     /** Moves the clock of delays, waits, backoff and expiry forward. `Date` is not affected. */
     advance(span: TimeSpan): void;
     /** After `open`, the breaker refuses all calls until `close`. */
@@ -766,6 +947,8 @@ export interface TestTribe {
     };
     /** A signed request for a route of `receive`, with the first attempt of a job that is in no queue and can run no steps. */
     request(type: string, payload?: unknown): Request;
+    /** The same for a declared job: `request(mail.prepare(message))`. */
+    request(job: JobToEnqueue): Request;
     /** Forgets everything, including what the client itself remembers. */
     reset(): void;
     /** Forgets everything, stops the workers that were started meanwhile, and lets the client use real nodes again. */
@@ -815,24 +998,37 @@ declare function openTelemetryTracer(api: any): Tracer;
  * @example import * as Sentry from '@sentry/node'; traceJobs(sentryTracer(Sentry))
  */
 declare function sentryTracer(Sentry: any): Tracer;
+/**
+ * The job whose handler has led to this call, in a worker or under `receive`. Undefined anywhere else, and always in
+ * Node.js before 20.16.
+ *
+ * @example const logger = pino({ mixin: () => ({ job: currentJob()?.id }) })
+ */
+declare function currentJob(): Job | undefined;
+/** For Drizzle, whose `execute` takes no parameters beside a text. `sql` is the function of `drizzle-orm`. */
+declare function drizzleQuery(db: {
+    execute(statement: any): PromiseLike<unknown>;
+}, sql: (strings: TemplateStringsArray, ...values: any[]) => unknown): OutboxQuery;
 /** A client with settings of its own. The functions below are those of one that is configured by variables. */
 export declare function createTribe(settings?: Settings): Tribe;
 /**
  * For unit tests: makes the functions below use memory instead of nodes, until `restore`. Clients from `createTribe`
  * are not affected. What only a real node can do throws a `TribeError` with the code `'not_imitated'`.
  *
- * @example const tribe = useTestTribe(); await signUp('ada@example.com'); await tribe.drain({ send_email: send })
+ * @example const tribe = useTestTribe(); await signUp('ada@example.com'); await tribe.drain([mail.handle(send)])
  */
 export declare function useTestTribe(options?: TestOptions): TestTribe;
-export { openTelemetryTracer, sentryTracer, traceJobs };
+export { currentJob, openTelemetryTracer, sentryTracer, traceJobs };
 export declare const cacheWithRefresh: Tribe['cacheWithRefresh'];
 export declare const get: Tribe['get'];
 export declare const set: Tribe['set'];
 export declare const del: Tribe['del'];
 export declare const invalidate: Tribe['invalidate'];
+export declare const defineJob: Tribe['defineJob'];
 export declare const enqueue: Tribe['enqueue'];
 export declare const enqueueMany: Tribe['enqueueMany'];
 export declare const createOutbox: Tribe['createOutbox'];
+export { drizzleQuery };
 export declare const processQueue: Tribe['processQueue'];
 export declare const worker: Tribe['worker'];
 export declare const receive: Tribe['receive'];
@@ -843,6 +1039,7 @@ export declare const listJobs: Tribe['listJobs'];
 export declare const cancelJob: Tribe['cancelJob'];
 export declare const cancelJobs: Tribe['cancelJobs'];
 export declare const retryJob: Tribe['retryJob'];
+export declare const editJob: Tribe['editJob'];
 export declare const notifyJob: Tribe['notifyJob'];
 export declare const publish: Tribe['publish'];
 export declare const grant: Tribe['grant'];

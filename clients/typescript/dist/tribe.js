@@ -14,7 +14,8 @@ function timeOf(e){const[,t]=/^(\d{4}-\d\d-\d\d)[T ](?!24)\d\d:\d\d:\d\d(?:\.\d+
 String(t)];const a=r.find(e=>!s.includes(e));if(a!==undefined)throw optionError(
 `${e} has no option '${a}'; it knows ${s.join(", ")}`)}const spanText=e=>`${Math.ceil(e)}ms`;const after=(e,t
 )=>setTimeout(t,Math.min(Math.max(e,0),2**31-1));function stopTimer(e){if(e!==undefined)clearTimeout(e)}
-const sleep=t=>new Promise(e=>after(t,e));async function within(t,e,n){if(t===Infinity)return e;let s;
+function letProcessEnd(e){if(typeof e==="number")Object(globalThis).Deno?.unrefTimer?.(e);else Object(e).unref?.();
+return e}const sleep=t=>new Promise(e=>after(t,e));async function within(t,e,n){if(t===Infinity)return e;let s;
 const r=new Promise(e=>{s=after(t,e)}).then(n);try{return await Promise.race([e,r])}finally{stopTimer(s)}}
 async function limited(t,n,e){return within(t,e(),()=>{const e=Object.assign(new Error(`No result within ${t} ms`),{
 name:"TimeoutError"});after(0,()=>n.abort(e));throw e})}const halves=/[\ud800-\udfff]/gu;
@@ -31,16 +32,16 @@ const isHollow=e=>typeof e==="object"&&e!==null&&!Array.isArray(e)&&!["Object","
 e.constructor?.name??"Object")&&!Object.keys(e).length&&hasMembers(e);function isOrdinary(e){if(typeof e==="string"
 )return!looksLikeMark(e);if(typeof e==="number"||typeof e==="boolean"||e===null)return true;if(typeof e!=="object"
 )return false;const t=Object.getPrototypeOf(e);return(t===Object.prototype||t===Array.prototype
-)&&typeof e.then!=="function"}function encode(e,i,o,c=o){let u=false;const l=new WeakSet;const t=JSON.stringify(e,
-function(e,t){if(t===this[e]&&isOrdinary(t)||e==="0"&&l.has(this))return t;const n=i?this[e]:t;if(n instanceof Date&&t
+)&&typeof e.then!=="function"}function encode(e,o,i,c=i){let u=false;const l=new WeakSet;const t=JSON.stringify(e,
+function(e,t){if(t===this[e]&&isOrdinary(t)||e==="0"&&l.has(this))return t;const n=o?this[e]:t;if(n instanceof Date&&t
 )return`$date:${t}`;if(typeof n==="bigint"){u=true;return`$bigint:${n}`}if(t instanceof Map||t instanceof Set){u=true;
 const a=[t instanceof Map?"$map:":"$set:",...t];l.add(a);return a}const s=typeof t==="object"&&[this[e],t].find(isBytes)
-const r=isHollow(t)?c:o;if(s)r(
+const r=isHollow(t)?c:i;if(s)r(
 `the bytes of this ${s.constructor.name} will not come back as such; pass them as base64 text`);if(
 typeof t?.then==="function"){c("a Promise travels as JSON, and will not come back as such; await it first")}else if(
 t instanceof RegExp||t instanceof Error||!s&&isHollow(t)){r(
 `a ${t.constructor.name} travels as JSON, and will not come back as such`)}if(typeof t==="string"&&typeof this[e
-]?.toFixed==="function"){o("a Decimal comes back as text, whatever its type says; convert it first")}
+]?.toFixed==="function"){i("a Decimal comes back as text, whatever its type says; convert it first")}
 return typeof t==="string"&&looksLikeMark(t)?`$${t}`:t});return{text:t,hasTypes:u}}function reportLosses(e,t,n=t){if(
 !encode(e,false,t,n).hasTypes)return;JSON.stringify(e,(e,t)=>{if(t instanceof Map||t instanceof Set){n(
 `a ${t.constructor.name} becomes {} in an event, a job's result or a follow-up job; pass an array`)}
@@ -54,13 +55,13 @@ return JSON.stringify(e)}catch{return JSON.stringify(e,(e,t)=>typeof t==="bigint
 const t=[e];while(t.length<5&&Object(t.at(-1)).cause)t.push(Object(t.at(-1)).cause);return t}
 const signalDigest=/^(NEXT_|DYNAMIC_SERVER_USAGE|BAILOUT_TO_C|HANGING_PROMISE_REJECTION)/;const isSignal=e=>causes(e
 ).some(e=>signalDigest.test(e?.digest)||e?.code==="NEXT_STATIC_GEN_BAILOUT"||e?.$$typeof===Symbol.for("react.postpone"))
-const isBreakerOpen=e=>causes(e).some(e=>e?.code==="breaker_open");const isDiscard=e=>Object(e
-).isDiscard===true||describe(e).name==="Discard";const isRetry=e=>Object(e).tribeRetry!==undefined;
-const isNotImitated=e=>e?.code==="not_imitated";const unconnected=new RegExp([
+const refusalIn=e=>causes(e).find(e=>e?.code==="breaker_open");const isBreakerOpen=e=>refusalIn(e)!==undefined;
+const isDiscard=e=>Object(e).isDiscard===true||describe(e).name==="Discard";const isRetry=e=>Object(e
+).tribeRetry!==undefined;const isNotImitated=e=>e?.code==="not_imitated";const unconnected=new RegExp([
 "ERR_INVALID_URL|Invalid URL|Failed to parse URL|bad port|unknown scheme|includes credentials",
 "ENOTFOUND|EAI_AGAIN|getaddrinfo|dns error",
 "ECONNREFUSED|\\bconnect E[A-Z]+|UND_ERR_CONNECT_TIMEOUT|Connection ?Refused|FailedToOpenSocket|Unable to connect",
-"tcp connect error|error trying to connect|\\(Connect\\)","cert|WRONG_VERSION_NUMBER|before secure TLS connection"
+"tcp connect error|error trying to connect|\\(Connect\\)","cert|wrong.version.number|before secure TLS connection"
 ].join("|"),"i");const isUnconnected=e=>causes(e).some(e=>unconnected.test(`${e?.code} ${String(e?.message).replace(
 /\w+:\/\/\S*/g,"")}`));function statusOf(e){return causes(e).flatMap(e=>[e?.statusCode,e?.status,e?.response?.status,
 e?.response?.statusCode,e?.$metadata?.httpStatusCode,e?.errors&&e.code]).map(e=>typeof e==="string"?Number(e):e).find(
@@ -106,9 +107,9 @@ e=>e.length).sort((e,t)=>e-t).entries()){s=Math.floor(n/(t.length-r));if(a>s)bre
 ).join(": ")}const withoutParameters=e=>String(e).replace(/\nparams:[^]*?(?=\n {4}at |$)/,"");function describe(e,t=1e3
 ){try{const n=causes(e).flatMap(e=>[e,...Array.isArray(e?.errors)?e.errors.slice(0,5):[]]);const s=n.map(
 e=>typeof e?.message==="string"?e.message||e.code:typeof e==="object"?plainJSON(e):String(e));const{name:r="Error",
-type:a,constructor:i}=typeof e==="object"&&e||{};const o=typeof a==="string"&&/^\w+Error$/.test(a)?a:i?.name;
+type:a,constructor:o}=typeof e==="object"&&e||{};const i=typeof a==="string"&&/^\w+Error$/.test(a)?a:o?.name;
 const c=n.map(e=>e?.stack??(e?.message&&plainJSON(e))).filter(e=>e);return{name:shortened(
-r==="Error"&&e instanceof Error&&o||r,80),message:joinedWithin(t,[...new Set(s)].filter(e=>e).map(withoutParameters)),
+r==="Error"&&e instanceof Error&&i||r,80),message:joinedWithin(t,[...new Set(s)].filter(e=>e).map(withoutParameters)),
 detail:c.map(e=>shortened(withoutParameters(e),4e3/c.length)).join("\nCaused by: ")}}catch{return{name:"Error",
 message:Object.prototype.toString.call(e),detail:""}}}const isPassing=e=>e instanceof TribeError&&(
 e.status>=500||e.status===429||["unreachable","idempotency_key_in_flight"].includes(e.code));
@@ -117,85 +118,117 @@ const isLeaseOver=e=>[404,409].includes(Object(e).status);function variable(e,t=
 const n=t||typeof Deno==="undefined"||Deno.permissions.querySync({name:"env",variable:e}).state==="granted";
 return n?process.env[e]:undefined}catch{return undefined}}const isBuilding=()=>variable("NEXT_PHASE"
 )==="phase-production-build";const globals=globalThis;const isCloudflare=(
-)=>globals.navigator?.userAgent==="Cloudflare-Workers";const randomName=()=>globals.crypto?.randomUUID?.()??[Date.now(),
-Math.random(),Math.random()].map(e=>e.toString(36).replace("0.","")).join("-");function workerName(){const e=globalThis;
-return e[Symbol.for("tribe.workerName")]??=`${variable("HOSTNAME")||"client"}-${randomName().slice(-6)}`}
-function currentRequest(){const e=globalThis;try{return(e[Symbol.for("@next/request-context")]??e[Symbol.for(
-"@vercel/request-context")])?.get?.()}catch{return undefined}}function platformOf(n){const s=new Set;let o;const r=[(
-)=>s.clear()];function onReset(e){r.push(e)}function reset(e){o=e;for(const t of r)t()}function warn(e,t=e){if(s.has(t
-)||s.size>=100)return;s.add(t);console.warn(`Tribe: ${e}`)}function warnOfError(e,t){if(isSignal(t))return;const{name:n,
-message:s}=describe(t);const{code:r}=Object(t);warn(`${e}: ${n}: ${s}`,[e,n,typeof r==="string"&&r,statusOf(t)].join())}
-const a=e=>e.catch(e=>warnOfError("work in the background failed",e)).catch(()=>undefined);function handOver(e){try{
-const t=n.waitUntil?n:currentRequest();t?.waitUntil?.(e);if(!t?.waitUntil&&!o&&isCloudflare()){warn(
-"refreshes, breaker reports and metrics are lost: give createTribe the waitUntil of 'cloudflare:workers'")}
+)=>globals.navigator?.userAgent==="Cloudflare-Workers";const isNodeJS=()=>!isCloudflare()&&!["Bun","Deno","EdgeRuntime"
+].some(e=>e in globalThis);function builtinModule(e){try{return Object(globalThis).process?.getBuiltinModule?.(
+`node:${e}`)}catch{return undefined}}const randomName=()=>globals.crypto?.randomUUID?.()??[Date.now(),Math.random(),
+Math.random()].map(e=>e.toString(36).replace("0.","")).join("-");function newWorkerName(){const e=isNodeJS(
+)&&builtinModule("os")?.hostname()||variable("HOSTNAME");const t=isCloudflare(
+)||"EdgeRuntime"in globalThis?undefined:Object(globalThis).process?.pid;return[e||"client",t,!(e&&t)&&randomName(
+).slice(-6)].filter(e=>e).join("-")}function workerName(){const e=globalThis;return e[Symbol.for("tribe.workerName")
+]??=newWorkerName()}function currentRequest(){const e=globalThis;try{return(e[Symbol.for("@next/request-context")]??e[
+Symbol.for("@vercel/request-context")])?.get?.()}catch{return undefined}}function platformOf(n){const s=new Set;let i;
+const r=[()=>s.clear()];function onReset(e){r.push(e)}function reset(e){i=e;for(const t of r)t()}function warn(e,t=e){
+if(s.has(t)||s.size>=100)return;s.add(t);console.warn(`Tribe: ${e}`)}function warnOfError(e,t){if(isSignal(t))return;
+const{name:n,message:s}=describe(t);const{code:r}=Object(t);warn(`${e}: ${n}: ${s}`,[e,n,typeof r==="string"&&r,
+statusOf(t)].join())}const a=e=>e.catch(e=>warnOfError("work in the background failed",e)).catch(()=>undefined);
+function handOver(e){try{const t=n.waitUntil?n:currentRequest();t?.waitUntil?.(e);if(!t?.waitUntil&&!i&&isCloudflare()){
+warn("refreshes, breaker reports and metrics are lost: give createTribe the waitUntil of 'cloudflare:workers'")}
 return Boolean(t?.waitUntil)}catch(e){if(e instanceof TypeError)warnOfError(
 "waitUntil failed; pass work => context.waitUntil(work)",e);return false}}function inBackground(e){handOver(a(e))}
-async function handOverOrFinish(e){const t=a(e);if(!handOver(t))await t}function batched(n,s){let r=[];let a=0;let i=0;
-async function sendLater(){i=Math.max(a+n,clock());await sleep(Math.min(i-clock(),n));a=clock();const e=r;r=[];while(
+async function handOverOrFinish(e){const t=a(e);if(!handOver(t))await t}function batched(n,s){let r=[];let a=0;let o=0;
+async function sendLater(){o=Math.max(a+n,clock());await sleep(Math.min(o-clock(),n));a=clock();const e=r;r=[];while(
 e.length){let n=0;const t=e.findIndex((e,t)=>(n+=e.length)>3e5||t===1e3);await s(`[${e.splice(0,t>0?t:e.length)}]`)}}
-onReset(()=>{r=[]});return e=>{if(o)return inBackground(s(JSON.stringify([e])));if(isBuilding())return;if(
-!r.length||clock()>i+1e3)inBackground(sendLater());if(r.length<1e4)r.push(JSON.stringify(e))}}return{warn:warn,
+onReset(()=>{r=[]});return e=>{if(i)return inBackground(s(JSON.stringify([e])));if(isBuilding())return;if(
+!r.length||clock()>o+1e3)inBackground(sendLater());if(r.length<1e4)r.push(JSON.stringify(e))}}return{warn:warn,
 warnOfError:warnOfError,checkOptions:checkOptions,inBackground:inBackground,handOverOrFinish:handOverOrFinish,
-batched:batched,onReset:onReset,reset:reset,standIn:()=>o}}const placesMax=64;const placeTime=1e3;const waitersMax=5e4;
-const waiterTime=3e4;function makePlaces(r=placesMax,t=placeTime){const a=new Set;const i=new Set;function occupy(){
+batched:batched,onReset:onReset,reset:reset,standIn:()=>i}}const placesMax=64;const placeTime=1e3;const waitersMax=5e4;
+const waiterTime=3e4;function makePlaces(r=placesMax,t=placeTime){const a=new Set;const o=new Set;function occupy(){
 const e={until:clock()+t};a.add(e);return()=>{a.delete(e);admit()}}function admit(){const e=clock();for(const t of a)if(
-t.until<=e)a.delete(t);for(const n of i){if(a.size>=r)break;remove(n).resolve(occupy())}}function remove(e){i.delete(e);
-stopTimer(e.timer);return e}function lookAgainLater(e,t){e.timer=after(placeTime,()=>{admit();if(!i.has(e))return;if(
+t.until<=e)a.delete(t);for(const n of o){if(a.size>=r)break;remove(n).resolve(occupy())}}function remove(e){o.delete(e);
+stopTimer(e.timer);return e}function lookAgainLater(e,t){e.timer=after(placeTime,()=>{admit();if(!o.has(e))return;if(
 clock()<t)lookAgainLater(e,t);else remove(e).reject(new TribeError(
 `this request has waited ${waiterTime} ms behind others`))})}return{take(s){admit();if(a.size<r)return occupy();
-return new Promise((e,t)=>{if(i.size>=waitersMax)throw new TribeError(
-`${waitersMax} requests already wait in this process`);const n={target:s,resolve:e,reject:t};i.add(n);lookAgainLater(n,
-clock()+waiterTime)})},dismiss(e,t){for(const n of i)if(n.target===e)remove(n).reject(new TribeError(t))}}}
-const connectionTime=3e3;const lateTime=5e3;const cutOffTime=1e4;class ConnectionCut extends Error{}
-const readAnswer=async e=>({status:e.status,headers:e.headers,text:await e.text()});const isTurnedAway=({status:e,text:t
-})=>e===503&&/^(draining|joining|refused)|"code":"draining"/.test(t);function checkServes(e){const{status:t,headers:n,
+return new Promise((e,t)=>{if(o.size>=waitersMax)throw new TribeError(
+`${waitersMax} requests already wait in this process`);const n={target:s,resolve:e,reject:t};o.add(n);lookAgainLater(n,
+clock()+waiterTime)})},dismiss(e,t){for(const n of o)if(n.target===e)remove(n).reject(new TribeError(t))}}}
+const idleSocketTime=3e4;const agents=new Map;let fetchSetup;const dispatcherKeys=[Symbol.for(
+"undici.globalDispatcher.2"),Symbol.for("undici.globalDispatcher.1")];function isDefaultDispatcher(e){
+const t=Object.getOwnPropertySymbols(e).find(e=>e.description==="options");const{constructor:n,dispatch:s
+}=Object.getPrototypeOf(e)??{};return t!==undefined&&n?.name==="Agent"&&e.dispatch===s&&Object.values(e[t]??{}).every(
+e=>e===undefined||e===Infinity)}function isFetchPlain(){const e=globalThis;const{fetch:t}=e;const n=e[dispatcherKeys[0]
+]??e[dispatcherKeys[1]];if(!fetchSetup||fetchSetup.fetch!==t||fetchSetup.dispatcher!==n){
+const s=!t||t.__nextPatched===true||String(t).includes("internal/deps/undici");fetchSetup={fetch:t,dispatcher:n,
+isPlain:s&&(!n||isDefaultDispatcher(n))}}return fetchSetup.isPlain}function fetchTransport(c,u){return(e,{method:t,
+headers:n,body:s,onSent:r})=>{const a=new AbortController;const o=(u??fetch)(c+e,{method:t,headers:n,...s!==undefined&&{
+body:s},get signal(){r();return a.signal},cache:"no-store",...{next:{internal:true}}});const i=e=>({read:async()=>({
+status:e.status,headers:e.headers,text:await e.text()})});return{head:o.then(i),abort:e=>a.abort(e)}}}function unpacked(
+e){const t=e.headers["content-encoding"]?.toLowerCase();const n=t&&Object({gzip:"createUnzip","x-gzip":"createUnzip",
+deflate:"createUnzip",br:"createBrotliDecompress",zstd:"createZstdDecompress"})[t];const s=n&&builtinModule("zlib")[n
+]?.();return s?builtinModule("stream").pipeline(e,s,()=>undefined):e}function readResponse(s){const t=s.headers;
+const r=e=>t[e.toLowerCase()]??null;const a=[];return new Promise((n,e)=>{unpacked(s).on("data",e=>a.push(e)).on("error"
+,e).on("end",()=>{const e=(a.length===1?a[0]:Object(globalThis).Buffer.concat(a)).toString();const t={get:r,has:e=>r(e
+)!==null};n({status:s.statusCode,headers:t,text:e[0]==="\ufeff"?e.slice(1):e})})})}const isRedirect=({statusCode:e,
+headers:t})=>[301,302,303,307,308].includes(e)&&t.location!==undefined;function httpTransport({protocol:e,hostname:t,
+port:c,pathname:n},u){const l=builtinModule(e.slice(0,-1));const d=agents.get(e)??new l.Agent({keepAlive:true,
+timeout:idleSocketTime});agents.set(e,d);const[f,h]=[t.replace(/^\[|\]$/g,""),n.replace(/\/$/,"")];
+function dropIdleSockets(){for(const[e,t]of Object.entries(d.freeSockets)){if(!e.startsWith(`${f}:${c||d.defaultPort}:`)
+)continue;for(const n of[...t])n.destroy()}}return(r,a)=>{const{method:e,headers:t,body:n}=a;const o=l.request({agent:d,
+host:f,port:c,path:h+r,method:e,headers:t});let i=e=>o.destroy(e);const s=new Promise((s,t)=>{o.on("error",e=>{if(
+o.reusedSocket&&e.code)dropIdleSockets();t(e)});o.on("response",e=>{const t=readResponse(e);t.catch(()=>undefined);if(
+!isRedirect(e))return s({read:()=>t});const n=u(r,a);i=n.abort;s(n.head)})});o.end(n);a.onSent();return{head:s,
+abort:e=>i(e)}}}function plainAddressOf(e){try{const t=new URL(e);return/^https?:$/.test(t.protocol
+)&&!t.username&&!t.password?t:undefined}catch{return undefined}}function transportTo(e,t){const n=fetchTransport(e,t);
+const s=plainAddressOf(e);const r=t||!isNodeJS()||!builtinModule("http")||variable("NODE_USE_ENV_PROXY")==="1";if(!s||r
+)return n;const a=httpTransport(s,n);return(e,t)=>(isFetchPlain()?a:n)(e,t)}const connectionTime=3e3;const lateTime=5e3;
+const cutOffTime=1e4;class ConnectionCut extends Error{}const isTurnedAway=({status:e,text:t}
+)=>e===503&&/^(draining|joining|refused)|"code":"draining"/.test(t);function checkServes(e){const{status:t,headers:n,
 text:s}=e;if(isTurnedAway(e))throw new Error("it does not serve now");const r=n.get("Content-Type")?.includes("html"
 )&&!n.has("Cache-Status");if(r&&t!==413)throw new Error(`a web page came back, with status ${t}`);if(t>=502&&!n.get(
 "Content-Type")?.includes("json")&&!s.startsWith("filling")){throw new Error(`a proxy answered with status ${t}`)}}
 const isRefused=({status:e})=>e>=400&&![404,409].includes(e);function lateAnswer(e,t){const n=after(lateTime,t);
-return e.then(readAnswer).catch(()=>undefined).finally(()=>clearTimeout(n))}const urlsIn=(e="")=>e.split(",").map(
+return e.then(({read:e})=>e()).catch(()=>undefined).finally(()=>clearTimeout(n))}const urlsIn=(e="")=>e.split(",").map(
 e=>e.trim().replace(/\/+$/,"")).filter(e=>e).map(e=>e.includes("://")?e:`http://${e}`);
 const withoutPassword=e=>e.replace(/\/\/.*@/,"//");function connect(t){const f=platformOf(t);const{warn:u,inBackground:h
-}=f;const l=makePlaces();let e;let w;checkOptions("createTribe",t,"url browserUrl token waitUntil");f.onReset(()=>{
-e=undefined});function allNodes(){if(e)return e;w=(t.token??variable("TRIBE_TOKEN",t.url===undefined))?.trim();if(
-w&&/[^ -~]/.test(w)){u("TRIBE_TOKEN has a character that no token has, and is not sent");w=undefined}return e=urlsIn(
-t.url??variable("TRIBE_URL",true)).map(e=>({url:e,idle:[],distance:0,failingSince:0,askAgainAt:0,doubtedUntil:0}))}
-function browserUrls(){const e=urlsIn(t.browserUrl??variable("TRIBE_BROWSER_URL",t.url===undefined));return(
-e.length?e:allNodes().map(e=>e.url)).map(withoutPassword)}async function exchange(e,t,n,s){let r=clock();
-e.idle=e.idle.filter(e=>r-e<connectionTime);const a=e.idle.pop()===undefined;const i=(!e.failingSince&&s.patience||250
-)+(a?750:0);const o=i+e.distance*(a?3:1)+(s.wait??0);const c=new AbortController;const u=()=>new Error(
-`no answer in ${o} ms`);const l=()=>c.abort(u());let d=l;function rethrow(e){const t=!c.signal.aborted&&!isSignal(e
-)&&!isUnconnected(e);throw t?new ConnectionCut("",{cause:e}):e}if(s.signal?.aborted)l();s.signal?.addEventListener(
-"abort",l);let f;let h=false;function startTimer(){r=clock();f=after(o/2,()=>{const e=clock()+o/2;f=after(o/2,()=>{
-f=after(clock()>e+100?i:0,d)})})}try{const p=fetch(e.url+n,{method:t,headers:{"X-Request-Timeout":`${Math.round(i*.8
-)}ms`,...w&&{Authorization:`Bearer ${w}`},...s.body!==undefined&&{"Content-Type":"application/json"},...s.headers},
-...s.body!==undefined&&{body:s.body},get signal(){if(f===undefined&&!h)startTimer();return c.signal},cache:"no-store",
-...{next:{internal:true}}});const m=await new Promise((e,t)=>{p.catch(rethrow).then(e,t);d=()=>{t(u());if(s.onGivenUp
-)s.onGivenUp(lateAnswer(p,l));else l()}});stopTimer(f);f=after(1e4,l);const y=await readAnswer(m).catch(rethrow);if(
-y.status>=500&&!isTurnedAway(y))s.onGivenUp?.(Promise.resolve(undefined));checkServes(y);e.idle.push(clock());
-e.distance=Math.max(Math.min(e.distance||500,clock()-r),1);e.failingSince=0;return y}finally{h=true;stopTimer(f);
-s.signal?.removeEventListener("abort",l)}}async function askNow(n,e,s,r){for(let t=n.distance>0;;t=false){try{
-return await exchange(n,e,s,r)}catch(e){if(isSignal(e))throw e;const{message:a}=describe(e);const i=`${withoutPassword(
-n.url)}: ${a.replace(/\/\/\S*@/,"//")}`;if(r.signal?.aborted)throw new TribeError(i);n.idle=[];
-const o=e instanceof ConnectionCut;if(o)r.onGivenUp?.(Promise.resolve(undefined));if(t&&o)continue;const c=clock();
+}=f;const l=makePlaces();let e;let r;checkOptions("createTribe",t,"url browserUrl token waitUntil fetch");f.onReset((
+)=>{e=undefined});function allNodes(){if(e)return e;r=(t.token??variable("TRIBE_TOKEN",t.url===undefined))?.trim();if(
+r&&/[^ -~]/.test(r)){u("TRIBE_TOKEN has a character that no token has, and is not sent");r=undefined}return e=urlsIn(
+t.url??variable("TRIBE_URL",true)).map(e=>({url:e,send:transportTo(e,t.fetch),idle:[],distance:0,failingSince:0,
+askAgainAt:0,doubtedUntil:0}))}function browserUrls(){const e=urlsIn(t.browserUrl??variable("TRIBE_BROWSER_URL",
+t.url===undefined));return(e.length?e:allNodes().map(e=>e.url)).map(withoutPassword)}function headersOf({body:e,
+headers:t},n){const s={"X-Request-Timeout":`${Math.round(n*.8)}ms`};if(r)s.Authorization=`Bearer ${r}`;if(e!==undefined
+)s["Content-Type"]="application/json";return Object.assign(s,t)}async function exchange(e,t,n,s){let r=clock();
+e.idle=e.idle.filter(e=>r-e<connectionTime);const a=e.idle.pop()===undefined;const o=(!e.failingSince&&s.patience||250
+)+(a?750:0);const i=o+e.distance*(a?3:1)+(s.wait??0);const c=()=>new Error(`no answer in ${i} ms`);if(s.signal?.aborted
+)throw c();let u;let l=false;function abort(){l=true;u?.abort(c())}let d=abort;function rethrow(e){
+const t=!l&&!isSignal(e)&&!isUnconnected(e);throw t?new ConnectionCut("",{cause:e}):e}s.signal?.addEventListener("abort"
+,abort);let f;let h=false;function onSent(){if(f!==undefined||h)return;r=clock();f=after(i/2,()=>{const e=clock()+i/2;
+f=after(i/2,()=>{f=after(clock()>e+100?o:0,d)})})}try{u=e.send(n,{method:t,headers:headersOf(s,o),body:s.body,
+onSent:onSent});const{head:p}=u;const{read:m}=await new Promise((e,t)=>{p.catch(rethrow).then(e,t);d=()=>{t(c());if(
+s.onGivenUp)s.onGivenUp(lateAnswer(p,abort));else abort()}});stopTimer(f);f=after(1e4,abort);const y=await m().catch(
+rethrow);if(y.status>=500&&!isTurnedAway(y))s.onGivenUp?.(Promise.resolve(undefined));checkServes(y);e.idle.push(clock()
+);e.distance=Math.max(Math.min(e.distance||500,clock()-r),1);e.failingSince=0;return y}finally{h=true;stopTimer(f);
+s.signal?.removeEventListener("abort",abort)}}async function askNow(n,e,s,r){for(let t=n.distance>0;;t=false){try{
+return await exchange(n,e,s,r)}catch(e){if(isSignal(e))throw e;const{message:a}=describe(e);const o=`${withoutPassword(
+n.url)}: ${a.replace(/\/\/\S*@/,"//")}`;if(r.signal?.aborted)throw new TribeError(o);n.idle=[];
+const i=e instanceof ConnectionCut;if(i)r.onGivenUp?.(Promise.resolve(undefined));if(t&&i)continue;const c=clock();
 n.failingSince||=c;n.askAgainAt=c+Math.min(Math.max(c-n.failingSince,500),1e4);if(!n.distance||/cert/i.test(a))u(
-`cannot reach ${i}`,n.url);l.dismiss(n,i);throw new TribeError(i)}}}async function askNode(e,t,n,s){
+`cannot reach ${o}`,n.url);l.dismiss(n,o);throw new TribeError(o)}}}async function askNode(e,t,n,s){
 const r=s.wait?undefined:l.take(e);const a=typeof r==="object"?await r:r;try{return await askNow(e,t,n,s)}finally{a?.()}
 }async function ask(e,t,n={}){const s=f.standIn();if(s)return s.answer(e,t,n);if(isBuilding())await fetch("data:,",{
 cache:"no-store"});const r=allNodes();if(!r.length)throw new TribeError("TRIBE_URL is not set",0,"no_url");
 const a=r.filter(e=>e.failingSince);for(const l of a.filter(e=>e.askAgainAt<clock())){l.askAgainAt=clock()+1e4;h(
-askNode(l,"GET","/readyz",{}).catch(()=>undefined))}let i="none did lately";let o;const c=clock();const u=r.filter(
+askNode(l,"GET","/readyz",{}).catch(()=>undefined))}let o="none did lately";let i;const c=clock();const u=r.filter(
 e=>!e.failingSince).sort((e,t)=>Number(e.doubtedUntil>c)-Number(t.doubtedUntil>c));for(const l of[...u,...n.insist?a:[]]
-){try{const d=await askNode(l,e,t,n);if(d.status!==503||problemOf(d).code!=="no_quorum")return d;o=d;
-l.doubtedUntil=clock()+cutOffTime}catch(e){if(!(e instanceof TribeError))throw e;i=e.message;if(n.signal?.aborted)break}
-}if(o)return o;throw new TribeError(`No Tribe node answers (${i})`)}async function askForVerdict(e,t,n){
+){try{const d=await askNode(l,e,t,n);if(d.status!==503||problemOf(d).code!=="no_quorum")return d;i=d;
+l.doubtedUntil=clock()+cutOffTime}catch(e){if(!(e instanceof TribeError))throw e;o=e.message;if(n.signal?.aborted)break}
+}if(i)return i;throw new TribeError(`No Tribe node answers (${o})`)}async function askForVerdict(e,t,n){
 const s=await ask(e,t,n).catch(e=>{if(isSignal(e)||isNotImitated(e))throw e;return undefined});if(!s||s.status>=500
-)return undefined;if(isRefused(s)){const{status:r,code:a,message:i}=problemOf(s);u(`a node refuses ${e} ${t.replace(
-/\?.*/,"")}: ${i}`,a+r)}return s}async function tryToAsk(e,t,n){const s=await askForVerdict(e,t,n);return s&&isRefused(s
+)return undefined;if(isRefused(s)){const{status:r,code:a,message:o}=problemOf(s);u(`a node refuses ${e} ${t.replace(
+/\?.*/,"")}: ${o}`,a+r)}return s}async function tryToAsk(e,t,n){const s=await askForVerdict(e,t,n);return s&&isRefused(s
 )?undefined:s}const n=()=>f.standIn()!==undefined||allNodes().length>0;return{...f,ask:ask,askForVerdict:askForVerdict,
 tryToAsk:tryToAsk,browserUrls:browserUrls,hasNodes:n}}function problemOf({status:e,text:t}){let n={};try{n=Object(
-JSON.parse(t))}catch{}const{title:s="Refused",detail:r="no reason given",code:a="unknown",errors:i=[]}=n;const o=i.map(
-e=>`${e.pointer??e.parameter??e.header??""} ${e.detail}`.trim());const c=new TribeError(`${e} ${s}: ${o.join("; ")||r}`,
+JSON.parse(t))}catch{}const{title:s="Refused",detail:r="no reason given",code:a="unknown",errors:o=[]}=n;const i=o.map(
+e=>`${e.pointer??e.parameter??e.header??""} ${e.detail}`.trim());const c=new TribeError(`${e} ${s}: ${i.join("; ")||r}`,
 e,a);if(Array.isArray(n.results))c.ids=n.results.map(e=>e?.id??null);if(typeof n.queue==="string")c.queue=n.queue;
 return c}const notImitated=e=>new TribeError(`useTestTribe does not imitate ${e}. Test that against \`tribe dev\`.`,0,
 "not_imitated");const answerWith=(e,t={},n={})=>({status:e,headers:new Headers({"Content-Type":"application/json",...n}
@@ -204,10 +237,10 @@ return c}const notImitated=e=>new TribeError(`useTestTribe does not imitate ${e}
 }catch(e){if(!(e instanceof Refusal))throw e;return{status:e.answer.status,problem:JSON.parse(e.answer.text)}}}
 const utf8Of=e=>(new TextEncoder).encode(e);const base64Of=e=>btoa(Array.from(e,e=>String.fromCharCode(e)).join(""));
 const hiddenErrorInterval=17e3;const hiddenNamesMax=50;const refreshNamesMax=40;function hiddenWorkOver({hasNodes:n,
-onReset:e,warn:s},r){const a=new Set;const i=new Map;e(()=>{a.clear();i.clear()});function admit(e,t){if(!n()
+onReset:e,warn:s},r){const a=new Set;const o=new Map;e(()=>{a.clear();o.clear()});function admit(e,t){if(!n()
 )return false;if(a.size<t)a.add(e);if(a.has(e))return true;s(
 `'${e}' raises no alerts: this process has too many names of refreshes and steps`,`names ${t}`);return false}
-function maybeReportError(e,t){if(clock()-(i.get(e)??-Infinity)<hiddenErrorInterval)return;i.set(e,clock());r.error(t,e)
+function maybeReportError(e,t){if(clock()-(o.get(e)??-Infinity)<hiddenErrorInterval)return;o.set(e,clock());r.error(t,e)
 }function begin(e,t){const n=shortened(e,80).trim();const s=performance.now();return{succeed(){if(admit(n,t)
 )r.operation(n,true,performance.now()-s)},fail(e){if(isSignal(e)||isBreakerOpen(e)||!admit(n,t))return;r.operation(n,
 false,performance.now()-s);maybeReportError(n,e)}}}return{maybeReportError:maybeReportError,beginLoad:e=>begin(
@@ -224,98 +257,110 @@ onReset:e}){const c=new Map;let u=0;e(()=>{u=0});async function send(e){const{st
 const n=Promise.resolve().then(()=>{c.delete(e);return t.length>1?send(t):[]});const s={keys:t,results:n};c.set(e,s);
 return s}return async function readTogether(e){const t=keyInBatch(e);if(t===undefined||clock()<u)return undefined;
 const n=currentRequest();const s=c.get(n);const{keys:r,results:a}=s&&s.keys.length<batchKeysMax?s:begin(n);
-const i=r.push(t)-1;try{const o=(await a)[i];return o?.status===200&&!o.contentEncoding?answerOfHit(o):undefined}catch{
+const o=r.push(t)-1;try{const i=(await a)[o];return i?.status===200&&!i.contentEncoding?answerOfHit(i):undefined}catch{
 return undefined}}}const leaseField="X-Tribe-Refresh";const storeTime=1e3;const deleteTime=2e3;const invalidateTime=5e3;
 const repairTime=15e3;const repairPauseMin=250;const repairPauseMax=2e3;const setTimeMax=6e4;const repairsMax=1e3;
 const leaseRepairsMax=500;const repairRequestsMax=8;const nameOfRepair=({path:e,leaseName:t})=>t??e;
-function cacheChangesOver(e){const{askForVerdict:i,tryToAsk:n,hasNodes:a,inBackground:s,onReset:t,standIn:o,warn:c}=e;
-const u=new Map;const l=new Map;const r=makePlaces(repairRequestsMax,repairTime);const d=makePlaces(repairRequestsMax,
-repairTime);let f=0;t(()=>{u.clear();l.forEach(end)});const h=e=>e.leaseName?d:r;const p=e=>l.get(nameOfRepair(e))===e;
-const m=e=>[...u.get(e)?.sets.values()??[]].some(e=>clock()<e+setTimeMax);const y=(e,t)=>i("DELETE",e,{
-patience:e.includes("?")?invalidateTime:deleteTime,insist:true,signal:t});const w=(e,t)=>n("DELETE",`${e}/refresh`,{
+const isVerdict=e=>e!==undefined&&e.status!==429;function cacheChangesOver(e){const{askForVerdict:o,tryToAsk:n,
+hasNodes:i,inBackground:s,onReset:t,standIn:c,warn:u}=e;const l=new Map;const d=new Map;const f=new Map;let r={dueAt:0};
+const a=makePlaces(repairRequestsMax,repairTime);const h=makePlaces(repairRequestsMax,repairTime);let p=0;let m=0;t((
+)=>{l.clear();d.forEach(end);stopTimer(r.timer);r={dueAt:0}});const y=e=>e.leaseName?h:a;const w=e=>d.get(nameOfRepair(e
+))===e;const b=e=>[...l.get(e)?.sets.values()??[]].some(e=>clock()<e+setTimeMax);const g=(e,t)=>o("DELETE",e,{
+patience:e.includes("?")?invalidateTime:deleteTime,insist:true,signal:t});const O=(e,t)=>n("DELETE",`${e}/refresh`,{
 headers:{[leaseField]:t},insist:true});async function giveBackByName(e,t,n){const s={headers:{[leaseField]:t},
-insist:true,signal:n};const r=await i("GET",`${e}?refresh=1s`,s);const a=r?.headers.get(leaseField);return a?w(e,a):r}
-async function change(e,t,n){const s=++f;const r=u.get(e)??{count:0,sets:new Map,succeeded:0};u.set(e,r);r.count++;if(t
-){r.sets.set(s,clock());l.get(e)?.endRequest?.()}try{const a=await n();const i=u.get(e)!==r;if(!a&&!i&&s>r.succeeded
-)maybeRepair(e,s);if(!a||a.status>=300)return false;r.succeeded=Math.max(r.succeeded,s);const o=l.get(e);if(
-o&&o.failed<s)end(o);return true}finally{r.count--;r.sets.delete(s);if(!r.count&&u.get(e)===r)u.delete(e)}}
-function maybeRepair(e,t){if(o()||!a())return;const n=clock();const s={path:e,failed:t,dueAt:n+repairPauseMin,
-until:n+repairTime};const r=l.get(e);if(r){s.failed=Math.max(t,r.failed);s.dueAt=Math.min(s.dueAt,r.dueAt);end(r)}if(
-!maybeBegin(s,repairsMax)){c(
-`${repairsMax} cache deletions are pending, so further ones are dropped; old values may stay`)}}function maybeBegin(e,t
-){const[n]=l.values();if(n&&n.until<=clock())giveUp(n);if(l.size>=t)return false;l.set(nameOfRepair(e),e);s(run(e));
-return true}async function run(t){const e=after(repairTime,()=>giveUp(t));try{for(let e=repairPauseMin*2;p(t
-);e=Math.min(e*2,repairPauseMax)){await waitUntilDue(t);if(p(t))await tryOnce(t);t.dueAt=clock()+e}}finally{
-clearTimeout(e);end(t)}}function waitUntilDue(t){const e=new Promise(e=>{t.endPause=e});return within(t.dueAt-clock(),e,
-()=>undefined)}async function tryOnce(t){const e=await Promise.resolve(h(t).take(t)).catch(()=>undefined);if(!e)return;
-try{if(clock()>=t.until)giveUp(t);const{path:n,leaseName:s}=t;if(!p(t)||!s&&m(n))return;const r=new AbortController;
-void new Promise(e=>{t.endRequest=e}).then(()=>r.abort());const a=s?giveBackByName(n,s,r.signal):y(n,r.signal);if(
-await a)end(t)}finally{e()}}function giveUp(e){if(!p(e))return;if(!e.leaseName){c(
-`gave up on DELETE ${e.path} after ${repairTime/1e3} s; old values may stay in the cache`,"repair")}end(e)}function end(
-e){if(!p(e))return;l.delete(nameOfRepair(e));e.endRequest?.();e.endPause?.();h(e).dismiss(e,"the repair has ended")}
-return{put:(e,t,n)=>change(e,true,()=>i("PUT",`${e}?${t}`,{body:n,patience:storeTime})),remove:e=>change(e,false,()=>y(e
-)),giveBack:w,giveBackLater(e,t){maybeBegin({path:e,leaseName:t,failed:0,dueAt:clock(),until:clock()+repairTime},
-leaseRepairsMax)}}}const loadTimeDefault="20s";const loadTimeMax=6e5;const loadWaitMax=6e4;const fullWaitShare=.9;
-const slowKeysMax=1e3;const recentLoadsMax=5;const memoryMax=8e6;const memoryTime=6e4;const batchValueMax=16e3;
-let loadCount=0;function cacheOver(e,a){const{tryToAsk:h,inBackground:p,handOverOrFinish:u,hasNodes:i,warn:c}=e;
-const t=readsOver(e);const o=cacheChangesOver(e);const r=new Map;let l=0;const d=new Map;const f=new Map;let m=0;
-e.onReset(hasChanged);function forget(e){l-=r.get(e)?.text.length??0;r.delete(e)}function remember(e,t,n){forget(e);
-r.set(e,{text:t,until:clock()+(i()?Math.min(n,memoryTime):n)});l+=t.length;for(const s of r.keys()){if(l<=memoryMax
-)break;forget(s)}}function recall(e){const t=r.get(e);return t&&t.until>clock()?t.text:undefined}
-function rememberAnswer(e,{headers:t,text:n}){const s=/ttl=(-?\d+)/.exec(t.get("Cache-Status")??"")?.[1];remember(e,n,
-s===undefined?Infinity:Number(s)*1e3)}const y=e=>(r.get(e)?.text.length??0)>batchValueMax?undefined:t(e);
-function warnOfOptions(e,t,n){try{checkOptions(e,t,n)}catch(e){c(describe(e).message)}}function readOptions(t,e,n){
-warnOfOptions(t,n,t==="set"?"ttl stale tags":"ttl stale tags loadTime");try{const s=inMilliseconds(n.ttl??Infinity,"ttl"
-);const r=inMilliseconds(n.stale??0,"stale");if(s<=0)throw new Error(`ttl: ${n.ttl} is over at once`);
+insist:true,signal:n};const r=await o("GET",`${e}?refresh=1s`,s);const a=r?.headers.get(leaseField);return a?O(e,a):r}
+async function change(e,t,n){maybeResume();const s=++m;const r=l.get(e)??{count:0,sets:new Map,succeeded:0};l.set(e,r);
+r.count++;if(t){r.sets.set(s,clock());d.get(e)?.endRequest?.()}try{const a=await n();const o=l.get(e)!==r;if(!isVerdict(
+a)&&!o&&s>r.succeeded)maybeRepair(e,s);if(!a||a.status>=300)return false;r.succeeded=Math.max(r.succeeded,s);
+const i=d.get(e);if(i&&i.failed<s)end(i);return true}finally{r.count--;r.sets.delete(s);if(!r.count&&l.get(e)===r
+)l.delete(e)}}function maybeRepair(e,t){if(c()||!i())return;const n=clock();const s={path:e,failed:t,
+dueAt:n+repairPauseMin,until:n+repairTime};const r=d.get(e);if(r){s.failed=Math.max(t,r.failed);s.dueAt=Math.min(s.dueAt
+,r.dueAt);end(r)}if(!maybeBegin(s,repairsMax)){return u(
+`${repairsMax} cache deletions are pending, so further ones are dropped; old values may stay`)}const a=e.split("?")[1];
+if(a!==undefined)f.set(e,new URLSearchParams(a).get("prefix")??"")}function maybeBegin(e,t){if(d.size>=t)return false;
+d.set(nameOfRepair(e),e);s(run(e));return true}async function run(t){const e=after(repairTime,()=>noteLate(t));const n=(
+)=>w(t)&&!t.isLate;try{for(let e=repairPauseMin*2;n();e=Math.min(e*2,repairPauseMax)){await waitUntilDue(t);const s=n(
+)&&await Promise.resolve(y(t).take(t)).catch(()=>undefined);if(t.leaseName&&clock()>=t.until)end(t);if(s)await tryOnce(t
+).finally(s);t.dueAt=clock()+e}}finally{if(!n())clearTimeout(e)}}function waitUntilDue(t){const e=new Promise(e=>{
+t.endPause=e});return within(t.dueAt-clock(),e,()=>undefined)}async function tryOnce(t){const{path:e,leaseName:n}=t;if(
+!w(t)||!n&&b(e))return;const s=new AbortController;void new Promise(e=>{t.endRequest=e}).then(()=>s.abort());
+const r=n?giveBackByName(e,n,s.signal):g(e,s.signal);if(isVerdict(await r))end(t)}function noteLate(e){if(!w(e
+)||e.isLate)return;if(e.leaseName)return end(e);const t=`no node has taken DELETE ${e.path} in ${repairTime/1e3} s`;u(
+`${t}; the old value stays if this process ends before one does`,"repair");e.isLate=true;interrupt(e);if(
+r.timer===undefined&&clock()>=r.dueAt)planSweep()}function maybeResume(){if(!d.size||clock()<Math.max(r.dueAt,p))return;
+p=clock()+repairPauseMin;void sweepLate()}function planSweep(){r={dueAt:clock()+repairPauseMax,timer:letProcessEnd(
+after(repairPauseMax,sweepLate))}}async function sweepLate(){for(const t of d.values())if(t.until<=clock())noteLate(t);
+stopTimer(r.timer);const e=r={dueAt:0};while(r===e){const n=[...d.values()].filter(e=>e.isLate).slice(0,
+repairRequestsMax);e.dueAt=n.length?clock()+repairTime:0;if(!n.length)return;await Promise.allSettled(n.map(tryOnce));
+const s=n.filter(w);for(const t of s){d.delete(t.path);d.set(t.path,t)}if(s.length===n.length&&r===e)planSweep()}}
+function interrupt(e){e.endRequest?.();e.endPause?.();y(e).dismiss(e,"the repair has ended")}function end(e){if(!w(e)
+)return;d.delete(nameOfRepair(e));f.delete(e.path);interrupt(e)}return{put:(e,t,n)=>change(e,true,()=>o("PUT",
+`${e}?${t}`,{body:n,patience:storeTime})),remove:e=>change(e,false,()=>g(e)),giveBack:O,mayBeOutdated(t){maybeResume();
+if(!d.size)return false;return d.has(`/v1/cache/${segment(t)}`)||[...f.values()].some(e=>`${t}`.startsWith(e))},
+giveBackLater(e,t){maybeBegin({path:e,leaseName:t,failed:0,dueAt:clock(),until:clock()+repairTime},leaseRepairsMax)}}}
+const loadTimeDefault="20s";const loadTimeMax=6e5;const loadWaitMax=6e4;const fullWaitShare=.9;const slowKeysMax=1e3;
+const recentLoadsMax=5;const memoryMax=8e6;const memoryTime=6e4;const batchValueMax=16e3;let loadCount=0;
+function cacheOver(e,a){const{tryToAsk:h,inBackground:p,handOverOrFinish:u,hasNodes:o,warn:c}=e;const t=readsOver(e);
+const m=cacheChangesOver(e);const r=new Map;let i=0;const l=new Map;const d=new Map;let f=0;e.onReset(hasChanged);
+function forget(e){i-=r.get(e)?.text.length??0;r.delete(e)}function remember(e,t,n){forget(e);r.set(e,{text:t,
+until:clock()+(o()?Math.min(n,memoryTime):n)});i+=t.length;for(const s of r.keys()){if(i<=memoryMax)break;forget(s)}}
+function recall(e){const t=r.get(e);return t&&t.until>clock()?t.text:undefined}function rememberAnswer(e,{headers:t,
+text:n}){const s=/ttl=(-?\d+)/.exec(t.get("Cache-Status")??"")?.[1];remember(e,n,s===undefined?Infinity:Number(s)*1e3)}
+const y=e=>(r.get(e)?.text.length??0)>batchValueMax?undefined:t(e);function warnOfOptions(e,t,n){try{checkOptions(e,t,n)
+}catch(e){c(describe(e).message)}}function readOptions(t,e,n){warnOfOptions(t,n,
+t==="set"?"ttl stale tags":"ttl stale tags loadTime");try{const s=inMilliseconds(n.ttl??Infinity,"ttl");
+const r=inMilliseconds(n.stale??0,"stale");if(s<=0)throw new Error(`ttl: ${n.ttl} is over at once`);
 const a=inMilliseconds(n.loadTime??loadTimeDefault,"loadTime");if(a<=0||a>loadTimeMax){throw new Error(
-`loadTime: expected more than 0 and up to 10 minutes, got ${n.loadTime}`)}const i=[s<Infinity&&`ttl=${spanText(s)}`,
+`loadTime: expected more than 0 and up to 10 minutes, got ${n.loadTime}`)}const o=[s<Infinity&&`ttl=${spanText(s)}`,
 s<Infinity&&r>0&&`stale=${spanText(Math.min(r,3650*864e5))}`,n.tags?.length&&`tags=${[n.tags].flat().map(segment)}`];
-return{ttl:s,loadTime:Math.max(a,...f.get(e)??[]),loadTimeMin:a,query:i.filter(e=>e).join("&")}}catch(e){c(
+return{ttl:s,loadTime:Math.max(a,...d.get(e)??[]),loadTimeMin:a,query:o.filter(e=>e).join("&")}}catch(e){c(
 `${t} caches nothing: ${describe(e).message}`);return undefined}}function textOf(e){try{return encode(e,true,c).text
-}catch(e){c(`cannot cache this value: ${describe(e).message}`);return undefined}}const w=(e,t)=>o.giveBack(
+}catch(e){c(`cannot cache this value: ${describe(e).message}`);return undefined}}const w=(e,t)=>m.giveBack(
 `/v1/cache/${segment(e)}`,t);async function giveBackUnknown(e,t,n){const s=await Promise.all(n);if(s.every(
-e=>e&&e.status<500))return;o.giveBackLater(`/v1/cache/${segment(e)}`,t)}function learnLoadTime(e,t,{loadTimeMin:n}){
-const s=Math.min(Math.ceil(2*t),loadTimeMax);const r=[...f.get(e)??[],s].slice(-recentLoadsMax);f.delete(e);if(Math.max(
-...r)<=n)return;f.set(e,r);for(const a of f.keys()){if(f.size<=slowKeysMax)break;f.delete(a)}}async function store(e,t,n
+e=>e&&e.status<500))return;m.giveBackLater(`/v1/cache/${segment(e)}`,t)}function learnLoadTime(e,t,{loadTimeMin:n}){
+const s=Math.min(Math.ceil(2*t),loadTimeMax);const r=[...d.get(e)??[],s].slice(-recentLoadsMax);d.delete(e);if(Math.max(
+...r)<=n)return;d.set(e,r);for(const a of d.keys()){if(d.size<=slowKeysMax)break;d.delete(a)}}async function store(e,t,n
 ,s,r){const a=await h("PUT",`/v1/cache/${segment(e)}?${n.query}`,{body:t,patience:storeTime,headers:{[leaseField]:s}});
-if(!a)await w(e,s);if(a?.status===409&&r>=n.loadTime){const i=`its load took ${Math.round(r
-)} ms, and had ${n.loadTime} ms`;const o=r<loadTimeMax?"set loadTime":"compute it in a job, and store it with set";c(
-`the value of '${e}' was not cached: ${i}; ${o}`,"late value")}}async function loadAndStore(e,t,n,s){const r=m;
-const a=clock();let i;try{const c=await t();if(returnedError(c))return()=>c;i=textOf(c);if(i===undefined)return()=>c
-}finally{if(s&&i===undefined)await u(w(e,s))}const o=clock()-a;learnLoadTime(e,o,n);if(m===r)remember(e,i,n.ttl);if(s
-)await u(store(e,i,n,s,o));return()=>decode(i)}async function replace(e,t,n,s){try{const r=(await loadAndStore(e,t,n,s)
+if(!a)await w(e,s);if(a?.status===409&&r>=n.loadTime){const o=`its load took ${Math.round(r
+)} ms, and had ${n.loadTime} ms`;const i=r<loadTimeMax?"set loadTime":"compute it in a job, and store it with set";c(
+`the value of '${e}' was not cached: ${o}; ${i}`,"late value")}}async function loadAndStore(e,t,n,s){const r=f;
+const a=clock();let o;try{const c=await t();if(returnedError(c))return()=>c;o=textOf(c);if(o===undefined)return()=>c
+}finally{if(s&&o===undefined)await u(w(e,s))}const i=clock()-a;learnLoadTime(e,i,n);if(f===r)remember(e,o,n.ttl);if(s
+)await u(store(e,o,n,s,i));return()=>decode(o)}async function replace(e,t,n,s){try{const r=(await loadAndStore(e,t,n,s)
 )();const a=returnedError(r);if(a)throw a;if(r!==undefined)return}catch(a){if(!isNotFound(a))throw a}forget(e);await h(
 "DELETE",`/v1/cache/${segment(e)}`,{patience:1e3})}async function refresh(e,t,n,s){const r=a.beginLoad(e);try{
 await replace(e,t,n,s);r.succeed()}catch(e){r.fail(e);throw e}}async function loadInForeground(e,t){const n=a.beginLoad(
-e);const s=await t();if(!returnedError(s))n.succeed();return s}async function findOrLoad(n,e,t){const s=[];
-function onGivenUp(e){s.push(e);p(e.then(async e=>{const t=e?.headers.get(leaseField);if(t)await w(n,t)}))}
-const r=`/v1/cache/${segment(n)}?refresh=${spanText(t.loadTime)}`;const a=`${performance.timeOrigin}-${performance.now(
-)}-${++loadCount}`;const i={[leaseField]:a};let o=await y(n)??await h("GET",r,{headers:i,onGivenUp:onGivenUp});
-let c=t.loadTime;while(c>0&&o?.status===404&&!o.headers.has(leaseField)&&!s.length){const[d,f]=[Math.min(c,loadWaitMax),
-clock()];o=await h("GET",`${r}&wait=${spanText(d)}`,{headers:i,wait:d,onGivenUp:onGivenUp});c=clock(
-)-f>=d*fullWaitShare?c-d:0}if(!o&&s.length)p(giveBackUnknown(n,a,s));const u=o?.headers.get(leaseField);if(
-o?.status===200){const{text:l}=o;rememberAnswer(n,o);if(u)p(refresh(n,e,t,u));return()=>decode(l)}
-const l=o?undefined:recall(n);if(l!==undefined)return()=>decode(l);return loadAndStore(n,()=>loadInForeground(n,e),t,u)}
-function share(e,t,n,s=false){const r=d.get(e);const a=(r?.until??0)-clock();if(r&&a>0&&!isBuilding()){
-const o=r.found.catch(e=>isSignal(e)?n():Promise.reject(e));return s?o:within(a+10,o,()=>share(e,t,n,true))}const i=n(
-).finally(()=>{if(d.get(e)?.found===i)d.delete(e)});d.set(e,{found:i,until:clock()+t});p(i.catch(()=>undefined));
-return i}function hasChanged(e){m++;for(const t of e===undefined?[...r.keys()]:[e])forget(t);if(e===undefined)d.clear(
-);else d.delete(e)}async function remove(e,t){const n=await o.remove(e);hasChanged(t);return n||!i()}return{
-async cacheWithRefresh(e,t,n={}){if(isAmbiguousKey(e)){warnOfKeys("cacheWithRefresh caches nothing",[e],c);return t()}
-const s=readOptions("cacheWithRefresh",e,n);return s?(await share(e,s.loadTime,()=>findOrLoad(e,t,s)))():t()},async get(
-e){warnOfKeys("get",[e],c);const t=await y(e)??await h("GET",`/v1/cache/${segment(e)}`);if(t?.status===200
-)rememberAnswer(e,t);else if(t)forget(e);const n=t?.status===200?t.text:recall(e);return n===undefined?null:decode(n)},
-async set(e,t,n={}){warnOfKeys("set",[e],c);const s=readOptions("set",e,n);const r=textOf(t);if(!s||r===undefined
-)return false;const a=await o.put(`/v1/cache/${segment(e)}`,s.query,r);hasChanged(e);remember(e,r,s.ttl);return a||!i()
-},del(e){warnOfKeys("del",[e],c);return remove(`/v1/cache/${segment(e)}`,e)},async invalidate(e){warnOfOptions(
-"invalidate",e,"tag prefix");warnOfKeys("invalidate",[e.tag,e.prefix].flat(),c);const t=e.prefix===undefined?[]:[
-`prefix=${segment(e.prefix)}`];const n=e.tag===undefined?[t]:[...new Set([e.tag].flat())].map(e=>[`tag=${segment(e)}`,
-...t]);const s=await Promise.all(n.map(e=>remove(`/v1/cache?${e.join("&")}`)));return s.every(e=>e)}}}
-const traceHeaderName="Tribe-Trace";const traceBytesMax=1e3;const tracerKey=Symbol.for("tribe.tracer");
-const tracerHome=globalThis;function traceJobs(e){tracerHome[tracerKey]=e}
-const fitsTraceHeader=e=>e.length<=traceBytesMax&&!/[^ -~]/.test(e);function traceHeader(){try{const e=tracerHome[
-tracerKey]?.context()??{};const{baggage:t,tracestate:n,...s}=e;const r=[e,s].map(e=>JSON.stringify(e)).find(
-fitsTraceHeader);return r&&r!=="{}"?{[traceHeaderName]:r}:{}}catch{return{}}}function messagingSpan(e,t,n,s={}){
+e);const s=await t();if(!returnedError(s))n.succeed();return s}function recallOrLoad(e,t,n){const s=recall(e);if(
+s===undefined)return loadAndStore(e,()=>loadInForeground(e,t),n);return Promise.resolve(()=>decode(s))}
+async function findOrLoad(n,e,t){if(m.mayBeOutdated(n))return recallOrLoad(n,e,t);const s=[];function onGivenUp(e){
+s.push(e);p(e.then(async e=>{const t=e?.headers.get(leaseField);if(t)await w(n,t)}))}const r=`/v1/cache/${segment(n
+)}?refresh=${spanText(t.loadTime)}`;const a=`${performance.timeOrigin}-${performance.now()}-${++loadCount}`;const o={[
+leaseField]:a};let i=await y(n)??await h("GET",r,{headers:o,onGivenUp:onGivenUp});let c=t.loadTime;while(
+c>0&&i?.status===404&&!i.headers.has(leaseField)&&!s.length){const[l,d]=[Math.min(c,loadWaitMax),clock()];i=await h(
+"GET",`${r}&wait=${spanText(l)}`,{headers:o,wait:l,onGivenUp:onGivenUp});c=clock()-d>=l*fullWaitShare?c-l:0}if(
+!i&&s.length)p(giveBackUnknown(n,a,s));if(!i)return recallOrLoad(n,e,t);const u=i.headers.get(leaseField);if(
+i.status===200&&!m.mayBeOutdated(n)){const{text:f}=i;rememberAnswer(n,i);if(u)p(refresh(n,e,t,u));return()=>decode(f)}
+return loadAndStore(n,()=>loadInForeground(n,e),t,u)}function share(e,t,n,s=false){const r=l.get(e);const a=(r?.until??0
+)-clock();if(r&&a>0&&!isBuilding()){const i=r.found.catch(e=>isSignal(e)?n():Promise.reject(e));return s?i:within(a+10,i
+,()=>share(e,t,n,true))}const o=n().finally(()=>{if(l.get(e)?.found===o)l.delete(e)});l.set(e,{found:o,until:clock()+t})
+p(o.catch(()=>undefined));return o}function hasChanged(e){f++;for(const t of e===undefined?[...r.keys()]:[e])forget(t);
+if(e===undefined)l.clear();else l.delete(e)}async function readIfCurrent(e){if(m.mayBeOutdated(e))return undefined;
+const t=await y(e)??await h("GET",`/v1/cache/${segment(e)}`);return m.mayBeOutdated(e)?undefined:t}
+async function remove(e,t){const n=await m.remove(e);hasChanged(t);return n||!o()}return{async cacheWithRefresh(e,t,n={}
+){if(isAmbiguousKey(e)){warnOfKeys("cacheWithRefresh caches nothing",[e],c);return t()}const s=readOptions(
+"cacheWithRefresh",e,n);return s?(await share(e,s.loadTime,()=>findOrLoad(e,t,s)))():t()},async get(e){warnOfKeys("get",
+[e],c);const t=await readIfCurrent(e);if(t?.status===200)rememberAnswer(e,t);else if(t)forget(e);
+const n=t?.status===200?t.text:recall(e);return n===undefined?null:decode(n)},async set(e,t,n={}){warnOfKeys("set",[e],c
+);const s=readOptions("set",e,n);const r=textOf(t);if(!s||r===undefined)return false;const a=await m.put(
+`/v1/cache/${segment(e)}`,s.query,r);hasChanged(e);remember(e,r,s.ttl);return a||!o()},del(e){warnOfKeys("del",[e],c);
+return remove(`/v1/cache/${segment(e)}`,e)},async invalidate(e){warnOfOptions("invalidate",e,"tag prefix");warnOfKeys(
+"invalidate",[e.tag,e.prefix].flat(),c);const t=e.prefix===undefined?[]:[`prefix=${segment(e.prefix)}`];
+const n=e.tag===undefined?[t]:[...new Set([e.tag].flat())].map(e=>[`tag=${segment(e)}`,...t]);const s=await Promise.all(
+n.map(e=>remove(`/v1/cache?${e.join("&")}`)));return s.every(e=>e)}}}const traceHeaderName="Tribe-Trace";
+const traceBytesMax=1e3;const tracerKey=Symbol.for("tribe.tracer");const tracerHome=globalThis;function traceJobs(e){
+tracerHome[tracerKey]=e}const fitsTraceHeader=e=>e.length<=traceBytesMax&&!/[^ -~]/.test(e);function traceHeader(){try{
+const e=tracerHome[tracerKey]?.context()??{};const{baggage:t,tracestate:n,...s}=e;const r=[e,s].map(e=>JSON.stringify(e)
+).find(fitsTraceHeader);return r&&r!=="{}"?{[traceHeaderName]:r}:{}}catch{return{}}}function messagingSpan(e,t,n,s={}){
 const r={"messaging.system":"tribe","messaging.operation.name":e,"messaging.operation.type":e,
 "messaging.destination.name":n,...s};return{kind:e,name:`${e} ${t}`,attributes:r}}const sendSpanOf=(e,t)=>messagingSpan(
 "send",e,t);function processSpanOf(e){const t={"messaging.message.id":e.id,"messaging.message.retry.count":e.attempt-1};
@@ -323,36 +368,36 @@ return{...messagingSpan("process",e.type,e.queue,t),from:e.trace}}function guard
 }catch{}}return{set:(e,t)=>ignoreErrors(()=>n?.set(e,t)),fail:e=>ignoreErrors(()=>n?.fail(e))}}async function runInSpan(
 e,t){const n=tracerHome[tracerKey];let s;const r=e=>s??=t(guardSpan(e));try{if(n)await n.span(e,r)}catch{}return r()}
 class StepSpans{open=new Map;failure;async runStep(e,n){if(!tracerHome[tracerKey])return n();let s;let t=()=>undefined;
-const r=new Promise(e=>{t=e});const a={kind:"step",name:`step ${e.split(" ")[0]}`,attributes:{}};const i=runInSpan(a,
+const r=new Promise(e=>{t=e});const a={kind:"step",name:`step ${e.split(" ")[0]}`,attributes:{}};const o=runInSpan(a,
 e=>{s=n();const t=s.catch(e=>{if(!isRetry(e))throw e});return Promise.race([t,r.then(()=>this.failure&&e.fail(
-this.failure.error))])}).catch(()=>undefined);this.open.set(i,t);await i;this.open.delete(i);return s}async endAll(e){
+this.failure.error))])}).catch(()=>undefined);this.open.set(o,t);await o;this.open.delete(o);return s}async endAll(e){
 this.failure=e;for(const t of this.open.values())t();await Promise.all(this.open.keys())}}
 const traceparentForm=/^[\da-f]{2}-([\da-f]{32})-([\da-f]{16})-([\da-f]{2})/;function extractContext(e,t){
 const n=e.propagation.extract(e.ROOT_CONTEXT,t);const[,s,r,a]=traceparentForm.exec(t.traceparent??"")??[];if(
 !s||e.trace.getSpanContext(n)?.traceId===s)return n;return e.trace.setSpanContext(n,{traceId:s,spanId:r,
 traceFlags:parseInt(a,16),isRemote:true,...t.tracestate&&{traceState:e.createTraceState?.(t.tracestate)}})}
 function openTelemetryTracer(d){return{context(){const e={};d.propagation.inject(d.context.active(),e);return e},span({
-kind:e,name:t,attributes:n,from:s},r){const a=e==="process";const i=!a?d.context.active():s?extractContext(d,s
-):d.ROOT_CONTEXT;const o=a?[i,d.context.active()].map(e=>d.trace.getSpanContext(e)):[];const c={
-send:d.SpanKind.PRODUCER,process:d.SpanKind.CONSUMER,step:d.SpanKind.INTERNAL};const u=o.filter(Boolean).map(e=>({
+kind:e,name:t,attributes:n,from:s},r){const a=e==="process";const o=!a?d.context.active():s?extractContext(d,s
+):d.ROOT_CONTEXT;const i=a?[o,d.context.active()].map(e=>d.trace.getSpanContext(e)):[];const c={
+send:d.SpanKind.PRODUCER,process:d.SpanKind.CONSUMER,step:d.SpanKind.INTERNAL};const u=i.filter(Boolean).map(e=>({
 context:e}));const l={kind:c[e],attributes:n,links:u,...a&&!s&&{root:true}};return d.trace.getTracer("tribe"
-).startActiveSpan(t,l,i,n=>{function fail(e){n.recordException(e??"failed");n.setStatus({code:d.SpanStatusCode.ERROR})}
+).startActiveSpan(t,l,o,n=>{function fail(e){n.recordException(e??"failed");n.setStatus({code:d.SpanStatusCode.ERROR})}
 return r({set:(e,t)=>n.setAttribute(e,t),fail:fail}).catch(e=>{fail(e);throw e}).finally(()=>n.end())})}}}
 const sentryErrorStatus=2;function sentryTracer(c){return{context:()=>c.getTraceData(),span({kind:e,name:t,attributes:n,
-from:s},r){const a={send:"queue.publish",process:"queue.process",step:"function"}[e];const i=()=>c.startSpan({name:t,
+from:s},r){const a={send:"queue.publish",process:"queue.process",step:"function"}[e];const o=()=>c.startSpan({name:t,
 op:a,attributes:n},n=>r({set:(e,t)=>n.setAttribute(e,t),fail:()=>n.setStatus({code:sentryErrorStatus})}));if(
-e!=="process")return i();const o=()=>c.continueTrace({sentryTrace:s["sentry-trace"],baggage:s.baggage},i);
-return c.withIsolationScope(()=>c.startNewTrace(s?.["sentry-trace"]?o:i))}}}const debounceWaitMax=3e4;
+e!=="process")return o();const i=()=>c.continueTrace({sentryTrace:s["sentry-trace"],baggage:s.baggage},o);
+return c.withIsolationScope(()=>c.startNewTrace(s?.["sentry-trace"]?i:o))}}}const debounceWaitMax=3e4;
 const debounceCallsMax=1e5;class DebounceOrder{lines=new Map;async send(e,t,n){const s=this.lines.get(e);const r=s??{
 sentAt:clock(),replaces:[],waiting:[]};this.lines.set(e,r);const a=s?await this.waitIn(e,r,t):{replaces:r.replaces};if(
-"error"in a)throw a.error;if("answer"in a)return a.answer;const i=()=>r.replaces===a.replaces;try{const o=await n();
-const c={id:o.id,duplicate:true};a.replaces.forEach((e,t)=>e.wake({answer:t?{...c}:o}));return a.replaces.length?c:o
-}catch(e){if(!i())throw e;if(isPassing(e))this.failOlderCalls(r,e);else r.waiting=[...a.replaces,...r.waiting];throw e
-}finally{if(i())this.wakeNext(e,r)}}async waitIn(e,t,n){const s=()=>t.sentAt+debounceWaitMax-clock();if(
+"error"in a)throw a.error;if("answer"in a)return a.answer;const o=()=>r.replaces===a.replaces;try{const i=await n();
+const c={id:i.id,duplicate:true};a.replaces.forEach((e,t)=>e.wake({answer:t?{...c}:i}));return a.replaces.length?c:i
+}catch(e){if(!o())throw e;if(isPassing(e))this.failOlderCalls(r,e);else r.waiting=[...a.replaces,...r.waiting];throw e
+}finally{if(o())this.wakeNext(e,r)}}async waitIn(e,t,n){const s=()=>t.sentAt+debounceWaitMax-clock();if(
 t.waiting.length>=debounceCallsMax&&s()>0){throw new TribeError(
 `${debounceCallsMax} calls with this debounce key are already waiting`)}const r=new Promise(e=>{t.waiting.push({
-options:n,wake:e})});for(;;){if(s()<=0){const i=`A call with this debounce key had no answer in ${debounceWaitMax} ms`;
-this.failOlderCalls(t,new TribeError(i));this.wakeNext(e,t)}const a=await within(s(),r,()=>undefined);if(a)return a}}
+options:n,wake:e})});for(;;){if(s()<=0){const o=`A call with this debounce key had no answer in ${debounceWaitMax} ms`;
+this.failOlderCalls(t,new TribeError(o));this.wakeNext(e,t)}const a=await within(s(),r,()=>undefined);if(a)return a}}
 failOlderCalls({replaces:e,waiting:t},n){const s=t.at(-1)?.options;let r=t.length-1;while(s!==undefined&&t[r-1
 ]?.options===s)r--;for(const a of[...e,...t.splice(0,r)])a.wake({error:n})}wakeNext(e,t){const{waiting:n}=t;const s=n[0
 ]?.options;const r=s===undefined?1:n.findIndex(e=>e.options!==s);t.replaces=n.splice(0,r<0?n.length:r);t.sentAt=clock();
@@ -364,10 +409,10 @@ const timeLeftOf=e=>e.aliveAt+debounceWaitMax-clock();const stalledError=()=>new
 isBusy(e){return this.lineOf(e)!==undefined}async send(e,t){if(!e.length)return t(()=>undefined);const n=new Map(e.map(
 e=>[e,this.lineOf(e)]));const s=new Set([...n.values()].flatMap(e=>e?.last??[]));if([...n.values()].some(
 e=>e&&e.length>=debounceCallsMax)){throw new TribeError(
-`${debounceCallsMax} calls for this sequence are already waiting`)}let r;const a=new Promise(e=>{r=e});const i={
-number:++this.callCount,aliveAt:clock(),ended:a};const o=[...n].map(([e,t])=>({key:e,line:this.join(e,t,i)}));let c;try{
-if(s.size)c=await this.waitForAll(s,i);if(c)throw unsentError(c);return await t(()=>keepPlace(i))}catch(e){if(isPassing(
-e))c??=this.outageOf(e);throw e}finally{for(const{key:u,line:l}of o){l.length--;if(this.lines.get(u)?.last===i
+`${debounceCallsMax} calls for this sequence are already waiting`)}let r;const a=new Promise(e=>{r=e});const o={
+number:++this.callCount,aliveAt:clock(),ended:a};const i=[...n].map(([e,t])=>({key:e,line:this.join(e,t,o)}));let c;try{
+if(s.size)c=await this.waitForAll(s,o);if(c)throw unsentError(c);return await t(()=>keepPlace(o))}catch(e){if(isPassing(
+e))c??=this.outageOf(e);throw e}finally{for(const{key:u,line:l}of i){l.length--;if(this.lines.get(u)?.last===o
 )this.lines.delete(u)}r({outage:c})}}lineOf(e){const t=this.lines.get(e);return t&&timeLeftOf(t.last)>0?t:undefined}
 join(e,t,n){const s=t??{last:n,length:0};s.last=n;s.length++;this.lines.set(e,s);return s}async waitForAll(e,t){let n;
 for(const s of e){const r=()=>timeLeftOf(s)<=0?{outage:this.outageOf(stalledError())}:undefined;let e;while(!e){
@@ -375,8 +420,8 @@ e=await within(Math.min(timeLeftOf(s),sequenceHeartbeat),s.ended,r);keepPlace(t)
 e.outage&&t.number<=e.outage.lastCall)n??=e.outage}return n}outageOf(e){return{error:e,lastCall:this.callCount}}}
 const batchJobsMax=1e3;const batchBytesMax=3<<20;const batchSettlementsMax=200;const reportLengthMax=128<<10;
 function splitIntoBatches(e){const t=[];const n=new Map;for(const s of e){const r=(new TextEncoder).encode(s.text
-).length;const a=n.get(s.queue);const i=a&&a.jobs.length<batchJobsMax&&a.bytes+r<=batchBytesMax;if(i&&a.jobs[0
-].isTraced===s.isTraced){a.jobs.push(s);a.bytes+=r}else{const o=[s];t.push(o);n.set(s.queue,{jobs:o,bytes:r})}}return t}
+).length;const a=n.get(s.queue);const o=a&&a.jobs.length<batchJobsMax&&a.bytes+r<=batchBytesMax;if(o&&a.jobs[0
+].isTraced===s.isTraced){a.jobs.push(s);a.bytes+=r}else{const i=[s];t.push(i);n.set(s.queue,{jobs:i,bytes:r})}}return t}
 function settlerOver(a){const s=[];let r=false;function sendAlone({settlement:{id:e,outcome:t,...n},resolve:s}){
 const r=a(`/v1/jobs/${segment(e)}/${t}`,n);s(r);return r.catch(()=>undefined)}async function sendTogether(e){let r;try{(
 {results:r}=await a("/v1/jobs/settle",{settlements:e.map(e=>e.settlement)}))}catch(t){if(isPassing(t))return e.forEach(
@@ -386,12 +431,19 @@ const e=s.slice(0,batchSettlementsMax).findIndex(e=>(t+=JSON.stringify(e.settlem
 return s.splice(0,e<0?batchSettlementsMax:Math.max(e,1))}async function sendWaiting(){while(s.length){
 const e=s.length===1?s.splice(0):takeBatch();await(e.length===1?sendAlone(e[0]):sendTogether(e))}r=false}
 return n=>new Promise((e,t)=>{s.push({settlement:n,resolve:e,reject:t});if(!r)void Promise.resolve().then(sendWaiting);
-r=true})}const restartTime=2e3;const familyCancelTime=24e4;const familyRepeatTime=15e3;const listPageSize=200;
-const typedTag="tribe:typed";const payloadOf=({payload:e,tags:t})=>t?.includes(typedTag)?decode(JSON.stringify(e)):e;
-const resultMax=65536;const nameBytesMax=512;const stepsMax=1e3;const waitEventsMax=16;const spawnJobsMax=1e3;
-const listFilters=["queue","type","state","tag","parent","sequence"];
-const isJobName=e=>typeof e==="string"&&/^[^\x00-\x1f\x7f-\x9f\ud800-\udfff]+$/u.test(e)&&(new TextEncoder).encode(e
-).length<=nameBytesMax;const areEventsOf=(e,t)=>Array.isArray(t)&&t.every(isJobName
+r=true})}const resultMax=65536;const isDropped=e=>e?.$tribe==="dropped";const whyDropped=({bytes:e,limit:t,reason:n}
+)=>n??`it has ${e} bytes, and the limit is ${t}`;function dropResult(e,t){const n={$tribe:"dropped",...e};t(
+`the result of a job is not kept: ${whyDropped(n)}`,`dropped ${n.reason}`);return n}const dropResultFor=(e,t
+)=>dropResult({reason:shortened(describe(e).message,200)},t);function storedResultOf(e,t){try{const n=plainJSON(e
+)??"null";const s=(new TextEncoder).encode(n).length;if(s>resultMax)return dropResult({bytes:s,limit:resultMax},t);
+reportLosses(e,t);return JSON.parse(n)}catch(e){return dropResultFor(e,t)}}function guardResult(e){const t=Object(e
+).result;if(!isDropped(t))return e;const n={...e};return Object.defineProperties(e,{result:{get(){throw new TribeError(
+`The job's result was not kept: ${whyDropped(t)}`,0,"result_dropped")}},toJSON:{value:()=>n}})}const restartTime=2e3;
+const familyCancelTime=24e4;const familyRepeatTime=15e3;const listPageSize=200;const typedTag="tribe:typed";
+const payloadOf=({payload:e,tags:t})=>t?.includes(typedTag)?decode(JSON.stringify(e)):e;const nameBytesMax=512;
+const stepsMax=1e3;const waitEventsMax=16;const spawnJobsMax=1e3;const listFilters=["queue","type","state","tag",
+"parent","sequence"];const isJobName=e=>typeof e==="string"&&/^[^\x00-\x1f\x7f-\x9f\ud800-\udfff]+$/u.test(e)&&(
+new TextEncoder).encode(e).length<=nameBytesMax;const areEventsOf=(e,t)=>Array.isArray(t)&&t.every(isJobName
 )&&t.length>=1&&t.length<=waitEventsMax&&new Set([e,...t]).size===t.length+1;function stepResultOf(e,t,n=t){const{text:s
 }=encode(e,true,t,n);return s===undefined?undefined:JSON.parse(s)}
 const awaitsUpgrade=e=>e instanceof TribeError&&e.code==="upgrade_pending";function uniqueOf(e){if(
@@ -401,108 +453,170 @@ e){return{...e,for:spanText(inMilliseconds(e.for,"debounce.for")),...e.max!=null
 "debounce.max"))}}}const sequenceKeyOf=({sequence:e})=>typeof e==="object"?e?.key:e;function sequenceLineOf(e){
 return e.sequence==null?undefined:JSON.stringify([e.queue??"default",sequenceKeyOf(e)])}function refuseSequence(e,t){if(
 Object(t).sequence!=null)throw optionError(`${e} cannot have a sequence`)}function jobOf(e,t,n,s){const{delay:r,
-unique:a,debounce:i,expiresIn:o,...c}=n;if(c.runAt instanceof Date&&Number.isNaN(+c.runAt))throw optionError(
-"runAt is an invalid Date");if((i??c.replace)!=null)refuseSequence("A job with debounce or replace",c);for(const p of[
+unique:a,debounce:o,expiresIn:i,...c}=n;if(c.runAt instanceof Date&&Number.isNaN(+c.runAt))throw optionError(
+"runAt is an invalid Date");if((o??c.replace)!=null)refuseSequence("A job with debounce or replace",c);for(const p of[
 c.onComplete,c.onDead])refuseSequence("A follow-up",p);const{text:u,hasTypes:l}=encode(t,false,s,refuse);
-const d=l||i!=null||c.replace!=null;reportLosses([c.onComplete,c.onDead],s,refuse);const f=[c,c.onComplete,c.onDead
-].map(e=>e?.limit?.key);const h=[Object(a).key??a,i?.key,c.replace,sequenceKeyOf(c)];checkKeys(`the job '${e}'`,[...h,f,
+const d=l||o!=null||c.replace!=null;reportLosses([c.onComplete,c.onDead],s,refuse);const f=[c,c.onComplete,c.onDead
+].map(e=>e?.limit?.key);const h=[Object(a).key??a,o?.key,c.replace,sequenceKeyOf(c)];checkKeys(`the job '${e}'`,[...h,f,
 c.tags]);return{type:e,payload:t,...c,...d&&{payload:JSON.parse(u??"null"),tags:[...c.tags??[],typedTag]},
 ...r!==undefined&&{delay:spanText(Math.max(inMilliseconds(r,"delay"),0))},...a!==undefined&&{unique:uniqueOf(a)},
-...i!=null&&{debounce:debounceOf(i)},...o!=null&&{expiresIn:spanText(inMilliseconds(o,"expiresIn"))}}}
+...o!=null&&{debounce:debounceOf(o)},...i!=null&&{expiresIn:spanText(inMilliseconds(i,"expiresIn"))}}}
 const sentKeyOf=e=>String(e).replace(/[^ -~]+/g,segment).trim();const fillerKeyEnd=".tribe-filler";
 const idempotencyHeader=e=>({"Idempotency-Key":sentKeyOf(e||newKey())});const enqueuedOf=({id:e,duplicate:t})=>({id:e,
-duplicate:t===true});const isDue=({state:e})=>e==="ready"||e==="held";function queryOf(e){const t=Object.entries(e
-).filter(([,e])=>e!==undefined);return t.length?`?${t.map(([e,t])=>`${e}=${Boolean(t)}`).join("&")}`:""}
-function optionsOf(e,t,n){if(typeof t==="number"||t==null)return{};checkOptions(e,t,n);return t}function retryOptionsOf(
-e){const{safe:t,...n}=typeof e==="object"?e??{}:{};const{force:s,from:r}=optionsOf("retryJob",typeof e==="object"?n:e,
-"force from");if(t&&s)throw optionError("safe is the opposite of force; leave out safe");if(r!==undefined&&!isJobName(r)
-)throw optionError("from needs the name of a step");return{force:s??t===false,from:r}}async function keepTrying(e,n,{
-isLasting:s,signal:r}={}){for(let t=100;;t=Math.min(t*2,2e3)){try{return await e()}catch(e){if(!isPassing(e
-)||awaitsUpgrade(e)||s?.(e))throw e;if(clock()+t>n||r?.aborted)throw e}await sleep(t*(.5+Math.random()/2))}}
-function jobRequestsOver({ask:i,onReset:e}){const o=new Set;e(()=>o.clear());async function insist(t,e,n,s={}){
-const r=e&&{body:JSON.stringify(e)};const a=s.method??(r?"POST":"GET");return keepTrying(async()=>{const e=await i(a,t,{
-patience:5e3,...s,...r,insist:true});if(e.status>=300)throw problemOf(e);return JSON.parse(e.text||"{}")},n,s)}
-const c=e=>o.has(e);async function askQueue(t,e,n,s,r=false){try{const a=await insist(e,n,clock()+(c(t
-)&&!r?0:restartTime),s);o.delete(t);return a}catch(e){if(isPassing(e)&&!awaitsUpgrade(e))o.add(t);throw e}}return{
-insist:insist,askQueue:askQueue,hasOutage:c}}function jobsOver({warn:p,standIn:m},{insist:y,askQueue:u,hasOutage:o}){
-const r=(e,t,n)=>y(e,t,clock()+restartTime,n).catch(e=>{if(e instanceof TribeError&&[404,409].includes(e.status)
-)return null;throw e});const c=(e,t,n,s=0)=>r(`/v1/jobs/${segment(e)}${t}`,n,{wait:s});const s=async e=>e?c(e,""):null;
-const w=(e,t="default")=>`/v1/queues/${segment(t)}/schedules/${segment(e)}`;const l=new DebounceOrder;
-const d=new SequenceOrder;function post(e,t,n,s,r){const{idempotencyKey:a,trace:i}=s;const o=`${e}${a?"":"?keyFor=10m"}`
-const c={...idempotencyHeader(a),...i};return u(t,o,n,{headers:c},r)}async function add(e,t,n,s){return enqueuedOf(
-await post("/v1/jobs",e,t,n,s))}function prepare({type:e,payload:t,idempotencyKey:n,trace:s,...r},a){
-const i=JSON.stringify(jobOf(e,t,r,p));checkKeys(`the job '${e}'`,[n]);const o=r.queue??"default";return{index:a,type:e,
-queue:o,text:i,idempotencyKey:n,isTraced:s!==false,line:sequenceLineOf(r)}}function addBatch(e){const{type:t,queue:n,
-idempotencyKey:s,isTraced:r}=e[0];const a=e.map(e=>JSON.parse(e.text));const i=e.some(e=>e.idempotencyKey)&&e.map(
-e=>sentKeyOf(e.idempotencyKey||newKey()+fillerKeyEnd));return runInSpan(sendSpanOf(t,n),async()=>{const e={
-idempotencyKey:s,trace:r?traceHeader():{}};if(a.length===1)return[await add(n,a[0],e)];const{results:t}=i?await u(n,
-"/v1/jobs/batch",{jobs:a,keys:i},{headers:e.trace}):await post("/v1/jobs/batch",n,{jobs:a},e);return t.map(enqueuedOf)})
-}function addDebounced(e,t,n){const s=JSON.parse(JSON.stringify(t));const r=JSON.stringify([e,s.type,
-s.debounce?.key??s.replace]);const a=n.idempotencyKey?undefined:JSON.stringify({...s,payload:undefined});const i=!o(e);
-return l.send(r,a,()=>add(e,s,n,i))}async function listPage(e){const t=await y(`/v1/jobs?${e}`,undefined,clock(
-)+restartTime);if(!t.missing?.length)return t;throw new TribeError(
+duplicate:t===true});const stateTimeIn=e=>e.runAt??e.readyAt??e.finishedAt;const isDue=({state:e}
+)=>e==="ready"||e==="held";function queryOf(e){const t=Object.entries(e).filter(([,e])=>e!==undefined);
+return t.length?`?${t.map(([e,t])=>`${e}=${Boolean(t)}`).join("&")}`:""}function optionsOf(e,t,n){if(
+typeof t==="number"||t==null)return{};checkOptions(e,t,n);return t}function retryOptionsOf(e){const{safe:t,...n
+}=typeof e==="object"?e??{}:{};const{force:s,from:r}=optionsOf("retryJob",typeof e==="object"?n:e,"force from");if(t&&s
+)throw optionError("safe is the opposite of force; leave out safe");if(r!==undefined&&!isJobName(r))throw optionError(
+"from needs the name of a step");return{force:s??t===false,from:r}}const scheduledJobOf=([e,t,n])=>typeof e==="object"?{
+...e,...t}:{...n,type:e,payload:t};async function keepTrying(e,n,{isLasting:s,signal:r}={}){for(let t=100;;t=Math.min(
+t*2,2e3)){try{return await e()}catch(e){if(!isPassing(e)||awaitsUpgrade(e)||s?.(e))throw e;if(clock()+t>n||r?.aborted
+)throw e}await sleep(t*(.5+Math.random()/2))}}function jobRequestsOver({ask:o,onReset:e}){const i=new Set;e(()=>i.clear(
+));async function insist(t,e,n,s={}){const r=e&&{body:JSON.stringify(e)};const a=s.method??(r?"POST":"GET");
+return keepTrying(async()=>{const e=await o(a,t,{patience:5e3,...s,...r,insist:true});if(e.status>=300)throw problemOf(e
+);return JSON.parse(e.text||"{}")},n,s)}const c=e=>i.has(e);async function askQueue(t,e,n,s,r=false){try{
+const a=await insist(e,n,clock()+(c(t)&&!r?0:restartTime),s);i.delete(t);return a}catch(e){if(isPassing(e
+)&&!awaitsUpgrade(e))i.add(t);throw e}}return{insist:insist,askQueue:askQueue,hasOutage:c}}function jobsOver({warn:p,
+standIn:m},{insist:y,askQueue:u,hasOutage:i}){const r=(e,t,n)=>y(e,t,clock()+restartTime,n).catch(e=>{if(
+e instanceof TribeError&&[404,409].includes(e.status))return null;throw e});const c=(e,t,n,s=0)=>r(`/v1/jobs/${segment(e
+)}${t}`,n,{wait:s});const s=async e=>e?c(e,""):null;const w=(e,t="default")=>`/v1/queues/${segment(t
+)}/schedules/${segment(e)}`;const l=new DebounceOrder;const d=new SequenceOrder;function post(e,t,n,s,r){const{
+idempotencyKey:a,trace:o}=s;const i=`${e}${a?"":"?keyFor=10m"}`;const c={...idempotencyHeader(a),...o};return u(t,i,n,{
+headers:c},r)}async function add(e,t,n,s){return enqueuedOf(await post("/v1/jobs",e,t,n,s))}function prepare({type:e,
+payload:t,idempotencyKey:n,trace:s,...r},a){const o=JSON.stringify(jobOf(e,t,r,p));checkKeys(`the job '${e}'`,[n]);
+const i=r.queue??"default";return{index:a,type:e,queue:i,text:o,idempotencyKey:n,isTraced:s!==false,line:sequenceLineOf(
+r)}}function addBatch(e){const{type:t,queue:n,idempotencyKey:s,isTraced:r}=e[0];const a=e.map(e=>JSON.parse(e.text));
+const o=e.some(e=>e.idempotencyKey)&&e.map(e=>sentKeyOf(e.idempotencyKey||newKey()+fillerKeyEnd));return runInSpan(
+sendSpanOf(t,n),async()=>{const e={idempotencyKey:s,trace:r?traceHeader():{}};if(a.length===1)return[await add(n,a[0],e)
+];const{results:t}=o?await u(n,"/v1/jobs/batch",{jobs:a,keys:o},{headers:e.trace}):await post("/v1/jobs/batch",n,{jobs:a
+},e);return t.map(enqueuedOf)})}function addDebounced(e,t,n){const s=JSON.parse(JSON.stringify(t));
+const r=JSON.stringify([e,s.type,s.debounce?.key??s.replace]);const a=n.idempotencyKey?undefined:JSON.stringify({...s,
+payload:undefined});const o=!i(e);return l.send(r,a,()=>add(e,s,n,o))}async function listPage(e){const t=await y(
+`/v1/jobs?${e}`,undefined,clock()+restartTime);if(!t.missing?.length)return t;throw new TribeError(
 "listJobs would miss some jobs, because their partition does not answer",503,"no_quorum")}async function cancelFamily(e,
 t){let n;const s=()=>clock()>(n??=clock())+familyRepeatTime;const r=`/v1/jobs/${segment(e)}/cancel${queryOf({
 children:true,force:t})}`;const a=await y(r,{},Infinity,{wait:familyCancelTime,isLasting:s}).catch(e=>{if(
 e?.status===404)return null;throw e});return a!==null&&(a.state==="cancelled"||a.cancelledChildren>0)}
 async function cancel(e,t,n){if(t&&(await s(e))?.children)return cancelFamily(e,n);return await c(e,`/cancel${queryOf({
-children:t?undefined:false,force:n})}`,{})!==null}async function hasGoneOn(e){const t=await s(e);
-return t!==null&&!t.expired&&!t.replaced&&!(isDue(t)&&t.startBy)}async function*stepThroughTagged(e,{tag:t,queue:n},s,
-r=""){const a=`/v1/jobs/${e}?tag=${segment(t)}${n?`&queue=${segment(n)}`:""}${r}`;let i=false;for(let e="";e!=null;){
-const o=await y(a+(e&&`&cursor=${segment(e)}`),s,clock()+restartTime);yield o;i||=o.missing?.length>0;e=o.next}if(i
-)throw new TribeError(`Some queues could not be searched for the tag '${t}'`,503,"no_quorum")}
-async function notifyTagged(e,t){const n=[];for await(const r of stepThroughTagged("notify",e,t))n.push(r);
-const s=n.some(e=>e.unfinished>0);return n.some(e=>(s?e.notified:e.notifiedFinished)>0)}return{async enqueue(e,t,{
-idempotencyKey:s,trace:r,...n}={}){const a=jobOf(e,t,n,p);checkKeys(`the job '${e}'`,[s]);const i=n.queue??"default";
-const o=(n.debounce??n.replace)!=null&&!m()?addDebounced:add;const c=n=>runInSpan(sendSpanOf(e,i),async e=>{
-const t=await o(i,n,{idempotencyKey:s,trace:r===false?{}:traceHeader()});e.set("messaging.message.id",t.id);return t});
-const u=sequenceLineOf(n);if(!u||m()&&!d.isBusy(u))return c(a);const l=JSON.parse(JSON.stringify(a));return d.send([u],(
-)=>c(l))},async enqueueMany(e){const r=[...e].map(prepare);const a=[];let i=[];await d.send(r.flatMap(e=>e.line??[]),
-async e=>{for(const t of splitIntoBatches(r)){e();const n=await addBatch(i=t);i.forEach(({index:e},t)=>{a[e]=n[t]})}}
-).catch(n=>{if(!(n instanceof TribeError))throw n;const s=r.map(({index:e})=>a[e]?.id??null);i.forEach(({index:e},t)=>{
-s[e]??=n.ids?.[t]??null});throw Object.assign(n,{ids:s})});return a},async schedule(e,t,n,s,r={}){const{queue:a,
-timeZone:i,misfire:o,overlap:c,alsoInOtherQueues:u,...l}=r;checkKeys("schedule",[e]);refuseSequence(
-"The job of a schedule",l);const d={cron:t,timeZone:i,misfire:o,overlap:c,job:jobOf(n,s,l,p)};const f=w(e,a)+queryOf({
+children:t?undefined:false,force:n})}`,{})!==null}async function hasGoneOn(e,t){const n=await s(e);if(
+!n||n.state===t.state&&stateTimeIn(n)===stateTimeIn(t))return false;return!n.expired&&!n.replaced&&!(isDue(n)&&n.startBy
+)}async function*stepThroughTagged(e,{tag:t,queue:n},s,r=""){const a=`/v1/jobs/${e}?tag=${segment(t
+)}${n?`&queue=${segment(n)}`:""}${r}`;let o=false;for(let e="";e!=null;){const i=await y(a+(e&&`&cursor=${segment(e)}`),
+s,clock()+restartTime);yield i;o||=i.missing?.length>0;e=i.next}if(o)throw new TribeError(
+`Some queues could not be searched for the tag '${t}'`,503,"no_quorum")}async function notifyTagged(e,t){const n=[];
+for await(const r of stepThroughTagged("notify",e,t))n.push(r);const s=n.some(e=>e.unfinished>0);return n.some(e=>(
+s?e.notified:e.notifiedFinished)>0)}return{async enqueue(e,t,{idempotencyKey:s,trace:r,...n}={}){const a=jobOf(e,t,n,p);
+checkKeys(`the job '${e}'`,[s]);const o=n.queue??"default";const i=(n.debounce??n.replace)!=null&&!m()?addDebounced:add;
+const c=n=>runInSpan(sendSpanOf(e,o),async e=>{const t=await i(o,n,{idempotencyKey:s,trace:r===false?{}:traceHeader()});
+e.set("messaging.message.id",t.id);return t});const u=sequenceLineOf(n);if(!u||m()&&!d.isBusy(u))return c(a);
+const l=JSON.parse(JSON.stringify(a));return d.send([u],()=>c(l))},async enqueueMany(e){const r=[...e].map(prepare);
+const a=[];let o=[];await d.send(r.flatMap(e=>e.line??[]),async e=>{for(const t of splitIntoBatches(r)){e();
+const n=await addBatch(o=t);o.forEach(({index:e},t)=>{a[e]=n[t]})}}).catch(n=>{if(!(n instanceof TribeError))throw n;
+const s=r.map(({index:e})=>a[e]?.id??null);o.forEach(({index:e},t)=>{s[e]??=n.ids?.[t]??null});throw Object.assign(n,{
+ids:s})});return a},async schedule(e,t,...n){const{type:s,payload:r,queue:a,timeZone:o,misfire:i,overlap:c,
+alsoInOtherQueues:u,...l}=scheduledJobOf(n);checkKeys("schedule",[e]);refuseSequence("The job of a schedule",l);
+const d={cron:t,timeZone:o,misfire:i,overlap:c,job:jobOf(s,r,l,p)};const f=w(e,a)+queryOf({
 alsoInOtherQueues:u||undefined});const{next:h}=await y(f,d,clock()+restartTime,{method:"PUT"});return m()?{get next(){
 throw notImitated("the ticks of a schedule")}}:{next:h}},async unschedule(e,t){const{queue:n}=optionsOf("unschedule",t,
 "queue");return await r(w(e,n),undefined,{method:"DELETE"})!==null},async getJob(e,t){const n=Math.max(inMilliseconds(
 optionsOf("getJob",t,"wait").wait??0,"wait"),0);const s=e?await c(e,n?`?wait=${spanText(n)}`:"",undefined,n):null;
-return s&&{...s,payload:payloadOf(s)}},async*listJobs(e={}){if(typeof e!=="object"||!e||Object.keys(e).some(
-e=>!listFilters.includes(e))){throw optionError(`listJobs takes an object with any of ${listFilters.join(", ")}`)}
-const t=Object.entries(e).filter(([,e])=>e!==undefined);const n=[...t,["with","lastError,payload,result"],["limit",
+return s&&guardResult({...s,payload:payloadOf(s)})},async*listJobs(e={}){if(typeof e!=="object"||!e||Object.keys(e
+).some(e=>!listFilters.includes(e))){throw optionError(`listJobs takes an object with any of ${listFilters.join(", ")}`)
+}const t=Object.entries(e).filter(([,e])=>e!==undefined);const n=[...t,["with","lastError,payload,result"],["limit",
 listPageSize]].map(([e,t])=>`${e}=${segment(t)}`).join("&");const s=e.state?new Set:undefined;for(let e="";e!=null;){
-const{items:r,next:a}=await listPage(n+(e&&`&cursor=${segment(e)}`));for(const i of r){if(s?.has(i.id))continue;s?.add(
-i.id);yield{...i,payload:payloadOf(i)}}e=a}},async cancelJob(e,t){const{children:n,force:s}=optionsOf("cancelJob",t,
-"children force");return cancel(e,n??true,s||undefined)},async cancelJobs(e){if(!isJobName(e?.tag))throw optionError(
-"cancelJobs needs a tag");checkOptions("cancelJobs",e,"tag queue children");if(e.queue!==undefined&&!isJobName(e.queue)
-){throw optionError("The queue of cancelJobs needs a name of 1 to 512 bytes without control characters")}checkKeys(
-"cancelJobs",[e.tag]);let t=0;for await(const n of stepThroughTagged("cancel",e,{},e.children??true?"":"&children=false"
-)){t+=n.jobs;for(const s of n.parents)await cancelFamily(s)}return t},async retryJob(t,e){const{force:n,from:s
-}=retryOptionsOf(e);const r=t?await c(t,""):null;if(!r||r.state==="leased"||r.behind)return false;if(
-s!==undefined&&r.state!=="dead"&&r.state!=="cancelled")return false;const a={if:{state:r.state,
-at:r.runAt??r.readyAt??r.finishedAt},from:s};const i=`/v1/jobs/${segment(t)}/retry${n?"?force=true":""}`;return y(i,a,
-clock()+restartTime).then(()=>true,e=>{if(!(e instanceof TribeError&&[404,409].includes(e.status)))throw e;if(
-e.status===404||e.code==="job_spared")return false;return hasGoneOn(t)})},async notifyJob(e,t,n){const s={name:t,
-result:stepResultOf(n,p,refuse)};if(typeof e==="string")return e!==""&&(await c(e,"/notify",s))?.state==="notified";if(
-!isJobName(e?.tag))throw optionError("notifyJob needs a job's id, or { tag }");checkOptions("notifyJob",e,"tag queue");
-checkKeys("notifyJob",[e.tag]);return notifyTagged(e,s)}}}const newKey=()=>`${Date.now().toString(36)}-${randomName()}`;
-const bytesOf=e=>Uint8Array.from(atob(e),e=>e.charCodeAt(0));function sha256(e,t){const n=e.length+t.length;
-const s=new Uint8Array(Math.ceil((n+9)/64)*64);s.set(e);s.set(t,e.length);s[n]=128;const l=new DataView(s.buffer);
-l.setUint32(s.length-8,n/2**29);l.setUint32(s.length-4,n*8);const r=[];for(let t=2;r.length<64;t++)if(r.every(e=>t%e)
-)r.push(t);const d=Int32Array.from(r,e=>Math.cbrt(e)%1*2**32);const f=Int32Array.from(r.slice(0,8),e=>Math.sqrt(e
-)%1*2**32);const h=(e,t)=>e>>>t|e<<32-t;const p=new Int32Array(64);for(let u=0;u<s.length;u+=64){for(let e=0;e<16;e++)p[
-e]=l.getInt32(u+4*e);for(let e=16;e<64;e++){const m=p[e-15],y=p[e-2];p[e]=p[e-16]+(h(m,7)^h(m,18)^m>>>3)+p[e-7]+(h(y,17
-)^h(y,19)^y>>>10)}let[t=0,n=0,s=0,r=0,a=0,i=0,o=0,c=0]=Array.from(f);for(let e=0;e<64;e++){const w=c+(h(a,6)^h(a,11)^h(a
-,25))+(a&i^~a&o)+d[e]+p[e];const g=(h(t,2)^h(t,13)^h(t,22))+(t&n^t&s^n&s);c=o;o=i;i=a;a=r+w|0;r=s;s=n;n=t;t=w+g|0}f.set(
-[t,n,s,r,a,i,o,c].map((e,t)=>e+f[t]))}return new Uint8Array(32).map((e,t)=>f[t>>2]>>>24-t%4*8)}function sha256Hex(e){
-const t=(new TextEncoder).encode(e);const n=sha256(t.subarray(0,64),t.subarray(64));return Array.from(n,e=>e.toString(16
-).padStart(2,"0")).join("")}function hmacOf(e,t){const n=new Uint8Array(64);n.set(e.length>64?sha256(e.subarray(0,64),
-e.subarray(64)):e);return sha256(n.map(e=>e^92),sha256(n.map(e=>e^54),t))}function isHMAC(s,e,t){const n=hmacOf(e,t);
+const{items:r,next:a}=await listPage(n+(e&&`&cursor=${segment(e)}`));for(const o of r){if(s?.has(o.id))continue;s?.add(
+o.id);yield guardResult({...o,payload:payloadOf(o)})}e=a}},async cancelJob(e,t){const{children:n,force:s}=optionsOf(
+"cancelJob",t,"children force");return cancel(e,n??true,s||undefined)},async cancelJobs(e){if(!isJobName(e?.tag)
+)throw optionError("cancelJobs needs a tag");checkOptions("cancelJobs",e,"tag queue children");if(
+e.queue!==undefined&&!isJobName(e.queue)){throw optionError(
+"The queue of cancelJobs needs a name of 1 to 512 bytes without control characters")}checkKeys("cancelJobs",[e.tag]);
+let t=0;for await(const n of stepThroughTagged("cancel",e,{},e.children??true?"":"&children=false")){t+=n.jobs;for(
+const s of n.parents)await cancelFamily(s)}return t},async retryJob(t,e){const{force:n,from:s}=retryOptionsOf(e);
+const r=t?await c(t,""):null;if(!r||r.state==="leased"||r.behind)return false;if(s!==undefined&&r.state==="completed"
+)return false;const a={if:{state:r.state,at:stateTimeIn(r)},from:s};const o=`/v1/jobs/${segment(t
+)}/retry${n?"?force=true":""}`;return y(o,a,clock()+restartTime).then(()=>true,e=>{if(!(e instanceof TribeError&&[404,
+409].includes(e.status)))throw e;if(e.status===404||e.code==="job_spared")return false;return hasGoneOn(t,r)})},
+async notifyJob(e,t,n){const s={name:t,result:stepResultOf(n,p,refuse)};if(typeof e==="string")return e!==""&&(await c(e
+,"/notify",s))?.state==="notified";if(!isJobName(e?.tag))throw optionError("notifyJob needs a job's id, or { tag }");
+checkOptions("notifyJob",e,"tag queue");checkKeys("notifyJob",[e.tag]);return notifyTagged(e,s)}}}const newKey=(
+)=>`${Date.now().toString(36)}-${randomName()}`;function checkEdit(e,t){if(!isJobName(e))throw optionError(
+"editJob needs a job's id");checkOptions("editJob",t??{},"payload step result restore if");
+const n=t?.step===undefined?t?.payload!==undefined&&!("result"in t):!("payload"in t);if(!n)throw optionError(
+"editJob takes { payload }, { step, result } or { step }");if("result"in t&&t.result===undefined){throw optionError(
+"The result of editJob is undefined; pass null, or leave it out to forget the step")}}function editedPayloadOf(e,t,n){
+const{text:s="null",hasTypes:r}=encode(e,false,n,refuse);if(t.includes(typedTag))return JSON.parse(s);if(r
+)throw optionError("This job has a payload of plain JSON, so it cannot get a bigint, Map or Set");return decode(s)}
+function shownPart(e,t){if(e.step===undefined)return{payload:payloadOf({payload:e.payload,tags:t})};return{...e,
+step:e.step,..."result"in e&&{result:decode(JSON.stringify(e.result))}}}function editsOver({warn:d,standIn:f},{insist:s}
+){const h=(e,t,n)=>s(`/v1/jobs/${segment(e)}${t}`,n,clock()+restartTime);async function readState(e,n){const{edits:t=0,
+tags:s=[],payload:r}=await h(e,"");if(n===undefined)return{edits:t,tags:s,part:{payload:r}};const{steps:a}=await h(e,
+"/steps");const o=a.find(({name:e,state:t})=>e===n&&t==="done");return{edits:t,tags:s,part:{step:n,...o&&{
+result:o.result??null}}}}async function wasApplied(e,t,n,s){if(!(e instanceof TribeError&&[404,409].includes(e.status))
+)return false;const r=await readState(t,s.step);return r.edits===n.edits+1&&JSON.stringify(r.part)===JSON.stringify(s)}
+return async function editJob(t,e){const{payload:n,step:s,result:r,restore:a}=e??{};checkEdit(t,e);if(f()
+)throw notImitated("editJob");const o=await readState(t,s);const i=s===undefined?{payload:editedPayloadOf(n,o.tags,d)}:{
+step:s,...r!==undefined&&{result:stepResultOf(r,d,refuse)??null}};const c=e.if??o.edits;const{edits:u,old:l}=await h(t,
+"/edit",{...i,restore:a,if:c}).catch(async e=>{if(c!==o.edits||!await wasApplied(e,t,o,i))throw e;return{edits:c+1,
+old:o.part}});return{edits:u,old:shownPart(l,o.tags)}}}const keyOptions=["unique","debounce","replace","sequence",
+"limit","idempotencyKey"];const sharedOptions=`delay priority maxAttempts backoff tags ${keyOptions.join(" "
+)} expiresIn timeout onComplete `+"onDead trace";
+const handlerOptions="concurrency lease timeout isFailure keepResult waitsForBreakers onError";const schemaIssuesMax=5;
+const withoutUndefined=e=>Object.fromEntries(Object.entries(e).filter(([,e])=>e!==undefined));function mapKeys(e,t){
+const n={...e};for(const s of keyOptions){const r=n[s];if(r==null)continue;n[s]=typeof r==="object"?{...r,key:t(r.key,s)
+}:t(r,s)}if(Array.isArray(n.tags))n.tags=n.tags.map(e=>t(e,"tags"));return n}function checkDefinition(n,e){checkOptions(
+"defineJob",e,`queue schema ${sharedOptions}`);if(!isJobName(n)||!isJobName(e.queue??"default")){throw optionError(
+"A job's type and queue need names of 1 to 512 bytes without control characters")}if(
+e.schema!==undefined&&typeof e.schema?.["~standard"]?.validate!=="function"){throw optionError(
+`The schema of the job '${n}' is not a Standard Schema`)}mapKeys(e,(e,t)=>{if(
+typeof e==="function"||t!=="idempotencyKey"&&!/\{[\w.]+\}/.test(String(e)))return;throw optionError(
+`${t} of the job '${n}' would be '${e}' for every payload; pass a function of it`)})}function checkedKey(e,t,n){if(
+typeof e!=="string"||!e)throw optionError(`${n} must give a string that is not empty`);if(/\bundefined\b/.test(e
+)&&!plainJSON(t)?.includes("undefined")){throw optionError(
+`${n} gave a text with 'undefined' in it; does the payload lack a field?`)}return e}function optionsFor(n,s,e,t){const{
+tags:r=[],...a}=withoutUndefined(t);const o=(e,t)=>checkedKey(e,s,`The function for ${t} of the job '${n}'`);
+const i=mapKeys({...e,...a},(e,t)=>typeof e==="function"?o(e(s),t):e);const c=typeof i.tags==="function"?[i.tags(s)
+].flat().map(e=>o(e,"tags")):i.tags??[];const u=[...new Set([c,r].flat())];return withoutUndefined({...i,
+tags:u.length?u:undefined})}function issueText({message:e,path:t=[]}){const n=t.map(e=>String(
+typeof e==="object"?e.key:e)).join(".");return shortened(n?`${n}: ${e}`:e,200)}function validated(e,t,n){const s=t[
+"~standard"].validate(n);if(typeof s.then==="function"){s.then(undefined,()=>undefined);throw optionError(
+`The schema of the job '${e}' is asynchronous; do such checks in the handler`)}if(!s.issues)return s.value;
+const r=s.issues.slice(0,schemaIssuesMax).map(issueText).join("; ");throw new TribeError(
+`The payload of the job '${e}' does not fit its schema: ${r}`,422,"invalid_payload")}const asArrived=e=>decode(encode(e,
+false,()=>undefined,refuse).text??"null");function definitionsOver(o){return(a,e={})=>{checkDefinition(a,e);const{
+schema:s,queue:r="default",...n}=e;function prepare(e,t={}){checkOptions(`the job '${a}'`,t,`runAt ${sharedOptions}`);
+if(s)validated(a,s,asArrived(e));return{type:a,payload:e,queue:r,...optionsFor(a,e,n,t)}}return{type:a,queue:r,
+prepare:prepare,async enqueue(e,t){const{type:n,payload:s,...r}=prepare(e,t);return o(a,e,r)},handle(n,e={}){
+checkOptions("handle",e,handlerOptions);if(typeof n!=="function")throw optionError(
+`The handler of the job '${a}' is not a function`);const t=(e,t)=>n(s?validated(a,s,e):e,t);return{type:a,queue:r,run:t,
+options:withoutUndefined(e)}}}}}function checkHandlers(e,n){if(!Array.isArray(n)||n.some(e=>typeof e?.run!=="function")
+){throw optionError(`${e} takes a list of handlers, such as [mail.handle(send)]`)}const t=n.find((e,t)=>findHandler(
+n.slice(0,t),e));if(t)throw optionError(`${e} has two handlers for '${t.type}' in the queue '${t.queue}'`)}
+function listHandlers(e,t){if(!Array.isArray(t))return Object.entries(t).map(([e,t])=>({type:e,run:t,options:{}}));
+checkHandlers(e,t);return t}const findHandler=(e,n)=>e.find(({type:e,queue:t=n.queue})=>e===n.type&&t===n.queue);
+const jobContextKey=Symbol.for("tribe.jobContext");const jobContextHome=globalThis;function newJobContext(){
+const e=Object(globalThis).AsyncLocalStorage??builtinModule("async_hooks")?.AsyncLocalStorage;return{storage:e&&new e,
+runCount:0}}function currentJob(){return jobContextHome[jobContextKey]?.storage?.getStore()?.job}function mayBeInJob(){
+const e=jobContextHome[jobContextKey];return e?.storage?currentJob()!==undefined:Boolean(e?.runCount)}
+async function runAsJob(e,t){const n=jobContextHome[jobContextKey]??=newJobContext();const s={job:e};n.runCount++;try{
+return await(n.storage?n.storage.run(s,t):t())}finally{n.runCount--;s.job=undefined}}const bytesOf=e=>Uint8Array.from(
+atob(e),e=>e.charCodeAt(0));function sha256(e,t){const n=e.length+t.length;const s=new Uint8Array(Math.ceil((n+9)/64)*64
+);s.set(e);s.set(t,e.length);s[n]=128;const l=new DataView(s.buffer);l.setUint32(s.length-8,n/2**29);l.setUint32(
+s.length-4,n*8);const r=[];for(let t=2;r.length<64;t++)if(r.every(e=>t%e))r.push(t);const d=Int32Array.from(r,
+e=>Math.cbrt(e)%1*2**32);const f=Int32Array.from(r.slice(0,8),e=>Math.sqrt(e)%1*2**32);const h=(e,t)=>e>>>t|e<<32-t;
+const p=new Int32Array(64);for(let u=0;u<s.length;u+=64){for(let e=0;e<16;e++)p[e]=l.getInt32(u+4*e);for(
+let e=16;e<64;e++){const m=p[e-15],y=p[e-2];p[e]=p[e-16]+(h(m,7)^h(m,18)^m>>>3)+p[e-7]+(h(y,17)^h(y,19)^y>>>10)}let[t=0,
+n=0,s=0,r=0,a=0,o=0,i=0,c=0]=Array.from(f);for(let e=0;e<64;e++){const w=c+(h(a,6)^h(a,11)^h(a,25))+(a&o^~a&i)+d[e]+p[e]
+const b=(h(t,2)^h(t,13)^h(t,22))+(t&n^t&s^n&s);c=i;i=o;o=a;a=r+w|0;r=s;s=n;n=t;t=w+b|0}f.set([t,n,s,r,a,o,i,c].map((e,t
+)=>e+f[t]))}return new Uint8Array(32).map((e,t)=>f[t>>2]>>>24-t%4*8)}function sha256Hex(e){const t=(new TextEncoder
+).encode(e);const n=sha256(t.subarray(0,64),t.subarray(64));return Array.from(n,e=>e.toString(16).padStart(2,"0")).join(
+"")}function hmacOf(e,t){const n=new Uint8Array(64);n.set(e.length>64?sha256(e.subarray(0,64),e.subarray(64)):e);
+return sha256(n.map(e=>e^92),sha256(n.map(e=>e^54),t))}function isHMAC(s,e,t){const n=hmacOf(e,t);
 return e.length>0&&!n.reduce((e,t,n)=>e|t^s[n],0)}async function isSigned(t,e,n){const[s,r,a]=["id","timestamp",
-"signature"].map(e=>t.get(`webhook-${e}`)??"");if(!(Math.abs(Date.now()/1e3-+r)<300))return false;const i=(
-new TextEncoder).encode(`${s}.${r}.${e}`);const o=globals.crypto?.subtle;for(const[,c]of n.matchAll(/whsec_([\w+/=]+)/g)
-){const u=bytesOf(c);const l=await o?.importKey("raw",u,{name:"HMAC",hash:"SHA-256"},false,["verify"]);for(const[,d
-]of a.matchAll(/v1,([a-z\d+/]{43}=)/gi)){const f=bytesOf(d);if(l?await o.verify("HMAC",l,f,i):isHMAC(f,u,i))return true}
+"signature"].map(e=>t.get(`webhook-${e}`)??"");if(!(Math.abs(Date.now()/1e3-+r)<300))return false;const o=(
+new TextEncoder).encode(`${s}.${r}.${e}`);const i=globals.crypto?.subtle;for(const[,c]of n.matchAll(/whsec_([\w+/=]+)/g)
+){const u=bytesOf(c);const l=await i?.importKey("raw",u,{name:"HMAC",hash:"SHA-256"},false,["verify"]);for(const[,d
+]of a.matchAll(/v1,([a-z\d+/]{43}=)/gi)){const f=bytesOf(d);if(l?await i.verify("HMAC",l,f,o):isHMAC(f,u,o))return true}
 }return false}const reactionTicks=200;class StepOrder{lastSave=Promise.resolve();turns=[];replayEnd;afterOtherSaves(e){
 const t=this.lastSave.then(e,e);this.lastSave=t;return t}turnOf(n=Infinity){return new Promise(e=>{
 const t=this.turns.findIndex(e=>e.place>n);this.turns.splice(t<0?this.turns.length:t,0,{place:n,resolve:e});if(
@@ -517,58 +631,57 @@ return this.pause}async track(e,t){this.working.add(e);try{return await t()}fina
 this.enclosing.delete(e);if(!this.working.size)this.noteIdle()}}get isLate(){return this.hasSaved&&(clock(
 )-this.startedAt>=this.runTime||this.limits.isWorkerEnding())}async waitForWorking(){const e=new Promise(e=>{
 this.noteIdle=e});await within(this.runTime,e,()=>{this.enclosing=new Set(this.working)});this.pause=undefined}}
-const tryAttemptsDefault=3;const failureMark="$tribe.failure";const graceTime=2e4;const stopped=Symbol("stopped");
-const stepLabel=(e,t)=>`${e?"wait":"step"} '${t}'`;const resultOf=({result:e})=>e===undefined?undefined:decode(
-JSON.stringify(e));function deadlineOf(e){const t=e instanceof Date?+e:timeOf(e);if(!Number.isNaN(t))return{
-runAt:new Date(t).toISOString()};return{delay:spanText(Math.max(inMilliseconds(e,"until"),0))}}class Run{step={run:(t,n
-)=>this.begin(false,t,e=>this.runStep(t,e,n)),try:(t,n,s)=>this.begin(false,t,e=>this.tryStep(t,e,n,s)),sleep:(t,n
-)=>this.begin(true,t,async e=>{await this.wait(t,e,n)}),waitFor:(t,n)=>this.begin(true,t,e=>this.waitFor(t,e,n)),
-waitForAny:(t,n,s)=>this.begin(true,t,e=>this.waitForAny(t,e,s,n)),spawn:(t,n)=>this.begin(false,t,e=>this.spawn(t,e,n)
-),join:(t,n)=>this.begin(true,t,e=>this.join(t,e,n))};settings;order=new StepOrder;end;stored;newCount=0;
-usedLabels=new Set;open=new Map;sources=new Map;maySaveFailures=true;hasLostTrack=false;wasSignalRead=false;
-isPostingWait=false;stop;noteStall=()=>undefined;stalled=new Promise(e=>{this.noteStall=e});constructor(e){
-this.settings=e;this.end=new RunEnd(e)}get attempt(){return this.end.hasSaved?1:this.settings.attempt}followInTime(e){
-const{timeout:t,controller:n}=this.settings;return limited(t,n,()=>this.follow(e)).catch(e=>this.timeOut(e))}
-async follow(e){const t=(async()=>e())().catch(e=>{this.fail(e,true)});const n=await Promise.race([t,this.stalled]);
-while(this.open.size){const s=Promise.allSettled(this.open.keys());if(!await Promise.race([s,this.stalled.then((
-)=>within(graceTime,s,()=>undefined))]))break}return this.stop??={word:"complete",result:n}}readSignal(){
-this.wasSignalRead=true;return this.settings.controller.signal}checkNotCutShort(){const{signal:e
-}=this.settings.controller;if(this.wasSignalRead&&e.aborted)throw e.reason}noteLeaseEnd(){if(
-!this.isPostingWait&&this.stop?.word!=="wait")this.settings.controller.abort()}timeOut(e){const[t,...n
-]=this.end.workingLabels;if(t)this.sources.set(e,n.length?`${t} and ${n.length} more`:t);this.maySaveFailures=false;
-return this.fail(e)}describe(e){const t=describe(e);const n=this.sources.get(e);return!n||t.message.includes(n)?t:{...t,
-message:`${t.message} (in the ${n})`}}fail(e,t=false){const{stop:n}=this;const s=isDiscard(e)||t&&isRetry(e);if(
-n?.word==="wait"||n?.word==="fail"&&(isDiscard(n.error)||!s))return n;return this.stop={word:"fail",error:e}}begin(t,n,e
-){const s=(async()=>e(this.admit(t,n)))();this.open.set(s,t);const r=s.then(e=>{this.open.delete(s);return e},e=>{
-this.open.delete(s);if(e!==stopped){if(isJobName(n)&&!this.sources.has(e))this.sources.set(e,stepLabel(t,n));this.fail(e
-);throw e}this.noteStall();return new Promise(()=>undefined)});r.catch(()=>undefined);return r}admit(t,e){
-this.checkGoesOn();const n=stepLabel(t,e);if(!isJobName(e))this.discard(`The ${shortened(n,80
-)} needs a name of 1 to 512 bytes without control characters`);if(this.usedLabels.has(n))this.discard(
-`The ${n} is used twice; give each its own name`);if([...this.open.values()].some(e=>t||e)){this.discard(
-`The ${n} overlaps another; a wait cannot be beside or inside a step`)}this.usedLabels.add(n);return n}async runStep(e,t
-,n){const{value:s,failure:r}=await this.settle(e,t,n);if(r)this.discard(
+const failureMark="$tribe.failure";const graceTime=2e4;const stopped=Symbol("stopped");const stepLabel=(e,t
+)=>`${e?"wait":"step"} '${t}'`;const resultOf=({result:e})=>e===undefined?undefined:decode(JSON.stringify(e));
+function deadlineOf(e){const t=e instanceof Date?+e:timeOf(e);if(!Number.isNaN(t))return{runAt:new Date(t).toISOString()
+};return{delay:spanText(Math.max(inMilliseconds(e,"until"),0))}}class Run{step={run:(t,n)=>this.begin(false,t,
+e=>this.runStep(t,e,n)),try:(t,n,s)=>this.begin(false,t,e=>this.tryStep(t,e,n,s)),sleep:(t,n)=>this.begin(true,t,
+async e=>{await this.wait(t,e,n)}),waitFor:(t,n)=>this.begin(true,t,e=>this.waitFor(t,e,n)),waitForAny:(t,n,s
+)=>this.begin(true,t,e=>this.waitForAny(t,e,s,n)),spawn:(t,n)=>this.begin(false,t,e=>this.spawn(t,e,n)),join:(t,n
+)=>this.begin(true,t,e=>this.join(t,e,n))};settings;order=new StepOrder;end;stored;newCount=0;usedLabels=new Set;
+open=new Map;sources=new Map;maySaveFailures=true;hasLostTrack=false;wasSignalRead=false;isPostingWait=false;stop;
+noteStall=()=>undefined;stalled=new Promise(e=>{this.noteStall=e});constructor(e){this.settings=e;this.end=new RunEnd(e)
+}get attempt(){return this.end.hasSaved?1:this.settings.attempt}followInTime(e){const{timeout:t,controller:n
+}=this.settings;return limited(t,n,()=>this.follow(e)).catch(e=>this.timeOut(e))}async follow(e){const t=(async()=>e())(
+).catch(e=>{this.fail(e,true)});const n=await Promise.race([t,this.stalled]);while(this.open.size){
+const s=Promise.allSettled(this.open.keys());if(!await Promise.race([s,this.stalled.then(()=>within(graceTime,s,(
+)=>undefined))]))break}return this.stop??={word:"complete",result:n}}readSignal(){this.wasSignalRead=true;
+return this.settings.controller.signal}checkNotCutShort(){const{signal:e}=this.settings.controller;if(
+this.wasSignalRead&&e.aborted)throw e.reason}noteLeaseEnd(){if(!this.isPostingWait&&this.stop?.word!=="wait"
+)this.settings.controller.abort()}timeOut(e){const[t,...n]=this.end.workingLabels;if(t)this.sources.set(e,
+n.length?`${t} and ${n.length} more`:t);this.maySaveFailures=false;return this.fail(e)}describe(e){const t=describe(e);
+const n=this.sources.get(e);return!n||t.message.includes(n)?t:{...t,message:`${t.message} (in the ${n})`}}fail(e,t=false
+){const{stop:n}=this;const s=isDiscard(e)||t&&isRetry(e);if(n?.word==="wait"||n?.word==="fail"&&(isDiscard(n.error)||!s)
+)return n;return this.stop={word:"fail",error:e}}begin(t,n,e){const s=(async()=>e(this.admit(t,n)))();this.open.set(s,t)
+const r=s.then(e=>{this.open.delete(s);return e},e=>{this.open.delete(s);if(e!==stopped){if(isJobName(n
+)&&!this.sources.has(e))this.sources.set(e,stepLabel(t,n));this.fail(e);throw e}this.noteStall();return new Promise((
+)=>undefined)});r.catch(()=>undefined);return r}admit(t,e){this.checkGoesOn();const n=stepLabel(t,e);if(!isJobName(e)
+)this.discard(`The ${shortened(n,80)} needs a name of 1 to 512 bytes without control characters`);if(
+this.usedLabels.has(n))this.discard(`The ${n} is used twice; give each its own name`);if([...this.open.values()].some(
+e=>t||e)){this.discard(`The ${n} overlaps another; a wait cannot be beside or inside a step`)}this.usedLabels.add(n);
+return n}async runStep(e,t,n){const{value:s,failure:r}=await this.settle(e,t,n);if(r)this.discard(
 `The ${t} has a saved failure, which only step.try can return: ${r.message}`);return s}tryStep(e,t,n,s){this.orDiscard(
-`The ${t} has an invalid option`,()=>checkOptions("step.try",s??{},"attempts"));const{attempts:r=tryAttemptsDefault
-}=s??{};if(!(r>=1&&Math.floor(r)===r)){this.discard(`The ${t} needs a whole number of attempts, at least 1`)}
-return this.settle(e,t,n,r)}async settle(e,t,n,s){const r=await this.once(t,()=>this.perform(e,t,n,s));return r?.[
-failureMark]?{failure:r[failureMark]}:{value:r}}spawn(s,r,a){return this.once(r,async()=>{
-const e=typeof a==="function"?await this.listChildren(a):a;if(!Array.isArray(e)||e.length>spawnJobsMax){this.discard(
-`The ${r} needs a list of up to ${spawnJobsMax} jobs; spawn more in pages`)}const t=({type:e,payload:t,...n})=>{
-refuseSequence("A child",n);return jobOf(e,t,n,this.settings.warn)};const n=this.orDiscard(`The ${r} has an invalid job`
-,()=>e.map(t));return this.store("children",r,{name:s,jobs:n})})}async listChildren(e){const t=await e();
-const n=jobErrorOf(t);if(n)throw n;this.checkNotCutShort();return t}async once(e,t){const n=await this.find(e);
-const s=n??await this.start(e,t);await this.order.turnOf(n?.place);return resultOf(s)}async start(e,t){
-await this.order.afterReplay();const n=this.end.maybePause();if(n)await n;this.checkGoesOn();if(!this.end.isReached
-)return this.end.track(e,t);this.stop={word:"release"};throw stopped}async perform(n,t,s,r){
+`The ${t} has an invalid option`,()=>checkOptions("step.try",s??{},"attempts"));const{
+attempts:r=this.settings.maxAttempts}=s??{};if(!(r>=1&&Math.floor(r)===r)){this.discard(
+`The ${t} needs a whole number of attempts, at least 1`)}return this.settle(e,t,n,r)}async settle(e,t,n,s){
+const r=await this.once(t,()=>this.perform(e,t,n,s));return r?.[failureMark]?{failure:r[failureMark]}:{value:r}}spawn(s,
+r,a){return this.once(r,async()=>{const e=typeof a==="function"?await this.listChildren(a):a;if(!Array.isArray(e
+)||e.length>spawnJobsMax){this.discard(`The ${r} needs a list of up to ${spawnJobsMax} jobs; spawn more in pages`)}
+const t=({type:e,payload:t,...n})=>{refuseSequence("A child",n);return jobOf(e,t,n,this.settings.warn)};
+const n=this.orDiscard(`The ${r} has an invalid job`,()=>e.map(t));return this.store("children",r,{name:s,jobs:n})})}
+async listChildren(e){const t=await e();const n=jobErrorOf(t);if(n)throw n;this.checkNotCutShort();return t}async once(e
+,t){const n=await this.find(e);const s=n??await this.start(e,t);await this.order.turnOf(n?.place);return resultOf(s)}
+async start(e,t){await this.order.afterReplay();const n=this.end.maybePause();if(n)await n;this.checkGoesOn();if(
+!this.end.isReached)return this.end.track(e,t);this.stop={word:"release"};throw stopped}async perform(n,t,s,r){
 const a=r?this.settings.beginTry(n):undefined;let e;try{e=await this.settings.spans.runStep(n,async()=>{const e=await s(
 `${this.settings.id}:${segment(n)}`);const t=jobErrorOf(e);if(t)throw t;return e})}catch(e){if(r&&this.isFinalFailure(e,
 r))return this.saveFailure(n,t,e,a);throw e}this.checkNotCutShort();a?.succeed();if(e?.[failureMark])this.discard(
 `The result of the ${t} has the reserved member '${failureMark}'`);return this.save(n,t,e)}isFinalFailure(e,t){const{
 maxAttempts:n,controller:s,waitsForBreakers:r}=this.settings;if(!this.maySaveFailures||s.signal.aborted)return false;if(
 isSignal(e)||isNotImitated(e)||r&&isBreakerOpen(e))return false;return isDiscard(e)||this.attempt>=Math.min(t,n)}
-async saveFailure(e,t,n,s){const{detail:r,...a}=describe(n);const i=await this.save(e,t,{[failureMark]:a},()=>{if(
+async saveFailure(e,t,n,s){const{detail:r,...a}=describe(n);const o=await this.save(e,t,{[failureMark]:a},()=>{if(
 !isDiscard(n)&&blameOf(n)!=="visitor")s.fail(n);this.settings.onSavedFailure(n)});if(
-this.stop?.word==="fail"&&this.stop.error===n)this.stop={word:"release"};return i}async save(e,t,n,s){
+this.stop?.word==="fail"&&this.stop.error===n)this.stop={word:"release"};return o}async save(e,t,n,s){
 const r=this.orDiscard(`The result of the ${t} cannot be encoded`,()=>stepResultOf(n,this.settings.warn));if((
 new TextEncoder).encode(JSON.stringify(r)).length>resultMax){this.discard(`The result of the ${t} has more than 64 KiB`)
 }return this.store("step",t,{name:e,result:r},s)}async store(e,t,n,s){const r=await this.order.afterOtherSaves((
@@ -581,16 +694,16 @@ const r=await this.wait(e,t,n,{on:s});if(r.state!=="notified")return null;if(!r.
 e,t,n){const s=await this.wait(e,t,n,{children:true});if(s.state!=="notified")return null;if(!s.children)this.discard(
 `The ${t} was notified, but only the job's children can end it`);return resultOf(s)}async wait(e,t,n,s){
 const r=this.orDiscard(`The ${t} needs a valid Date or time span`,()=>deadlineOf(n));const a=await this.find(t);
-this.checkGoesOn();const i=a?.state==="notified"&&!a.runAt&&!s&&"runAt"in r;if(a&&a.state!=="waiting"&&!i)return a;
-await this.settings.beforeWait();this.checkGoesOn();this.isPostingWait=true;const o=await this.ask("wait",t,{name:e,
-...s,...r});this.isPostingWait=false;if(o.state!=="waiting")return o;this.stop={word:"wait"};throw stopped}async find(e
+this.checkGoesOn();const o=a?.state==="notified"&&!a.runAt&&!s&&"runAt"in r;if(a&&a.state!=="waiting"&&!o)return a;
+await this.settings.beforeWait();this.checkGoesOn();this.isPostingWait=true;const i=await this.ask("wait",t,{name:e,
+...s,...r});this.isPostingWait=false;if(i.state!=="waiting")return i;this.stop={word:"wait"};throw stopped}async find(e
 ){if(!this.settings.token){const n="This job came without a token, so it cannot save steps. In a unit test, use drain.";
 this.fail(new TribeError(n,0,"no_lease"));throw stopped}this.stored??=this.ask("steps",e).then(({steps:e})=>new Map(
 e.map((e,t)=>[stepLabel(e.state!=="done",e.name),{...e,place:t}])));const t=await this.stored;if(t.has(e))return t.get(e
 );this.newCount++;if(t.size+this.newCount>stepsMax)this.discard(
 `The ${e} cannot be kept; a job has up to ${stepsMax} steps`);return undefined}async ask(e,t,n){const{id:s,token:r,
-controller:a,insist:i,newGiveUpRule:o,warn:c}=this.settings;const u=this.hasLostTrack?0:Infinity;const l={
-headers:e==="children"?traceHeader():{},isLasting:o()};try{return await i(`/v1/jobs/${segment(s)}/${e}`,n&&{token:r,...n
+controller:a,insist:o,newGiveUpRule:i,warn:c}=this.settings;const u=this.hasLostTrack?0:Infinity;const l={
+headers:e==="children"?traceHeader():{},isLasting:i()};try{return await o(`/v1/jobs/${segment(s)}/${e}`,n&&{token:r,...n
 },u,l)}catch(e){if(awaitsUpgrade(e)){c(`a step is refused (${describe(e).message}); its job tries again each minute`);
 this.stop??={word:"release",report:{retryIn:"1m"}};throw stopped}const{status:d,code:f}=Object(e);if(n&&(
 f==="conflict"||[400,413,422].includes(d))){this.discard(`The ${t} cannot be kept`,{cause:e})}this.hasLostTrack=true;if(
@@ -608,150 +721,165 @@ const e=this.unsent;if(this.sending||e===undefined)return this.sending;this.unse
 this.sending=this.deliver(e).then(()=>{this.sending=undefined;this.maybeSend()});return this.sending}async deliver(t){
 try{await this.settings.send(JSON.parse(t))}catch(e){if(isPassing(e))this.unsent??=t;else if(!isLeaseOver(e)
 )this.warnOfLoss(e);else if(!this.hasEnded)this.settings.onLeaseEnd()}}warnOfLoss(e){this.settings.warn(
-`the progress of a job is not kept: ${describe(e).message}`,"progress")}}
-const workOptions="queue concurrency lease timeout isFailure keepResult waitsForBreakers onError";const pushLease=15e3;
-const progressPatience=2e3;const pauseMax=1e4;const blockedTimeMax=5e3;function askedPauseOf({word:e,error:t}){if(
-e!=="fail"||isDiscard(t))return{};if(isRetry(t)&&t.tribeRetry.after!==undefined)return{retryIn:spanText(
-t.tribeRetry.after)};const n=retryAfterOf(t);return n?{retryAfter:spanText(n)}:{}}function giveUpRule({lease:e,
-isWorkerEnding:t}){const n=clock()+e;return e=>clock()>=n&&(!t||t()||!isOutage(e))}const isExpected=({error:e,
-attempt:t=0},n)=>isRetry(e)&&t<n.maxAttempts;function heartbeatOf(s,r){const a=new Map;let n;function beat(){const e=r()
-for(const t of a.keys()){const n=()=>e({id:t.id,token:t.token,outcome:"extend",lease:spanText(s)});keepTrying(n,clock(
-)+s/3).catch(e=>{if(isLeaseOver(e))a.get(t)?.()})}}return(e,t)=>{if(!a.size)n=setInterval(beat,s/3);a.set(e,t);return(
-)=>{a.delete(e);if(!a.size)clearInterval(n)}}}function holdWatch(o,c,u,i){let l;async function firstJob(t){for(
-let e="";e!=null;){const n=new URLSearchParams({queue:o,...t,limit:"1",...e&&{cursor:e}});const s=await u(
-`/v1/jobs?${n}`,undefined,0);if(s.items.length)return s.items[0];e=s.next}return undefined}async function causeOfWait({
-rate:e,concurrency:t,breakerState:n,counts:s}){const r=s?.held?await firstJob({type:c,state:"held"}):undefined;if(
-r&&!r.behind)return"limit";const a=e||t||n==="half_open";if(a&&s?.ready&&await firstJob({type:c,state:"ready"})
-)return"limit";if(!r)return undefined;const{waiting:i}=await u(`/v1/queues/${segment(o)}/sequences`,undefined,0);if(
-s.held>i)return"limit";return s.leased||s.ready?"sequence":undefined}async function blockingJob(e,t){const{ordered:n,
-counts:s,concurrency:r}=e;const a=n?!(s.retrying>=r):t==="sequence";if(!a||s.leased)return undefined;
-const i=await firstJob({state:"ready"});return i?.type===c?undefined:i}return async function isHeldBack(){const e=l;
-l=undefined;const t=await u(`/v1/queues/${segment(o)}`,undefined,0).catch(e=>{if(e.status!==404)throw e});if(
-!t||t.paused||t.breakerState==="open")return false;const n=await causeOfWait(t);if(!n)return false;
-const s=await blockingJob(t,n);if(!s)return true;l=e?.id===s.id?e:{id:s.id,since:clock()};const r=inMilliseconds(
-t.rate?.per??0,"rate");if(clock()-l.since<r+blockedTimeMax)return true;if(!t.ordered)return false;
-const a=`they wait for job ${s.id}, and no worker takes '${s.type}'`;i(`jobs are left in the ordered queue '${o}': ${a}`
-,`blocked ${o} ${s.type}`);return false}}function workersOver(e,{insist:T,askQueue:x},f){const{warn:S,standIn:v,
-inBackground:a}=e;const r=()=>settlerOver((e,t)=>T(e,t,0));function planOf(e,t){const n=inMilliseconds(t.lease??"30s",
-"lease");const s=inMilliseconds(t.timeout??Infinity,"timeout");return{...t,handler:e,lease:n,timeout:s,settle:r(),
-heartbeat:heartbeatOf(n,r)}}const o=e=>S(`the result of a job is not kept: ${describe(e).message}`);function kept(e){
-try{const t=plainJSON(e)??"null";if((new TextEncoder).encode(t).length>resultMax)throw new Error(
-"it has more than 64 KiB");reportLosses(e,S);return{result:JSON.parse(t)}}catch(e){o(e);return{}}}function progressOf({
-id:t,token:n},e){const s=async e=>n&&T(`/v1/jobs/${segment(t)}/extend`,{token:n,progress:e},0,{patience:progressPatience
-});return new ProgressReports({interval:v()?0:progressInterval,send:s,onLeaseEnd:e,warn:S})}function callOnError(e,{
-token:t,payload:n,...s},{onError:r}){if(r)a((async()=>r(e,s))())}function attempt(u,l,d){return runInSpan(processSpanOf(
-u),async e=>{const{waitsForBreakers:t=false,isWorkerEnding:n=()=>false}=l;const s=new StepSpans;const r=progressOf(u,(
-)=>a.noteLeaseEnd());const a=new Run({id:u.id,attempt:u.attempt,maxAttempts:u.maxAttempts,token:u.token,
-timeout:Math.min(l.timeout,inMilliseconds(u.timeout??Infinity,"timeout")),waitsForBreakers:t,isWorkerEnding:n,
-endsAfterEachStep:v()?.replay??false,controller:d,spans:s,insist:T,warn:S,newGiveUpRule:()=>giveUpRule(l),
-beginTry:e=>f.beginStep(u.type,e),onSavedFailure:e=>callOnError(e,u,l),beforeWait:()=>r.flush()});const i=l.heartbeat?.(
-u,()=>a.noteLeaseEnd());try{const o=await runHandler(u,l,a,r);await r.end();const c=o.word==="fail"&&!isExpected(o,u)?{
-error:o.error}:undefined;await s.endAll(c);if(c)e.fail(c.error);return o}finally{i?.()}})}async function runHandler(e,t,
-n,s){const{token:r,payload:a,...i}=e;const o=()=>t.handler(payloadOf(e),{...i,get signal(){return n.readSignal()},
-set signal(e){Object.defineProperty(this,"signal",{value:e,writable:true})},step:n.step,progress:s.report});try{
-const c=await n.followInTime(o);if(c.word==="fail")throw c.error;if(c.word!=="complete")return c;const u=jobErrorOf(
-c.result,t.isFailure);if(u)throw u;n.checkNotCutShort();return{word:"complete",report:t.keepResult?kept(c.result):{}}
-}catch(u){if(isSignal(u)){S(`the handler of '${e.type}' ended with a signal of Next.js, so its job stays in the queue`);
-return{word:"release",report:{retryIn:"1m"},error:u}}const{name:l,...d}=n.describe(u);if(isBreakerOpen(u
-)&&t.waitsForBreakers&&!isRetry(u)){return{word:"release",report:{retryIn:"5s"}}}const f={error:{class:l,...d},
-...isDiscard(u)&&{retry:false}};const h={word:"fail",report:f,error:u,attempt:n.attempt};if(!isExpected(h,e)
-)callOnError(u,e,t);return h}}async function perform(e,t){const n=await attempt(e,t,new AbortController);return{...n,
-isNoted:await tell(e,n,t)}}async function tell(t,e,n){const{word:s,report:r={}}=e;if(s==="wait")return true;const a={
-id:t.id,token:t.token,outcome:s,...r,...askedPauseOf(e)};try{await keepTrying(()=>n.settle(a),Infinity,{
-isLasting:giveUpRule(n)});return true}catch(e){if("result"in r&&[400,413,422].includes(Object(e).status)){o(e);
-return tell(t,{word:s},n)}if(!isLeaseOver(e)){const i=`its ending was not noted: ${describe(e).message}`;S(
+`the progress of a job is not kept: ${describe(e).message}`,"progress")}}const blockedTimeMax=5e3;function holdWatch(i,c
+,u,o){let l;async function firstJob(t){for(let e="";e!=null;){const n=new URLSearchParams({queue:i,...t,limit:"1",
+...e&&{cursor:e}});const s=await u(`/v1/jobs?${n}`,undefined,0);if(s.items.length)return s.items[0];e=s.next}
+return undefined}async function causeOfWait({rate:e,concurrency:t,breakerState:n,counts:s}){
+const r=s?.held?await firstJob({type:c,state:"held"}):undefined;if(r&&!r.behind)return"limit";
+const a=e||t||n==="half_open";if(a&&s?.ready&&await firstJob({type:c,state:"ready"}))return"limit";if(!r
+)return undefined;const{waiting:o}=await u(`/v1/queues/${segment(i)}/sequences`,undefined,0);if(s.held>o)return"limit";
+return s.leased||s.ready?"sequence":undefined}async function blockingJob(e,t){const{ordered:n,counts:s,concurrency:r}=e;
+const a=n?!(s.retrying>=r):t==="sequence";if(!a||s.leased)return undefined;const o=await firstJob({state:"ready"});
+return o?.type===c?undefined:o}return async function isHeldBack(){const e=l;l=undefined;const t=await u(
+`/v1/queues/${segment(i)}`,undefined,0).catch(e=>{if(e.status!==404)throw e});if(!t||t.paused||t.breakerState==="open"
+)return false;const n=await causeOfWait(t);if(!n)return false;const s=await blockingJob(t,n);if(!s)return true;
+l=e?.id===s.id?e:{id:s.id,since:clock()};const r=inMilliseconds(t.rate?.per??0,"rate");if(clock(
+)-l.since<r+blockedTimeMax)return true;if(!t.ordered)return false;
+const a=`they wait for job ${s.id}, and no worker takes '${s.type}'`;o(`jobs are left in the ordered queue '${i}': ${a}`
+,`blocked ${i} ${s.type}`);return false}}const pushLease=15e3;const progressPatience=2e3;const pauseMax=1e4;
+const breakerWait={min:1e3,max:6e4,jitter:.25};function askedPauseOf({word:e,error:t}){if(e!=="fail"||isDiscard(t)
+)return{};if(isRetry(t)&&t.tribeRetry.after!==undefined)return{retryIn:spanText(t.tribeRetry.after)};
+const n=retryAfterOf(t);return n?{retryAfter:spanText(n)}:{}}const runKey=Symbol("run");const signalProperty={
+enumerable:true,configurable:true,get(){return this[runKey].readSignal()},set(e){Object.defineProperty(this,"signal",{
+value:e,writable:true})}};function handlerJobOf({payload:e,...t},n,s){const r=Object.assign(t,{step:n.step,
+progress:s.report});Object.defineProperty(r,runKey,{value:n});return Object.defineProperty(r,"signal",signalProperty)}
+function releaseFor({breaker:e,retryAfter:t="5s",message:n},s){const{min:r,max:a,jitter:o}=breakerWait;const i=Math.min(
+Math.max(inMilliseconds(t,"retryAfter"),r),a/(1+o));const c=e===undefined?n:`the breaker ${e} is open`;return{
+word:"release",report:{retryIn:spanText(i*(1+o*s)),reason:c}}}function logFailure({id:e,type:t,maxAttempts:n},{attempt:s
+},r){const a=r.detail.replace(/^[^]*?(?=\n {4}at |$)/,"");const o=`job ${e} (${t}) failed in attempt ${s} of ${n}`;
+console.error(`Tribe: ${o}: ${r.name}: ${r.message}${a}`)}function giveUpRule({lease:e,isWorkerEnding:t}){const n=clock(
+)+e;return e=>clock()>=n&&(!t||t()||!isOutage(e))}const isExpected=({error:e,attempt:t=0},n)=>isRetry(e
+)&&t<n.maxAttempts;function heartbeatOf(s,r){const a=new Map;let n;function beat(){const e=r();for(const t of a.keys()){
+const n=()=>e({id:t.id,token:t.token,outcome:"extend",lease:spanText(s)});keepTrying(n,clock()+s/3).catch(e=>{if(
+isLeaseOver(e))a.get(t)?.()})}}return(e,t)=>{if(!a.size)n=setInterval(beat,s/3);a.set(e,t);return()=>{a.delete(e);if(
+!a.size)clearInterval(n)}}}function tasksOf(e,t,n){const s=`${handlerOptions} ${n}`.trim();if(typeof t[0]==="string"){
+const[o,i,c={}]=t;checkOptions(e,c,`queue ${s}`);return[{type:o,run:i,options:c}]}const[r,a={}]=t;checkHandlers(e,r);
+checkOptions(e,a,s);return r.map(({type:e,queue:t,run:n,options:s})=>({type:e,run:n,options:{...a,...s,queue:t}}))}
+function workersOver(e,{insist:T,askQueue:x},f){const{warn:S,standIn:v,inBackground:r}=e;const a=()=>settlerOver((e,t
+)=>T(e,t,0));function planOf(e,t){const n=inMilliseconds(t.lease??"30s","lease");const s=inMilliseconds(
+t.timeout??Infinity,"timeout");return{...t,handler:e,lease:n,timeout:s,settle:a(),heartbeat:heartbeatOf(n,a)}}
+function progressOf({id:t,token:n},e){const s=async e=>n&&T(`/v1/jobs/${segment(t)}/extend`,{token:n,progress:e},0,{
+patience:progressPatience});return new ProgressReports({interval:v()?0:progressInterval,send:s,onLeaseEnd:e,warn:S})}
+function callOnError(e,{payload:t,...n},{onError:s}){if(s)r((async()=>s(e,n))())}function attempt(u,l,d){
+return runInSpan(processSpanOf(u),async e=>{const{waitsForBreakers:t=false,isWorkerEnding:n=()=>false}=l;
+const s=new StepSpans;const r=progressOf(u,()=>a.noteLeaseEnd());const a=new Run({id:u.id,attempt:u.attempt,
+maxAttempts:u.maxAttempts,token:u.token,timeout:Math.min(l.timeout,inMilliseconds(u.timeout??Infinity,"timeout")),
+waitsForBreakers:t,isWorkerEnding:n,endsAfterEachStep:v()?.replay??false,controller:d,spans:s,insist:T,warn:S,
+newGiveUpRule:()=>giveUpRule(l),beginTry:e=>f.beginStep(u.type,e),onSavedFailure:e=>callOnError(e,u,l),beforeWait:(
+)=>r.flush()});const o=l.heartbeat?.(u,()=>a.noteLeaseEnd());try{const i=await runHandler(u,l,a,r);await r.end();
+const c=i.word==="fail"&&!isExpected(i,u)?{error:i.error}:undefined;await s.endAll(c);if(c)e.fail(c.error);return i
+}finally{o?.()}})}async function runHandler(e,t,n,s){const r=handlerJobOf(e,n,s);guardResult(Object(e.payload).parent);
+try{const a=await runAsJob(r,()=>n.followInTime(()=>t.handler(payloadOf(e),r)));if(a.word==="fail")throw a.error;if(
+a.word!=="complete")return a;const o=jobErrorOf(a.result,t.isFailure);if(o)throw o;n.checkNotCutShort();return{
+word:"complete",report:t.keepResult?{result:storedResultOf(a.result,S)}:{}}}catch(o){if(isSignal(o)){S(
+`the handler of '${e.type}' ended with a signal of Next.js, so its job stays in the queue`);return{word:"release",
+report:{retryIn:"1m"},error:o}}const{name:i,...c}=n.describe(o);const u=t.waitsForBreakers&&!isRetry(o)&&refusalIn(o);
+if(u)return releaseFor(u,v()?0:Math.random());const l={error:{class:i,...c},...isDiscard(o)&&{retry:false}};const d={
+word:"fail",report:l,error:o,attempt:n.attempt};if(isExpected(d,e))return d;if(t.onError)callOnError(o,e,t
+);else logFailure(e,d,{name:i,...c});return d}}async function perform(e,t){const n=await attempt(e,t,new AbortController
+);return{...n,isNoted:await tell(e,n,t)}}function plainerReport({reason:e,result:t,...n},s){if(
+t!==undefined&&!isDropped(t))return{result:dropResultFor(s,S)};return e===undefined&&t===undefined?undefined:n}
+async function tell(t,e,n){const{word:s,report:r={}}=e;if(s==="wait")return true;const a={id:t.id,token:t.token,
+outcome:s,...r,...askedPauseOf(e)};try{await keepTrying(()=>n.settle(a),Infinity,{isLasting:giveUpRule(n)});return true
+}catch(e){const o=[400,413,422].includes(Object(e).status)&&plainerReport(r,e);if(o)return tell(t,{word:s,report:o},n);
+if(!isLeaseOver(e)){const i=`its ending was not noted: ${describe(e).message}`;S(
 `job ${t.id} (${t.type}) may run again: ${i}`,`unnoted ${t.type}`)}return false}}async function work(t,e,n,s){const{
-queue:r="default",concurrency:a=1,max:i=Infinity}=n;const o=s?Infinity:clock()+inMilliseconds(n.time??"50s","time");
-const c={...planOf(e,n),isWorkerEnding:()=>s?.aborted||clock()>=o};const{lease:u}=c;const l={done:0,failed:0};
+queue:r="default",concurrency:a=1,max:o=Infinity}=n;const i=s?Infinity:clock()+inMilliseconds(n.time??"50s","time");
+const c={...planOf(e,n),isWorkerEnding:()=>s?.aborted||clock()>=i};const{lease:u}=c;const l={done:0,failed:0};
 const d=new Set;const f=holdWatch(r,t,T,S);let[h,p,m]=[0,0,false];let y=false;let w;function start(s){const r=perform(s,
 c).then(({word:e,error:t,isNoted:n})=>{d.delete(r);if(e==="release"||e==="wait")w??=t;else l[
-n&&e==="complete"?"done":"failed"]++;if(isRateLimit(t)&&s.limitKey===undefined&&!v()){p=clock()+Math.min(retryAfterOf(t
-)??1e3,pauseMax)}});d.add(r);h++}while(h<i&&Math.max(clock(),p)<o&&!s?.aborted){if(p>clock())await sleep(p-clock());if(
-s?.aborted)break;const g=d.size>0;const b=s&&!y;const O=b?2e4:m?Math.max(0,Math.min(1e3,Math.ceil(o-clock()))):0;let e=[
-];try{({jobs:e}=await x(r,`/v1/queues/${segment(r)}/lease`,{worker:workerName(),types:[t],max:Math.min(a-d.size,i-h,1e3
-),lease:spanText(u),wait:spanText(O)},{wait:O,signal:b?s:undefined}));m=!e.length&&!s&&await f()}catch(e){if(
-!s&&!h||isNotImitated(e))throw e;if(isSignal(e))w=e;if(!s||s.aborted)break;if(!isPassing(e))S(
+n&&e==="complete"?"done":"failed"]++;if(t&&isRateLimit(t)&&s.limitKey===undefined&&!v()){p=clock()+Math.min(
+retryAfterOf(t)??1e3,pauseMax)}});d.add(r);h++}while(h<o&&Math.max(clock(),p)<i&&!s?.aborted){if(p>clock())await sleep(
+p-clock());if(s?.aborted)break;const b=d.size>0;const g=s&&!y;const O=g?2e4:m?Math.max(0,Math.min(1e3,Math.ceil(i-clock(
+)))):0;let e=[];try{({jobs:e}=await x(r,`/v1/queues/${segment(r)}/lease`,{worker:workerName(),types:[t],max:Math.min(
+a-d.size,o-h,1e3),lease:spanText(u),wait:spanText(O)},{wait:O,signal:g?s:undefined}));m=!e.length&&!s&&await f()}catch(e
+){if(!s&&!h||isNotImitated(e))throw e;if(isSignal(e))w=e;if(!s||s.aborted)break;if(!isPassing(e))S(
 `the worker for '${t}' gets no jobs: ${describe(e).message}`);await sleep(1e3)}e.forEach(start);y=e.length>0;
-const k=!e.length&&!s&&!m;if(k&&!g)break;if(d.size&&(k||d.size>=a))await Promise.race(d)}await Promise.all(d);if(w&&!s
+const k=!e.length&&!s&&!m;if(k&&!b)break;if(d.size&&(k||d.size>=a))await Promise.race(d)}await Promise.all(d);if(w&&!s
 )throw w;return l}async function answerPush(e,t,n){const s=await e.text();const r=n.key??variable("TRIBE_SIGNING_KEY",
 true);const a=[r,v()?.signingKey].filter(e=>e).join(" ");if(!a)S("receive refuses all jobs: set TRIBE_SIGNING_KEY");if(
-!a||!await isSigned(e.headers,s,a))return new Response("Wrong signature",{status:401});const i=JSON.parse(s);if(
-i.type==="tribe.test")return new Response("{}");if(!Object.keys(t).includes(i.type))return new Response(
-`No handler for '${i.type}'`,{status:501});const o={...planOf(t[i.type],n),lease:pushLease,heartbeat:undefined};
-const c=new AbortController;const u=()=>c.abort(e.signal.reason);if(e.signal?.aborted)u();e.signal?.addEventListener(
-"abort",u);const l=await attempt(i,o,c);const{word:d,report:f,error:h}=l;e.signal?.removeEventListener("abort",u);if(
-isSignal(h))throw h;if(d==="wait"||d==="release"){if(await tell(i,l,o))return new Response("{}",{status:202});
-return new Response("The job has steps left, and could not be released",{status:500})}if(isRetry(h
-)&&i.token&&await tell(i,l,o))return new Response("{}",{status:202});const{result:p,retry:m}=Object(f);
-const y=retryAfterOf(h);return new Response(JSON.stringify(d==="complete"?p:f),{
-status:d==="complete"?200:m===false?410:500,headers:y?{"Retry-After":`${Math.ceil(y/1e3)}`}:{}})}const t=(e,t,n
-)=>perform(e,planOf(t,n));return{runLeased:t,async processQueue(e,t,n={}){checkOptions("processQueue",n,
-`${workOptions} max time`);return work(e,t,n)},receive(t,n={}){checkOptions("receive",n,
-"key timeout isFailure keepResult onError");return e=>answerPush(e,t,n)},worker(t,e,n={}){checkOptions("worker",n,
-workOptions);const s=new AbortController;v()?.workers.push(s);const r=work(t,e,n,s.signal).catch(e=>S(
-`the worker for '${t}' cannot start: ${describe(e).message}`));return{async stop(){s.abort();await r}}}}}
-const channelBytesMax=128;function checkChannel(e){if(isJobName(e)&&utf8Of(e
+!a||!await isSigned(e.headers,s,a))return new Response("Wrong signature",{status:401});const o=JSON.parse(s);if(
+o.type==="tribe.test")return new Response("{}");const i=findHandler(listHandlers("receive",t),o);if(!i
+)return new Response(`No handler for '${o.type}' in the queue '${o.queue}'`,{status:501});const c={...planOf(i.run,{
+...n,...i.options}),lease:pushLease,heartbeat:undefined};const u=new AbortController;const l=()=>u.abort(e.signal.reason
+);if(e.signal?.aborted)l();e.signal?.addEventListener("abort",l);const d=await attempt(o,c,u);const{word:f,report:h,
+error:p}=d;e.signal?.removeEventListener("abort",l);if(isSignal(p))throw p;if(f==="wait"||f==="release"){if(await tell(o
+,d,c))return new Response("{}",{status:202});return new Response("The job has steps left, and could not be released",{
+status:500})}if(isRetry(p)&&o.token&&await tell(o,d,c))return new Response("{}",{status:202});const{result:m,retry:y
+}=Object(h);const w=retryAfterOf(p);return new Response(JSON.stringify(f==="complete"?m:h),{
+status:f==="complete"?200:y===false?410:500,headers:w?{"Retry-After":`${Math.ceil(w/1e3)}`}:{}})}const t=(e,t,n
+)=>perform(e,planOf(t,n));async function processQueue(...e){const t=tasksOf("processQueue",e,"max time").map(({type:e,
+run:t,options:n})=>work(e,t,n));await Promise.allSettled(t);const s=await Promise.all(t);const n=n=>s.reduce((e,t)=>e+t[
+n],0);return{done:n("done"),failed:n("failed")}}function worker(...e){const t=typeof e[0]!=="string";const n=tasksOf(
+"worker",e,t?"outbox":"");const s=t?e[1]?.outbox?.relay():undefined;const r=n.map(()=>new AbortController);v(
+)?.workers.push(...r);const a=n.map(({type:t,run:e,options:n},s)=>work(t,e,n,r[s].signal).catch(e=>S(
+`the worker for '${t}' cannot start: ${describe(e).message}`)));return{async stop(){for(const e of r)e.abort();
+await Promise.all(a);await s?.stop()}}}return{runLeased:t,processQueue:processQueue,worker:worker,receive(t,n={}){
+checkOptions("receive",n,"key timeout isFailure keepResult onError");listHandlers("receive",t);return e=>answerPush(e,t,
+n)}}}const channelBytesMax=128;function checkChannel(e){if(isJobName(e)&&utf8Of(e
 ).length<=channelBytesMax&&!/\*|^\.\.?$/.test(e))return;throw optionError(`'${shortened(e,200
 )}' cannot name a channel: a name has 1 to ${channelBytesMax} bytes, `+`has no * or control character, and is not '.' or '..'`
 )}function channelPath(e){checkChannel(e);return`/v1/channels/${segment(e)}`}const shuffled=e=>e.map(e=>({url:e,
 rank:Math.random()})).sort((e,t)=>e.rank-t.rank).map(({url:e})=>e);function channelsOver(e){const{warn:r,browserUrls:a
-}=e;const{askQueue:n}=jobRequestsOver(e);const i=(e,t={})=>n("channels",e,undefined,{...t,method:"POST"});return{
+}=e;const{askQueue:n}=jobRequestsOver(e);const o=(e,t={})=>n("channels",e,undefined,{...t,method:"POST"});return{
 async publish(e,t,n={}){checkOptions("publish",n,"idempotencyKey");checkKeys("publish",[e,n.idempotencyKey]);
-reportLosses(t,r,refuse);const{id:s}=await i(`${channelPath(e)}/events`,{body:plainJSON(t)??"null",
+reportLosses(t,r,refuse);const{id:s}=await o(`${channelPath(e)}/events`,{body:plainJSON(t)??"null",
 headers:idempotencyHeader(n.idempotencyKey)});return{id:s}},async grant(e,t={}){checkOptions("grant",t,"ttl");if(
 !Array.isArray(e))throw optionError("grant takes a list of channels");checkKeys("grant",e);e.forEach(checkChannel);
-const n=t.ttl===undefined?undefined:spanText(inMilliseconds(t.ttl,"ttl"));const{grant:s,expiresAt:r}=await i(
+const n=t.ttl===undefined?undefined:spanText(inMilliseconds(t.ttl,"ttl"));const{grant:s,expiresAt:r}=await o(
 "/v1/grants",{body:JSON.stringify({channels:e,ttl:n})});return{grant:s,expiresAt:r,urls:shuffled(a())}},
-async revokeGrants(e){const{id:t}=await i(`${channelPath(e)}/revoke`);return{id:t}}}}const verdictTime=5e3;
+async revokeGrants(e){const{id:t}=await o(`${channelPath(e)}/revoke`);return{id:t}}}}const verdictTime=5e3;
 const doubtTime=200;const ownRule={calls:20,window:3e4,inARow:5,openFor:5e3};const refusalsInterval=1e3;
-function ownBreaker(r=clock){let a=[];let i={since:0,count:0};let o=0;return{acquire(){if(r()<o)return{allow:false};if(o
-)o=r()+ownRule.openFor;return{allow:true,isProbe:o>0}},note(e){const t=r();if(!e&&o){o=0;a=[]}i={
-since:i.count?i.since:t,count:e?i.count+1:0};a=[...a,{at:t,failed:e}].slice(-ownRule.calls).filter(
+function ownBreaker(r=clock){let a=[];let o={since:0,count:0};let i=0;return{acquire(){if(r()<i)return{allow:false};if(i
+)i=r()+ownRule.openFor;return{allow:true,isProbe:i>0}},note(e){const t=r();if(!e&&i){i=0;a=[]}o={
+since:o.count?o.since:t,count:e?o.count+1:0};a=[...a,{at:t,failed:e}].slice(-ownRule.calls).filter(
 e=>t-e.at<ownRule.window);const n=a.length===ownRule.calls&&a.filter(e=>e.failed).length*2>=a.length;
-const s=i.count>=ownRule.inARow&&t-i.since>ownRule.window;if(n||s)o=t+ownRule.openFor}}}function ownProbes(){
+const s=o.count>=ownRule.inARow&&t-o.since>ownRule.window;if(n||s)i=t+ownRule.openFor}}}function ownProbes(){
 const n=new Set;let s=false;return{letCallsPass:()=>s&&[...n].some(e=>clock()<e.until),begin(e){const t={until:clock()+e
 };n.add(t);return e=>{n.delete(t);s||=e}},reset(){n.clear();s=false}}}function refusalCounter(t,{tryToAsk:n,batched:e,
-onReset:s}){let r=0;let a=0;s(()=>{r=0});const i=e(refusalsInterval,async()=>{if(!r)return;const e={
+onReset:s}){let r=0;let a=0;s(()=>{r=0});const o=e(refusalsInterval,async()=>{if(!r)return;const e={
 "X-Tribe-Refused":`${r}`};r=0;await n("POST",`${t}/report`,{body:'{"reports":[]}',headers:e})});return()=>{r++;if(
-r>1&&clock()<a+refusalsInterval)return;a=clock();i({})}}function makeBreaker(y,r,f,h){const{tryToAsk:a,batched:e,
-inBackground:t,warn:n,warnOfError:w}=r;const i=`/v1/breakers/${segment(y)}`;let p=ownBreaker();const m=ownProbes();
-const s=refusalCounter(i,r);let o={state:"",heardAt:0,deniedUntil:0};let g;let b=0;r.onReset(()=>{p=ownBreaker();
-m.reset();o={state:"",heardAt:0,deniedUntil:0};g=undefined;b=0});function hear(e){if(e?.status!==200||!e.headers.get(
+r>1&&clock()<a+refusalsInterval)return;a=clock();o({})}}function makeBreaker(w,r,f,h){const{tryToAsk:a,batched:e,
+inBackground:t,warn:n,warnOfError:b}=r;const o=`/v1/breakers/${segment(w)}`;let p=ownBreaker();const m=ownProbes();
+const s=refusalCounter(o,r);let i={state:"",heardAt:0,deniedUntil:0};let y;let g=0;r.onReset(()=>{p=ownBreaker();
+m.reset();i={state:"",heardAt:0,deniedUntil:0};y=undefined;g=0});function hear(e){if(e?.status!==200||!e.headers.get(
 "Content-Type")?.includes("json"))return undefined;const t=JSON.parse(e.text);const{state:n,retryAfter:s="5s"}=t;
-const r=clock();const a=n==="open"||n==="forced_open"||t.allow===false;o={state:n,heardAt:r,
-deniedUntil:a?r+inMilliseconds(s,"retryAfter"):0};g=t.slowAfter&&inMilliseconds(t.slowAfter,"slowAfter");if(n==="closed"
-)m.reset();return{...t,isProbe:n==="half_open"}}const O=e(200,async e=>{hear(await a("POST",`${i}/report`,{
+const r=clock();const a=n==="open"||n==="forced_open"||t.allow===false;i={state:n,heardAt:r,
+deniedUntil:a?r+inMilliseconds(s,"retryAfter"):0};y=t.slowAfter&&inMilliseconds(t.slowAfter,"slowAfter");if(n==="closed"
+)m.reset();return{...t,isProbe:n==="half_open"}}const O=e(200,async e=>{hear(await a("POST",`${o}/report`,{
 body:`{"reports":${e}}`}))});const c=e=>t(e.then(async e=>{const{state:t,token:n}=JSON.parse(e?.status===200?e.text:"{}"
 );if(t!=="half_open"||!n)return;const s=JSON.stringify({reports:[{token:n,outcome:"ignored",duration:spanText(0)}]});
-await a("POST",`${i}/report`,{body:s,insist:true})}));function decideLocally(e){if(!e.allow)s();return e}
-async function askDuringBuild(){const e=hear(await a("POST",`${i}/report`,{body:'{"reports":[]}'}));return e?{
-allow:!o.deniedUntil}:p.acquire()}async function askPermission(){if(isBuilding())return askDuringBuild();const e=clock()
-const t=r.standIn()?Infinity:e-o.heardAt;const n=t<verdictTime&&e<o.deniedUntil;if(m.letCallsPass()&&(
-!n||o.state==="half_open"))return{allow:true};if(n)return decideLocally({allow:false});const s=t<(
-o.heardAt<b+1e3?doubtTime:verdictTime);if(s&&["closed","disabled","observe"].includes(o.state))return{allow:true};
-return hear(await a("POST",`${i}/acquire`,{onGivenUp:c}))??decideLocally(p.acquire())}function watch({token:r,isProbe:o}
-){const c=performance.now();const u=o?m.begin(g||ownRule.openFor):undefined;let l=false;function report(e,t){if(
-e==="failure"||e==="running")b=clock();const n=spanText(Math.min(performance.now()-c,864e5));const s=r?{token:r}:{
+await a("POST",`${o}/report`,{body:s,insist:true})}));function decideLocally(e){if(!e.allow)s();return e}
+async function askDuringBuild(){const e=hear(await a("POST",`${o}/report`,{body:'{"reports":[]}'}));return e?{
+allow:!i.deniedUntil}:p.acquire()}async function askPermission(){if(isBuilding())return askDuringBuild();const e=clock()
+const t=r.standIn()?Infinity:e-i.heardAt;const n=t<verdictTime&&e<i.deniedUntil;if(m.letCallsPass()&&(
+!n||i.state==="half_open"))return{allow:true};if(n)return decideLocally({allow:false});const s=t<(
+i.heardAt<g+1e3?doubtTime:verdictTime);if(s&&["closed","disabled","observe"].includes(i.state))return{allow:true};
+return hear(await a("POST",`${o}/acquire`,{onGivenUp:c}))??decideLocally(p.acquire())}function watch({token:r,isProbe:i}
+){const c=performance.now();const u=i?m.begin(y||ownRule.openFor):undefined;let l=false;function report(e,t){if(
+e==="failure"||e==="running")g=clock();const n=spanText(Math.min(performance.now()-c,864e5));const s=r?{token:r}:{
 local:true};O({outcome:e,duration:n,...t,...s,...l&&{wasRunning:l}})}function reportSlow(){report("running");l=true}
-const d=g?after(g,reportSlow):undefined;return(e,t,n=false)=>{stopTimer(d);const s=isBreakerOpen(e?.error);u?.(s);if(
-s||isSignal(e?.error)||isRetry(e?.error)){if(o||l)report("ignored");return}f.operation(y,!e&&!n,performance.now()-c);if(
-t)h.maybeReportError(y,t);if(!e){p.note(false);return report("success")}const{outcome:r,status:a}=outcomeOf(e);if(
-r==="failure"||a)p.note(!(e.isMistake??isCallerError(e.error)));const i=retryAfterOf(e.error);report(r,{class:describe(
-e.error).name,status:a,retryAfter:i&&spanText(i)})}}function classify(e,t){try{return t?.isCallerError?.(e)}catch(e){n(
+const d=y?after(y,reportSlow):undefined;return(e,t,n=false)=>{stopTimer(d);const s=isBreakerOpen(e?.error);u?.(s);if(
+s||isSignal(e?.error)||isRetry(e?.error)){if(i||l)report("ignored");return}f.operation(w,!e&&!n,performance.now()-c);if(
+t)h.maybeReportError(w,t);if(!e){p.note(false);return report("success")}const{outcome:r,status:a}=outcomeOf(e);if(
+r==="failure"||a)p.note(!(e.isMistake??isCallerError(e.error)));const o=retryAfterOf(e.error);report(r,{class:describe(
+e.error).name,status:a,retryAfter:o&&spanText(o)})}}function classify(e,t){try{return t?.isCallerError?.(e)}catch(e){n(
 `isCallerError threw: ${describe(e).message}`,"isCallerError");return undefined}}const k=(e,t)=>t&&blameOf(e
 )==="application"||statusOf(e)===401;function warnOfReturned(e){if(!["service","application"].includes(blameOf(e))
-)return;const t=`a call through the breaker '${y}' returned a failure`;n(
-`${t} (${e.name}: ${e.message}); a job completes unless the caller checks, returns or throws it`,t)}
+)return;const t=`a call through the breaker '${w}' returned a failure`;n(
+`${t} (${e.name}: ${e.message}); a job completes unless the caller checks, returns or throws it`,t)}function refusal(){
+const e=i.deniedUntil-clock();const t=spanText(e>0&&!r.standIn()?e:ownRule.openFor);const n=new TribeError(
+`The circuit breaker '${w}' is open`,503,"breaker_open");return Object.assign(n,{breaker:w,retryAfter:t})}
 async function guard(e,t,n,s){checkOptions("a breaker",s??{},
 "timeout throwCallerErrors throwIfTried isCallerError isFailure");const r=inMilliseconds(s?.timeout??Infinity,"timeout")
-const a=await askPermission();if(!a.allow){if(n!==undefined)return n;throw new TribeError(
-`The circuit breaker '${y}' is open`,503,"breaker_open")}const i=watch(a);try{const o=new AbortController;
-const c=await limited(r,o,()=>s?t(o.signal):t());const u=returnedError(c,s?.isFailure);const l=u??deniedResponse(c);
-const d=k(l,u!==undefined)&&!classify(l,s);const f=u&&{error:u,...s?.isFailure&&{isMistake:false}};i(f,d?l:undefined,
-l!==undefined);if(u&&n===undefined&&!s?.isFailure)warnOfReturned(u);return c}catch(u){const h=classify(u,s);
-const p=n===undefined||isSignal(u)||isRetry(u)||(s?.throwIfTried??e)||s?.throwCallerErrors&&(h??isCallerError(u));
-const m=k(u,!p)||!p&&isSchemaMismatch(u);i({error:u,isMistake:h},m&&!h?u:undefined);if(p)throw u;w(
-`the breaker '${y}' gave its fallback`,u);return n}}return{call:guard.bind(undefined,false),callForEffect:guard.bind(
+const a=s?.throwIfTried??e;const o=await askPermission();if(!o.allow){if(n!==undefined&&!(a&&mayBeInJob()))return n;
+throw refusal()}const i=watch(o);try{const c=new AbortController;const u=await limited(r,c,()=>s?t(c.signal):t());
+const l=returnedError(u,s?.isFailure);const d=l??deniedResponse(u);const f=k(d,l!==undefined)&&!classify(d,s);
+const h=l&&{error:l,...s?.isFailure&&{isMistake:false}};i(h,f?d:undefined,d!==undefined);if(
+l&&n===undefined&&!s?.isFailure)warnOfReturned(l);return u}catch(l){const p=classify(l,s);
+const m=n===undefined||isSignal(l)||isRetry(l)||a||s?.throwCallerErrors&&(p??isCallerError(l));const y=k(l,!m
+)||!m&&isSchemaMismatch(l);i({error:l,isMistake:p},y&&!p?l:undefined);if(m)throw l;b(
+`the breaker '${w}' gave its fallback`,l);return n}}return{call:guard.bind(undefined,false),callForEffect:guard.bind(
 undefined,true)}}function breakersOver(n,s,r){const a=new Map;function breaker(e){const t=a.get(e)??makeBreaker(e,n,s,r)
 a.set(e,t);return t}return{breaker:breaker,safeStripeCall:breaker("stripe").callForEffect,safeEmailCall:breaker("email"
 ).callForEffect,safeDatabaseCall:breaker("database").call}}const bodyReaders=["json","formData","parseBody","text",
@@ -776,37 +904,37 @@ inBackground:l,warn:c}){const u=e(1e3,e=>t("POST","/v1/metrics/events",{body:`{"
 const d=e=>shortened(e,80)||"unknown";const r=e=>Math.min(Math.max(Number(e),0),864e5)/1e3||0;
 const a=e=>e>=100&&e<600?Math.floor(Number(e)):500;function reportOwn(e,t,n,s){const r=`the ${e} '${d(t)}'`;if(!(
 Math.abs(n)<=figureMax)||e==="counter"&&n<0){return c(`${r} ignores the value ${n}`,`${r} value`)}
-const a=Object.entries(s??{}).filter(([,e])=>e!==undefined);const i=a.filter(([e])=>labelName.test(e)).slice(0,labelsMax
-);for(const[o]of a.filter(e=>!i.includes(e))){c(
-`${r} ignores the label '${o}': it takes ${labelsMax} names of letters, digits and _, except 'metric'`)}u({kind:e,
-name:d(t),value:n,labels:Object.fromEntries(i.map(([e,t])=>[e,d(t)]))})}const f={request:(e,t,n,s)=>u({kind:"request",
+const a=Object.entries(s??{}).filter(([,e])=>e!==undefined);const o=a.filter(([e])=>labelName.test(e)).slice(0,labelsMax
+);for(const[i]of a.filter(e=>!o.includes(e))){c(
+`${r} ignores the label '${i}': it takes ${labelsMax} names of letters, digits and _, except 'metric'`)}u({kind:e,
+name:d(t),value:n,labels:Object.fromEntries(o.map(([e,t])=>[e,d(t)]))})}const f={request:(e,t,n,s)=>u({kind:"request",
 route:d(e),status:a(t),duration:r(n),method:requestMethods.find(e=>e===String(s).toUpperCase())}),query:e=>u({
 kind:"query",duration:r(e)}),user:e=>u({kind:"user",id:d(e)}),error(e,t){if(isSignal(e))return;const{name:n,message:s
 }=describe(e,500);u({kind:"error",class:d(n),message:s,...t&&{route:d(t)}})},operation:(e,t,n)=>u({kind:"operation",
 name:d(e),outcome:t?"success":"failure",duration:r(n)}),count:(e,t=1,n)=>reportOwn("counter",e,Number(t),n),gauge:(e,t,n
-)=>reportOwn("gauge",e,Number(t),n),timing:(e,t,n)=>reportOwn("timing",e,r(t),n)};const i=new WeakMap;
+)=>reportOwn("gauge",e,Number(t),n),timing:(e,t,n)=>reportOwn("timing",e,r(t),n)};const o=new WeakMap;
 function reportOnce(e,t,n){if(!e.isErrorReported)f.error(t,n);e.isErrorReported=true}function maybeReportPassed(e){if(
 e.passedError&&(e.status??0)>=500)reportOnce(e,e.passedError,e.route)}function watch(t,n,e){const s=performance.now();
-const r={route:e,isErrorReported:false};i.set(n,r);const a=new Promise(e=>n.closed?e():n.once("close",e));l(a.then(()=>{
+const r={route:e,isErrorReported:false};o.set(n,r);const a=new Promise(e=>n.closed?e():n.once("close",e));l(a.then(()=>{
 const e=performance.now()-s;r.status=finalStatus(t,n,r.isErrorReported||Boolean(r.passedError),e);maybeReportPassed(r);
-f.request(r.route,r.status,e,t.method)}));return r}const o=(n,s)=>(...e)=>{const[t]=e;if(
+f.request(r.route,r.status,e,t.method)}));return r}const i=(n,s)=>(...e)=>{const[t]=e;if(
 t&&t!=="route"&&t!=="router"&&!isSignal(t)){n.passedError=t;maybeReportPassed(n)}return s(...e)};function countAtClose(e
-,t,n,s){const r=i.get(t)??watch(Object(e[0]?.raw??e[0]),t,n);r.route=n;function rethrow(e){if(isThrownAnswer(e
+,t,n,s){const r=o.get(t)??watch(Object(e[0]?.raw??e[0]),t,n);r.route=n;function rethrow(e){if(isThrownAnswer(e
 )&&!r.status)r.passedError=e;else if(!isSignal(e))reportOnce(r,e,n);throw e}try{const a=s(e.map((e,t
-)=>t===2&&typeof e==="function"?o(r,e):e));return a instanceof Promise?a.catch(rethrow):a}catch(e){return rethrow(e)}}
-async function countAtReturn([a,i],o,e){const c=performance.now();const u=honoContextOf(a);for(const t of u?[u.req,
-u.req.raw]:[a])watchBody(t);function count(n,s){const r=performance.now()-c;const e=e=>{const t=o??routeOf(String(
+)=>t===2&&typeof e==="function"?i(r,e):e));return a instanceof Promise?a.catch(rethrow):a}catch(e){return rethrow(e)}}
+async function countAtReturn([a,o],i,e){const c=performance.now();const u=honoContextOf(a);for(const t of u?[u.req,
+u.req.raw]:[a])watchBody(t);function count(n,s){const r=performance.now()-c;const e=e=>{const t=i??routeOf(String(
 Object(u?.req??a).url),Object(e));if(s&&n>=500&&!hasVisitorLeft(s.error))f.error(s.error,t);f.request(t,n,r,Object(
-u?.req??a).method)};const t=o===undefined&&Object(i).params;l((async()=>e(t?.then?await within(100,t,()=>({})):t))())}
+u?.req??a).method)};const t=i===undefined&&Object(o).params;l((async()=>e(t?.then?await within(100,t,()=>({})):t))())}
 try{const n=await e();const s=u&&(!n||n===u)?u.res:n;count(isBrokenBody(u?.error)?400:returnedStatus(s),u?.error?{
 error:u.error}:undefined);return n}catch(e){const r=thrownStatus(e,performance.now()-c);if(r)count(r,{error:e});throw e}
-}function withMetrics(a,i){return function(...t){const e=(e=t)=>a.apply(this,e);const n=outgoingOf(t[1]);if(!n
-)return countAtReturn(t,i,e);const{originalUrl:s,url:r}=Object(t[0]);return countAtClose(t,n,i??routeOf(String(s??r),{})
+}function withMetrics(a,o){return function(...t){const e=(e=t)=>a.apply(this,e);const n=outgoingOf(t[1]);if(!n
+)return countAtReturn(t,o,e);const{originalUrl:s,url:r}=Object(t[0]);return countAtClose(t,n,o??routeOf(String(s??r),{})
 ,e)}}return{track:f,withMetrics:withMetrics}}
 const idLike=/^(\d+|[\da-f]{8}-[\da-f-]{27}|[\da-f]{24,}|(?=.*\d)([a-z\d]{20,}|[a-z]+_[a-z\d]{14,}))$/i;
-function routeOf(e,t){const s=e.replace(/^\w+:\/\/[^/]+|[?#].*/g,"").split("/");let r=s.length;for(const[a,i
-]of Object.entries(t).reverse()){const o=[i].flat().map(e=>unescaped(String(e)));let n=o.length?r-o.length:-1;while(
-n>=0&&o.some((e,t)=>unescaped(s[n+t])!==e))n--;if(n<0)continue;s.splice(n,o.length,`:${a}${Array.isArray(i)?"*":""}`);
+function routeOf(e,t){const s=e.replace(/^\w+:\/\/[^/]+|[?#].*/g,"").split("/");let r=s.length;for(const[a,o
+]of Object.entries(t).reverse()){const i=[o].flat().map(e=>unescaped(String(e)));let n=i.length?r-i.length:-1;while(
+n>=0&&i.some((e,t)=>unescaped(s[n+t])!==e))n--;if(n<0)continue;s.splice(n,i.length,`:${a}${Array.isArray(o)?"*":""}`);
 r=n}return s.map(e=>idLike.test(e)?":id":e).join("/")||"/"}function unescaped(e){try{return decodeURIComponent(e)}catch{
 return e}}const adminRoutes={"/api/health":["GET","HEAD"],"/api/admin/metrics":["GET","HEAD"],
 "/api/admin/circuit-breakers":["GET","HEAD","POST"]};const respond=(e,t)=>new Response(
@@ -816,8 +944,8 @@ adminRoutes).find(e=>t.replace(/\/$/,"").endsWith(e));if(!s)return respond(404,{
 ].includes(e.method))return respond(405,{error:"Method not allowed"});const r=await f(e)===true;if(!r&&s!=="/api/health"
 )return respond(403,{error:"For administrators only"});const a=e.method==="POST";if(a&&!e.headers.get("Content-Type"
 )?.startsWith("application/json")){return respond(415,{error:"Send Content-Type: application/json"})}try{
-const i=a?n.get("create"):null;const o=i===null?"":`?create=${encodeURIComponent(i||"true")}`;const c=await h(
-a?"POST":"GET",s+o,{patience:3e3,insist:true,...a&&{body:await e.text()}});if([401,403].includes(c.status)
+const o=a?n.get("create"):null;const i=o===null?"":`?create=${encodeURIComponent(o||"true")}`;const c=await h(
+a?"POST":"GET",s+i,{patience:3e3,insist:true,...a&&{body:await e.text()}});if([401,403].includes(c.status)
 )throw problemOf(c);if(r)return respond(c.status,c.text);const{status:u,score:l}=JSON.parse(c.text);return respond(
 c.status,{status:l===undefined?"unknown":u,score:l})}catch(e){if(isSignal(e)||isNotImitated(e))throw e;const{message:d
 }=describe(e);p(`${s} cannot be served: ${d}`,s);return respond(503,{status:"unknown",...r&&{error:d}})}};
@@ -825,26 +953,26 @@ const valueTagsMax=32;const tagBytesMax=256;const ttlMax=inMilliseconds("36500d"
 function spanIn({query:e},t,n){return e.has(t)?inMilliseconds(e.get(t),t):n}function checkKey(e){if(!e||utf8Of(e
 ).length>keyBytesMax){throw new Refusal(400,"invalid_key",`A key must be 1 to ${keyBytesMax} bytes long.`)}}
 function checkTags(e){if(e.length>valueTagsMax||e.some(e=>!e||utf8Of(e).length>tagBytesMax)){throw new Refusal(422,
-"invalid_parameter",`A value takes ${valueTagsMax} tags of 1 to ${tagBytesMax} bytes.`)}}function imitatedCache({now:i,
-waitFor:n}){const o=new Map;const c=new Map;function fresh(e){const t=o.get(e);return t&&i()<t.freshUntil?t:undefined}
-function leaseOf(e){const t=c.get(e);return t&&i()<t.until?t:undefined}const a=(e,t={})=>({...answerWith(e?200:404,{},t
-),text:e?.text??""});function readOrLease(e,t){const n=o.get(e);if(fresh(e))return a(n);const s=n&&i(
-)<n.keptUntil?n:undefined;if(leaseOf(e))return s&&a(s);const r=randomName();c.set(e,{token:r,until:i()+t,
-invalidatedTags:new Set});return a(s,{[leaseField]:r})}function drop(e){o.delete(e);c.delete(e)}return{
+"invalid_parameter",`A value takes ${valueTagsMax} tags of 1 to ${tagBytesMax} bytes.`)}}function imitatedCache({now:o,
+waitFor:n}){const i=new Map;const c=new Map;function fresh(e){const t=i.get(e);return t&&o()<t.freshUntil?t:undefined}
+function leaseOf(e){const t=c.get(e);return t&&o()<t.until?t:undefined}const a=(e,t={})=>({...answerWith(e?200:404,{},t
+),text:e?.text??""});function readOrLease(e,t){const n=i.get(e);if(fresh(e))return a(n);const s=n&&o(
+)<n.keptUntil?n:undefined;if(leaseOf(e))return s&&a(s);const r=randomName();c.set(e,{token:r,until:o()+t,
+invalidatedTags:new Set});return a(s,{[leaseField]:r})}function drop(e){i.delete(e);c.delete(e)}return{
 async"GET /v1/cache/*"(e,t){checkKey(t);if(!e.query.has("refresh"))return a(fresh(t));return await n(()=>readOrLease(t,
 spanIn(e,"refresh",0)),spanIn(e,"wait",0))??a(undefined)},"POST /v1/cache/batch":({body:e})=>answerWith(200,{
 results:JSON.parse(e).operations.map(({key:e})=>{const t=fresh(e);if(!t)return{status:404};
-const n=t.freshUntil<Infinity?spanText(t.freshUntil-i()):null;return{status:200,value:base64Of(utf8Of(t.text)),ttl:n}})}
+const n=t.freshUntil<Infinity?spanText(t.freshUntil-o()):null;return{status:200,value:base64Of(utf8Of(t.text)),ttl:n}})}
 ),"PUT /v1/cache/*"(e,t){checkKey(t);const n=e.query.getAll("tags");checkTags(n);if(spanIn(e,"ttl",0)>ttlMax
 )throw new Refusal(422,"invalid_parameter","ttl may be up to 36,500 days.");const[s,r]=[e.headers[leaseField],leaseOf(t)
 ];if(s&&s!==r?.token)throw new Refusal(409,"refresh_stale","The lease has ended.");c.delete(t);if(s&&n.some(
 e=>r?.invalidatedTags.has(e))){throw new Refusal(409,"refresh_stale","A tag was invalidated during the load.")}if(
-o.size>=imitatedValuesMax&&!o.has(t))throw notImitated(`more than ${imitatedValuesMax} values`);const a=i()+spanIn(e,
-"ttl",Infinity);o.set(t,{text:e.body,tags:n,freshUntil:a,keptUntil:a+spanIn(e,"stale",0)});return answerWith(201)},
+i.size>=imitatedValuesMax&&!i.has(t))throw notImitated(`more than ${imitatedValuesMax} values`);const a=o()+spanIn(e,
+"ttl",Infinity);i.set(t,{text:e.body,tags:n,freshUntil:a,keptUntil:a+spanIn(e,"stale",0)});return answerWith(201)},
 "DELETE /v1/cache/*/refresh"({headers:e},t){if(leaseOf(t)?.token===e[leaseField])c.delete(t);return answerWith(204)},
 "DELETE /v1/cache/*"(e,t){checkKey(t);drop(t);return answerWith(204)},"DELETE /v1/cache"({query:e}){const[t,n]=[e.get(
-"tag"),e.get("prefix")];if(t!==null&&n===null){checkTags([t]);for(const[s,r]of o)if(r.tags.includes(t))o.delete(s);for(
-const a of c.values())a.invalidatedTags.add(t)}else if(n&&t===null){for(const s of[...o.keys(),...c.keys()])if(
+"tag"),e.get("prefix")];if(t!==null&&n===null){checkTags([t]);for(const[s,r]of i)if(r.tags.includes(t))i.delete(s);for(
+const a of c.values())a.invalidatedTags.add(t)}else if(n&&t===null){for(const s of[...i.keys(),...c.keys()])if(
 s.startsWith(n))drop(s)}else{throw new Refusal(422,"invalid_parameter",
 "Give either a tag or a prefix that is not empty.")}return answerWith(200,{pending:[]})}}}const jobDefaults={
 queue:"default",priority:5,maxAttempts:20,base:15e3,max:36e5};const payloadBytesMax=1<<20;const planBytesMax=64<<10;
@@ -852,10 +980,10 @@ const spawnBytesMax=5<<20;const sequenceKeyBytesMax=256;const jobTagsMax=10;cons
 "delay");const spanBetween=(n,s)=>(e,t)=>/^\d+(\.\d+)?(ms|s|m|h|d)?$/.test(String(e))&&inMilliseconds(e,t
 )>=inMilliseconds(n,t)&&inMilliseconds(e,t)<=inMilliseconds(s,t);const tagsUpTo=t=>e=>Array.isArray(e
 )&&e.length<=t&&e.every(isJobName);const isQueueName=e=>isJobName(e)&&e!=="."&&e!=="..";const integerIn=(t,n
-)=>e=>Number.isInteger(e)&&e>=t&&e<=n;const oneOf=(...t)=>e=>t.includes(e);const objectOf=(i,...o)=>(e,t)=>{if(
-typeof e!=="object")return false;for(const n of[...o,...Object.keys(e)]){const[s,r]=[e[n],`${t}/${n}`];if(!Object.keys(i
+)=>e=>Number.isInteger(e)&&e>=t&&e<=n;const oneOf=(...t)=>e=>t.includes(e);const objectOf=(o,...i)=>(e,t)=>{if(
+typeof e!=="object")return false;for(const n of[...i,...Object.keys(e)]){const[s,r]=[e[n],`${t}/${n}`];if(!Object.keys(o
 ).includes(n))throw new Refusal(422,"invalid_body",`${r} is an unknown member`);
-const a=s===undefined||s===null?!o.includes(n):i[n](s,r);if(!a)throw new Refusal(422,"invalid_body",
+const a=s===undefined||s===null?!i.includes(n):o[n](s,r);if(!a)throw new Refusal(422,"invalid_body",
 `${r} cannot be ${JSON.stringify(s)}`)}return true};const isLimit=(e,t)=>{const n=objectOf({count:integerIn(1,1e9),
 per:spanBetween("1ms","30d")},"count","per");return objectOf({key:isJobName,concurrency:integerIn(1,1e4),rate:n},"key")(
 e,t)&&Boolean(e.concurrency||e.rate)};const isBackoff=(e,t)=>objectOf({kind:oneOf("fixed","linear","exponential"),
@@ -878,21 +1006,21 @@ throw new Refusal(413,"payload_too_large",`The payload has more than ${s} bytes.
 utf8Of(JSON.stringify(e)).length>spawnBytesMax){throw new Refusal(413,"payload_too_large",
 `The jobs have more than ${spawnBytesMax} bytes.`)}const l=objectOf({tags:tagsUpTo(jobTagsMax-1),unique:isForbidden,
 debounce:isForbidden,replace:isForbidden,startBy:isForbidden});e.forEach((e,t)=>{const{queue:n,tags:s,unique:r,
-debounce:a,replace:i,startBy:o}=e;checkJob(e,u,`/jobs/${t}`);l({tags:s,unique:r,debounce:a,replace:i,startBy:o},
+debounce:a,replace:o,startBy:i}=e;checkJob(e,u,`/jobs/${t}`);l({tags:s,unique:r,debounce:a,replace:o,startBy:i},
 `/jobs/${t}`);if(n&&n!==c)throw new Refusal(409,"conflict","A child belongs in its parent's queue.")})}
 function checkSchedule(e,t,n){checkJob(e,n);objectOf({misfire:oneOf("fire_once","skip"),overlap:e=>typeof e==="boolean"}
-)(t,"");const{tags:s,runAt:r,debounce:a,replace:i,startBy:o}=e;objectOf({tags:tagsUpTo(jobTagsMax-2),runAt:isForbidden,
-debounce:isForbidden,replace:isForbidden,startBy:isForbidden})({tags:s,runAt:r,debounce:a,replace:i,startBy:o},"/job");
+)(t,"");const{tags:s,runAt:r,debounce:a,replace:o,startBy:i}=e;objectOf({tags:tagsUpTo(jobTagsMax-2),runAt:isForbidden,
+debounce:isForbidden,replace:isForbidden,startBy:isForbidden})({tags:s,runAt:r,debounce:a,replace:o,startBy:i},"/job");
 if(payloadBytesOf(e)>planBytesMax){throw new Refusal(422,"invalid_body",
 `/job/payload has more than ${planBytesMax} bytes`)}}function checkLease({types:e,max:t,lease:n}){const s={
 types:e=>e.every(isJobName),max:integerIn(1,1e3),lease:spanBetween("100ms","1d")};objectOf(s)({types:e,max:t,lease:n},""
 )}function retryRequestOf(e){const{if:t,from:n,...s}=JSON.parse(e);const[r]=Object.keys(s);if(r!==undefined
 )throw new Refusal(422,"invalid_body",`/${r} is an unknown member`);return{seen:t,from:n}}const jobStates=["scheduled",
-"ready","held","leased","retrying","completed","dead","cancelled"];function filtersOf(t){const[e,n,s,r,a,i
-]=listFilters.map(e=>t.get(e)??undefined);const o=Boolean(r||a||i);const c=[e,n,r,i].every(e=>e===undefined||isJobName(e
-))&&(s===undefined||jobStates.includes(s)||s==="unfinished"&&o)&&(a===undefined||/^[0-9a-f]{16}$/.test(a));if(!c
-)throw new Refusal(422,"invalid_parameter","A filter needs a valid name, state or id.");if(i&&!e)throw new Refusal(422,
-"invalid_parameter","sequence needs queue.");return{queue:e,type:n,state:s,tag:r,parent:a,sequence:i}}
+"ready","held","leased","retrying","completed","dead","cancelled"];function filtersOf(t){const[e,n,s,r,a,o
+]=listFilters.map(e=>t.get(e)??undefined);const i=Boolean(r||a||o);const c=[e,n,r,o].every(e=>e===undefined||isJobName(e
+))&&(s===undefined||jobStates.includes(s)||s==="unfinished"&&i)&&(a===undefined||/^[0-9a-f]{16}$/.test(a));if(!c
+)throw new Refusal(422,"invalid_parameter","A filter needs a valid name, state or id.");if(o&&!e)throw new Refusal(422,
+"invalid_parameter","sequence needs queue.");return{queue:e,type:n,state:s,tag:r,parent:a,sequence:o}}
 function debounceTimesOf(e){const t=inMilliseconds(e.for,"for");return{quiet:t,max:e.max?inMilliseconds(e.max,"max"
 ):10*t}}function dueTimeOf({runAt:e,debounce:t,delay:n},s){return e?Math.max(Date.parse(e),s):s+inMilliseconds(
 t?.for??n??0,"delay")}function startByOf({expiresIn:e,startBy:t},n){if(t)return Math.max(Date.parse(t),n);
@@ -903,9 +1031,9 @@ exponential:2**(e-1)}[t.backoff?.kind??"exponential"];return Math.min(n*r,s)}con
 function parseTrace(e){if(!e?.trimStart().startsWith("{")||!fitsTraceHeader(e))return undefined;try{const t=JSON.parse(e
 );const n=Object.values(t);return n.length&&n.every(e=>typeof e==="string")?t:undefined}catch{return undefined}}
 function withTrace(e,t,n=false){const s=t[traceHeaderName];if(!parseTrace(s))return e;const r=traceTagPrefix+s;
-const a=e.tags??[];const{onComplete:i,onDead:o}=e;const c=[i,o].reduce((e,t)=>t?e+payloadBytesOf(t)+r.length:e,0);
-const u=c<=planBytesMax;return{...e,...a.length+Number(n)<jobTagsMax&&{tags:[r,...a]},...u&&i&&{onComplete:withTrace(i,t
-,true)},...u&&o&&{onDead:withTrace(o,t,true)}}}const askedWithTrace=(e,t)=>parseTrace(t)?{...e,headers:{...e.headers,[
+const a=e.tags??[];const{onComplete:o,onDead:i}=e;const c=[o,i].reduce((e,t)=>t?e+payloadBytesOf(t)+r.length:e,0);
+const u=c<=planBytesMax;return{...e,...a.length+Number(n)<jobTagsMax&&{tags:[r,...a]},...u&&o&&{onComplete:withTrace(o,t
+,true)},...u&&i&&{onDead:withTrace(i,t,true)}}}const askedWithTrace=(e,t)=>parseTrace(t)?{...e,headers:{...e.headers,[
 traceHeaderName]:t}}:e;function splitTrace(e){const t=e.tags??[];const n=t[0]?.startsWith(traceTagPrefix)&&parseTrace(t[
 0].slice(traceTagPrefix.length));return n?{tags:t.slice(1),trace:n}:{tags:t}}function withoutTrace(e){const{tags:t,
 trace:n}=splitTrace(e);const{tags:s,...r}=e;return{...n?{...r,...t.length&&{tags:t}}:e,...e.onComplete&&{
@@ -923,26 +1051,26 @@ const{name:t,result:n}=JSON.parse(e);if(!isJobName(t))throw new Refusal(422,"inv
 state:"done",result:t}),isNew:!n}}wait(e,n,s,{on:t,children:r}){if(n>s+delayMax)throw new Refusal(422,"invalid_body",
 "A wait may last up to 3650 days.");const a=this.findWait(e,s);if(a&&a.children!==r)throw new Refusal(409,"conflict",
 "Another kind of wait has this name.");if(t&&a?.state==="notified"&&!a.on)throw new Refusal(409,"conflict",
-"This name was notified.");const i=({state:e,notifiedAt:t})=>e==="notified"&&t!==undefined&&Math.min(t,s)<=n;if(
-a&&a.until===undefined){if(!i(a))this.dropNotification(a);return Object.assign(a,waitEndAt(n))}if(a)return a;const[o
-]=this.list().filter(e=>i(e)&&t?.includes(e.name)).sort((e,t)=>e.notifiedAt-t.notifiedAt);if(o&&this.list().reduce((e,t
+"This name was notified.");const o=({state:e,notifiedAt:t})=>e==="notified"&&t!==undefined&&Math.min(t,s)<=n;if(
+a&&a.until===undefined){if(!o(a))this.dropNotification(a);return Object.assign(a,waitEndAt(n))}if(a)return a;const[i
+]=this.list().filter(e=>o(e)&&t?.includes(e.name)).sort((e,t)=>e.notifiedAt-t.notifiedAt);if(i&&this.list().reduce((e,t
 )=>e+(t.event?resultBytesOf(t.result):0),0)>=stepBytesMax){throw tooManySteps()}const c=n>s?"waiting":"elapsed";
-const u=this.put({name:e,state:c,...waitEndAt(n),...t&&{on:t},...r&&{children:r}});if(o)endWaitWith(o,u);return u}join(e
+const u=this.put({name:e,state:c,...waitEndAt(n),...t&&{on:t},...r&&{children:r}});if(i)endWaitWith(i,u);return u}join(e
 ,t,n,s){const r=!this.findWait(e,n);const a=this.wait(e,t,n,{children:true});if(s&&(r||a.state==="waiting"))endJoinWith(
 s,a);return a}endJoins(e,t){const n=this.list().filter(e=>e.children&&this.findWait(e.name,t).state==="waiting");for(
 const s of n)endJoinWith(e,s);return n.length>0}notify(t,e,n,s){const r=this.findWait(t,n);if(r?.on)throw new Refusal(
 409,"conflict","This wait ends with one of its events.");if(r?.children)throw new Refusal(409,"conflict",
 "This wait ends with the job's children.");if(r&&r.state!=="waiting")return{step:r,endsWait:false};if(s
 )throw new Refusal(409,"conflict","The job has ended.");const a=this.put({...r,name:t,state:"notified",result:e,
-notifiedAt:n});const i=this.list().filter(e=>e.on?.includes(t)&&this.findWait(e.name,n).state==="waiting");for(
-const o of i)endWaitWith(a,o);return{step:a,endsWait:r!==undefined||i.length>0}}hasOpenWait(t){return this.list().some(
+notifiedAt:n});const o=this.list().filter(e=>e.on?.includes(t)&&this.findWait(e.name,n).state==="waiting");for(
+const i of o)endWaitWith(a,i);return{step:a,endsWait:r!==undefined||o.length>0}}hasOpenWait(t){return this.list().some(
 e=>e.state==="waiting"&&e.until>t)}endOpenWaits(){for(const e of this.steps.values())if(e.state==="waiting"
 )e.state="elapsed"}forgetFrom(t,e){const n=this.list();const s=n.findIndex(e=>e.name===t&&!isNotification(e));if(s<0){
-const i="a step of this job, or a wait that no notification of its name has ended";throw new Refusal(422,"invalid_body",
-`/from: expected ${i}`)}const r=n.slice(0,s).map(e=>e.event);const a=n.slice(s).filter(e=>!isNotification(e)&&(
+const o="a step of this job, or a wait that no notification of its name has ended";throw new Refusal(422,"invalid_body",
+`/from: expected ${o}`)}const r=n.slice(0,s).map(e=>e.event);const a=n.slice(s).filter(e=>!isNotification(e)&&(
 e.state==="done"||!r.includes(e.name)));if(e&&a.some(mayBeSpawn)){throw new Refusal(422,"invalid_body",
-"/from: the job would add its children again: name a step after its spawn")}for(const o of a){this.steps.delete(labelOf(
-o));this.bytes-=nameBytesOf(o)+resultBytesOf(o.result)}}dropNotification(e){this.steps.delete(labelOf(e));
+"/from: the job would add its children again: name a step after its spawn")}for(const i of a){this.steps.delete(labelOf(
+i));this.bytes-=nameBytesOf(i)+resultBytesOf(i.result)}}dropNotification(e){this.steps.delete(labelOf(e));
 this.steps.set(labelOf(e),e);this.bytes-=resultBytesOf(e.result);e.state="elapsed";e.result=undefined}findWait(e,t){
 const n=this.steps.get(stepLabel(true,e));if(n?.state==="waiting"&&n.until<=t)n.state="elapsed";return n}put(e){
 const t=labelOf(e);const n=!this.steps.has(t);const s=this.bytes+resultBytesOf(e.result)+(n?nameBytesOf(e):0);if(
@@ -952,8 +1080,8 @@ const byId=(e,t)=>e.id<t.id?-1:1;const byTime=(e,t)=>e.runAt-t.runAt||byId(e,t);
 class TurnHeap{order;turns=[];indexes=new Map;constructor(e){this.order=e}get first(){return this.turns[0]}add(e){
 this.settle(e,this.turns.push(e)-1)}remove(e){const t=this.indexes.get(e);if(t===undefined)return false;
 this.indexes.delete(e);const n=this.turns.pop();if(n!==e)this.settle(n,t);return true}settle(e,t){const{turns:n,order:s
-}=this;for(;;){const r=t-1>>1;const a=2*t+1;const i=a+1<n.length&&s(n[a+1],n[a])<0?a+1:a;const o=t>0&&s(e,n[r])<0;
-const c=i<n.length&&s(n[i],e)<0;if(!o&&!c)return this.place(e,t);const u=o?r:i;this.place(n[u],t);t=u}}place(e,t){
+}=this;for(;;){const r=t-1>>1;const a=2*t+1;const o=a+1<n.length&&s(n[a+1],n[a])<0?a+1:a;const i=t>0&&s(e,n[r])<0;
+const c=o<n.length&&s(n[o],e)<0;if(!i&&!c)return this.place(e,t);const u=i?r:o;this.place(n[u],t);t=u}}place(e,t){
 this.turns[t]=e;this.indexes.set(e,t)}}class ImitatedTurns{turns=new Map;later=new TurnHeap(byTime);due=new Map;put(e){
 this.remove(e.id);this.turns.set(e.id,e);this.later.add(e)}remove(e){const t=this.turns.get(e);this.turns.delete(e);if(
 !t||this.later.remove(t))return;const n=this.due.get(t.type);const s=n.get(t.queue);s.remove(t);if(!s.first)n.delete(
@@ -973,51 +1101,54 @@ e.isSuperseded)&&!e.steps.list().length;const isUnfinished=e=>e.state==="waiting
 const isInLine=e=>e.state==="waiting"&&!e.isBehind;const isReleased=e=>e.state==="waiting"&&e.attempts.at(-1
 )?.outcome==="released";function sequenceOf({given:e}){const t=sequenceKeyOf(e);return t===undefined?undefined:{key:t,
 onDead:Object(e.sequence).onDead??"block"}}const isBlocking=e=>e.state==="dead"&&sequenceOf(e)?.onDead==="block";
-const isCancellable=e=>isUnfinished(e)||isBlocking(e);function saveStep(e,t,n){const s=e.steps.save(t,n);if(s.isNew){
-e.attempt=1;e.attempts.at(-1).number=1;e.savedWith=e.token}return s}function childCountsOf({childStates:e}){const{
-waiting:t=0,leased:n=0,completed:s=0,dead:r=0,cancelled:a=0}=e??{};return{unfinished:t+n,completed:s,dead:r,cancelled:a}
-}function joinResultOf(e){const{unfinished:t,...n}=childCountsOf(e);return t?undefined:n}function descendantsOf(e){
-const t=[e];for(const{children:n=[]}of t){for(const s of n)t.push(s)}return t.slice(1)}const fieldsOf=e=>({id:e.id,
-queue:e.queue,type:e.given.type,payload:e.given.payload??null,...splitTrace(e.given),attempt:e.attempt,
-maxAttempts:attemptsMaxOf(e),priority:priorityOf(e),enqueuedAt:new Date(e.enqueuedAt),...e.cancelReason&&{[
-e.cancelReason]:true}});function shownParts(e){const{type:t,payload:n=null,queue:s,tags:r=[],...a}=JSON.parse(
-JSON.stringify(e));const i=r?.filter(e=>e!==typedTag);const o={...a,...i?.length&&{tags:i}};return{type:t,
-payload:payloadOf({payload:n,tags:r}),options:o}}function shownJob({id:e,queue:t,given:n,idempotencyKey:s,runAt:r,
-attempt:a}){const{type:i,payload:o,options:c}=shownParts(withoutTrace(n));const{trace:u}=splitTrace(n);const l={...c,
-...s&&{idempotencyKey:s}};return{id:e,type:i,payload:o,queue:t,options:l,runAt:new Date(r),attempt:a,...u&&{trace:u}}}
-const uniqueKeyOf=({queue:e,given:t})=>keyIn(e,t.type,t.unique.key);function checkIdempotencyKey(e,t){if(!isJobName(e)
-)throw new Refusal(422,t,"An Idempotency-Key has 1 to 512 bytes.")}class ImitatedKeys{now;uniqueKeys=new Map;
-replaceKeys=new Map;idempotencyKeys=new Map;constructor(e){this.now=e}once(e,t,n,s,r){const a=this.idempotencyKeys.get(
-keyIn(e,t));if(a&&this.now()<a.until){if(a.body===n)return a.answer;throw new Refusal(422,"idempotency_key_reused",
-"This Idempotency-Key was already used with a different body.")}const i=r();this.idempotencyKeys.set(keyIn(e,t),{body:n,
-answer:i,until:this.now()+inMilliseconds(s,"keyFor")});return i}uniqueHolder(e,{type:t,unique:n}){
-const s=n&&this.uniqueKeys.get(keyIn(e,t,n.key));return s&&this.now()<s.until?s.job:undefined}replaceable(e,t){
-const n=this.replaceKeys.get(replaceKeyOf(e,t)??"");return n?.state==="waiting"&&!n.attempts.length?n:undefined}
-isTakenOver(e){if(isUnfinished(e))return yieldsToNewer(e);if(isBlocking(e))return false;return Boolean(e.isSuperseded
-)||(this.uniqueHolder(e.queue,e.given)??e)!==e}noteNew(e){this.takeUniqueKey(e);const t=replaceKeyOf(e.queue,e.given);
-if(!t)return;const n=this.replaceKeys.get(t);if(n)n.isSuperseded=true;this.replaceKeys.set(t,e)}noteStart(e){if(
-e.given.unique?.until==="started")this.freeUniqueKey(e)}noteEnd(e){if(e.given.unique?.until!=="window"&&!isBlocking(e)
-)this.freeUniqueKey(e);const t=replaceKeyOf(e.queue,e.given);if(t&&e.state==="completed"&&this.replaceKeys.get(t)===e
-)this.replaceKeys.delete(t)}noteRetry(e){e.isSuperseded=false;if(isUnfinished(e))return;this.takeUniqueKey(e);
-const t=replaceKeyOf(e.queue,e.given);if(t&&!this.replaceKeys.has(t))this.replaceKeys.set(t,e)}takeUniqueKey(e){const{
-unique:t}=e.given;if(!t||this.uniqueHolder(e.queue,e.given))return;const n=e.enqueuedAt+inMilliseconds(
-t.window??Infinity,"window");this.uniqueKeys.set(uniqueKeyOf(e),{job:e,until:n})}freeUniqueKey(e){if(this.uniqueHolder(
-e.queue,e.given)===e)this.uniqueKeys.delete(uniqueKeyOf(e))}}const holdTime={min:2e3,max:6e5};
-const lineNameOf=e=>replaceKeyOf(e.queue,e.given)??keyIn(e.queue,sequenceOf(e)?.key??"");const byAdmissionAndId=(e,t
-)=>Number(e.isBehind)-Number(t.isBehind)||(e.id<t.id?-1:1);class ImitatedSequences{host;lines=new Map;holds=new Map;
-nextHoldEnd=Infinity;touched=new Set;constructor(e){this.host=e}list(e,t){return[...this.lines.get(keyIn(e,t))??[]]}
-standingOf(e){const t=lineNameOf(e);const[n]=this.holds.get(t)??this.lines.get(t)??[];return{sequence:sequenceOf(e),
-behind:e.isBehind?n.id:undefined}}isOvertaken(e){return Boolean(e.given.sequence)&&!this.lines.get(lineNameOf(e))?.has(e
-)}isOutdated(t){return isOneAtATime(t)&&[...this.lines.get(lineNameOf(t))??[]].some(e=>e.id>t.id)}maybeJoin(e){
-const t=lineNameOf(e);const n=this.lines.get(t)??new Set;if(n.has(e)||!e.given.sequence&&!isOneAtATime(e))return;
-e.isBehind=n.size>0||this.holds.has(t);this.lines.set(t,n.add(e));this.touched.add(t);if(isOneAtATime(e))this.sortLine(t
-)}noteChange(e){const t=lineNameOf(e);const n=this.lines.get(t);if(!n?.has(e))return;this.touched.add(t);if(
-e.state==="waiting"||e.state==="leased"||isBlocking(e))return;e.isBehind=false;n.delete(e);if(!n.size)this.lines.delete(
-t)}maybeHold(e){const t=lineNameOf(e);const[n]=this.lines.get(t)??[];if(n!==e)return;const s=this.host.now();const r=s+(
-e.state==="leased"?holdTime.max:holdTime.min);const a=this.holds.get(t)??[];a.push({id:e.id,token:e.token,since:s,
-until:r});this.holds.set(t,a);this.nextHoldEnd=Math.min(this.nextHoldEnd,r)}shortenHold(t,n){const e=this.holds.get(
-lineNameOf(t))?.find(e=>e.id===t.id&&e.token===n);if(!e)return;e.until=e.since+holdTime.min;this.nextHoldEnd=Math.min(
-this.nextHoldEnd,e.until)}endHoldsOf(t){this.keepHolds(lineNameOf(t),e=>e.id!==t.id)}admit(){this.endDueHolds();for(
+const isCancellable=e=>isUnfinished(e)||isBlocking(e);function noteOutcome(e,t,n){const s=n.error??(n.reason&&{class:"",
+message:n.reason,detail:""});Object.assign(e.attempts.at(-1),{outcome:t},s&&{error:s});if(t!=="released"||e.attempts.at(
+-2)?.outcome!=="released")return;if(e.stepCounts[0]===e.steps.list().length)e.attempts.splice(-2,1)}function saveStep(e,
+t,n){const s=e.steps.save(t,n);if(s.isNew){e.attempt=1;e.attempts.at(-1).number=1;e.savedWith=e.token}return s}
+function childCountsOf({childStates:e}){const{waiting:t=0,leased:n=0,completed:s=0,dead:r=0,cancelled:a=0}=e??{};return{
+unfinished:t+n,completed:s,dead:r,cancelled:a}}function joinResultOf(e){const{unfinished:t,...n}=childCountsOf(e);
+return t?undefined:n}function descendantsOf(e){const t=[e];for(const{children:n=[]}of t){for(const s of n)t.push(s)}
+return t.slice(1)}const fieldsOf=e=>({id:e.id,queue:e.queue,type:e.given.type,payload:e.given.payload??null,
+...splitTrace(e.given),attempt:e.attempt,maxAttempts:attemptsMaxOf(e),priority:priorityOf(e),enqueuedAt:new Date(
+e.enqueuedAt),...e.cancelReason&&{[e.cancelReason]:true}});function shownParts(e){const{type:t,payload:n=null,queue:s,
+tags:r=[],...a}=JSON.parse(JSON.stringify(e));const o=r?.filter(e=>e!==typedTag);const i={...a,...o?.length&&{tags:o}};
+return{type:t,payload:payloadOf({payload:n,tags:r}),options:i}}function shownJob({id:e,queue:t,given:n,idempotencyKey:s,
+runAt:r,attempt:a}){const{type:o,payload:i,options:c}=shownParts(withoutTrace(n));const{trace:u}=splitTrace(n);const l={
+...c,...s&&{idempotencyKey:s}};return{id:e,type:o,payload:i,queue:t,options:l,runAt:new Date(r),attempt:a,...u&&{trace:u
+}}}const uniqueKeyOf=({queue:e,given:t})=>keyIn(e,t.type,t.unique.key);function checkIdempotencyKey(e,t){if(!isJobName(e
+))throw new Refusal(422,t,"An Idempotency-Key has 1 to 512 bytes.")}class ImitatedKeys{now;uniqueKeys=new Map;
+replaceKeys=new Map;idempotencyKeys=new Map;constructor(e){this.now=e}once(e,t,n,s,r){const[a,o]=[keyIn(e,n.type,t),
+JSON.stringify(n)];const i=this.idempotencyKeys.get(a);if(i&&this.now()<i.until){if(i.body===o)return i.answer;
+throw new Refusal(422,"idempotency_key_reused","This Idempotency-Key was already used with a different body.")}
+const c=r();this.idempotencyKeys.set(a,{body:o,answer:c,until:this.now()+inMilliseconds(s,"keyFor")});return c}
+uniqueHolder(e,{type:t,unique:n}){const s=n&&this.uniqueKeys.get(keyIn(e,t,n.key));return s&&this.now(
+)<s.until?s.job:undefined}replaceable(e,t){const n=this.replaceKeys.get(replaceKeyOf(e,t)??"");
+return n?.state==="waiting"&&!n.attempts.length?n:undefined}isTakenOver(e){if(isUnfinished(e))return yieldsToNewer(e);
+if(isBlocking(e))return false;return Boolean(e.isSuperseded)||(this.uniqueHolder(e.queue,e.given)??e)!==e}noteNew(e){
+this.takeUniqueKey(e);const t=replaceKeyOf(e.queue,e.given);if(!t)return;const n=this.replaceKeys.get(t);if(n
+)n.isSuperseded=true;this.replaceKeys.set(t,e)}noteStart(e){if(e.given.unique?.until==="started")this.freeUniqueKey(e)}
+noteEnd(e){if(e.given.unique?.until!=="window"&&!isBlocking(e))this.freeUniqueKey(e);const t=replaceKeyOf(e.queue,
+e.given);if(t&&e.state==="completed"&&this.replaceKeys.get(t)===e)this.replaceKeys.delete(t)}noteRetry(e){
+e.isSuperseded=false;if(isUnfinished(e))return;this.takeUniqueKey(e);const t=replaceKeyOf(e.queue,e.given);if(
+t&&!this.replaceKeys.has(t))this.replaceKeys.set(t,e)}takeUniqueKey(e){const{unique:t}=e.given;if(!t||this.uniqueHolder(
+e.queue,e.given))return;const n=e.enqueuedAt+inMilliseconds(t.window??Infinity,"window");this.uniqueKeys.set(
+uniqueKeyOf(e),{job:e,until:n})}freeUniqueKey(e){if(this.uniqueHolder(e.queue,e.given)===e)this.uniqueKeys.delete(
+uniqueKeyOf(e))}}const holdTime={min:2e3,max:6e5};const lineNameOf=e=>replaceKeyOf(e.queue,e.given)??keyIn(e.queue,
+sequenceOf(e)?.key??"");const byAdmissionAndId=(e,t)=>Number(e.isBehind)-Number(t.isBehind)||(e.id<t.id?-1:1);
+class ImitatedSequences{host;lines=new Map;holds=new Map;nextHoldEnd=Infinity;touched=new Set;constructor(e){this.host=e
+}list(e,t){return[...this.lines.get(keyIn(e,t))??[]]}standingOf(e){const t=lineNameOf(e);const[n]=this.holds.get(t
+)??this.lines.get(t)??[];return{sequence:sequenceOf(e),behind:e.isBehind?n.id:undefined}}isOvertaken(e){return Boolean(
+e.given.sequence)&&!this.lines.get(lineNameOf(e))?.has(e)}isOutdated(t){return isOneAtATime(t)&&[...this.lines.get(
+lineNameOf(t))??[]].some(e=>e.id>t.id)}maybeJoin(e){const t=lineNameOf(e);const n=this.lines.get(t)??new Set;if(n.has(e
+)||!e.given.sequence&&!isOneAtATime(e))return;e.isBehind=n.size>0||this.holds.has(t);this.lines.set(t,n.add(e));
+this.touched.add(t);if(isOneAtATime(e))this.sortLine(t)}noteChange(e){const t=lineNameOf(e);const n=this.lines.get(t);
+if(!n?.has(e))return;this.touched.add(t);if(e.state==="waiting"||e.state==="leased"||isBlocking(e))return;
+e.isBehind=false;n.delete(e);if(!n.size)this.lines.delete(t)}maybeHold(e){const t=lineNameOf(e);const[n]=this.lines.get(
+t)??[];if(n!==e)return;const s=this.host.now();const r=s+(e.state==="leased"?holdTime.max:holdTime.min);
+const a=this.holds.get(t)??[];a.push({id:e.id,token:e.token,since:s,until:r});this.holds.set(t,a);
+this.nextHoldEnd=Math.min(this.nextHoldEnd,r)}shortenHold(t,n){const e=this.holds.get(lineNameOf(t))?.find(
+e=>e.id===t.id&&e.token===n);if(!e)return;e.until=e.since+holdTime.min;this.nextHoldEnd=Math.min(this.nextHoldEnd,
+e.until)}endHoldsOf(t){this.keepHolds(lineNameOf(t),e=>e.id!==t.id)}admit(){this.endDueHolds();for(
 const e of this.touched){this.touched.delete(e);const[t,n]=this.lines.get(e)??[];if(t?.isBehind)this.maybeLetIn(t,e
 );else if(t&&n&&isOneAtATime(t))this.reviewFirst(t,n)}}endDueHolds(){const t=this.host.now();if(t<this.nextHoldEnd
 )return;for(const e of this.holds.keys())this.keepHolds(e,e=>e.until>t);this.nextHoldEnd=[...this.holds.values()].flat(
@@ -1047,41 +1178,41 @@ n??Infinity)}recentStartsOf(e){const t=this.now()-inMilliseconds(limitOf(e).rate
 ).starts.filter(e=>e>t)}keyOf(e){const t=limitOf(e).key;if(!this.keys.has(t))this.keys.set(t,{running:new Set,starts:[],
 freed:[]});return this.keys.get(t)}}const imitatedJobsMax=1e5;const attemptsShownMax=10;const jobWaitMax=6e4;
 let lastSerial=0;const nextSerial=()=>(++lastSerial).toString(16).padStart(16,"0");function imitatedJobs({now:d,
-waitFor:c}){const l=new Map;const r=new ImitatedTurns;const o=new ImitatedKeys(d);const a=new ImitatedLimits(d);
-const i=(e,t=d())=>t>=(deadlineToStart(e)??Infinity);const f=new ImitatedSequences({now:d,isTooLate:i,cancel:cancel,
+waitFor:c}){const l=new Map;const r=new ImitatedTurns;const i=new ImitatedKeys(d);const a=new ImitatedLimits(d);
+const o=(e,t=d())=>t>=(deadlineToStart(e)??Infinity);const f=new ImitatedSequences({now:d,isTooLate:o,cancel:cancel,
 noteChange:e=>setState(e,e.state)});function setState(e,t){const{parent:n}=e;if(n){n.childStates[e.state]--;
 n.childStates[t]++}e.state=t;f.noteChange(e);if(isInLine(e))r.put(turnOf(e));else r.remove(e.id);a.noteChange(e)}
-function waitUntilDue(e,t){e.runAt=t;setState(e,"waiting")}function maybeReplace(e,t){const n=o.replaceable(e,t);if(!n
+function waitUntilDue(e,t){e.runAt=t;setState(e,"waiting")}function maybeReplace(e,t){const n=i.replaceable(e,t);if(!n
 )return undefined;const s=dueTimeOf(t,d());const r=t.debounce?n.enqueuedAt+debounceTimesOf(t.debounce).max:Infinity;
 const a=n.runAt>d()||t.replace&&s>d();n.given=t;waitUntilDue(n,a?Math.min(s,r):n.runAt);n.startBy=startByOf(t,Math.max(
 n.runAt,d()));return n}function checkRoomFor(e){if(l.size+e>imitatedJobsMax)throw notImitated(
 `more than ${imitatedJobsMax} jobs`)}function add(e,t,n){checkRoomFor(1);const s=d();const r=dueTimeOf(t,s);const a={
 id:nextSerial(),queue:e,given:t,idempotencyKey:n,state:"waiting",enqueuedAt:s,runAt:r,startBy:startByOf(t,r),attempt:0,
-attempts:[],steps:new ImitatedSteps};l.set(a.id,a);f.maybeJoin(a);setState(a,"waiting");o.noteNew(a);return a}
-function maybeAbsorb(e,t){const n=o.uniqueHolder(e,t);if(!n||n.state==="dead"||n.given.unique.until==="window")return n;
-if(n.state==="waiting"&&i(n)){cancel(n,"expired");return undefined}const s=startByOf(t,dueTimeOf(t,d()));
+attempts:[],steps:new ImitatedSteps};l.set(a.id,a);f.maybeJoin(a);setState(a,"waiting");i.noteNew(a);return a}
+function maybeAbsorb(e,t){const n=i.uniqueHolder(e,t);if(!n||n.state==="dead"||n.given.unique.until==="window")return n;
+if(n.state==="waiting"&&o(n)){cancel(n,"expired");return undefined}const s=startByOf(t,dueTimeOf(t,d()));
 n.startBy&&=s&&Math.max(s,n.startBy);return n}function enqueue(e,t,n){const s=e.queue??jobDefaults.queue;
 const r=withTrace(e,t);const a=maybeAbsorb(s,r)??maybeReplace(s,r);return a?{id:a.id,duplicate:true}:{id:add(s,r,n).id}}
-function enqueueOnce(t,n,{headers:s,query:e}){const r=e.get("keyFor");return o.once(t.queue??jobDefaults.queue,n,
-JSON.stringify(t),r??"24h",()=>{const e=enqueue(t,s,r||n.endsWith(fillerKeyEnd)?undefined:n);return answerWith(
-e.duplicate?200:202,e)})}function enqueueOne(e){const t=JSON.parse(e.body);const n=e.headers["Idempotency-Key"];
-checkJob(t,d());checkIdempotencyKey(n,"invalid_parameter");return enqueueOnce(t,n,e)}function enqueueBatch(n){
-const e=JSON.parse(n.body);const{jobs:t,keys:s,traces:r}=e;t.forEach((e,t)=>checkJob(e,d(),`/jobs/${t}`));s?.forEach(
-e=>checkIdempotencyKey(e,"invalid_body"));checkRoomFor(t.length);if(!s)return answerWith(202,{results:t.map(e=>enqueue(e
-,n.headers))});const a=t.map((e,t)=>batchResultOf(()=>enqueueOnce(e,s[t],askedWithTrace(n,r?.[t]))));const i=a.find(
-e=>e.problem);return answerWith(i?.status??202,{...i?.problem,results:a})}function maybeDiscard(e){
-const t=yieldsToNewer(e)?"replaced":i(e)?"expired":undefined;if(t)cancel(e,t);return t!==undefined}function nextDue(e,t
-){for(;;){f.admit();const n=l.get(r.next(d(),e,t)??"");if(!n)return undefined;const s=a.passerOf(n,e)??n;if(
-!maybeDiscard(s))return s}}function lease(e){a.takeSlot(e);o.noteStart(e);setState(e,"leased");e.keepsPlace=false;
-e.token=nextSerial();e.attempts=[...e.attempts,{number:++e.attempt,outcome:"running"}].slice(-attemptsShownMax);const{
-limit:t,timeout:n}=e.given;return JSON.parse(JSON.stringify({...fieldsOf(e),token:e.token,limitKey:t?.key,...n&&{
-timeout:spanText(inMilliseconds(n,"timeout"))}}))}function stateOf(e){if(e.state!=="waiting")return e.state;if(
-e.isBehind)return"held";if(e.runAt<=d())return"ready";return e.attempts.at(-1
+function enqueueOnce(t,n,{headers:s,query:e}){const r=e.get("keyFor");return i.once(t.queue??jobDefaults.queue,n,t,
+r??"24h",()=>{const e=enqueue(t,s,r||n.endsWith(fillerKeyEnd)?undefined:n);return answerWith(e.duplicate?200:202,e)})}
+function enqueueOne(e){const t=JSON.parse(e.body);const n=e.headers["Idempotency-Key"];checkJob(t,d());
+checkIdempotencyKey(n,"invalid_parameter");return enqueueOnce(t,n,e)}function enqueueBatch(n){const e=JSON.parse(n.body)
+const{jobs:t,keys:s,traces:r}=e;t.forEach((e,t)=>checkJob(e,d(),`/jobs/${t}`));s?.forEach(e=>checkIdempotencyKey(e,
+"invalid_body"));checkRoomFor(t.length);if(!s)return answerWith(202,{results:t.map(e=>enqueue(e,n.headers))});
+const a=t.map((e,t)=>batchResultOf(()=>enqueueOnce(e,s[t],askedWithTrace(n,r?.[t]))));const o=a.find(e=>e.problem);
+return answerWith(o?.status??202,{...o?.problem,results:a})}function maybeDiscard(e){const t=yieldsToNewer(e
+)?"replaced":o(e)?"expired":undefined;if(t)cancel(e,t);return t!==undefined}function nextDue(e,t){for(;;){f.admit();
+const n=l.get(r.next(d(),e,t)??"");if(!n)return undefined;const s=a.passerOf(n,e)??n;if(!maybeDiscard(s))return s}}
+function lease(e){a.takeSlot(e);i.noteStart(e);setState(e,"leased");e.keepsPlace=false;e.token=nextSerial();
+e.stepCounts=[...e.stepCounts??[],e.steps.list().length].slice(-2);e.attempts=[...e.attempts,{number:++e.attempt,
+outcome:"running"}].slice(-attemptsShownMax);const{limit:t,timeout:n}=e.given;return JSON.parse(JSON.stringify({
+...fieldsOf(e),token:e.token,limitKey:t?.key,...n&&{timeout:spanText(inMilliseconds(n,"timeout"))}}))}function stateOf(e
+){if(e.state!=="waiting")return e.state;if(e.isBehind)return"held";if(e.runAt<=d())return"ready";return e.attempts.at(-1
 )?.outcome==="failed"?"retrying":"scheduled"}function stateTimeOf(e){if(["ready","held","leased"].includes(stateOf(e))
 )return{};return e.state==="waiting"?{runAt:new Date(e.runAt)}:{finishedAt:new Date(e.finishedAt)}}function isAsSeen(e,t
 ){const{runAt:n,finishedAt:s}=stateTimeOf(e);return t.state===stateOf(e)&&t.at===(n??s)?.toISOString()}function known(e
 ){const t=l.get(e);if(!t)throw new Refusal(404,"not_found","There is no such job.");return t}function end(e,t,n){
-setState(e,t);e.finishedAt=d();e.keepsPlace=false;o.noteEnd(e);if(e.parent)maybeWake(e.parent);const s={
+setState(e,t);e.finishedAt=d();e.keepsPlace=false;i.noteEnd(e);if(e.parent)maybeWake(e.parent);const s={
 completed:e.given.onComplete,dead:e.given.onDead,cancelled:undefined}[t];if(!s)return;const r={payload:s.payload??null,
 parent:{id:e.id,state:t,attempt:e.attempt,...n}};add(e.queue,{...s,payload:r,tags:[...s.tags??[],`parent:${e.id}`]})}
 function cancel(e,t){if(e.state==="leased")e.attempts.at(-1).outcome="cancelled";e.cancelReason=t;end(e,"cancelled")}
@@ -1089,29 +1220,29 @@ function maybeWake(e){if(e.state==="completed"||e.state==="cancelled")return;con
 t&&e.steps.endJoins(t,d())&&isReleased(e))h(e,0)}function addChildren(e,t){e.children??=[];e.childStates??={waiting:0,
 leased:0,completed:0,dead:0,cancelled:0};for(const n of t){const s=add(e.queue,{...n,tags:[...n.tags??[],
 `parent:${e.id}`]});s.parent=e;e.children.push(s);e.childStates.waiting++}}function matching(e){const{queue:t,type:n,
-state:s,tag:r,parent:a,sequence:i}=filtersOf(e);const o=s==="unfinished";const c=a?l.get(a)?.children??[]:undefined;
-const u=i?c?[]:f.list(t,i):c??[...l.values()];return u.filter(e=>e.queue===(t??e.queue)&&e.given.type===(n??e.given.type
-)&&(o?isUnfinished(e):!s||stateOf(e)===s)&&(!r||e.given.tags?.includes(r)))}const u=e=>({...fieldsOf(e),...stateTimeOf(e
+state:s,tag:r,parent:a,sequence:o}=filtersOf(e);const i=s==="unfinished";const c=a?l.get(a)?.children??[]:undefined;
+const u=o?c?[]:f.list(t,o):c??[...l.values()];return u.filter(e=>e.queue===(t??e.queue)&&e.given.type===(n??e.given.type
+)&&(i?isUnfinished(e):!s||stateOf(e)===s)&&(!r||e.given.tags?.includes(r)))}const u=e=>({...fieldsOf(e),...stateTimeOf(e
 ),...f.standingOf(e),state:stateOf(e),result:e.result});function listed(e){const t=stateOf(e);
 const n=t==="dead"||t==="retrying"?e.attempts.at(-1)?.error:undefined;const s=n?{class:n.class,message:n.message}:null;
 return{...u(e),lastError:s,trace:undefined}}function heldWith(e,t){const n=known(t);
 const s=n.state==="cancelled"&&n.token===e;if(s)throw new Refusal(409,"job_cancelled","The job has been cancelled.");if(
 n.state!=="leased"||n.token!==e)throw new Refusal(409,"lease_lost","The lease has ended.");return n}const e=(r,a)=>({
 body:e},t)=>{const n=JSON.parse(e);if(r!=="running")f.shortenHold(known(t),n.token);const s=heldWith(n.token,t);
-Object.assign(s.attempts.at(-1),{outcome:r},n.error&&{error:n.error});a(s,n);return answerWith(200,{state:stateOf(s)})};
-const h=(e,t)=>waitUntilDue(e,d()+t);function putBackOrExpire(e,t){if(i(e,d()+t))cancel(e,"expired");else h(e,t)}
-const t=e=>stateOf(e)==="scheduled"&&e.steps.hasOpenWait(d());function reasonToSpare(e){if(e.state==="completed"
-)return"The job has completed.";if(t(e))return"The job is in one of its waits.";if(f.isOvertaken(e)
-)return"Its sequence has gone on, so later jobs may have run.";return o.isTakenOver(e
+noteOutcome(s,r,n);a(s,n);return answerWith(200,{state:stateOf(s)})};const h=(e,t)=>waitUntilDue(e,d()+t);
+function putBackOrExpire(e,t){if(o(e,d()+t))cancel(e,"expired");else h(e,t)}const n=e=>stateOf(e
+)==="scheduled"&&e.steps.hasOpenWait(d());function reasonToSpare(e,t){if(e.state==="completed"
+)return"The job has completed.";if(!t&&n(e))return"The job is in one of its waits.";if(f.isOvertaken(e)
+)return"Its sequence has gone on, so later jobs may have run.";return i.isTakenOver(e
 )?"A newer job has taken its key.":undefined}function notify(e,{name:t,result:n}){const{step:s,endsWait:r
 }=e.steps.notify(t,n,d(),["completed","cancelled"].includes(e.state));if(r&&isReleased(e))h(e,0);return answerWith(200,s
 )}function cancelWithChildren(e,t){const n=t.get("children")==="false"?[]:descendantsOf(e).filter(isUnfinished);if(
 t.has("force"))f.endHoldsOf(e);else f.maybeHold(e);if(isCancellable(e))cancel(e);for(const s of n)cancel(s);
 return n.length}const p=()=>new Refusal(409,"conflict","The job's current state does not allow this.");const m={
 "POST /v1/jobs":enqueueOne,"POST /v1/jobs/batch":enqueueBatch,async"POST /v1/queues/*/lease"({body:e,signal:t},n){
-const s=JSON.parse(e);checkLease(s);const{types:r,max:a,wait:i}=s;const o=await c(()=>{const t=[];for(
-let e;t.length<a&&(e=nextDue(r,n));)t.push(lease(e));return t.length?t:undefined},inMilliseconds(i,"wait"),t);
-return answerWith(200,{jobs:o??[]})},"GET /v1/queues/*":(e,t)=>answerWith(200,{name:t,paused:false}),
+const s=JSON.parse(e);checkLease(s);const{types:r,max:a,wait:o}=s;const i=await c(()=>{const t=[];for(
+let e;t.length<a&&(e=nextDue(r,n));)t.push(lease(e));return t.length?t:undefined},inMilliseconds(o,"wait"),t);
+return answerWith(200,{jobs:i??[]})},"GET /v1/queues/*":(e,t)=>answerWith(200,{name:t,paused:false}),
 "POST /v1/jobs/*/extend":e("running",(e,{progress:t})=>{e.progress=t??e.progress}),"POST /v1/jobs/*/complete":e(
 "completed",(e,{result:t})=>{e.result=t;end(e,"completed",{result:t??null})}),"POST /v1/jobs/*/fail":e("failed",(e,{
 error:t,retry:n,retryIn:s,retryAfter:r=0})=>{if(n===false||e.attempt>=attemptsMaxOf(e))return end(e,"dead",{error:t});
@@ -1122,12 +1253,12 @@ putBackOrExpire(e,n)}),"POST /v1/jobs/settle"(s){const e=JSON.parse(s.body).sett
 )=>batchResultOf(()=>m[`POST /v1/jobs/*/${t}`]({...s,body:JSON.stringify(n)},e)));return answerWith(200,{results:e})},
 "GET /v1/jobs/*/steps":(e,t)=>answerWith(200,{steps:known(t).steps.list()}),"POST /v1/jobs/*/step"({body:e},t){const{
 token:n,name:s,result:r}=JSON.parse(e);return answerWith(200,saveStep(heldWith(n,t),s,r).step)},
-"POST /v1/jobs/*/children"({body:e,headers:t},n){const{token:s,name:r,jobs:a}=JSON.parse(e);const i=heldWith(s,n);
-checkChildren(a,i.queue,d());checkRoomFor(a.length);const{step:o,isNew:c}=saveStep(i,r,{count:a.length});if(c
-)addChildren(i,a.map(e=>withTrace(e,t,true)));return answerWith(200,o)},"POST /v1/jobs/*/wait"({body:e},t){const{
-token:n,name:s,delay:r,runAt:a,on:i,children:o}=JSON.parse(e);const c=heldWith(n,t);const u=a?Date.parse(a):d(
-)+inMilliseconds(r,"delay");const l=o?c.steps.join(s,u,d(),joinResultOf(c)):c.steps.wait(s,u,d(),{on:i});if(
-l.state==="waiting"){c.attempts.at(-1).outcome="released";c.attempt--;waitUntilDue(c,l.until)}return answerWith(200,l)},
+"POST /v1/jobs/*/children"({body:e,headers:t},n){const{token:s,name:r,jobs:a}=JSON.parse(e);const o=heldWith(s,n);
+checkChildren(a,o.queue,d());checkRoomFor(a.length);const{step:i,isNew:c}=saveStep(o,r,{count:a.length});if(c
+)addChildren(o,a.map(e=>withTrace(e,t,true)));return answerWith(200,i)},"POST /v1/jobs/*/wait"({body:e},t){const{
+token:n,name:s,delay:r,runAt:a,on:o,children:i}=JSON.parse(e);const c=heldWith(n,t);const u=a?Date.parse(a):d(
+)+inMilliseconds(r,"delay");const l=i?c.steps.join(s,u,d(),joinResultOf(c)):c.steps.wait(s,u,d(),{on:o});if(
+l.state==="waiting"){noteOutcome(c,"released",{});c.attempt--;waitUntilDue(c,l.until)}return answerWith(200,l)},
 "POST /v1/jobs/*/notify":({body:e},t)=>notify(known(t),notificationOf(e)),"POST /v1/jobs/notify"({body:e,query:t}){
 const n=notificationOf(e);const s={unfinished:0,notified:0,notifiedFinished:0};for(const r of matching(t)){const{state:a
 }=Object(batchResultOf(()=>notify(r,n)));if(isUnfinished(r))s.unfinished++;if(a==="notified")s[isUnfinished(r
@@ -1142,34 +1273,34 @@ const r=cancelWithChildren(n,e);if(n.state!=="cancelled"&&!r&&s!=="true")throw p
 ...s!=="false"&&{cancelledChildren:r}})},"POST /v1/jobs/cancel"({query:e}){const t=matching(e);const n=t.filter(
 isCancellable).length;for(const s of t.reverse())cancelWithChildren(s,e);return answerWith(200,{jobs:n,next:null,
 parents:[]})},"POST /v1/jobs/*/retry"({body:e,query:t},n){const{seen:s,from:r}=retryRequestOf(e);const a=known(n);if(
-a.state==="leased"||a.isBehind||s&&!isAsSeen(a,s))throw p();if(r&&a.state!=="dead"&&a.state!=="cancelled")throw p();
-const i=t.get("force")==="true"?undefined:reasonToSpare(a);if(i)throw new Refusal(409,"job_spared",i);if(r
-)a.steps.forgetFrom(r,Boolean(a.children));if(isReleased(a))a.steps.endOpenWaits();if(a.state!=="waiting"){a.attempt=0;
-a.token=undefined;a.result=undefined}a.startBy=undefined;a.cancelReason=undefined;o.noteRetry(a);f.maybeJoin(a);if(
-stateOf(a)!=="ready")h(a,0);return answerWith(200)}};function withAdmission(e){f.admit();const t=e();f.admit();return t}
-return{routes:Object.fromEntries(Object.entries(m).map(([e,t])=>[e,(...e)=>withAdmission(()=>t(...e))])),waiting:(
-)=>withAdmission(()=>[...l.values()].filter(e=>e.state==="waiting").map(shownJob)),leaseNext(e){const t=nextDue(e);
-return t&&{leased:lease(t),shown:shownJob(t),isDead:()=>t.state==="dead"}}}}const eventBytesMax=16<<10;
+a.state==="leased"||a.isBehind||s&&!isAsSeen(a,s))throw p();if(r&&a.state==="completed")throw p();const o=t.get("force"
+)==="true"?undefined:reasonToSpare(a,r);if(o)throw new Refusal(409,"job_spared",o);if(r)a.steps.forgetFrom(r,Boolean(
+a.children));if(isReleased(a))a.steps.endOpenWaits();if(a.state!=="waiting"){a.attempt=0;a.token=undefined;
+a.result=undefined}a.startBy=undefined;a.cancelReason=undefined;i.noteRetry(a);f.maybeJoin(a);if(stateOf(a)!=="ready")h(
+a,0);return answerWith(200)}};function withAdmission(e){f.admit();const t=e();f.admit();return t}return{
+routes:Object.fromEntries(Object.entries(m).map(([e,t])=>[e,(...e)=>withAdmission(()=>t(...e))])),waiting:(
+)=>withAdmission(()=>[...l.values()].filter(e=>e.state==="waiting").map(shownJob)),leaseNext(e,t){const n=nextDue(e,t);
+return n&&{leased:lease(n),shown:shownJob(n),isDead:()=>n.state==="dead"}}}}const eventBytesMax=16<<10;
 const eventKeyBytesMax=512;const eventKeyTime=864e5;const grantChannelsMax=32;const grantTimeMax=36e5;
-const imitatedRecordsMax=1e5;function imitatedChannels({now:o}){const c=[];const a=[];const s=[];const u=new Map;
+const imitatedRecordsMax=1e5;function imitatedChannels({now:i}){const c=[];const a=[];const s=[];const u=new Map;
 function record(e,t){const n=c.length+a.length+s.length;if(n>=imitatedRecordsMax)throw notImitated(
-`more than ${imitatedRecordsMax} events, grants and revocations`);e.push(t);return`${Math.floor(o())}-${n}`}const e={
+`more than ${imitatedRecordsMax} events, grants and revocations`);e.push(t);return`${Math.floor(i())}-${n}`}const e={
 "POST /v1/channels/*/events"({body:e,headers:t},n){const s=t["Idempotency-Key"];if(utf8Of(e).length>eventBytesMax){
 throw new Refusal(413,"payload_too_large",`The event has more than ${eventBytesMax} bytes.`)}if(
 s.length>eventKeyBytesMax){throw new Refusal(422,"invalid_parameter",
-`Idempotency-Key has more than ${eventKeyBytesMax} bytes.`)}const r=JSON.stringify([n,s]);const a=u.get(r);if(a&&o(
+`Idempotency-Key has more than ${eventKeyBytesMax} bytes.`)}const r=JSON.stringify([n,s]);const a=u.get(r);if(a&&i(
 )<=a.until){if(a.body!==e)throw new Refusal(422,"idempotency_key_reused","This key was used with other data.");
-return answerWith(200,{id:a.id})}const i=record(c,{channel:n,data:JSON.parse(e)});u.set(r,{id:i,body:e,until:o(
-)+eventKeyTime});return answerWith(200,{id:i})},"POST /v1/channels/*/revoke":(e,t)=>answerWith(200,{id:record(s,t)}),
+return answerWith(200,{id:a.id})}const o=record(c,{channel:n,data:JSON.parse(e)});u.set(r,{id:o,body:e,until:i(
+)+eventKeyTime});return answerWith(200,{id:o})},"POST /v1/channels/*/revoke":(e,t)=>answerWith(200,{id:record(s,t)}),
 "POST /v1/grants"({body:e}){const{channels:t,ttl:n="30m"}=JSON.parse(e);const s=inMilliseconds(n,"ttl");if(
 t.length<1||t.length>grantChannelsMax){throw new Refusal(422,"invalid_body",
 `/channels must have 1 to ${grantChannelsMax} names`)}if(s<=0||s>grantTimeMax)throw new Refusal(422,"invalid_body",
-`/ttl cannot be ${n}`);const r=new Date(o()+s);record(a,{channels:t,expiresAt:r});return answerWith(200,{
+`/ttl cannot be ${n}`);const r=new Date(i()+s);record(a,{channels:t,expiresAt:r});return answerWith(200,{
 grant:randomName(),expiresAt:r})}};return{events:c,grants:a,revocations:s,routes:e}}const imitatedWaitsMax=1e4;
-function testClock(){let t=0;let a=false;const i=[];const o=()=>Date.now()+t;function wake(){for(const e of i.splice(0)
-)e()}return{now:o,wake:wake,async waitFor(e,t,n){const s=o()+t;while(!a&&!n?.aborted){const r=e();if(r!==undefined||o(
-)>=s)return r;if(i.length>=imitatedWaitsMax)throw notImitated(`more than ${imitatedWaitsMax} requests that wait`);
-n?.addEventListener("abort",wake);await new Promise(e=>i.push(e));n?.removeEventListener("abort",wake)}return undefined
+function testClock(){let t=0;let a=false;const o=[];const i=()=>Date.now()+t;function wake(){for(const e of o.splice(0)
+)e()}return{now:i,wake:wake,async waitFor(e,t,n){const s=i()+t;while(!a&&!n?.aborted){const r=e();if(r!==undefined||i(
+)>=s)return r;if(o.length>=imitatedWaitsMax)throw notImitated(`more than ${imitatedWaitsMax} requests that wait`);
+n?.addEventListener("abort",wake);await new Promise(e=>o.push(e));n?.removeEventListener("abort",wake)}return undefined
 },advance(e){t+=e;wake()},end(){a=true;wake()}}}function imitatedBreakers({now:t}){const n=new Map;const r=new Set;
 function named(e){if(!n.has(e))n.set(e,ownBreaker(t));return n.get(e)}return{setBreaker(e,t){n.delete(e);if(t)r.add(e
 );else r.delete(e)},routes:{"POST /v1/breakers/*/acquire"(e,t){if(r.has(t))return answerWith(200,{allow:false,
@@ -1180,91 +1311,184 @@ return answerWith(204)}}}}function imitatedSchedules({now:d}){const f=new Map;fu
 ...f.values()].find(e=>e.id===t&&e.type===n);if(!e)return;
 const s=`The queue '${e.queue}' has a schedule with this id and job type. `+"Delete that one, or keep both with alsoInOtherQueues."
 throw new Refusal(409,"conflict",s,{queue:e.queue})}const e={"PUT /v1/queues/*/schedules/*"({body:e,query:t},n,s){const{
-cron:r,timeZone:a="UTC",job:i,...o}=JSON.parse(e);checkSchedule(i,o,d());if(!f.has(keyIn(n,s))&&!t.has(
-"alsoInOtherQueues"))checkIsNotDoubled(s,i.type);const{type:c,payload:u,options:l}=shownParts(i);f.set(keyIn(n,s),{id:s,
-cron:r,timeZone:a,type:c,payload:u,queue:n,options:{...l,...o}});return answerWith(200)},
+cron:r,timeZone:a="UTC",job:o,...i}=JSON.parse(e);checkSchedule(o,i,d());if(!f.has(keyIn(n,s))&&!t.has(
+"alsoInOtherQueues"))checkIsNotDoubled(s,o.type);const{type:c,payload:u,options:l}=shownParts(o);f.set(keyIn(n,s),{id:s,
+cron:r,timeZone:a,type:c,payload:u,queue:n,options:{...l,...i}});return answerWith(200)},
 "DELETE /v1/queues/*/schedules/*":(e,t,n)=>answerWith(f.delete(keyIn(t,n))?204:404)};return{routes:e,list:()=>[
 ...f.values()]}}function imitatedNode(){const d=testClock();const e=imitatedJobs(d);const t=imitatedSchedules(d);
 const n=imitatedChannels(d);const s=imitatedBreakers(d);const f=Object.entries({...imitatedCache(d),...e.routes,
 ...t.routes,...n.routes,...s.routes,"POST /v1/metrics/events":()=>answerWith(202)}).map(([e,t])=>({pattern:new RegExp(
 `^${e.replace(/\*/g,"([^/]*)")}$`),route:t}));return{jobs:e,schedules:t,channels:n,now:d.now,advance:d.advance,
-end:d.end,setBreaker:s.setBreaker,async answer(e,t,{body:n="",headers:s={},signal:r}){const[a,i=""]=t.split("?");
-const o=`${e} ${a}`;const c=f.find(({pattern:e})=>e.test(o));if(!c)throw notImitated(o);const u=new URLSearchParams(
-i.replace(/,/g,"&tags="));try{const l=c.pattern.exec(o).slice(1).map(decodeURIComponent);return await c.route({query:u,
+end:d.end,setBreaker:s.setBreaker,async answer(e,t,{body:n="",headers:s={},signal:r}){const[a,o=""]=t.split("?");
+const i=`${e} ${a}`;const c=f.find(({pattern:e})=>e.test(i));if(!c)throw notImitated(i);const u=new URLSearchParams(
+o.replace(/,/g,"&tags="));try{const l=c.pattern.exec(i).slice(1).map(decodeURIComponent);return await c.route({query:u,
 headers:s,body:n,signal:r},...l)}catch(e){if(e instanceof Refusal)return e.answer;throw e}finally{d.wake()}}}}
-const pageRowsMax=100;const pageBytesMax=256<<10;const statementTime=1e4;const parkedErrorLengthMax=1e3;
+const pageRowsMax=100;const pageBytesMax=256<<10;const smallTableRows=16;const largeTableTime=1e4;
+const statementTime=1e4;const parkedErrorLengthMax=1e3;const sequenceMark="s";const callMark="t";
 const missingTableCodes=["42P01","P2021","TableDoesNotExist"];const insertSQL=`
   INSERT INTO tribe_outbox (key, line, body, trace, created_at)
-  VALUES ($1::text, $2::text, $3::text, $4::text, clock_timestamp())`;const pageSQL=`
-  SELECT seq::text AS seq, key::text, line::text, body, trace, found::text FROM (
-    SELECT *, count(*) OVER () AS found, row_number() OVER by_seq AS place, sum(octet_length(body)) OVER by_seq AS bytes
+  VALUES ($1::text, $2::text, $3::text, $4::text, clock_timestamp())`;const smallTableSQL=`
+  SELECT seq::text AS seq, key::text, line::text, trace, (error IS NOT NULL)::text AS parked,
+    CASE WHEN octet_length(body) <= ${pageBytesMax/smallTableRows} THEN body END AS body
+  FROM tribe_outbox ORDER BY tribe_outbox.seq LIMIT ${smallTableRows}`;
+const planAfresh="($1::text IS NOT NULL OR (SELECT count(*) FROM generate_series(1, 5000000)) = 0)";
+const manySQL="many AS (SELECT generate_series(1, 1000000) LIMIT (SELECT 1))";const firstOfLineSQL=e=>`
+  CASE WHEN line IS NOT NULL AND row_number() OVER (PARTITION BY line ORDER BY seq) = 1 THEN (
+    SELECT seq FROM tribe_outbox, many WHERE line >= own.line AND (${e}) ORDER BY line, seq LIMIT 1) END`;
+const pageSQL=`
+  WITH ${manySQL}, listed AS (
+    SELECT *, ${firstOfLineSQL("true")} AS first_seq,
+      ${firstOfLineSQL(`error IS NULL OR substr(line, 1, 1) = '${sequenceMark}'`)} AS start_seq,
+      coalesce((SELECT substr(line, 1, 1) FROM tribe_outbox, many WHERE line >= '${callMark}' ORDER BY line LIMIT 1)
+        = '${callMark}', false) AS calls
     FROM (
-      SELECT seq, key, line, body, trace FROM tribe_outbox own
-      WHERE seq > $1::text::bigint AND CASE WHEN error IS NOT NULL THEN false WHEN line IS NULL THEN true ELSE seq = (
-        SELECT seq FROM tribe_outbox WHERE line >= own.line
-          AND CASE WHEN error IS NULL OR substr(line, 1, 1) = 's' THEN true END
-        ORDER BY line, seq LIMIT 1) END
-      ORDER BY seq LIMIT ${pageRowsMax}) sendable
-    WINDOW by_seq AS (ORDER BY seq)) measured
-  WHERE place = 1 OR bytes <= ${pageBytesMax} ORDER BY place`;const deleteSQL=`
-  DELETE FROM tribe_outbox WHERE seq = ANY (ARRAY(
-    SELECT seq FROM tribe_outbox WHERE seq = ANY ($1::text::bigint[] || ARRAY(
-      SELECT parked.seq FROM tribe_outbox newer JOIN tribe_outbox parked ON parked.line = newer.line
-      WHERE newer.seq = ANY ($2::text::bigint[]) AND parked.seq < newer.seq AND parked.error IS NOT NULL
-        AND substr(parked.line, 1, 1) <> 's'))
-    FOR UPDATE SKIP LOCKED))
-  RETURNING seq::text AS seq`;const parkSQL=`
-  UPDATE tribe_outbox SET error = $2::text
-  WHERE seq = (SELECT seq FROM tribe_outbox WHERE seq = $1::text::bigint AND error IS NULL FOR UPDATE SKIP LOCKED)
-  RETURNING seq::text AS seq`;const countSQL=`
+      SELECT seq, key, line, body, trace, error FROM tribe_outbox, many WHERE seq > $1::text::bigint
+      ORDER BY seq LIMIT ${pageRowsMax}) own
+  ), judged AS (
+    SELECT *, error IS NULL AND coalesce(min(start_seq) OVER by_line, seq) > $1::text::bigint AS sendable,
+      bool_or(error IS NOT NULL OR first_seq IS DISTINCT FROM start_seq) OVER by_line AS parked_in_line
+    FROM listed WINDOW by_line AS (PARTITION BY line)
+  ), measured AS (
+    SELECT *, count(*) OVER () AS found, row_number() OVER by_seq AS place,
+      sum(CASE WHEN sendable OR calls THEN octet_length(body) ELSE 0 END) OVER by_seq AS bytes
+    FROM judged WINDOW by_seq AS (ORDER BY seq))
+  SELECT seq::text AS seq, key::text, line::text, CASE WHEN sendable OR calls THEN body ELSE '' END AS body, trace,
+    (error IS NOT NULL)::text AS parked, sendable::text, parked_in_line::text, calls::text, found::text,
+    CASE WHEN found = ${pageRowsMax} THEN (
+      SELECT seq - ${pageRowsMax} FROM tribe_outbox, many ORDER BY seq DESC LIMIT 1)::text END AS tail
+  FROM measured WHERE place = 1 OR bytes <= ${pageBytesMax} ORDER BY place`;
+const inRangeSQL="seq BETWEEN (SELECT $2::text::bigint) AND (SELECT $3::text::bigint)";const deleteSQL=`
+  WITH deleted AS (
+    DELETE FROM tribe_outbox WHERE ${inRangeSQL} AND seq + 0 = ANY (ARRAY(
+      SELECT seq FROM tribe_outbox WHERE ${planAfresh} AND ${inRangeSQL} AND seq + 0 = ANY ($1::text::bigint[])
+      FOR UPDATE SKIP LOCKED))
+    RETURNING seq)
+  SELECT seq::text AS seq FROM deleted`;const listParkedSQL=`
+  SELECT seq::text AS seq FROM tribe_outbox
+  WHERE ${planAfresh} AND line = $1::text AND seq < $2::text::bigint AND error IS NOT NULL`;const parkSQL=`
+  WITH parked AS (
+    UPDATE tribe_outbox SET error = $2::text WHERE seq = (
+      SELECT seq FROM tribe_outbox WHERE ${planAfresh} AND seq = $1::text::bigint AND error IS NULL
+      FOR UPDATE SKIP LOCKED)
+    RETURNING seq)
+  SELECT seq::text AS seq FROM parked`;const countSQL=`
   SELECT current_database()::text AS database, (count(*) - count(error))::text AS waiting, count(error)::text AS parked,
     greatest(floor(extract(epoch FROM now() - min(created_at) FILTER (WHERE error IS NULL))), 0)::text AS oldest
   FROM tribe_outbox`;async function runStatement(e,t,n){try{return await e(t,n)}catch(e){if(!hasCode(e,missingTableCodes
 ))throw e;const s="The table tribe_outbox is missing. Add it to your schema, and migrate the database";
 throw Object.assign(new TribeError(s,0,"no_outbox_table"),{cause:e})}}async function insertOutboxRow(e,{key:t,line:n,
-body:s,trace:r}){await runStatement(e,insertSQL,[t,n,s,r])}const seqArrayOf=e=>`{${e.map(e=>e.seq)}}`;class OutboxTable{
-query;constructor(e){this.query=e}async readPage(e){const t=await this.rowsOf(pageSQL,[e]);return{rows:t,
-isLast:t.length<pageRowsMax&&t.length===Number(t[0]?.found??0)}}async deleteRows(e,t){const n=[seqArrayOf([...e,...t]),
-seqArrayOf(e.filter(e=>e.line))];const s=await this.rowsOf(deleteSQL,n);return new Set(s.map(e=>e.seq))}async parkRow({
-seq:e},t){const n=await this.rowsOf(parkSQL,[e,shortened(t,parkedErrorLengthMax).replace(/\0/g,"")]);return n.length>0}
-async countRows(){const[e]=await this.rowsOf(countSQL,[]);const{database:t,waiting:n,parked:s,oldest:r}=e;return{
-database:t,waiting:Number(n),oldestSeconds:Number(r),parked:Number(s)}}async rowsOf(e,t){const n=await within(
-statementTime,runStatement(this.query,e,t),()=>{throw new Error(`The database gave no answer in ${statementTime} ms`)});
-const s=Array.isArray(n)?n:Object(n).rows;if(!Array.isArray(s))throw optionError(
-"The query of createOutbox must give the rows, or { rows }");return s}}const jobDepthMax=64;const isDeeperThan=(t,e
-)=>typeof e==="object"&&e!==null&&(t===0||Object.values(e).some(e=>isDeeperThan(t-1,e)));const shortHashOf=e=>sha256Hex(
-e).slice(0,32);function outboxRowOf(e,t,{idempotencyKey:n,...s},r){const a=JSON.parse(JSON.stringify(jobOf(e,t,s,r.warn)
-));checkOutboxJob(a,r);checkKeys(`the job '${e}'`,[n]);const i=sentKeyOf(n||newKey());if(!isJobName(i)
-)throw optionError("An idempotencyKey has 1 to 512 bytes");const o=[...a.tags??[],`outbox:${shortHashOf(i)}`];return{
-key:i,line:outboxLineOf(a),body:JSON.stringify({...withFixedTimes(a,r.now),tags:o})}}function outboxLineOf(e){
-const t=e.queue??jobDefaults.queue;const n=sequenceKeyOf(e);if(n)return`s${shortHashOf([t,"",n].join("\n")).slice(0,-1
-)}`;const s=e.debounce?.key??e.replace;return s?shortHashOf([t,e.type,s].join("\n")):null}function checkOutboxJob(e,{
-now:t,payloadMax:n}){if(Array.isArray(e.tags)&&e.tags.length>=jobTagsMax){const s=e.tags.includes(typedTag
-)?`, and ${typedTag} is one of them`:"";throw optionError(`A job in an outbox has up to ${jobTagsMax-1} tags${s}`)}if(
-isDeeperThan(jobDepthMax,e))throw optionError(`A payload has up to ${jobDepthMax-1} levels`);try{checkJob(e,t,"",n)
-}catch(e){throw e instanceof Refusal?problemOf(e.answer):e}}function withFixedTimes(e,t){if(e.debounce)return e;const{
-delay:n,expiresIn:s,...r}=e;const a=dueTimeOf(e,t);if(n&&a>t)r.runAt=new Date(a).toISOString();if(s)r.startBy=new Date(
-startByOf(e,a)).toISOString();return r}const pagePatience=5e3;const uploadRateMin=50;const parkingStatuses=[400,413,422]
-function membersOf(e){try{return Object(JSON.parse(e))}catch{return{}}}function rowToSendOf(e){const{type:t,queue:n,
-startBy:s}=membersOf(e.body);const r=e.trace&&fitsTraceHeader(e.trace)?e.trace:null;return{...e,trace:r,type:t,
-queue:n??jobDefaults.queue,isExpired:timeOf(s)<=Date.now()}}function batchBodyOf(e){const t=e.some(e=>e.trace
-)?`,"traces":${JSON.stringify(e.map(e=>e.trace??""))}`:"";return`{"jobs":[${e.map(e=>e.body)}],"keys":${JSON.stringify(
-e.map(e=>e.key))}${t}}`}class OutboxSweep{callers=new Set;connection;table;onSent;controller=new AbortController;
-heldQueues=new Set;leftToOthers=new Set;passedOver=0;isCutOff=false;hasLineMoved=false;constructor(e,t,n){
-this.connection=e;this.table=t;this.onSent=n}isWanted(){if(this.isCutOff||this.controller.signal.aborted)return false;
-for(const e of this.callers)if(e.wantsMore(this.passedOver))return true;return false}maybeAbort(){if(!this.isWanted()
-)this.controller.abort()}async run(){do{this.hasLineMoved=false;await this.passThroughTable()}while(this.hasLineMoved)}
-async passThroughTable(){for(let e="0";this.isWanted();){const{rows:t,isLast:n}=await this.table.readPage(e);
-const s=t.map(rowToSendOf).filter(e=>!this.isHeld(e));this.passedOver+=t.length-s.length;await this.recordOutcome(
-await this.sendPage(s));if(n)return;e=t.at(-1).seq}}isHeld(e){return this.heldQueues.has(e.queue
-)||this.leftToOthers.has(e.seq)}async sendPage(e){const t={stored:[],dropped:[],refused:[]};if(
-e.length>1&&await this.sendBatch(e,t))return t;for(const[n,s]of e.entries()){if(n>0&&!this.isWanted())break;if(
-!this.isHeld(s))this.judgeRow(s,await this.sendRow(s),t)}return t}async sendBatch(e,n){const t=await this.post(
-"/v1/jobs/batch",batchBodyOf(e),{});const{results:s}=t instanceof TribeError?{results:undefined}:membersOf(t.text);if(
-Array.isArray(s)&&s.length===e.length){const a=s.map(Object).map(({id:e,status:t,problem:n})=>e?undefined:problemOf({
-status:t,text:JSON.stringify(n)}));if(a.some(awaitsUpgrade))return false;e.forEach((e,t)=>this.judgeRow(e,a[t],n));
-return true}const r=t instanceof TribeError?t:problemOf(t);if(r.status>=400&&r.status<500&&![401,429].includes(r.status)
-)return false;if(awaitsUpgrade(r))return false;for(const i of e)this.holdQueue(i.queue,r);return true}async sendRow({
+body:s,trace:r}){await runStatement(e,insertSQL,[t,n,s,r])}function drizzleQuery(a,o){return(e,t)=>{const n=e.split(
+/\$\d+/);const s=e.match(/\$\d+/g)??[];const r=Object.assign(n,{raw:n});return a.execute(o(r,...s.map(e=>t[Number(
+e.slice(1))-1])))}}const compareSeqs=(e,t)=>Number(BigInt(e)-BigInt(t));class OutboxTable{query;largeUntil=0;
+constructor(e){this.query=e}async readPage(e){const t=e==="0"&&clock()>=this.largeUntil&&await this.readSmallTable();if(
+t)return t;const n=await this.rowsOf(pageSQL,[e],"found");const s=n.map(({seq:e,key:t,line:n,body:s,trace:r,parked:a,
+sendable:o,parked_in_line:i})=>({seq:e,key:t,line:n,body:s,trace:r,isParked:a==="true",isSendable:o==="true",
+hasParkedInLine:i==="true"}));const{found:r=0,calls:a,tail:o=null}=n[0]??{};
+const i=s.length<pageRowsMax&&s.length===Number(r);return{isFirst:e==="0",rows:s,isLast:i,hasCalls:a==="true",tailSeq:o}
+}async readSmallTable(){const e=await this.rowsOf(smallTableSQL,[]);if(e.length>=smallTableRows||e.some(e=>e.body===null
+)){this.largeUntil=clock()+largeTableTime;return undefined}const n=new Set(e.filter(e=>e.parked==="true").map(e=>e.line)
+);const t=e.map(({parked:e,...t})=>({...t,isParked:e==="true",isSendable:e!=="true",hasParkedInLine:n.has(t.line)}));
+const s=t.some(e=>e.line?.startsWith(callMark));return{isFirst:true,rows:t,isLast:true,hasCalls:s,tailSeq:null}}
+async deleteRows(e,t){const n=[...e,...t].map(e=>e.seq);for(const{line:r,seq:a,hasParkedInLine:o}of new Map(e.map(e=>[
+e.line,e])).values()){if(!r||!o||r.startsWith(sequenceMark)||r.startsWith(callMark))continue;n.push(...(
+await this.rowsOf(listParkedSQL,[r,a])).map(e=>e.seq))}n.sort(compareSeqs);const s=await this.rowsOf(deleteSQL,[`{${n}}`
+,n[0],n.at(-1)]);return new Set(s.map(e=>e.seq))}async parkRow({seq:e},t){const n=await this.rowsOf(parkSQL,[e,
+shortened(t,parkedErrorLengthMax).replace(/\0/g,"")]);return n.length>0}async countRows(){const[e]=await this.rowsOf(
+countSQL,[],"waiting");const{database:t,waiting:n,parked:s,oldest:r}=e;return{database:t,waiting:Number(n),
+oldestSeconds:Number(r),parked:Number(s)}}async rowsOf(e,t,n="seq"){const s=await within(statementTime,runStatement(
+this.query,e,t),()=>{throw new Error(`The database gave no answer in ${statementTime} ms`)});const r=Array.isArray(s
+)?s:Object(s).rows;if(Array.isArray(r)&&r.every(e=>typeof e?.[n]==="string"))return r;throw optionError(
+"The query of createOutbox must give the rows as objects, or { rows }")}}const jobDepthMax=64;
+const ownTagPrefix="outbox:";const isDeeperThan=(t,e)=>typeof e==="object"&&e!==null&&(t===0||Object.values(e).some(
+e=>isDeeperThan(t-1,e)));const shortHashOf=e=>sha256Hex(e).slice(0,32);function outboxRowOf(e,t,{idempotencyKey:n,...s},
+r){const a=JSON.parse(JSON.stringify(jobOf(e,t,s,r.warn)));checkOutboxJob(a,r);checkKeys(`the job '${e}'`,[n]);
+const o=sentKeyOf(n||newKey());if(!isJobName(o))throw optionError("An idempotencyKey has 1 to 512 bytes");const i=[
+...a.tags??[],ownTagPrefix+shortHashOf(o)];return{key:o,line:outboxLineOf(a),body:JSON.stringify({...withFixedTimes(a,
+r.now),tags:i})}}function outboxLineOf(e){const t=e.queue??jobDefaults.queue;const n=sequenceKeyOf(e);if(n
+)return sequenceMark+shortHashOf([t,"",n].join("\n")).slice(0,-1);const s=e.debounce?.key??e.replace;
+return s?shortHashOf([t,e.type,s].join("\n")):null}function checkOutboxJob(e,{now:t,payloadMax:n}){if(Array.isArray(
+e.tags)&&e.tags.length>=jobTagsMax){const s=e.tags.includes(typedTag)?`, and ${typedTag} is one of them`:"";
+throw optionError(`A job in an outbox has up to ${jobTagsMax-1} tags${s}`)}if(isDeeperThan(jobDepthMax,e)
+)throw optionError(`A payload has up to ${jobDepthMax-1} levels`);try{checkJob(e,t,"",n)}catch(e){
+throw e instanceof Refusal?problemOf(e.answer):e}}function withFixedTimes(e,t){if(e.debounce)return e;const{delay:n,
+expiresIn:s,...r}=e;const a=dueTimeOf(e,t);if(n&&a>t)r.runAt=new Date(a).toISOString();if(s)r.startBy=new Date(
+startByOf(e,a)).toISOString();return r}const cacheKeyBytesMax=512;const cacheTagBytesMax=256;
+const descendantsCancelTime=24e4;function taggedRowOf(e,t,n){if(!isJobName(t?.queue)||!isJobName(t.tag)){
+throw optionError(`outbox.${e} needs { queue, tag }, each of 1 to 512 bytes without control characters`)}checkOptions(
+`outbox.${e}`,t,"queue tag");const{queue:s,tag:r}=t;checkKeys(`outbox.${e}`,[r]);const a=callMark+shortHashOf([s,"",r
+].join("\n")).slice(0,-1);return{key:newKey(),line:a,body:JSON.stringify({call:e,queue:s,tag:r,content:n}),trace:null}}
+function notificationRowOf(e,t,n,s){if(!isJobName(t))throw optionError(
+"outbox.notify needs a name of 1 to 512 bytes without control characters");const r={name:t,result:stepResultOf(n,s,
+refuse)};if(isDeeperThan(jobDepthMax,r)||utf8Of(JSON.stringify(r.result??null)).length>resultMax){throw optionError(
+`The data of a notification has up to ${resultMax} bytes, and ${jobDepthMax-1} levels`)}return taggedRowOf("notify",e,
+JSON.stringify(r))}const cancellationRowOf=e=>taggedRowOf("cancel",e);function invalidationRowOf(e){checkOptions(
+"outbox.invalidate",e,"key tag");const{key:t,tag:n}=e??{};if(t===undefined===(n===undefined))throw optionError(
+"outbox.invalidate needs { key } or { tag }");const[s,r]=t===undefined?[n,cacheTagBytesMax]:[t,cacheKeyBytesMax];if(
+typeof s!=="string"||!s||utf8Of(s).length>r){throw optionError(`outbox.invalidate needs a text of 1 to ${r} bytes`)}
+checkKeys("outbox.invalidate",[s]);return{key:newKey(),line:null,body:JSON.stringify({call:"invalidate",key:t,tag:n}),
+trace:null}}async function performCall(e,t,n){const[s,r,a]=[e.key,e.tag,e.queue].map(e=>typeof e==="string"?segment(e
+):"");const{call:o,content:i="{}"}=e;if(o==="invalidate"&&(s||r)){await n("DELETE",
+s?`/v1/cache/${s}`:`/v1/cache?tag=${r}`).catch(ignoreStatuses([404]));return true}if(o!=="notify"&&o!=="cancel"||!a||!r
+){throw new TribeError(`422 Invalid call: ${JSON.stringify(e).slice(0,200)}`,422,"invalid_call")}return stepThroughJobs(
+`/v1/jobs/${o}?tag=${r}&queue=${a}&once=${segment(t)}`,String(i),n)}async function stepThroughJobs(t,n,s){let r=false;
+for(let e="";;){const a=await s("POST",t+e,n);if(a.missing?.length||a.next===undefined){throw new TribeError(
+"The queue could not be searched for the call's tag",503,"no_quorum")}r||=a.jobs>0||a.unfinished>0;for(
+const o of a.parents??[]){await s("POST",`/v1/jobs/${segment(o)}/cancel`,"{}",descendantsCancelTime).catch(
+ignoreStatuses([404,409]))}if(a.next===null)return r;e=`&cursor=${segment(a.next)}`}}const ignoreStatuses=t=>e=>{if(
+!t.includes(e.status)||e.code==="unknown")throw e};const rememberedMax=2e5;function membersOf(e){try{return Object(
+JSON.parse(e))}catch{return{}}}function rowToSendOf(e){const t=e.body?membersOf(e.body):{};const{call:n="",type:s,
+queue:r=jobDefaults.queue,startBy:a,tag:o,key:i}=t;const c=[t.tags??[]].flat().map(String).filter(
+e=>e!==typedTag&&!e.startsWith(ownTagPrefix));const u=n==="invalidate"?[]:n?[o]:c;return{...e,members:t,call:n,queue:r,
+trace:e.trace&&fitsTraceHeader(e.trace)?e.trace:null,subject:n?`call '${n}' of '${o??i}'`:`job '${s}'`,tags:u.map(
+e=>`${r}\n${e}`),isExpired:timeOf(a)<=Date.now()}}class UnsentTags{ofJobs=new Set;ofCalls=new Set;get size(){
+return this.ofJobs.size+this.ofCalls.size}add({call:e,tags:t}){for(const n of t)(e?this.ofCalls:this.ofJobs).add(n)}
+holdUp({call:t,tags:e}){return e.some(e=>this.ofCalls.has(e)||t&&this.ofJobs.has(e))}}class OutboxOrder{
+left=new UnsentTags;knowsAllLeft=true;seen=new Set;beginPass(){this.left=new UnsentTags;this.knowsAllLeft=true}
+noteSkippedRows(){this.knowsAllLeft=false}pickRows(n,e){const s=new Set;const r=new UnsentTags;return e.filter(e=>{
+const t=e.isSendable&&!s.has(e.line)&&!this.waitsForTag(n,e,r);if(e.line&&(!e.isParked||e.line.startsWith(sequenceMark))
+)s.add(e.line);if(n.hasCalls)r.add(e);return t})}waitsForTag(e,t,n){if(!e.hasCalls||!t.tags.length)return false;
+const s=e.isFirst||this.knowsAllLeft&&this.seen.has(t.seq);return!s||n.holdUp(t)||this.left.holdUp(t)}endPage(e,t){if(
+!e.hasCalls){this.knowsAllLeft&&=!t.length;return undefined}const n=new Set(t.map(e=>e.seq));for(const{seq:r}of e.rows
+)if(!n.has(r))this.seen.delete(r);const s=t.filter(e=>e.tags.length&&!this.seen.has(e.seq)).slice(0,
+rememberedMax-this.seen.size);for(const{seq:r}of s)this.seen.add(r);this.knowsAllLeft&&=this.left.size<rememberedMax;if(
+this.knowsAllLeft)for(const a of t)this.left.add(a);return e.isFirst?undefined:s.find(e=>e.isSendable)?.seq}}
+const pagePatience=5e3;const uploadRateMin=50;const parkingStatuses=[400,413,422];const passedOverMax=300;
+const lacksOnce=e=>awaitsUpgrade(e)||e.code==="invalid_parameter"&&/\bonce\b/.test(e.message);function batchBodyOf(e){
+const t=e.some(e=>e.trace)?`,"traces":${JSON.stringify(e.map(e=>e.trace??""))}`:"";return`{"jobs":[${e.map(e=>e.body
+)}],"keys":${JSON.stringify(e.map(e=>e.key))}${t}}`}class OutboxSweep{callers=new Set;connection;table;onSent;
+controller=new AbortController;heldQueues=new Set;heldCalls=new Set;order=new OutboxOrder;leftToOthers=new Set;
+passedOver=0;isCutOff=false;needsPass=false;lastSeq;constructor(e,t,n){this.connection=e;this.table=t;this.onSent=n}
+isWanted(){if(this.isCutOff||this.controller.signal.aborted)return false;for(const e of this.callers)if(e.wantsMore()
+)return true;return false}maybeAbort(){if(!this.isWanted())this.controller.abort()}async run(){do{this.needsPass=false;
+this.order.beginPass();for(let e="0";e&&this.isWanted();){e=await this.handlePage(e)}}while(
+this.needsPass&&!this.hasSeenEnough())}hasSeenEnough(){return this.passedOver>=passedOverMax&&[...this.callers].every(
+e=>e.followsCommit)}async handlePage(e){const t=await this.table.readPage(e);const n={stored:[],dropped:[],refused:[]};
+const s=await this.sendPage(t,n);const r=await this.recordOutcome(n);this.passedOver+=s.length;
+const a=this.order.endPage(t,s);if(a&&(!this.lastSeq||compareSeqs(a,this.lastSeq)<=0))this.needsPass=true;
+return this.chooseNextPage(t,t.rows.at(-1)?.seq??e,r)}chooseNextPage(e,t,n){if(e.isLast){this.lastSeq??=t;
+return undefined}if(!this.hasSeenEnough()){const s=e.hasCalls&&e.isFirst&&2*n>e.rows.length;this.needsPass||=s;
+return s?undefined:t}if(!e.tailSeq||compareSeqs(e.tailSeq,t)<=0||n)return t;this.order.noteSkippedRows();
+return e.tailSeq}async sendPage(e,t){let n=e.rows.map(rowToSendOf);const s=new Set;do{const r=this.order.pickRows(e,n
+).filter(e=>!s.has(e)&&!this.isHeld(e));if(!r.length)break;for(const o of r)s.add(o);await this.sendRound(r,t);
+const a=new Set([...t.stored,...t.dropped]);n=n.filter(e=>!a.has(e))}while(this.isWanted());return n}isHeld({seq:e,
+call:t,queue:n}){return this.leftToOthers.has(e)||this.heldCalls.has(t)||t!=="invalidate"&&this.heldQueues.has(n)}
+async sendRound(e,t){const n=e.filter(e=>!e.call);const s=e.filter(e=>e.call).sort((e,t)=>Number(e.call==="invalidate"
+)-Number(t.call==="invalidate"));const r=n.length>1&&await this.sendBatch(n,t)?s:[...n,...s];for(const a of r){if(a!==(
+n[0]??s[0])&&!this.isWanted())break;if(this.isHeld(a))continue;if(a.call)await this.sendCall(a,t);else this.judgeRow(a,
+await this.sendRow(a),t)}}async sendCall(t,n){try{if(!await performCall(t.members,t.key,this.askForCall)){
+this.connection.warn(`a ${t.subject} has found no unfinished job with that tag`,`outbox ${t.call}`)}n.stored.push(t)
+}catch(e){if(!(e instanceof TribeError))throw e;this.judgeFailedCall(t,e,n)}}askForCall=async(e,t,n,s=0)=>{const r={
+...n&&{body:n},patience:pagePatience,wait:s,insist:true,signal:this.controller.signal};
+const a=await this.connection.ask(e,t,r);const o=membersOf(a.text);if(a.status>=300||a.status!==204&&!Object.keys(o
+).length)throw problemOf(a);return o};judgeFailedCall(e,t,n){const s=e.call==="invalidate";if(s&&t.status===403){
+const r="an invalidation needs a token with the role 'write' for its key";n.refused.push({row:e,
+reason:`${t.message} (${r})`})}else if(lacksOnce(t)||s&&!parkingStatuses.includes(t.status)){this.heldCalls.add(e.call);
+this.noteWaiting(t)}else{this.judgeRow(e,t,n)}}async sendBatch(e,n){const t=await this.post("/v1/jobs/batch",
+batchBodyOf(e),{});const{results:s}=t instanceof TribeError?{results:undefined}:membersOf(t.text);if(Array.isArray(s
+)&&s.length===e.length){const a=s.map(Object).map(({id:e,status:t,problem:n})=>e?undefined:problemOf({status:t,
+text:JSON.stringify(n)}));if(a.some(awaitsUpgrade))return false;e.forEach((e,t)=>this.judgeRow(e,a[t],n));return true}
+const r=t instanceof TribeError?t:problemOf(t);if(r.status>=400&&r.status<500&&![401,429].includes(r.status)
+)return false;if(awaitsUpgrade(r))return false;for(const o of e)this.holdQueue(o.queue,r);return true}async sendRow({
 key:e,body:t,trace:n}){if(/[^ -~]/.test(e))return new TribeError("The key has a character that no header can hold",422,
 "invalid_key");const s={"Idempotency-Key":e,...n&&{[traceHeaderName]:n}};const r=await this.post("/v1/jobs",t,s);if(
 r instanceof TribeError)return r;return r.status<300&&membersOf(r.text).id?undefined:problemOf(r)}async post(e,t,n){
@@ -1272,89 +1496,106 @@ const s=Math.floor(t.length/uploadRateMin);const r={body:t,headers:n,patience:pa
 signal:this.controller.signal};return this.connection.ask("POST",e,r).catch(e=>{if(e instanceof TribeError)return e;
 throw e})}judgeRow(e,t,n){if(!t)n.stored.push(e);else if(t.code==="idempotency_key_reused")n.dropped.push(e);else if(
 parkingStatuses.includes(t.status))n.refused.push({row:e,reason:t.message});else this.holdQueue(e.queue,t)}holdQueue(e,t
-){const{status:n,code:s,message:r}=t;if(!awaitsUpgrade(t))this.heldQueues.add(e);if(n===0||n===401)this.isCutOff=true;
-if(!this.controller.signal.aborted)this.connection.warn(`jobs wait in the outbox: ${r}`,`outbox ${s}`)}
-async recordOutcome({stored:e,dropped:t,refused:n}){const{warn:s}=this.connection;for(const{type:a}of e.filter(
-e=>e.isExpired)){s(`a job '${a}' has waited in the outbox beyond its expiresIn, and will not run`)}for(const{type:a}of t
-){s(`the outbox drops a job '${a}', because its idempotencyKey already belongs to a job that differs`)}for(const{row:i,
-reason:o}of n){const c=await this.table.parkRow(i,o);this.noteEnd(i,c);if(c)console.warn(
-`Tribe: the outbox has parked row ${i.seq}, a job '${i.type}': ${o}`)}if(!e.length&&!t.length)return;
-const r=await this.table.deleteRows(e,t);for(const i of[...e,...t])this.noteEnd(i,r.has(i.seq));this.onSent(e.filter(
-e=>r.has(e.seq)).length)}noteEnd(e,t){if(!t)this.leftToOthers.add(e.seq);else if(e.line)this.hasLineMoved=true}}
-const commitFlushWait=250;const commitFlushTime=5e3;const commitFlushPassedOverMax=1e3;const relayPause=1e3;
-const relayStopWait=1e3;const gaugeInterval=1e4;const sweepCheckInterval=500;class SharedSweeps{sent=0;connection;table;
-running;constructor(e,t){this.connection=e;this.table=t}async sweepFor(e){const t=this.running;while(
-t&&this.running===t&&t.sweep.isWanted()){await within(sweepCheckInterval,t.ended,()=>undefined);if(!e.wantsMore(0)
-)return}if(!this.running||this.running===t)return this.startSweep(e);this.running.sweep.callers.add(e);
-return this.running.ended}maybeAbort(){this.running?.sweep.maybeAbort()}startSweep(e){const t=new OutboxSweep(
-this.connection,this.table,e=>{this.sent+=e});t.callers.add(e);const n=t.run().catch(e=>this.connection.warnOfError(
-"the outbox failed",e)).finally(()=>{if(this.running?.sweep===t)this.running=undefined});this.running={sweep:t,ended:n};
-return n}}function gaugeReporterOver({askForVerdict:u,warnOfError:l}){let d={body:"",at:0};return async({database:n,
-waiting:e,oldestSeconds:t,parked:s},r)=>{const a={outbox_waiting:e,outbox_oldest_seconds:t,outbox_parked:s};
-const i=Object.entries(a).map(([e,t])=>({kind:"gauge",name:e,value:t,labels:{database:n}}));const o=JSON.stringify({
-events:i});if(o===d.body&&clock()<d.at+gaugeInterval)return;const c=await u("POST","/v1/metrics/events",{body:o,
-patience:5e3,insist:true,signal:r}).catch(e=>l("the outbox failed",e));if(c)d={body:o,at:clock()}}}
-function pauseUnlessAborted(n,s){return new Promise(e=>{const t=after(s.aborted?0:n,end);s.addEventListener("abort",end)
-function end(){stopTimer(t);s.removeEventListener("abort",end);e()}})}function checkOutboxSettings(e){if(
-typeof e?.query!=="function"){throw optionError("createOutbox needs { query: (sql, values) => pool.query(sql, values) }"
-)}checkOptions("createOutbox",e,"query payloadMax");const{payloadMax:t=1}=e;if(!Number.isInteger(t)||t<1
-)throw optionError("payloadMax is a number of bytes")}function outboxOver(e,o){checkOutboxSettings(o);const{warn:c,
-warnOfError:t,inBackground:i,standIn:u}=e;const n=new OutboxTable(o.query);const l=new SharedSweeps(e,n);
-const s=gaugeReporterOver(e);const r=()=>n.countRows().catch(e=>t("the outbox failed",e));async function countAndReport(
-e){const t=e?.aborted?undefined:await r();if(t)await s(t,e);return t}async function sweepWithin(e,t,n){const s=l.sent;
-const r=clock()+t;const a=l.sweepFor({wantsMore:e=>clock()<r&&e<n});i(a);await within(e,a,()=>undefined);return l.sent-s
-}async function flushAfterCommit(){const[e,t]=u()?[Infinity,Infinity]:[commitFlushWait,commitFlushTime];return{
-sent:await sweepWithin(e,t,commitFlushPassedOverMax)}}async function flushOnSchedule(e){const t=await sweepWithin(e,e,
-Infinity);const n=await countAndReport();return n?{sent:t,waiting:n.waiting,parked:n.parked}:{sent:t}}
-async function relayOnce(t){const e=await r();if(!e||t.aborted)return;if(!e.waiting)return s(e,t);const n=l.sweepFor({
-wantsMore:()=>!t.aborted}).then(()=>true);for(let e=false;!e;){e=await within(gaugeInterval,n,()=>false);
-await countAndReport(t)}}async function relayUntilAborted(e){e.addEventListener("abort",()=>l.maybeAbort());while(
-!e.aborted){await relayOnce(e);await pauseUnlessAborted(relayPause,e)}}return{async enqueue(e,t,n,{trace:s,...r}={}){if(
-typeof e!=="function"){throw optionError(
-"outbox.enqueue first takes the transaction's query: (sql, values) => tx.query(sql, values)")}const a=u()?.now(
-)??Date.now();const i=outboxRowOf(t,n,r,{now:a,payloadMax:o.payloadMax,warn:c});await runInSpan(sendSpanOf(t,
-r.queue??jobDefaults.queue),()=>insertOutboxRow(e,{...i,trace:s===false?null:traceHeader()[traceHeaderName]??null}))},
-async flush(e={}){checkOptions("flush",e,"time");const t=e?.time;return t===undefined?flushAfterCommit(
+){if(!awaitsUpgrade(t))this.heldQueues.add(e);this.noteWaiting(t)}noteWaiting({status:e,code:t,message:n}){if(
+e===0||e===401)this.isCutOff=true;if(!this.controller.signal.aborted)this.connection.warn(
+`jobs wait in the outbox: ${n}`,`outbox ${t}`)}async recordOutcome({stored:e,dropped:t,refused:n}){const{warn:s
+}=this.connection;for(const{subject:a}of e.filter(e=>e.isExpired)){s(
+`a ${a} has waited in the outbox beyond its expiresIn, and will not run`)}for(const{subject:a}of t){s(
+`the outbox drops a ${a}, because its idempotencyKey already belongs to a job that differs`)}
+const r=e.length||t.length?await this.table.deleteRows(e,t):new Set;this.onSent(e.filter(e=>r.has(e.seq)).length);for(
+const{row:o,reason:i}of n){if(!await this.table.parkRow(o,i))continue;r.add(o.seq);console.warn(
+`Tribe: the outbox has parked row ${o.seq}, a ${o.subject}: ${i}`)}for(const o of[...e,...t,...n.map(e=>e.row)]){if(
+!r.has(o.seq))this.leftToOthers.add(o.seq);else if(o.line)this.needsPass=true}return r.size}}const commitFlushWait=250;
+const commitFlushTime=5e3;const relayPause=1e3;const relayPausesMax=10;const relayGraceSeconds=1;const relayStopWait=1e3
+const gaugeInterval=1e4;const sweepCheckInterval=500;class SharedSweeps{sent=0;connection;table;running;constructor(e,t
+){this.connection=e;this.table=t}async sweepFor(e){const t=this.running;while(t&&this.running===t&&t.sweep.isWanted()){
+await within(sweepCheckInterval,t.ended,()=>undefined);if(!e.wantsMore())return}if(!this.running||this.running===t
+)return this.startSweep(e);this.running.sweep.callers.add(e);return this.running.ended}maybeAbort(){
+this.running?.sweep.maybeAbort()}startSweep(e){const t=new OutboxSweep(this.connection,this.table,e=>{this.sent+=e});
+t.callers.add(e);const n=t.run().catch(e=>this.connection.warnOfError("the outbox failed",e)).finally(()=>{if(
+this.running?.sweep===t)this.running=undefined});this.running={sweep:t,ended:n};return n}}function gaugeReporterOver({
+askForVerdict:u,warnOfError:l}){let d={body:"",at:0};return async({database:n,waiting:e,oldestSeconds:t,parked:s},r)=>{
+const a={outbox_waiting:e,outbox_oldest_seconds:t,outbox_parked:s};const o=Object.entries(a).map(([e,t])=>({
+kind:"gauge",name:e,value:t,labels:{database:n}}));const i=JSON.stringify({events:o});if(i===d.body&&clock(
+)<d.at+gaugeInterval)return;const c=await u("POST","/v1/metrics/events",{body:i,patience:5e3,insist:true,signal:r}
+).catch(e=>l("the outbox failed",e));if(c)d={body:i,at:clock()}}}function pauseUnlessAborted(n,s){return new Promise(
+e=>{const t=after(s.aborted?0:n,end);s.addEventListener("abort",end);function end(){stopTimer(t);s.removeEventListener(
+"abort",end);e()}})}function withoutTraces(e){const t=Reflect.get(globalThis,Symbol.for("opentelemetry.js.api.1")
+)?.context;const n=t?.active().setValue(Symbol.for("OpenTelemetry SDK Context Key SUPPRESS_TRACING"),true);
+return n?t.with(n,e):e()}function checkQuery(e,t){if(typeof t==="function")return t;throw optionError(
+`outbox.${e} first takes the transaction's query: (sql, values) => tx.query(sql, values)`)}function checkOutboxSettings(
+e){if(typeof e?.query!=="function"){throw optionError(
+"createOutbox needs { query: (sql, values) => pool.query(sql, values) }")}checkOptions("createOutbox",e,
+"query payloadMax");const{payloadMax:t=1}=e;if(!Number.isInteger(t)||t<1)throw optionError(
+"payloadMax is a number of bytes")}function outboxOver(s,i){checkOutboxSettings(i);const{warn:c,warnOfError:t,
+inBackground:o,standIn:u}=s;const e=new OutboxTable(i.query);const l=new SharedSweeps(s,e);const r=gaugeReporterOver(s);
+const a=()=>e.countRows().catch(e=>t("the outbox failed",e));async function countAndReport(e){
+const t=e?.aborted?undefined:await a();if(t)await r(t,e);return t}async function sweepWithin(e,t,n){const s=l.sent;
+const r=clock()+t;const a=l.sweepFor({wantsMore:()=>clock()<r,followsCommit:n});o(a);await within(e,a,()=>undefined);
+return l.sent-s}async function flushAfterCommit(){const[e,t]=u()?[Infinity,Infinity]:[commitFlushWait,commitFlushTime];
+return{sent:await sweepWithin(e,t,true)}}async function flushOnSchedule(e){const t=await sweepWithin(e,e,false);
+const n=await countAndReport();return n?{sent:t,waiting:n.waiting,parked:n.parked}:{sent:t}}async function relayOnce(t){
+const e=await a();if(!e||t.aborted)return false;if(!e.waiting||e.oldestSeconds<relayGraceSeconds&&!u()){await r(e,t);
+return!e.waiting&&!e.parked}const n=l.sweepFor({wantsMore:()=>!t.aborted}).then(()=>true);for(let e=false;!e;){
+e=await within(gaugeInterval,n,()=>false);await countAndReport(t)}return false}async function rest(t,n){
+await pauseUnlessAborted(relayPause,n);for(let e=1;e<t&&!n.aborted;e++){if(!await s.askForVerdict("GET","/readyz",{
+signal:n}))return false;await pauseUnlessAborted(relayPause,n)}return true}async function relayUntilAborted(t){
+t.addEventListener("abort",()=>l.maybeAbort());for(let e=1;!t.aborted;){e=await relayOnce(t)&&!u()?Math.min(2*e,
+relayPausesMax):1;if(!await rest(e,t))e=1}}async function addJob(e,{type:t,payload:n,trace:s,...r}){const a=u()?.now(
+)??Date.now();const o=outboxRowOf(t,n,r,{now:a,payloadMax:i.payloadMax,warn:c});await runInSpan(sendSpanOf(t,
+r.queue??jobDefaults.queue),()=>insertOutboxRow(e,{...o,trace:s===false?null:traceHeader()[traceHeaderName]??null}))}
+return{async enqueue(e,t,n,s){checkQuery("enqueue",e);if(typeof t!=="object"||!t)return addJob(e,{...s,type:t,payload:n}
+);if(n===undefined&&s===undefined)return addJob(e,t);throw optionError(
+"outbox.enqueue takes nothing after a prepared job, which has its own payload and options")},notify:async(e,t,n,s
+)=>insertOutboxRow(checkQuery("notify",e),notificationRowOf(t,n,s,c)),cancel:async(e,t)=>insertOutboxRow(checkQuery(
+"cancel",e),cancellationRowOf(t)),invalidate:async(e,t)=>insertOutboxRow(checkQuery("invalidate",e),invalidationRowOf(t)
+),async flush(e={}){checkOptions("flush",e,"time");const t=e?.time;return t===undefined?flushAfterCommit(
 ):flushOnSchedule(inMilliseconds(t,"time"))},relay(){const e=new AbortController;u()?.workers.push(e);
-const t=relayUntilAborted(e.signal);return{async stop(){e.abort();await within(relayStopWait,t,()=>undefined)}}}}}
-const drainAttemptsMax=1e4;let restoreCurrent;function pushedRequest(e,t){const{queue:n,priority:s,maxAttempts:r
-}=jobDefaults;const[a,i]=[nextSerial(),Math.floor(Date.now()/1e3)];const o=parseTrace(traceHeader()[traceHeaderName]);
-const c=JSON.stringify({id:a,queue:n,priority:s,maxAttempts:r,attempt:1,enqueuedAt:new Date,tags:[],trace:o,...e});
-const u=base64Of(hmacOf(t,utf8Of(`${a}.${i}.${c}`)));return new Request("http://localhost/",{method:"POST",body:c,
-headers:{"Content-Type":"application/json","webhook-id":a,"webhook-timestamp":`${i}`,"webhook-signature":`v1,${u}`}})}
-function testTribeOver(o,c,e){if(typeof TextEncoder==="undefined"||typeof Headers==="undefined"){
-const r="In Jest, begin this file with /** @jest-environment node */";throw new TribeError(
-`The client is server code. ${r}`,0,"not_imitated")}const n=utf8Of(randomName());let t=imitatedNode();const s={answer:(
-...e)=>t.answer(...e),signingKey:`whsec_${base64Of(n)}`,workers:[],replay:e?.replay===true,now:()=>t.now()};
-function inUse(){if(o.standIn()===s)return t;throw new TribeError(
-"This test has restored the client. Call useTestTribe() again.",0,"restored")}async function drain(t,n={}){
-o.checkOptions("drain",n,"timeout isFailure keepResult waitsForBreakers onError");const s={completed:[],failed:[]};for(
-let e=0;e<drainAttemptsMax;e++){const r=inUse().jobs.leaseNext(Object.keys(t));if(!r)return s;const{word:a,error:i
-}=await c(r.leased,t[r.leased.type],n);if(isSignal(i))throw i;if(a==="complete")s.completed.push(r.shown);if(a==="fail"
-)s.failed.push({...r.shown,error:i,isDead:r.isDead()})}throw new TribeError(
-`drain gives up after ${drainAttemptsMax} attempts. Do jobs enqueue each other?`,0,"endless_drain")}function restore(){
-if(o.standIn()!==s)return;for(const e of s.workers)e.abort();t.end();o.reset(undefined)}restoreCurrent?.();
-restoreCurrent=restore;o.reset(s);return{get jobs(){return inUse().jobs.waiting()},get schedules(){return inUse(
-).schedules.list()},get events(){return[...inUse().channels.events]},get grants(){return[...inUse().channels.grants]},
-get revocations(){return[...inUse().channels.revocations]},drain:drain,restore:restore,advance(e){
+const t=withoutTraces(()=>relayUntilAborted(e.signal));return{async stop(){e.abort();await within(relayStopWait,t,(
+)=>undefined)}}}}}const drainAttemptsMax=1e4;let restoreCurrent;function pushedRequest(e,t){const{queue:n,priority:s,
+maxAttempts:r}=jobDefaults;const[a,o]=[nextSerial(),Math.floor(Date.now()/1e3)];const i=parseTrace(traceHeader()[
+traceHeaderName]);const c=JSON.stringify({id:a,queue:n,priority:s,maxAttempts:r,attempt:1,token:"",enqueuedAt:new Date,
+tags:[],trace:i,...e});const u=base64Of(hmacOf(t,utf8Of(`${a}.${o}.${c}`)));return new Request("http://localhost/",{
+method:"POST",body:c,headers:{"Content-Type":"application/json","webhook-id":a,"webhook-timestamp":`${o}`,
+"webhook-signature":`v1,${u}`}})}function testTribeOver(u,l,e){if(
+typeof TextEncoder==="undefined"||typeof Headers==="undefined"){
+const s="In Jest, begin this file with /** @jest-environment node */";throw new TribeError(
+`The client is server code. ${s}`,0,"not_imitated")}const o=utf8Of(randomName());let t=imitatedNode();const n={answer:(
+...e)=>t.answer(...e),signingKey:`whsec_${base64Of(o)}`,workers:[],replay:e?.replay===true,now:()=>t.now()};
+function inUse(){if(u.standIn()===n)return t;throw new TribeError(
+"This test has restored the client. Call useTestTribe() again.",0,"restored")}function leaseNext(e){const{jobs:t}=inUse(
+);for(const n of new Set(e.map(e=>e.queue))){const s=t.leaseNext(e.filter(e=>e.queue===n).map(({type:e})=>e),n);if(s
+)return s}return undefined}async function drain(e,t={}){u.checkOptions("drain",t,
+"timeout isFailure keepResult waitsForBreakers onError");const n=listHandlers("drain",e);const s={completed:[],failed:[]
+};for(let e=0;e<drainAttemptsMax;e++){const r=leaseNext(n);if(!r)return s;const a=findHandler(n,r.leased);const o={
+onError:()=>undefined,...t,...a.options};const{word:i,error:c}=await l(r.leased,a.run,o);if(isSignal(c))throw c;if(
+i==="complete")s.completed.push(r.shown);if(i==="fail")s.failed.push({...r.shown,error:c,isDead:r.isDead()})}
+throw new TribeError(`drain gives up after ${drainAttemptsMax} attempts. Do jobs enqueue each other?`,0,"endless_drain")
+}function restore(){if(u.standIn()!==n)return;for(const e of n.workers)e.abort();t.end();u.reset(undefined)}
+restoreCurrent?.();restoreCurrent=restore;u.reset(n);return{get jobs(){return inUse().jobs.waiting()},get schedules(){
+return inUse().schedules.list()},get events(){return[...inUse().channels.events]},get grants(){return[...inUse(
+).channels.grants]},get revocations(){return[...inUse().channels.revocations]},drain:drain,restore:restore,advance(e){
 const t=inMilliseconds(e,"advance");if(t<0||t===Infinity)throw optionError(`advance: the clock cannot move by ${e}`);
-inUse().advance(t)},breaker:e=>({open:()=>inUse().setBreaker(e,true),close:()=>inUse().setBreaker(e,false)}),request:(e,
-t)=>pushedRequest(jobOf(e,t??null,{},o.warn),n),reset(){inUse().end();t=imitatedNode();o.reset(s)}}}function assemble(e
-){const t=connect(e);const n=metricsOver(t);const s=hiddenWorkOver(t,n.track);const r=jobRequestsOver(t);const{
-runLeased:a,...i}=workersOver(t,r,s);const o={...cacheOver(t,s),...jobsOver(t,r),...i,...channelsOver(t),
-...breakersOver(t,n.track,s),...n,adminHandler:adminOver(t),createOutbox:e=>outboxOver(t,e)};return{tribe:o,
-connection:t,runLeased:a}}export function createTribe(e={}){return assemble(e).tribe}const standardParts=assemble({});
+inUse().advance(t)},breaker:e=>({open:()=>inUse().setBreaker(e,true),close:()=>inUse().setBreaker(e,false)}),request(e,t
+){const{type:n,payload:s,queue:r=jobDefaults.queue,tags:a=[]}=typeof e==="string"?{type:e,payload:t}:e;
+return pushedRequest(jobOf(n,s??null,{queue:r,tags:a},u.warn),o)},reset(){inUse().end();t=imitatedNode();u.reset(n)}}}
+function assemble(e){const t=connect(e);const n=metricsOver(t);const s=hiddenWorkOver(t,n.track);
+const r=jobRequestsOver(t);const{runLeased:a,...o}=workersOver(t,r,s);const i=jobsOver(t,r);const c={...cacheOver(t,s),
+...i,...o,...channelsOver(t),defineJob:definitionsOver(i.enqueue),editJob:editsOver(t,r),...breakersOver(t,n.track,s),
+...n,adminHandler:adminOver(t),createOutbox:e=>outboxOver(t,e)};return{tribe:c,connection:t,runLeased:a}}
+export function createTribe(e={}){return assemble(e).tribe}const standardParts=assemble({});
 const standard=standardParts.tribe;export function useTestTribe(e={}){return testTribeOver(standardParts.connection,
-standardParts.runLeased,e)}export{openTelemetryTracer,sentryTracer,traceJobs};
+standardParts.runLeased,e)}export{currentJob,openTelemetryTracer,sentryTracer,traceJobs};
 export const cacheWithRefresh=standard.cacheWithRefresh;export const get=standard.get;export const set=standard.set;
-export const del=standard.del;export const invalidate=standard.invalidate;export const enqueue=standard.enqueue;
-export const enqueueMany=standard.enqueueMany;export const createOutbox=standard.createOutbox;
-export const processQueue=standard.processQueue;export const worker=standard.worker;
-export const receive=standard.receive;export const schedule=standard.schedule;
+export const del=standard.del;export const invalidate=standard.invalidate;export const defineJob=standard.defineJob;
+export const enqueue=standard.enqueue;export const enqueueMany=standard.enqueueMany;
+export const createOutbox=standard.createOutbox;export{drizzleQuery};export const processQueue=standard.processQueue;
+export const worker=standard.worker;export const receive=standard.receive;export const schedule=standard.schedule;
 export const unschedule=standard.unschedule;export const getJob=standard.getJob;export const listJobs=standard.listJobs;
 export const cancelJob=standard.cancelJob;export const cancelJobs=standard.cancelJobs;
-export const retryJob=standard.retryJob;export const notifyJob=standard.notifyJob;export const publish=standard.publish;
-export const grant=standard.grant;export const revokeGrants=standard.revokeGrants;export const breaker=standard.breaker;
-export const safeStripeCall=standard.safeStripeCall;export const safeEmailCall=standard.safeEmailCall;
-export const safeDatabaseCall=standard.safeDatabaseCall;export const track=standard.track;
-export const withMetrics=standard.withMetrics;export const adminHandler=standard.adminHandler;
+export const retryJob=standard.retryJob;export const editJob=standard.editJob;export const notifyJob=standard.notifyJob;
+export const publish=standard.publish;export const grant=standard.grant;export const revokeGrants=standard.revokeGrants;
+export const breaker=standard.breaker;export const safeStripeCall=standard.safeStripeCall;
+export const safeEmailCall=standard.safeEmailCall;export const safeDatabaseCall=standard.safeDatabaseCall;
+export const track=standard.track;export const withMetrics=standard.withMetrics;
+export const adminHandler=standard.adminHandler;

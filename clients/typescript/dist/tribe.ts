@@ -21,6 +21,8 @@ export interface Settings {
   token?: string | undefined
   /** Keeps a serverless function alive for work that outlasts the response. Default: that of the platform, if any. */
   waitUntil?: (work: Promise<unknown>) => void
+  /** Sends all requests to nodes. Default: `node:http` in Node.js, unless the global `fetch` has a proxy or a mock. */
+  fetch?: ((url: string, options: RequestInit) => Promise<Response>) | undefined
 }
 
 export interface CacheOptions {
@@ -50,11 +52,11 @@ export interface WorkOptions {
   isFailure?: (result: any) => boolean
   /** Stores what the handler returns, up to 64 KiB of JSON, for `getJob`. */
   keepResult?: boolean
-  /** A job that meets an open breaker waits 5 s and spends no attempt. Default: it fails. */
+  /** A job that meets an open breaker waits for it, and spends no attempt. Default: it fails. */
   waitsForBreakers?: boolean
   /**
    * Called for each failed attempt, and for each failure that `step.try` saves. The job does not wait for it, and is
-   * not affected if it throws.
+   * not affected if it throws. Default: each failed attempt is logged.
    */
   onError?: (error: any, job: Omit<Job, 'signal' | 'step' | 'progress'>) => unknown
 }
@@ -88,6 +90,8 @@ export interface Job {
   type: string
   /** 1 for the first attempt. */
   attempt: number
+  /** Of this lease. A later lease of the job has a greater one, compared as text, so a table can refuse late writes. */
+  token: string
   /** An RFC 3339 time. */
   enqueuedAt: string
   /** The context in which it was enqueued; see `traceJobs`. */
@@ -122,7 +126,8 @@ export interface CallOptions<Result = unknown> {
   throwCallerErrors?: boolean
   /**
    * Gives the fallback only if the call was not made, and throws every error. For payments and the like: a call that
-   * failed or timed out may still have taken effect. Default: on for `safeStripeCall` and `safeEmailCall`.
+   * failed or timed out may still have taken effect. Inside a job, an open breaker then throws too, so
+   * that the job does not complete without the call. Default: on for `safeStripeCall` and `safeEmailCall`.
    */
   throwIfTried?: boolean
   /** Whether a thrown error is the caller's mistake, and so no outage. `undefined` leaves it to the built-in rule. */
@@ -191,8 +196,8 @@ export interface Tribe {
   /** Caches a value. False: no node confirmed it. In an outage, the key is then deleted as by `del`. */
   set(key: string, value: unknown, options?: CacheOptions): Promise<boolean>
   /**
-   * Deletes a cached value. False: no node confirmed it. After silence or a 5xx, the client goes on trying in the
-   * background for 15 seconds. If that fails too, others may get the old value until its `ttl` ends.
+   * Deletes a cached value. False: no node confirmed it. After silence, a 429 or a 5xx, the client goes on trying
+   * for as long as this process lives, and does not serve the old value meanwhile.
    */
   del(key: string): Promise<boolean>
   /**
@@ -203,6 +208,21 @@ export interface Tribe {
    */
   invalidate(values: { tag: string | readonly string[] } | { prefix: string }): Promise<boolean>
 
+  /**
+   * Declares a job whose payload is checked by a Standard Schema, both at the enqueue and before the handler.
+   *
+   * @example export const mail = defineJob('mail', { schema: z.object({ to: z.string() }) })
+   */
+  defineJob<Input, Output>(
+    type: string, options: DefinitionOptions<Input> & { schema: PayloadSchema<Input, Output> },
+  ): JobDefinition<Input, Output>
+  /**
+   * Declares a job's type, queue, options and payload once, so that the compiler checks every use.
+   *
+   * @example export const mail = defineJob<Mail>('mail', { queue: 'mail', sequence: ({ user }) => `user:${user}` })
+   */
+  defineJob<Payload = void>(
+    type: string, options?: DefinitionOptions<Payload> & { schema?: never }): JobDefinition<Payload>
   /**
    * Adds a job and resolves once it is on disk. Rejects with a `TribeError` if it may not be. `duplicate`: a job with
    * the same `unique`, `debounce` or `replace` key was there, and `id` is that one's.
@@ -237,15 +257,27 @@ export interface Tribe {
    */
   processQueue<Payload>(
     type: string, handler: Handler<Payload>, options?: ProcessOptions): Promise<{ done: number; failed: number }>
+  /** The same for declared jobs. All handlers work at once, and each has its own `max`. */
+  processQueue(
+    handlers: readonly JobHandler[], options?: Omit<ProcessOptions, 'queue'>): Promise<{ done: number; failed: number }>
+  /**
+   * Does declared jobs as they come, until it is stopped. `stop` resolves when the last one has ended.
+   *
+   * @example const running = worker([mail.handle(send), booking.handle(run, { concurrency: 10 })], { outbox })
+   */
+  worker(handlers: readonly JobHandler[], options?: WorkerOptions): { stop(): Promise<void> }
   /** Does jobs of a type as they come, until it is stopped. `stop` resolves when the last one has ended. */
   worker<Payload>(type: string, handler: Handler<Payload>, options?: WorkOptions): { stop(): Promise<void> }
   /**
    * A route handler for the jobs that Tribe pushes, with a handler for each type. It refuses calls without a valid
    * signature.
    *
+   * @example export const POST = receive([mail.handle(send)])
    * @example export const POST = receive({ send_email: (mail: Mail) => mailer.send(mail) })
    */
-  receive(handlers: Record<string, Handler<any>>, options?: ReceiveOptions): (request: Request) => Promise<Response>
+  receive(
+    handlers: readonly JobHandler[] | Record<string, Handler<any>>, options?: ReceiveOptions,
+  ): (request: Request) => Promise<Response>
   /**
    * Has Tribe enqueue a job at each tick of `cron`, and resolves with the next five. Calling it again with the same
    * `id` replaces the schedule and loses no tick. A new one is refused if another queue has this `id` and `type`.
@@ -253,6 +285,13 @@ export interface Tribe {
    * @example await schedule('sales-report', '0 3 * * *', 'report', {}, { timeZone: 'Europe/Brussels' })
    */
   schedule(id: string, cron: string, type: string, payload?: unknown, options?: ScheduleOptions): Promise<{ next: string[] }>
+  /**
+   * The same for a declared job.
+   *
+   * @example await schedule('sales-report', '0 3 * * *', report.prepare(), { timeZone: 'Europe/Brussels' })
+   */
+  schedule(
+    id: string, cron: string, job: JobToEnqueue, options?: Omit<ScheduleOptions, 'queue'>): Promise<{ next: string[] }>
   /** Deletes a schedule. False: there was none. */
   unschedule(id: string, options?: { queue?: string }): Promise<boolean>
   /** The job with this id; `null` if there is none. `wait`: for up to a minute, until it has ended. */
@@ -285,8 +324,8 @@ export interface Tribe {
   cancelJobs(jobs: { tag: string; queue?: string; children?: boolean }): Promise<number>
   /**
    * With `force`, also reruns a completed job, ends a wait as if its time were up, and runs a job that a newer one has
-   * taken over, or whose sequence has gone on. With `from`, a dead or cancelled job runs again from that step, and the
-   * result is false for a job in any other state.
+   * taken over, or whose sequence has gone on. With `from`, a job runs again from that step, unless it is running
+   * or has completed.
    *
    * @example await retryJob(id, { force: true })
    * @example await retryJob(id, { from: 'labelled' })
@@ -301,6 +340,13 @@ export interface Tribe {
    * replaced, or is due with its deadline.
    */
   retryJob(id: string): Promise<boolean>
+  /**
+   * Replaces the payload or one step's result of a job that is neither running nor completed. It starts nothing, and no
+   * other step runs again. `{ step }` alone forgets that step.
+   *
+   * @example const { old } = await editJob(id, { step: 'commission', result: 520 })
+   */
+  editJob(id: string, edit: JobEdit): Promise<EditedJob>
   /**
    * Ends the wait for this name, in the job with an id or in all jobs with a tag. A job that is not waiting yet
    * keeps the notification, and the first one stands. False: it came too late, or there is no such job. If some jobs
@@ -384,6 +430,9 @@ export class TribeError extends Error {
 export interface TribeError {
   /** From `enqueueMany`: for each job its id, or `null` if it may not be stored. */
   ids?: (string | null)[]
+  /** With the code `breaker_open`: the breaker's name, and how long it will probably refuse calls. */
+  breaker?: string
+  retryAfter?: TimeSpan
   /** From `schedule`, with the code `conflict`: the other queue that has this schedule. */
   queue?: string
 }
@@ -495,10 +544,23 @@ export interface CancelOptions {
 
 export interface RetryOptions {
   force?: boolean
-  /** For a dead or cancelled job: the name of a step that runs again, with all later ones. Notifications are kept. */
+  /** The name of a step that runs again, with all later ones. Notifications are kept. */
   from?: string
   /** @deprecated The opposite of `force`. */
   safe?: boolean
+}
+
+/** `restore` comes only from an edit's `old`, and puts a forgotten step back in its place. */
+export type JobChange = { payload: unknown } | { step: string; result?: unknown; restore?: number }
+
+/** `if`: the edit is refused unless the job has had this many `edits`. */
+export type JobEdit = JobChange & { if?: number }
+
+export interface EditedJob {
+  /** How often the job has been edited now. */
+  edits: number
+  /** The old value, as a change that undoes the edit. */
+  old: JobChange
 }
 
 /** How many of a job's children have ended in each state. */
@@ -515,7 +577,7 @@ export interface JobDetails<Payload = unknown> {
   type: string
   state: 'scheduled' | 'ready' | 'held' | 'leased' | 'retrying' | 'completed' | 'dead' | 'cancelled'
   payload: Payload
-  /** With the option `keepResult`. */
+  /** With the option `keepResult`. If it could not be kept, reading it throws the code `result_dropped`. */
   result?: unknown
   /** The last value of `job.progress`. */
   progress?: unknown
@@ -533,12 +595,83 @@ export interface JobDetails<Payload = unknown> {
   sequence?: { key: string; onDead: 'continue' | 'block' }
   /** The id of the job that this one is `held` behind, in its sequence, schedule or key. It may be a cancelled one. */
   behind?: string
+  /** Why it is scheduled or held. `name` is that of the wait, the reason for the release, or the key. */
+  waitsFor?: { kind: 'delay' | 'step' | 'children' | 'release' | 'sequence' | 'limit'; name?: string }
   /** The context in which it was enqueued; see `traceJobs`. */
   trace?: TraceContext
+  /** For a job that has been edited: how often, and when last. */
+  edits?: number
+  editedAt?: string
   /** For a job that has spawned some. */
   children?: ChildCounts & { unfinished: number }
   /** The last ten. */
   attempts: { number: number; outcome: string; error?: { class: string; message: string; detail: string } }[]
+}
+
+type Unchanged = string | number | boolean | bigint | null | undefined
+
+/** A value as a handler gets it: a `Date` is a string, and an instance has lost its methods. */
+export type Arrived<Value> =
+  unknown extends Value ? Value
+    : Value extends Unchanged ? Value
+    : Value extends { toJSON(): infer Json } ? Arrived<Json>
+    : Value extends ReadonlyMap<infer Key, infer Item> ? Map<Arrived<Key>, Arrived<Item>>
+    : Value extends ReadonlySet<infer Item> ? Set<Arrived<Item>>
+    : Value extends readonly (infer Item)[]
+      ? number extends Value['length'] ? Arrived<Item>[] : { [Index in keyof Value]: Arrived<Value[Index]> }
+    : Value extends object
+      ? { [Name in keyof Value as Value[Name] extends Function ? never : Name]: Arrived<Value[Name]> }
+    : null
+
+/** What the client uses of a Standard Schema, such as one of Zod, Valibot or ArkType. */
+export interface PayloadSchema<Input = unknown, Output = Input> {
+  readonly '~standard': {
+    readonly validate: (value: unknown) => unknown
+    readonly types?: { readonly input: Input; readonly output: Output } | undefined
+  }
+}
+
+/** The same text for every job, or a function that makes it from the payload. */
+export type KeyOf<Payload> = string | ((payload: Payload) => string)
+
+/** The options of `enqueue`, with keys and tags that may depend on the payload. */
+export interface DefinitionOptions<Payload> extends Omit<EnqueueOptions,
+  'runAt' | 'tags' | 'unique' | 'debounce' | 'replace' | 'sequence' | 'limit' | 'idempotencyKey'> {
+  tags?: KeyOf<Payload>[] | ((payload: Payload) => string[])
+  unique?: KeyOf<Payload> | { key: KeyOf<Payload>; until?: 'finished' | 'started' | TimeSpan }
+  debounce?: { key: KeyOf<Payload>; for: TimeSpan; max?: TimeSpan }
+  replace?: KeyOf<Payload>
+  sequence?: KeyOf<Payload> | { key: KeyOf<Payload>; onDead?: 'continue' | 'block' }
+  limit?: { key: KeyOf<Payload>; concurrency?: number; rate?: { count: number; per: TimeSpan } }
+  /** Only a function, since one fixed key would allow one job a day. */
+  idempotencyKey?: (payload: Payload) => string
+}
+
+/** A declared job with its handler, for `worker`, `processQueue`, `receive` and `drain`. */
+export interface JobHandler {
+  readonly type: string
+  readonly queue: string
+  /** Checks the payload against the schema, and calls the function that `handle` was given. */
+  readonly run: Handler<unknown>
+  readonly options: Omit<WorkOptions, 'queue'>
+}
+
+/** What `defineJob` returns. The options of a call replace the declared ones, except that its tags are added. */
+export interface JobDefinition<Payload, Handled = Arrived<Payload>> {
+  readonly type: string
+  readonly queue: string
+  /** Like the function `enqueue`. It also rejects a payload that the schema refuses. */
+  enqueue: (payload: Payload, options?: Omit<EnqueueOptions, 'queue'>) => Promise<{ id: string; duplicate: boolean }>
+  /** The job for `outbox.enqueue`, `enqueueMany`, `step.spawn` or `schedule`. Nothing is sent. */
+  prepare: (payload: Payload, options?: Omit<EnqueueOptions, 'queue'>) => JobToEnqueue
+  /** Starts nothing: pass the result to `worker`, in a list. */
+  handle: (handler: Handler<Handled>, options?: Omit<WorkOptions, 'queue'>) => JobHandler
+}
+
+/** For a list of handlers. Each handler's own options come first, and each has a `concurrency` of its own. */
+export interface WorkerOptions extends Omit<WorkOptions, 'queue'> {
+  /** The worker also runs this outbox's relay. */
+  outbox?: Pick<Outbox, 'relay'>
 }
 
 /** Which jobs `listJobs` yields. A job has to match every member. */
@@ -578,13 +711,22 @@ export interface OutboxSettings {
 }
 
 export interface Flushed {
-  /** Rows that this outbox has turned into jobs during the call. */
+  /** Rows that this outbox has sent during the call. */
   sent: number
   /** Rows that are still to be sent. Counted only with the option `time`, and if the database answers. */
   waiting?: number
   /** Rows that a node has refused. Counted like `waiting`. */
   parked?: number
 }
+
+/** The jobs of a queue that have a tag. */
+export interface TaggedJobs {
+  queue: string
+  tag: string
+}
+
+/** One value of the cache, or all those with a tag. */
+export type CachedValues = { key: string } | { tag: string }
 
 /** Jobs that wait in the table `tribe_outbox` of the application's own database. */
 export interface Outbox {
@@ -595,6 +737,18 @@ export interface Outbox {
    * @example await outbox.enqueue((sql, values) => client.query(sql, values), 'welcome', { id })
    */
   enqueue<Payload>(query: OutboxQuery, type: string, payload: Payload, options?: EnqueueOptions): Promise<void>
+  /** @example await outbox.enqueue(query, welcome.prepare({ id })) */
+  enqueue(query: OutboxQuery, job: JobToEnqueue): Promise<void>
+  /**
+   * Notifies the jobs with a tag if and only if the transaction commits, also those that are still in the outbox.
+   *
+   * @example await outbox.notify(query, { queue: 'default', tag: `booking:${id}` }, 'cancelled')
+   */
+  notify(query: OutboxQuery, jobs: TaggedJobs, name: string, data?: unknown): Promise<void>
+  /** Like `notify`, but cancels those jobs and their descendants. A job that is enqueued later is spared. */
+  cancel(query: OutboxQuery, jobs: TaggedJobs): Promise<void>
+  /** Deletes from the cache if and only if the transaction commits. */
+  invalidate(query: OutboxQuery, values: CachedValues): Promise<void>
   /**
    * Sends the committed rows. It never rejects because of Tribe or the database: the rows wait for the next try.
    *
@@ -602,7 +756,7 @@ export interface Outbox {
    * On a schedule, pass the `time` that it may take. It then also reports the gauges of the alert `outbox-late`.
    */
   flush(options?: { time?: TimeSpan }): Promise<Flushed>
-  /** Sends the committed rows once a second, and reports the gauges, until it is stopped. */
+  /** Sends the rows that are left, and reports the gauges, until it is stopped. */
   relay(): { stop(): Promise<void> }
 }
 
@@ -629,8 +783,8 @@ export interface Steps {
    */
   run<Result>(name: string, work: (key: string) => Result | PromiseLike<Result>): Promise<Result>
   /**
-   * Like `run`, but returns a `failure` once `work` throws a `Discard` or fails the last of its `attempts` (default: 3,
-   * at most the job's). That outcome is saved, so every run takes the same branch. A step that fails for every job
+   * Like `run`, but returns a `failure` once `work` throws a `Discard` or fails the last of its `attempts` (the job's,
+   * unless you give fewer). That outcome is saved, so every run takes the same branch. A step that fails for every job
    * raises the alert `only-failing`.
    *
    * @example if ((await step.try('confirm', confirm)).failure) await step.run('refund', refund)
@@ -720,14 +874,19 @@ export interface TestTribe {
   readonly grants: { channels: string[]; expiresAt: Date }[]
   /** The channel of each `revokeGrants`. */
   readonly revocations: string[]
-  /** Runs the due jobs of these types in all queues, one at a time, until none is due. Other types keep waiting. */
-  drain(handlers: Record<string, Handler<any>>, options?: DrainOptions): Promise<Drained>
+  /**
+   * Runs the due jobs of these handlers, one at a time, until none is due. Other jobs keep waiting. A declared job's
+   * handler takes those of its queue, and a handler by type those of all queues.
+   */
+  drain(handlers: readonly JobHandler[] | Record<string, Handler<any>>, options?: DrainOptions): Promise<Drained>
   /** Moves the clock of delays, waits, backoff and expiry forward. `Date` is not affected. */
   advance(span: TimeSpan): void
   /** After `open`, the breaker refuses all calls until `close`. */
   breaker(name: string): { open(): void; close(): void }
   /** A signed request for a route of `receive`, with the first attempt of a job that is in no queue and can run no steps. */
   request(type: string, payload?: unknown): Request
+  /** The same for a declared job: `request(mail.prepare(message))`. */
+  request(job: JobToEnqueue): Request
   /** Forgets everything, including what the client itself remembers. */
   reset(): void
   /** Forgets everything, stops the workers that were started meanwhile, and lets the client use real nodes again. */
@@ -816,6 +975,13 @@ type Timer = ReturnType<typeof after>
 /** The `clearTimeout` of Cloudflare's types takes no `undefined`. */
 function stopTimer(timer: Timer | undefined): void {
   if (timer !== undefined) clearTimeout(timer)
+}
+
+/** The timer no longer keeps the process alive. Deno's timers are numbers. */
+function letProcessEnd(timer: Timer): Timer {
+  if (typeof timer === 'number') Object(globalThis).Deno?.unrefTimer?.(timer)
+  else Object(timer).unref?.()
+  return timer
 }
 
 const sleep = (milliseconds: number) => new Promise<void>(resolve => after(milliseconds, resolve))
@@ -1024,8 +1190,12 @@ const isSignal = (error: unknown) => causes(error).some(each =>
   signalDigest.test(each?.digest) || each?.code === 'NEXT_STATIC_GEN_BAILOUT'
   || each?.$$typeof === Symbol.for('react.postpone'))
 
+/** The refusal of an open breaker among the causes of an error. */
+const refusalIn = (error: unknown): TribeError | undefined =>
+  causes(error).find(each => each?.code === 'breaker_open')
+
 /** A breaker's refusal is no failure of any service. */
-const isBreakerOpen = (error: unknown) => causes(error).some(each => each?.code === 'breaker_open')
+const isBreakerOpen = (error: unknown): boolean => refusalIn(error) !== undefined
 
 /** The job must not be tried again. */
 const isDiscard = (error: unknown): boolean => Object(error).isDiscard === true || describe(error).name === 'Discard'
@@ -1042,10 +1212,10 @@ const unconnected = new RegExp([
   'ENOTFOUND|EAI_AGAIN|getaddrinfo|dns error',
   'ECONNREFUSED|\\bconnect E[A-Z]+|UND_ERR_CONNECT_TIMEOUT|Connection ?Refused|FailedToOpenSocket|Unable to connect',
   'tcp connect error|error trying to connect|\\(Connect\\)',
-  'cert|WRONG_VERSION_NUMBER|before secure TLS connection',
+  'cert|wrong.version.number|before secure TLS connection',
 ].join('|'), 'i')
 
-/** Whether `fetch` is known to have sent nothing. A message may quote the URL, where a key can be any word. */
+/** Whether a request is known not to have left. A message may quote the URL, where a key can be any word. */
 const isUnconnected = (error: unknown): boolean => causes(error).some(each =>
   unconnected.test(`${each?.code} ${String(each?.message).replace(/\w+:\/\/\S*/g, '')}`))
 
@@ -1295,13 +1465,34 @@ const globals = globalThis as { crypto?: typeof crypto; navigator?: { userAgent?
 
 const isCloudflare = () => globals.navigator?.userAgent === 'Cloudflare-Workers'
 
+/** Other runtimes imitate the modules of Node.js, but their own `fetch` is the quicker way. */
+const isNodeJS = (): boolean =>
+  !isCloudflare() && !['Bun', 'Deno', 'EdgeRuntime'].some(name => name in globalThis)
+
+/** A module of Node.js, without an import that a bundler would follow. Undefined before Node.js 20.16. */
+function builtinModule(name: string): any {
+  try {
+    return Object(globalThis).process?.getBuiltinModule?.(`node:${name}`)
+  } catch {
+    // The edge runtime of Next.js throws for each member of `process` that it lacks.
+    return undefined
+  }
+}
+
 const randomName = () => globals.crypto?.randomUUID?.()
   ?? [Date.now(), Math.random(), Math.random()].map(number => number.toString(36).replace('0.', '')).join('-')
+
+/** The host and the process id. Where one of them is unknown, random letters keep processes apart. */
+function newWorkerName(): string {
+  const host = isNodeJS() && builtinModule('os')?.hostname() || variable('HOSTNAME')
+  const pid = isCloudflare() || 'EdgeRuntime' in globalThis ? undefined : Object(globalThis).process?.pid
+  return [host || 'client', pid, !(host && pid) && randomName().slice(-6)].filter(part => part).join('-')
+}
 
 /** A node keeps crash suspects apart by worker, and a crash ends a whole process. A bundle may load this file twice. */
 function workerName(): string {
   const shared = globalThis as unknown as Record<symbol, string | undefined>
-  return shared[Symbol.for('tribe.workerName')] ??= `${variable('HOSTNAME') || 'client'}-${randomName().slice(-6)}`
+  return shared[Symbol.for('tribe.workerName')] ??= newWorkerName()
 }
 
 /** The request that the caller serves, where Next.js or Vercel tells. */
@@ -1317,7 +1508,7 @@ function currentRequest(): Pick<Settings, 'waitUntil'> | undefined {
 
 interface Answer {
   status: number
-  headers: Headers
+  headers: Pick<Headers, 'get' | 'has'>
   text: string
 }
 
@@ -1519,10 +1710,172 @@ function makePlaces<Target>(count = placesMax, holdTime = placeTime): Places<Tar
   }
 }
 
+// ---- Sending one request ----
+//
+// In Node.js, `fetch` takes about twice the CPU of `node:http`. So it is used only where that module is missing, or
+// where the application has changed what `fetch` does, as with a proxy, a certificate authority or a mock.
+
+interface RequestToSend {
+  method: string
+  headers: Record<string, string>
+  body: string | undefined
+  /** Called once the request is on its way, which starts its time limit. */
+  onSent(): void
+}
+
+/** A response whose headers have come. */
+interface Head {
+  read(): Promise<Answer>
+}
+
+interface Sent {
+  head: Promise<Head>
+  abort(reason: Error): void
+}
+
+type Transport = (path: string, request: RequestToSend) => Sent
+
+/** Milliseconds for which an idle connection is kept. Nodes allow more, but a gateway may drop one without a word. */
+const idleSocketTime = 30_000
+
+/** By protocol. All clients share them, since an application may make a client for each request. */
+const agents = new Map<string, any>()
+
+/** What `isFetchPlain` has last seen, and its verdict. */
+let fetchSetup: { fetch: unknown; dispatcher: unknown; isPlain: boolean } | undefined
+const dispatcherKeys = [Symbol.for('undici.globalDispatcher.2'), Symbol.for('undici.globalDispatcher.1')] as const
+
+/** Whether this is the agent that `fetch` makes for itself. Any that looks different is the application's. */
+function isDefaultDispatcher(dispatcher: any): boolean {
+  const key = Object.getOwnPropertySymbols(dispatcher).find(symbol => symbol.description === 'options')
+  const { constructor, dispatch } = Object.getPrototypeOf(dispatcher) ?? {}
+  return key !== undefined && constructor?.name === 'Agent' && dispatcher.dispatch === dispatch
+    && Object.values(dispatcher[key] ?? {}).every(option => option === undefined || option === Infinity)
+}
+
+/** Whether the global `fetch` only sends. The wrapper of Next.js passes this client's requests straight on. */
+function isFetchPlain(): boolean {
+  const runtime = globalThis as any
+  const { fetch } = runtime
+  const dispatcher = runtime[dispatcherKeys[0]] ?? runtime[dispatcherKeys[1]]
+  if (!fetchSetup || fetchSetup.fetch !== fetch || fetchSetup.dispatcher !== dispatcher) {
+    const isOwn = !fetch || fetch.__nextPatched === true || String(fetch).includes('internal/deps/undici')
+    fetchSetup = { fetch, dispatcher, isPlain: isOwn && (!dispatcher || isDefaultDispatcher(dispatcher)) }
+  }
+  return fetchSetup.isPlain
+}
+
+function fetchTransport(url: string, ownFetch: Settings['fetch']): Transport {
+  return (path, { method, headers, body, onSent }) => {
+    const controller = new AbortController()
+    const response = (ownFetch ?? fetch)(url + path, {
+      method, headers, ...body !== undefined && { body },
+      // During a prerender, the `fetch` of Next.js hangs without sending or reading this. The node is not at fault.
+      get signal() {
+        onSent()
+        return controller.signal
+      },
+      cache: 'no-store',
+      // Without this undocumented option, Next.js fails the request or holds it back while it regenerates a page.
+      ...{ next: { internal: true } } as object,
+    })
+    const headOf = (found: Response): Head =>
+      ({ read: async () => ({ status: found.status, headers: found.headers, text: await found.text() }) })
+    return { head: response.then(headOf), abort: reason => controller.abort(reason) }
+  }
+}
+
+/** A cached value comes back in the encoding in which another program has stored it. `fetch` unpacks these too. */
+function unpacked(response: any): any {
+  const encoding = response.headers['content-encoding']?.toLowerCase()
+  const maker = encoding && Object({
+    'gzip': 'createUnzip', 'x-gzip': 'createUnzip', 'deflate': 'createUnzip', 'br': 'createBrotliDecompress',
+    'zstd': 'createZstdDecompress',
+  })[encoding]
+  const unpacker = maker && builtinModule('zlib')[maker]?.()
+  return unpacker ? builtinModule('stream').pipeline(response, unpacker, () => undefined) : response
+}
+
+function readResponse(response: any): Promise<Answer> {
+  const fields: Record<string, string | undefined> = response.headers
+  const get = (name: string): string | null => fields[name.toLowerCase()] ?? null
+  const parts: Uint8Array[] = []
+  return new Promise((resolve, reject) => {
+    unpacked(response).on('data', (part: Uint8Array) => parts.push(part)).on('error', reject).on('end', () => {
+      const text: string = (parts.length === 1 ? parts[0] : Object(globalThis).Buffer.concat(parts)).toString()
+      const headers = { get, has: (name: string) => get(name) !== null }
+      resolve({ status: response.statusCode, headers, text: text[0] === '\ufeff' ? text.slice(1) : text })
+    })
+  })
+}
+
+const isRedirect = ({ statusCode, headers }: any): boolean =>
+  [301, 302, 303, 307, 308].includes(statusCode) && headers.location !== undefined
+
+/** `follow` sends a request again that a proxy has redirected. */
+function httpTransport({ protocol, hostname, port, pathname }: URL, follow: Transport): Transport {
+  const http = builtinModule(protocol.slice(0, -1))
+  const agent = agents.get(protocol) ?? new http.Agent({ keepAlive: true, timeout: idleSocketTime })
+  agents.set(protocol, agent)
+  const [host, prefix] = [hostname.replace(/^\[|\]$/g, ''), pathname.replace(/\/$/, '')]
+
+  /** If one idle connection was closed unnoticed, so were the others, and the next try must not meet them. */
+  function dropIdleSockets(): void {
+    for (const [name, sockets] of Object.entries<any[]>(agent.freeSockets)) {
+      if (!name.startsWith(`${host}:${port || agent.defaultPort}:`)) continue
+      for (const socket of [...sockets]) socket.destroy()
+    }
+  }
+
+  return (path, outgoing) => {
+    const { method, headers, body } = outgoing
+    const request = http.request({ agent, host, port, path: prefix + path, method, headers })
+    let abort = (reason: Error): void => request.destroy(reason)
+    const head = new Promise<Head>((resolve, reject) => {
+      request.on('error', (error: any) => {
+        if (request.reusedSocket && error.code) dropIdleSockets()
+        reject(error)
+      })
+      request.on('response', (response: any) => {
+        // Nobody reads the response to a request that was given up.
+        const answer = readResponse(response)
+        answer.catch(() => undefined)
+        if (!isRedirect(response)) return resolve({ read: () => answer })
+        const again = follow(path, outgoing)
+        abort = again.abort
+        resolve(again.head)
+      })
+    })
+    request.end(body)
+    outgoing.onSent()
+    return { head, abort: reason => abort(reason) }
+  }
+}
+
+/** An address that `node:http` can ask. For any other, `fetch` gives the error. */
+function plainAddressOf(url: string): URL | undefined {
+  try {
+    const address = new URL(url)
+    return /^https?:$/.test(address.protocol) && !address.username && !address.password ? address : undefined
+  } catch {
+    return undefined
+  }
+}
+
+function transportTo(url: string, ownFetch: Settings['fetch']): Transport {
+  const viaFetch = fetchTransport(url, ownFetch)
+  const address = plainAddressOf(url)
+  const needsFetch = ownFetch || !isNodeJS() || !builtinModule('http') || variable('NODE_USE_ENV_PROXY') === '1'
+  if (!address || needsFetch) return viaFetch
+  const viaHttp = httpTransport(address, viaFetch)
+  return (path, request) => (isFetchPlain() ? viaHttp : viaFetch)(path, request)
+}
+
 // ---- Asking nodes ----
 
 interface Node {
   url: string
+  send: Transport
   /** When each of its connections became idle. */
   idle: number[]
   /** Milliseconds of its quickest answer, about the round trip; 0: it has never answered. */
@@ -1561,9 +1914,6 @@ const cutOffTime = 10_000
 /** The connection broke, so the request may have taken effect. Each runtime has its own words for the `cause`. */
 class ConnectionCut extends Error {}
 
-const readAnswer = async (response: Response): Promise<Answer> =>
-  ({ status: response.status, headers: response.headers, text: await response.text() })
-
 const isTurnedAway = ({ status, text }: Answer): boolean =>
   status === 503 && /^(draining|joining|refused)|"code":"draining"/.test(text)
 
@@ -1582,9 +1932,9 @@ function checkServes(answer: Answer) {
 /** A miss and a conflict are ordinary answers. */
 const isRefused = ({ status }: Answer): boolean => status >= 400 && ![404, 409].includes(status)
 
-function lateAnswer(sent: Promise<Response>, abort: () => void): Promise<Answer | undefined> {
+function lateAnswer(head: Promise<Head>, abort: () => void): Promise<Answer | undefined> {
   const timer = after(lateTime, abort)
-  return sent.then(readAnswer).catch(() => undefined).finally(() => clearTimeout(timer))
+  return head.then(({ read }) => read()).catch(() => undefined).finally(() => clearTimeout(timer))
 }
 
 /** The addresses in a list with commas. */
@@ -1599,7 +1949,7 @@ function connect(settings: Settings) {
   const places = makePlaces<Node>()
   let nodes: Node[] | undefined
   let token: string | undefined
-  checkOptions('createTribe', settings, 'url browserUrl token waitUntil')
+  checkOptions('createTribe', settings, 'url browserUrl token waitUntil fetch')
   platform.onReset(() => { nodes = undefined })
 
   /** Variables are read when they are first needed: frameworks load `.env` files after they import this one. */
@@ -1610,14 +1960,24 @@ function connect(settings: Settings) {
       warn('TRIBE_TOKEN has a character that no token has, and is not sent')
       token = undefined
     }
-    return nodes = urlsIn(settings.url ?? variable('TRIBE_URL', true))
-      .map(url => ({ url, idle: [], distance: 0, failingSince: 0, askAgainAt: 0, doubtedUntil: 0 }))
+    return nodes = urlsIn(settings.url ?? variable('TRIBE_URL', true)).map(url => ({
+      url, send: transportTo(url, settings.fetch), idle: [], distance: 0, failingSince: 0, askAgainAt: 0,
+      doubtedUntil: 0,
+    }))
   }
 
   /** The addresses at which pages listen. */
   function browserUrls(): string[] {
     const urls = urlsIn(settings.browserUrl ?? variable('TRIBE_BROWSER_URL', settings.url === undefined))
     return (urls.length ? urls : allNodes().map(node => node.url)).map(withoutPassword)
+  }
+
+  function headersOf({ body, headers }: Question, patience: number): Record<string, string> {
+    // So that a node which waits for another one says so in time, and is not taken for dead itself.
+    const own: Record<string, string> = { 'X-Request-Timeout': `${Math.round(patience * 0.8)}ms` }
+    if (token) own.Authorization = `Bearer ${token}`
+    if (body !== undefined) own['Content-Type'] = 'application/json'
+    return Object.assign(own, headers)
   }
 
   /** Throws if the node does not answer, or says that it does not serve now. */
@@ -1628,19 +1988,24 @@ function connect(settings: Settings) {
     const isNew = node.idle.pop() === undefined
     const patience = (!node.failingSince && question.patience || 250) + (isNew ? 750 : 0)
     const limit = patience + node.distance * (isNew ? 3 : 1) + (question.wait ?? 0)
-    const controller = new AbortController()
     const timedOut = () => new Error(`no answer in ${limit} ms`)
-    const abort = () => controller.abort(timedOut())
+    if (question.signal?.aborted) throw timedOut()
+    let sent: Sent | undefined
+    let isAborted = false
+    function abort(): void {
+      isAborted = true
+      sent?.abort(timedOut())
+    }
     let giveUp = abort
     function rethrow(cause: unknown): never {
-      const isCut = !controller.signal.aborted && !isSignal(cause) && !isUnconnected(cause)
+      const isCut = !isAborted && !isSignal(cause) && !isUnconnected(cause)
       throw isCut ? new ConnectionCut('', { cause }) : cause
     }
-    if (question.signal?.aborted) abort()
     question.signal?.addEventListener('abort', abort)
     let timer: Timer | undefined
     let hasEnded = false
-    function startTimer(): void {
+    function onSent(): void {
+      if (timer !== undefined || hasEnded) return
       began = clock()
       // A process that was busy or frozen until the time was over still gets to read what came meanwhile.
       timer = after(limit / 2, () => {
@@ -1649,36 +2014,19 @@ function connect(settings: Settings) {
       })
     }
     try {
-      const sent = fetch(node.url + path, {
-        method,
-        headers: {
-          // So that a node which waits for another one says so in time, and is not taken for dead itself.
-          'X-Request-Timeout': `${Math.round(patience * 0.8)}ms`,
-          ...token && { Authorization: `Bearer ${token}` },
-          ...question.body !== undefined && { 'Content-Type': 'application/json' },
-          ...question.headers,
-        },
-        ...question.body !== undefined && { body: question.body },
-        // During a prerender, the `fetch` of Next.js hangs without sending or reading this. The node is not at fault.
-        get signal() {
-          if (timer === undefined && !hasEnded) startTimer()
-          return controller.signal
-        },
-        cache: 'no-store',
-        // Without this undocumented option, Next.js fails the request or holds it back while it regenerates a page.
-        ...{ next: { internal: true } } as object,
-      })
-      const response = await new Promise<Response>((resolve, reject) => {
-        sent.catch(rethrow).then(resolve, reject)
+      sent = node.send(path, { method, headers: headersOf(question, patience), body: question.body, onSent })
+      const { head } = sent
+      const { read } = await new Promise<Head>((resolve, reject) => {
+        head.catch(rethrow).then(resolve, reject)
         giveUp = () => {
           reject(timedOut())
-          if (question.onGivenUp) question.onGivenUp(lateAnswer(sent, abort))
+          if (question.onGivenUp) question.onGivenUp(lateAnswer(head, abort))
           else abort()
         }
       })
       stopTimer(timer)
       timer = after(10_000, abort)
-      const answer = await readAnswer(response).catch(rethrow)
+      const answer = await read().catch(rethrow)
       if (answer.status >= 500 && !isTurnedAway(answer)) question.onGivenUp?.(Promise.resolve(undefined))
       checkServes(answer)
       node.idle.push(clock())
@@ -2018,7 +2366,7 @@ function readsOver({ ask, onReset }: Connection) {
     const index = keys.push(name) - 1
     try {
       const result = (await results)[index]
-      // Only `fetch` unpacks a compressed value.
+      // Only a single read unpacks a compressed value.
       return result?.status === 200 && !result.contentEncoding ? answerOfHit(result) : undefined
     } catch {
       // The single read brings the warning, or the signal of Next.js, to the caller that it is meant for.
@@ -2029,10 +2377,13 @@ function readsOver({ ask, onReset }: Connection) {
 
 // ---- Changing the cache, and making up for changes that failed ----
 //
-// A change that meets silence or a 5xx may leave an old value in the cache. A repair then deletes that value in the
+// A change that meets silence, a 429 or a 5xx may leave an old value in the cache. A repair then deletes it in the
 // background. It never repeats a `set`: a late deletion costs one miss, but a late write could replace a newer value.
 // Each repair has its own timers, because platforms drop those of a response that has ended. Other calls stop
 // it only by resolving a promise, because Cloudflare Workers throw if one request uses another's AbortController.
+//
+// A deletion that no node has taken after 15 seconds is late. It then keeps neither a request nor the process alive.
+// One sweep repeats all late deletions, a few at a time, and any call to the cache restarts a sweep that was dropped.
 //
 // A read that meets silence or a 5xx may still get the key's lease, for which all other callers would then wait. A
 // repair gives that lease back.
@@ -2071,24 +2422,37 @@ interface Repair {
   /** The highest number of a call that has failed. */
   failed: number
   dueAt: number
+  /** From then on a deletion is late, and a lease is left to end by itself. */
   until: number
+  isLate?: boolean
   endRequest?(): void
   endPause?(): void
 }
 
 const nameOfRepair = ({ path, leaseName }: Repair): string => leaseName ?? path
 
+/** Whether a node has made a deletion or refused it for good. */
+const isVerdict = (answer: Answer | undefined): boolean => answer !== undefined && answer.status !== 429
+
 function cacheChangesOver(connection: Connection) {
   const { askForVerdict, tryToAsk, hasNodes, inBackground, onReset, standIn, warn } = connection
   const running = new Map<string, RunningChanges>()
-  /** By path or lease name, in the order of `until`. */
+  /** By path or lease name. A sweep begins with the first. */
   const repairs = new Map<string, Repair>()
+  /** For each pending deletion by tag or prefix, by its path: the prefix of the keys that it may concern. */
+  const prefixes = new Map<string, string>()
+  /** The sweep that is under way or planned. After `dueAt`, a call may replace it. */
+  let sweep: { dueAt: number; timer?: Timer } = { dueAt: 0 }
   const deletionPlaces = makePlaces<Repair>(repairRequestsMax, repairTime)
   const leasePlaces = makePlaces<Repair>(repairRequestsMax, repairTime)
+  /** A busy process does not look through its repairs at every call. */
+  let resumesAt = 0
   let callCount = 0
   onReset(() => {
     running.clear()
     repairs.forEach(end)
+    stopTimer(sweep.timer)
+    sweep = { dueAt: 0 }
   })
 
   const placesOf = (repair: Repair) => repair.leaseName ? leasePlaces : deletionPlaces
@@ -2114,6 +2478,7 @@ function cacheChangesOver(connection: Connection) {
 
   /** True if a node has made the change. */
   async function change(path: string, isSet: boolean, send: () => Promise<Answer | undefined>): Promise<boolean> {
+    maybeResume()
     const number = ++callCount
     const calls = running.get(path) ?? { count: 0, sets: new Map(), succeeded: 0 }
     running.set(path, calls)
@@ -2127,7 +2492,7 @@ function cacheChangesOver(connection: Connection) {
     try {
       const answer = await send()
       const wasReset = running.get(path) !== calls
-      if (!answer && !wasReset && number > calls.succeeded) maybeRepair(path, number)
+      if (!isVerdict(answer) && !wasReset && number > calls.succeeded) maybeRepair(path, number)
       if (!answer || answer.status >= 300) return false
 
       calls.succeeded = Math.max(calls.succeeded, number)
@@ -2154,33 +2519,35 @@ function cacheChangesOver(connection: Connection) {
     }
 
     if (!maybeBegin(repair, repairsMax)) {
-      warn(`${repairsMax} cache deletions are pending, so further ones are dropped; old values may stay`)
+      return warn(`${repairsMax} cache deletions are pending, so further ones are dropped; old values may stay`)
     }
+    const query = path.split('?')[1]
+    if (query !== undefined) prefixes.set(path, new URLSearchParams(query).get('prefix') ?? '')
   }
 
   /** False: `pendingMax` repairs are pending. */
   function maybeBegin(repair: Repair, pendingMax: number): boolean {
-    // A repair whose timers were dropped must not take up room for ever.
-    const [oldest] = repairs.values()
-    if (oldest && oldest.until <= clock()) giveUp(oldest)
     if (repairs.size >= pendingMax) return false
-
     repairs.set(nameOfRepair(repair), repair)
     inBackground(run(repair))
     return true
   }
 
   async function run(repair: Repair): Promise<void> {
-    const deadline = after(repairTime, () => giveUp(repair))
+    const deadline = after(repairTime, () => noteLate(repair))
+    const goesOn = (): boolean => isPending(repair) && !repair.isLate
     try {
-      for (let pause = repairPauseMin * 2; isPending(repair); pause = Math.min(pause * 2, repairPauseMax)) {
+      for (let pause = repairPauseMin * 2; goesOn(); pause = Math.min(pause * 2, repairPauseMax)) {
         await waitUntilDue(repair)
-        if (isPending(repair)) await tryOnce(repair)
+        const leave = goesOn() && await Promise.resolve(placesOf(repair).take(repair)).catch(() => undefined)
+        // In a process that was frozen, the pause ends before the deadline's timer fires.
+        if (repair.leaseName && clock() >= repair.until) end(repair)
+        if (leave) await tryOnce(repair).finally(leave)
         repair.dueAt = clock() + pause
       }
     } finally {
-      clearTimeout(deadline)
-      end(repair)
+      // After an error, the deadline hands the repair to the sweep.
+      if (!goesOn()) clearTimeout(deadline)
     }
   }
 
@@ -2190,37 +2557,67 @@ function cacheChangesOver(connection: Connection) {
   }
 
   async function tryOnce(repair: Repair): Promise<void> {
-    const leave = await Promise.resolve(placesOf(repair).take(repair)).catch(() => undefined)
-    if (!leave) return
+    const { path, leaseName } = repair
+    if (!isPending(repair) || !leaseName && isBeingSet(path)) return
+    const request = new AbortController()
+    void new Promise<void>(resolve => { repair.endRequest = resolve }).then(() => request.abort())
+    const sent = leaseName ? giveBackByName(path, leaseName, request.signal) : sendDelete(path, request.signal)
+    if (isVerdict(await sent)) end(repair)
+  }
 
-    try {
-      // In a process that was frozen, the pause ends before the deadline's timer fires.
-      if (clock() >= repair.until) giveUp(repair)
-      const { path, leaseName } = repair
-      if (!isPending(repair) || !leaseName && isBeingSet(path)) return
-      const request = new AbortController()
-      void new Promise<void>(resolve => { repair.endRequest = resolve }).then(() => request.abort())
-      const sent = leaseName ? giveBackByName(path, leaseName, request.signal) : sendDelete(path, request.signal)
-      if (await sent) end(repair)
-    } finally {
-      leave()
+  function noteLate(repair: Repair): void {
+    if (!isPending(repair) || repair.isLate) return
+    if (repair.leaseName) return end(repair)
+    const subject = `no node has taken DELETE ${repair.path} in ${repairTime / 1000} s`
+    warn(`${subject}; the old value stays if this process ends before one does`, 'repair')
+    repair.isLate = true
+    interrupt(repair)
+    if (sweep.timer === undefined && clock() >= sweep.dueAt) planSweep()
+  }
+
+  /** Starts a sweep, unless one is under way or is not due yet. */
+  function maybeResume(): void {
+    if (!repairs.size || clock() < Math.max(sweep.dueAt, resumesAt)) return
+    resumesAt = clock() + repairPauseMin
+    void sweepLate()
+  }
+
+  function planSweep(): void {
+    sweep = { dueAt: clock() + repairPauseMax, timer: letProcessEnd(after(repairPauseMax, sweepLate)) }
+  }
+
+  /** Goes on while nodes take deletions. One that fails moves to the end, so that it holds up no other. */
+  async function sweepLate(): Promise<void> {
+    // A repair's own timers may have been dropped.
+    for (const repair of repairs.values()) if (repair.until <= clock()) noteLate(repair)
+    stopTimer(sweep.timer)
+    const own = sweep = { dueAt: 0 }
+    while (sweep === own) {
+      const late = [...repairs.values()].filter(repair => repair.isLate).slice(0, repairRequestsMax)
+      own.dueAt = late.length ? clock() + repairTime : 0
+      if (!late.length) return
+      await Promise.allSettled(late.map(tryOnce))
+
+      const failed = late.filter(isPending)
+      for (const repair of failed) {
+        repairs.delete(repair.path)
+        repairs.set(repair.path, repair)
+      }
+      if (failed.length === late.length && sweep === own) planSweep()
     }
   }
 
-  function giveUp(repair: Repair): void {
-    if (!isPending(repair)) return
-    if (!repair.leaseName) {
-      warn(`gave up on DELETE ${repair.path} after ${repairTime / 1000} s; old values may stay in the cache`, 'repair')
-    }
-    end(repair)
+  function interrupt(repair: Repair): void {
+    repair.endRequest?.()
+    repair.endPause?.()
+    placesOf(repair).dismiss(repair, 'the repair has ended')
   }
 
   function end(repair: Repair): void {
     if (!isPending(repair)) return
     repairs.delete(nameOfRepair(repair))
-    repair.endRequest?.()
-    repair.endPause?.()
-    placesOf(repair).dismiss(repair, 'the repair has ended')
+    prefixes.delete(repair.path)
+    interrupt(repair)
   }
 
   return {
@@ -2229,6 +2626,12 @@ function cacheChangesOver(connection: Connection) {
     /** `path` names a key, or has a tag or prefix in its query. */
     remove: (path: string) => change(path, false, () => sendDelete(path)),
     giveBack,
+    /** Whether a node's value may be one that this process has yet to delete. A response does not name its tags. */
+    mayBeOutdated(key: string): boolean {
+      maybeResume()
+      if (!repairs.size) return false
+      return repairs.has(`/v1/cache/${segment(key)}`) || [...prefixes.values()].some(each => `${key}`.startsWith(each))
+    },
     /** For a caller that may hold a lease without knowing its token. */
     giveBackLater(path: string, leaseName: string): void {
       maybeBegin({ path, leaseName, failed: 0, dueAt: clock(), until: clock() + repairTime }, leaseRepairsMax)
@@ -2443,7 +2846,15 @@ function cacheOver(connection: Connection, hidden: HiddenWork) {
     return value
   }
 
+  /** For when no node answers, or its value must not be served. */
+  function recallOrLoad(key: string, load: () => unknown, storing: Storing): Found {
+    const text = recall(key)
+    if (text === undefined) return loadAndStore(key, () => loadInForeground(key, load), storing)
+    return Promise.resolve(() => decode(text))
+  }
+
   async function findOrLoad(key: string, load: () => unknown, storing: Storing): Found {
+    if (cacheChanges.mayBeOutdated(key)) return recallOrLoad(key, load, storing)
     // A request that was given up may still get the lease, and this caller must not wait for itself.
     const lateAnswers: Promise<Answer | undefined>[] = []
     function onGivenUp(late: Promise<Answer | undefined>) {
@@ -2470,15 +2881,15 @@ function cacheOver(connection: Connection, hidden: HiddenWork) {
     }
     if (!answer && lateAnswers.length) inBackground(giveBackUnknown(key, leaseName, lateAnswers))
 
-    const lease = answer?.headers.get(leaseField)
-    if (answer?.status === 200) {
+    if (!answer) return recallOrLoad(key, load, storing)
+    const lease = answer.headers.get(leaseField)
+    // A deletion may have failed while this read was under way.
+    if (answer.status === 200 && !cacheChanges.mayBeOutdated(key)) {
       const { text } = answer
       rememberAnswer(key, answer)
       if (lease) inBackground(refresh(key, load, storing, lease))
       return () => decode(text)
     }
-    const text = answer ? undefined : recall(key)
-    if (text !== undefined) return () => decode(text)
     return loadAndStore(key, () => loadInForeground(key, load), storing, lease)
   }
 
@@ -2508,6 +2919,13 @@ function cacheOver(connection: Connection, hidden: HiddenWork) {
     else loading.delete(key)
   }
 
+  /** Undefined: no node answers, or a deletion of the value is waiting. */
+  async function readIfCurrent(key: string): Promise<Answer | undefined> {
+    if (cacheChanges.mayBeOutdated(key)) return undefined
+    const answer = await freshHit(key) ?? await tryToAsk('GET', `/v1/cache/${segment(key)}`)
+    return cacheChanges.mayBeOutdated(key) ? undefined : answer
+  }
+
   async function remove(path: string, key?: string): Promise<boolean> {
     const isRemoved = await cacheChanges.remove(path)
     hasChanged(key)
@@ -2526,7 +2944,7 @@ function cacheOver(connection: Connection, hidden: HiddenWork) {
 
     async get<Value>(key: string) {
       warnOfKeys('get', [key], warn)
-      const answer = await freshHit(key) ?? await tryToAsk('GET', `/v1/cache/${segment(key)}`)
+      const answer = await readIfCurrent(key)
       if (answer?.status === 200) rememberAnswer(key, answer)
       else if (answer) forget(key)
       const text = answer?.status === 200 ? answer.text : recall(key)
@@ -2975,7 +3393,7 @@ class SequenceOrder {
 
 // ---- Many jobs in one request ----
 //
-// A `fetch` costs more CPU than all else that the client does for a job. So the jobs of `enqueueMany` share requests,
+// A request costs more CPU than all else that the client does for a job. So the jobs of `enqueueMany` share requests,
 // and so do a worker's settlements.
 
 /** A node takes 1,000 jobs and 4 MiB of payloads at once. */
@@ -3054,8 +3472,8 @@ function settlerOver(postOnce: (path: string, content: object) => Promise<any>):
       if (isPassing(error)) return batch.forEach(each => each.reject(error))
     }
 
-    // A settlement without a verdict goes again by itself. One that is invalid gets the whole batch refused. And a node
-    // that is cut off answers a batch with 200, so only a single request moves on to the next node.
+    // A settlement without a verdict goes again by itself. One that is invalid gets the whole batch refused. And one
+    // without a quorum moves on to the next node only in a request of its own.
     batch.forEach((each, index) => {
       const { status = 0, problem } = results?.[index] ?? {}
       if (status === 200) each.resolve()
@@ -3087,6 +3505,62 @@ function settlerOver(postOnce: (path: string, content: object) => Promise<any>):
   })
 }
 
+// ---- The results of jobs ----
+//
+// A result that cannot be kept is no reason to do the job again. A mark takes its place, so that no reader concludes
+// that the handler returned nothing. The Python client has the same mark.
+
+/** Bytes of a result that a node keeps, for a job or a step. */
+const resultMax = 65_536
+
+interface DroppedResult {
+  $tribe: 'dropped'
+  /** Of a result that was too large. Any other has a `reason`. */
+  bytes?: number
+  limit?: number
+  reason?: string
+}
+
+const isDropped = (result: any): result is DroppedResult => result?.$tribe === 'dropped'
+
+const whyDropped = ({ bytes, limit, reason }: DroppedResult): string =>
+  reason ?? `it has ${bytes} bytes, and the limit is ${limit}`
+
+function dropResult(cause: Omit<DroppedResult, '$tribe'>, warn: (text: string, topic: string) => void): DroppedResult {
+  const mark: DroppedResult = { $tribe: 'dropped', ...cause }
+  warn(`the result of a job is not kept: ${whyDropped(mark)}`, `dropped ${mark.reason}`)
+  return mark
+}
+
+const dropResultFor = (error: unknown, warn: (text: string) => void): DroppedResult =>
+  dropResult({ reason: shortened(describe(error).message, 200) }, warn)
+
+/** What a node is to store for the value that a handler has returned. */
+function storedResultOf(value: unknown, warn: (text: string) => void): unknown {
+  try {
+    const text = plainJSON(value) ?? 'null'
+    const bytes = new TextEncoder().encode(text).length
+    if (bytes > resultMax) return dropResult({ bytes, limit: resultMax }, warn)
+    reportLosses(value, warn)
+    return JSON.parse(text)
+  } catch (error) {
+    return dropResultFor(error, warn)
+  }
+}
+
+/** If the `result` of a job or of a follow-up's parent was dropped, reading it throws. JSON still shows the mark. */
+function guardResult<Holder>(holder: Holder): Holder {
+  const mark = Object(holder).result
+  if (!isDropped(mark)) return holder
+  const fields = { ...holder }
+  return Object.defineProperties(holder, {
+    result: {
+      get() { throw new TribeError(`The job's result was not kept: ${whyDropped(mark)}`, 0, 'result_dropped') },
+    },
+    toJSON: { value: () => fields },
+  })
+}
+
 // ---- Jobs ----
 
 /** How long a node takes to start again: so long a request is tried before it fails. */
@@ -3104,8 +3578,6 @@ const typedTag = 'tribe:typed'
 const payloadOf = ({ payload, tags }: { payload: unknown; tags?: string[] }) =>
   tags?.includes(typedTag) ? decode(JSON.stringify(payload)) : payload
 
-/** Bytes of a result that a node keeps, for a job or a step. */
-const resultMax = 65_536
 const nameBytesMax = 512
 /** Steps of one job, including waits and notifications. */
 const stepsMax = 1000
@@ -3232,6 +3704,8 @@ interface Tagged {
 
 const enqueuedOf = ({ id, duplicate }: Enqueued): Enqueued => ({ id, duplicate: duplicate === true })
 
+const stateTimeIn = (job: any): string | undefined => job.runAt ?? job.readyAt ?? job.finishedAt
+
 const isDue = ({ state }: JobDetails): boolean => state === 'ready' || state === 'held'
 
 /** Leaves out what is undefined, because older nodes refuse a parameter that they do not know. */
@@ -3255,6 +3729,10 @@ function retryOptionsOf(options: RetryOptions | undefined): { force: boolean; fr
   if (from !== undefined && !isJobName(from)) throw optionError('from needs the name of a step')
   return { force: force ?? safe === false, from }
 }
+
+/** The last arguments of `schedule`: a type, a payload and options, or a prepared job and options. */
+const scheduledJobOf = ([first, second, third]: any[]): JobToEnqueue & ScheduleOptions =>
+  typeof first === 'object' ? { ...first, ...second } : { ...third, type: first, payload: second }
 
 /** Repeats `tryOnce` while its errors may pass. After `deadline` it throws what stood in the way. */
 async function keepTrying<Result>(
@@ -3390,10 +3868,11 @@ function jobsOver({ warn, standIn }: Connection, { insist, askQueue, hasOutage }
     return await askAbout(id, `/cancel${queryOf({ children: withChildren ? undefined : false, force })}`, {}) !== null
   }
 
-  /** For a job that has changed during a retry: whether it has run, or is going to. */
-  async function hasGoneOn(id: string): Promise<boolean> {
+  /** For a job whose retry has met a conflict: whether it has changed since `seen`, and has run or is going to. */
+  async function hasGoneOn(id: string, seen: JobDetails): Promise<boolean> {
     const job = await findJob(id)
-    return job !== null && !job.expired && !job.replaced && !(isDue(job) && job.startBy)
+    if (!job || job.state === seen.state && stateTimeIn(job) === stateTimeIn(seen)) return false
+    return !job.expired && !job.replaced && !(isDue(job) && job.startBy)
   }
 
   /** Yields a node's answer for each step. If some queues cannot be searched, it throws after the last one. */
@@ -3457,8 +3936,8 @@ function jobsOver({ warn, standIn }: Connection, { insist, askQueue, hasOutage }
       return answers
     },
 
-    async schedule(id: string, cron: string, type: string, payload?: unknown, options: ScheduleOptions = {}) {
-      const { queue, timeZone, misfire, overlap, alsoInOtherQueues, ...rest } = options
+    async schedule(id: string, cron: string, ...job: unknown[]) {
+      const { type, payload, queue, timeZone, misfire, overlap, alsoInOtherQueues, ...rest } = scheduledJobOf(job)
       checkKeys('schedule', [id])
       refuseSequence('The job of a schedule', rest)
       const content = { cron, timeZone, misfire, overlap, job: jobOf(type, payload, rest, warn) }
@@ -3475,7 +3954,7 @@ function jobsOver({ warn, standIn }: Connection, { insist, askQueue, hasOutage }
     async getJob<Payload>(id: string, options?: { wait?: TimeSpan }): Promise<JobDetails<Payload> | null> {
       const wait = Math.max(inMilliseconds(optionsOf('getJob', options, 'wait').wait ?? 0, 'wait'), 0)
       const job = id ? await askAbout(id, wait ? `?wait=${spanText(wait)}` : '', undefined, wait) : null
-      return job && { ...job, payload: payloadOf(job) }
+      return job && guardResult({ ...job, payload: payloadOf(job) })
     },
 
     async *listJobs<Payload>(filter: JobFilter = {}): AsyncIterableIterator<ListedJob<Payload>> {
@@ -3496,7 +3975,7 @@ function jobsOver({ warn, standIn }: Connection, { insist, askQueue, hasOutage }
         for (const job of items) {
           if (seen?.has(job.id)) continue
           seen?.add(job.id)
-          yield { ...job, payload: payloadOf(job) as Payload }
+          yield guardResult({ ...job, payload: payloadOf(job) as Payload })
         }
         cursor = next
       }
@@ -3529,16 +4008,16 @@ function jobsOver({ warn, standIn }: Connection, { insist, askQueue, hasOutage }
       const job = id ? await askAbout(id, '') : null
       // A node answers these with a conflict, which below means that the job has changed meanwhile.
       if (!job || job.state === 'leased' || job.behind) return false
-      if (from !== undefined && job.state !== 'dead' && job.state !== 'cancelled') return false
+      if (from !== undefined && job.state === 'completed') return false
 
       // Without the condition, a request that is sent again would also end the job's next wait.
-      const content = { if: { state: job.state, at: job.runAt ?? job.readyAt ?? job.finishedAt }, from }
+      const content = { if: { state: job.state, at: stateTimeIn(job) }, from }
       const path = `/v1/jobs/${segment(id)}/retry${force ? '?force=true' : ''}`
       return insist(path, content, clock() + restartTime).then(() => true, error => {
         if (!(error instanceof TribeError && [404, 409].includes(error.status))) throw error
         if (error.status === 404 || error.code === 'job_spared') return false
         // A conflict may come from this call's own first try, whose answer was lost.
-        return hasGoneOn(id)
+        return hasGoneOn(id, job)
       })
     },
 
@@ -3556,6 +4035,284 @@ function jobsOver({ warn, standIn }: Connection, { insist, askQueue, hasOutage }
 
 /** Begins with the time: nodes keep keys sorted on the disk, where neighbours cost less to write. */
 const newKey = () => `${Date.now().toString(36)}-${randomName()}`
+
+// ---- Editing a job ----
+//
+// Every edit is sent with the job's count of edits as its condition, so a repeat after a lost response changes nothing.
+
+/** The part of a job that an edit changes, as a node has it. A step without a `result` is one that is not saved. */
+interface EditedPart {
+  payload?: unknown
+  step?: string
+  result?: unknown
+  restore?: number
+}
+
+interface EditedState {
+  edits: number
+  tags: string[]
+  part: EditedPart
+}
+
+function checkEdit(id: string, edit: EditedPart): void {
+  if (!isJobName(id)) throw optionError("editJob needs a job's id")
+  checkOptions('editJob', edit ?? {}, 'payload step result restore if')
+  const isValid = edit?.step === undefined ? edit?.payload !== undefined && !('result' in edit) : !('payload' in edit)
+  if (!isValid) throw optionError('editJob takes { payload }, { step, result } or { step }')
+  // A variable that happens to be undefined must not make a step run again.
+  if ('result' in edit && edit.result === undefined) {
+    throw optionError('The result of editJob is undefined; pass null, or leave it out to forget the step')
+  }
+}
+
+/** An edit cannot add the tag by which a worker knows that a payload has marks. */
+function editedPayloadOf(payload: unknown, tags: string[], warn: Connection['warn']): unknown {
+  const { text = 'null', hasTypes } = encode(payload, false, warn, refuse)
+  if (tags.includes(typedTag)) return JSON.parse(text)
+  if (hasTypes) throw optionError('This job has a payload of plain JSON, so it cannot get a bigint, Map or Set')
+  return decode(text)
+}
+
+function shownPart(part: EditedPart, tags: string[]): EditedJob['old'] {
+  if (part.step === undefined) return { payload: payloadOf({ payload: part.payload, tags }) }
+  return { ...part, step: part.step, ...'result' in part && { result: decode(JSON.stringify(part.result)) } }
+}
+
+function editsOver({ warn, standIn }: Connection, { insist }: JobRequests) {
+  const askJob = (id: string, rest: string, content?: object): Promise<any> =>
+    insist(`/v1/jobs/${segment(id)}${rest}`, content, clock() + restartTime)
+
+  async function readState(id: string, step: string | undefined): Promise<EditedState> {
+    const { edits = 0, tags = [], payload } = await askJob(id, '')
+    if (step === undefined) return { edits, tags, part: { payload } }
+    const { steps }: { steps: StoredStep[] } = await askJob(id, '/steps')
+    const saved = steps.find(({ name, state }) => name === step && state === 'done')
+    return { edits, tags, part: { step, ...saved && { result: saved.result ?? null } } }
+  }
+
+  /** Whether a refusal comes from this call's own first try, whose response was lost. */
+  async function wasApplied(error: unknown, id: string, before: EditedState, part: EditedPart): Promise<boolean> {
+    if (!(error instanceof TribeError && [404, 409].includes(error.status))) return false
+    const now = await readState(id, part.step)
+    return now.edits === before.edits + 1 && JSON.stringify(now.part) === JSON.stringify(part)
+  }
+
+  return async function editJob(id: string, edit: JobEdit): Promise<EditedJob> {
+    const { payload, step, result, restore }: EditedPart = edit ?? {}
+    checkEdit(id, edit)
+    if (standIn()) throw notImitated('editJob')
+    const before = await readState(id, step)
+    const part = step === undefined ? { payload: editedPayloadOf(payload, before.tags, warn) }
+      : { step, ...result !== undefined && { result: stepResultOf(result, warn, refuse) ?? null } }
+
+    const seen = edit.if ?? before.edits
+    const { edits, old } = await askJob(id, '/edit', { ...part, restore, if: seen }).catch(async error => {
+      if (seen !== before.edits || !await wasApplied(error, id, before, part)) throw error
+      return { edits: seen + 1, old: before.part }
+    })
+    return { edits, old: shownPart(old, before.tags) }
+  }
+}
+
+// ---- Declared jobs ----
+//
+// A definition only fills in the arguments of the calls that take strings, so nodes know nothing of it. It holds no
+// handler, which keeps the worker's code out of a web bundle.
+
+type Declared = DefinitionOptions<any> & { schema?: PayloadSchema<any, any> }
+
+interface SchemaIssue {
+  message: string
+  path?: readonly (PropertyKey | { key: PropertyKey })[]
+}
+
+const keyOptions = ['unique', 'debounce', 'replace', 'sequence', 'limit', 'idempotencyKey']
+const sharedOptions = `delay priority maxAttempts backoff tags ${keyOptions.join(' ')} expiresIn timeout onComplete `
+  + 'onDead trace'
+/** The options of a worker, apart from its queue. */
+const handlerOptions = 'concurrency lease timeout isFailure keepResult waitsForBreakers onError'
+/** Issues that the error for a refused payload lists. */
+const schemaIssuesMax = 5
+
+/** Keeps `{ delay: undefined }` from erasing a declared option. */
+const withoutUndefined = <Options extends object>(options: Options): Options =>
+  Object.fromEntries(Object.entries(options).filter(([, value]) => value !== undefined)) as Options
+
+/** A copy of the options, with each key and tag replaced by what `change` makes of it. */
+function mapKeys(options: object, change: (key: unknown, option: string) => unknown): Record<string, any> {
+  const mapped: Record<string, any> = { ...options }
+  for (const name of keyOptions) {
+    const value = mapped[name]
+    if (value == null) continue
+    mapped[name] = typeof value === 'object' ? { ...value, key: change(value.key, name) } : change(value, name)
+  }
+  if (Array.isArray(mapped.tags)) mapped.tags = mapped.tags.map(tag => change(tag, 'tags'))
+  return mapped
+}
+
+function checkDefinition(type: string, declared: Declared): void {
+  checkOptions('defineJob', declared, `queue schema ${sharedOptions}`)
+  if (!isJobName(type) || !isJobName(declared.queue ?? 'default')) {
+    throw optionError("A job's type and queue need names of 1 to 512 bytes without control characters")
+  }
+  if (declared.schema !== undefined && typeof declared.schema?.['~standard']?.validate !== 'function') {
+    throw optionError(`The schema of the job '${type}' is not a Standard Schema`)
+  }
+
+  mapKeys(declared, (key, option) => {
+    if (typeof key === 'function' || option !== 'idempotencyKey' && !/\{[\w.]+\}/.test(String(key))) return
+    throw optionError(`${option} of the job '${type}' would be '${key}' for every payload; pass a function of it`)
+  })
+}
+
+/** In JavaScript, a renamed field makes `booking:${id}` the same key for all customers. */
+function checkedKey(key: unknown, payload: unknown, subject: string): string {
+  if (typeof key !== 'string' || !key) throw optionError(`${subject} must give a string that is not empty`)
+  if (/\bundefined\b/.test(key) && !plainJSON(payload)?.includes('undefined')) {
+    throw optionError(`${subject} gave a text with 'undefined' in it; does the payload lack a field?`)
+  }
+  return key
+}
+
+function optionsFor(type: string, payload: unknown, declared: Declared, given: EnqueueOptions): EnqueueOptions {
+  const { tags: addedTags = [], ...replacements } = withoutUndefined(given)
+  const checked = (key: unknown, option: string): string =>
+    checkedKey(key, payload, `The function for ${option} of the job '${type}'`)
+  const options = mapKeys({ ...declared, ...replacements },
+    (key, option) => typeof key === 'function' ? checked(key(payload), option) : key)
+
+  const declaredTags = typeof options.tags === 'function'
+    ? [options.tags(payload)].flat().map(tag => checked(tag, 'tags')) : options.tags ?? []
+  const tags = [...new Set([declaredTags, addedTags].flat())]
+  return withoutUndefined({ ...options, tags: tags.length ? tags : undefined }) as EnqueueOptions
+}
+
+function issueText({ message, path = [] }: SchemaIssue): string {
+  const place = path.map(part => String(typeof part === 'object' ? part.key : part)).join('.')
+  return shortened(place ? `${place}: ${message}` : message, 200)
+}
+
+/** The schema's output for a payload that has arrived. */
+function validated(type: string, schema: PayloadSchema<any, any>, payload: unknown): unknown {
+  const result: any = schema['~standard'].validate(payload)
+  if (typeof result.then === 'function') {
+    result.then(undefined, () => undefined)
+    throw optionError(`The schema of the job '${type}' is asynchronous; do such checks in the handler`)
+  }
+  if (!result.issues) return result.value
+  const issues = result.issues.slice(0, schemaIssuesMax).map(issueText).join('; ')
+  throw new TribeError(`The payload of the job '${type}' does not fit its schema: ${issues}`, 422, 'invalid_payload')
+}
+
+/** The enqueue itself gives the warnings. */
+const asArrived = (payload: unknown): unknown => decode(encode(payload, false, () => undefined, refuse).text ?? 'null')
+
+function definitionsOver(enqueue: Tribe['enqueue']): Tribe['defineJob'] {
+  return (type: string, definition: Declared = {}): JobDefinition<any, any> => {
+    checkDefinition(type, definition)
+    const { schema, queue = 'default', ...declared } = definition
+
+    function prepare(payload: unknown, given: EnqueueOptions = {}): JobToEnqueue {
+      checkOptions(`the job '${type}'`, given, `runAt ${sharedOptions}`)
+      if (schema) validated(type, schema, asArrived(payload))
+      // Even the default queue is named, so that a spawn from another queue is refused and strands no child.
+      return { type, payload, queue, ...optionsFor(type, payload, declared, given) }
+    }
+
+    return {
+      type, queue, prepare,
+
+      async enqueue(payload, given) {
+        const { type: _type, payload: _payload, ...options } = prepare(payload, given)
+        return enqueue(type, payload, options)
+      },
+
+      handle(handler, options = {}) {
+        checkOptions('handle', options, handlerOptions)
+        if (typeof handler !== 'function') throw optionError(`The handler of the job '${type}' is not a function`)
+        const run: Handler<unknown> = (payload, job) =>
+          handler(schema ? validated(type, schema, payload) : payload, job)
+        return { type, queue, run, options: withoutUndefined(options) }
+      },
+    }
+  }
+}
+
+/** A handler by its type alone takes the jobs of every queue. */
+type RoutedHandler = Omit<JobHandler, 'queue' | 'options'> & { queue?: string; options: WorkOptions }
+
+type Handlers = readonly JobHandler[] | Record<string, Handler<any>>
+
+/** Throws unless this is a list of handlers for different jobs. */
+function checkHandlers(call: string, handlers: readonly JobHandler[]): void {
+  if (!Array.isArray(handlers) || handlers.some(each => typeof each?.run !== 'function')) {
+    throw optionError(`${call} takes a list of handlers, such as [mail.handle(send)]`)
+  }
+  const twice = handlers.find((each, index) => findHandler(handlers.slice(0, index), each))
+  if (twice) throw optionError(`${call} has two handlers for '${twice.type}' in the queue '${twice.queue}'`)
+}
+
+function listHandlers(call: string, handlers: Handlers): readonly RoutedHandler[] {
+  if (!Array.isArray(handlers)) return Object.entries(handlers).map(([type, run]) => ({ type, run, options: {} }))
+  checkHandlers(call, handlers)
+  return handlers
+}
+
+const findHandler = (
+  handlers: readonly RoutedHandler[], job: { type: string; queue: string }): RoutedHandler | undefined =>
+  handlers.find(({ type, queue = job.queue }) => type === job.type && queue === job.queue)
+
+// ---- The job that the caller runs in ----
+
+/** It is emptied when the run ends, since a connection that a handler has opened keeps the context for good. */
+interface JobSlot {
+  job: Job | undefined
+}
+
+interface JobContext {
+  /** Undefined: the runtime has no `AsyncLocalStorage`. */
+  storage: { getStore(): JobSlot | undefined; run<Result>(slot: JobSlot, work: () => Result): Result } | undefined
+  /** The runs that are under way in this process. */
+  runCount: number
+}
+
+/** The context is global, because a bundle may load this file twice. */
+const jobContextKey = Symbol.for('tribe.jobContext')
+const jobContextHome = globalThis as unknown as Record<symbol, JobContext | undefined>
+
+function newJobContext(): JobContext {
+  const Storage = Object(globalThis).AsyncLocalStorage ?? builtinModule('async_hooks')?.AsyncLocalStorage
+  return { storage: Storage && new Storage(), runCount: 0 }
+}
+
+/**
+ * The job whose handler has led to this call, in a worker or under `receive`. Undefined anywhere else, and always in
+ * Node.js before 20.16.
+ *
+ * @example const logger = pino({ mixin: () => ({ job: currentJob()?.id }) })
+ */
+function currentJob(): Job | undefined {
+  return jobContextHome[jobContextKey]?.storage?.getStore()?.job
+}
+
+/** Where the runtime cannot tell, any call may belong to a job while one runs. */
+function mayBeInJob(): boolean {
+  const context = jobContextHome[jobContextKey]
+  return context?.storage ? currentJob() !== undefined : Boolean(context?.runCount)
+}
+
+/** Makes `job` the current one for all that `run` starts, until it ends. */
+async function runAsJob<Result>(job: Job, run: () => Promise<Result>): Promise<Result> {
+  const context = jobContextHome[jobContextKey] ??= newJobContext()
+  const slot: JobSlot = { job }
+  context.runCount++
+  try {
+    return await (context.storage ? context.storage.run(slot, run) : run())
+  } finally {
+    context.runCount--
+    slot.job = undefined
+  }
+}
 
 // ---- Signatures of pushed jobs (Standard Webhooks) ----
 
@@ -3807,7 +4564,6 @@ interface RunSettings extends RunLimits {
   beforeWait(): Promise<void> | undefined
 }
 
-const tryAttemptsDefault = 3
 /** The member of a stored result that holds the failure of a `step.try`. */
 const failureMark = '$tribe.failure'
 /** How long open steps get after another one was stopped. They may have started it, and then never finish. */
@@ -3979,7 +4735,7 @@ class Run {
 
   private tryStep(name: string, label: string, work: StepWork, options?: { attempts?: number }): Promise<Tried<any>> {
     this.orDiscard(`The ${label} has an invalid option`, () => checkOptions('step.try', options ?? {}, 'attempts'))
-    const { attempts = tryAttemptsDefault } = options ?? {}
+    const { attempts = this.settings.maxAttempts } = options ?? {}
     if (!(attempts >= 1 && Math.floor(attempts) === attempts)) {
       this.discard(`The ${label} needs a whole number of attempts, at least 1`)
     }
@@ -4293,100 +5049,10 @@ class ProgressReports {
   }
 }
 
-// ---- Workers ----
+// ---- Whether `processQueue` waits for jobs that are held back ----
 
-interface LeasedJob extends Omit<Job, 'signal' | 'step' | 'progress'> {
-  queue: string
-  token: string
-  maxAttempts: number
-  payload: unknown
-  /** These two are there only if the job's caller gave them. */
-  limitKey?: string
-  timeout?: TimeSpan
-}
-
-/** Options with times in milliseconds. */
-interface Plan extends Omit<ProcessOptions, 'lease' | 'timeout'> {
-  handler: Handler<never>
-  lease: number
-  timeout: number
-  /** Only `worker` and `processQueue` have it. */
-  isWorkerEnding?(): boolean
-  /** One for each worker, so that no queue waits for another's outage, and no request of a platform for another. */
-  settle: Settle
-  /** A pushed job has none, as the node extends its lease. */
-  heartbeat: Heartbeat | undefined
-}
-
-/** Renews a job's lease until the returned function is called. */
-type Heartbeat = (job: LeasedJob, onLeaseEnd: () => void) => () => void
-
-/** How an attempt ended: the last part of the route, the members of its body, and what was thrown. A `wait` is already reported. */
-interface Ending {
-  word: 'complete' | 'fail' | 'release' | 'wait'
-  report?: object
-  error?: unknown
-  /** Of a failure: the attempt's number as a node counts it, which is from the last new result of a step. */
-  attempt?: number
-}
-
-/** Runs a job that is leased, and reports how it ended. */
-type RunLeased = (job: LeasedJob, handler: Handler<never>, options: WorkOptions) => Promise<Ending>
-
-const workOptions = 'queue concurrency lease timeout isFailure keepResult waitsForBreakers onError'
-/** How long the lease of a pushed job lasts. The node extends it. */
-const pushLease = 15_000
-/** Milliseconds that a node has for a report of progress. The job's ending waits for the last one. */
-const progressPatience = 2000
-/** After a 429, no job is started for as long as the service asks, up to this time. */
-const pauseMax = 10_000
 /** A job that blocks an idle queue for this many milliseconds probably has no worker. */
 const blockedTimeMax = 5000
-
-/** The pause of a `Retry` replaces the job's backoff. The one that a service has asked for can only lengthen it. */
-function askedPauseOf({ word, error }: Ending): { retryIn?: string; retryAfter?: string } {
-  if (word !== 'fail' || isDiscard(error)) return {}
-  if (isRetry(error) && error.tribeRetry.after !== undefined) return { retryIn: spanText(error.tribeRetry.after) }
-  const asked = retryAfterOf(error)
-  return asked ? { retryAfter: spanText(asked) } : {}
-}
-
-/**
- * When to give up the report of an ending or a step, whose work would then be done again. It is tried for one lease.
- * A worker that is not ending also waits out an outage of any length, since nodes take late reports.
- */
-function giveUpRule({ lease, isWorkerEnding }: Plan): (error: unknown) => boolean {
-  const deadline = clock() + lease
-  return error => clock() >= deadline && (!isWorkerEnding || isWorkerEnding() || !isOutage(error))
-}
-
-/** A `Retry` is no error, except in the last attempt: a job must not die without a word. */
-const isExpected = ({ error, attempt = 0 }: Ending, job: LeasedJob): boolean => isRetry(error) && attempt < job.maxAttempts
-
-/** One timer renews all leases of a worker, so that they share a request. It runs only while there are some. */
-function heartbeatOf(lease: number, newSettler: () => Settle): Heartbeat {
-  const held = new Map<LeasedJob, () => void>()
-  let timer: ReturnType<typeof setInterval>
-
-  function beat(): void {
-    // A new one, so that no beat waits behind a request that hangs.
-    const settle = newSettler()
-    for (const job of held.keys()) {
-      const renew = () => settle({ id: job.id, token: job.token, outcome: 'extend', lease: spanText(lease) })
-      // Silence aborts nothing: a node that returns keeps the lease, and the job would only have to start over.
-      keepTrying(renew, clock() + lease / 3).catch(error => { if (isLeaseOver(error)) held.get(job)?.() })
-    }
-  }
-
-  return (job, onLeaseEnd) => {
-    if (!held.size) timer = setInterval(beat, lease / 3)
-    held.set(job, onLeaseEnd)
-    return () => {
-      held.delete(job)
-      if (!held.size) clearInterval(timer)
-    }
-  }
-}
 
 type WaitingFor = 'limit' | 'sequence'
 
@@ -4457,6 +5123,152 @@ function holdWatch(queue: string, type: string, insist: JobRequests['insist'], w
   }
 }
 
+// ---- Workers ----
+
+interface LeasedJob extends Omit<Job, 'signal' | 'step' | 'progress'> {
+  queue: string
+  maxAttempts: number
+  payload: unknown
+  /** These two are there only if the job's caller gave them. */
+  limitKey?: string
+  timeout?: TimeSpan
+}
+
+/** Options with times in milliseconds. */
+interface Plan extends Omit<ProcessOptions, 'lease' | 'timeout'> {
+  handler: Handler<never>
+  lease: number
+  timeout: number
+  /** Only `worker` and `processQueue` have it. */
+  isWorkerEnding?(): boolean
+  /** One for each worker, so that no queue waits for another's outage, and no request of a platform for another. */
+  settle: Settle
+  /** A pushed job has none, as the node extends its lease. */
+  heartbeat: Heartbeat | undefined
+}
+
+/** Renews a job's lease until the returned function is called. */
+type Heartbeat = (job: LeasedJob, onLeaseEnd: () => void) => () => void
+
+/** How an attempt ended: the last part of the route, the members of its body, and what was thrown. A `wait` is already reported. */
+interface Ending {
+  word: 'complete' | 'fail' | 'release' | 'wait'
+  report?: Record<string, unknown>
+  error?: unknown
+  /** Of a failure: the attempt's number as a node counts it, which is from the last new result of a step. */
+  attempt?: number
+}
+
+/** Runs a job that is leased, and reports how it ended. */
+type RunLeased = (job: LeasedJob, handler: Handler<never>, options: WorkOptions) => Promise<Ending>
+
+/** How long the lease of a pushed job lasts. The node extends it. */
+const pushLease = 15_000
+/** Milliseconds that a node has for a report of progress. The job's ending waits for the last one. */
+const progressPatience = 2000
+/** After a 429, no job is started for as long as the service asks, up to this time. */
+const pauseMax = 10_000
+/** Milliseconds for which a job waits for an open breaker. An operator may close one early, so no wait is long. */
+const breakerWait = { min: 1000, max: 60_000, jitter: 0.25 }
+
+/** The pause of a `Retry` replaces the job's backoff. The one that a service has asked for can only lengthen it. */
+function askedPauseOf({ word, error }: Ending): { retryIn?: string; retryAfter?: string } {
+  if (word !== 'fail' || isDiscard(error)) return {}
+  if (isRetry(error) && error.tribeRetry.after !== undefined) return { retryIn: spanText(error.tribeRetry.after) }
+  const asked = retryAfterOf(error)
+  return asked ? { retryAfter: spanText(asked) } : {}
+}
+
+const runKey = Symbol('run')
+
+/** All jobs share these accessors. With a pair for each, every job would outlive the young generation of the heap. */
+const signalProperty: PropertyDescriptor = {
+  enumerable: true,
+  configurable: true,
+  get(this: { [runKey]: Run }) { return this[runKey].readSignal() },
+  // A wrapper around the handler may put its own signal here.
+  set(value) { Object.defineProperty(this, 'signal', { value, writable: true }) },
+}
+
+/** The second argument of a handler. */
+function handlerJobOf({ payload, ...details }: LeasedJob, run: Run, progress: ProgressReports): Job {
+  const job = Object.assign(details, { step: run.step, progress: progress.report })
+  Object.defineProperty(job, runKey, { value: run })
+  return Object.defineProperty(job, 'signal', signalProperty) as typeof job & Pick<Job, 'signal'>
+}
+
+/** Gives a job back while a service is known to be down. `chance` is from 0 to 1, and spreads the jobs' returns. */
+function releaseFor({ breaker, retryAfter = '5s', message }: TribeError, chance: number): Ending {
+  const { min, max, jitter } = breakerWait
+  const wait = Math.min(Math.max(inMilliseconds(retryAfter, 'retryAfter'), min), max / (1 + jitter))
+  const reason = breaker === undefined ? message : `the breaker ${breaker} is open`
+  return { word: 'release', report: { retryIn: spanText(wait * (1 + jitter * chance)), reason } }
+}
+
+/** A stack begins with the error's name and message, but a returned failure has none. */
+function logFailure(
+  { id, type, maxAttempts }: LeasedJob, { attempt }: Ending, words: ReturnType<typeof describe>): void {
+  const frames = words.detail.replace(/^[^]*?(?=\n {4}at |$)/, '')
+  const subject = `job ${id} (${type}) failed in attempt ${attempt} of ${maxAttempts}`
+  console.error(`Tribe: ${subject}: ${words.name}: ${words.message}${frames}`)
+}
+
+/**
+ * When to give up the report of an ending or a step, whose work would then be done again. It is tried for one lease.
+ * A worker that is not ending also waits out an outage of any length, since nodes take late reports.
+ */
+function giveUpRule({ lease, isWorkerEnding }: Plan): (error: unknown) => boolean {
+  const deadline = clock() + lease
+  return error => clock() >= deadline && (!isWorkerEnding || isWorkerEnding() || !isOutage(error))
+}
+
+/** A `Retry` is no error, except in the last attempt: a job must not die without a word. */
+const isExpected = ({ error, attempt = 0 }: Ending, job: LeasedJob): boolean => isRetry(error) && attempt < job.maxAttempts
+
+/** One timer renews all leases of a worker, so that they share a request. It runs only while there are some. */
+function heartbeatOf(lease: number, newSettler: () => Settle): Heartbeat {
+  const held = new Map<LeasedJob, () => void>()
+  let timer: ReturnType<typeof setInterval>
+
+  function beat(): void {
+    // A new one, so that no beat waits behind a request that hangs.
+    const settle = newSettler()
+    for (const job of held.keys()) {
+      const renew = () => settle({ id: job.id, token: job.token, outcome: 'extend', lease: spanText(lease) })
+      // Silence aborts nothing: a node that returns keeps the lease, and the job would only have to start over.
+      keepTrying(renew, clock() + lease / 3).catch(error => { if (isLeaseOver(error)) held.get(job)?.() })
+    }
+  }
+
+  return (job, onLeaseEnd) => {
+    if (!held.size) timer = setInterval(beat, lease / 3)
+    held.set(job, onLeaseEnd)
+    return () => {
+      held.delete(job)
+      if (!held.size) clearInterval(timer)
+    }
+  }
+}
+
+type WorkArguments =
+  | [type: string, handler: Handler<any>, options?: ProcessOptions | undefined]
+  | [handlers: readonly JobHandler[], options?: WorkerOptions | undefined]
+
+/** The handlers that a call names, each with all of its options. `moreOptions` are those that only this call has. */
+function tasksOf(call: string, given: WorkArguments, moreOptions: string): Omit<JobHandler, 'queue'>[] {
+  const known = `${handlerOptions} ${moreOptions}`.trim()
+  if (typeof given[0] === 'string') {
+    const [type, run, options = {}] = given as [string, Handler<unknown>, ProcessOptions?]
+    checkOptions(call, options, `queue ${known}`)
+    return [{ type, run, options }]
+  }
+
+  const [handlers, shared = {}] = given as [JobHandler[], WorkerOptions?]
+  checkHandlers(call, handlers)
+  checkOptions(call, shared, known)
+  return handlers.map(({ type, queue, run, options }) => ({ type, run, options: { ...shared, ...options, queue } }))
+}
+
 function workersOver(connection: Connection, { insist, askQueue }: JobRequests, hidden: HiddenWork) {
   const { warn, standIn, inBackground } = connection
   const newSettler = (): Settle => settlerOver((path, content) => insist(path, content, 0))
@@ -4467,21 +5279,6 @@ function workersOver(connection: Connection, { insist, askQueue }: JobRequests, 
     return { ...options, handler, lease, timeout, settle: newSettler(), heartbeat: heartbeatOf(lease, newSettler) }
   }
 
-  /** A result that cannot be kept is no reason to do the job again. */
-  const warnOfLostResult = (error: unknown): void => warn(`the result of a job is not kept: ${describe(error).message}`)
-
-  function kept(value: unknown): object {
-    try {
-      const text = plainJSON(value) ?? 'null'
-      if (new TextEncoder().encode(text).length > resultMax) throw new Error('it has more than 64 KiB')
-      reportLosses(value, warn)
-      return { result: JSON.parse(text) }
-    } catch (error) {
-      warnOfLostResult(error)
-      return {}
-    }
-  }
-
   /** The job of a test's `request` is in no queue, and has no token. */
   function progressOf({ id, token }: LeasedJob, onLeaseEnd: () => void): ProgressReports {
     const send = async (progress: unknown): Promise<unknown> =>
@@ -4489,7 +5286,7 @@ function workersOver(connection: Connection, { insist, askQueue }: JobRequests, 
     return new ProgressReports({ interval: standIn() ? 0 : progressInterval, send, onLeaseEnd, warn })
   }
 
-  function callOnError(error: unknown, { token, payload, ...details }: LeasedJob, { onError }: Plan): void {
+  function callOnError(error: unknown, { payload, ...details }: LeasedJob, { onError }: Plan): void {
     if (onError) inBackground((async () => onError(error, details))())
   }
 
@@ -4525,36 +5322,29 @@ function workersOver(connection: Connection, { insist, askQueue }: JobRequests, 
   }
 
   async function runHandler(job: LeasedJob, plan: Plan, run: Run, progress: ProgressReports): Promise<Ending> {
-    const { token, payload, ...details } = job
-    const handle = () => plan.handler(payloadOf(job) as never, {
-      ...details,
-      get signal() { return run.readSignal() },
-      // A wrapper around the handler may put its own signal here.
-      set signal(value) { Object.defineProperty(this, 'signal', { value, writable: true }) },
-      step: run.step,
-      progress: progress.report,
-    })
+    const given = handlerJobOf(job, run, progress)
+    guardResult(Object(job.payload).parent)
     try {
-      const stop = await run.followInTime(handle)
+      const stop = await runAsJob(given, () => run.followInTime(() => plan.handler(payloadOf(job) as never, given)))
       if (stop.word === 'fail') throw stop.error
       if (stop.word !== 'complete') return stop
       const error = jobErrorOf(stop.result, plan.isFailure)
       if (error) throw error
       run.checkNotCutShort()
-      return { word: 'complete', report: plan.keepResult ? kept(stop.result) : {} }
+      return { word: 'complete', report: plan.keepResult ? { result: storedResultOf(stop.result, warn) } : {} }
     } catch (error) {
       if (isSignal(error)) {
         warn(`the handler of '${job.type}' ended with a signal of Next.js, so its job stays in the queue`)
         return { word: 'release', report: { retryIn: '1m' }, error }
       }
       const { name, ...words } = run.describe(error)
-      // The service is known to be down, which is no fault of the job.
-      if (isBreakerOpen(error) && plan.waitsForBreakers && !isRetry(error)) {
-        return { word: 'release', report: { retryIn: '5s' } }
-      }
+      const refusal = plan.waitsForBreakers && !isRetry(error) && refusalIn(error)
+      if (refusal) return releaseFor(refusal, standIn() ? 0 : Math.random())
       const report = { error: { class: name, ...words }, ...isDiscard(error) && { retry: false } }
       const ending: Ending = { word: 'fail', report, error, attempt: run.attempt }
-      if (!isExpected(ending, job)) callOnError(error, job, plan)
+      if (isExpected(ending, job)) return ending
+      if (plan.onError) callOnError(error, job, plan)
+      else logFailure(job, ending, { name, ...words })
       return ending
     }
   }
@@ -4563,6 +5353,12 @@ function workersOver(connection: Connection, { insist, askQueue }: JobRequests, 
   async function perform(job: LeasedJob, plan: Plan): Promise<Ending & { isNoted: boolean }> {
     const ending = await attempt(job, plan, new AbortController())
     return { ...ending, isNoted: await tell(job, ending, plan) }
+  }
+
+  /** What to send in place of a report that a node has refused. Older nodes take no `reason`. */
+  function plainerReport({ reason, result, ...rest }: Record<string, unknown>, error: unknown): Ending['report'] {
+    if (result !== undefined && !isDropped(result)) return { result: dropResultFor(error, warn) }
+    return reason === undefined && result === undefined ? undefined : rest
   }
 
   /** Whether a node knows the ending. */
@@ -4574,10 +5370,8 @@ function workersOver(connection: Connection, { insist, askQueue }: JobRequests, 
       await keepTrying(() => plan.settle(settlement), Infinity, { isLasting: giveUpRule(plan) })
       return true
     } catch (error) {
-      if ('result' in report && [400, 413, 422].includes(Object(error).status)) {
-        warnOfLostResult(error)
-        return tell(job, { word }, plan)
-      }
+      const plainer = [400, 413, 422].includes(Object(error).status) && plainerReport(report, error)
+      if (plainer) return tell(job, { word, report: plainer }, plan)
       if (!isLeaseOver(error)) {
         const reason = `its ending was not noted: ${describe(error).message}`
         warn(`job ${job.id} (${job.type}) may run again: ${reason}`, `unnoted ${job.type}`)
@@ -4607,7 +5401,7 @@ function workersOver(connection: Connection, { insist, askQueue }: JobRequests, 
         else counts[isNoted && word === 'complete' ? 'done' : 'failed']++
         // Otherwise every waiting job would spend an attempt on the same rate limit. With a limit key, it may be one
         // customer's, who must not stop the others.
-        if (isRateLimit(error) && job.limitKey === undefined && !standIn()) {
+        if (error && isRateLimit(error) && job.limitKey === undefined && !standIn()) {
           pausedUntil = clock() + Math.min(retryAfterOf(error) ?? 1000, pauseMax)
         }
       })
@@ -4647,9 +5441,7 @@ function workersOver(connection: Connection, { insist, askQueue }: JobRequests, 
     return counts
   }
 
-  async function answerPush(
-    request: Request, handlers: Record<string, Handler<never>>, options: ReceiveOptions,
-  ): Promise<Response> {
+  async function answerPush(request: Request, handlers: Handlers, options: ReceiveOptions): Promise<Response> {
     const body = await request.text()
     const ownKeys = options.key ?? variable('TRIBE_SIGNING_KEY', true)
     const keys = [ownKeys, standIn()?.signingKey].filter(key => key).join(' ')
@@ -4657,8 +5449,9 @@ function workersOver(connection: Connection, { insist, askQueue }: JobRequests, 
     if (!keys || !await isSigned(request.headers, body, keys)) return new Response('Wrong signature', { status: 401 })
     const job: LeasedJob = JSON.parse(body)
     if (job.type === 'tribe.test') return new Response('{}')
-    if (!Object.keys(handlers).includes(job.type)) return new Response(`No handler for '${job.type}'`, { status: 501 })
-    const plan = { ...planOf(handlers[job.type]!, options), lease: pushLease, heartbeat: undefined }
+    const handler = findHandler(listHandlers('receive', handlers), job)
+    if (!handler) return new Response(`No handler for '${job.type}' in the queue '${job.queue}'`, { status: 501 })
+    const plan = { ...planOf(handler.run, { ...options, ...handler.options }), lease: pushLease, heartbeat: undefined }
     // A node ends its call when the job is cancelled or has timed out.
     const controller = new AbortController()
     const abort = (): void => controller.abort(request.signal.reason)
@@ -4685,31 +5478,42 @@ function workersOver(connection: Connection, { insist, askQueue }: JobRequests, 
 
   const runLeased: RunLeased = (job, handler, options) => perform(job, planOf(handler, options))
 
+  /** Waits for all handlers, so that no job is left running when one of them throws. */
+  async function processQueue(...given: WorkArguments): Promise<{ done: number; failed: number }> {
+    const works = tasksOf('processQueue', given, 'max time').map(({ type, run, options }) => work(type, run, options))
+    await Promise.allSettled(works)
+    const counts = await Promise.all(works)
+    const sumOf = (name: 'done' | 'failed'): number => counts.reduce((sum, each) => sum + each[name], 0)
+    return { done: sumOf('done'), failed: sumOf('failed') }
+  }
+
+  function worker(...given: WorkArguments): { stop(): Promise<void> } {
+    const isList = typeof given[0] !== 'string'
+    const tasks = tasksOf('worker', given, isList ? 'outbox' : '')
+    const relay = isList ? (given[1] as WorkerOptions | undefined)?.outbox?.relay() : undefined
+    // One for each, since Node.js warns of a signal with more than ten listeners.
+    const controllers = tasks.map(() => new AbortController())
+    standIn()?.workers.push(...controllers)
+    const ends = tasks.map(({ type, run, options }, index) => work(type, run, options, controllers[index]!.signal)
+      .catch(error => warn(`the worker for '${type}' cannot start: ${describe(error).message}`)))
+
+    return {
+      async stop() {
+        for (const controller of controllers) controller.abort()
+        await Promise.all(ends)
+        // The last jobs may have added rows.
+        await relay?.stop()
+      },
+    }
+  }
+
   return {
-    runLeased,
+    runLeased, processQueue, worker,
 
-    async processQueue(type: string, handler: Handler<never>, options: ProcessOptions = {}) {
-      checkOptions('processQueue', options, `${workOptions} max time`)
-      return work(type, handler, options)
-    },
-
-    receive(handlers: Record<string, Handler<never>>, options: ReceiveOptions = {}) {
+    receive(handlers: Handlers, options: ReceiveOptions = {}) {
       checkOptions('receive', options, 'key timeout isFailure keepResult onError')
+      listHandlers('receive', handlers)
       return (request: Request) => answerPush(request, handlers, options)
-    },
-
-    worker(type: string, handler: Handler<never>, options: WorkOptions = {}) {
-      checkOptions('worker', options, workOptions)
-      const controller = new AbortController()
-      standIn()?.workers.push(controller)
-      const ended = work(type, handler, options, controller.signal).catch(error =>
-        warn(`the worker for '${type}' cannot start: ${describe(error).message}`))
-      return {
-        async stop() {
-          controller.abort()
-          await ended
-        },
-      }
     },
   }
 }
@@ -5006,15 +5810,26 @@ function makeBreaker(name: string, connection: Connection, track: Tracker, hidde
       subject)
   }
 
+  /** Without a node's verdict, the refusal is that of this process's own breaker. */
+  function refusal(): TribeError {
+    const left = verdict.deniedUntil - clock()
+    // A test's clock is not the real one.
+    const retryAfter = spanText(left > 0 && !connection.standIn() ? left : ownRule.openFor)
+    const error = new TribeError(`The circuit breaker '${name}' is open`, 503, 'breaker_open')
+    return Object.assign(error, { breaker: name, retryAfter })
+  }
+
   async function guard(
     hasEffect: boolean, work: (signal?: AbortSignal) => unknown, fallback?: unknown, options?: CallOptions,
   ): Promise<unknown> {
     checkOptions('a breaker', options ?? {}, 'timeout throwCallerErrors throwIfTried isCallerError isFailure')
     const timeout = inMilliseconds(options?.timeout ?? Infinity, 'timeout')
+    const throwsIfTried = options?.throwIfTried ?? hasEffect
     const permission = await askPermission()
     if (!permission.allow) {
-      if (fallback !== undefined) return fallback
-      throw new TribeError(`The circuit breaker '${name}' is open`, 503, 'breaker_open')
+      // A job that went on with the fallback would complete without its effect.
+      if (fallback !== undefined && !(throwsIfTried && mayBeInJob())) return fallback
+      throw refusal()
     }
     const finish = watch(permission)
     try {
@@ -5030,8 +5845,7 @@ function makeBreaker(name: string, connection: Connection, track: Tracker, hidde
       return result
     } catch (error) {
       const isMistake = classify(error, options)
-      const isThrown = fallback === undefined || isSignal(error) || isRetry(error)
-        || (options?.throwIfTried ?? hasEffect)
+      const isThrown = fallback === undefined || isSignal(error) || isRetry(error) || throwsIfTried
         || options?.throwCallerErrors && (isMistake ?? isCallerError(error))
       // A schema mismatch that reaches the caller is usually a bad form. Behind a fallback, it may be an outage.
       const needsReport = isReported(error, !isThrown) || !isThrown && isSchemaMismatch(error)
@@ -6141,6 +6955,8 @@ interface StoredJob {
   token?: string | undefined
   /** The token of the last lease that saved a result. */
   savedWith?: string
+  /** How many steps it had when each of its last two attempts began. */
+  stepCounts?: number[]
   /** It is only changing runs, and goes before the jobs of every priority. */
   keepsPlace?: boolean
   progress?: unknown
@@ -6191,6 +7007,14 @@ function sequenceOf({ given }: StoredJob): JobDetails['sequence'] {
 const isBlocking = (job: StoredJob): boolean => job.state === 'dead' && sequenceOf(job)?.onDead === 'block'
 
 const isCancellable = (job: StoredJob): boolean => isUnfinished(job) || isBlocking(job)
+
+/** Of the running attempt. A release replaces one that reached no new step, so that errors stay in the history. */
+function noteOutcome(job: StoredJob, outcome: string, report: { error?: object; reason?: string }): void {
+  const error = report.error ?? (report.reason && { class: '', message: report.reason, detail: '' })
+  Object.assign(job.attempts.at(-1)!, { outcome }, error && { error })
+  if (outcome !== 'released' || job.attempts.at(-2)?.outcome !== 'released') return
+  if (job.stepCounts![0] === job.steps.list().length) job.attempts.splice(-2, 1)
+}
 
 function saveStep(job: StoredJob, name: string, result: unknown): { step: StoredStep; isNew: boolean } {
   const saved = job.steps.save(name, result)
@@ -6264,15 +7088,16 @@ class ImitatedKeys {
     this.now = now
   }
 
-  /** Calls `enqueue` unless the key is known in this queue, and returns the key's first answer. */
-  once(queue: string, key: string, body: string, keyFor: TimeSpan, enqueue: () => Answer): Answer {
-    const first = this.idempotencyKeys.get(keyIn(queue, key))
+  /** Calls `enqueue` unless the key is known for this queue and type, and returns the key's first answer. */
+  once(queue: string, key: string, given: NewJob, keyFor: TimeSpan, enqueue: () => Answer): Answer {
+    const [name, body] = [keyIn(queue, given.type, key), JSON.stringify(given)]
+    const first = this.idempotencyKeys.get(name)
     if (first && this.now() < first.until) {
       if (first.body === body) return first.answer
       throw new Refusal(422, 'idempotency_key_reused', 'This Idempotency-Key was already used with a different body.')
     }
     const answer = enqueue()
-    this.idempotencyKeys.set(keyIn(queue, key), { body, answer, until: this.now() + inMilliseconds(keyFor, 'keyFor') })
+    this.idempotencyKeys.set(name, { body, answer, until: this.now() + inMilliseconds(keyFor, 'keyFor') })
     return answer
   }
 
@@ -6634,8 +7459,8 @@ const nextSerial = (): string => (++lastSerial).toString(16).padStart(16, '0')
 interface ImitatedJobs {
   routes: Routes
   waiting(): TestJob[]
-  /** Leases the job that is next among those of these types, in any queue. */
-  leaseNext(types: string[]): { leased: LeasedJob; shown: TestJob; isDead(): boolean } | undefined
+  /** Leases the job that is next among those of these types. Without `queue`, it may be in any. */
+  leaseNext(types: string[], queue?: string): { leased: LeasedJob; shown: TestJob; isDead(): boolean } | undefined
 }
 
 function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
@@ -6724,7 +7549,7 @@ function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
   function enqueueOnce(given: NewJob, key: string, { headers, query }: Asked): Answer {
     // The client sends `keyFor` with the keys that it makes up itself.
     const keyFor = query.get('keyFor') as TimeSpan | null
-    return keys.once(given.queue ?? jobDefaults.queue, key, JSON.stringify(given), keyFor ?? '24h', () => {
+    return keys.once(given.queue ?? jobDefaults.queue, key, given, keyFor ?? '24h', () => {
       const enqueued = enqueue(given, headers, keyFor || key.endsWith(fillerKeyEnd) ? undefined : key)
       return answerWith(enqueued.duplicate ? 200 : 202, enqueued)
     })
@@ -6776,6 +7601,7 @@ function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
     setState(job, 'leased')
     job.keepsPlace = false
     job.token = nextSerial()
+    job.stepCounts = [...job.stepCounts ?? [], job.steps.list().length].slice(-2)
     job.attempts = [...job.attempts, { number: ++job.attempt, outcome: 'running' }].slice(-attemptsShownMax)
     const { limit, timeout } = job.given
     return JSON.parse(JSON.stringify({
@@ -6877,7 +7703,7 @@ function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
     const report = JSON.parse(body)
     if (outcome !== 'running') sequences.shortenHold(known(id), report.token)
     const job = heldWith(report.token, id)
-    Object.assign(job.attempts.at(-1)!, { outcome }, report.error && { error: report.error })
+    noteOutcome(job, outcome, report)
     change(job, report)
     return answerWith(200, { state: stateOf(job) })
   }
@@ -6893,9 +7719,9 @@ function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
   const isParkedOnWait = (job: StoredJob): boolean => stateOf(job) === 'scheduled' && job.steps.hasOpenWait(now())
 
   /** Why only a forced retry may run the job, if that is so. */
-  function reasonToSpare(job: StoredJob): string | undefined {
+  function reasonToSpare(job: StoredJob, from: string | undefined): string | undefined {
     if (job.state === 'completed') return 'The job has completed.'
-    if (isParkedOnWait(job)) return 'The job is in one of its waits.'
+    if (!from && isParkedOnWait(job)) return 'The job is in one of its waits.'
     if (sequences.isOvertaken(job)) return 'Its sequence has gone on, so later jobs may have run.'
     return keys.isTakenOver(job) ? 'A newer job has taken its key.' : undefined
   }
@@ -6989,7 +7815,7 @@ function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
       const step = children ? job.steps.join(name, until, now(), joinResultOf(job))
         : job.steps.wait(name, until, now(), { on })
       if (step.state === 'waiting') {
-        job.attempts.at(-1)!.outcome = 'released'
+        noteOutcome(job, 'released', {})
         job.attempt--
         waitUntilDue(job, step.until!)
       }
@@ -7047,8 +7873,8 @@ function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
       const { seen, from } = retryRequestOf(body)
       const job = known(id)
       if (job.state === 'leased' || job.isBehind || seen && !isAsSeen(job, seen)) throw wrongState()
-      if (from && job.state !== 'dead' && job.state !== 'cancelled') throw wrongState()
-      const reason = query.get('force') === 'true' ? undefined : reasonToSpare(job)
+      if (from && job.state === 'completed') throw wrongState()
+      const reason = query.get('force') === 'true' ? undefined : reasonToSpare(job, from)
       if (reason) throw new Refusal(409, 'job_spared', reason)
 
       if (from) job.steps.forgetFrom(from, Boolean(job.children))
@@ -7079,8 +7905,8 @@ function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
     routes: Object.fromEntries(Object.entries(routes).map(
       ([pattern, route]) => [pattern, (...request) => withAdmission(() => route(...request))])),
     waiting: () => withAdmission(() => [...jobs.values()].filter(job => job.state === 'waiting').map(shownJob)),
-    leaseNext(types) {
-      const job = nextDue(types)
+    leaseNext(types, queue) {
+      const job = nextDue(types, queue)
       return job && { leased: lease(job), shown: shownJob(job), isDead: () => job.state === 'dead' }
     },
   }
@@ -7319,30 +8145,61 @@ function imitatedNode(): ImitatedNode {
 // ---- The table of an outbox (docs/outbox.md) ----
 //
 // The Python client has the same table, and either client may send the other's rows. Drivers disagree about all types
-// but text, so parameters and results are text, and the statements cast them.
+// but text, so parameters and results are text, and the statements cast them. They also disagree about the result of a
+// DELETE or UPDATE, so each statement of a relay is a SELECT.
+//
+// No statement may get dearer with the backlog, although PostgreSQL's statistics mostly come from an empty table.
 
 /** Rows and bytes of one page, which is one request to a node. A larger row is a page by itself. */
 const pageRowsMax = 100
 const pageBytesMax = 256 << 10
+/** A table with fewer rows, none of them large, is read whole. That costs less than planning the lookups of a page. */
+const smallTableRows = 16
+/** How long a table that was not small is taken to stay so. */
+const largeTableTime = 10_000
 /** A statement without an answer after this time is given up, so that a dead connection cannot stop a relay. */
 const statementTime = 10_000
 const parkedErrorLengthMax = 1000
 
+/** The first letters of the lines of a sequence, and of a call on a tag. Neither is a hex digit. */
+const sequenceMark = 's'
+const callMark = 't'
+
 const missingTableCodes = ['42P01', 'P2021', 'TableDoesNotExist']
 
 interface NewOutboxRow {
-  /** The job's idempotency key. */
+  /** The job's idempotency key, or the call's `once`. */
   key: string
-  /** Shared by the jobs that replace each other, or by those of a sequence. It then begins with "s". */
+  /** Shared by the jobs that replace each other, by those of a sequence, or by the calls on one tag. */
   line: string | null
-  /** The job as JSON. A repeat of a key must have the same bytes. */
+  /** The job or call as JSON. A repeat of a key must have the same bytes. */
   body: string
   trace: string | null
 }
 
 interface OutboxRow extends NewOutboxRow {
   seq: string
+  isParked: boolean
+  /** It is not parked, and no row before its page holds up its line. Other rows have a body only if calls wait. */
+  isSendable: boolean
+  /** Its line has a parked row in this page, or before the first row that holds it up. */
+  hasParkedInLine: boolean
 }
+
+/** Rows in the order of their `seq`, without a gap, as they were at one moment. */
+interface OutboxPage {
+  /** No row can lie before it. */
+  isFirst: boolean
+  rows: OutboxRow[]
+  isLast: boolean
+  /** A notification or cancellation waits somewhere in the table. */
+  hasCalls: boolean
+  /** Where the table's last page begins, about. Only a full page tells. */
+  tailSeq: string | null
+}
+
+type ListedRow = NewOutboxRow
+  & Record<'seq' | 'parked' | 'sendable' | 'parked_in_line' | 'calls' | 'found', string> & { tail: string | null }
 
 interface OutboxCounts {
   database: string
@@ -7356,40 +8213,81 @@ const insertSQL = `
   INSERT INTO tribe_outbox (key, line, body, trace, created_at)
   VALUES ($1::text, $2::text, $3::text, $4::text, clock_timestamp())`
 
+const smallTableSQL = `
+  SELECT seq::text AS seq, key::text, line::text, trace, (error IS NOT NULL)::text AS parked,
+    CASE WHEN octet_length(body) <= ${pageBytesMax / smallTableRows} THEN body END AS body
+  FROM tribe_outbox ORDER BY tribe_outbox.seq LIMIT ${smallTableRows}`
+
 /**
- * The table is mostly empty, so a backlog meets a planner without statistics. That takes a plain `error IS NULL` to be
- * rare, and then scans the table once for each row. Each `CASE` hides that test, and the `>=` makes the index of lines
- * the only cheap way to a line's first row. `octet_length` does not read a large body.
- *
- * A parked row of a sequence stays the first of its line, because the later jobs must not run without it.
+ * Always true. It makes a plan for all parameters look so dear that PostgreSQL never keeps one from an empty table,
+ * which it would do for drivers that prepare their statements.
+ */
+const planAfresh = '($1::text IS NOT NULL OR (SELECT count(*) FROM generate_series(1, 5000000)) = 0)'
+
+/**
+ * One row, which PostgreSQL takes for 100,000. A join with it makes sorting look so dear that ORDER BY with LIMIT always
+ * follows an index. Otherwise the planner sorts a whole backlog, which it takes to have a row or two.
+ */
+const manySQL = 'many AS (SELECT generate_series(1, 1000000) LIMIT (SELECT 1))'
+
+/**
+ * Only the index of lines has the order that `>=` needs. Each line is looked up once, because the way to its first row
+ * leads over those that await a vacuum.
+ */
+const firstOfLineSQL = (condition: string): string => `
+  CASE WHEN line IS NOT NULL AND row_number() OVER (PARTITION BY line ORDER BY seq) = 1 THEN (
+    SELECT seq FROM tribe_outbox, many WHERE line >= own.line AND (${condition}) ORDER BY line, seq LIMIT 1) END`
+
+/**
+ * A parked row of a sequence stays the start of its line, because the later jobs must not run without it.
+ * `octet_length` does not read a large body.
  */
 const pageSQL = `
-  SELECT seq::text AS seq, key::text, line::text, body, trace, found::text FROM (
-    SELECT *, count(*) OVER () AS found, row_number() OVER by_seq AS place, sum(octet_length(body)) OVER by_seq AS bytes
+  WITH ${manySQL}, listed AS (
+    SELECT *, ${firstOfLineSQL('true')} AS first_seq,
+      ${firstOfLineSQL(`error IS NULL OR substr(line, 1, 1) = '${sequenceMark}'`)} AS start_seq,
+      coalesce((SELECT substr(line, 1, 1) FROM tribe_outbox, many WHERE line >= '${callMark}' ORDER BY line LIMIT 1)
+        = '${callMark}', false) AS calls
     FROM (
-      SELECT seq, key, line, body, trace FROM tribe_outbox own
-      WHERE seq > $1::text::bigint AND CASE WHEN error IS NOT NULL THEN false WHEN line IS NULL THEN true ELSE seq = (
-        SELECT seq FROM tribe_outbox WHERE line >= own.line
-          AND CASE WHEN error IS NULL OR substr(line, 1, 1) = 's' THEN true END
-        ORDER BY line, seq LIMIT 1) END
-      ORDER BY seq LIMIT ${pageRowsMax}) sendable
-    WINDOW by_seq AS (ORDER BY seq)) measured
-  WHERE place = 1 OR bytes <= ${pageBytesMax} ORDER BY place`
+      SELECT seq, key, line, body, trace, error FROM tribe_outbox, many WHERE seq > $1::text::bigint
+      ORDER BY seq LIMIT ${pageRowsMax}) own
+  ), judged AS (
+    SELECT *, error IS NULL AND coalesce(min(start_seq) OVER by_line, seq) > $1::text::bigint AS sendable,
+      bool_or(error IS NOT NULL OR first_seq IS DISTINCT FROM start_seq) OVER by_line AS parked_in_line
+    FROM listed WINDOW by_line AS (PARTITION BY line)
+  ), measured AS (
+    SELECT *, count(*) OVER () AS found, row_number() OVER by_seq AS place,
+      sum(CASE WHEN sendable OR calls THEN octet_length(body) ELSE 0 END) OVER by_seq AS bytes
+    FROM judged WINDOW by_seq AS (ORDER BY seq))
+  SELECT seq::text AS seq, key::text, line::text, CASE WHEN sendable OR calls THEN body ELSE '' END AS body, trace,
+    (error IS NOT NULL)::text AS parked, sendable::text, parked_in_line::text, calls::text, found::text,
+    CASE WHEN found = ${pageRowsMax} THEN (
+      SELECT seq - ${pageRowsMax} FROM tribe_outbox, many ORDER BY seq DESC LIMIT 1)::text END AS tail
+  FROM measured WHERE place = 1 OR bytes <= ${pageBytesMax} ORDER BY place`
+
+/** PostgreSQL takes a range whose ends it cannot see to be narrow. For a list, it may scan the table. */
+const inRangeSQL = 'seq BETWEEN (SELECT $2::text::bigint) AND (SELECT $3::text::bigint)'
 
 /** A Python relay locks its rows while it sends them. It ends those rows itself, so nothing here waits for it. */
 const deleteSQL = `
-  DELETE FROM tribe_outbox WHERE seq = ANY (ARRAY(
-    SELECT seq FROM tribe_outbox WHERE seq = ANY ($1::text::bigint[] || ARRAY(
-      SELECT parked.seq FROM tribe_outbox newer JOIN tribe_outbox parked ON parked.line = newer.line
-      WHERE newer.seq = ANY ($2::text::bigint[]) AND parked.seq < newer.seq AND parked.error IS NOT NULL
-        AND substr(parked.line, 1, 1) <> 's'))
-    FOR UPDATE SKIP LOCKED))
-  RETURNING seq::text AS seq`
+  WITH deleted AS (
+    DELETE FROM tribe_outbox WHERE ${inRangeSQL} AND seq + 0 = ANY (ARRAY(
+      SELECT seq FROM tribe_outbox WHERE ${planAfresh} AND ${inRangeSQL} AND seq + 0 = ANY ($1::text::bigint[])
+      FOR UPDATE SKIP LOCKED))
+    RETURNING seq)
+  SELECT seq::text AS seq FROM deleted`
+
+const listParkedSQL = `
+  SELECT seq::text AS seq FROM tribe_outbox
+  WHERE ${planAfresh} AND line = $1::text AND seq < $2::text::bigint AND error IS NOT NULL`
 
 const parkSQL = `
-  UPDATE tribe_outbox SET error = $2::text
-  WHERE seq = (SELECT seq FROM tribe_outbox WHERE seq = $1::text::bigint AND error IS NULL FOR UPDATE SKIP LOCKED)
-  RETURNING seq::text AS seq`
+  WITH parked AS (
+    UPDATE tribe_outbox SET error = $2::text WHERE seq = (
+      SELECT seq FROM tribe_outbox WHERE ${planAfresh} AND seq = $1::text::bigint AND error IS NULL
+      FOR UPDATE SKIP LOCKED)
+    RETURNING seq)
+  SELECT seq::text AS seq FROM parked`
 
 const countSQL = `
   SELECT current_database()::text AS database, (count(*) - count(error))::text AS waiting, count(error)::text AS parked,
@@ -7411,26 +8309,71 @@ async function insertOutboxRow(query: OutboxQuery, { key, line, body, trace }: N
   await runStatement(query, insertSQL, [key, line, body, trace])
 }
 
-const seqArrayOf = (rows: OutboxRow[]): string => `{${rows.map(row => row.seq)}}`
+/** For Drizzle, whose `execute` takes no parameters beside a text. `sql` is the function of `drizzle-orm`. */
+function drizzleQuery(
+  db: { execute(statement: any): PromiseLike<unknown> },
+  sql: (strings: TemplateStringsArray, ...values: any[]) => unknown,
+): OutboxQuery {
+  return (text, values) => {
+    const strings = text.split(/\$\d+/)
+    const places = text.match(/\$\d+/g) ?? []
+    const template = Object.assign(strings, { raw: strings })
+    return db.execute(sql(template, ...places.map(place => values[Number(place.slice(1)) - 1])))
+  }
+}
+
+/** Orders the `seq` of rows, which may be beyond the integers of a `number`. */
+const compareSeqs = (first: string, second: string): number => Number(BigInt(first) - BigInt(second))
 
 /** The statements of a relay. Each may use another connection, so none relies on a lock or a transaction. */
 class OutboxTable {
   private readonly query: OutboxQuery
+  private largeUntil = 0
 
   constructor(query: OutboxQuery) {
     this.query = query
   }
 
-  /** The next rows that may be sent: not parked, and each the first of its line. */
-  async readPage(afterSeq: string): Promise<{ rows: OutboxRow[]; isLast: boolean }> {
-    const rows = await this.rowsOf<OutboxRow & { found: string }>(pageSQL, [afterSeq])
-    return { rows, isLast: rows.length < pageRowsMax && rows.length === Number(rows[0]?.found ?? 0) }
+  /** It lists parked and waiting rows too, because they hold up others. */
+  async readPage(afterSeq: string): Promise<OutboxPage> {
+    const whole = afterSeq === '0' && clock() >= this.largeUntil && await this.readSmallTable()
+    if (whole) return whole
+
+    const listed = await this.rowsOf<ListedRow>(pageSQL, [afterSeq], 'found')
+    const rows = listed.map(({ seq, key, line, body, trace, parked, sendable, parked_in_line }) => ({
+      seq, key, line, body, trace,
+      isParked: parked === 'true', isSendable: sendable === 'true', hasParkedInLine: parked_in_line === 'true',
+    }))
+    const { found = 0, calls, tail = null } = listed[0] ?? {}
+    const isLast = rows.length < pageRowsMax && rows.length === Number(found)
+    return { isFirst: afterSeq === '0', rows, isLast, hasCalls: calls === 'true', tailSeq: tail }
+  }
+
+  /** Undefined: the table is not small. */
+  private async readSmallTable(): Promise<OutboxPage | undefined> {
+    const listed = await this.rowsOf<NewOutboxRow & { seq: string; parked: string }>(smallTableSQL, [])
+    if (listed.length >= smallTableRows || listed.some(row => row.body === null)) {
+      this.largeUntil = clock() + largeTableTime
+      return undefined
+    }
+    const parkedLines = new Set(listed.filter(row => row.parked === 'true').map(row => row.line))
+    const rows = listed.map(({ parked, ...row }) => ({
+      ...row, isParked: parked === 'true', isSendable: parked !== 'true', hasParkedInLine: parkedLines.has(row.line),
+    }))
+    const hasCalls = rows.some(row => row.line?.startsWith(callMark))
+    return { isFirst: true, rows, isLast: true, hasCalls, tailSeq: null }
   }
 
   /** Also deletes the parked rows that the `stored` ones supersede. Returns the `seq` of each deleted row. */
   async deleteRows(stored: OutboxRow[], dropped: OutboxRow[]): Promise<Set<string>> {
-    const values = [seqArrayOf([...stored, ...dropped]), seqArrayOf(stored.filter(row => row.line))]
-    const deleted = await this.rowsOf<{ seq: string }>(deleteSQL, values)
+    const seqs = [...stored, ...dropped].map(row => row.seq)
+    // Otherwise an operator who retries a parked row would bring its old payload back.
+    for (const { line, seq, hasParkedInLine } of new Map(stored.map(row => [row.line, row])).values()) {
+      if (!line || !hasParkedInLine || line.startsWith(sequenceMark) || line.startsWith(callMark)) continue
+      seqs.push(...(await this.rowsOf<{ seq: string }>(listParkedSQL, [line, seq])).map(row => row.seq))
+    }
+    seqs.sort(compareSeqs)
+    const deleted = await this.rowsOf<{ seq: string }>(deleteSQL, [`{${seqs}}`, seqs[0]!, seqs.at(-1)!])
     return new Set(deleted.map(row => row.seq))
   }
 
@@ -7442,18 +8385,20 @@ class OutboxTable {
   }
 
   async countRows(): Promise<OutboxCounts> {
-    const [row] = await this.rowsOf<Record<'database' | 'waiting' | 'parked' | 'oldest', string>>(countSQL, [])
+    const [row] = await this.rowsOf<Record<'database' | 'waiting' | 'parked' | 'oldest', string>>(
+      countSQL, [], 'waiting')
     const { database, waiting, parked, oldest } = row!
     return { database, waiting: Number(waiting), oldestSeconds: Number(oldest), parked: Number(parked) }
   }
 
-  private async rowsOf<Row>(sql: string, values: string[]): Promise<Row[]> {
+  /** Each row has a text in `column`, or the result is something else, such as a pair of rows and their count. */
+  private async rowsOf<Row>(sql: string, values: string[], column = 'seq'): Promise<Row[]> {
     const result = await within(statementTime, runStatement(this.query, sql, values), () => {
       throw new Error(`The database gave no answer in ${statementTime} ms`)
     })
     const rows = Array.isArray(result) ? result : Object(result).rows
-    if (!Array.isArray(rows)) throw optionError('The query of createOutbox must give the rows, or { rows }')
-    return rows
+    if (Array.isArray(rows) && rows.every(row => typeof row?.[column] === 'string')) return rows
+    throw optionError('The query of createOutbox must give the rows as objects, or { rows }')
   }
 }
 
@@ -7471,6 +8416,8 @@ interface RowContext {
 
 /** Levels of JSON that a node reads in a request. */
 const jobDepthMax = 64
+/** Begins the tag that finds a row's job. */
+const ownTagPrefix = 'outbox:'
 
 const isDeeperThan = (levels: number, value: unknown): boolean => typeof value === 'object' && value !== null
   && (levels === 0 || Object.values(value).some(member => isDeeperThan(levels - 1, member)))
@@ -7487,15 +8434,15 @@ function outboxRowOf(
   const key = sentKeyOf(idempotencyKey || newKey())
   if (!isJobName(key)) throw optionError('An idempotencyKey has 1 to 512 bytes')
 
-  const tags = [...job.tags ?? [], `outbox:${shortHashOf(key)}`]
+  const tags = [...job.tags ?? [], ownTagPrefix + shortHashOf(key)]
   return { key, line: outboxLineOf(job), body: JSON.stringify({ ...withFixedTimes(job, context.now), tags }) }
 }
 
-/** A sequence counts across types. Its line begins with "s", which is no hex digit, so that SQL can recognise it. */
+/** A sequence counts across types. */
 function outboxLineOf(job: NewJob): string | null {
   const queue = job.queue ?? jobDefaults.queue
   const sequence = sequenceKeyOf(job)
-  if (sequence) return `s${shortHashOf([queue, '', sequence].join('\n')).slice(0, -1)}`
+  if (sequence) return sequenceMark + shortHashOf([queue, '', sequence].join('\n')).slice(0, -1)
 
   const key = job.debounce?.key ?? job.replace
   return key ? shortHashOf([queue, job.type, key].join('\n')) : null
@@ -7525,37 +8472,118 @@ function withFixedTimes(job: NewJob, now: number): NewJob {
   return fixed
 }
 
-// ---- One sweep of an outbox ----
-//
-// A sweep sends the table's rows page by page, and deletes those that a node has stored. It holds no lock, so another
-// process may send the same rows. That does no harm: a row's key makes a node ignore the repeat, and the next row of a
-// line is not read before the first is gone. Each sweep starts at the beginning, as a lower `seq` can commit later.
+// ---- Notifications, cancellations and invalidations that follow a transaction ----
 
-/** Milliseconds that a node has for a page, and the characters that even a slow link carries in each further one. */
-const pagePatience = 5000
-const uploadRateMin = 50
+const cacheKeyBytesMax = 512
+const cacheTagBytesMax = 256
+/** How long a node may take for the descendants of one job. */
+const descendantsCancelTime = 240_000
 
-/** A node will never take the row as it is. */
-const parkingStatuses = [400, 413, 422]
+/** Gives the JSON of a node's response, or throws a `TribeError`. `wait`: milliseconds that the node may take. */
+type AskForCall = (method: string, path: string, body?: string, wait?: number) => Promise<Record<string, any>>
 
-/** A flush or a relay, for which a sweep goes on. */
-interface SweepCaller {
-  /** `passedOver`: the rows that the sweep has had to leave so far. */
-  wantsMore(passedOver: number): boolean
+function taggedRowOf(call: string, jobs: TaggedJobs, content?: string): NewOutboxRow {
+  if (!isJobName(jobs?.queue) || !isJobName(jobs.tag)) {
+    throw optionError(`outbox.${call} needs { queue, tag }, each of 1 to 512 bytes without control characters`)
+  }
+  checkOptions(`outbox.${call}`, jobs, 'queue tag')
+  const { queue, tag } = jobs
+  checkKeys(`outbox.${call}`, [tag])
+  const line = callMark + shortHashOf([queue, '', tag].join('\n')).slice(0, -1)
+  return { key: newKey(), line, body: JSON.stringify({ call, queue, tag, content }), trace: null }
 }
+
+/** Its request is kept as text, so that a relay in another language changes none of its numbers. */
+function notificationRowOf(
+  jobs: TaggedJobs, name: string, data: unknown, warn: (text: string) => void,
+): NewOutboxRow {
+  if (!isJobName(name)) throw optionError('outbox.notify needs a name of 1 to 512 bytes without control characters')
+  const content = { name, result: stepResultOf(data, warn, refuse) }
+  if (isDeeperThan(jobDepthMax, content) || utf8Of(JSON.stringify(content.result ?? null)).length > resultMax) {
+    throw optionError(`The data of a notification has up to ${resultMax} bytes, and ${jobDepthMax - 1} levels`)
+  }
+  return taggedRowOf('notify', jobs, JSON.stringify(content))
+}
+
+const cancellationRowOf = (jobs: TaggedJobs): NewOutboxRow => taggedRowOf('cancel', jobs)
+
+function invalidationRowOf(values: CachedValues): NewOutboxRow {
+  checkOptions('outbox.invalidate', values, 'key tag')
+  const { key, tag }: { key?: unknown; tag?: unknown } = values ?? {}
+  if ((key === undefined) === (tag === undefined)) throw optionError('outbox.invalidate needs { key } or { tag }')
+  const [text, bytesMax] = key === undefined ? [tag, cacheTagBytesMax] : [key, cacheKeyBytesMax]
+  if (typeof text !== 'string' || !text || utf8Of(text).length > bytesMax) {
+    throw optionError(`outbox.invalidate needs a text of 1 to ${bytesMax} bytes`)
+  }
+  checkKeys('outbox.invalidate', [text])
+  return { key: newKey(), line: null, body: JSON.stringify({ call: 'invalidate', key, tag }), trace: null }
+}
+
+/**
+ * Resolves when nothing is left to do. False: no unfinished job has the call's tag. With the same `once`, a repeat
+ * touches no job that is newer than the call.
+ */
+async function performCall(members: Record<string, unknown>, once: string, ask: AskForCall): Promise<boolean> {
+  // A row may have been edited by hand, and a call without its queue or tag would reach other jobs.
+  const [key, tag, queue] = [members.key, members.tag, members.queue].map(
+    text => typeof text === 'string' ? segment(text) : '')
+  const { call, content = '{}' } = members
+  if (call === 'invalidate' && (key || tag)) {
+    await ask('DELETE', key ? `/v1/cache/${key}` : `/v1/cache?tag=${tag}`).catch(ignoreStatuses([404]))
+    return true
+  }
+  if (call !== 'notify' && call !== 'cancel' || !queue || !tag) {
+    throw new TribeError(`422 Invalid call: ${JSON.stringify(members).slice(0, 200)}`, 422, 'invalid_call')
+  }
+  return stepThroughJobs(`/v1/jobs/${call}?tag=${tag}&queue=${queue}&once=${segment(once)}`, String(content), ask)
+}
+
+async function stepThroughJobs(path: string, content: string, ask: AskForCall): Promise<boolean> {
+  let hasFound = false
+  for (let cursor = ''; ;) {
+    const step = await ask('POST', path + cursor, content)
+    if (step.missing?.length || step.next === undefined) {
+      throw new TribeError("The queue could not be searched for the call's tag", 503, 'no_quorum')
+    }
+    hasFound ||= step.jobs > 0 || step.unfinished > 0
+    // The node ran out of time within these families.
+    for (const id of step.parents ?? []) {
+      await ask('POST', `/v1/jobs/${segment(id)}/cancel`, '{}', descendantsCancelTime).catch(ignoreStatuses([404, 409]))
+    }
+    if (step.next === null) return hasFound
+    cursor = `&cursor=${segment(step.next)}`
+  }
+}
+
+/** A proxy's 404 has no code, and says nothing about the job or the value. */
+const ignoreStatuses = (statuses: number[]) => (error: TribeError): void => {
+  if (!statuses.includes(error.status) || error.code === 'unknown') throw error
+}
+
+// ---- Which rows of an outbox may be sent ----
+//
+// A row waits for the earlier rows of its line. A call waits for the earlier rows of its queue that have its tag, and
+// later rows with that tag wait for the call. Parked rows count too.
+//
+// The database finds the first row of a line, but it cannot search for tags. So while the table has calls, a pass
+// remembers the tags of the rows that it leaves. That is not enough beyond the first page: a transaction can commit
+// between two pages, and the pass then sees its later rows without its earlier ones. The highest `seq` at the start of
+// the pass would not tell, as it may be that of a younger transaction. So beyond the first page, a row with tags must
+// have been seen by an earlier pass. Whatever has to come before it was committed by then, and this pass has met it.
+
+/** Of the tags of rows that are left, and of the rows that were seen. Beyond that, rows with tags wait. */
+const rememberedMax = 200_000
 
 interface RowToSend extends OutboxRow {
-  type: string
+  members: Record<string, any>
+  /** Its kind, or the empty text for a job. */
+  call: string
+  /** Names it in a warning. */
+  subject: string
   queue: string
+  /** The application's tags by which it is ordered, each with its queue. */
+  tags: string[]
   isExpired: boolean
-}
-
-/** What the rows of one page have come to. */
-interface PageOutcome {
-  stored: RowToSend[]
-  /** Their keys belong to other jobs. */
-  dropped: RowToSend[]
-  refused: { row: RowToSend; reason: string }[]
 }
 
 /** Members of a JSON object, or none. A node has the last word on a row, and a proxy may answer anything. */
@@ -7568,10 +8596,121 @@ function membersOf(text: string): Record<string, any> {
 }
 
 function rowToSendOf(row: OutboxRow): RowToSend {
-  const { type, queue, startBy } = membersOf(row.body)
-  const trace = row.trace && fitsTraceHeader(row.trace) ? row.trace : null
-  return { ...row, trace, type, queue: queue ?? jobDefaults.queue, isExpired: timeOf(startBy) <= Date.now() }
+  const members = row.body ? membersOf(row.body) : {}
+  const { call = '', type, queue = jobDefaults.queue, startBy, tag, key } = members
+  const ofJob = [members.tags ?? []].flat().map(String).filter(tag => tag !== typedTag && !tag.startsWith(ownTagPrefix))
+  const tags = call === 'invalidate' ? [] : call ? [tag] : ofJob
+  return {
+    ...row, members, call, queue, trace: row.trace && fitsTraceHeader(row.trace) ? row.trace : null,
+    subject: call ? `call '${call}' of '${tag ?? key}'` : `job '${type}'`,
+    tags: tags.map(each => `${queue}\n${each}`), isExpired: timeOf(startBy) <= Date.now(),
+  }
 }
+
+/** Those of some rows that are not sent yet. */
+class UnsentTags {
+  private readonly ofJobs = new Set<string>()
+  private readonly ofCalls = new Set<string>()
+
+  get size(): number {
+    return this.ofJobs.size + this.ofCalls.size
+  }
+
+  add({ call, tags }: RowToSend): void {
+    for (const tag of tags) (call ? this.ofCalls : this.ofJobs).add(tag)
+  }
+
+  holdUp({ call, tags }: RowToSend): boolean {
+    return tags.some(tag => this.ofCalls.has(tag) || call && this.ofJobs.has(tag))
+  }
+}
+
+/** What one sweep knows of the rows before its page. */
+class OutboxOrder {
+  private left = new UnsentTags()
+  private knowsAllLeft = true
+  /** The rows with tags that have been listed and not sent. A pass lists no row twice. */
+  private readonly seen = new Set<string>()
+
+  beginPass(): void {
+    this.left = new UnsentTags()
+    this.knowsAllLeft = true
+  }
+
+  noteSkippedRows(): void {
+    this.knowsAllLeft = false
+  }
+
+  /** Those of a page's unsent rows that wait for no other. They can go in any order. */
+  pickRows(page: OutboxPage, unsent: RowToSend[]): RowToSend[] {
+    const lines = new Set<string | null>()
+    const earlier = new UnsentTags()
+    return unsent.filter(row => {
+      const isPicked = row.isSendable && !lines.has(row.line) && !this.waitsForTag(page, row, earlier)
+      if (row.line && (!row.isParked || row.line.startsWith(sequenceMark))) lines.add(row.line)
+      if (page.hasCalls) earlier.add(row)
+      return isPicked
+    })
+  }
+
+  private waitsForTag(page: OutboxPage, row: RowToSend, earlier: UnsentTags): boolean {
+    if (!page.hasCalls || !row.tags.length) return false
+    const isKnown = page.isFirst || this.knowsAllLeft && this.seen.has(row.seq)
+    return !isKnown || earlier.holdUp(row) || this.left.holdUp(row)
+  }
+
+  /** Returns the lowest `seq` of the rows that only another pass can judge, if there are any. */
+  endPage(page: OutboxPage, unsent: RowToSend[]): string | undefined {
+    if (!page.hasCalls) {
+      this.knowsAllLeft &&= !unsent.length
+      return undefined
+    }
+
+    const unsentSeqs = new Set(unsent.map(row => row.seq))
+    for (const { seq } of page.rows) if (!unsentSeqs.has(seq)) this.seen.delete(seq)
+    const unseen = unsent.filter(row => row.tags.length && !this.seen.has(row.seq))
+      .slice(0, rememberedMax - this.seen.size)
+    for (const { seq } of unseen) this.seen.add(seq)
+
+    this.knowsAllLeft &&= this.left.size < rememberedMax
+    if (this.knowsAllLeft) for (const row of unsent) this.left.add(row)
+    return page.isFirst ? undefined : unseen.find(row => row.isSendable)?.seq
+  }
+}
+
+// ---- One sweep of an outbox ----
+//
+// A sweep sends the table's rows page by page, and deletes those that a node has stored. It holds no lock, so another
+// process may send the same rows. That does no harm: a row's key makes a node ignore the repeat, and no row is sent
+// before a node has those that come before it. Each pass starts at the beginning, as a lower `seq` can commit later.
+
+/** Milliseconds that a node has for a page, and the characters that even a slow link carries in each further one. */
+const pagePatience = 5000
+const uploadRateMin = 50
+
+/** A node will never take the row as it is. */
+const parkingStatuses = [400, 413, 422]
+
+/** After this many rows that it cannot send, a commit's flush turns to the newest. Or each would read a backlog. */
+const passedOverMax = 300
+
+/** A flush or a relay, for which a sweep goes on. */
+interface SweepCaller {
+  wantsMore(): boolean
+  followsCommit?: boolean
+}
+
+/** What the rows of one page have come to. */
+interface PageOutcome {
+  stored: RowToSend[]
+  /** Their keys belong to other jobs. */
+  dropped: RowToSend[]
+  refused: { row: RowToSend; reason: string }[]
+}
+
+/** The cluster cannot tell a call's repeat yet. A node of the previous release refuses the parameter. */
+const lacksOnce = (error: TribeError): boolean =>
+  awaitsUpgrade(error) || error.code === 'invalid_parameter' && /\bonce\b/.test(error.message)
 
 /** The bodies go in as they are, so that a key meets the same bytes here as in a single request. */
 function batchBodyOf(rows: RowToSend[]): string {
@@ -7587,13 +8726,17 @@ class OutboxSweep {
   private readonly controller = new AbortController()
   /** A row of each has to wait. Their later rows wait too, which keeps the order and spares the nodes. */
   private readonly heldQueues = new Set<string>()
+  /** The kinds of call of which one has failed for a reason that the others would meet too, and no job would. */
+  private readonly heldCalls = new Set<string>()
+  private readonly order = new OutboxOrder()
   /** The `seq` of rows that have had their verdict, and that another relay has locked or ended. */
   private readonly leftToOthers = new Set<string>()
   private passedOver = 0
   /** No node answers, or the token is wrong, so no row can be sent. */
   private isCutOff = false
-  /** A row has left the head of its line during this pass, so the next one may be sent. */
-  private hasLineMoved = false
+  private needsPass = false
+  /** Where the first whole pass has ended. Newer rows cause no further pass, or a sweep might never end. */
+  private lastSeq: string | undefined
 
   constructor(connection: Connection, table: OutboxTable, onSent: (count: number) => void) {
     this.connection = connection
@@ -7603,7 +8746,7 @@ class OutboxSweep {
 
   isWanted(): boolean {
     if (this.isCutOff || this.controller.signal.aborted) return false
-    for (const caller of this.callers) if (caller.wantsMore(this.passedOver)) return true
+    for (const caller of this.callers) if (caller.wantsMore()) return true
     return false
   }
 
@@ -7615,37 +8758,113 @@ class OutboxSweep {
   /** Rejects if the database fails. */
   async run(): Promise<void> {
     do {
-      this.hasLineMoved = false
-      await this.passThroughTable()
-    } while (this.hasLineMoved)
+      this.needsPass = false
+      this.order.beginPass()
+      for (let afterSeq: string | undefined = '0'; afterSeq && this.isWanted();) {
+        afterSeq = await this.handlePage(afterSeq)
+      }
+    } while (this.needsPass && !this.hasSeenEnough())
   }
 
-  private async passThroughTable(): Promise<void> {
-    for (let afterSeq = '0'; this.isWanted();) {
-      const { rows, isLast } = await this.table.readPage(afterSeq)
-      const sendable = rows.map(rowToSendOf).filter(row => !this.isHeld(row))
-      this.passedOver += rows.length - sendable.length
-      await this.recordOutcome(await this.sendPage(sendable))
-
-      if (isLast) return
-      afterSeq = rows.at(-1)!.seq
-    }
+  private hasSeenEnough(): boolean {
+    return this.passedOver >= passedOverMax && [...this.callers].every(caller => caller.followsCommit)
   }
 
-  private isHeld(row: RowToSend): boolean {
-    return this.heldQueues.has(row.queue) || this.leftToOthers.has(row.seq)
-  }
-
-  private async sendPage(rows: RowToSend[]): Promise<PageOutcome> {
+  /** Returns the `seq` after which the pass goes on, unless it has ended. */
+  private async handlePage(afterSeq: string): Promise<string | undefined> {
+    const page = await this.table.readPage(afterSeq)
     const outcome: PageOutcome = { stored: [], dropped: [], refused: [] }
-    if (rows.length > 1 && await this.sendBatch(rows, outcome)) return outcome
+    const unsent = await this.sendPage(page, outcome)
+    const endedCount = await this.recordOutcome(outcome)
 
-    for (const [index, row] of rows.entries()) {
-      // A page that has been read gets at least one request.
-      if (index > 0 && !this.isWanted()) break
-      if (!this.isHeld(row)) this.judgeRow(row, await this.sendRow(row), outcome)
+    this.passedOver += unsent.length
+    const unjudgedSeq = this.order.endPage(page, unsent)
+    if (unjudgedSeq && (!this.lastSeq || compareSeqs(unjudgedSeq, this.lastSeq) <= 0)) this.needsPass = true
+    return this.chooseNextPage(page, page.rows.at(-1)?.seq ?? afterSeq, endedCount)
+  }
+
+  private chooseNextPage(page: OutboxPage, endSeq: string, endedCount: number): string | undefined {
+    if (page.isLast) {
+      this.lastSeq ??= endSeq
+      return undefined
     }
-    return outcome
+    if (!this.hasSeenEnough()) {
+      // The first page needs no earlier pass, so stay on it while most of its rows go.
+      const stays = page.hasCalls && page.isFirst && 2 * endedCount > page.rows.length
+      this.needsPass ||= stays
+      return stays ? undefined : endSeq
+    }
+    if (!page.tailSeq || compareSeqs(page.tailSeq, endSeq) <= 0 || endedCount) return endSeq
+    this.order.noteSkippedRows()
+    return page.tailSeq
+  }
+
+  /** Sends it in rounds, each with the rows that the last has freed. Returns the rows that are not sent. */
+  private async sendPage(page: OutboxPage, outcome: PageOutcome): Promise<RowToSend[]> {
+    let unsent = page.rows.map(rowToSendOf)
+    const tried = new Set<RowToSend>()
+    // A page that has been read gets at least one request.
+    do {
+      const picked = this.order.pickRows(page, unsent).filter(row => !tried.has(row) && !this.isHeld(row))
+      if (!picked.length) break
+      for (const row of picked) tried.add(row)
+      await this.sendRound(picked, outcome)
+      const sent = new Set([...outcome.stored, ...outcome.dropped])
+      unsent = unsent.filter(row => !sent.has(row))
+    } while (this.isWanted())
+    return unsent
+  }
+
+  private isHeld({ seq, call, queue }: RowToSend): boolean {
+    return this.leftToOthers.has(seq) || this.heldCalls.has(call) || call !== 'invalidate' && this.heldQueues.has(queue)
+  }
+
+  /** Jobs go first, so that a slow cache does not hold them up. */
+  private async sendRound(rows: RowToSend[], outcome: PageOutcome): Promise<void> {
+    const jobs = rows.filter(row => !row.call)
+    const calls = rows.filter(row => row.call)
+      .sort((first, second) => Number(first.call === 'invalidate') - Number(second.call === 'invalidate'))
+    const singles = jobs.length > 1 && await this.sendBatch(jobs, outcome) ? calls : [...jobs, ...calls]
+
+    for (const row of singles) {
+      if (row !== (jobs[0] ?? calls[0]) && !this.isWanted()) break
+      if (this.isHeld(row)) continue
+      if (row.call) await this.sendCall(row, outcome)
+      else this.judgeRow(row, await this.sendRow(row), outcome)
+    }
+  }
+
+  private async sendCall(row: RowToSend, outcome: PageOutcome): Promise<void> {
+    try {
+      if (!await performCall(row.members, row.key, this.askForCall)) {
+        this.connection.warn(`a ${row.subject} has found no unfinished job with that tag`, `outbox ${row.call}`)
+      }
+      outcome.stored.push(row)
+    } catch (error) {
+      if (!(error instanceof TribeError)) throw error
+      this.judgeFailedCall(row, error, outcome)
+    }
+  }
+
+  private readonly askForCall: AskForCall = async (method, path, body, wait = 0) => {
+    const question = { ...body && { body }, patience: pagePatience, wait, insist: true, signal: this.controller.signal }
+    const answer = await this.connection.ask(method, path, question)
+    const members = membersOf(answer.text)
+    if (answer.status >= 300 || answer.status !== 204 && !Object.keys(members).length) throw problemOf(answer)
+    return members
+  }
+
+  private judgeFailedCall(row: RowToSend, error: TribeError, outcome: PageOutcome): void {
+    const isInvalidation = row.call === 'invalidate'
+    if (isInvalidation && error.status === 403) {
+      const advice = "an invalidation needs a token with the role 'write' for its key"
+      outcome.refused.push({ row, reason: `${error.message} (${advice})` })
+    } else if (lacksOnce(error) || isInvalidation && !parkingStatuses.includes(error.status)) {
+      this.heldCalls.add(row.call)
+      this.noteWaiting(error)
+    } else {
+      this.judgeRow(row, error, outcome)
+    }
   }
 
   /** False: a node has refused the batch as a whole, which may be the fault of one row. */
@@ -7695,38 +8914,41 @@ class OutboxSweep {
   }
 
   private holdQueue(queue: string, error: TribeError): void {
-    const { status, code, message } = error
     // That refusal concerns only the job's options.
     if (!awaitsUpgrade(error)) this.heldQueues.add(queue)
+    this.noteWaiting(error)
+  }
+
+  private noteWaiting({ status, code, message }: TribeError): void {
     if (status === 0 || status === 401) this.isCutOff = true
     if (!this.controller.signal.aborted) this.connection.warn(`jobs wait in the outbox: ${message}`, `outbox ${code}`)
   }
 
-  private async recordOutcome({ stored, dropped, refused }: PageOutcome): Promise<void> {
+  /** Returns how many rows have been parked or deleted here. */
+  private async recordOutcome({ stored, dropped, refused }: PageOutcome): Promise<number> {
     const { warn } = this.connection
-    for (const { type } of stored.filter(row => row.isExpired)) {
-      warn(`a job '${type}' has waited in the outbox beyond its expiresIn, and will not run`)
+    for (const { subject } of stored.filter(row => row.isExpired)) {
+      warn(`a ${subject} has waited in the outbox beyond its expiresIn, and will not run`)
     }
-    for (const { type } of dropped) {
-      warn(`the outbox drops a job '${type}', because its idempotencyKey already belongs to a job that differs`)
+    for (const { subject } of dropped) {
+      warn(`the outbox drops a ${subject}, because its idempotencyKey already belongs to a job that differs`)
     }
 
+    const ended = stored.length || dropped.length ? await this.table.deleteRows(stored, dropped) : new Set<string>()
+    this.onSent(stored.filter(row => ended.has(row.seq)).length)
     for (const { row, reason } of refused) {
-      const isParked = await this.table.parkRow(row, reason)
-      this.noteEnd(row, isParked)
+      if (!await this.table.parkRow(row, reason)) continue
+      ended.add(row.seq)
       // Unlike other warnings, each of these needs a person.
-      if (isParked) console.warn(`Tribe: the outbox has parked row ${row.seq}, a job '${row.type}': ${reason}`)
+      console.warn(`Tribe: the outbox has parked row ${row.seq}, a ${row.subject}: ${reason}`)
     }
 
-    if (!stored.length && !dropped.length) return
-    const deleted = await this.table.deleteRows(stored, dropped)
-    for (const row of [...stored, ...dropped]) this.noteEnd(row, deleted.has(row.seq))
-    this.onSent(stored.filter(row => deleted.has(row.seq)).length)
-  }
-
-  private noteEnd(row: RowToSend, hasEndedHere: boolean): void {
-    if (!hasEndedHere) this.leftToOthers.add(row.seq)
-    else if (row.line) this.hasLineMoved = true
+    for (const row of [...stored, ...dropped, ...refused.map(each => each.row)]) {
+      if (!ended.has(row.seq)) this.leftToOthers.add(row.seq)
+      // The next row of its line may have been committed meanwhile.
+      else if (row.line) this.needsPass = true
+    }
+    return ended.size
   }
 }
 
@@ -7735,9 +8957,11 @@ class OutboxSweep {
 /** How long a flush after a commit keeps its caller waiting, and how long it goes on in all. */
 const commitFlushWait = 250
 const commitFlushTime = 5000
-/** Such a flush ends once it has passed over this many rows, or each sale would read a whole backlog that is stuck. */
-const commitFlushPassedOverMax = 1000
 const relayPause = 1000
+/** Pauses between two looks at a table that has long been empty. */
+const relayPausesMax = 10
+/** A relay leaves younger rows to their own process, which is probably sending them. */
+const relayGraceSeconds = 1
 /** How long `stop` waits for a statement that is under way. */
 const relayStopWait = 1000
 /** Gauges that have not changed are reported this often. */
@@ -7764,7 +8988,7 @@ class SharedSweeps {
     const earlier = this.running
     while (earlier && this.running === earlier && earlier.sweep.isWanted()) {
       await within(sweepCheckInterval, earlier.ended, () => undefined)
-      if (!caller.wantsMore(0)) return
+      if (!caller.wantsMore()) return
     }
 
     if (!this.running || this.running === earlier) return this.startSweep(caller)
@@ -7815,6 +9039,21 @@ function pauseUnlessAborted(milliseconds: number, signal: AbortSignal): Promise<
   })
 }
 
+/**
+ * OpenTelemetry, and Sentry through it, would make a trace of each query of an idle relay. Its context is found by the
+ * symbols that all copies of that library share, so that the client imports nothing.
+ */
+function withoutTraces<Result>(work: () => Result): Result {
+  const contexts = Reflect.get(globalThis, Symbol.for('opentelemetry.js.api.1'))?.context
+  const suppressed = contexts?.active().setValue(Symbol.for('OpenTelemetry SDK Context Key SUPPRESS_TRACING'), true)
+  return suppressed ? contexts.with(suppressed, work) : work()
+}
+
+function checkQuery(call: string, query: OutboxQuery): OutboxQuery {
+  if (typeof query === 'function') return query
+  throw optionError(`outbox.${call} first takes the transaction's query: (sql, values) => tx.query(sql, values)`)
+}
+
 function checkOutboxSettings(settings: OutboxSettings): void {
   if (typeof settings?.query !== 'function') {
     throw optionError('createOutbox needs { query: (sql, values) => pool.query(sql, values) }')
@@ -7841,10 +9080,10 @@ function outboxOver(connection: Connection, settings: OutboxSettings): Outbox {
   }
 
   /** Sweeps for up to `time`, and waits for up to `wait` of it. Returns how many rows were sent meanwhile. */
-  async function sweepWithin(wait: number, time: number, passedOverMax: number): Promise<number> {
+  async function sweepWithin(wait: number, time: number, followsCommit: boolean): Promise<number> {
     const sentBefore = sweeps.sent
     const deadline = clock() + time
-    const ended = sweeps.sweepFor({ wantsMore: passedOver => clock() < deadline && passedOver < passedOverMax })
+    const ended = sweeps.sweepFor({ wantsMore: () => clock() < deadline, followsCommit })
     inBackground(ended)
     await within(wait, ended, () => undefined)
     return sweeps.sent - sentBefore
@@ -7853,20 +9092,23 @@ function outboxOver(connection: Connection, settings: OutboxSettings): Outbox {
   async function flushAfterCommit(): Promise<Flushed> {
     // A test must see its jobs, however slow its database is.
     const [wait, time] = standIn() ? [Infinity, Infinity] : [commitFlushWait, commitFlushTime]
-    return { sent: await sweepWithin(wait, time, commitFlushPassedOverMax) }
+    return { sent: await sweepWithin(wait, time, true) }
   }
 
   async function flushOnSchedule(time: number): Promise<Flushed> {
-    const sent = await sweepWithin(time, time, Infinity)
+    const sent = await sweepWithin(time, time, false)
     const counts = await countAndReport()
     return counts ? { sent, waiting: counts.waiting, parked: counts.parked } : { sent }
   }
 
-  /** The count comes first, so that an idle relay makes no other query. */
-  async function relayOnce(signal: AbortSignal): Promise<void> {
+  /** The count comes first, so that an idle relay makes no other query. Returns whether the table is empty. */
+  async function relayOnce(signal: AbortSignal): Promise<boolean> {
     const counts = await count()
-    if (!counts || signal.aborted) return
-    if (!counts.waiting) return report(counts, signal)
+    if (!counts || signal.aborted) return false
+    if (!counts.waiting || counts.oldestSeconds < relayGraceSeconds && !standIn()) {
+      await report(counts, signal)
+      return !counts.waiting && !counts.parked
+    }
 
     // A relay that falls behind stays in one sweep, and has to say so meanwhile.
     const ended = sweeps.sweepFor({ wantsMore: () => !signal.aborted }).then(() => true)
@@ -7874,26 +9116,48 @@ function outboxOver(connection: Connection, settings: OutboxSettings): Outbox {
       hasEnded = await within(gaugeInterval, ended, () => false)
       await countAndReport(signal)
     }
+    return false
+  }
+
+  /** False: it has ended early, because Tribe is out of reach. Rows are left mostly then. */
+  async function rest(pauses: number, signal: AbortSignal): Promise<boolean> {
+    await pauseUnlessAborted(relayPause, signal)
+    for (let count = 1; count < pauses && !signal.aborted; count++) {
+      if (!await connection.askForVerdict('GET', '/readyz', { signal })) return false
+      await pauseUnlessAborted(relayPause, signal)
+    }
+    return true
   }
 
   async function relayUntilAborted(signal: AbortSignal): Promise<void> {
     signal.addEventListener('abort', () => sweeps.maybeAbort())
-    while (!signal.aborted) {
-      await relayOnce(signal)
-      await pauseUnlessAborted(relayPause, signal)
+    for (let pauses = 1; !signal.aborted;) {
+      pauses = await relayOnce(signal) && !standIn() ? Math.min(2 * pauses, relayPausesMax) : 1
+      if (!await rest(pauses, signal)) pauses = 1
     }
   }
 
+  async function addJob(query: OutboxQuery, { type, payload, trace, ...options }: JobToEnqueue): Promise<void> {
+    const now = standIn()?.now() ?? Date.now()
+    const row = outboxRowOf(type, payload, options, { now, payloadMax: settings.payloadMax, warn })
+    await runInSpan(sendSpanOf(type, options.queue ?? jobDefaults.queue), () =>
+      insertOutboxRow(query, { ...row, trace: trace === false ? null : traceHeader()[traceHeaderName] ?? null }))
+  }
+
   return {
-    async enqueue(query, type, payload, { trace, ...options } = {}) {
-      if (typeof query !== 'function') {
-        throw optionError("outbox.enqueue first takes the transaction's query: (sql, values) => tx.query(sql, values)")
-      }
-      const now = standIn()?.now() ?? Date.now()
-      const row = outboxRowOf(type, payload, options, { now, payloadMax: settings.payloadMax, warn })
-      await runInSpan(sendSpanOf(type, options.queue ?? jobDefaults.queue), () =>
-        insertOutboxRow(query, { ...row, trace: trace === false ? null : traceHeader()[traceHeaderName] ?? null }))
+    async enqueue(query: OutboxQuery, job: string | JobToEnqueue, payload?: unknown, options?: EnqueueOptions) {
+      checkQuery('enqueue', query)
+      if (typeof job !== 'object' || !job) return addJob(query, { ...options, type: job, payload })
+      if (payload === undefined && options === undefined) return addJob(query, job)
+      throw optionError('outbox.enqueue takes nothing after a prepared job, which has its own payload and options')
     },
+
+    notify: async (query, jobs, name, data) =>
+      insertOutboxRow(checkQuery('notify', query), notificationRowOf(jobs, name, data, warn)),
+
+    cancel: async (query, jobs) => insertOutboxRow(checkQuery('cancel', query), cancellationRowOf(jobs)),
+
+    invalidate: async (query, values) => insertOutboxRow(checkQuery('invalidate', query), invalidationRowOf(values)),
 
     async flush(options = {}) {
       checkOptions('flush', options, 'time')
@@ -7904,7 +9168,7 @@ function outboxOver(connection: Connection, settings: OutboxSettings): Outbox {
     relay() {
       const controller = new AbortController()
       standIn()?.workers.push(controller)
-      const ended = relayUntilAborted(controller.signal)
+      const ended = withoutTraces(() => relayUntilAborted(controller.signal))
       return {
         async stop() {
           controller.abort()
@@ -7929,7 +9193,7 @@ function pushedRequest(job: object, secret: Uint8Array): Request {
   const [id, time] = [nextSerial(), Math.floor(Date.now() / 1000)]
   const trace = parseTrace(traceHeader()[traceHeaderName])
   const body = JSON.stringify(
-    { id, queue, priority, maxAttempts, attempt: 1, enqueuedAt: new Date(), tags: [], trace, ...job })
+    { id, queue, priority, maxAttempts, attempt: 1, token: '', enqueuedAt: new Date(), tags: [], trace, ...job })
   const signature = base64Of(hmacOf(secret, utf8Of(`${id}.${time}.${body}`)))
   return new Request('http://localhost/', {
     method: 'POST', body,
@@ -7958,13 +9222,26 @@ function testTribeOver(connection: Connection, runLeased: RunLeased, testOptions
     throw new TribeError('This test has restored the client. Call useTestTribe() again.', 0, 'restored')
   }
 
-  async function drain(handlers: Record<string, Handler<any>>, options: DrainOptions = {}): Promise<Drained> {
+  function leaseNext(handlers: readonly RoutedHandler[]): ReturnType<ImitatedJobs['leaseNext']> {
+    const { jobs } = inUse()
+    for (const queue of new Set(handlers.map(handler => handler.queue))) {
+      const next = jobs.leaseNext(handlers.filter(handler => handler.queue === queue).map(({ type }) => type), queue)
+      if (next) return next
+    }
+    return undefined
+  }
+
+  async function drain(given: Handlers, options: DrainOptions = {}): Promise<Drained> {
     connection.checkOptions('drain', options, 'timeout isFailure keepResult waitsForBreakers onError')
+    const handlers = listHandlers('drain', given)
     const drained: Drained = { completed: [], failed: [] }
     for (let attempts = 0; attempts < drainAttemptsMax; attempts++) {
-      const next = inUse().jobs.leaseNext(Object.keys(handlers))
+      const next = leaseNext(handlers)
       if (!next) return drained
-      const { word, error } = await runLeased(next.leased, handlers[next.leased.type]!, options)
+      const handler = findHandler(handlers, next.leased)!
+      // The test gets each failure in the result, so none is logged.
+      const allOptions = { onError: () => undefined, ...options, ...handler.options }
+      const { word, error } = await runLeased(next.leased, handler.run, allOptions)
       if (isSignal(error)) throw error
       if (word === 'complete') drained.completed.push(next.shown)
       if (word === 'fail') drained.failed.push({ ...next.shown, error, isDead: next.isDead() })
@@ -8000,7 +9277,11 @@ function testTribeOver(connection: Connection, runLeased: RunLeased, testOptions
 
     breaker: name => ({ open: () => inUse().setBreaker(name, true), close: () => inUse().setBreaker(name, false) }),
 
-    request: (type, payload) => pushedRequest(jobOf(type, payload ?? null, {}, connection.warn), secret),
+    request(job: string | JobToEnqueue, given?: unknown) {
+      const { type, payload, queue = jobDefaults.queue, tags = [] }: JobToEnqueue =
+        typeof job === 'string' ? { type: job, payload: given } : job
+      return pushedRequest(jobOf(type, payload ?? null, { queue, tags }, connection.warn), secret)
+    },
 
     reset() {
       inUse().end()
@@ -8018,8 +9299,10 @@ function assemble(settings: Settings): { tribe: Tribe; connection: Connection; r
   const hidden = hiddenWorkOver(connection, metrics.track)
   const requests = jobRequestsOver(connection)
   const { runLeased, ...workers } = workersOver(connection, requests, hidden)
+  const jobs = jobsOver(connection, requests)
   const tribe = {
-    ...cacheOver(connection, hidden), ...jobsOver(connection, requests), ...workers, ...channelsOver(connection),
+    ...cacheOver(connection, hidden), ...jobs, ...workers, ...channelsOver(connection),
+    defineJob: definitionsOver(jobs.enqueue), editJob: editsOver(connection, requests),
     ...breakersOver(connection, metrics.track, hidden), ...metrics, adminHandler: adminOver(connection),
     createOutbox: (outboxSettings: OutboxSettings) => outboxOver(connection, outboxSettings),
   }
@@ -8038,22 +9321,24 @@ const standard = standardParts.tribe
  * For unit tests: makes the functions below use memory instead of nodes, until `restore`. Clients from `createTribe`
  * are not affected. What only a real node can do throws a `TribeError` with the code `'not_imitated'`.
  *
- * @example const tribe = useTestTribe(); await signUp('ada@example.com'); await tribe.drain({ send_email: send })
+ * @example const tribe = useTestTribe(); await signUp('ada@example.com'); await tribe.drain([mail.handle(send)])
  */
 export function useTestTribe(options: TestOptions = {}): TestTribe {
   return testTribeOver(standardParts.connection, standardParts.runLeased, options)
 }
 
-export { openTelemetryTracer, sentryTracer, traceJobs }
+export { currentJob, openTelemetryTracer, sentryTracer, traceJobs }
 
 export const cacheWithRefresh: Tribe['cacheWithRefresh'] = standard.cacheWithRefresh
 export const get: Tribe['get'] = standard.get
 export const set: Tribe['set'] = standard.set
 export const del: Tribe['del'] = standard.del
 export const invalidate: Tribe['invalidate'] = standard.invalidate
+export const defineJob: Tribe['defineJob'] = standard.defineJob
 export const enqueue: Tribe['enqueue'] = standard.enqueue
 export const enqueueMany: Tribe['enqueueMany'] = standard.enqueueMany
 export const createOutbox: Tribe['createOutbox'] = standard.createOutbox
+export { drizzleQuery }
 export const processQueue: Tribe['processQueue'] = standard.processQueue
 export const worker: Tribe['worker'] = standard.worker
 export const receive: Tribe['receive'] = standard.receive
@@ -8064,6 +9349,7 @@ export const listJobs: Tribe['listJobs'] = standard.listJobs
 export const cancelJob: Tribe['cancelJob'] = standard.cancelJob
 export const cancelJobs: Tribe['cancelJobs'] = standard.cancelJobs
 export const retryJob: Tribe['retryJob'] = standard.retryJob
+export const editJob: Tribe['editJob'] = standard.editJob
 export const notifyJob: Tribe['notifyJob'] = standard.notifyJob
 export const publish: Tribe['publish'] = standard.publish
 export const grant: Tribe['grant'] = standard.grant
