@@ -253,6 +253,23 @@ def check_a_page_reads_few_rows_whatever_the_statistics(app, queue):
         app.sql("TRUNCATE tribe_outbox")
 
 
+def check_mysql_reads_few_rows_of_a_backlog_that_shrinks(app, queue):
+    if app.name != "mysql":
+        return
+
+    def count_reads(page):
+        return sum(int(count) for _, count in page.execute("SHOW SESSION STATUS LIKE %s", ["Handler_read%"]))
+
+    app.sql(f"INSERT INTO tribe_outbox ({app.quote}key{app.quote}, line, body, created_at)"
+            " SELECT seq, md5(seq), repeat('x', 120), now() FROM seq_1_to_6000")
+    while count_rows(app):
+        with app.table.open_page(2**62) as page:
+            before = count_reads(page)
+            page = Page(page.dialect, page.execute, 0)
+            assert count_reads(page) - before < 10 * PAGE_ROWS
+        app.sql("DELETE FROM tribe_outbox ORDER BY seq LIMIT 300")
+
+
 def check_a_line_is_followed_across_pages_and_past_a_locked_row(app, queue):
     numbers = list(range(2 * PAGE_ROWS + 1))
     leave_rows(app, *(queue.job(number, sequence="k") for number in numbers))

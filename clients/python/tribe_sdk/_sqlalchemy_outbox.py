@@ -18,7 +18,7 @@ from sqlalchemy.util import await_only, greenlet_spawn
 
 from ._io import ASYNC, IO, T
 from ._outbox.rows import DIGEST_LENGTH, NewRow
-from ._outbox.statements import TABLE, Dialect, Page, revocation_for
+from ._outbox.statements import LINE_INDEX, TABLE, Dialect, Page, revocation_for
 from ._outbox.table import Backlog, OutboxTable
 from ._outbox.watch import note_response, using_connection
 from ._text import NAME_BYTES_MAX
@@ -41,7 +41,7 @@ def define_table(metadata: sql.MetaData) -> sql.Table:
         sql.Column("trace", sql.Text()),
         sql.Column("created_at", sql.DateTime(timezone=True), nullable=False),
         sql.Column("error", sql.Text()),
-        sql.Index(f"{TABLE}_line", "line", "seq"),
+        sql.Index(LINE_INDEX, "line", "seq"),
         # Otherwise SQLite uses a number again, and a slow relay would delete the new row that has it.
         sqlite_autoincrement=True,
         keep_existing=True)
@@ -150,10 +150,13 @@ class EngineOutbox(OutboxTable):
         own = connection.dialect
         quoting = own.identifier_preparer
         schema = (self._schemas["schema_translate_map"] or {}).get(self.table.schema, self.table.schema)
+        # A naming convention may have changed the index's name.
+        indexes = [each for each in self.table.indexes if each.columns.keys() == ["line", "seq"]]
         return Dialect(
             vendor="mysql" if own.name in _MYSQL_NAMES else own.name,
             table=f"{quoting.quote_schema(schema)}.{TABLE}" if schema else TABLE,
-            key_column=quoting.quote("key"), locks=_can_skip_locked_rows(own), keeps_plans=own.name == "postgresql")
+            key_column=quoting.quote("key"), locks=_can_skip_locked_rows(own), keeps_plans=own.name == "postgresql",
+            line_index=quoting.format_index(indexes[0]) if indexes else None)
 
     def _maybe_lower_level(self, connection: sql.Connection) -> None:
         """Above READ COMMITTED, MySQL's locks block new jobs, and PostgreSQL fails at a row that another has sent.

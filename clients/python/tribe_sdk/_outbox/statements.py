@@ -12,6 +12,7 @@ from .delivery import BATCH_CHARACTERS_MAX, Row
 from .rows import CALL_MARK, SEQUENCE_MARK
 
 TABLE = "tribe_outbox"
+LINE_INDEX = f"{TABLE}_line"
 PAGE_ROWS = 100
 SMALL_TABLE_ROWS = 16
 """A table with fewer rows is read whole, which costs less than planning the lookups of a page."""
@@ -52,6 +53,7 @@ class Dialect:
     """The database can skip locked rows."""
     keeps_plans: bool
     """The driver may prepare statements on PostgreSQL."""
+    line_index: str | None = LINE_INDEX
 
     @property
     def where(self) -> str:
@@ -62,7 +64,8 @@ class Dialect:
         if self.vendor == "postgresql":
             return self._page_query_for_postgresql()
 
-        hint = " IGNORE INDEX (PRIMARY)" if self.vendor == "mysql" else ""
+        # With old statistics, MySQL scans a whole index for each row.
+        hint = f" FORCE INDEX ({self.line_index})" if self.vendor == "mysql" and self.line_index else ""
         first, start = (
             f"CASE WHEN line IS NOT NULL THEN (SELECT e.seq FROM {self.table} e{hint}"
             f" WHERE e.line = o.line{condition} ORDER BY e.seq {self._limit(1)}) END" for condition in ("", _HOLDS_UP))
@@ -90,7 +93,7 @@ class Dialect:
     def small_table_query(self) -> str:
         """It locks only the rows from its parameter on."""
         columns = self._columns(f"seq >= %s AND {self._row_lock()}")
-        return f"SELECT {columns} FROM {self.table} o ORDER BY seq {self._limit(SMALL_TABLE_ROWS)}"
+        return f"SELECT {columns} FROM {self.table} o {self.where} 1 = 1 ORDER BY seq {self._limit(SMALL_TABLE_ROWS)}"
 
     def _row_lock(self) -> str:
         lock = f"seq = (SELECT seq FROM {self.table} l WHERE l.seq = o.seq AND error IS NULL FOR UPDATE SKIP LOCKED)"
@@ -109,7 +112,7 @@ class Dialect:
 
 def list_small_table(dialect: Dialect, execute: Execute, first_seq: int) -> Listed | None:
     """What the page's query would give. None: the table is not small."""
-    listed = execute(dialect.small_table_query(), [first_seq])
+    listed = execute(dialect.small_table_query(), [first_seq, *[1] * dialect.keeps_plans])
     if len(listed) >= SMALL_TABLE_ROWS:
         return None
     firsts: dict[str, int] = {}
@@ -147,7 +150,7 @@ class Page:
         rows = []
         length = 0
         for seq, key, line, body, trace, is_parked, is_locked_here, *_ in listed:
-            is_sendable = bool(is_locked_here) and self.line_starts.get(line, seq) >= self.first_seq
+            is_sendable = bool(is_locked_here) and self.line_starts.get(line, int(seq)) >= self.first_seq
             if body is None and (is_sendable or self.has_calls):
                 if length >= BATCH_CHARACTERS_MAX:
                     self.next_seq = seq

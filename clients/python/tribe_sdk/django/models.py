@@ -4,7 +4,7 @@ from typing import ClassVar
 from django.db import models
 
 from .._outbox.rows import DIGEST_LENGTH
-from .._outbox.statements import TABLE
+from .._outbox.statements import LINE_INDEX, TABLE
 from .._text import NAME_BYTES_MAX
 
 
@@ -21,4 +21,4 @@ class OutboxRow(models.Model):
         app_label = "tribe_sdk"
         db_table = TABLE
         default_permissions = ()
-        indexes: ClassVar = [models.Index(fields=["line", "seq"], name=f"{TABLE}_line")]
+        indexes: ClassVar = [models.Index(fields=["line", "seq"], name=LINE_INDEX)]
