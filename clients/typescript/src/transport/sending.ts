@@ -119,7 +119,9 @@ function httpTransport({ protocol, hostname, port, pathname }: URL, follow: Tran
   }
 
   return (path, outgoing) => {
-    const { method, headers, body } = outgoing
+    const { method, body } = outgoing
+    // As with the `no-store` of `fetch`, a proxy must not answer from a cache of its own.
+    const headers = { 'Cache-Control': 'no-cache', ...outgoing.headers }
     const request = http.request({ agent, host, port, path: prefix + path, method, headers })
     let abort = (reason: Error): void => request.destroy(reason)
     const head = new Promise<Head>((resolve, reject) => {
