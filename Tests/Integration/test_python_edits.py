@@ -6,6 +6,8 @@ from typing import Any
 
 import pytest
 import tribe_sdk as tribe
+from http_client import Connection
+from job_client import enqueue, lease, settle
 from python_client import *
 from python_client import CUT, problem, reply
 from tribe_sdk import step, testing
@@ -39,6 +41,21 @@ def test_the_old_value_undoes_an_edit_and_a_stale_count_is_refused(dev, key: str
 
     tribe.edit_job(id, **edit["old"])
     assert tribe.get_job(id)["payload"] == {"seats": {1}}
+
+
+@pytest.mark.parametrize("stored", [
+    ["$map:", [1, 2]], "$bigint:5", ["$set:", {"id": 1}], ["$set:", 2, 1], "$date:2027-01-01T00:00:00.000Z", "$date:x",
+], ids=["Map", "small bigint", "Set of objects", "order of a Set", "Date", "broken mark"])
+def test_an_undo_restores_what_python_cannot_hold(dev, key: str, stored: Any) -> None:
+    with Connection(dev.port) as client:
+        id = enqueue(client, key, tags=["tribe:typed"], payload=stored)
+        [leased] = lease(client, key)
+        settle(client, leased, "step", name="quote", result=stored)
+        settle(client, leased, "fail", retry=False)
+
+    for change in {"payload": 1}, {"step": "quote", "result": 1}:
+        tribe.edit_job(id, **tribe.edit_job(id, **change)["old"])
+    assert dev.get(f"/v1/jobs/{id}")["payload"] == dev.get(f"/v1/jobs/{id}/steps")["steps"][0]["result"] == stored
 
 
 def test_a_steps_result_is_replaced_or_forgotten_and_no_other_step_runs_again(dev, key: str) -> None:

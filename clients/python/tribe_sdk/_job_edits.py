@@ -1,5 +1,8 @@
 """Replaces a job's payload, or the result of one of its steps."""
+import contextlib
+import dataclasses
 import enum
+from collections.abc import Callable
 from typing import Any
 
 from ._connection import JOB_PATIENCE, Request, ask, content_of, insist
@@ -15,6 +18,14 @@ class _Absent(enum.Enum):
     """None is a valid payload or result."""
 
     ABSENT = enum.auto()
+
+
+@dataclasses.dataclass(frozen=True)
+class StoredValue:
+    """An old value that Python's types would change, such as a Map of TypeScript. An edit stores it as it was."""
+
+    data: Any
+    """Its JSON, with marks."""
 
 
 async def _edit_job(
@@ -42,20 +53,36 @@ async def _edit_job(
     job = await insist(io, "GET", path)
     content: dict[str, Any] = {"payload": _encode_payload(payload, job)} if step is None else {"step": step}
     if result is not _Absent.ABSENT:
-        content["result"] = encode(result, is_exact=False)
+        content["result"] = _encode_result(result)
     content["if"] = job.get("edits", 0) if if_edits is None else if_edits
 
     edit = await _send_edit(io, f"{path}/edit", content)
     old = edit["old"]
     if "payload" in old:
-        old["payload"] = payload_of(job | old)
+        old["payload"] = _decode_old(
+            old["payload"], lambda data: payload_of(job | {"payload": data}), lambda value: _encode_payload(value, job))
     if "result" in old:
-        old["result"] = unmarked(old["result"])
+        old["result"] = _decode_old(old["result"], unmarked, _encode_result)
     return edit
+
+
+def _decode_old(data: Any, decode: Callable[[Any], Any], encode_again: Callable[[Any], Any]) -> Any:
+    """The edit is made by now, so a broken mark, which it may have mended, must not raise."""
+    with contextlib.suppress(TypeError, ValueError):
+        value = decode(data)
+        if encode_again(value) == data:
+            return value
+    return StoredValue(data)
+
+
+def _encode_result(result: Any) -> Any:
+    return result.data if isinstance(result, StoredValue) else encode(result, is_exact=False)
 
 
 def _encode_payload(payload: Any, job: dict[str, Any]) -> Any:
     """An edit cannot add the tag that makes a worker read marks. Without it, only an annotation restores a set."""
+    if isinstance(payload, StoredValue):
+        return payload.data
     if not isinstance(payload, Prepared):
         data = encode(payload, marks_dates=False, is_exact=False)
     elif payload.type == job["type"]:
