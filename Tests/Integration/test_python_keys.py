@@ -209,3 +209,8 @@ def test_a_cached_function_names_each_parameter_in_its_key_or_ignores_it(functio
 def test_calls_that_differ_only_in_an_ignored_parameter_share_a_value(dev, key):
     find = tribe.cached(key + ":{user.id}", ignore="db")(lambda db, user: db)
     assert [find("first", User(1)), find("second", User(1)), find("third", User(2))] == ["first", "first", "third"]
+
+
+def test_tags_that_can_be_read_only_once_are_refused_rather_than_lost(key: str) -> None:
+    with pytest.raises(TypeError, match="tags: expected a list, got an iterator"):
+        tribe.job(name=key)(lambda id: None).using(tags=map(str, [1, 2]))

@@ -1,5 +1,5 @@
 """The options of a job, and their form in a request."""
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from datetime import datetime
 from typing import Any, Literal, NotRequired, Required, TypedDict
 
@@ -151,6 +151,8 @@ def _key_of(key: object) -> str:
 def _tags_of(tags: Sequence[str]) -> list[str]:
     if isinstance(tags, str):
         raise TypeError("expected a list, got text")
+    if isinstance(tags, Iterator):
+        raise TypeError("expected a list, got an iterator, which can be read only once")
     return sorted(tags) if isinstance(tags, set | frozenset) else list(tags)
 
 
