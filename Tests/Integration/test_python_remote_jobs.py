@@ -6,7 +6,7 @@ import pydantic
 import pytest
 import tribe_sdk as tribe
 from python_client import *
-from tribe_sdk import testing
+from tribe_sdk import step, testing
 
 
 class Mail(pydantic.BaseModel):
@@ -42,6 +42,29 @@ def test_its_handler_may_be_declared_in_the_same_process() -> None:
         return mail.user
 
     assert testing.run(mail.prepare(Mail(user=7))).result == 7
+
+
+def test_a_rehearsal_counts_a_remote_child_as_completed() -> None:
+    mail = tribe.remote_job("invitation", Mail)
+
+    @tribe.job
+    def invite() -> int:
+        step.spawn("mails", [mail.prepare(Mail(user=user)) for user in (1, 2)])
+        counts = step.join("sent", "1h")
+        return counts.completed if counts else 0
+
+    assert testing.run(invite.prepare()).result == 2
+
+
+def test_no_field_of_a_payload_is_dropped_silently() -> None:
+    class Reminder(Mail):
+        text: str
+
+    mail = tribe.remote_job("mail", Mail)
+    for payload in {"user": 1, "langauge": "nl"}, Reminder(user=1, text="Tomorrow"):
+        with pytest.raises(TypeError, match="The argument 'payload' of the job 'mail'"):
+            mail.prepare(payload)
+    assert tribe.remote_job("mail").prepare(Mail(user=1)).payload["user"] == 1
 
 
 def test_mistakes_are_refused_where_they_are_written() -> None:

@@ -6,6 +6,9 @@ from ._job_options import EnqueueOptions, check_options
 from ._jobs import Job, check_job_name
 from ._values import check_hint, encode
 
+remote_types: set[str] = set()
+"""The names that `remote_job` has declared."""
+
 
 class _RemoteJob(Job[[Any], NoReturn]):
     """It is not in the registry, so no worker of this program asks for its jobs."""
@@ -19,6 +22,8 @@ class _RemoteJob(Job[[Any], NoReturn]):
 
     def _encode_argument(self, name: str, value: Any) -> Any:
         """A model's unset fields travel too, because the handler does not know their defaults."""
+        if self._payload_type is not Any:
+            encode(value, self._payload_type, marks_dates=False)  # Raises for a field that the type would drop.
         return encode(value, self._payload_type, marks_dates=False, is_exact=False)
 
 
@@ -43,4 +48,5 @@ def remote_job(name: str, payload_type: Any = Any, /, **options: Unpack[EnqueueO
     check_job_name(name)
     check_hint(payload_type)
     check_options(options, EnqueueOptions)
+    remote_types.add(name)
     return _RemoteJob(name, payload_type, options)

@@ -19,6 +19,7 @@ from ._job_requests import Pages, ask_if_there
 from ._jobs import Prepared, captures, registry
 from ._outbox.calls import Call, Captured
 from ._outbox.table import outboxes
+from ._remote_jobs import remote_types
 from ._runs import LEASE_TYPES_MAX, Ending, Run
 from ._text import to_json
 from ._values import encode
@@ -119,7 +120,8 @@ class _Rehearsal:
 
         result = content.get("result")
         if route == "children":
-            self._new_children += content["jobs"]
+            elsewhere = remote_types - registry.keys()
+            self._new_children += [child for child in content["jobs"] if child["type"] not in elsewhere]
             self._child_count += len(content["jobs"])
             result = {"count": len(content["jobs"])}
         self._steps.append({"name": content["name"], "state": "done", "result": result})
