@@ -230,6 +230,19 @@ def test_an_edit_overwrites_no_other_and_a_refusal_keeps_the_text(
     assert page.evaluate(f"{EDITOR}.value") == '"mine"' and look(client, job)["payload"] == "theirs"
 
 
+def test_an_edit_does_not_overwrite_the_newer_payload_of_a_replaced_job(
+        browser: Browser, node: Tribe, client: Connection) -> None:
+    job = enqueue(client, "default", payload="Monday", replace="booking:7", delay="1h")
+    page = open_page(browser, node.port, f"jobs/{job}")
+    click(page, "Edit the payload")
+    retype(page, '"Monday noon"')
+    post_json(client, "/v1/jobs", {"type": look(client, job)["type"], "payload": "Friday", "replace": "booking:7"})
+    click(page, "Save")
+    page.wait("document.querySelector('dialog .problem, .news p')", "the save has ended")
+    assert look(client, job)["payload"] == "Friday"
+    assert "has got a newer payload" in texts(page, "dialog .problem")[0]
+
+
 def test_a_follow_up_offers_only_its_own_payload(browser: Browser, node: Tribe, client: Connection) -> None:
     parent = enqueue(client, "default", onComplete={"type": "thank", "payload": {"to": "an"}})
     settle(client, lease(client, "default")[0], result=7)

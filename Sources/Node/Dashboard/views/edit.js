@@ -1,7 +1,7 @@
 // Editing a job in place: its payload, or the result of one step.
 
 import { h } from '../dom.js'
-import { get, post } from '../api.js'
+import { get, getText, post } from '../api.js'
 import { listOf } from '../format.js'
 import { ask, shape } from '../parts.js'
 import { compact, indent, objectSource, sourceAt } from '../source.js'
@@ -46,7 +46,8 @@ export function canEditStep(job, { name, isWait }) {
 export async function editPayload(job) {
   const whole = sourceAt(job.source, 'payload')
   const parent = isFollowUp(job, whole) && sourceAt(whole, 'parent')
-  const submit = ({ value }) => {
+  const submit = async ({ value }) => {
+    await refuseNewerPayload(job)
     const payload = compact(value)
     return sendEdit(job, { payload: parent ? objectSource({ payload, parent }) : payload })
   }
@@ -122,6 +123,13 @@ function consequences(job, later) {
 const laterStep = 'A later step may have used the old value, and stays as it is'
 const laterSteps = 'Later steps may have used the old value, and stay as they are'
 const namesWarning = 'If the handler names a step after this value, that step gets a new name and runs again.'
+
+/** `debounce`, `replace` and schedules change a payload without an edit, which `if` would miss. @param {Job} job */
+async function refuseNewerPayload({ id, edits, source }) {
+  const current = await getText(`/v1/jobs/${id}`)
+  if (JSON.parse(current).edits !== edits || sourceAt(current, 'payload') === sourceAt(source, 'payload')) return
+  throw new Error('This job has got a newer payload since you opened the dialog. Close it to see the current value.')
+}
 
 /**
  * With `if`, the node refuses to overwrite an edit that the user has not seen.
