@@ -99,6 +99,21 @@ def test_a_process_has_one_row_for_all_nodes(browser: Browser, start_cluster: Ca
     assert page.errors == []
 
 
+def test_the_tab_of_queues_notices_a_type_that_a_busy_queues_workers_leave(
+        browser: Browser, node: Tribe, client: Connection) -> None:
+    for job_type in "welcom", "welcome":
+        enqueue(client, "mail", job_type)
+    lease(client, "mail", worker="shop", types=["welcome"])
+    page = open_page(browser, node.port, "jobs?tab=queues")
+    # Spares the half minute after which workers count as missing.
+    page.evaluate("""{
+        const parse = JSON.parse
+        JSON.parse = (text) => parse(text, (name, value) => (name === 'oldestSeconds' ? 60 : value))
+    }; 0""")
+    page.wait(f"{rows('Queues')}[0]?.textContent.includes('Lacks a worker')", "the row says so", seconds=25)
+    assert texts(page, ".tabs [href$=queues] .badge") == ["1"] and page.errors == []
+
+
 def test_a_queue_names_the_types_that_no_worker_asks_for(
         browser: Browser, node: Tribe, client: Connection, axe: str) -> None:
     job = enqueue(client, "mail", "welcom")

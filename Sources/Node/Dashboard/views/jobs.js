@@ -9,7 +9,7 @@ import { isAboutJobs } from '../trouble.js'
 import { address, finder, queueOptions, reloadList, startList, stopList } from './finder.js'
 import { jobDetails, loadJob } from './job.js'
 import { loadOutboxes, outboxTable, outboxTrouble } from './outbox.js'
-import { lacksWorkers, loadQueues, queueTable, queueTrouble } from './queues.js'
+import { lacksWorkers, loadQueues, queueTable, queueTrouble, watchUnserved } from './queues.js'
 import { itemsOf, loadSchedules, scheduleTable, stall } from './schedules.js'
 import { loadRunTimes, runTimeTable, unservedQueues, workerTable } from './workers.js'
 
@@ -86,11 +86,12 @@ export const jobs = {
     queues = new Resource(loadQueues, 3_000)
     schedules = new Resource(loadSchedules, 5_000)
     outboxes = new Resource(loadOutboxes, 10_000)
+    const unserved = watchUnserved()
     adopt(here)
     addEventListener('keydown', handleKey)
     return () => {
       removeEventListener('keydown', handleKey)
-      for (const resource of [queues, schedules, outboxes, workers, runTimes, opened?.job]) resource?.stop()
+      for (const resource of [queues, schedules, outboxes, unserved, workers, runTimes, opened?.job]) resource?.stop()
       stopList()
       opened = null
     }

@@ -7,7 +7,7 @@ import { live, line, Resource } from '../live.js'
 import { plot, tableSwitch } from '../plot.js'
 import { ask, attempt, button, empty, figure, problem, section, state as stateMark, table, tell } from '../parts.js'
 import { fact, isBlocking, jobStates, lastErrorOf, sequenceLink, stateOfJob } from './job.js'
-import { queueActions, queueState, queueTrouble } from './queues.js'
+import { queueActions, queueState, unservedTypes, watchUnserved } from './queues.js'
 import { unservedCard } from './workers.js'
 
 /**
@@ -59,7 +59,7 @@ function adopt({ item }) {
   stop()
   shown = new Resource((signal) => loadWithSequences(item, signal), 3_000)
   failing = new Resource((signal) => loadFailing(item, signal), 10_000)
-  unserved = new Resource((signal) => get(`/v1/queues/${segment(item ?? '')}/unserved`, signal), 5_000)
+  unserved = watchUnserved(() => [item ?? ''])
 }
 
 function stop() {
@@ -79,7 +79,7 @@ function summary(found) {
     { key: 'summary', actions: h.a({ href: address(null) }, 'Find jobs') },
     h.p(
       { class: 'headline' },
-      unservedTypes(found).length > 0 && !queueTrouble(found) ? stateMark('bad', 'Lacks a worker') : queueState(found),
+      queueState(found),
       h.span(
         { class: 'actions' },
         queueActions(found, shown),
@@ -93,10 +93,6 @@ function summary(found) {
     chart(name)
   )
 }
-
-/** @type {(found: Queue) => string[]} */
-const unservedTypes = ({ counts, paused }) =>
-  unserved.problem || paused || counts.ready === 0 ? [] : (unserved.data?.types ?? [])
 
 /** @param {Queue} found */
 function unservedList(found) {

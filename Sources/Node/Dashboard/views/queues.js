@@ -3,7 +3,7 @@
 import { h } from '../dom.js'
 import { get, post, query, segment } from '../api.js'
 import { count, exact, plural, span } from '../format.js'
-import { live, line, perMinute } from '../live.js'
+import { live, line, perMinute, Resource } from '../live.js'
 import { attempt, button, empty, section, state, table } from '../parts.js'
 import { jobStates } from './job.js'
 import { gaps, itemsOf, rulesOf } from './schedules.js'
@@ -12,9 +12,40 @@ import { gaps, itemsOf, rulesOf } from './schedules.js'
 const queuesMax = 1_000
 /** Of the queues beyond these, the table has only those in trouble. */
 const rowsMax = 100
+/** After jobs have been ready for this long, a list of queues looks for missing workers. */
+const waitSecondsMax = 30
+/** Finding the types that lack a worker costs a page of jobs, so only this many queues are asked. */
+const suspectsMax = 10
 
 /** @param {AbortSignal} signal */
 export const loadQueues = (signal) => get(`/v1/queues?limit=${queuesMax}`, signal)
+
+/** A `Map` from a queue to the types of its ready jobs that no worker asks for. @type {?Resource} */
+let unserved = null
+
+/**
+ * Keeps `unservedTypes` up to date until the result is stopped.
+ * @param {() => string[]} [names] Default: the queues whose jobs have waited longest.
+ */
+export function watchUnserved(names = suspects) {
+  const load = (signal) => async (name) => {
+    const answer = await get(`/v1/queues/${segment(name)}/unserved`, signal).catch(() => null)
+    return [name, answer?.types]
+  }
+  unserved = new Resource(async (signal) => new Map(await Promise.all(names().map(load(signal)))), 5_000)
+  return unserved
+}
+
+const suspects = () =>
+  (live.now?.queues ?? [])
+    .filter(({ oldestSeconds }) => oldestSeconds > waitSecondsMax)
+    .sort((one, other) => other.oldestSeconds - one.oldestSeconds)
+    .slice(0, suspectsMax)
+    .map(({ name }) => name)
+
+/** @type {(queue: import('./queue.js').Queue) => string[]} */
+export const unservedTypes = ({ name, counts, paused }) =>
+  (!paused && counts.ready > 0 && unserved?.data?.get(name)) || []
 
 /** `queues`: a `Resource`. */
 export function queueTable(queues) {
@@ -85,6 +116,7 @@ function conditionOf(queue) {
   if (isBreakerOpen(queue)) return ['warn', `Breaker ${queue.breaker} is open`]
   if (lacksWorkers(queue)) return ['bad', 'No workers']
   if (figures.deadRecently > 0) return ['bad', 'Jobs dying']
+  if (unservedTypes(queue).length > 0) return ['bad', 'Lacks a worker']
   if (queue.counts.ready > 0 && figures.oldestSeconds > 300) return ['warn', `${span(figures.oldestSeconds)} behind`]
   if (queue.counts.retrying > 0 && !rate(queue.name, 'completedTotal')) return ['warn', 'Jobs failing']
   return queue.counts.dead > 0 ? ['warn', 'Dead jobs'] : ['good', 'OK']
@@ -100,7 +132,8 @@ const awaitsTrialCall = (queue) => breakerStateOf(queue) === 'half_open'
 export function lacksWorkers(queue) {
   const figures = figuresOf(queue.name)
   if (!figures || queue.paused || isBreakerOpen(queue)) return false
-  return queue.counts.ready > 0 && queue.counts.leased === 0 && !figures.waitingWorkers && figures.oldestSeconds > 30
+  const { ready, leased } = queue.counts
+  return ready > 0 && leased === 0 && !figures.waitingWorkers && figures.oldestSeconds > waitSecondsMax
 }
 
 export const queueState = (queue) => [
