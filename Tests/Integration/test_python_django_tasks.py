@@ -137,7 +137,10 @@ def test_bad_input_is_refused(shop):
                 echo.enqueue(value)
         with raises(InvalidTask, "nowhere"):
             echo.using(queue_name="nowhere")
-        for options in ({"retries": 3}, {"unique": "all"}, {"timeout": "soon"}, {"wait_for_commit": "no"}):
+        for options in [
+            {"retries": 3}, {"unique": "all"}, {"timeout": "soon"}, {"wait_for_commit": "no"},
+            {"tags": ["tour:{id}"]}, {"limit": {"key": "tenant:{tenant}", "concurrency": 1}},
+        ]:
             with raises(ImproperlyConfigured, "The OPTIONS of the task backend 'other'"):
                 Backend("other", {"OPTIONS": options})
     """)
@@ -189,6 +192,7 @@ def test_a_task_has_options_of_its_own(shop):
         for options, words in [
             ({"cron": "@daily"}, "needs a default"), ({"time_zone": "UTC"}, "needs cron"),
             ({"expires_in": "soon"}, "not a time span"), ({"wait_for_commit": 0}, "True or False"),
+            ({"unique": "tour:{tour}"}, "none of the parameters: id"),
         ]:
             with raises(InvalidTask, words):
                 task(**options)(needs_argument)

@@ -26,10 +26,12 @@ from django.utils.module_loading import autodiscover_modules
 
 from .._errors import WorkerLost
 from .._failures import describe, returned_failure
+from .._hints import signature_of
 from .._io import ASYNC, BLOCKING, IO, P, T, finish
 from .._job_options import EnqueueOptions, check_options
 from .._job_requests import get_job
 from .._jobs import Prepared, further_queues, job, registry
+from .._option_templates import find_templates
 from .._runs import Run, current_job
 from .._values import encode
 from .._worker_hooks import lost_run_hooks
@@ -134,6 +136,7 @@ class Backend(BaseTaskBackend):
             return await self._run_task(ASYNC, task, payload)
 
         _check_values(declared_options(task))
+        find_templates(declared_options(task), signature_of(task.func).parameters)
         options: dict[str, Any] = {"queue": task.queue_name}
         if (cron := getattr(task, "cron", None)) is not None:
             _check_takes_no_arguments(task)
@@ -210,6 +213,11 @@ def _check_backend_options(options: Mapping[str, Any]) -> None:
         if name not in _OPTION_NAMES:
             raise TypeError(f"'{name}' is not an option here; there are {', '.join(_OPTION_NAMES)}")
     _check_values(options)
+    try:
+        find_templates(options, ())
+    except ValueError:
+        raise ValueError(
+            "braces in a key or tag are not filled in here, so all tasks would share it. Give it to @task") from None
 
 
 def _check_values(options: Mapping[str, Any]) -> None:
