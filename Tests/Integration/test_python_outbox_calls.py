@@ -71,6 +71,23 @@ def test_a_commit_sends_the_job_that_its_call_waits_for(dev, shop, queue, patien
     assert queue.states() == {"booked": "cancelled"}
 
 
+def test_a_job_is_not_kept_out_by_one_that_was_cancelled_before_it(dev, shop, queue):
+    with outage(), shop.transaction() as session:
+        for owner in ("ada", "bob"):
+            enqueue_on_commit(session, queue.job(owner, unique="export", tags=[owner]))
+            cancel_on_commit(session, owner, queue=queue.name)
+        enqueue_on_commit(session, queue.job("last", unique="export"))
+    assert shop.table.flush().sent == 5
+    assert queue.states() == {"ada": "cancelled", "bob": "cancelled", "last": "ready"}
+
+
+def test_a_tag_that_begins_like_the_outboxs_own_keeps_its_order(dev, shop, queue):
+    with outage(), shop.transaction() as session:
+        cancel_on_commit(session, "outbox:7", queue=queue.name)
+        enqueue_on_commit(session, queue.job("newer", tags=["outbox:7"]))
+    assert (shop.table.flush().sent, queue.states()) == (2, {"newer": "ready"})
+
+
 @pytest.mark.parametrize("refusal", [problem(503, "upgrade_pending"), OLD_NODE], ids=["pending", "old"])
 def test_before_the_finish_a_call_waits_and_holds_up_only_its_tag(scripted, shop, queue, refusal):
     scripted(lambda request: refusal if "once=" in request.path else STORED)

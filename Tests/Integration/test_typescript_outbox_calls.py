@@ -76,6 +76,29 @@ def test_a_repeated_call_touches_no_newer_job(app):
     assert "has found no unfinished job" in app.warnings()
 
 
+def test_a_job_is_not_kept_out_by_one_that_was_cancelled_before_it(app):
+    assert app.run("""
+        await transact(async (add, client, query) => {
+          for (const tag of ['ada', 'bob']) {
+            await add(tag, { unique: 'export', tags: [tag] })
+            await outbox.cancel(query, { queue, tag })
+          }
+          await add('last', { unique: 'export' })
+        })
+        return drain()""") == {"sent": 5} | NOTHING_LEFT
+    assert states_of(app) == {"ada": "cancelled", "bob": "cancelled", "last": "ready"}
+
+
+def test_a_tag_that_begins_like_the_outboxs_own_keeps_its_order(app):
+    assert app.run("""
+        await transact(async (add, client, query) => {
+          await outbox.cancel(query, { queue, tag: 'outbox:7' })
+          await add('newer', { tags: ['outbox:7'] })
+        })
+        return drain()""") == {"sent": 2} | NOTHING_LEFT
+    assert states_of(app) == {"newer": "ready"}
+
+
 def test_a_parked_row_holds_up_only_the_rows_of_its_tag(app, database):
     assert app.run(f"""
         await commit('held', {{ tags: ['t'] }})

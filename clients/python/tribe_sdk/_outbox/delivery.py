@@ -75,8 +75,10 @@ class Row:
         tags = [self.content.get("tag")] if self.call else self.content.get("tags")
         if self.is_invalidation or not isinstance(tags, list):
             return set()
-        own = [tag for tag in map(str, tags) if self.call or not (tag == TYPED_TAG or tag.startswith(OWN_TAG_PREFIX))]
-        return {(self.queue, tag) for tag in own}
+        # The outbox's own tag is a job's last. One of the application's may begin in the same way.
+        if not self.call and tags and str(tags[-1]).startswith(OWN_TAG_PREFIX):
+            tags = [tag for tag in tags[:-1] if tag != TYPED_TAG]
+        return {(self.queue, str(tag)) for tag in tags}
 
 
 def subject_of(content: Mapping[str, Any]) -> str:

@@ -9,6 +9,9 @@ commit between two pages, and the pass then sees its later rows without its earl
 of the pass would not tell, as it may be that of a younger transaction. So beyond the first page, a row with tags must
 have been seen by an earlier pass. Whatever has to come before it was committed by then, and this pass has met it.
 """
+import itertools
+import math
+
 from .delivery import Row
 from .rows import SEQUENCE_MARK
 from .statements import Page
@@ -33,6 +36,12 @@ class _Tags:
         return not self.of_calls.isdisjoint(row.tags) or bool(row.call and not self.of_jobs.isdisjoint(row.tags))
 
 
+def choose_round(picked: list[Row], unsent: list[Row]) -> list[Row]:
+    """Ends before a `unique` job that follows a cancellation, which may free its key under any tag."""
+    cancel_seq = next((row.seq for row in unsent if row.seq >= picked[0].seq and row.call == "cancel"), math.inf)
+    return list(itertools.takewhile(lambda row: row.seq <= cancel_seq or "unique" not in row.content, picked))
+
+
 class Order:
     """What one sweep knows of the rows before its page."""
 
@@ -50,7 +59,7 @@ class Order:
         self._knows_all_left = False
 
     def pick_rows(self, page: Page, unsent: list[Row]) -> list[Row]:
-        """Those of a page's unsent rows that wait for no other. They can go in any order."""
+        """Those of a page's unsent rows that wait for no other."""
         lines: set[str | None] = set()
         earlier = _Tags()
         picked = []

@@ -7,7 +7,7 @@ from collections.abc import Callable
 from .._io import IO, finish
 from .._log import log
 from .delivery import Delivery, Row, Verdicts
-from .order import FIRST_SEQ, Order
+from .order import FIRST_SEQ, Order, choose_round
 from .rows import CALL_MARK, SEQUENCE_MARK
 from .statements import Page
 
@@ -100,8 +100,9 @@ class Sweep:
         unsent = page.rows
         tried: set[int] = set()
         while picked := [row for row in self._order.pick_rows(page, unsent) if row.seq not in tried]:
-            tried.update(row.seq for row in picked)
-            self._delivery.send(picked, verdicts)
+            chosen = choose_round(picked, unsent)
+            tried.update(row.seq for row in chosen)
+            self._delivery.send(chosen, verdicts)
             done = {row.seq for row in verdicts.done}
             unsent = [row for row in unsent if row.seq not in done]
         return verdicts, unsent

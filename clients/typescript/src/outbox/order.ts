@@ -3,7 +3,7 @@ import { jobDefaults } from '../imitation/options.js'
 import { typedTag } from '../jobs/jobs.js'
 import { fitsTraceHeader } from '../tracing/tracing.js'
 import { ownTagPrefix } from './rows.js'
-import { sequenceMark, type OutboxPage, type OutboxRow } from './table.js'
+import { compareSeqs, sequenceMark, type OutboxPage, type OutboxRow } from './table.js'
 
 // ---- Which rows of an outbox may be sent ----
 //
@@ -43,7 +43,9 @@ export function membersOf(text: string): Record<string, any> {
 export function rowToSendOf(row: OutboxRow): RowToSend {
   const members = row.body ? membersOf(row.body) : {}
   const { call = '', type, queue = jobDefaults.queue, startBy, tag, key } = members
-  const ofJob = [members.tags ?? []].flat().map(String).filter(tag => tag !== typedTag && !tag.startsWith(ownTagPrefix))
+  const ofJob = [members.tags ?? []].flat().map(String).filter(tag => tag !== typedTag)
+  // The outbox's own tag is a job's last. One of the application's may begin in the same way.
+  if (ofJob.at(-1)?.startsWith(ownTagPrefix)) ofJob.pop()
   const tags = call === 'invalidate' ? [] : call ? [tag] : ofJob
   return {
     ...row, members, call, queue, trace: row.trace && fitsTraceHeader(row.trace) ? row.trace : null,
@@ -70,6 +72,13 @@ class UnsentTags {
   }
 }
 
+/** Ends before a `unique` job that follows a cancellation, which may free its key under any tag. */
+export function chooseRound(picked: RowToSend[], unsent: RowToSend[]): RowToSend[] {
+  const cancel = unsent.find(row => row.call === 'cancel' && compareSeqs(row.seq, picked[0]!.seq) >= 0)
+  const end = cancel ? picked.findIndex(row => row.members.unique && compareSeqs(row.seq, cancel.seq) > 0) : -1
+  return end < 0 ? picked : picked.slice(0, end)
+}
+
 /** What one sweep knows of the rows before its page. */
 export class OutboxOrder {
   private left = new UnsentTags()
@@ -86,7 +95,7 @@ export class OutboxOrder {
     this.knowsAllLeft = false
   }
 
-  /** Those of a page's unsent rows that wait for no other. They can go in any order. */
+  /** Those of a page's unsent rows that wait for no other. */
   pickRows(page: OutboxPage, unsent: RowToSend[]): RowToSend[] {
     const lines = new Set<string | null>()
     const earlier = new UnsentTags()

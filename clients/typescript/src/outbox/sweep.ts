@@ -3,7 +3,7 @@ import { problemOf, type Connection } from '../transport/connection.js'
 import { awaitsUpgrade } from '../jobs/jobs.js'
 import { traceHeaderName } from '../tracing/tracing.js'
 import { performCall, type AskForCall } from './calls.js'
-import { membersOf, OutboxOrder, rowToSendOf, type RowToSend } from './order.js'
+import { chooseRound, membersOf, OutboxOrder, rowToSendOf, type RowToSend } from './order.js'
 import { compareSeqs, type OutboxPage, type OutboxTable } from './table.js'
 
 // ---- One sweep of an outbox ----
@@ -135,8 +135,9 @@ export class OutboxSweep {
     do {
       const picked = this.order.pickRows(page, unsent).filter(row => !tried.has(row) && !this.isHeld(row))
       if (!picked.length) break
-      for (const row of picked) tried.add(row)
-      await this.sendRound(picked, outcome)
+      const chosen = chooseRound(picked, unsent)
+      for (const row of chosen) tried.add(row)
+      await this.sendRound(chosen, outcome)
       const sent = new Set([...outcome.stored, ...outcome.dropped])
       unsent = unsent.filter(row => !sent.has(row))
     } while (this.isWanted())
