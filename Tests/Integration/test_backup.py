@@ -230,8 +230,9 @@ def test_only_an_unbound_admin_may_and_only_where_there_is_a_disk(tmp_path):
 
 def test_the_procedure_of_the_manual(tmp_path):
     folder = re.search(r"install -d -m 700 (\S+)", (ROOT / "scripts/deploy/backup").read_text())[1]
-    # test_production_page.py follows the sections before this one.
+    # test_production_page.py follows the sections before these.
     page = (ROOT / "docs/backup.md").read_text().partition("\n## Every night\n")[2]
+    page += (ROOT / "docs/restore.md").read_text().partition("\n## A drill\n")[2]
     blocks = re.findall(r"```\w+\n(.*?)```", page, re.DOTALL)
     assert [folder in block for block in blocks] == [True, False, True, True]
     nightly, settings, drill, real = (block.replace(folder, "backups") for block in blocks)

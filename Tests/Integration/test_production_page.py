@@ -1,5 +1,5 @@
-"""docs/production.md, the upgrade in docs/operations.md and the recovery in docs/backup.md, carried out as written, for
-three servers in a network of their own."""
+"""docs/production.md, the upgrade in docs/operations.md and the recovery in docs/restore.md, carried out as written,
+for three servers in a network of their own."""
 import json
 import os
 import re
@@ -14,8 +14,9 @@ from servers import REPOSITORY, TRIBE
 PAGE = (REPOSITORY / "docs/production.md").read_text()
 OPERATIONS = (REPOSITORY / "docs/operations.md").read_text()
 OFFSITE = "$WORLD/package/tribe/offsite"
-BACKUP = (REPOSITORY / "docs/backup.md").read_text().replace("/usr/lib/tribe/offsite", OFFSITE)
-UPLOADS = BACKUP.partition("\n## What a backup holds\n")[0]
+BACKUP = (REPOSITORY / "docs/backup.md").read_text().partition("\n## What a backup holds\n")[0]
+RESTORE = (REPOSITORY / "docs/restore.md").read_text().partition("\n## A drill\n")[0]
+UPLOADS = (BACKUP + RESTORE).replace("/usr/lib/tribe/offsite", OFFSITE)
 WORLD = REPOSITORY / "Tests/Integration/support/production_world.sh"
 REDIS = (REPOSITORY / "docs/redis-reference.md").read_text()
 CLUSTER_MODE = REDIS.split("## Failover in cluster mode")[1].partition("\n## ")[0]
@@ -133,7 +134,7 @@ def steps() -> list[str]:
         "for n in 2 3; do cp $WORLD/server1/etc/cluster.json $WORLD/server$n/etc; done",
         "kill -9 $(cat $WORLD/n4.pid); mv $WORLD/server4 $WORLD/lost4; rm $WORLD/n4.pid",
         fourth.replace("tribe1", "tribe2"), on(4, "tribe status --wait all --timeout 2m; tribe cache get kept")]
-    upgrade = FENCE.search(OPERATIONS.partition("### Restart and upgrade")[2])[3]
+    upgrade = FENCE.search(OPERATIONS.partition("## Restart and upgrade")[2])[3]
     return [*commands, *replacement, "cd $WORLD; touch tribe_0.1.1_amd64.deb; echo UPGRADE", on(1, upgrade),
             "echo GROWTH", *growth, *application]
 
@@ -223,5 +224,6 @@ def test_every_server_gets_the_files_of_credentials_and_tries_the_repository():
 
 
 def test_removing_a_node_disables_every_timer_of_the_package():
-    units = re.search(r"`systemctl disable --now ([^`]*)`", OPERATIONS.partition("### Remove a node")[2])[1].split()
+    page = (REPOSITORY / "docs/nodes.md").read_text()
+    units = re.search(r"`systemctl disable --now ([^`]*)`", page.partition("## Remove a node")[2])[1].split()
     assert set(units) == {"tribe@n4", *(timer.name for timer in REPOSITORY.glob("scripts/deploy/*.timer"))}

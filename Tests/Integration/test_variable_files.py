@@ -129,6 +129,6 @@ def test_another_command_starts_no_upload(offsite: Script) -> None:
 
 
 def test_the_manual_runs_restic_only_through_the_script() -> None:
-    page = (REPOSITORY / "docs/backup.md").read_text()
+    page = "".join((REPOSITORY / f"docs/{name}.md").read_text() for name in ("backup", "restore", "backup-reference"))
     assert set(re.findall(r"(\S*\s?)restic (?:init|dump|snapshots|check)", page.replace("`", " "))) == {
         "/usr/lib/tribe/offsite "}
