@@ -169,7 +169,8 @@ def test_the_application_gets_through_haproxy_while_browsers_fill_their_section(
 
 def test_the_manual_lets_a_node_drain_until_haproxy_has_noticed():
     interval, failures = re.search(r"check inter (\d+)s fall (\d+)", (DEPLOY / "haproxy.cfg").read_text()).groups()
-    assert f'"drainDelay": "{int(interval) * int(failures) + 1}s"' in (REPOSITORY / "docs/production.md").read_text()
+    page = (REPOSITORY / "docs/load-balancer.md").read_text()
+    assert f'"drainDelay": "{int(interval) * int(failures) + 1}s"' in page
 
 
 def test_haproxy_keeps_an_address_for_a_day_however_dns_fails():

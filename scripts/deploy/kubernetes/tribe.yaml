@@ -1,4 +1,4 @@
-# Three nodes on three machines. docs/containers.md has the steps.
+# Three nodes on three machines. docs/kubernetes.md has the steps.
 apiVersion: v1
 kind: Service
 metadata: {name: tribe}
