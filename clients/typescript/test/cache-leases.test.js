@@ -7,8 +7,10 @@ const deadline = { status: 503, body: { code: 'deadline' } }
 const granted = { status: 404, headers: { 'X-Tribe-Refresh': 'token' } }
 
 test('after a 5xx or a cut connection, the lease is given back by its name', async () => {
-  for (const failure of [() => deadline, () => Promise.reject(new Error('read ECONNRESET'))]) {
-    const answers = [failure, () => deadline, () => granted]
+  const cut = () => Promise.reject(new Error('read ECONNRESET'))
+  // A request whose connection is cut is repeated once.
+  for (const failures of [[() => deadline], [cut, cut]]) {
+    const answers = [...failures, () => deadline, () => granted]
     const node = stubNode(({ path }) => path === '/v1/cache/key' ? answers.shift()() : {})
     const { cacheWithRefresh, settled } = connect(node)
     assert.equal(await cacheWithRefresh('key', () => 'own'), 'own')
@@ -17,8 +19,8 @@ test('after a 5xx or a cut connection, the lease is given back by its name', asy
     const sent = node.requests.filter(({ path }) => path.startsWith('/v1/cache/'))
       .map(({ method, query, headers }) => [method, query.refresh, headers['x-tribe-refresh']])
     const name = sent[0][2]
-    assert.deepEqual(sent,
-      [['GET', '20000ms', name], ['GET', '1s', name], ['GET', '1s', name], ['DELETE', undefined, 'token']])
+    const reads = failures.map(() => ['GET', '20000ms', name])
+    assert.deepEqual(sent, [...reads, ['GET', '1s', name], ['GET', '1s', name], ['DELETE', undefined, 'token']])
   }
 })
 

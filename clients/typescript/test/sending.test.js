@@ -4,6 +4,7 @@ import { execFile } from 'node:child_process'
 import { once } from 'node:events'
 import { createServer } from 'node:http'
 import { test } from 'node:test'
+import { setImmediate as turn } from 'node:timers/promises'
 import { promisify } from 'node:util'
 import { brotliCompressSync, deflateSync, gzipSync } from 'node:zlib'
 import { createTribe } from '../dist/tribe.js'
@@ -67,6 +68,34 @@ test('idle connections that the node has closed cost no failed request', async t
   // The client has no turn in which to notice, as in a process that was frozen.
   server.closeAllConnections()
   assert.equal(await tribe.set('key', 1), true)
+})
+
+test("a new client's first request survives a closed connection of an earlier client", async test => {
+  const server = await serve(test, (_, response) => response.end('1'))
+  await createTribe({ url: server.url }).get('key')
+  await turn()
+  server.closeAllConnections()
+  assert.equal(await createTribe({ url: server.url }).get('key'), 1)
+})
+
+const usesHttp = plain === 'http' && !process.env.NODE_USE_ENV_PROXY
+
+test('idle connections that a gateway has silently dropped cost one time-out', { skip: !usesHttp }, async test => {
+  const [waiting, dropped] = [[], new Set()]
+  const { url } = await serve(test, ({ socket }, response) => {
+    if (dropped.has(socket) || waiting.push({ socket, response }) < 8) return
+    for (const each of waiting) if (!each.response.writableEnded) each.response.end('{}')
+  })
+  const tribe = createTribe({ url })
+  await Promise.all(Array.from({ length: 8 }, (_, key) => tribe.getJob(`${key}`)))
+  for (const { socket } of waiting) dropped.add(socket)
+  assert.equal(await tribe.get('key'), null)
+  assert.equal(await tribe.del('key'), true)
+})
+
+test('a request has a User-Agent, without which some firewalls refuse it', async test => {
+  const { url } = await serve(test, ({ headers }, response) => response.end(`${'user-agent' in headers}`))
+  assert.equal(await createTribe({ url }).get('key'), true)
 })
 
 test('a value comes back whole, however it was stored and is cut into chunks', async test => {

@@ -2,7 +2,7 @@ import { TribeError, type Settings } from '../api.js'
 import { describe, isNotImitated, isSignal, isUnconnected } from '../common/failures.js'
 import { makePlaces } from './places.js'
 import { isBuilding, platformOf, variable, type Answer } from './platform.js'
-import { transportTo, type Head, type Sent, type Transport } from './sending.js'
+import { dropIdleSockets, transportTo, type Head, type Sent, type Transport } from './sending.js'
 import { after, checkOptions, clock, stopTimer, type Timer } from '../common/time.js'
 
 // ---- Asking nodes ----
@@ -176,7 +176,7 @@ export function connect(settings: Settings) {
 
   /** Throws a `TribeError` and leaves the node alone for a while if it does not answer. */
   async function askNow(node: Node, method: string, path: string, question: Question): Promise<Answer> {
-    for (let mayRepeat = node.distance > 0; ; mayRepeat = false) {
+    for (let mayRepeat = true; ; mayRepeat = false) {
       try {
         return await exchange(node, method, path, question)
       } catch (error) {
@@ -185,9 +185,10 @@ export function connect(settings: Settings) {
         const reason = `${withoutPassword(node.url)}: ${message.replace(/\/\/\S*@/, '//')}`
         if (question.signal?.aborted) throw new TribeError(reason)
         node.idle = []
+        dropIdleSockets(node.url)
         const wasCut = error instanceof ConnectionCut
         if (wasCut) question.onGivenUp?.(Promise.resolve(undefined))
-        // A connection may have been closed while this process was frozen.
+        // A connection may have been closed while this process was frozen, also one that another client has left.
         if (mayRepeat && wasCut) continue
         const now = clock()
         node.failingSince ||= now

@@ -103,32 +103,24 @@ function readResponse(response: any): Promise<Answer> {
 const isRedirect = ({ statusCode, headers }: any): boolean =>
   [301, 302, 303, 307, 308].includes(statusCode) && headers.location !== undefined
 
+const hostOf = (hostname: string): string => hostname.replace(/^\[|\]$/g, '')
+
 /** `follow` sends a request again that a proxy has redirected. */
 function httpTransport({ protocol, hostname, port, pathname }: URL, follow: Transport): Transport {
   const http = builtinModule(protocol.slice(0, -1))
   const agent = agents.get(protocol) ?? new http.Agent({ keepAlive: true, timeout: idleSocketTime })
   agents.set(protocol, agent)
-  const [host, prefix] = [hostname.replace(/^\[|\]$/g, ''), pathname.replace(/\/$/, '')]
-
-  /** If one idle connection was closed unnoticed, so were the others, and the next try must not meet them. */
-  function dropIdleSockets(): void {
-    for (const [name, sockets] of Object.entries<any[]>(agent.freeSockets)) {
-      if (!name.startsWith(`${host}:${port || agent.defaultPort}:`)) continue
-      for (const socket of [...sockets]) socket.destroy()
-    }
-  }
+  const [host, prefix] = [hostOf(hostname), pathname.replace(/\/$/, '')]
 
   return (path, outgoing) => {
     const { method, body } = outgoing
     // As with the `no-store` of `fetch`, a proxy must not answer from a cache of its own.
-    const headers = { 'Cache-Control': 'no-cache', ...outgoing.headers }
+    // Some firewalls refuse a request without a `User-Agent`.
+    const headers = { 'Cache-Control': 'no-cache', 'User-Agent': 'tribe-client', ...outgoing.headers }
     const request = http.request({ agent, host, port, path: prefix + path, method, headers })
     let abort = (reason: Error): void => request.destroy(reason)
     const head = new Promise<Head>((resolve, reject) => {
-      request.on('error', (error: any) => {
-        if (request.reusedSocket && error.code) dropIdleSockets()
-        reject(error)
-      })
+      request.on('error', reject)
       request.on('response', (response: any) => {
         // Nobody reads the response to a request that was given up.
         const answer = readResponse(response)
@@ -152,6 +144,17 @@ function plainAddressOf(url: string): URL | undefined {
     return /^https?:$/.test(address.protocol) && !address.username && !address.password ? address : undefined
   } catch {
     return undefined
+  }
+}
+
+/** If one idle connection was closed or dropped unnoticed, so were the others, and the next try must not meet them. */
+export function dropIdleSockets(url: string): void {
+  const address = plainAddressOf(url)
+  const agent = address && agents.get(address.protocol)
+  if (!address || !agent) return
+  for (const [name, sockets] of Object.entries<any[]>(agent.freeSockets)) {
+    if (!name.startsWith(`${hostOf(address.hostname)}:${address.port || agent.defaultPort}:`)) continue
+    for (const socket of [...sockets]) socket.destroy()
   }
 }
 
