@@ -40,6 +40,17 @@ test('beside a running job, a page keeps its fallback if the runtime can tell th
   await drained
 })
 
+test("an open breaker also throws for a job's call that a rate limiter starts after another job", async () => {
+  tribe.breaker('email').open()
+  const isOver = gate()
+  let next
+  await enqueue('first')
+  await tribe.drain({ first() { next = isOver.then(() => safeEmailCall(fails, null)) } })
+  await enqueue('second')
+  const { failed } = await tribe.drain({ second() { isOver.open(); return next } })
+  assert.deepEqual(failed.map(({ error }) => error.code), ['breaker_open'])
+})
+
 test('currentJob follows each job in every copy of the client, for one run', { skip: !hasContext }, async () => {
   const copy = await import('../dist/tribe.js?copy')
   const [seen, afterwards, ended] = [[], [], gate()]

@@ -34,10 +34,13 @@ export function currentJob(): Job | undefined {
   return jobContextHome[jobContextKey]?.storage?.getStore()?.job
 }
 
-/** Where the runtime cannot tell, any call may belong to a job while one runs. */
+/**
+ * Where the runtime cannot tell, any call may belong to a job while one runs. So may a call in the context of a job
+ * that has ended: a rate limiter starts each call from the end of the one before.
+ */
 export function mayBeInJob(): boolean {
-  const context = jobContextHome[jobContextKey]
-  return context?.storage ? currentJob() !== undefined : Boolean(context?.runCount)
+  const { storage, runCount = 0 } = jobContextHome[jobContextKey] ?? {}
+  return runCount > 0 && (!storage || storage.getStore() !== undefined)
 }
 
 /** Makes `job` the current one for all that `run` starts, until it ends. */
