@@ -29,6 +29,18 @@ for (const [edit, old] of [
   })
 }
 
+test("an edit of a follow-up's inner payload succeeds although its response is lost", async () => {
+  const job = { payload: { payload: 'old', parent: { id: '0' } }, edits: 0 }
+  const tribe = connect(stubNode(({ method, body }) => {
+    if (method === 'GET') return { body: job }
+    if (body.if !== job.edits) return { status: 409, body: { code: 'conflict' } }
+    Object.assign(job, { payload: { ...job.payload, payload: body.payload }, edits: 1 })
+    return { status: 503 }
+  }))
+  const old = { payload: job.payload }
+  assert.deepEqual(await tribe.editJob('1', { payload: 'new' }), { edits: 1, old })
+})
+
 test("an edit never overwrites another's that it has not seen", async () => {
   const { job, tribe } = editable(job => void Object.assign(job, { payload: 'theirs', edits: 3 }))
   await assert.rejects(tribe.editJob('1', { payload: 'mine' }), { code: 'conflict' })
@@ -39,7 +51,8 @@ test("an edit never overwrites another's that it has not seen", async () => {
 test('an edit that is unclear, or would lose a typed value, changes nothing', async () => {
   const { job, tribe } = editable()
   for (const edit of [undefined, {}, { result: 1 }, { payload: undefined }, { payload: 1, step: 'fee' },
-    { step: 'fee', result: undefined }, { step: 'fee', reslt: 1 }, { payload: new Set([1]) }]) {
+    { step: 'fee', result: undefined }, { step: 'fee', reslt: 1 }, { payload: new Set([1]) },
+    { step: 'fee', result: 1, restore: 0 }]) {
     await assert.rejects(tribe.editJob('1', edit), { code: 'invalid_option' })
   }
   assert.equal(job.edits, 2)

@@ -92,8 +92,8 @@ export interface RetryOptions {
   safe?: boolean
 }
 
-/** `restore` comes only from an edit's `old`, and puts a forgotten step back in its place. */
-export type JobChange = { payload: unknown } | { step: string; result?: unknown; restore?: number }
+/** A `step` without a `result` is forgotten. With one, a forgotten step returns to its place. */
+export type JobChange = { payload: unknown } | { step: string; result?: unknown }
 
 /** `if`: the edit is refused unless the job has had this many `edits`. */
 export type JobEdit = JobChange & { if?: number }

@@ -15,7 +15,6 @@ interface EditedPart {
   payload?: unknown
   step?: string
   result?: unknown
-  restore?: number
 }
 
 interface EditedState {
@@ -26,7 +25,7 @@ interface EditedState {
 
 function checkEdit(id: string, edit: EditedPart): void {
   if (!isJobName(id)) throw optionError("editJob needs a job's id")
-  checkOptions('editJob', edit ?? {}, 'payload step result restore if')
+  checkOptions('editJob', edit ?? {}, 'payload step result if')
   const isValid = edit?.step === undefined ? edit?.payload !== undefined && !('result' in edit) : !('payload' in edit)
   if (!isValid) throw optionError('editJob takes { payload }, { step, result } or { step }')
   // A variable that happens to be undefined must not make a step run again.
@@ -64,11 +63,13 @@ export function editsOver({ warn, standIn }: Connection, { insist }: JobRequests
   async function wasApplied(error: unknown, id: string, before: EditedState, part: EditedPart): Promise<boolean> {
     if (!(error instanceof TribeError && [404, 409].includes(error.status))) return false
     const now = await readState(id, part.step)
-    return now.edits === before.edits + 1 && JSON.stringify(now.part) === JSON.stringify(part)
+    // The edit of a follow-up may name only the inner payload.
+    const forms = [now.part, { payload: Object(now.part.payload).payload }].map(form => JSON.stringify(form))
+    return now.edits === before.edits + 1 && forms.includes(JSON.stringify(part))
   }
 
   return async function editJob(id: string, edit: JobEdit): Promise<EditedJob> {
-    const { payload, step, result, restore }: EditedPart = edit ?? {}
+    const { payload, step, result }: EditedPart = edit ?? {}
     checkEdit(id, edit)
     if (standIn()) throw notImitated('editJob')
     const before = await readState(id, step)
@@ -76,7 +77,7 @@ export function editsOver({ warn, standIn }: Connection, { insist }: JobRequests
       : { step, ...result !== undefined && { result: stepResultOf(result, warn, refuse) ?? null } }
 
     const seen = edit.if ?? before.edits
-    const { edits, old } = await askJob(id, '/edit', { ...part, restore, if: seen }).catch(async error => {
+    const { edits, old } = await askJob(id, '/edit', { ...part, if: seen }).catch(async error => {
       if (seen !== before.edits || !await wasApplied(error, id, before, part)) throw error
       return { edits: seen + 1, old: before.part }
     })
