@@ -1,5 +1,6 @@
 import type { TestTribe } from '../api/testing.js'
 import { answerWith, notImitated, Refusal, utf8Of, type Routes, type TestClock } from './imitation.js'
+import { spanBetween } from './options.js'
 import { randomName } from '../transport/platform.js'
 import { inMilliseconds } from '../common/time.js'
 
@@ -7,12 +8,12 @@ import { inMilliseconds } from '../common/time.js'
 //
 // They record what the application asks for. No page can listen to them.
 
-/** A node's limits. Times are milliseconds. */
+/** A node's limits. A plain time is in milliseconds. */
 const eventBytesMax = 16 << 10
 const eventKeyBytesMax = 512
 const eventKeyTime = 86_400_000
 const grantChannelsMax = 32
-const grantTimeMax = 3_600_000
+const grantTimeMax = '1h'
 
 /** Events, grants and revocations together. */
 const imitatedRecordsMax = 100_000
@@ -66,7 +67,7 @@ export function imitatedChannels({ now }: TestClock): ImitatedChannels {
       if (channels.length < 1 || channels.length > grantChannelsMax) {
         throw new Refusal(422, 'invalid_body', `/channels must have 1 to ${grantChannelsMax} names`)
       }
-      if (time <= 0 || time > grantTimeMax) throw new Refusal(422, 'invalid_body', `/ttl cannot be ${ttl}`)
+      spanBetween('1ms', grantTimeMax)(ttl, '/ttl')
 
       const expiresAt = new Date(now() + time)
       record(grants, { channels, expiresAt })

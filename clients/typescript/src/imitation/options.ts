@@ -1,8 +1,9 @@
 import type { EnqueueOptions } from '../api/jobs.js'
 import type { TimeSpan } from '../api/time.js'
 import { Refusal, utf8Of } from './imitation.js'
-import { isJobName, listFilters } from '../jobs/jobs.js'
+import { isJobName, listFilters, nameBytesMax } from '../jobs/jobs.js'
 import { inMilliseconds, timeOf } from '../common/time.js'
+import { shortened } from '../common/values.js'
 
 // ---- The options of a job, as the imitated node checks and reads them (docs/jobs.md) ----
 
@@ -33,57 +34,87 @@ export const planBytesMax = 64 << 10
 const spawnBytesMax = 5 << 20
 const sequenceKeyBytesMax = 256
 export const jobTagsMax = 10
-export const delayMax = inMilliseconds('3650d', 'delay')
+const delaySpanMax = '3650d'
+export const delayMax = inMilliseconds(delaySpanMax, 'delay')
 
-/** Whether a member is valid. A rule for an object throws for the first of its members that is not. */
-type Rule = (value: any, pointer: string) => boolean
+/** Throws a `Refusal` for a member that is not valid. */
+type Rule = (value: any, pointer: string) => void
 
-const spanBetween = (least: TimeSpan, most: TimeSpan): Rule => (span, pointer) => /^\d+(\.\d+)?(ms|s|m|h|d)?$/.test(String(span))
-  && inMilliseconds(span, pointer) >= inMilliseconds(least, pointer) && inMilliseconds(span, pointer) <= inMilliseconds(most, pointer)
-const tagsUpTo = (most: number): Rule => tags => Array.isArray(tags) && tags.length <= most && tags.every(isJobName)
-const isQueueName: Rule = name => isJobName(name) && name !== '.' && name !== '..'
-const integerIn = (least: number, most: number): Rule => value => Number.isInteger(value) && value >= least && value <= most
-const oneOf = (...words: string[]): Rule => word => words.includes(word)
+/** Characters of a wrong value that a refusal shows. */
+const excerptMax = 60
+
+/** `expected` completes the refusal's "expected …". */
+const expecting = (expected: string, isValid: (value: any) => unknown): Rule => (value, pointer) => {
+  if (isValid(value)) return
+  const text = JSON.stringify(value) ?? 'nothing'
+  const excerpt = text.length > excerptMax ? `${shortened(text, excerptMax)}…` : text
+  throw new Refusal(422, 'invalid_body', `${pointer} expected ${expected}, got ${excerpt}`)
+}
+
+const allOf = (...rules: Rule[]): Rule => (value, pointer) => rules.forEach(rule => rule(value, pointer))
+
+export const spanBetween = (least: TimeSpan, most: TimeSpan): Rule =>
+  expecting(`a duration from ${least} to ${most}`, span => /^\d+(\.\d+)?(ms|s|m|h|d)?$/.test(String(span))
+    && inMilliseconds(span, 'span') >= inMilliseconds(least, 'least')
+    && inMilliseconds(span, 'span') <= inMilliseconds(most, 'most'))
+
+const textUpTo = (bytes: number): Rule => expecting(`text of 1 to ${bytes} bytes without control characters`,
+  text => isJobName(text) && utf8Of(text).length <= bytes)
+export const nameRule = textUpTo(nameBytesMax)
+const eachName: Rule = (names: unknown[], pointer) =>
+  names.forEach((name, index) => nameRule(name, `${pointer}/${index}`))
+const tagsUpTo = (most: number): Rule =>
+  allOf(expecting(`a list of up to ${most} tags`, tags => Array.isArray(tags) && tags.length <= most), eachName)
+const queueRule = allOf(nameRule, expecting('a name other than . and ..', name => name !== '.' && name !== '..'))
+const integerIn = (least: number, most: number): Rule =>
+  expecting(`${least} to ${most}`, value => Number.isInteger(value) && value >= least && value <= most)
+const oneOf = (...words: string[]): Rule =>
+  expecting(`one of ${words.map(word => `"${word}"`).join(', ')}`, word => words.includes(word))
+const timeBefore = (latest: () => number, words: string): Rule =>
+  expecting(`a time within ${delaySpanMax} ${words}`, time => timeOf(time) >= 0 && timeOf(time) <= latest())
+const notIn = (place: string): Rule => expecting(`no such option in ${place}`, () => false)
 
 const objectOf = (rules: Record<string, Rule>, ...required: string[]): Rule => (object, pointer) => {
-  if (typeof object !== 'object') return false
+  expecting('an object', value => typeof value === 'object')(object, pointer)
   for (const name of [...required, ...Object.keys(object)]) {
     const [value, place] = [object[name], `${pointer}/${name}`]
     if (!Object.keys(rules).includes(name)) throw new Refusal(422, 'invalid_body', `${place} is an unknown member`)
-    const isValid = value === undefined || value === null ? !required.includes(name) : rules[name]!(value, place)
-    if (!isValid) throw new Refusal(422, 'invalid_body', `${place} cannot be ${JSON.stringify(value)}`)
+    if (value != null) rules[name]!(value, place)
+    else if (required.includes(name)) throw new Refusal(422, 'invalid_body', `${place} is missing`)
   }
-  return true
 }
 
-const isLimit: Rule = (limit, pointer) => {
-  const rate = objectOf({ count: integerIn(1, 1_000_000_000), per: spanBetween('1ms', '30d') }, 'count', 'per')
-  return objectOf({ key: isJobName, concurrency: integerIn(1, 10_000), rate }, 'key')(limit, pointer)
-    && Boolean(limit.concurrency || limit.rate)
+const limitRule = allOf(
+  objectOf({
+    key: nameRule, concurrency: integerIn(1, 10_000),
+    rate: objectOf({ count: integerIn(1, 1_000_000_000), per: spanBetween('1ms', '30d') }, 'count', 'per'),
+  }, 'key'),
+  expecting('concurrency, rate or both', limit => limit.concurrency || limit.rate))
+
+const backoffRule = allOf(
+  objectOf({
+    kind: oneOf('fixed', 'linear', 'exponential'), base: spanBetween('1ms', '30d'), max: spanBetween('1ms', '30d'),
+    jitter: expecting('0 to 1', share => typeof share === 'number' && share >= 0 && share <= 1),
+  }),
+  expecting('a max of at least base', backoff => backoffOf({ backoff }).base <= backoffOf({ backoff }).max))
+
+const debounceRule = allOf(
+  objectOf({ key: nameRule, for: spanBetween('1ms', '365d'), max: spanBetween(0, delaySpanMax) }, 'key', 'for'),
+  expecting('a max at least as long as "for"', times => debounceTimesOf(times).quiet <= debounceTimesOf(times).max))
+
+const uniqueRule = objectOf(
+  { key: nameRule, until: oneOf('finished', 'started', 'window'), window: spanBetween('1ms', '365d') }, 'key')
+
+const sequenceRule: Rule = (sequence, pointer) => {
+  const key = textUpTo(sequenceKeyBytesMax)
+  const rule = typeof sequence === 'object' ? objectOf({ key, onDead: oneOf('continue', 'block') }, 'key') : key
+  rule(sequence, pointer)
 }
-
-const isBackoff: Rule = (backoff, pointer) => objectOf({
-  kind: oneOf('fixed', 'linear', 'exponential'), base: spanBetween('1ms', '30d'), max: spanBetween('1ms', '30d'),
-  jitter: share => typeof share === 'number' && share >= 0 && share <= 1,
-})(backoff, pointer) && backoffOf({ backoff }).base <= backoffOf({ backoff }).max
-
-const isDebounce: Rule = (debounce, pointer) => {
-  const rules = { key: isJobName, for: spanBetween('1ms', '365d'), max: spanBetween(0, `${delayMax}ms`) }
-  return objectOf(rules, 'key', 'for')(debounce, pointer)
-    && debounceTimesOf(debounce).quiet <= debounceTimesOf(debounce).max
-}
-
-const isSequenceKey: Rule = key => isJobName(key) && utf8Of(key).length <= sequenceKeyBytesMax
-
-const isSequence: Rule = (sequence, pointer) => isSequenceKey(sequence, pointer)
-  || objectOf({ key: isSequenceKey, onDead: oneOf('continue', 'block') }, 'key')(sequence, pointer)
-
-const isForbidden: Rule = () => false
 
 /** A node adds one tag to a follow-up. */
 const followUpRules = (): Record<string, Rule> => ({
-  type: isJobName, payload: () => true, priority: integerIn(0, 9), maxAttempts: integerIn(1, 1000),
-  timeout: spanBetween('100ms', '1d'), tags: tagsUpTo(jobTagsMax - 1), limit: isLimit, backoff: isBackoff,
+  type: nameRule, payload: () => undefined, priority: integerIn(0, 9), maxAttempts: integerIn(1, 1000),
+  timeout: spanBetween('100ms', '1d'), tags: tagsUpTo(jobTagsMax - 1), limit: limitRule, backoff: backoffRule,
   expiresIn: spanBetween('1ms', '365d'),
 })
 
@@ -93,13 +124,14 @@ export const payloadBytesOf = (job: NewJob | undefined): number =>
 /** Throws a `Refusal` for a job that a node would refuse. */
 export function checkJob(job: NewJob, now: number, pointer = '', payloadMax = payloadBytesMax): void {
   const followUp = objectOf(followUpRules(), 'type')
+  const without = (...others: (keyof NewJob)[]): Rule =>
+    expecting(`no ${others.join(' or ')} beside it`, () => others.every(other => !job[other]))
   objectOf({
-    ...followUpRules(), queue: isQueueName, tags: tagsUpTo(jobTagsMax), onComplete: followUp, onDead: followUp,
-    delay: spanBetween(0, `${delayMax}ms`), runAt: time => !job.delay && timeOf(time) >= 0 && timeOf(time) <= now + delayMax,
-    unique: objectOf({ key: isJobName, until: oneOf('finished', 'started', 'window'), window: spanBetween('1ms', '365d') }, 'key'),
-    debounce: (debounce, place) => !job.unique && !job.delay && !job.runAt && isDebounce(debounce, place),
-    replace: key => !job.unique && !job.debounce && isJobName(key), sequence: isSequence,
-    startBy: time => !job.expiresIn && timeOf(time) >= 0 && timeOf(time) <= dueTimeOf(job, now) + delayMax,
+    ...followUpRules(), queue: queueRule, tags: tagsUpTo(jobTagsMax), onComplete: followUp, onDead: followUp,
+    delay: spanBetween(0, delaySpanMax), runAt: allOf(without('delay'), timeBefore(() => now + delayMax, 'from now')),
+    unique: uniqueRule, debounce: allOf(without('unique', 'delay', 'runAt'), debounceRule),
+    replace: allOf(without('unique', 'debounce'), nameRule), sequence: sequenceRule,
+    startBy: allOf(without('expiresIn'), timeBefore(() => dueTimeOf(job, now) + delayMax, 'after the job is due')),
   }, 'type')(job, pointer)
 
   if (payloadBytesOf(job.onComplete) + payloadBytesOf(job.onDead) > planBytesMax) {
@@ -115,9 +147,9 @@ export function checkChildren(jobs: NewJob[], parentQueue: string, now: number):
   if (utf8Of(JSON.stringify(jobs)).length > spawnBytesMax) {
     throw new Refusal(413, 'payload_too_large', `The jobs have more than ${spawnBytesMax} bytes.`)
   }
+  const forbidden = notIn('a child')
   const checkChild = objectOf({
-    tags: tagsUpTo(jobTagsMax - 1), unique: isForbidden, debounce: isForbidden, replace: isForbidden,
-    startBy: isForbidden,
+    tags: tagsUpTo(jobTagsMax - 1), unique: forbidden, debounce: forbidden, replace: forbidden, startBy: forbidden,
   })
   jobs.forEach((job, index) => {
     const { queue, tags, unique, debounce, replace, startBy } = job
@@ -130,11 +162,12 @@ export function checkChildren(jobs: NewJob[], parentQueue: string, now: number):
 /** A node adds two tags to the jobs of a schedule. */
 export function checkSchedule(job: NewJob, options: object, now: number): void {
   checkJob(job, now)
-  objectOf({ misfire: oneOf('fire_once', 'skip'), overlap: value => typeof value === 'boolean' })(options, '')
+  const overlap = expecting('true or false', value => typeof value === 'boolean')
+  objectOf({ misfire: oneOf('fire_once', 'skip'), overlap })(options, '')
   const { tags, runAt, debounce, replace, startBy } = job
+  const forbidden = notIn('a schedule')
   objectOf({
-    tags: tagsUpTo(jobTagsMax - 2), runAt: isForbidden, debounce: isForbidden, replace: isForbidden,
-    startBy: isForbidden,
+    tags: tagsUpTo(jobTagsMax - 2), runAt: forbidden, debounce: forbidden, replace: forbidden, startBy: forbidden,
   })({ tags, runAt, debounce, replace, startBy }, '/job')
   if (payloadBytesOf(job) > planBytesMax) {
     throw new Refusal(422, 'invalid_body', `/job/payload has more than ${planBytesMax} bytes`)
@@ -143,10 +176,7 @@ export function checkSchedule(job: NewJob, options: object, now: number): void {
 
 /** Checks the members of a worker's request that come from its options. */
 export function checkLease({ types, max, lease }: Record<string, unknown>): void {
-  const rules: Record<string, Rule> = {
-    types: names => names.every(isJobName), max: integerIn(1, 1000), lease: spanBetween('100ms', '1d'),
-  }
-  objectOf(rules)({ types, max, lease }, '')
+  objectOf({ types: eachName, max: integerIn(1, 1000), lease: spanBetween('100ms', '1d') })({ types, max, lease }, '')
 }
 
 /** `seen` is the `if` of a retry. */

@@ -1,7 +1,7 @@
 import type { ChildCounts } from '../api/jobs.js'
-import { delayMax } from './options.js'
+import { delayMax, nameRule } from './options.js'
 import { Refusal, utf8Of } from './imitation.js'
-import { isJobName, stepsMax, type StoredStep } from '../jobs/jobs.js'
+import { stepsMax, type StoredStep } from '../jobs/jobs.js'
 import { resultMax } from '../jobs/results.js'
 import { stepLabel, type WaitCause } from '../steps/steps.js'
 
@@ -49,7 +49,7 @@ const nameBytesOf = (step: ImitatedStep): number => utf8Of(step.name + (step.on?
 
 export function notificationOf(body: string): { name: string; result: unknown } {
   const { name, result } = JSON.parse(body)
-  if (!isJobName(name)) throw new Refusal(422, 'invalid_body', `/name cannot be ${JSON.stringify(name)}`)
+  nameRule(name, '/name')
   if (resultBytesOf(result) > resultMax) throw new Refusal(422, 'invalid_body', '/result has more than 64 KiB')
   return { name, result }
 }

@@ -31,7 +31,7 @@ export const typedTag = 'tribe:typed'
 export const payloadOf = ({ payload, tags }: { payload: unknown; tags?: string[] }) =>
   tags?.includes(typedTag) ? decode(JSON.stringify(payload)) : payload
 
-const nameBytesMax = 512
+export const nameBytesMax = 512
 /** Steps of one job, including waits and notifications. */
 export const stepsMax = 1000
 /** Events that one wait can list. */
