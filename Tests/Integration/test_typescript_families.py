@@ -45,9 +45,9 @@ def run(application: Application, key: str) -> Run:
 
 
 def run_manual(code: str, count: int) -> object:
-    """Runs `code` after both blocks of the section "Children", without their types."""
-    section = (REPOSITORY / "docs/steps.md").read_text().split("\n## Children")[1].split("\n## ")[0]
-    first, second = re.findall(r"```ts\n(.*?)```", section, re.DOTALL)
+    """Runs `code` after both blocks of docs/children.md, without their types."""
+    page = (REPOSITORY / "docs/children.md").read_text()
+    first, second = re.findall(r"```ts\n(.*?)```", page, re.DOTALL)
     with Application() as application:
         blocks = re.sub(r": (string(\[\])?|Job)| as const", "", first + second)
         return application.run("const crypto = await import('node:crypto')" + PAYOUTS + blocks + code, count=count)
