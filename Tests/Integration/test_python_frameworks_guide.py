@@ -1,4 +1,4 @@
-"""The code of docs/python-frameworks.md, as typed. Only the ports differ."""
+"""The code of docs/python-frameworks.md and docs/django-tasks.md, as typed. Only the ports differ."""
 import re
 import shlex
 import subprocess
@@ -11,7 +11,7 @@ from waiting import wait_until
 
 pytestmark = pytest.mark.full
 
-GUIDE = (REPOSITORY / "docs/python-frameworks.md").read_text()
+GUIDE = "".join((REPOSITORY / "docs" / page).read_text() for page in ["python-frameworks.md", "django-tasks.md"])
 CODE = dict(re.findall(r"```python\n# (.*?)\n(.*?)```", GUIDE, re.DOTALL))
 """By the comment in its first line, which says where it goes."""
 _, NEW_PROJECT, START, VISIT = re.findall(r"```sh\n(.*?)```", GUIDE, re.DOTALL)
