@@ -51,6 +51,19 @@ def test_a_call_reaches_the_earlier_jobs_if_and_only_if_it_commits(app, is_imita
     assert states_of(app) == {"older": "cancelled", "notified": "completed", "newer": "ready"}
 
 
+def test_a_load_that_began_before_an_invalidation_is_not_joined_after_it(app):
+    assert app.run("""
+        let finish, hasBegun
+        const begun = new Promise(resolve => { hasBegun = resolve }), times = { ttl: '1m' }
+        const early = tribe.cacheWithRefresh(queue, () => new Promise(resolve => hasBegun(finish = resolve)), times)
+        await begun
+        await transact((add, client, query) => outbox.invalidate(query, { key: queue }))
+        await drain()
+        const late = tribe.cacheWithRefresh(queue, async () => 'new', times)
+        finish('old')
+        return Promise.all([early, late])""") == ["old", "new"]
+
+
 def test_a_call_that_a_node_would_refuse_throws(app, database):
     assert app.run("""
         const query = (sql, values) => pool.query(sql, values), jobs = { queue, tag: 't' }

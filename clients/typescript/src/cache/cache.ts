@@ -53,6 +53,7 @@ export function cacheOver(connection: Connection, hidden: HiddenWork) {
   /** Rises with each change by this process, so that a load which began before it is not remembered. */
   let changes = 0
   connection.onReset(hasChanged)
+  connection.invalidationListeners.push(hasChanged)
 
   function forget(key: string) {
     memorySize -= memory.get(key)?.text.length ?? 0

@@ -168,6 +168,10 @@ export class OutboxSweep {
       if (!await performCall(row.members, row.key, this.askForCall)) {
         this.connection.warn(`a ${row.subject} has found no unfinished job with that tag`, `outbox ${row.call}`)
       }
+      if (row.call === 'invalidate') {
+        const key = typeof row.members.key === 'string' ? row.members.key : undefined
+        for (const forget of this.connection.invalidationListeners) forget(key)
+      }
       outcome.stored.push(row)
     } catch (error) {
       if (!(error instanceof TribeError)) throw error

@@ -94,6 +94,9 @@ export function platformOf(settings: Settings) {
   const resets: (() => void)[] = [() => warned.clear()]
 
   /** Every part of the client that remembers something says here how to forget it. */
+  /** The outbox deletes cached values past the cache, which has copies and loads of its own to forget. */
+  const invalidationListeners: ((key?: string) => void)[] = []
+
   function onReset(forget: () => void): void {
     resets.push(forget)
   }
@@ -179,5 +182,8 @@ export function platformOf(settings: Settings) {
     }
   }
 
-  return { warn, warnOfError, checkOptions, inBackground, handOverOrFinish, batched, onReset, reset, standIn: () => standIn }
+  return {
+    warn, warnOfError, checkOptions, inBackground, handOverOrFinish, batched, onReset, reset, invalidationListeners,
+    standIn: () => standIn,
+  }
 }
