@@ -566,13 +566,12 @@ export interface RetryOptions {
     /** @deprecated The opposite of `force`. */
     safe?: boolean;
 }
-/** `restore` comes only from an edit's `old`, and puts a forgotten step back in its place. */
+/** A `step` without a `result` is forgotten. With one, a forgotten step returns to its place. */
 export declare type JobChange = {
     payload: unknown;
 } | {
     step: string;
     result?: unknown;
-    restore?: number;
 };
 /** `if`: the edit is refused unless the job has had this many `edits`. */
 export declare type JobEdit = JobChange & {

@@ -127,12 +127,13 @@ Math.random()].map(e=>e.toString(36).replace("0.","")).join("-");function newWor
 ).slice(-6)].filter(e=>e).join("-")}function workerName(){const e=globalThis;return e[Symbol.for("tribe.workerName")
 ]??=newWorkerName()}function currentRequest(){const e=globalThis;try{return(e[Symbol.for("@next/request-context")]??e[
 Symbol.for("@vercel/request-context")])?.get?.()}catch{return undefined}}function platformOf(n){const s=new Set;let i;
-const r=[()=>s.clear()];function onReset(e){r.push(e)}function reset(e){i=e;for(const t of r)t()}function warn(e,t=e){
-if(s.has(t)||s.size>=100)return;s.add(t);console.warn(`Tribe: ${e}`)}function warnOfError(e,t){if(isSignal(t))return;
-const{name:n,message:s}=describe(t);const{code:r}=Object(t);warn(`${e}: ${n}: ${s}`,[e,n,typeof r==="string"&&r,
-statusOf(t)].join())}const a=e=>e.catch(e=>warnOfError("work in the background failed",e)).catch(()=>undefined);
-function handOver(e){try{const t=n.waitUntil?n:currentRequest();t?.waitUntil?.(e);if(!t?.waitUntil&&!i&&isCloudflare()){
-warn("refreshes, breaker reports and metrics are lost: give createTribe the waitUntil of 'cloudflare:workers'")}
+const r=[()=>s.clear()];const e=[];function onReset(e){r.push(e)}function reset(e){i=e;for(const t of r)t()}
+function warn(e,t=e){if(s.has(t)||s.size>=100)return;s.add(t);console.warn(`Tribe: ${e}`)}function warnOfError(e,t){if(
+isSignal(t))return;const{name:n,message:s}=describe(t);const{code:r}=Object(t);warn(`${e}: ${n}: ${s}`,[e,n,
+typeof r==="string"&&r,statusOf(t)].join())}const a=e=>e.catch(e=>warnOfError("work in the background failed",e)).catch(
+()=>undefined);function handOver(e){try{const t=n.waitUntil?n:currentRequest();t?.waitUntil?.(e);if(
+!t?.waitUntil&&!i&&isCloudflare()){warn(
+"refreshes, breaker reports and metrics are lost: give createTribe the waitUntil of 'cloudflare:workers'")}
 return Boolean(t?.waitUntil)}catch(e){if(e instanceof TypeError)warnOfError(
 "waitUntil failed; pass work => context.waitUntil(work)",e);return false}}function inBackground(e){handOver(a(e))}
 async function handOverOrFinish(e){const t=a(e);if(!handOver(t))await t}function batched(n,s){let r=[];let a=0;let o=0;
@@ -141,14 +142,14 @@ e.length){let n=0;const t=e.findIndex((e,t)=>(n+=e.length)>3e5||t===1e3);await s
 onReset(()=>{r=[]});return e=>{if(i)return inBackground(s(JSON.stringify([e])));if(isBuilding())return;if(
 !r.length||clock()>o+1e3)inBackground(sendLater());if(r.length<1e4)r.push(JSON.stringify(e))}}return{warn:warn,
 warnOfError:warnOfError,checkOptions:checkOptions,inBackground:inBackground,handOverOrFinish:handOverOrFinish,
-batched:batched,onReset:onReset,reset:reset,standIn:()=>i}}const placesMax=64;const placeTime=1e3;const waitersMax=5e4;
-const waiterTime=3e4;function makePlaces(r=placesMax,t=placeTime){const a=new Set;const o=new Set;function occupy(){
-const e={until:clock()+t};a.add(e);return()=>{a.delete(e);admit()}}function admit(){const e=clock();for(const t of a)if(
-t.until<=e)a.delete(t);for(const n of o){if(a.size>=r)break;remove(n).resolve(occupy())}}function remove(e){o.delete(e);
-stopTimer(e.timer);return e}function lookAgainLater(e,t){e.timer=after(placeTime,()=>{admit();if(!o.has(e))return;if(
-clock()<t)lookAgainLater(e,t);else remove(e).reject(new TribeError(
-`this request has waited ${waiterTime} ms behind others`))})}return{take(s){admit();if(a.size<r)return occupy();
-return new Promise((e,t)=>{if(o.size>=waitersMax)throw new TribeError(
+batched:batched,onReset:onReset,reset:reset,invalidationListeners:e,standIn:()=>i}}const placesMax=64;
+const placeTime=1e3;const waitersMax=5e4;const waiterTime=3e4;function makePlaces(r=placesMax,t=placeTime){
+const a=new Set;const o=new Set;function occupy(){const e={until:clock()+t};a.add(e);return()=>{a.delete(e);admit()}}
+function admit(){const e=clock();for(const t of a)if(t.until<=e)a.delete(t);for(const n of o){if(a.size>=r)break;remove(
+n).resolve(occupy())}}function remove(e){o.delete(e);stopTimer(e.timer);return e}function lookAgainLater(e,t){
+e.timer=after(placeTime,()=>{admit();if(!o.has(e))return;if(clock()<t)lookAgainLater(e,t);else remove(e).reject(
+new TribeError(`this request has waited ${waiterTime} ms behind others`))})}return{take(s){admit();if(a.size<r
+)return occupy();return new Promise((e,t)=>{if(o.size>=waitersMax)throw new TribeError(
 `${waitersMax} requests already wait in this process`);const n={target:s,resolve:e,reject:t};o.add(n);lookAgainLater(n,
 clock()+waiterTime)})},dismiss(e,t){for(const n of o)if(n.target===e)remove(n).reject(new TribeError(t))}}}
 const idleSocketTime=3e4;const agents=new Map;let fetchSetup;const dispatcherKeys=[Symbol.for(
@@ -168,48 +169,50 @@ deflate:"createUnzip",br:"createBrotliDecompress",zstd:"createZstdDecompress"})[
 const r=e=>t[e.toLowerCase()]??null;const a=[];return new Promise((n,e)=>{unpacked(s).on("data",e=>a.push(e)).on("error"
 ,e).on("end",()=>{const e=(a.length===1?a[0]:Object(globalThis).Buffer.concat(a)).toString();const t={get:r,has:e=>r(e
 )!==null};n({status:s.statusCode,headers:t,text:e[0]==="\ufeff"?e.slice(1):e})})})}const isRedirect=({statusCode:e,
-headers:t})=>[301,302,303,307,308].includes(e)&&t.location!==undefined;function httpTransport({protocol:e,hostname:t,
-port:c,pathname:n},u){const l=builtinModule(e.slice(0,-1));const d=agents.get(e)??new l.Agent({keepAlive:true,
-timeout:idleSocketTime});agents.set(e,d);const[f,h]=[t.replace(/^\[|\]$/g,""),n.replace(/\/$/,"")];
-function dropIdleSockets(){for(const[e,t]of Object.entries(d.freeSockets)){if(!e.startsWith(`${f}:${c||d.defaultPort}:`)
-)continue;for(const n of[...t])n.destroy()}}return(r,a)=>{const{method:e,headers:t,body:n}=a;const o=l.request({agent:d,
-host:f,port:c,path:h+r,method:e,headers:t});let i=e=>o.destroy(e);const s=new Promise((s,t)=>{o.on("error",e=>{if(
-o.reusedSocket&&e.code)dropIdleSockets();t(e)});o.on("response",e=>{const t=readResponse(e);t.catch(()=>undefined);if(
-!isRedirect(e))return s({read:()=>t});const n=u(r,a);i=n.abort;s(n.head)})});o.end(n);a.onSent();return{head:s,
-abort:e=>i(e)}}}function plainAddressOf(e){try{const t=new URL(e);return/^https?:$/.test(t.protocol
-)&&!t.username&&!t.password?t:undefined}catch{return undefined}}function transportTo(e,t){const n=fetchTransport(e,t);
-const s=plainAddressOf(e);const r=t||!isNodeJS()||!builtinModule("http")||variable("NODE_USE_ENV_PROXY")==="1";if(!s||r
-)return n;const a=httpTransport(s,n);return(e,t)=>(isFetchPlain()?a:n)(e,t)}const connectionTime=3e3;const lateTime=5e3;
-const cutOffTime=1e4;class ConnectionCut extends Error{}const isTurnedAway=({status:e,text:t}
-)=>e===503&&/^(draining|joining|refused)|"code":"draining"/.test(t);function checkServes(e){const{status:t,headers:n,
-text:s}=e;if(isTurnedAway(e))throw new Error("it does not serve now");const r=n.get("Content-Type")?.includes("html"
-)&&!n.has("Cache-Status");if(r&&t!==413)throw new Error(`a web page came back, with status ${t}`);if(t>=502&&!n.get(
-"Content-Type")?.includes("json")&&!s.startsWith("filling")){throw new Error(`a proxy answered with status ${t}`)}}
-const isRefused=({status:e})=>e>=400&&![404,409].includes(e);function lateAnswer(e,t){const n=after(lateTime,t);
-return e.then(({read:e})=>e()).catch(()=>undefined).finally(()=>clearTimeout(n))}const urlsIn=(e="")=>e.split(",").map(
-e=>e.trim().replace(/\/+$/,"")).filter(e=>e).map(e=>e.includes("://")?e:`http://${e}`);
-const withoutPassword=e=>e.replace(/\/\/.*@/,"//");function connect(t){const f=platformOf(t);const{warn:u,inBackground:h
-}=f;const l=makePlaces();let e;let r;checkOptions("createTribe",t,"url browserUrl token waitUntil fetch");f.onReset((
-)=>{e=undefined});function allNodes(){if(e)return e;r=(t.token??variable("TRIBE_TOKEN",t.url===undefined))?.trim();if(
-r&&/[^ -~]/.test(r)){u("TRIBE_TOKEN has a character that no token has, and is not sent");r=undefined}return e=urlsIn(
-t.url??variable("TRIBE_URL",true)).map(e=>({url:e,send:transportTo(e,t.fetch),idle:[],distance:0,failingSince:0,
-askAgainAt:0,doubtedUntil:0}))}function browserUrls(){const e=urlsIn(t.browserUrl??variable("TRIBE_BROWSER_URL",
-t.url===undefined));return(e.length?e:allNodes().map(e=>e.url)).map(withoutPassword)}function headersOf({body:e,
-headers:t},n){const s={"X-Request-Timeout":`${Math.round(n*.8)}ms`};if(r)s.Authorization=`Bearer ${r}`;if(e!==undefined
-)s["Content-Type"]="application/json";return Object.assign(s,t)}async function exchange(e,t,n,s){let r=clock();
-e.idle=e.idle.filter(e=>r-e<connectionTime);const a=e.idle.pop()===undefined;const o=(!e.failingSince&&s.patience||250
-)+(a?750:0);const i=o+e.distance*(a?3:1)+(s.wait??0);const c=()=>new Error(`no answer in ${i} ms`);if(s.signal?.aborted
-)throw c();let u;let l=false;function abort(){l=true;u?.abort(c())}let d=abort;function rethrow(e){
-const t=!l&&!isSignal(e)&&!isUnconnected(e);throw t?new ConnectionCut("",{cause:e}):e}s.signal?.addEventListener("abort"
-,abort);let f;let h=false;function onSent(){if(f!==undefined||h)return;r=clock();f=after(i/2,()=>{const e=clock()+i/2;
-f=after(i/2,()=>{f=after(clock()>e+100?o:0,d)})})}try{u=e.send(n,{method:t,headers:headersOf(s,o),body:s.body,
-onSent:onSent});const{head:p}=u;const{read:m}=await new Promise((e,t)=>{p.catch(rethrow).then(e,t);d=()=>{t(c());if(
-s.onGivenUp)s.onGivenUp(lateAnswer(p,abort));else abort()}});stopTimer(f);f=after(1e4,abort);const y=await m().catch(
-rethrow);if(y.status>=500&&!isTurnedAway(y))s.onGivenUp?.(Promise.resolve(undefined));checkServes(y);e.idle.push(clock()
-);e.distance=Math.max(Math.min(e.distance||500,clock()-r),1);e.failingSince=0;return y}finally{h=true;stopTimer(f);
-s.signal?.removeEventListener("abort",abort)}}async function askNow(n,e,s,r){for(let t=n.distance>0;;t=false){try{
+headers:t})=>[301,302,303,307,308].includes(e)&&t.location!==undefined;const hostOf=e=>e.replace(/^\[|\]$/g,"");
+function httpTransport({protocol:e,hostname:t,port:c,pathname:n},u){const l=builtinModule(e.slice(0,-1));
+const d=agents.get(e)??new l.Agent({keepAlive:true,timeout:idleSocketTime});agents.set(e,d);const[f,h]=[hostOf(t),
+n.replace(/\/$/,"")];return(r,a)=>{const{method:e,body:t}=a;const n={"Cache-Control":"no-cache",
+"User-Agent":"tribe-client",...a.headers};const o=l.request({agent:d,host:f,port:c,path:h+r,method:e,headers:n});
+let i=e=>o.destroy(e);const s=new Promise((s,e)=>{o.on("error",e);o.on("response",e=>{const t=readResponse(e);t.catch((
+)=>undefined);if(!isRedirect(e))return s({read:()=>t});const n=u(r,a);i=n.abort;s(n.head)})});o.end(t);a.onSent();
+return{head:s,abort:e=>i(e)}}}function plainAddressOf(e){try{const t=new URL(e);return/^https?:$/.test(t.protocol
+)&&!t.username&&!t.password?t:undefined}catch{return undefined}}function dropIdleSockets(e){const t=plainAddressOf(e);
+const n=t&&agents.get(t.protocol);if(!t||!n)return;for(const[s,r]of Object.entries(n.freeSockets)){if(!s.startsWith(
+`${hostOf(t.hostname)}:${t.port||n.defaultPort}:`))continue;for(const a of[...r])a.destroy()}}function transportTo(e,t){
+const n=fetchTransport(e,t);const s=plainAddressOf(e);const r=t||!isNodeJS()||!builtinModule("http")||variable(
+"NODE_USE_ENV_PROXY")==="1";if(!s||r)return n;const a=httpTransport(s,n);return(e,t)=>(isFetchPlain()?a:n)(e,t)}
+const connectionTime=3e3;const lateTime=5e3;const cutOffTime=1e4;class ConnectionCut extends Error{}const isTurnedAway=(
+{status:e,text:t})=>e===503&&/^(draining|joining|refused)|"code":"draining"/.test(t);function checkServes(e){const{
+status:t,headers:n,text:s}=e;if(isTurnedAway(e))throw new Error("it does not serve now");const r=n.get("Content-Type"
+)?.includes("html")&&!n.has("Cache-Status");if(r&&t!==413)throw new Error(`a web page came back, with status ${t}`);if(
+t>=502&&!n.get("Content-Type")?.includes("json")&&!s.startsWith("filling")){throw new Error(
+`a proxy answered with status ${t}`)}}const isRefused=({status:e})=>e>=400&&![404,409].includes(e);function lateAnswer(e
+,t){const n=after(lateTime,t);return e.then(({read:e})=>e()).catch(()=>undefined).finally(()=>clearTimeout(n))}
+const urlsIn=(e="")=>e.split(",").map(e=>e.trim().replace(/\/+$/,"")).filter(e=>e).map(e=>e.includes("://"
+)?e:`http://${e}`);const withoutPassword=e=>e.replace(/\/\/.*@/,"//");function connect(t){const f=platformOf(t);const{
+warn:u,inBackground:h}=f;const l=makePlaces();let e;let r;checkOptions("createTribe",t,
+"url browserUrl token waitUntil fetch");f.onReset(()=>{e=undefined});function allNodes(){if(e)return e;r=(
+t.token??variable("TRIBE_TOKEN",t.url===undefined))?.trim();if(r&&/[^ -~]/.test(r)){u(
+"TRIBE_TOKEN has a character that no token has, and is not sent");r=undefined}return e=urlsIn(t.url??variable(
+"TRIBE_URL",true)).map(e=>({url:e,send:transportTo(e,t.fetch),idle:[],distance:0,failingSince:0,askAgainAt:0,
+doubtedUntil:0}))}function browserUrls(){const e=urlsIn(t.browserUrl??variable("TRIBE_BROWSER_URL",t.url===undefined));
+return(e.length?e:allNodes().map(e=>e.url)).map(withoutPassword)}function headersOf({body:e,headers:t},n){const s={
+"X-Request-Timeout":`${Math.round(n*.8)}ms`};if(r)s.Authorization=`Bearer ${r}`;if(e!==undefined)s["Content-Type"
+]="application/json";return Object.assign(s,t)}async function exchange(e,t,n,s){let r=clock();e.idle=e.idle.filter(
+e=>r-e<connectionTime);const a=e.idle.pop()===undefined;const o=(!e.failingSince&&s.patience||250)+(a?750:0);
+const i=o+e.distance*(a?3:1)+(s.wait??0);const c=()=>new Error(`no answer in ${i} ms`);if(s.signal?.aborted)throw c();
+let u;let l=false;function abort(){l=true;u?.abort(c())}let d=abort;function rethrow(e){const t=!l&&!isSignal(e
+)&&!isUnconnected(e);throw t?new ConnectionCut("",{cause:e}):e}s.signal?.addEventListener("abort",abort);let f;
+let h=false;function onSent(){if(f!==undefined||h)return;r=clock();f=after(i/2,()=>{const e=clock()+i/2;f=after(i/2,(
+)=>{f=after(clock()>e+100?o:0,d)})})}try{u=e.send(n,{method:t,headers:headersOf(s,o),body:s.body,onSent:onSent});const{
+head:p}=u;const{read:m}=await new Promise((e,t)=>{p.catch(rethrow).then(e,t);d=()=>{t(c());if(s.onGivenUp)s.onGivenUp(
+lateAnswer(p,abort));else abort()}});stopTimer(f);f=after(1e4,abort);const y=await m().catch(rethrow);if(
+y.status>=500&&!isTurnedAway(y))s.onGivenUp?.(Promise.resolve(undefined));checkServes(y);e.idle.push(clock());
+e.distance=Math.max(Math.min(e.distance||500,clock()-r),1);e.failingSince=0;return y}finally{h=true;stopTimer(f);
+s.signal?.removeEventListener("abort",abort)}}async function askNow(n,e,s,r){for(let t=true;;t=false){try{
 return await exchange(n,e,s,r)}catch(e){if(isSignal(e))throw e;const{message:a}=describe(e);const o=`${withoutPassword(
-n.url)}: ${a.replace(/\/\/\S*@/,"//")}`;if(r.signal?.aborted)throw new TribeError(o);n.idle=[];
+n.url)}: ${a.replace(/\/\/\S*@/,"//")}`;if(r.signal?.aborted)throw new TribeError(o);n.idle=[];dropIdleSockets(n.url);
 const i=e instanceof ConnectionCut;if(i)r.onGivenUp?.(Promise.resolve(undefined));if(t&&i)continue;const c=clock();
 n.failingSince||=c;n.askAgainAt=c+Math.min(Math.max(c-n.failingSince,500),1e4);if(!n.distance||/cert/i.test(a))u(
 `cannot reach ${o}`,n.url);l.dismiss(n,o);throw new TribeError(o)}}}async function askNode(e,t,n,s){
@@ -265,7 +268,7 @@ const isVerdict=e=>e!==undefined&&e.status!==429;function cacheChangesOver(e){co
 hasNodes:i,inBackground:s,onReset:t,standIn:c,warn:u}=e;const l=new Map;const d=new Map;const f=new Map;let r={dueAt:0};
 const a=makePlaces(repairRequestsMax,repairTime);const h=makePlaces(repairRequestsMax,repairTime);let p=0;let m=0;t((
 )=>{l.clear();d.forEach(end);stopTimer(r.timer);r={dueAt:0}});const y=e=>e.leaseName?h:a;const w=e=>d.get(nameOfRepair(e
-))===e;const b=e=>[...l.get(e)?.sets.values()??[]].some(e=>clock()<e+setTimeMax);const g=(e,t)=>o("DELETE",e,{
+))===e;const g=e=>[...l.get(e)?.sets.values()??[]].some(e=>clock()<e+setTimeMax);const b=(e,t)=>o("DELETE",e,{
 patience:e.includes("?")?invalidateTime:deleteTime,insist:true,signal:t});const O=(e,t)=>n("DELETE",`${e}/refresh`,{
 headers:{[leaseField]:t},insist:true});async function giveBackByName(e,t,n){const s={headers:{[leaseField]:t},
 insist:true,signal:n};const r=await o("GET",`${e}?refresh=1s`,s);const a=r?.headers.get(leaseField);return a?O(e,a):r}
@@ -283,8 +286,8 @@ d.set(nameOfRepair(e),e);s(run(e));return true}async function run(t){const e=aft
 )&&await Promise.resolve(y(t).take(t)).catch(()=>undefined);if(t.leaseName&&clock()>=t.until)end(t);if(s)await tryOnce(t
 ).finally(s);t.dueAt=clock()+e}}finally{if(!n())clearTimeout(e)}}function waitUntilDue(t){const e=new Promise(e=>{
 t.endPause=e});return within(t.dueAt-clock(),e,()=>undefined)}async function tryOnce(t){const{path:e,leaseName:n}=t;if(
-!w(t)||!n&&b(e))return;const s=new AbortController;void new Promise(e=>{t.endRequest=e}).then(()=>s.abort());
-const r=n?giveBackByName(e,n,s.signal):g(e,s.signal);if(isVerdict(await r))end(t)}function noteLate(e){if(!w(e
+!w(t)||!n&&g(e))return;const s=new AbortController;void new Promise(e=>{t.endRequest=e}).then(()=>s.abort());
+const r=n?giveBackByName(e,n,s.signal):b(e,s.signal);if(isVerdict(await r))end(t)}function noteLate(e){if(!w(e
 )||e.isLate)return;if(e.leaseName)return end(e);const t=`no node has taken DELETE ${e.path} in ${repairTime/1e3} s`;u(
 `${t}; the old value stays if this process ends before one does`,"repair");e.isLate=true;interrupt(e);if(
 r.timer===undefined&&clock()>=r.dueAt)planSweep()}function maybeResume(){if(!d.size||clock()<Math.max(r.dueAt,p))return;
@@ -295,21 +298,21 @@ repairRequestsMax);e.dueAt=n.length?clock()+repairTime:0;if(!n.length)return;awa
 const s=n.filter(w);for(const t of s){d.delete(t.path);d.set(t.path,t)}if(s.length===n.length&&r===e)planSweep()}}
 function interrupt(e){e.endRequest?.();e.endPause?.();y(e).dismiss(e,"the repair has ended")}function end(e){if(!w(e)
 )return;d.delete(nameOfRepair(e));f.delete(e.path);interrupt(e)}return{put:(e,t,n)=>change(e,true,()=>o("PUT",
-`${e}?${t}`,{body:n,patience:storeTime})),remove:e=>change(e,false,()=>g(e)),giveBack:O,mayBeOutdated(t){maybeResume();
+`${e}?${t}`,{body:n,patience:storeTime})),remove:e=>change(e,false,()=>b(e)),giveBack:O,mayBeOutdated(t){maybeResume();
 if(!d.size)return false;return d.has(`/v1/cache/${segment(t)}`)||[...f.values()].some(e=>`${t}`.startsWith(e))},
 giveBackLater(e,t){maybeBegin({path:e,leaseName:t,failed:0,dueAt:clock(),until:clock()+repairTime},leaseRepairsMax)}}}
 const loadTimeDefault="20s";const loadTimeMax=6e5;const loadWaitMax=6e4;const fullWaitShare=.9;const slowKeysMax=1e3;
 const recentLoadsMax=5;const memoryMax=8e6;const memoryTime=6e4;const batchValueMax=16e3;let loadCount=0;
 function cacheOver(e,a){const{tryToAsk:h,inBackground:p,handOverOrFinish:u,hasNodes:o,warn:c}=e;const t=readsOver(e);
 const m=cacheChangesOver(e);const r=new Map;let i=0;const l=new Map;const d=new Map;let f=0;e.onReset(hasChanged);
-function forget(e){i-=r.get(e)?.text.length??0;r.delete(e)}function remember(e,t,n){forget(e);r.set(e,{text:t,
-until:clock()+(o()?Math.min(n,memoryTime):n)});i+=t.length;for(const s of r.keys()){if(i<=memoryMax)break;forget(s)}}
-function recall(e){const t=r.get(e);return t&&t.until>clock()?t.text:undefined}function rememberAnswer(e,{headers:t,
-text:n}){const s=/ttl=(-?\d+)/.exec(t.get("Cache-Status")??"")?.[1];remember(e,n,s===undefined?Infinity:Number(s)*1e3)}
-const y=e=>(r.get(e)?.text.length??0)>batchValueMax?undefined:t(e);function warnOfOptions(e,t,n){try{checkOptions(e,t,n)
-}catch(e){c(describe(e).message)}}function readOptions(t,e,n){warnOfOptions(t,n,
-t==="set"?"ttl stale tags":"ttl stale tags loadTime");try{const s=inMilliseconds(n.ttl??Infinity,"ttl");
-const r=inMilliseconds(n.stale??0,"stale");if(s<=0)throw new Error(`ttl: ${n.ttl} is over at once`);
+e.invalidationListeners.push(hasChanged);function forget(e){i-=r.get(e)?.text.length??0;r.delete(e)}function remember(e,
+t,n){forget(e);r.set(e,{text:t,until:clock()+(o()?Math.min(n,memoryTime):n)});i+=t.length;for(const s of r.keys()){if(
+i<=memoryMax)break;forget(s)}}function recall(e){const t=r.get(e);return t&&t.until>clock()?t.text:undefined}
+function rememberAnswer(e,{headers:t,text:n}){const s=/ttl=(-?\d+)/.exec(t.get("Cache-Status")??"")?.[1];remember(e,n,
+s===undefined?Infinity:Number(s)*1e3)}const y=e=>(r.get(e)?.text.length??0)>batchValueMax?undefined:t(e);
+function warnOfOptions(e,t,n){try{checkOptions(e,t,n)}catch(e){c(describe(e).message)}}function readOptions(t,e,n){
+warnOfOptions(t,n,t==="set"?"ttl stale tags":"ttl stale tags loadTime");try{const s=inMilliseconds(n.ttl??Infinity,"ttl"
+);const r=inMilliseconds(n.stale??0,"stale");if(s<=0)throw new Error(`ttl: ${n.ttl} is over at once`);
 const a=inMilliseconds(n.loadTime??loadTimeDefault,"loadTime");if(a<=0||a>loadTimeMax){throw new Error(
 `loadTime: expected more than 0 and up to 10 minutes, got ${n.loadTime}`)}const o=[s<Infinity&&`ttl=${spanText(s)}`,
 s<Infinity&&r>0&&`stale=${spanText(Math.min(r,3650*864e5))}`,n.tags?.length&&`tags=${[n.tags].flat().map(segment)}`];
@@ -541,25 +544,26 @@ async notifyJob(e,t,n){const s={name:t,result:stepResultOf(n,p,refuse)};if(typeo
 ,"/notify",s))?.state==="notified";if(!isJobName(e?.tag))throw optionError("notifyJob needs a job's id, or { tag }");
 checkOptions("notifyJob",e,"tag queue");checkKeys("notifyJob",[e.tag]);return notifyTagged(e,s)}}}const newKey=(
 )=>`${Date.now().toString(36)}-${randomName()}`;function checkEdit(e,t){if(!isJobName(e))throw optionError(
-"editJob needs a job's id");checkOptions("editJob",t??{},"payload step result restore if");
+"editJob needs a job's id");checkOptions("editJob",t??{},"payload step result if");
 const n=t?.step===undefined?t?.payload!==undefined&&!("result"in t):!("payload"in t);if(!n)throw optionError(
 "editJob takes { payload }, { step, result } or { step }");if("result"in t&&t.result===undefined){throw optionError(
 "The result of editJob is undefined; pass null, or leave it out to forget the step")}}function editedPayloadOf(e,t,n){
 const{text:s="null",hasTypes:r}=encode(e,false,n,refuse);if(t.includes(typedTag))return JSON.parse(s);if(r
 )throw optionError("This job has a payload of plain JSON, so it cannot get a bigint, Map or Set");return decode(s)}
 function shownPart(e,t){if(e.step===undefined)return{payload:payloadOf({payload:e.payload,tags:t})};return{...e,
-step:e.step,..."result"in e&&{result:decode(JSON.stringify(e.result))}}}function editsOver({warn:d,standIn:f},{insist:s}
-){const h=(e,t,n)=>s(`/v1/jobs/${segment(e)}${t}`,n,clock()+restartTime);async function readState(e,n){const{edits:t=0,
-tags:s=[],payload:r}=await h(e,"");if(n===undefined)return{edits:t,tags:s,part:{payload:r}};const{steps:a}=await h(e,
+step:e.step,..."result"in e&&{result:decode(JSON.stringify(e.result))}}}function editsOver({warn:l,standIn:d},{insist:s}
+){const f=(e,t,n)=>s(`/v1/jobs/${segment(e)}${t}`,n,clock()+restartTime);async function readState(e,n){const{edits:t=0,
+tags:s=[],payload:r}=await f(e,"");if(n===undefined)return{edits:t,tags:s,part:{payload:r}};const{steps:a}=await f(e,
 "/steps");const o=a.find(({name:e,state:t})=>e===n&&t==="done");return{edits:t,tags:s,part:{step:n,...o&&{
 result:o.result??null}}}}async function wasApplied(e,t,n,s){if(!(e instanceof TribeError&&[404,409].includes(e.status))
-)return false;const r=await readState(t,s.step);return r.edits===n.edits+1&&JSON.stringify(r.part)===JSON.stringify(s)}
-return async function editJob(t,e){const{payload:n,step:s,result:r,restore:a}=e??{};checkEdit(t,e);if(f()
-)throw notImitated("editJob");const o=await readState(t,s);const i=s===undefined?{payload:editedPayloadOf(n,o.tags,d)}:{
-step:s,...r!==undefined&&{result:stepResultOf(r,d,refuse)??null}};const c=e.if??o.edits;const{edits:u,old:l}=await h(t,
-"/edit",{...i,restore:a,if:c}).catch(async e=>{if(c!==o.edits||!await wasApplied(e,t,o,i))throw e;return{edits:c+1,
-old:o.part}});return{edits:u,old:shownPart(l,o.tags)}}}const keyOptions=["unique","debounce","replace","sequence",
-"limit","idempotencyKey"];const sharedOptions=`delay priority maxAttempts backoff tags ${keyOptions.join(" "
+)return false;const r=await readState(t,s.step);const a=[r.part,{payload:Object(r.part.payload).payload}].map(
+e=>JSON.stringify(e));return r.edits===n.edits+1&&a.includes(JSON.stringify(s))}return async function editJob(t,e){
+const{payload:n,step:s,result:r}=e??{};checkEdit(t,e);if(d())throw notImitated("editJob");const a=await readState(t,s);
+const o=s===undefined?{payload:editedPayloadOf(n,a.tags,l)}:{step:s,...r!==undefined&&{result:stepResultOf(r,l,refuse
+)??null}};const i=e.if??a.edits;const{edits:c,old:u}=await f(t,"/edit",{...o,if:i}).catch(async e=>{if(
+i!==a.edits||!await wasApplied(e,t,a,o))throw e;return{edits:i+1,old:a.part}});return{edits:c,old:shownPart(u,a.tags)}}}
+const keyOptions=["unique","debounce","replace","sequence","limit","idempotencyKey"];
+const sharedOptions=`delay priority maxAttempts backoff tags ${keyOptions.join(" "
 )} expiresIn timeout onComplete `+"onDead trace";
 const handlerOptions="concurrency lease timeout isFailure keepResult waitsForBreakers onError";const schemaIssuesMax=5;
 const withoutUndefined=e=>Object.fromEntries(Object.entries(e).filter(([,e])=>e!==undefined));function mapKeys(e,t){
@@ -597,7 +601,7 @@ checkHandlers(e,t);return t}const findHandler=(e,n)=>e.find(({type:e,queue:t=n.q
 const jobContextKey=Symbol.for("tribe.jobContext");const jobContextHome=globalThis;function newJobContext(){
 const e=Object(globalThis).AsyncLocalStorage??builtinModule("async_hooks")?.AsyncLocalStorage;return{storage:e&&new e,
 runCount:0}}function currentJob(){return jobContextHome[jobContextKey]?.storage?.getStore()?.job}function mayBeInJob(){
-const e=jobContextHome[jobContextKey];return e?.storage?currentJob()!==undefined:Boolean(e?.runCount)}
+const{storage:e,runCount:t=0}=jobContextHome[jobContextKey]??{};return t>0&&(!e||e.getStore()!==undefined)}
 async function runAsJob(e,t){const n=jobContextHome[jobContextKey]??=newJobContext();const s={job:e};n.runCount++;try{
 return await(n.storage?n.storage.run(s,t):t())}finally{n.runCount--;s.job=undefined}}const bytesOf=e=>Uint8Array.from(
 atob(e),e=>e.charCodeAt(0));function sha256(e,t){const n=e.length+t.length;const s=new Uint8Array(Math.ceil((n+9)/64)*64
@@ -607,7 +611,7 @@ e=>Math.cbrt(e)%1*2**32);const f=Int32Array.from(r.slice(0,8),e=>Math.sqrt(e)%1*
 const p=new Int32Array(64);for(let u=0;u<s.length;u+=64){for(let e=0;e<16;e++)p[e]=l.getInt32(u+4*e);for(
 let e=16;e<64;e++){const m=p[e-15],y=p[e-2];p[e]=p[e-16]+(h(m,7)^h(m,18)^m>>>3)+p[e-7]+(h(y,17)^h(y,19)^y>>>10)}let[t=0,
 n=0,s=0,r=0,a=0,o=0,i=0,c=0]=Array.from(f);for(let e=0;e<64;e++){const w=c+(h(a,6)^h(a,11)^h(a,25))+(a&o^~a&i)+d[e]+p[e]
-const b=(h(t,2)^h(t,13)^h(t,22))+(t&n^t&s^n&s);c=i;i=o;o=a;a=r+w|0;r=s;s=n;n=t;t=w+b|0}f.set([t,n,s,r,a,o,i,c].map((e,t
+const g=(h(t,2)^h(t,13)^h(t,22))+(t&n^t&s^n&s);c=i;i=o;o=a;a=r+w|0;r=s;s=n;n=t;t=w+g|0}f.set([t,n,s,r,a,o,i,c].map((e,t
 )=>e+f[t]))}return new Uint8Array(32).map((e,t)=>f[t>>2]>>>24-t%4*8)}function sha256Hex(e){const t=(new TextEncoder
 ).encode(e);const n=sha256(t.subarray(0,64),t.subarray(64));return Array.from(n,e=>e.toString(16).padStart(2,"0")).join(
 "")}function hmacOf(e,t){const n=new Uint8Array(64);n.set(e.length>64?sha256(e.subarray(0,64),e.subarray(64)):e);
@@ -790,12 +794,12 @@ const d=new Set;const f=holdWatch(r,t,T,S);let[h,p,m]=[0,0,false];let y=false;le
 c).then(({word:e,error:t,isNoted:n})=>{d.delete(r);if(e==="release"||e==="wait")w??=t;else l[
 n&&e==="complete"?"done":"failed"]++;if(t&&isRateLimit(t)&&s.limitKey===undefined&&!v()){p=clock()+Math.min(
 retryAfterOf(t)??1e3,pauseMax)}});d.add(r);h++}while(h<o&&Math.max(clock(),p)<i&&!s?.aborted){if(p>clock())await sleep(
-p-clock());if(s?.aborted)break;const b=d.size>0;const g=s&&!y;const O=g?2e4:m?Math.max(0,Math.min(1e3,Math.ceil(i-clock(
+p-clock());if(s?.aborted)break;const g=d.size>0;const b=s&&!y;const O=b?2e4:m?Math.max(0,Math.min(1e3,Math.ceil(i-clock(
 )))):0;let e=[];try{({jobs:e}=await x(r,`/v1/queues/${segment(r)}/lease`,{worker:workerName(),types:[t],max:Math.min(
-a-d.size,o-h,1e3),lease:spanText(u),wait:spanText(O)},{wait:O,signal:g?s:undefined}));m=!e.length&&!s&&await f()}catch(e
+a-d.size,o-h,1e3),lease:spanText(u),wait:spanText(O)},{wait:O,signal:b?s:undefined}));m=!e.length&&!s&&await f()}catch(e
 ){if(!s&&!h||isNotImitated(e))throw e;if(isSignal(e))w=e;if(!s||s.aborted)break;if(!isPassing(e))S(
 `the worker for '${t}' gets no jobs: ${describe(e).message}`);await sleep(1e3)}e.forEach(start);y=e.length>0;
-const k=!e.length&&!s&&!m;if(k&&!b)break;if(d.size&&(k||d.size>=a))await Promise.race(d)}await Promise.all(d);if(w&&!s
+const k=!e.length&&!s&&!m;if(k&&!g)break;if(d.size&&(k||d.size>=a))await Promise.race(d)}await Promise.all(d);if(w&&!s
 )throw w;return l}async function answerPush(e,t,n){const s=await e.text();const r=n.key??variable("TRIBE_SIGNING_KEY",
 true);const a=[r,v()?.signingKey].filter(e=>e).join(" ");if(!a)S("receive refuses all jobs: set TRIBE_SIGNING_KEY");if(
 !a||!await isSigned(e.headers,s,a))return new Response("Wrong signature",{status:401});const o=JSON.parse(s);if(
@@ -840,9 +844,9 @@ const n=new Set;let s=false;return{letCallsPass:()=>s&&[...n].some(e=>clock()<e.
 onReset:s}){let r=0;let a=0;s(()=>{r=0});const o=e(refusalsInterval,async()=>{if(!r)return;const e={
 "X-Tribe-Refused":`${r}`};r=0;await n("POST",`${t}/report`,{body:'{"reports":[]}',headers:e})});return()=>{r++;if(
 r>1&&clock()<a+refusalsInterval)return;a=clock();o({})}}function makeBreaker(w,r,f,h){const{tryToAsk:a,batched:e,
-inBackground:t,warn:n,warnOfError:b}=r;const o=`/v1/breakers/${segment(w)}`;let p=ownBreaker();const m=ownProbes();
-const s=refusalCounter(o,r);let i={state:"",heardAt:0,deniedUntil:0};let y;let g=0;r.onReset(()=>{p=ownBreaker();
-m.reset();i={state:"",heardAt:0,deniedUntil:0};y=undefined;g=0});function hear(e){if(e?.status!==200||!e.headers.get(
+inBackground:t,warn:n,warnOfError:g}=r;const o=`/v1/breakers/${segment(w)}`;let p=ownBreaker();const m=ownProbes();
+const s=refusalCounter(o,r);let i={state:"",heardAt:0,deniedUntil:0};let y;let b=0;r.onReset(()=>{p=ownBreaker();
+m.reset();i={state:"",heardAt:0,deniedUntil:0};y=undefined;b=0});function hear(e){if(e?.status!==200||!e.headers.get(
 "Content-Type")?.includes("json"))return undefined;const t=JSON.parse(e.text);const{state:n,retryAfter:s="5s"}=t;
 const r=clock();const a=n==="open"||n==="forced_open"||t.allow===false;i={state:n,heardAt:r,
 deniedUntil:a?r+inMilliseconds(s,"retryAfter"):0};y=t.slowAfter&&inMilliseconds(t.slowAfter,"slowAfter");if(n==="closed"
@@ -854,10 +858,10 @@ async function askDuringBuild(){const e=hear(await a("POST",`${o}/report`,{body:
 allow:!i.deniedUntil}:p.acquire()}async function askPermission(){if(isBuilding())return askDuringBuild();const e=clock()
 const t=r.standIn()?Infinity:e-i.heardAt;const n=t<verdictTime&&e<i.deniedUntil;if(m.letCallsPass()&&(
 !n||i.state==="half_open"))return{allow:true};if(n)return decideLocally({allow:false});const s=t<(
-i.heardAt<g+1e3?doubtTime:verdictTime);if(s&&["closed","disabled","observe"].includes(i.state))return{allow:true};
+i.heardAt<b+1e3?doubtTime:verdictTime);if(s&&["closed","disabled","observe"].includes(i.state))return{allow:true};
 return hear(await a("POST",`${o}/acquire`,{onGivenUp:c}))??decideLocally(p.acquire())}function watch({token:r,isProbe:i}
 ){const c=performance.now();const u=i?m.begin(y||ownRule.openFor):undefined;let l=false;function report(e,t){if(
-e==="failure"||e==="running")g=clock();const n=spanText(Math.min(performance.now()-c,864e5));const s=r?{token:r}:{
+e==="failure"||e==="running")b=clock();const n=spanText(Math.min(performance.now()-c,864e5));const s=r?{token:r}:{
 local:true};O({outcome:e,duration:n,...t,...s,...l&&{wasRunning:l}})}function reportSlow(){report("running");l=true}
 const d=y?after(y,reportSlow):undefined;return(e,t,n=false)=>{stopTimer(d);const s=isBreakerOpen(e?.error);u?.(s);if(
 s||isSignal(e?.error)||isRetry(e?.error)){if(i||l)report("ignored");return}f.operation(w,!e&&!n,performance.now()-c);if(
@@ -878,7 +882,7 @@ const l=returnedError(u,s?.isFailure);const d=l??deniedResponse(u);const f=k(d,l
 const h=l&&{error:l,...s?.isFailure&&{isMistake:false}};i(h,f?d:undefined,d!==undefined);if(
 l&&n===undefined&&!s?.isFailure)warnOfReturned(l);return u}catch(l){const p=classify(l,s);
 const m=n===undefined||isSignal(l)||isRetry(l)||a||s?.throwCallerErrors&&(p??isCallerError(l));const y=k(l,!m
-)||!m&&isSchemaMismatch(l);i({error:l,isMistake:p},y&&!p?l:undefined);if(m)throw l;b(
+)||!m&&isSchemaMismatch(l);i({error:l,isMistake:p},y&&!p?l:undefined);if(m)throw l;g(
 `the breaker '${w}' gave its fallback`,l);return n}}return{call:guard.bind(undefined,false),callForEffect:guard.bind(
 undefined,true)}}function breakersOver(n,s,r){const a=new Map;function breaker(e){const t=a.get(e)??makeBreaker(e,n,s,r)
 a.set(e,t);return t}return{breaker:breaker,safeStripeCall:breaker("stripe").callForEffect,safeEmailCall:breaker("email"
@@ -976,45 +980,53 @@ const a of c.values())a.invalidatedTags.add(t)}else if(n&&t===null){for(const s 
 s.startsWith(n))drop(s)}else{throw new Refusal(422,"invalid_parameter",
 "Give either a tag or a prefix that is not empty.")}return answerWith(200,{pending:[]})}}}const jobDefaults={
 queue:"default",priority:5,maxAttempts:20,base:15e3,max:36e5};const payloadBytesMax=1<<20;const planBytesMax=64<<10;
-const spawnBytesMax=5<<20;const sequenceKeyBytesMax=256;const jobTagsMax=10;const delayMax=inMilliseconds("3650d",
-"delay");const spanBetween=(n,s)=>(e,t)=>/^\d+(\.\d+)?(ms|s|m|h|d)?$/.test(String(e))&&inMilliseconds(e,t
-)>=inMilliseconds(n,t)&&inMilliseconds(e,t)<=inMilliseconds(s,t);const tagsUpTo=t=>e=>Array.isArray(e
-)&&e.length<=t&&e.every(isJobName);const isQueueName=e=>isJobName(e)&&e!=="."&&e!=="..";const integerIn=(t,n
-)=>e=>Number.isInteger(e)&&e>=t&&e<=n;const oneOf=(...t)=>e=>t.includes(e);const objectOf=(o,...i)=>(e,t)=>{if(
-typeof e!=="object")return false;for(const n of[...i,...Object.keys(e)]){const[s,r]=[e[n],`${t}/${n}`];if(!Object.keys(o
-).includes(n))throw new Refusal(422,"invalid_body",`${r} is an unknown member`);
-const a=s===undefined||s===null?!i.includes(n):o[n](s,r);if(!a)throw new Refusal(422,"invalid_body",
-`${r} cannot be ${JSON.stringify(s)}`)}return true};const isLimit=(e,t)=>{const n=objectOf({count:integerIn(1,1e9),
-per:spanBetween("1ms","30d")},"count","per");return objectOf({key:isJobName,concurrency:integerIn(1,1e4),rate:n},"key")(
-e,t)&&Boolean(e.concurrency||e.rate)};const isBackoff=(e,t)=>objectOf({kind:oneOf("fixed","linear","exponential"),
-base:spanBetween("1ms","30d"),max:spanBetween("1ms","30d"),jitter:e=>typeof e==="number"&&e>=0&&e<=1})(e,t)&&backoffOf({
-backoff:e}).base<=backoffOf({backoff:e}).max;const isDebounce=(e,t)=>{const n={key:isJobName,for:spanBetween("1ms",
-"365d"),max:spanBetween(0,`${delayMax}ms`)};return objectOf(n,"key","for")(e,t)&&debounceTimesOf(e
-).quiet<=debounceTimesOf(e).max};const isSequenceKey=e=>isJobName(e)&&utf8Of(e).length<=sequenceKeyBytesMax;
-const isSequence=(e,t)=>isSequenceKey(e,t)||objectOf({key:isSequenceKey,onDead:oneOf("continue","block")},"key")(e,t);
-const isForbidden=()=>false;const followUpRules=()=>({type:isJobName,payload:()=>true,priority:integerIn(0,9),
-maxAttempts:integerIn(1,1e3),timeout:spanBetween("100ms","1d"),tags:tagsUpTo(jobTagsMax-1),limit:isLimit,
-backoff:isBackoff,expiresIn:spanBetween("1ms","365d")});const payloadBytesOf=e=>e?utf8Of(JSON.stringify(e.payload??null)
-).length:0;function checkJob(n,t,e="",s=payloadBytesMax){const r=objectOf(followUpRules(),"type");objectOf({
-...followUpRules(),queue:isQueueName,tags:tagsUpTo(jobTagsMax),onComplete:r,onDead:r,delay:spanBetween(0,`${delayMax}ms`
-),runAt:e=>!n.delay&&timeOf(e)>=0&&timeOf(e)<=t+delayMax,unique:objectOf({key:isJobName,until:oneOf("finished","started"
-,"window"),window:spanBetween("1ms","365d")},"key"),debounce:(e,t)=>!n.unique&&!n.delay&&!n.runAt&&isDebounce(e,t),
-replace:e=>!n.unique&&!n.debounce&&isJobName(e),sequence:isSequence,startBy:e=>!n.expiresIn&&timeOf(e)>=0&&timeOf(e
-)<=dueTimeOf(n,t)+delayMax},"type")(n,e);if(payloadBytesOf(n.onComplete)+payloadBytesOf(n.onDead)>planBytesMax){
-throw new Refusal(422,"invalid_body",`The follow-ups have more than ${planBytesMax} bytes.`)}if(payloadBytesOf(n)>s){
-throw new Refusal(413,"payload_too_large",`The payload has more than ${s} bytes.`)}}function checkChildren(e,c,u){if(
-utf8Of(JSON.stringify(e)).length>spawnBytesMax){throw new Refusal(413,"payload_too_large",
-`The jobs have more than ${spawnBytesMax} bytes.`)}const l=objectOf({tags:tagsUpTo(jobTagsMax-1),unique:isForbidden,
-debounce:isForbidden,replace:isForbidden,startBy:isForbidden});e.forEach((e,t)=>{const{queue:n,tags:s,unique:r,
+const spawnBytesMax=5<<20;const sequenceKeyBytesMax=256;const jobTagsMax=10;const delaySpanMax="3650d";
+const delayMax=inMilliseconds(delaySpanMax,"delay");const excerptMax=60;const expecting=(r,a)=>(e,t)=>{if(a(e))return;
+const n=JSON.stringify(e)??"nothing";const s=n.length>excerptMax?`${shortened(n,excerptMax)}…`:n;throw new Refusal(422,
+"invalid_body",`${t} expected ${r}, got ${s}`)};const allOf=(...e)=>(t,n)=>e.forEach(e=>e(t,n));const spanBetween=(t,n
+)=>expecting(`a duration from ${t} to ${n}`,e=>/^\d+(\.\d+)?(ms|s|m|h|d)?$/.test(String(e))&&inMilliseconds(e,"span"
+)>=inMilliseconds(t,"least")&&inMilliseconds(e,"span")<=inMilliseconds(n,"most"));const textUpTo=t=>expecting(
+`text of 1 to ${t} bytes without control characters`,e=>isJobName(e)&&utf8Of(e).length<=t);const nameRule=textUpTo(
+nameBytesMax);const eachName=(e,n)=>e.forEach((e,t)=>nameRule(e,`${n}/${t}`));const tagsUpTo=t=>allOf(expecting(
+`a list of up to ${t} tags`,e=>Array.isArray(e)&&e.length<=t),eachName);const queueRule=allOf(nameRule,expecting(
+"a name other than . and ..",e=>e!=="."&&e!==".."));const integerIn=(t,n)=>expecting(`${t} to ${n}`,e=>Number.isInteger(
+e)&&e>=t&&e<=n);const oneOf=(...t)=>expecting(`one of ${t.map(e=>`"${e}"`).join(", ")}`,e=>t.includes(e));
+const timeBefore=(t,e)=>expecting(`a time within ${delaySpanMax} ${e}`,e=>timeOf(e)>=0&&timeOf(e)<=t());
+const notIn=e=>expecting(`no such option in ${e}`,()=>false);const objectOf=(a,...o)=>(e,t)=>{expecting("an object",
+e=>typeof e==="object")(e,t);for(const n of[...o,...Object.keys(e)]){const[s,r]=[e[n],`${t}/${n}`];if(!Object.keys(a
+).includes(n))throw new Refusal(422,"invalid_body",`${r} is an unknown member`);if(s!=null)a[n](s,r);else if(o.includes(
+n))throw new Refusal(422,"invalid_body",`${r} is missing`)}};const limitRule=allOf(objectOf({key:nameRule,
+concurrency:integerIn(1,1e4),rate:objectOf({count:integerIn(1,1e9),per:spanBetween("1ms","30d")},"count","per")},"key"),
+expecting("concurrency, rate or both",e=>e.concurrency||e.rate));const backoffRule=allOf(objectOf({kind:oneOf("fixed",
+"linear","exponential"),base:spanBetween("1ms","30d"),max:spanBetween("1ms","30d"),jitter:expecting("0 to 1",
+e=>typeof e==="number"&&e>=0&&e<=1)}),expecting("a max of at least base",e=>backoffOf({backoff:e}).base<=backoffOf({
+backoff:e}).max));const debounceRule=allOf(objectOf({key:nameRule,for:spanBetween("1ms","365d"),max:spanBetween(0,
+delaySpanMax)},"key","for"),expecting('a max at least as long as "for"',e=>debounceTimesOf(e).quiet<=debounceTimesOf(e
+).max));const uniqueRule=objectOf({key:nameRule,until:oneOf("finished","started","window"),window:spanBetween("1ms",
+"365d")},"key");const sequenceRule=(e,t)=>{const n=textUpTo(sequenceKeyBytesMax);const s=typeof e==="object"?objectOf({
+key:n,onDead:oneOf("continue","block")},"key"):n;s(e,t)};const followUpRules=()=>({type:nameRule,payload:()=>undefined,
+priority:integerIn(0,9),maxAttempts:integerIn(1,1e3),timeout:spanBetween("100ms","1d"),tags:tagsUpTo(jobTagsMax-1),
+limit:limitRule,backoff:backoffRule,expiresIn:spanBetween("1ms","365d")});const payloadBytesOf=e=>e?utf8Of(
+JSON.stringify(e.payload??null)).length:0;function checkJob(t,e,n="",s=payloadBytesMax){const r=objectOf(followUpRules()
+,"type");const a=(...e)=>expecting(`no ${e.join(" or ")} beside it`,()=>e.every(e=>!t[e]));objectOf({...followUpRules(),
+queue:queueRule,tags:tagsUpTo(jobTagsMax),onComplete:r,onDead:r,delay:spanBetween(0,delaySpanMax),runAt:allOf(a("delay")
+,timeBefore(()=>e+delayMax,"from now")),unique:uniqueRule,debounce:allOf(a("unique","delay","runAt"),debounceRule),
+replace:allOf(a("unique","debounce"),nameRule),sequence:sequenceRule,startBy:allOf(a("expiresIn"),timeBefore((
+)=>dueTimeOf(t,e)+delayMax,"after the job is due"))},"type")(t,n);if(payloadBytesOf(t.onComplete)+payloadBytesOf(
+t.onDead)>planBytesMax){throw new Refusal(422,"invalid_body",`The follow-ups have more than ${planBytesMax} bytes.`)}if(
+payloadBytesOf(t)>s){throw new Refusal(413,"payload_too_large",`The payload has more than ${s} bytes.`)}}
+function checkChildren(e,c,u){if(utf8Of(JSON.stringify(e)).length>spawnBytesMax){throw new Refusal(413,
+"payload_too_large",`The jobs have more than ${spawnBytesMax} bytes.`)}const t=notIn("a child");const l=objectOf({
+tags:tagsUpTo(jobTagsMax-1),unique:t,debounce:t,replace:t,startBy:t});e.forEach((e,t)=>{const{queue:n,tags:s,unique:r,
 debounce:a,replace:o,startBy:i}=e;checkJob(e,u,`/jobs/${t}`);l({tags:s,unique:r,debounce:a,replace:o,startBy:i},
 `/jobs/${t}`);if(n&&n!==c)throw new Refusal(409,"conflict","A child belongs in its parent's queue.")})}
-function checkSchedule(e,t,n){checkJob(e,n);objectOf({misfire:oneOf("fire_once","skip"),overlap:e=>typeof e==="boolean"}
-)(t,"");const{tags:s,runAt:r,debounce:a,replace:o,startBy:i}=e;objectOf({tags:tagsUpTo(jobTagsMax-2),runAt:isForbidden,
-debounce:isForbidden,replace:isForbidden,startBy:isForbidden})({tags:s,runAt:r,debounce:a,replace:o,startBy:i},"/job");
-if(payloadBytesOf(e)>planBytesMax){throw new Refusal(422,"invalid_body",
-`/job/payload has more than ${planBytesMax} bytes`)}}function checkLease({types:e,max:t,lease:n}){const s={
-types:e=>e.every(isJobName),max:integerIn(1,1e3),lease:spanBetween("100ms","1d")};objectOf(s)({types:e,max:t,lease:n},""
-)}function retryRequestOf(e){const{if:t,from:n,...s}=JSON.parse(e);const[r]=Object.keys(s);if(r!==undefined
+function checkSchedule(e,t,n){checkJob(e,n);const s=expecting("true or false",e=>typeof e==="boolean");objectOf({
+misfire:oneOf("fire_once","skip"),overlap:s})(t,"");const{tags:r,runAt:a,debounce:o,replace:i,startBy:c}=e;
+const u=notIn("a schedule");objectOf({tags:tagsUpTo(jobTagsMax-2),runAt:u,debounce:u,replace:u,startBy:u})({tags:r,
+runAt:a,debounce:o,replace:i,startBy:c},"/job");if(payloadBytesOf(e)>planBytesMax){throw new Refusal(422,"invalid_body",
+`/job/payload has more than ${planBytesMax} bytes`)}}function checkLease({types:e,max:t,lease:n}){objectOf({
+types:eachName,max:integerIn(1,1e3),lease:spanBetween("100ms","1d")})({types:e,max:t,lease:n},"")}
+function retryRequestOf(e){const{if:t,from:n,...s}=JSON.parse(e);const[r]=Object.keys(s);if(r!==undefined
 )throw new Refusal(422,"invalid_body",`/${r} is an unknown member`);return{seen:t,from:n}}const jobStates=["scheduled",
 "ready","held","leased","retrying","completed","dead","cancelled"];function filtersOf(t){const[e,n,s,r,a,o
 ]=listFilters.map(e=>t.get(e)??undefined);const i=Boolean(r||a||o);const c=[e,n,r,o].every(e=>e===undefined||isJobName(e
@@ -1044,10 +1056,9 @@ const resultBytesOf=e=>utf8Of(JSON.stringify(e)??"").length;const tooManySteps=(
 ){t.state="notified";t.result=e}const isNotification=e=>e.state==="notified"&&!e.on&&!e.children;const mayBeSpawn=({
 state:e,result:t})=>e==="done"&&/^\{"count":\d+\}$/.test(JSON.stringify(t)??"");const labelOf=e=>stepLabel(
 e.state!=="done",e.name);const nameBytesOf=e=>utf8Of(e.name+(e.on?.join("\n")??"")).length;function notificationOf(e){
-const{name:t,result:n}=JSON.parse(e);if(!isJobName(t))throw new Refusal(422,"invalid_body",
-`/name cannot be ${JSON.stringify(t)}`);if(resultBytesOf(n)>resultMax)throw new Refusal(422,"invalid_body",
-"/result has more than 64 KiB");return{name:t,result:n}}class ImitatedSteps{steps=new Map;bytes=0;list(){return[
-...this.steps.values()]}save(e,t){const n=this.steps.get(stepLabel(false,e));return{step:n??this.put({name:e,
+const{name:t,result:n}=JSON.parse(e);nameRule(t,"/name");if(resultBytesOf(n)>resultMax)throw new Refusal(422,
+"invalid_body","/result has more than 64 KiB");return{name:t,result:n}}class ImitatedSteps{steps=new Map;bytes=0;list(){
+return[...this.steps.values()]}save(e,t){const n=this.steps.get(stepLabel(false,e));return{step:n??this.put({name:e,
 state:"done",result:t}),isNew:!n}}wait(e,n,s,{on:t,children:r}){if(n>s+delayMax)throw new Refusal(422,"invalid_body",
 "A wait may last up to 3650 days.");const a=this.findWait(e,s);if(a&&a.children!==r)throw new Refusal(409,"conflict",
 "Another kind of wait has this name.");if(t&&a?.state==="notified"&&!a.on)throw new Refusal(409,"conflict",
@@ -1281,7 +1292,7 @@ a,0);return answerWith(200)}};function withAdmission(e){f.admit();const t=e();f.
 routes:Object.fromEntries(Object.entries(m).map(([e,t])=>[e,(...e)=>withAdmission(()=>t(...e))])),waiting:(
 )=>withAdmission(()=>[...l.values()].filter(e=>e.state==="waiting").map(shownJob)),leaseNext(e,t){const n=nextDue(e,t);
 return n&&{leased:lease(n),shown:shownJob(n),isDead:()=>n.state==="dead"}}}}const eventBytesMax=16<<10;
-const eventKeyBytesMax=512;const eventKeyTime=864e5;const grantChannelsMax=32;const grantTimeMax=36e5;
+const eventKeyBytesMax=512;const eventKeyTime=864e5;const grantChannelsMax=32;const grantTimeMax="1h";
 const imitatedRecordsMax=1e5;function imitatedChannels({now:i}){const c=[];const a=[];const s=[];const u=new Map;
 function record(e,t){const n=c.length+a.length+s.length;if(n>=imitatedRecordsMax)throw notImitated(
 `more than ${imitatedRecordsMax} events, grants and revocations`);e.push(t);return`${Math.floor(i())}-${n}`}const e={
@@ -1294,21 +1305,20 @@ return answerWith(200,{id:a.id})}const o=record(c,{channel:n,data:JSON.parse(e)}
 )+eventKeyTime});return answerWith(200,{id:o})},"POST /v1/channels/*/revoke":(e,t)=>answerWith(200,{id:record(s,t)}),
 "POST /v1/grants"({body:e}){const{channels:t,ttl:n="30m"}=JSON.parse(e);const s=inMilliseconds(n,"ttl");if(
 t.length<1||t.length>grantChannelsMax){throw new Refusal(422,"invalid_body",
-`/channels must have 1 to ${grantChannelsMax} names`)}if(s<=0||s>grantTimeMax)throw new Refusal(422,"invalid_body",
-`/ttl cannot be ${n}`);const r=new Date(i()+s);record(a,{channels:t,expiresAt:r});return answerWith(200,{
-grant:randomName(),expiresAt:r})}};return{events:c,grants:a,revocations:s,routes:e}}const imitatedWaitsMax=1e4;
-function testClock(){let t=0;let a=false;const o=[];const i=()=>Date.now()+t;function wake(){for(const e of o.splice(0)
-)e()}return{now:i,wake:wake,async waitFor(e,t,n){const s=i()+t;while(!a&&!n?.aborted){const r=e();if(r!==undefined||i(
-)>=s)return r;if(o.length>=imitatedWaitsMax)throw notImitated(`more than ${imitatedWaitsMax} requests that wait`);
-n?.addEventListener("abort",wake);await new Promise(e=>o.push(e));n?.removeEventListener("abort",wake)}return undefined
-},advance(e){t+=e;wake()},end(){a=true;wake()}}}function imitatedBreakers({now:t}){const n=new Map;const r=new Set;
-function named(e){if(!n.has(e))n.set(e,ownBreaker(t));return n.get(e)}return{setBreaker(e,t){n.delete(e);if(t)r.add(e
-);else r.delete(e)},routes:{"POST /v1/breakers/*/acquire"(e,t){if(r.has(t))return answerWith(200,{allow:false,
-state:"forced_open"});const{allow:n,isProbe:s}=named(t).acquire();return answerWith(200,{allow:n,
-state:!n?"open":s?"half_open":"closed"})},"POST /v1/breakers/*/report"({body:e},t){for(const{outcome:n,status:s
-}of JSON.parse(e).reports){if(n!=="ignored"||s)named(t).note(n==="failure"&&!isCallerError({status:s}))}
-return answerWith(204)}}}}function imitatedSchedules({now:d}){const f=new Map;function checkIsNotDoubled(t,n){const e=[
-...f.values()].find(e=>e.id===t&&e.type===n);if(!e)return;
+`/channels must have 1 to ${grantChannelsMax} names`)}spanBetween("1ms",grantTimeMax)(n,"/ttl");const r=new Date(i()+s);
+record(a,{channels:t,expiresAt:r});return answerWith(200,{grant:randomName(),expiresAt:r})}};return{events:c,grants:a,
+revocations:s,routes:e}}const imitatedWaitsMax=1e4;function testClock(){let t=0;let a=false;const o=[];const i=(
+)=>Date.now()+t;function wake(){for(const e of o.splice(0))e()}return{now:i,wake:wake,async waitFor(e,t,n){const s=i()+t
+while(!a&&!n?.aborted){const r=e();if(r!==undefined||i()>=s)return r;if(o.length>=imitatedWaitsMax)throw notImitated(
+`more than ${imitatedWaitsMax} requests that wait`);n?.addEventListener("abort",wake);await new Promise(e=>o.push(e));
+n?.removeEventListener("abort",wake)}return undefined},advance(e){t+=e;wake()},end(){a=true;wake()}}}
+function imitatedBreakers({now:t}){const n=new Map;const r=new Set;function named(e){if(!n.has(e))n.set(e,ownBreaker(t))
+return n.get(e)}return{setBreaker(e,t){n.delete(e);if(t)r.add(e);else r.delete(e)},routes:{
+"POST /v1/breakers/*/acquire"(e,t){if(r.has(t))return answerWith(200,{allow:false,state:"forced_open"});const{allow:n,
+isProbe:s}=named(t).acquire();return answerWith(200,{allow:n,state:!n?"open":s?"half_open":"closed"})},
+"POST /v1/breakers/*/report"({body:e},t){for(const{outcome:n,status:s}of JSON.parse(e).reports){if(n!=="ignored"||s
+)named(t).note(n==="failure"&&!isCallerError({status:s}))}return answerWith(204)}}}}function imitatedSchedules({now:d}){
+const f=new Map;function checkIsNotDoubled(t,n){const e=[...f.values()].find(e=>e.id===t&&e.type===n);if(!e)return;
 const s=`The queue '${e.queue}' has a schedule with this id and job type. `+"Delete that one, or keep both with alsoInOtherQueues."
 throw new Refusal(409,"conflict",s,{queue:e.queue})}const e={"PUT /v1/queues/*/schedules/*"({body:e,query:t},n,s){const{
 cron:r,timeZone:a="UTC",job:o,...i}=JSON.parse(e);checkSchedule(o,i,d());if(!f.has(keyIn(n,s))&&!t.has(
@@ -1437,14 +1447,16 @@ const o of a.parents??[]){await s("POST",`/v1/jobs/${segment(o)}/cancel`,"{}",de
 ignoreStatuses([404,409]))}if(a.next===null)return r;e=`&cursor=${segment(a.next)}`}}const ignoreStatuses=t=>e=>{if(
 !t.includes(e.status)||e.code==="unknown")throw e};const rememberedMax=2e5;function membersOf(e){try{return Object(
 JSON.parse(e))}catch{return{}}}function rowToSendOf(e){const t=e.body?membersOf(e.body):{};const{call:n="",type:s,
-queue:r=jobDefaults.queue,startBy:a,tag:o,key:i}=t;const c=[t.tags??[]].flat().map(String).filter(
-e=>e!==typedTag&&!e.startsWith(ownTagPrefix));const u=n==="invalidate"?[]:n?[o]:c;return{...e,members:t,call:n,queue:r,
+queue:r=jobDefaults.queue,startBy:a,tag:o,key:i}=t;const c=[t.tags??[]].flat().map(String).filter(e=>e!==typedTag);if(
+c.at(-1)?.startsWith(ownTagPrefix))c.pop();const u=n==="invalidate"?[]:n?[o]:c;return{...e,members:t,call:n,queue:r,
 trace:e.trace&&fitsTraceHeader(e.trace)?e.trace:null,subject:n?`call '${n}' of '${o??i}'`:`job '${s}'`,tags:u.map(
 e=>`${r}\n${e}`),isExpired:timeOf(a)<=Date.now()}}class UnsentTags{ofJobs=new Set;ofCalls=new Set;get size(){
 return this.ofJobs.size+this.ofCalls.size}add({call:e,tags:t}){for(const n of t)(e?this.ofCalls:this.ofJobs).add(n)}
-holdUp({call:t,tags:e}){return e.some(e=>this.ofCalls.has(e)||t&&this.ofJobs.has(e))}}class OutboxOrder{
-left=new UnsentTags;knowsAllLeft=true;seen=new Set;beginPass(){this.left=new UnsentTags;this.knowsAllLeft=true}
-noteSkippedRows(){this.knowsAllLeft=false}pickRows(n,e){const s=new Set;const r=new UnsentTags;return e.filter(e=>{
+holdUp({call:t,tags:e}){return e.some(e=>this.ofCalls.has(e)||t&&this.ofJobs.has(e))}}function chooseRound(t,e){
+const n=e.find(e=>e.call==="cancel"&&compareSeqs(e.seq,t[0].seq)>=0);const s=n?t.findIndex(
+e=>e.members.unique&&compareSeqs(e.seq,n.seq)>0):-1;return s<0?t:t.slice(0,s)}class OutboxOrder{left=new UnsentTags;
+knowsAllLeft=true;seen=new Set;beginPass(){this.left=new UnsentTags;this.knowsAllLeft=true}noteSkippedRows(){
+this.knowsAllLeft=false}pickRows(n,e){const s=new Set;const r=new UnsentTags;return e.filter(e=>{
 const t=e.isSendable&&!s.has(e.line)&&!this.waitsForTag(n,e,r);if(e.line&&(!e.isParked||e.line.startsWith(sequenceMark))
 )s.add(e.line);if(n.hasCalls)r.add(e);return t})}waitsForTag(e,t,n){if(!e.hasCalls||!t.tags.length)return false;
 const s=e.isFirst||this.knowsAllLeft&&this.seen.has(t.seq);return!s||n.holdUp(t)||this.left.holdUp(t)}endPage(e,t){if(
@@ -1469,18 +1481,20 @@ return this.chooseNextPage(t,t.rows.at(-1)?.seq??e,r)}chooseNextPage(e,t,n){if(e
 return undefined}if(!this.hasSeenEnough()){const s=e.hasCalls&&e.isFirst&&2*n>e.rows.length;this.needsPass||=s;
 return s?undefined:t}if(!e.tailSeq||compareSeqs(e.tailSeq,t)<=0||n)return t;this.order.noteSkippedRows();
 return e.tailSeq}async sendPage(e,t){let n=e.rows.map(rowToSendOf);const s=new Set;do{const r=this.order.pickRows(e,n
-).filter(e=>!s.has(e)&&!this.isHeld(e));if(!r.length)break;for(const o of r)s.add(o);await this.sendRound(r,t);
-const a=new Set([...t.stored,...t.dropped]);n=n.filter(e=>!a.has(e))}while(this.isWanted());return n}isHeld({seq:e,
-call:t,queue:n}){return this.leftToOthers.has(e)||this.heldCalls.has(t)||t!=="invalidate"&&this.heldQueues.has(n)}
-async sendRound(e,t){const n=e.filter(e=>!e.call);const s=e.filter(e=>e.call).sort((e,t)=>Number(e.call==="invalidate"
-)-Number(t.call==="invalidate"));const r=n.length>1&&await this.sendBatch(n,t)?s:[...n,...s];for(const a of r){if(a!==(
-n[0]??s[0])&&!this.isWanted())break;if(this.isHeld(a))continue;if(a.call)await this.sendCall(a,t);else this.judgeRow(a,
-await this.sendRow(a),t)}}async sendCall(t,n){try{if(!await performCall(t.members,t.key,this.askForCall)){
-this.connection.warn(`a ${t.subject} has found no unfinished job with that tag`,`outbox ${t.call}`)}n.stored.push(t)
-}catch(e){if(!(e instanceof TribeError))throw e;this.judgeFailedCall(t,e,n)}}askForCall=async(e,t,n,s=0)=>{const r={
-...n&&{body:n},patience:pagePatience,wait:s,insist:true,signal:this.controller.signal};
-const a=await this.connection.ask(e,t,r);const o=membersOf(a.text);if(a.status>=300||a.status!==204&&!Object.keys(o
-).length)throw problemOf(a);return o};judgeFailedCall(e,t,n){const s=e.call==="invalidate";if(s&&t.status===403){
+).filter(e=>!s.has(e)&&!this.isHeld(e));if(!r.length)break;const a=chooseRound(r,n);for(const i of a)s.add(i);
+await this.sendRound(a,t);const o=new Set([...t.stored,...t.dropped]);n=n.filter(e=>!o.has(e))}while(this.isWanted());
+return n}isHeld({seq:e,call:t,queue:n}){return this.leftToOthers.has(e)||this.heldCalls.has(t
+)||t!=="invalidate"&&this.heldQueues.has(n)}async sendRound(e,t){const n=e.filter(e=>!e.call);const s=e.filter(e=>e.call
+).sort((e,t)=>Number(e.call==="invalidate")-Number(t.call==="invalidate"));const r=n.length>1&&await this.sendBatch(n,t
+)?s:[...n,...s];for(const a of r){if(a!==(n[0]??s[0])&&!this.isWanted())break;if(this.isHeld(a))continue;if(a.call
+)await this.sendCall(a,t);else this.judgeRow(a,await this.sendRow(a),t)}}async sendCall(t,n){try{if(!await performCall(
+t.members,t.key,this.askForCall)){this.connection.warn(`a ${t.subject} has found no unfinished job with that tag`,
+`outbox ${t.call}`)}if(t.call==="invalidate"){const e=typeof t.members.key==="string"?t.members.key:undefined;for(
+const s of this.connection.invalidationListeners)s(e)}n.stored.push(t)}catch(e){if(!(e instanceof TribeError))throw e;
+this.judgeFailedCall(t,e,n)}}askForCall=async(e,t,n,s=0)=>{const r={...n&&{body:n},patience:pagePatience,wait:s,
+insist:true,signal:this.controller.signal};const a=await this.connection.ask(e,t,r);const o=membersOf(a.text);if(
+a.status>=300||a.status!==204&&!Object.keys(o).length)throw problemOf(a);return o};judgeFailedCall(e,t,n){
+const s=e.call==="invalidate";if(s&&t.status===403){
 const r="an invalidation needs a token with the role 'write' for its key";n.refused.push({row:e,
 reason:`${t.message} (${r})`})}else if(lacksOnce(t)||s&&!parkingStatuses.includes(t.status)){this.heldCalls.add(e.call);
 this.noteWaiting(t)}else{this.judgeRow(e,t,n)}}async sendBatch(e,n){const t=await this.post("/v1/jobs/batch",

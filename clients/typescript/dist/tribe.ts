@@ -550,8 +550,8 @@ export interface RetryOptions {
   safe?: boolean
 }
 
-/** `restore` comes only from an edit's `old`, and puts a forgotten step back in its place. */
-export type JobChange = { payload: unknown } | { step: string; result?: unknown; restore?: number }
+/** A `step` without a `result` is forgotten. With one, a forgotten step returns to its place. */
+export type JobChange = { payload: unknown } | { step: string; result?: unknown }
 
 /** `if`: the edit is refused unless the job has had this many `edits`. */
 export type JobEdit = JobChange & { if?: number }
@@ -1533,6 +1533,9 @@ function platformOf(settings: Settings) {
   const resets: (() => void)[] = [() => warned.clear()]
 
   /** Every part of the client that remembers something says here how to forget it. */
+  /** The outbox deletes cached values past the cache, which has copies and loads of its own to forget. */
+  const invalidationListeners: ((key?: string) => void)[] = []
+
   function onReset(forget: () => void): void {
     resets.push(forget)
   }
@@ -1618,7 +1621,10 @@ function platformOf(settings: Settings) {
     }
   }
 
-  return { warn, warnOfError, checkOptions, inBackground, handOverOrFinish, batched, onReset, reset, standIn: () => standIn }
+  return {
+    warn, warnOfError, checkOptions, inBackground, handOverOrFinish, batched, onReset, reset, invalidationListeners,
+    standIn: () => standIn,
+  }
 }
 
 // ---- Taking turns ----
@@ -1812,30 +1818,24 @@ function readResponse(response: any): Promise<Answer> {
 const isRedirect = ({ statusCode, headers }: any): boolean =>
   [301, 302, 303, 307, 308].includes(statusCode) && headers.location !== undefined
 
+const hostOf = (hostname: string): string => hostname.replace(/^\[|\]$/g, '')
+
 /** `follow` sends a request again that a proxy has redirected. */
 function httpTransport({ protocol, hostname, port, pathname }: URL, follow: Transport): Transport {
   const http = builtinModule(protocol.slice(0, -1))
   const agent = agents.get(protocol) ?? new http.Agent({ keepAlive: true, timeout: idleSocketTime })
   agents.set(protocol, agent)
-  const [host, prefix] = [hostname.replace(/^\[|\]$/g, ''), pathname.replace(/\/$/, '')]
-
-  /** If one idle connection was closed unnoticed, so were the others, and the next try must not meet them. */
-  function dropIdleSockets(): void {
-    for (const [name, sockets] of Object.entries<any[]>(agent.freeSockets)) {
-      if (!name.startsWith(`${host}:${port || agent.defaultPort}:`)) continue
-      for (const socket of [...sockets]) socket.destroy()
-    }
-  }
+  const [host, prefix] = [hostOf(hostname), pathname.replace(/\/$/, '')]
 
   return (path, outgoing) => {
-    const { method, headers, body } = outgoing
+    const { method, body } = outgoing
+    // As with the `no-store` of `fetch`, a proxy must not answer from a cache of its own.
+    // Some firewalls refuse a request without a `User-Agent`.
+    const headers = { 'Cache-Control': 'no-cache', 'User-Agent': 'tribe-client', ...outgoing.headers }
     const request = http.request({ agent, host, port, path: prefix + path, method, headers })
     let abort = (reason: Error): void => request.destroy(reason)
     const head = new Promise<Head>((resolve, reject) => {
-      request.on('error', (error: any) => {
-        if (request.reusedSocket && error.code) dropIdleSockets()
-        reject(error)
-      })
+      request.on('error', reject)
       request.on('response', (response: any) => {
         // Nobody reads the response to a request that was given up.
         const answer = readResponse(response)
@@ -1859,6 +1859,17 @@ function plainAddressOf(url: string): URL | undefined {
     return /^https?:$/.test(address.protocol) && !address.username && !address.password ? address : undefined
   } catch {
     return undefined
+  }
+}
+
+/** If one idle connection was closed or dropped unnoticed, so were the others, and the next try must not meet them. */
+function dropIdleSockets(url: string): void {
+  const address = plainAddressOf(url)
+  const agent = address && agents.get(address.protocol)
+  if (!address || !agent) return
+  for (const [name, sockets] of Object.entries<any[]>(agent.freeSockets)) {
+    if (!name.startsWith(`${hostOf(address.hostname)}:${address.port || agent.defaultPort}:`)) continue
+    for (const socket of [...sockets]) socket.destroy()
   }
 }
 
@@ -2042,7 +2053,7 @@ function connect(settings: Settings) {
 
   /** Throws a `TribeError` and leaves the node alone for a while if it does not answer. */
   async function askNow(node: Node, method: string, path: string, question: Question): Promise<Answer> {
-    for (let mayRepeat = node.distance > 0; ; mayRepeat = false) {
+    for (let mayRepeat = true; ; mayRepeat = false) {
       try {
         return await exchange(node, method, path, question)
       } catch (error) {
@@ -2051,9 +2062,10 @@ function connect(settings: Settings) {
         const reason = `${withoutPassword(node.url)}: ${message.replace(/\/\/\S*@/, '//')}`
         if (question.signal?.aborted) throw new TribeError(reason)
         node.idle = []
+        dropIdleSockets(node.url)
         const wasCut = error instanceof ConnectionCut
         if (wasCut) question.onGivenUp?.(Promise.resolve(undefined))
-        // A connection may have been closed while this process was frozen.
+        // A connection may have been closed while this process was frozen, also one that another client has left.
         if (mayRepeat && wasCut) continue
         const now = clock()
         node.failingSince ||= now
@@ -2684,6 +2696,7 @@ function cacheOver(connection: Connection, hidden: HiddenWork) {
   /** Rises with each change by this process, so that a load which began before it is not remembered. */
   let changes = 0
   connection.onReset(hasChanged)
+  connection.invalidationListeners.push(hasChanged)
 
   function forget(key: string) {
     memorySize -= memory.get(key)?.text.length ?? 0
@@ -4045,7 +4058,6 @@ interface EditedPart {
   payload?: unknown
   step?: string
   result?: unknown
-  restore?: number
 }
 
 interface EditedState {
@@ -4056,7 +4068,7 @@ interface EditedState {
 
 function checkEdit(id: string, edit: EditedPart): void {
   if (!isJobName(id)) throw optionError("editJob needs a job's id")
-  checkOptions('editJob', edit ?? {}, 'payload step result restore if')
+  checkOptions('editJob', edit ?? {}, 'payload step result if')
   const isValid = edit?.step === undefined ? edit?.payload !== undefined && !('result' in edit) : !('payload' in edit)
   if (!isValid) throw optionError('editJob takes { payload }, { step, result } or { step }')
   // A variable that happens to be undefined must not make a step run again.
@@ -4094,11 +4106,13 @@ function editsOver({ warn, standIn }: Connection, { insist }: JobRequests) {
   async function wasApplied(error: unknown, id: string, before: EditedState, part: EditedPart): Promise<boolean> {
     if (!(error instanceof TribeError && [404, 409].includes(error.status))) return false
     const now = await readState(id, part.step)
-    return now.edits === before.edits + 1 && JSON.stringify(now.part) === JSON.stringify(part)
+    // The edit of a follow-up may name only the inner payload.
+    const forms = [now.part, { payload: Object(now.part.payload).payload }].map(form => JSON.stringify(form))
+    return now.edits === before.edits + 1 && forms.includes(JSON.stringify(part))
   }
 
   return async function editJob(id: string, edit: JobEdit): Promise<EditedJob> {
-    const { payload, step, result, restore }: EditedPart = edit ?? {}
+    const { payload, step, result }: EditedPart = edit ?? {}
     checkEdit(id, edit)
     if (standIn()) throw notImitated('editJob')
     const before = await readState(id, step)
@@ -4106,7 +4120,7 @@ function editsOver({ warn, standIn }: Connection, { insist }: JobRequests) {
       : { step, ...result !== undefined && { result: stepResultOf(result, warn, refuse) ?? null } }
 
     const seen = edit.if ?? before.edits
-    const { edits, old } = await askJob(id, '/edit', { ...part, restore, if: seen }).catch(async error => {
+    const { edits, old } = await askJob(id, '/edit', { ...part, if: seen }).catch(async error => {
       if (seen !== before.edits || !await wasApplied(error, id, before, part)) throw error
       return { edits: seen + 1, old: before.part }
     })
@@ -4295,10 +4309,13 @@ function currentJob(): Job | undefined {
   return jobContextHome[jobContextKey]?.storage?.getStore()?.job
 }
 
-/** Where the runtime cannot tell, any call may belong to a job while one runs. */
+/**
+ * Where the runtime cannot tell, any call may belong to a job while one runs. So may a call in the context of a job
+ * that has ended: a rate limiter starts each call from the end of the one before.
+ */
 function mayBeInJob(): boolean {
-  const context = jobContextHome[jobContextKey]
-  return context?.storage ? currentJob() !== undefined : Boolean(context?.runCount)
+  const { storage, runCount = 0 } = jobContextHome[jobContextKey] ?? {}
+  return runCount > 0 && (!storage || storage.getStore() !== undefined)
 }
 
 /** Makes `job` the current one for all that `run` starts, until it ends. */
@@ -6391,57 +6408,87 @@ const planBytesMax = 64 << 10
 const spawnBytesMax = 5 << 20
 const sequenceKeyBytesMax = 256
 const jobTagsMax = 10
-const delayMax = inMilliseconds('3650d', 'delay')
+const delaySpanMax = '3650d'
+const delayMax = inMilliseconds(delaySpanMax, 'delay')
 
-/** Whether a member is valid. A rule for an object throws for the first of its members that is not. */
-type Rule = (value: any, pointer: string) => boolean
+/** Throws a `Refusal` for a member that is not valid. */
+type Rule = (value: any, pointer: string) => void
 
-const spanBetween = (least: TimeSpan, most: TimeSpan): Rule => (span, pointer) => /^\d+(\.\d+)?(ms|s|m|h|d)?$/.test(String(span))
-  && inMilliseconds(span, pointer) >= inMilliseconds(least, pointer) && inMilliseconds(span, pointer) <= inMilliseconds(most, pointer)
-const tagsUpTo = (most: number): Rule => tags => Array.isArray(tags) && tags.length <= most && tags.every(isJobName)
-const isQueueName: Rule = name => isJobName(name) && name !== '.' && name !== '..'
-const integerIn = (least: number, most: number): Rule => value => Number.isInteger(value) && value >= least && value <= most
-const oneOf = (...words: string[]): Rule => word => words.includes(word)
+/** Characters of a wrong value that a refusal shows. */
+const excerptMax = 60
+
+/** `expected` completes the refusal's "expected …". */
+const expecting = (expected: string, isValid: (value: any) => unknown): Rule => (value, pointer) => {
+  if (isValid(value)) return
+  const text = JSON.stringify(value) ?? 'nothing'
+  const excerpt = text.length > excerptMax ? `${shortened(text, excerptMax)}…` : text
+  throw new Refusal(422, 'invalid_body', `${pointer} expected ${expected}, got ${excerpt}`)
+}
+
+const allOf = (...rules: Rule[]): Rule => (value, pointer) => rules.forEach(rule => rule(value, pointer))
+
+const spanBetween = (least: TimeSpan, most: TimeSpan): Rule =>
+  expecting(`a duration from ${least} to ${most}`, span => /^\d+(\.\d+)?(ms|s|m|h|d)?$/.test(String(span))
+    && inMilliseconds(span, 'span') >= inMilliseconds(least, 'least')
+    && inMilliseconds(span, 'span') <= inMilliseconds(most, 'most'))
+
+const textUpTo = (bytes: number): Rule => expecting(`text of 1 to ${bytes} bytes without control characters`,
+  text => isJobName(text) && utf8Of(text).length <= bytes)
+const nameRule = textUpTo(nameBytesMax)
+const eachName: Rule = (names: unknown[], pointer) =>
+  names.forEach((name, index) => nameRule(name, `${pointer}/${index}`))
+const tagsUpTo = (most: number): Rule =>
+  allOf(expecting(`a list of up to ${most} tags`, tags => Array.isArray(tags) && tags.length <= most), eachName)
+const queueRule = allOf(nameRule, expecting('a name other than . and ..', name => name !== '.' && name !== '..'))
+const integerIn = (least: number, most: number): Rule =>
+  expecting(`${least} to ${most}`, value => Number.isInteger(value) && value >= least && value <= most)
+const oneOf = (...words: string[]): Rule =>
+  expecting(`one of ${words.map(word => `"${word}"`).join(', ')}`, word => words.includes(word))
+const timeBefore = (latest: () => number, words: string): Rule =>
+  expecting(`a time within ${delaySpanMax} ${words}`, time => timeOf(time) >= 0 && timeOf(time) <= latest())
+const notIn = (place: string): Rule => expecting(`no such option in ${place}`, () => false)
 
 const objectOf = (rules: Record<string, Rule>, ...required: string[]): Rule => (object, pointer) => {
-  if (typeof object !== 'object') return false
+  expecting('an object', value => typeof value === 'object')(object, pointer)
   for (const name of [...required, ...Object.keys(object)]) {
     const [value, place] = [object[name], `${pointer}/${name}`]
     if (!Object.keys(rules).includes(name)) throw new Refusal(422, 'invalid_body', `${place} is an unknown member`)
-    const isValid = value === undefined || value === null ? !required.includes(name) : rules[name]!(value, place)
-    if (!isValid) throw new Refusal(422, 'invalid_body', `${place} cannot be ${JSON.stringify(value)}`)
+    if (value != null) rules[name]!(value, place)
+    else if (required.includes(name)) throw new Refusal(422, 'invalid_body', `${place} is missing`)
   }
-  return true
 }
 
-const isLimit: Rule = (limit, pointer) => {
-  const rate = objectOf({ count: integerIn(1, 1_000_000_000), per: spanBetween('1ms', '30d') }, 'count', 'per')
-  return objectOf({ key: isJobName, concurrency: integerIn(1, 10_000), rate }, 'key')(limit, pointer)
-    && Boolean(limit.concurrency || limit.rate)
+const limitRule = allOf(
+  objectOf({
+    key: nameRule, concurrency: integerIn(1, 10_000),
+    rate: objectOf({ count: integerIn(1, 1_000_000_000), per: spanBetween('1ms', '30d') }, 'count', 'per'),
+  }, 'key'),
+  expecting('concurrency, rate or both', limit => limit.concurrency || limit.rate))
+
+const backoffRule = allOf(
+  objectOf({
+    kind: oneOf('fixed', 'linear', 'exponential'), base: spanBetween('1ms', '30d'), max: spanBetween('1ms', '30d'),
+    jitter: expecting('0 to 1', share => typeof share === 'number' && share >= 0 && share <= 1),
+  }),
+  expecting('a max of at least base', backoff => backoffOf({ backoff }).base <= backoffOf({ backoff }).max))
+
+const debounceRule = allOf(
+  objectOf({ key: nameRule, for: spanBetween('1ms', '365d'), max: spanBetween(0, delaySpanMax) }, 'key', 'for'),
+  expecting('a max at least as long as "for"', times => debounceTimesOf(times).quiet <= debounceTimesOf(times).max))
+
+const uniqueRule = objectOf(
+  { key: nameRule, until: oneOf('finished', 'started', 'window'), window: spanBetween('1ms', '365d') }, 'key')
+
+const sequenceRule: Rule = (sequence, pointer) => {
+  const key = textUpTo(sequenceKeyBytesMax)
+  const rule = typeof sequence === 'object' ? objectOf({ key, onDead: oneOf('continue', 'block') }, 'key') : key
+  rule(sequence, pointer)
 }
-
-const isBackoff: Rule = (backoff, pointer) => objectOf({
-  kind: oneOf('fixed', 'linear', 'exponential'), base: spanBetween('1ms', '30d'), max: spanBetween('1ms', '30d'),
-  jitter: share => typeof share === 'number' && share >= 0 && share <= 1,
-})(backoff, pointer) && backoffOf({ backoff }).base <= backoffOf({ backoff }).max
-
-const isDebounce: Rule = (debounce, pointer) => {
-  const rules = { key: isJobName, for: spanBetween('1ms', '365d'), max: spanBetween(0, `${delayMax}ms`) }
-  return objectOf(rules, 'key', 'for')(debounce, pointer)
-    && debounceTimesOf(debounce).quiet <= debounceTimesOf(debounce).max
-}
-
-const isSequenceKey: Rule = key => isJobName(key) && utf8Of(key).length <= sequenceKeyBytesMax
-
-const isSequence: Rule = (sequence, pointer) => isSequenceKey(sequence, pointer)
-  || objectOf({ key: isSequenceKey, onDead: oneOf('continue', 'block') }, 'key')(sequence, pointer)
-
-const isForbidden: Rule = () => false
 
 /** A node adds one tag to a follow-up. */
 const followUpRules = (): Record<string, Rule> => ({
-  type: isJobName, payload: () => true, priority: integerIn(0, 9), maxAttempts: integerIn(1, 1000),
-  timeout: spanBetween('100ms', '1d'), tags: tagsUpTo(jobTagsMax - 1), limit: isLimit, backoff: isBackoff,
+  type: nameRule, payload: () => undefined, priority: integerIn(0, 9), maxAttempts: integerIn(1, 1000),
+  timeout: spanBetween('100ms', '1d'), tags: tagsUpTo(jobTagsMax - 1), limit: limitRule, backoff: backoffRule,
   expiresIn: spanBetween('1ms', '365d'),
 })
 
@@ -6451,13 +6498,14 @@ const payloadBytesOf = (job: NewJob | undefined): number =>
 /** Throws a `Refusal` for a job that a node would refuse. */
 function checkJob(job: NewJob, now: number, pointer = '', payloadMax = payloadBytesMax): void {
   const followUp = objectOf(followUpRules(), 'type')
+  const without = (...others: (keyof NewJob)[]): Rule =>
+    expecting(`no ${others.join(' or ')} beside it`, () => others.every(other => !job[other]))
   objectOf({
-    ...followUpRules(), queue: isQueueName, tags: tagsUpTo(jobTagsMax), onComplete: followUp, onDead: followUp,
-    delay: spanBetween(0, `${delayMax}ms`), runAt: time => !job.delay && timeOf(time) >= 0 && timeOf(time) <= now + delayMax,
-    unique: objectOf({ key: isJobName, until: oneOf('finished', 'started', 'window'), window: spanBetween('1ms', '365d') }, 'key'),
-    debounce: (debounce, place) => !job.unique && !job.delay && !job.runAt && isDebounce(debounce, place),
-    replace: key => !job.unique && !job.debounce && isJobName(key), sequence: isSequence,
-    startBy: time => !job.expiresIn && timeOf(time) >= 0 && timeOf(time) <= dueTimeOf(job, now) + delayMax,
+    ...followUpRules(), queue: queueRule, tags: tagsUpTo(jobTagsMax), onComplete: followUp, onDead: followUp,
+    delay: spanBetween(0, delaySpanMax), runAt: allOf(without('delay'), timeBefore(() => now + delayMax, 'from now')),
+    unique: uniqueRule, debounce: allOf(without('unique', 'delay', 'runAt'), debounceRule),
+    replace: allOf(without('unique', 'debounce'), nameRule), sequence: sequenceRule,
+    startBy: allOf(without('expiresIn'), timeBefore(() => dueTimeOf(job, now) + delayMax, 'after the job is due')),
   }, 'type')(job, pointer)
 
   if (payloadBytesOf(job.onComplete) + payloadBytesOf(job.onDead) > planBytesMax) {
@@ -6473,9 +6521,9 @@ function checkChildren(jobs: NewJob[], parentQueue: string, now: number): void {
   if (utf8Of(JSON.stringify(jobs)).length > spawnBytesMax) {
     throw new Refusal(413, 'payload_too_large', `The jobs have more than ${spawnBytesMax} bytes.`)
   }
+  const forbidden = notIn('a child')
   const checkChild = objectOf({
-    tags: tagsUpTo(jobTagsMax - 1), unique: isForbidden, debounce: isForbidden, replace: isForbidden,
-    startBy: isForbidden,
+    tags: tagsUpTo(jobTagsMax - 1), unique: forbidden, debounce: forbidden, replace: forbidden, startBy: forbidden,
   })
   jobs.forEach((job, index) => {
     const { queue, tags, unique, debounce, replace, startBy } = job
@@ -6488,11 +6536,12 @@ function checkChildren(jobs: NewJob[], parentQueue: string, now: number): void {
 /** A node adds two tags to the jobs of a schedule. */
 function checkSchedule(job: NewJob, options: object, now: number): void {
   checkJob(job, now)
-  objectOf({ misfire: oneOf('fire_once', 'skip'), overlap: value => typeof value === 'boolean' })(options, '')
+  const overlap = expecting('true or false', value => typeof value === 'boolean')
+  objectOf({ misfire: oneOf('fire_once', 'skip'), overlap })(options, '')
   const { tags, runAt, debounce, replace, startBy } = job
+  const forbidden = notIn('a schedule')
   objectOf({
-    tags: tagsUpTo(jobTagsMax - 2), runAt: isForbidden, debounce: isForbidden, replace: isForbidden,
-    startBy: isForbidden,
+    tags: tagsUpTo(jobTagsMax - 2), runAt: forbidden, debounce: forbidden, replace: forbidden, startBy: forbidden,
   })({ tags, runAt, debounce, replace, startBy }, '/job')
   if (payloadBytesOf(job) > planBytesMax) {
     throw new Refusal(422, 'invalid_body', `/job/payload has more than ${planBytesMax} bytes`)
@@ -6501,10 +6550,7 @@ function checkSchedule(job: NewJob, options: object, now: number): void {
 
 /** Checks the members of a worker's request that come from its options. */
 function checkLease({ types, max, lease }: Record<string, unknown>): void {
-  const rules: Record<string, Rule> = {
-    types: names => names.every(isJobName), max: integerIn(1, 1000), lease: spanBetween('100ms', '1d'),
-  }
-  objectOf(rules)({ types, max, lease }, '')
+  objectOf({ types: eachName, max: integerIn(1, 1000), lease: spanBetween('100ms', '1d') })({ types, max, lease }, '')
 }
 
 /** `seen` is the `if` of a retry. */
@@ -6661,7 +6707,7 @@ const nameBytesOf = (step: ImitatedStep): number => utf8Of(step.name + (step.on?
 
 function notificationOf(body: string): { name: string; result: unknown } {
   const { name, result } = JSON.parse(body)
-  if (!isJobName(name)) throw new Refusal(422, 'invalid_body', `/name cannot be ${JSON.stringify(name)}`)
+  nameRule(name, '/name')
   if (resultBytesOf(result) > resultMax) throw new Refusal(422, 'invalid_body', '/result has more than 64 KiB')
   return { name, result }
 }
@@ -7916,12 +7962,12 @@ function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
 //
 // They record what the application asks for. No page can listen to them.
 
-/** A node's limits. Times are milliseconds. */
+/** A node's limits. A plain time is in milliseconds. */
 const eventBytesMax = 16 << 10
 const eventKeyBytesMax = 512
 const eventKeyTime = 86_400_000
 const grantChannelsMax = 32
-const grantTimeMax = 3_600_000
+const grantTimeMax = '1h'
 
 /** Events, grants and revocations together. */
 const imitatedRecordsMax = 100_000
@@ -7975,7 +8021,7 @@ function imitatedChannels({ now }: TestClock): ImitatedChannels {
       if (channels.length < 1 || channels.length > grantChannelsMax) {
         throw new Refusal(422, 'invalid_body', `/channels must have 1 to ${grantChannelsMax} names`)
       }
-      if (time <= 0 || time > grantTimeMax) throw new Refusal(422, 'invalid_body', `/ttl cannot be ${ttl}`)
+      spanBetween('1ms', grantTimeMax)(ttl, '/ttl')
 
       const expiresAt = new Date(now() + time)
       record(grants, { channels, expiresAt })
@@ -8598,7 +8644,9 @@ function membersOf(text: string): Record<string, any> {
 function rowToSendOf(row: OutboxRow): RowToSend {
   const members = row.body ? membersOf(row.body) : {}
   const { call = '', type, queue = jobDefaults.queue, startBy, tag, key } = members
-  const ofJob = [members.tags ?? []].flat().map(String).filter(tag => tag !== typedTag && !tag.startsWith(ownTagPrefix))
+  const ofJob = [members.tags ?? []].flat().map(String).filter(tag => tag !== typedTag)
+  // The outbox's own tag is a job's last. One of the application's may begin in the same way.
+  if (ofJob.at(-1)?.startsWith(ownTagPrefix)) ofJob.pop()
   const tags = call === 'invalidate' ? [] : call ? [tag] : ofJob
   return {
     ...row, members, call, queue, trace: row.trace && fitsTraceHeader(row.trace) ? row.trace : null,
@@ -8625,6 +8673,13 @@ class UnsentTags {
   }
 }
 
+/** Ends before a `unique` job that follows a cancellation, which may free its key under any tag. */
+function chooseRound(picked: RowToSend[], unsent: RowToSend[]): RowToSend[] {
+  const cancel = unsent.find(row => row.call === 'cancel' && compareSeqs(row.seq, picked[0]!.seq) >= 0)
+  const end = cancel ? picked.findIndex(row => row.members.unique && compareSeqs(row.seq, cancel.seq) > 0) : -1
+  return end < 0 ? picked : picked.slice(0, end)
+}
+
 /** What one sweep knows of the rows before its page. */
 class OutboxOrder {
   private left = new UnsentTags()
@@ -8641,7 +8696,7 @@ class OutboxOrder {
     this.knowsAllLeft = false
   }
 
-  /** Those of a page's unsent rows that wait for no other. They can go in any order. */
+  /** Those of a page's unsent rows that wait for no other. */
   pickRows(page: OutboxPage, unsent: RowToSend[]): RowToSend[] {
     const lines = new Set<string | null>()
     const earlier = new UnsentTags()
@@ -8807,8 +8862,9 @@ class OutboxSweep {
     do {
       const picked = this.order.pickRows(page, unsent).filter(row => !tried.has(row) && !this.isHeld(row))
       if (!picked.length) break
-      for (const row of picked) tried.add(row)
-      await this.sendRound(picked, outcome)
+      const chosen = chooseRound(picked, unsent)
+      for (const row of chosen) tried.add(row)
+      await this.sendRound(chosen, outcome)
       const sent = new Set([...outcome.stored, ...outcome.dropped])
       unsent = unsent.filter(row => !sent.has(row))
     } while (this.isWanted())
@@ -8838,6 +8894,10 @@ class OutboxSweep {
     try {
       if (!await performCall(row.members, row.key, this.askForCall)) {
         this.connection.warn(`a ${row.subject} has found no unfinished job with that tag`, `outbox ${row.call}`)
+      }
+      if (row.call === 'invalidate') {
+        const key = typeof row.members.key === 'string' ? row.members.key : undefined
+        for (const forget of this.connection.invalidationListeners) forget(key)
       }
       outcome.stored.push(row)
     } catch (error) {
