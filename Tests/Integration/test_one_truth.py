@@ -37,7 +37,7 @@ def fill(node):
 
 
 def set_policy(node, policy):
-    with RESPConnection(node.resp_port) as redis:
+    with RESPConnection(node.resp_port, database=16) as redis:
         redis.pipeline([("CONFIG", "SET", "maxmemory-policy", policy)])
 
 
