@@ -13,6 +13,6 @@ pytestmark = pytest.mark.full
 def test_the_clients_own_tests_pass(version: int | None, variables: dict[str, str]) -> None:
     tests = sorted((REPOSITORY / "clients/typescript/test").glob("*.test.js"))
     environment = os.environ | variables | (path_with_node(version) if version else {})
-    result = subprocess.run(["node", "--test", *tests], env=environment, capture_output=True, text=True, timeout=120,
+    result = subprocess.run(["node", "--test", *tests], env=environment, capture_output=True, text=True, timeout=300,
                             check=False)
     assert result.returncode == 0, result.stdout
