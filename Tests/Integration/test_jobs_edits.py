@@ -225,3 +225,14 @@ def test_before_the_finish_an_edit_waits_and_a_release_loses_only_its_reason():
 
         finish(cluster["n1"])
         wait_until(lambda: edit(client, booking, payload=1).status == 200, "the tables are raised")
+
+
+def test_a_worker_at_any_node_serves_its_types():
+    with running() as cluster, Connection(cluster["n1"].port) as client, Connection(cluster["n2"].port) as worker:
+        enqueue(client, "q", "mial")
+        lease(worker, "q", types=["mail"])
+        enqueue(client, "q", "mail")
+        enqueue(client, "q", "sms")
+        found = wait_until(lambda: "sms" in (types := cluster["n3"].get("/v1/queues/q/unserved")["types"]) and types,
+                           "the last job has waited", 15)
+        assert found == ["mial", "sms"]
