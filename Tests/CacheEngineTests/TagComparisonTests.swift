@@ -4,7 +4,7 @@ import Replication
 import TestSupport
 import Testing
 
-/// Two nodes tell each other what tags were invalidated (Cache rule 24).
+/// Two nodes tell each other what tags were invalidated (cache rule: tag invalidation).
 struct TagComparisonTests {
     private static func stamps(countMax: Int = TagStamps.countMax, seed: UInt64) -> TagStamps {
         var generator = SeededRandom(seed: seed)

@@ -1,7 +1,7 @@
 import Cluster
 import Testing
 
-/// Cache rule 15, for clusters in which clocks have these errors, in seconds.
+/// For clusters in which clocks have these errors, in seconds (cache rule: clock skew).
 struct ClockVerdictTests {
     @Test(
         arguments: [

@@ -1,4 +1,4 @@
-"""A node that is cut off refuses the cache (Cache rule 45)."""
+"""A node that is cut off refuses the cache (cache rule: majority lease)."""
 import pytest
 from expectations import post_json
 from http_client import Connection

@@ -1,4 +1,5 @@
-"""Writes wait behind a slow command instead of failing (Cache rule 11), and a heavy one stalls one node only (39)."""
+"""Writes wait behind a slow command instead of failing, and a heavy one stalls one node only
+(cache rules: stalls, heavy commands)."""
 import pytest
 from resp_client import OK, encode
 from test_snapshot import client
@@ -36,7 +37,7 @@ def test_a_heavy_command_is_not_tried_on_the_second_copy(start_cluster):
 
 @pytest.mark.timed
 def test_a_slow_script_gets_the_lease_of_an_idle_partition(start_cluster):
-    """Trying it again at every retry left the primary no time to get the lease (Cache rule 30)."""
+    """Trying it again at every retry left the primary no time to get the lease (cache rule: structure leases)."""
     slow_push = "local start = os.clock() while os.clock() < start + 0.2 do end return redis.call('RPUSH', KEYS[1], 1)"
     cluster = start_cluster(3, settings={"jobPartitions": 1, "loops": 2})
     with client(cluster["n1"]) as redis:

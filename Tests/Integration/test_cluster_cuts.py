@@ -1,4 +1,5 @@
-"""Requests survive a link that breaks at one end, and their late copies do no harm (Job rules 5 and 30)."""
+"""Requests survive a link that breaks at one end, and their late copies do no harm
+(job rules: request ids, repeated leases)."""
 import json
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager

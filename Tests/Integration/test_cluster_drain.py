@@ -111,7 +111,7 @@ def test_the_command_notices_that_its_node_has_died(cluster):
 
 
 def test_a_stopped_node_hands_over_first(cluster):
-    """With one copy there is nobody else who has what it holds: FAILURES, Cache rule 18."""
+    """With one copy there is nobody else who has what it holds (cache rule: surplus replicas)."""
     for node in cluster.nodes:
         cluster.settings["replicas"] = 1
     cluster.generation += 1

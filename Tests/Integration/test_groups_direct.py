@@ -1,4 +1,5 @@
-"""A single node runs durable commands at once, and shows no change that a crash could take back (Durable rule 17)."""
+"""A single node runs durable commands at once, and shows no change that a crash could take back
+(durable rule: direct commands)."""
 import select
 import socket
 import threading

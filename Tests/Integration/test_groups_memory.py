@@ -1,4 +1,4 @@
-"""A node with too little memory leaves a durable database to the others (Durable rule 9)."""
+"""A node with too little memory leaves a durable database to the others (durable rule: fitness)."""
 import time
 
 import pytest

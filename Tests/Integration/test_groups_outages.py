@@ -1,5 +1,5 @@
-"""A passing outage of a durable database says LOADING, where a client may safely send its pipeline again (Durable
-rule 16)."""
+"""A passing outage of a durable database says LOADING, where a client may safely send its pipeline again
+(durable rule: passing outages)."""
 import time
 from contextlib import suppress
 

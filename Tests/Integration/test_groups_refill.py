@@ -1,4 +1,4 @@
-"""A replaced node gets a durable database as a snapshot without entries and free pages (Job rule 38)."""
+"""A replaced node gets a durable database as a snapshot without entries and free pages (job rule: snapshots)."""
 import os
 import shutil
 

@@ -1,4 +1,4 @@
-"""A standby that is cut off takes over the home of a durable database, but not its log (Durable rule 10)."""
+"""A standby that is cut off takes over the home of a durable database, but not its log (durable rule: rivals)."""
 import pytest
 from cluster import tribe
 from durable_groups import durable, primary
@@ -61,7 +61,8 @@ def split():
 
 @pytest.mark.timed
 def test_the_standby_refuses_cache_keys_and_its_return_makes_no_node_load(split):
-    """A primary that has stalled in the last second yields to the rival (Cache rule 41), and then loads again."""
+    """A primary that has stalled in the last second yields to the rival (cache rule: overruling), and then loads
+    again."""
     cluster, first, standby, heal = split
     page = key_of_the_home()
     assert call(standby, "SET", page, "written alone", number=16).code == "CLUSTERDOWN"

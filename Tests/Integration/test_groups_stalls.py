@@ -1,4 +1,5 @@
-"""Workers that pop from a durable list lose nothing to a stalled disk or a clean stop (Durable rules 14 and 15)."""
+"""Workers that pop from a durable list lose nothing to a stalled disk or a clean stop
+(durable rules: patience, long responses)."""
 import os
 import time
 from concurrent.futures import ThreadPoolExecutor

@@ -1,4 +1,4 @@
-"""The other owners of a durable database follow its log, and take over without loading it (Durable rule 9)."""
+"""The other owners of a durable database follow its log, and take over without loading it (durable rule: standbys)."""
 import os
 import random
 

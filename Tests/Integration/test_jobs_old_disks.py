@@ -1,4 +1,5 @@
-"""A node on an old disk never overwrites a sound copy (Job rule 83). `scripts/soak disks` has more variations."""
+"""A node on an old disk never overwrites a sound copy (job rule: sole voter). `scripts/soak disks` has more
+variations."""
 import shutil
 
 import pytest

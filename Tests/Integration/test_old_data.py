@@ -1,4 +1,4 @@
-"""The data of an unfinished upgrade is migrated before any client reaches it (Durable rule 12)."""
+"""The data of an unfinished upgrade is migrated before any client reaches it (durable rule: first move)."""
 import shutil
 
 import pytest

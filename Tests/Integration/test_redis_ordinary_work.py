@@ -1,4 +1,4 @@
-"""The limits that protect a node from stalls let the largest ordinary work through (Cache rule 39)."""
+"""The limits that protect a node from stalls let the largest ordinary work through (cache rule: heavy commands)."""
 import json
 from contextlib import ExitStack, closing
 

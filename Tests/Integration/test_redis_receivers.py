@@ -1,4 +1,4 @@
-"""PUBLISH counts the subscribers of all nodes (Cache rule 25)."""
+"""PUBLISH counts the subscribers of all nodes (cache rule: published messages)."""
 from contextlib import ExitStack
 
 import pytest

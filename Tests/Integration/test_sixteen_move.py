@@ -1,4 +1,4 @@
-"""`tribe upgrade finish` moves databases 1 to 7 to disk, and clients see only a pause (Durable rule 13)."""
+"""`tribe upgrade finish` moves databases 1 to 7 to disk, and clients see only a pause (durable rule: second move)."""
 import json
 import shutil
 import time

@@ -5,7 +5,7 @@ import Testing
 
 @testable import JobEngine
 
-/// The four rules of job tables 10 (Job rules 84 to 87).
+/// The four rules of job tables 10 (job rules: fair turns, admission, debounce, poison jobs).
 struct FairTurnTests {
     private let jobs: RaisedMachine
     private static let one = JobLimit(concurrency: 1)

@@ -5,7 +5,7 @@ import Testing
 
 @testable import JobEngine
 
-/// Job rules 102 and 105.
+/// Job rules: implicit sequences, coalesced ticks.
 struct ImplicitSequenceTests {
     private let jobs: RaisedMachine
     private let shop = NewJob.keyed("shop", JobLimit(concurrency: 5)).plan

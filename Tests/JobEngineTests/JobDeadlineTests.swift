@@ -5,7 +5,7 @@ import Testing
 
 @testable import JobEngine
 
-/// Deadlines, waits and failures under job tables 11 (Job rules 92 and 93).
+/// Deadlines, waits and failures under job tables 11 (job rules: expiry, waits).
 struct JobDeadlineTests {
     private let jobs: RaisedMachine
 

@@ -5,7 +5,7 @@ import Testing
 
 @testable import JobEngine
 
-/// Job rule 107.
+/// Job rule: edits.
 struct JobEditTests {
     private let jobs: RaisedMachine
 

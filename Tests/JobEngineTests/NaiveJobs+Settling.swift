@@ -3,7 +3,8 @@ import TestSupport
 
 @testable import JobEngine
 
-// How jobs end, fail and get lost, as the rules tell it (Job rules 21 to 25).
+// How jobs end, fail and get lost, as the rules tell it (job rules: late settlement, grace period, lost leases, unique
+// keys, idempotency keys, retention).
 extension NaiveJobs {
     mutating func settle(_ settlement: Settlement) -> Settled {
         guard let jobIndex = jobIndex(settlement.id) else { return .notFound }

@@ -5,7 +5,7 @@ import Testing
 
 @testable import JobEngine
 
-/// Idempotency keys and the fences of calls, under job tables 12 (Job rules 24 and 106).
+/// Idempotency keys and the fences of calls, under job tables 12 (job rules: idempotency keys, fences).
 struct RepeatedRequestTests {
     private let jobs: RaisedMachine
 

@@ -5,7 +5,7 @@ import Testing
 
 @testable import JobEngine
 
-/// Job rule 100.
+/// Job rule: reruns.
 struct RerunTests {
     private let jobs: RaisedMachine
     private let job: LeasedJob

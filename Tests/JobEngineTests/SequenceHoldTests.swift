@@ -5,7 +5,7 @@ import Testing
 
 @testable import JobEngine
 
-/// What version 12 changes for sequences: Job rules 99, 103 and 104.
+/// What version 12 changes for sequences (job rules: sequences, cancellation holds, purges).
 struct SequenceHoldTests {
     private let jobs: RaisedMachine
     private let extend = Settlement.Outcome.extend(lease: nil, progress: nil)

@@ -16,7 +16,7 @@ extension NewJob {
     }
 }
 
-/// Job rule 99.
+/// Job rule: sequences.
 struct SequenceTests {
     private let jobs: RaisedMachine
 

@@ -5,7 +5,7 @@ import Testing
 
 @testable import JobEngine
 
-/// Retention under job tables 11 (Job rule 94).
+/// Retention under job tables 11 (job rule: spared children).
 struct SparedChildrenTests {
     private let jobs: RaisedMachine
 

@@ -5,7 +5,7 @@ import Testing
 
 @testable import JobEngine
 
-/// Job rule 95, and the order in which types are woken.
+/// Suspects (job rule: poison jobs), and the order in which types are woken.
 struct SuspectsTests {
     private let jobs: RaisedMachine
 

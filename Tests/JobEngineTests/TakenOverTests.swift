@@ -5,7 +5,7 @@ import Testing
 
 @testable import JobEngine
 
-/// The keys of job tables 11 (Job rules 90, 91 and 96).
+/// The keys of job tables 11 (job rules: superseded jobs, unique keys, serial keys).
 struct TakenOverTests {
     private let jobs: RaisedMachine
 

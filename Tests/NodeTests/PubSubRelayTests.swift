@@ -7,7 +7,7 @@ import Testing
 @testable import Node
 @testable import RedisAPI
 
-/// Published messages are relayed between nodes (Cache rule 25).
+/// Published messages are relayed between nodes (cache rule: published messages).
 @Suite struct PubSubRelayTests {
     private static let node = TestNode.ofOneLoop
     private var node: NodeContext { Self.node.context }

@@ -26,7 +26,7 @@ struct RaftMembershipTests {
         return seen
     }
 
-    /// Rule 40 of the job plane.
+    /// Job rule: log compaction.
     @Test func aGroupOfOneGrowsToThreeWithoutEverHavingTwoVotersForLong() {
         var bench = RaftBench(voters: ["n1"])
         _ = bench.propose("x", to: "n1")

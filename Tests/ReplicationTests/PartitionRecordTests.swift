@@ -25,14 +25,14 @@ struct PartitionRecordTests {
         return result
     }
 
-    /// Cache rule 2.
+    /// Cache rule: record conflicts.
     @Test func aWholeRecordBeatsAPartialOneOfAHigherReign() {
         let whole = Self.record(1, by: 0, complete: [1])
         #expect(beats(whole, Self.record(5, by: 2, missed: [0], after: whole)))
         #expect(beats(whole, Self.record(5, by: 2, missed: [0])))
     }
 
-    /// Cache rule 2 ◆: without the condition a dead primary's record comes back for ever.
+    /// Without the condition a dead primary's record comes back for ever (cache rule: record conflicts).
     @Test func aWholeRecordWhoseCompleteCopiesAreGoneBeatsNoPartialOne() {
         let whole = Self.record(1, by: 0, complete: [1])
         let partial = Self.record(5, by: 2, missed: [0], after: whole)
@@ -40,7 +40,7 @@ struct PartitionRecordTests {
         #expect(beats(whole, partial, living: [1, 2]))
     }
 
-    /// Cache rules 2, 3: the node lives, but in another start.
+    /// The node lives, but in another start (cache rules: record conflicts, boot ids).
     @Test func aRestartedCopyIsNoCompleteOne() {
         let whole = Self.record(1, by: 0)
         let partial = Self.record(2, by: 2, missed: [0], after: whole)
@@ -68,7 +68,8 @@ struct PartitionRecordTests {
         #expect(beats(Self.record(2, by: 1, edit: 2), Self.record(2, by: 1, edit: 1)))
     }
 
-    /// Cache rule 2 ◆: without edit numbers an old copy of the record makes a struck copy complete again.
+    /// Without edit numbers an old copy of the record makes a struck copy complete again
+    /// (cache rule: record conflicts).
     @Test func anOlderEditDoesNotBringAStruckCopyBack() {
         #expect(beats(Self.record(2, by: 0, edit: 1), Self.record(2, by: 0, complete: [1], edit: 0)))
     }

@@ -5,7 +5,7 @@ import Simulator
 import TestSupport
 import Testing
 
-/// Cache rule 40, between a loop of `a` that reads and the two loops of `b`.
+/// Between a loop of `a` that reads and the two loops of `b` (cache rule: read leases).
 struct ReadLeaseTests {
     private static let (a, b) = (NodeID("a")!, NodeID("b")!)
     private static let (even, odd) = (PartitionID(rawValue: 4), PartitionID(rawValue: 5))

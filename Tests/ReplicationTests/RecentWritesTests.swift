@@ -11,7 +11,7 @@ struct RecentWritesTests {
 
     private func id(_ id: UInt64) -> WriteID { WriteID(high: 0, low: id) }
 
-    /// Cache rule 16 ◆: keeping the last id alone added twice after an overwrite.
+    /// Keeping the last id alone added twice after an overwrite (cache rule: retries).
     @Test func aRetryIsAnsweredAfterOtherWrites() {
         var recent = RecentWrites()
         for number in 1...100 as ClosedRange<UInt64> {
@@ -21,7 +21,7 @@ struct RecentWritesTests {
         #expect(recent.answer(to: id(101), issuedAt: 9_000) == .unknown)
     }
 
-    /// Cache rule 32.
+    /// Cache rule: retries.
     @Test func theNewestLongOutcomesAreKept() {
         var recent = RecentWrites()
         let long = [UInt8](repeating: 2, count: WriteReceipt.longOutcomeBytesMax)

@@ -22,7 +22,7 @@ struct RecordTableTests {
         #expect(table.takeChangedRecords() == nil)
     }
 
-    /// Cache rule 2.
+    /// Cache rule: record conflicts.
     @Test func anOlderRecordIsIgnored() {
         var table = RecordTable()
         let newer = PartitionRecordTests.record(3, by: 1)

@@ -5,7 +5,7 @@ import Testing
 
 /// Primaries that may lack contents. n0 and n1 are the roster owners, n0 the first.
 struct ReplicaCertaintyTests {
-    /// Cache rule 37.
+    /// Cache rule: unsure contents.
     @Test(arguments: [1, 2]) func aNodeThatIsCutOffIsUnsureUnlessItHasACopy(index: Int) throws {
         let network = try ReplicaNetwork.settled(termRules: .off)
         for other in 0..<3 where other != index { network.cut(index, other) }
@@ -16,7 +16,7 @@ struct ReplicaCertaintyTests {
         #expect(network.nodes.allSatisfy { $0.replica.structureGrant.certainty == .sure })
     }
 
-    /// Cache rule 38. n2 is no home owner, but may have been the last to stop.
+    /// Cache rule: full restart. n2 is no home owner, but may have been the last to stop.
     @Test(.optimisedOnly, arguments: [true, false]) func afterAStopOfAllTheLeaseWaitsForEveryNode(returns: Bool) throws
     {
         let network = try ReplicaNetwork.settled(termRules: .off)

@@ -91,7 +91,7 @@ final class ReplicaClients {
         }
     }
 
-    /// Requests that were waiting in the node's sockets get a 503 and are not executed (Cache rule 11).
+    /// Requests that were waiting in the node's sockets get a 503 and are not executed (cache rule: stalls).
     func woke(_ node: NodeID) {
         for (id, request) in open where request.coordinator == node && !request.wasSent {
             open[id] = nil

@@ -5,10 +5,11 @@ import Simulator
 import TestSupport
 import Testing
 
-/// How copies become equal, and what has ended is forgotten: cache rules 17 to 21.
-/// In each scenario n0 and n1 are the roster owners, n0 the first.
+/// How copies become equal, and what has ended is forgotten (cache rules: record conflicts, surplus replicas,
+/// tombstones, anti-entropy, migration). In each scenario n0 and n1 are the roster owners, n0 the first.
 struct ReplicaHealingTests {
-    /// Cache rules 2, 17, 18: both sides of a split serve, and on healing the newest wins and deletes stay deleted.
+    /// Both sides of a split serve, and on healing the newest wins and deletes stay deleted
+    /// (cache rules: record conflicts, surplus replicas).
     @Test func theSidesOfASplitComeTogether() throws {
         let network = try ReplicaNetwork.settled(nodes: 2, copies: 1)
         for key in 1...4 as ClosedRange<UInt64> { _ = try network.write(.put(key), key: key) }
@@ -27,7 +28,7 @@ struct ReplicaHealingTests {
         #expect(network[1].store.entryCount == 0)
     }
 
-    /// Cache rule 41.
+    /// Cache rule: overruling.
     @Test(arguments: [1, 2]) func aPrimaryThatKeptItsMajorityOverrulesACopyThatWasCutOff(_ away: Int) throws {
         let network = try ReplicaNetwork.settled(copies: 3)
         _ = try network.write(.put(100), key: 1)
@@ -45,8 +46,9 @@ struct ReplicaHealingTests {
         for index in 0..<3 { #expect([1, 2].map { network[index].store.value($0) } == [100, 200]) }
     }
 
-    /// Cache rule 41. When nodes start together, a copy can get the record of a primary that it does not see yet. It
-    /// takes over, while the primary still has it as an equal follower. No write follows that would reveal the gap.
+    /// Cache rule: overruling. When nodes start together, a copy can get the record of a primary that it does not see
+    /// yet. It takes over, while the primary still has it as an equal follower. No write follows that would reveal the
+    /// gap.
     @Test(arguments: [false, true]) func anOverruledFollowerBecomesCompleteAgainWithoutWrites(hasWritten: Bool) throws {
         let network = try ReplicaNetwork.settled()
         network.run(for: 2_000)
@@ -63,8 +65,9 @@ struct ReplicaHealingTests {
         #expect(network[0].store.value(1) == (hasWritten ? 100 : nil))
     }
 
-    /// Cache rule 8. A lagging follower believes a third node's takeover for a moment, and drops the last write.
-    /// A write that waits for all copies strikes the follower at every step, which must not put off the probe.
+    /// Cache rule: lagging replicas. A lagging follower believes a third node's takeover for a moment, and drops the
+    /// last write. A write that waits for all copies strikes the follower at every step, which must not put off the
+    /// probe.
     @Test(arguments: [false, true]) func aFollowerThatDroppedTheLastWriteBecomesCompleteAgain(isAwaited: Bool) throws {
         let network = try ReplicaNetwork.settled(copies: 3)
         network.run(for: 2_000)
@@ -80,7 +83,8 @@ struct ReplicaHealingTests {
         #expect(network[2].replica.isWhole)
     }
 
-    /// Cache rule 7. A stand-in is struck once all owners are complete, but follows on while one of them is suspect.
+    /// Cache rule: complete replicas. A stand-in is struck once all owners are complete, but follows on while one of
+    /// them is suspect.
     @Test func aStruckStandInBecomesCompleteAgainWithoutWrites() throws {
         let network = try ReplicaNetwork.settled { $0.fillAfter = 100 }
         network.pause(1, for: 2_000)
@@ -92,7 +96,7 @@ struct ReplicaHealingTests {
         #expect(network.run(atMost: 12_000) { network.isSettled })
     }
 
-    /// Cache rule 41: the majority has newer writes, which the old primary would not show.
+    /// The majority has newer writes, which the old primary would not show (cache rule: overruling).
     @Test(arguments: [true, false]) func aPrimaryThatWasAwayOverrulesNobody(isPaused: Bool) throws {
         let network = try ReplicaNetwork.settled(copies: 3)
         network.run(for: 2_000)
@@ -114,7 +118,7 @@ struct ReplicaHealingTests {
         #expect(network.run(atMost: 90_000) { network.isSettled })
     }
 
-    /// Cache rule 18 ◆: dropping after the primary alone had them lost a twice-copied write to one kill.
+    /// Dropping after the primary alone had them lost a twice-copied write to one kill (cache rule: surplus replicas).
     @Test func aHolderKeepsWhatItHoldsUntilEnoughHoldIt() throws {
         let network = try ReplicaNetwork.settled { $0.compareInterval = 1_000 }
         network.kill(1)
@@ -128,7 +132,7 @@ struct ReplicaHealingTests {
         #expect(network[2].store.entryCount == 0)
     }
 
-    /// Cache rule 19.
+    /// Cache rule: tombstones.
     @Test func tombstonesAreForgottenOnceEveryNodeOfTheRosterKnows() throws {
         let network = try ReplicaNetwork.settled {
             $0.settlingTime = 5_000
@@ -144,7 +148,7 @@ struct ReplicaHealingTests {
         #expect(network.isSettled)
     }
 
-    /// Cache rule 19 ◆: with owners only, a value written at an isolated non-owner came back.
+    /// With owners only, a value written at an isolated non-owner came back (cache rule: tombstones).
     @Test func aLaterDeleteBeatsAWriteOnAnIsolatedNode() throws {
         let network = try ReplicaNetwork.settled(nodes: 2, copies: 1) {
             $0.settlingTime = 2_000
@@ -160,8 +164,8 @@ struct ReplicaHealingTests {
         #expect(network[0].store.entryCount == 0)
     }
 
-    /// Cache rule 24: one tombstone for everything, also against a copy that reigned by itself and a node that is no
-    /// owner.
+    /// One tombstone for everything, also against a copy that reigned by itself and a node that is no owner
+    /// (cache rule: tombstones).
     @Test(arguments: [1, 2]) func clearedKeysDoNotReturnFromANodeThatWasAway(copies: Int) throws {
         let network = try ReplicaNetwork.settled(nodes: 2, copies: copies) { $0.compareInterval = 1_000 }
         for key in 1...40 as ClosedRange<UInt64> { _ = try network.write(.put(key), key: key << 56) }
@@ -180,7 +184,7 @@ struct ReplicaHealingTests {
         #expect(network[copies - 1].store.value(8 << 56) == 8)
     }
 
-    /// Cache rule 19: past the share of the budget, absent nodes are void.
+    /// Past the share of the budget, absent nodes are void (cache rule: tombstones).
     @Test func aNodeThatReturnsAfterTombstonesWereForgottenWithoutItIsEmptyHanded() throws {
         let network = try ReplicaNetwork.settled(nodes: 2, copies: 1) {
             $0.settlingTime = 5_000
@@ -205,7 +209,7 @@ struct ReplicaHealingTests {
         #expect(network[0].store.entryCount == 0 && network[1].store.entryCount == 0)
     }
 
-    /// Cache rule 19: those who are there are asked at once.
+    /// Those who are there are asked at once (cache rule: tombstones).
     @Test func tombstonesThatTakeTooMuchGoWithinSeconds() throws {
         let network = try ReplicaNetwork.settled()
         network.kill(2)
@@ -218,7 +222,7 @@ struct ReplicaHealingTests {
         #expect(network[0].store.tombstoneCount == 0 && network[1].store.tombstoneCount == 0)
     }
 
-    /// Cache rule 20.
+    /// Cache rule: anti-entropy.
     @Test func aDifferenceThatNobodyKnowsOfIsRepaired() throws {
         let network = try ReplicaNetwork.settled { $0.compareInterval = 1_000 }
         _ = try network.write(.put(1))
@@ -226,7 +230,7 @@ struct ReplicaHealingTests {
         #expect(network.run(atMost: 1_500) { network[1].store.value(1) == 1 })
     }
 
-    /// Cache rule 21: only what differs is moved.
+    /// Only what differs is moved (cache rule: migration).
     @Test func aReturningCopySyncsByDigest() throws {
         let network = try ReplicaNetwork.settled(copies: 2)
         for key in 1...50 as ClosedRange<UInt64> { _ = try network.write(.put(key), key: key << 56) }
@@ -239,13 +243,13 @@ struct ReplicaHealingTests {
         #expect(network.entriesMoved - moved <= 10)
     }
 
-    /// Cache rule 18: a node that is drained gives up its reigns, then what it holds.
+    /// A node that is drained gives up its reigns, then what it holds (cache rule: surplus replicas).
     @Test func aDrainedNodeHandsOverAndIsEmpty() throws {
         let network = try ReplicaNetwork.settled { $0.compareInterval = 1_000 }
         _ = try network.write(.put(1))
         network[0].isLeaving = true
         #expect(network.isNeeded(0))
-        // Cache rule 18: who may go has left as many copies behind as there can be.
+        // Who may go has left as many copies behind as there can be (cache rule: surplus replicas).
         #expect(network.run(atMost: 10_000) { !network.isNeeded(0) })
         #expect(network[1].store.value(1) == 1 && network[2].store.value(1) == 1)
         #expect(network.run(atMost: 10_000) { network[0].store.entryCount == 0 })
@@ -254,7 +258,8 @@ struct ReplicaHealingTests {
         #expect(network.published.allSatisfy { !$0.record.isPartial || $0.at < 11_500 })
     }
 
-    /// Cache rules 6, 18: a node that is no longer to leave is what it was, however far the leaving had come.
+    /// A node that is no longer to leave is what it was, however far the leaving had come
+    /// (cache rules: handover, surplus replicas).
     @Test(arguments: stride(from: 1, to: 60, by: 4).map(Interval.milliseconds))
     func aNodeThatIsNoLongerDrainedIsAnOwnerAgain(_ time: Interval) throws {
         let network = try ReplicaNetwork.settled(seed: 29)
@@ -275,8 +280,8 @@ struct ReplicaHealingTests {
         #expect(network[0].store.value(1) == 1 && network[1].store.value(1) == 1)
     }
 
-    /// Cache rule 19: the primary ends what has expired before it asks a third node what it holds, and leaves
-    /// tombstones. A copy that did not hear of that differed.
+    /// The primary ends what has expired before it asks a third node what it holds, and leaves tombstones
+    /// (cache rule: tombstones). A copy that did not hear of that differed.
     @Test func anExpiryBeforeAComparisonLeavesATombstoneOnAllCopies() throws {
         let network = try ReplicaNetwork.settled { $0.compareInterval = 1_000 }
         network.pause(2, for: 5_000)
@@ -289,7 +294,7 @@ struct ReplicaHealingTests {
         #expect(network[1].store.tombstoneCount == 1)
     }
 
-    /// Cache rule 19: an owner that was away does not bring back what expired without it.
+    /// An owner that was away does not bring back what expired without it (cache rule: tombstones).
     @Test func aKeyThatExpiresWhileAnOwnerIsAwayDoesNotReturn() throws {
         let network = try ReplicaNetwork.settled { $0.compareInterval = 1_000 }
         _ = try network.write(.put(1))
@@ -306,8 +311,8 @@ struct ReplicaHealingTests {
         #expect(network[0].store.entryCount == 0 && network[1].store.entryCount == 0)
     }
 
-    /// Cache rules 18, 19: what a node holds that is to keep nothing, and that has expired here in the meantime, is no
-    /// news from it. Asked for ever, it would never be dismissed.
+    /// What a node holds that is to keep nothing, and that has expired here in the meantime, is no news from it
+    /// (cache rules: surplus replicas, tombstones). Asked for ever, it would never be dismissed.
     @Test func aFormerOwnersCopyOfAnExpiredEntryIsIgnored() throws {
         let network = try ReplicaNetwork.settled { $0.compareInterval = 1_000 }
         network.kill(1)
@@ -325,7 +330,7 @@ struct ReplicaHealingTests {
         #expect(network[0].store.entryCount == 0)
     }
 
-    /// Cache rule 19: a tombstone that comes late is older than those that all know of already.
+    /// A tombstone that comes late is older than those that all know of already (cache rule: tombstones).
     @Test(.optimisedOnly) func aTombstoneThatCameLateIsKeptForThoseWhoAreAway() throws {
         // Under terms, the node that is cut off would refuse the delete.
         let network = try ReplicaNetwork.settled(nodes: 4, termRules: .off) {
@@ -346,7 +351,7 @@ struct ReplicaHealingTests {
         #expect(network[1].store.value(1) == nil)
     }
 
-    /// Cache rule 19: an answer to a comparison names tombstones that are forgotten while it is on its way.
+    /// An answer to a comparison names tombstones that are forgotten while it is on its way (cache rule: tombstones).
     @Test(.optimisedOnly) func tombstonesThatAreForgottenDuringAComparisonDoNotComeBack() throws {
         let network = try ReplicaNetwork.settled {
             $0.settlingTime = 1_000
@@ -373,7 +378,7 @@ struct ReplicaHealingTests {
         #expect(least == 0)
     }
 
-    /// Cache rule 20: both sides expire up to one time before they compare.
+    /// Both sides expire up to one time before they compare (cache rule: anti-entropy).
     @Test func expiryCausesNoRepairsBetweenCopies() throws {
         let network = try ReplicaNetwork.settled { $0.compareInterval = 100 }
         for key in 1...20 as ClosedRange<UInt64> { network.put(key, key: key, expiresIn: .milliseconds(100 * key)) }
@@ -384,7 +389,7 @@ struct ReplicaHealingTests {
         #expect(network.entriesMoved == moved)
     }
 
-    /// Cache rules 17, 21: a new owner is filled while the old one serves, then takes over.
+    /// A new owner is filled while the old one serves, then takes over (cache rules: record conflicts, migration).
     @Test func aNodeThatIsAddedTakesItsPlaceWhileOthersServe() throws {
         let network = try ReplicaNetwork.settled()
         network.kill(0)

@@ -4,7 +4,7 @@ import Replication
 import TestSupport
 import Testing
 
-/// A handover waits for the log of the partition's durable databases (Durable rule 15).
+/// A handover waits for the log of the partition's durable databases (durable rule: long responses).
 struct ReplicaLogWaitTests {
     private func leavingWithUnstoredChanges() throws -> ReplicaNetwork {
         let network = try ReplicaNetwork.settled()

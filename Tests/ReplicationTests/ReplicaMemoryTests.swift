@@ -5,8 +5,8 @@ import Simulator
 import TestSupport
 import Testing
 
-/// Tests expiry, eviction, and copies for which there is no room: cache rules 19 and 22. In each scenario n0 and n1 are
-/// the roster owners, n0 the first.
+/// Tests expiry, eviction, and copies for which there is no room (cache rules: tombstones, eviction). In each scenario
+/// n0 and n1 are the roster owners, n0 the first.
 struct ReplicaMemoryTests {
     @Test func anEvictionOnThePrimaryReachesTheCopiesWithoutATombstone() throws {
         let network = try ReplicaNetwork.settled()
@@ -36,7 +36,7 @@ struct ReplicaMemoryTests {
         #expect(network[1].store.digestRoot == network[0].store.digestRoot)
     }
 
-    /// Cache rule 14: its answer says that another node holds all of it.
+    /// Its answer says that another node holds all of it (cache rule: acknowledgements).
     @Test(.optimisedOnly) func aStandInGetsAllRecordsOfAWrite() throws {
         let network = try ReplicaNetwork.settled()
         network.cut(0, 1)
@@ -54,7 +54,7 @@ struct ReplicaMemoryTests {
         #expect(network[2].store.entryCount == count)
     }
 
-    /// Cache rule 19: the copy was to hear of the end, and had not even heard of the new value.
+    /// The copy was to hear of the end, and had not even heard of the new value (cache rule: tombstones).
     @Test(.optimisedOnly, arguments: [DropReason.evicted, .expired])
     func anOldValueDoesNotComeBackAfterItsSuccessorEndedUnheard(_ reason: DropReason) throws {
         let network = try ReplicaNetwork.settled()
@@ -70,7 +70,7 @@ struct ReplicaMemoryTests {
         #expect(network[1].store.value(1) == nil)
     }
 
-    /// Cache rule 18: the roster no longer has it, and it is still there with an older value.
+    /// The roster no longer has it, and it is still there with an older value (cache rule: surplus replicas).
     @Test func anOldValueDoesNotComeBackFromANodeThatWasRemoved() throws {
         let network = try ReplicaNetwork.settled(nodes: 3, copies: 2)
         _ = try network.write(.put(1))
@@ -130,7 +130,7 @@ struct ReplicaMemoryTests {
         #expect(network[2].store.held.isEmpty)
     }
 
-    /// Cache rule 18: what was written on its side of a split is nowhere else yet.
+    /// What was written on its side of a split is nowhere else yet (cache rule: surplus replicas).
     @Test func aCopyWithoutRoomKeepsWhatNobodyElseHolds() throws {
         let network = try ReplicaNetwork.settled(nodes: 2)
         network.cut(0, 1)

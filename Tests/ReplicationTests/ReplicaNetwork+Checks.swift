@@ -86,8 +86,8 @@ extension ReplicaNetwork {
         return false
     }
 
-    /// Cache rule 16: no two increments of one key have the same answer; unless as many nodes as held the first were
-    /// away between them.
+    /// No two increments of one key have the same answer; unless as many nodes as held the first were away between them
+    /// (cache rule: retries).
     func checkIncrements(_ comment: String) {
         var seen: [[UInt64]: ReplicaClients.Acknowledged] = [:]
         for written in clients.acknowledged where written.request.operation == .increment {
@@ -101,7 +101,8 @@ extension ReplicaNetwork {
         }
     }
 
-    /// Cache rules 13, 15: a write that began after another of its key had been acknowledged is the newer one.
+    /// A write that began after another of its key had been acknowledged is the newer one
+    /// (cache rules: versions, clock skew).
     func checkVersions(_ comment: String) {
         for written in clients.acknowledged {
             for earlier in clients.acknowledged

@@ -118,7 +118,7 @@ final class ReplicaNetwork {
     private(set) var messagesSent = 0
     let clients = ReplicaClients()
     private(set) var kills: [(at: MonotonicTime, id: NodeID)] = []
-    /// When a primary cleared contents that it could not prove (Cache rule 44).
+    /// When a primary cleared contents that it could not prove (cache rule: hidden entries).
     private(set) var clears: [MonotonicTime] = []
     /// Pauses in which others may take over.
     private(set) var sleeps: [(at: MonotonicTime, id: NodeID)] = []
@@ -429,7 +429,8 @@ final class ReplicaNetwork {
         }
     }
 
-    /// Cache rule 1: the primary of a reign alone edits its record, or hands it over, and no edit is given twice.
+    /// The primary of a reign alone edits its record, or hands it over, and no edit is given twice
+    /// (cache rule: records).
     private func checkPublished(_ record: PartitionRecord, _ node: Node) {
         guard lie == nil else { return }
         let last = lastPublished.updateValue(record, forKey: node.copy)

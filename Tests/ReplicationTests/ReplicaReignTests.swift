@@ -5,8 +5,9 @@ import Simulator
 import TestSupport
 import Testing
 
-/// Whose record is in force, who serves and who is complete: cache rules 1 to 8.
-/// In each scenario n0 and n1 are the roster owners, n0 the first.
+/// Whose record is in force, who serves and who is complete (cache rules: records, record conflicts, boot ids,
+/// takeover, catch-up, handover, complete replicas, lagging replicas). In each scenario n0 and n1 are the roster
+/// owners, n0 the first.
 struct ReplicaReignTests {
     @Test func theFirstOwnerReignsAndTheOwnersAreComplete() throws {
         let network = try ReplicaNetwork.settled()
@@ -18,7 +19,7 @@ struct ReplicaReignTests {
         #expect(network[1].replica.route(isRead: true) == .forward([network[0].id]))
     }
 
-    /// Cache rule 4.
+    /// Cache rule: takeover.
     @Test func theHeirTakesOverAKilledPrimaryAndNothingIsLost() throws {
         let network = try ReplicaNetwork.settled()
         let before = network.reign(1)
@@ -32,7 +33,7 @@ struct ReplicaReignTests {
         for key in 1...20 as ClosedRange<UInt64> { #expect(network[1].store.value(key << 57) == key * 10) }
     }
 
-    /// Cache rule 4: nobody complete is left.
+    /// Nobody complete is left (cache rule: takeover).
     @Test func theReignIsPartialUntilThoseWhoWereMissedHaveSynced() throws {
         let network = try ReplicaNetwork.settled()
         _ = try network.write(.put(7))
@@ -44,8 +45,8 @@ struct ReplicaReignTests {
         #expect(network[0].store.value(1) == 7)
     }
 
-    /// Cache rule 3 ◆: a primary restarted within 300 ms read "primary: me" and served empty.
-    /// Unnoticed: nobody has held it for unreachable.
+    /// A primary restarted within 300 ms read "primary: me" and served empty (cache rule: boot ids). Unnoticed: nobody
+    /// has held it for unreachable.
     @Test(arguments: [0, 5, 250] as [Interval]) func aRestartedPrimaryDoesNotServeByItsOldRecord(
         _ absence: Interval
     ) throws {
@@ -63,7 +64,7 @@ struct ReplicaReignTests {
         #expect(network.isSettled)
     }
 
-    /// Cache rule 5.
+    /// Cache rule: catch-up.
     @Test func aNewPrimaryFetchesBeforeItServes() throws {
         let network = try ReplicaNetwork.settled(nodes: 4, copies: 3)
         // n1 misses what n2 holds: the old primary's last record reaches n2 alone.
@@ -78,7 +79,7 @@ struct ReplicaReignTests {
         #expect(network[1].store.value(1) == 9)
     }
 
-    /// Cache rule 5: for at most 250 ms.
+    /// For at most 250 ms (cache rule: catch-up).
     @Test func aFetchFromASilentCopyEnds() throws {
         let network = try ReplicaNetwork.settled(nodes: 4, copies: 3)
         network.pause(2, for: 900)
@@ -89,7 +90,7 @@ struct ReplicaReignTests {
         #expect(network[1].replica.record?.complete.contains(network[2].copy) == false)
     }
 
-    /// Cache rule 6.
+    /// Cache rule: handover.
     @Test func aReturningOwnerGetsItsPartitionBackByHandover() throws {
         let network = try ReplicaNetwork.settled()
         _ = try network.write(.put(7))
@@ -117,7 +118,7 @@ struct ReplicaReignTests {
         #expect(isLost)
     }
 
-    /// Cache rule 6 ◆: a primary that retook on waking repeated increments.
+    /// A primary that retook on waking repeated increments (cache rule: handover).
     @Test func anUnconfirmedHandoverStands() throws {
         let network = try ReplicaNetwork.settled()
         network.kill(0)
@@ -141,8 +142,9 @@ struct ReplicaReignTests {
         #expect(network.run(atMost: 5_000) { network.isSettled })
     }
 
-    /// Cache rules 2, 6 ◆: the heir that a dead primary had just named takes over without having heard of it, under the
-    /// same number. With one edition for both, some nodes kept the one and some the other.
+    /// The heir that a dead primary had just named takes over without having heard of it, under the same number
+    /// (cache rules: record conflicts, handover). With one edition for both, some nodes kept the one and some the
+    /// other.
     @Test func aTakeoverAndAHandoverToTheSameNodeAreTwoEditions() throws {
         let network = try ReplicaNetwork.settled()
         let old = try #require(network[0].replica.record)
@@ -157,7 +159,7 @@ struct ReplicaReignTests {
         #expect(network[1].replica.record?.reign == handover.reign)
     }
 
-    /// Cache rule 7.
+    /// Cache rule: complete replicas.
     @Test func aCopyThatMissedARecordIsNoLongerCompleteUntilItIsEqual() throws {
         let network = try ReplicaNetwork.settled()
         var losing = true
@@ -176,7 +178,7 @@ struct ReplicaReignTests {
         #expect(network[1].store.value(1) == 1)
     }
 
-    /// Cache rule 8.
+    /// Cache rule: lagging replicas.
     @Test func aCopyIsStruckBeforeAWriteIsAnsweredWithoutIt() throws {
         let network = try ReplicaNetwork.settled(nodes: 2)
         network.pause(1, for: 900)
@@ -192,7 +194,7 @@ struct ReplicaReignTests {
         #expect((250...280).contains(answer.at.since(start)))
     }
 
-    /// Cache rule 2 ◆: without the condition a dead primary's record comes back for ever.
+    /// Without the condition a dead primary's record comes back for ever (cache rule: record conflicts).
     @Test func aDeadPrimarysRecordDoesNotComeBack() throws {
         let network = try ReplicaNetwork.settled()
         let old = try #require(network[0].replica.record)
@@ -209,7 +211,8 @@ struct ReplicaReignTests {
         #expect(network[2].replica.record == record)
     }
 
-    /// Cache rule 2 ◆: without edit numbers an old copy of the record makes a struck copy complete again.
+    /// Without edit numbers an old copy of the record makes a struck copy complete again
+    /// (cache rule: record conflicts).
     @Test func aStruckCopyIsNotMadeCompleteByAnEarlierEdit() throws {
         // Terms would clear the partition whatever the record says, because its only complete copy has crashed.
         let network = try ReplicaNetwork.settled(termRules: .off)
@@ -230,7 +233,7 @@ struct ReplicaReignTests {
         #expect(network[0].store.value(3) == 9 && network[1].store.value(3) == 9)
     }
 
-    /// Cache rules 2, 17: two complete copies began a whole reign of the same number.
+    /// Two complete copies began a whole reign of the same number (cache rule: record conflicts).
     @Test func ofTwoWholeReignsOneIsLeftAndNothingIsLost() throws {
         // Under terms, neither of the two would take a write.
         let network = try ReplicaNetwork.settled(copies: 3, termRules: .off)
@@ -246,7 +249,7 @@ struct ReplicaReignTests {
         for index in 0..<3 { #expect([1, 2].map { network[index].store.value($0) } == [1, 2]) }
     }
 
-    /// Cache rule 6: until it has published, a primary may change its mind.
+    /// Until it has published, a primary may change its mind (cache rule: handover).
     @Test func aHandoverWithoutAnAnswerIsTakenBack() throws {
         let network = try ReplicaNetwork.settled()
         network.kill(0)
@@ -261,7 +264,7 @@ struct ReplicaReignTests {
         #expect(network.run(atMost: 3_000) { network.isSettled })
     }
 
-    /// Cache rule 7.
+    /// Cache rule: complete replicas.
     @Test func aCopyWhoseLinkBrokeIsIncompleteAndForwards() throws {
         let network = try ReplicaNetwork.settled()
         network.cut(0, 1)
@@ -272,7 +275,7 @@ struct ReplicaReignTests {
         #expect(network.run(atMost: 3_000) { network.isSettled })
     }
 
-    /// Cache rule 7: there is always something on the way to it.
+    /// There is always something on the way to it (cache rule: complete replicas).
     @Test(.optimisedOnly) func aCopyThatWasLateIsCompleteAgainUnderLoad() throws {
         let network = try ReplicaNetwork.settled(copies: 3)
         network.pause(1, for: 450)
@@ -287,8 +290,8 @@ struct ReplicaReignTests {
         #expect(wasStruck && isBack)
     }
 
-    /// Cache rules 1, 2: two primaries have begun a reign of one number, and one of them gets the other's from its
-    /// hand: what it was told when it reigned under that number by itself counts no more.
+    /// Two primaries have begun a reign of one number, and one of them gets the other's from its hand: what it was told
+    /// when it reigned under that number by itself counts no more (cache rules: records, record conflicts).
     @Test func aNumberThatWasUsedOnAnotherSideOfASplitIsNotUsedAgain() throws {
         let network = try ReplicaNetwork.settled()
         network.kill(0)
@@ -314,7 +317,7 @@ struct ReplicaReignTests {
         #expect(network.reign(0) > used)
     }
 
-    /// Cache rule 7: what was answered in a former reign of the same primary counts in no later one.
+    /// What was answered in a former reign of the same primary counts in no later one (cache rule: complete replicas).
     @Test func anAnswerToAFormerReignCountsForNothing() throws {
         let network = try ReplicaNetwork.settled()
         let former = network.reign(0)
@@ -336,7 +339,7 @@ struct ReplicaReignTests {
         }
     }
 
-    /// Cache rule 7: equality is worth nothing once the link behind which it was found has broken.
+    /// Equality is worth nothing once the link behind which it was found has broken (cache rule: complete replicas).
     @Test func aCopyWhoseLinkBreaksDuringATakeoverIsNotComplete() throws {
         let network = try ReplicaNetwork.settled(nodes: 4, copies: 3)
         _ = try network.write(.put(1))

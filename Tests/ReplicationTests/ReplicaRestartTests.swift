@@ -59,7 +59,7 @@ struct ReplicaRestartTests {
         #expect(network[1].store.value(1) == 9)
     }
 
-    /// Cache rule 34.
+    /// Cache rule: clean stop.
     @Test(arguments: [0, 1]) func aStoppingNodeHandsOverAndKeepsItsCopy(index: Int) throws {
         let network = try ReplicaNetwork.settled { $0.compareInterval = 1_000 }
         _ = try network.write(.put(1))
@@ -72,7 +72,7 @@ struct ReplicaRestartTests {
         #expect((0..<3).map { network[$0].store.value(1) } == [1, 1, 1])
     }
 
-    /// Cache rules 18, 34: the writes of its new reign are nowhere else.
+    /// The writes of its new reign are nowhere else (cache rules: surplus replicas, clean stop).
     @Test func aReleasedCopyThatReignsAgainIsNeededAgain() throws {
         let network = try ReplicaNetwork.settled(nodes: 2) { $0.compareInterval = 1_000 }
         _ = try network.write(.put(1))
@@ -100,7 +100,7 @@ struct ReplicaRestartTests {
         #expect((1...3).map { network[0].store.value($0) } == [nil, 20, 3])
     }
 
-    /// Cache rule 19: nobody remembers an eviction that all copies took part in.
+    /// Nobody remembers an eviction that all copies took part in (cache rule: tombstones).
     @Test(arguments: [0, 1]) func aNodeThatCrashedBringsBackNothingThatOthersHaveForgotten(index: Int) throws {
         let network = try ReplicaNetwork.settled()
         _ = try network.write(.put(1), key: 1)

@@ -5,10 +5,11 @@ import Simulator
 import TestSupport
 import Testing
 
-/// Where requests go, and what a node that stalled does with them: cache rules 9 to 12.
-/// In each scenario n0 and n1 are the roster owners, n0 the first.
+/// Where requests go, and what a node that stalled does with them
+/// (cache rules: routing, deadlines, stalls, suspected primary). In each scenario n0 and n1 are the roster owners, n0
+/// the first.
 struct ReplicaRouteTests {
-    /// Cache rule 9 ◆: with R = 2 and one cut link, clients of a struck copy failed.
+    /// With R = 2 and one cut link, clients of a struck copy failed (cache rule: routing).
     @Test func aNodeWithoutALinkToThePrimaryIsServedOverAnother() throws {
         let network = try ReplicaNetwork.settled()
         network.cut(0, 1)
@@ -22,7 +23,7 @@ struct ReplicaRouteTests {
         #expect(network.published.allSatisfy { $0.record.primary == network[0].copy })
     }
 
-    /// Cache rule 11 ◆: a timer's late acknowledgement repeated an increment.
+    /// A timer's late acknowledgement repeated an increment (cache rule: stalls).
     @Test func aPrimaryThatSleptReleasesNothingOfALostReign() throws {
         let network = try ReplicaNetwork.settled()
         network.cut(0, 1)
@@ -39,7 +40,7 @@ struct ReplicaRouteTests {
         #expect(Set(values).count == values.count)
     }
 
-    /// Cache rule 11: pauses of 1.5 s change no reign and move nothing.
+    /// Pauses of 1.5 s change no reign and move nothing (cache rule: stalls).
     @Test func aShortSleepChangesNoReign() throws {
         let network = try ReplicaNetwork.settled()
         for key in 1...20 as ClosedRange<UInt64> { _ = try network.write(.put(key), key: key) }
@@ -60,7 +61,7 @@ struct ReplicaRouteTests {
         network.run(for: 1_100) { #expect(network[1].replica.route(isRead: true) == .forward([network[0].id])) }
     }
 
-    /// Cache rule 9.
+    /// Cache rule: routing.
     @Test func aRequestPassesTwoNodesAtMost() throws {
         let network = try ReplicaNetwork.settled(nodes: 4)
         let replica = network[3].replica
@@ -73,7 +74,7 @@ struct ReplicaRouteTests {
         #expect(network[3].replica.route(isRead: false, hops: 1) == .wait)
     }
 
-    /// Cache rule 9: whoever speaks in the name of a lesser reign is told the one in force.
+    /// Whoever speaks in the name of a lesser reign is told the one in force (cache rule: routing).
     @Test func aMessageOfALostReignIsAnsweredWithTheRecord() throws {
         let network = try ReplicaNetwork.settled()
         let record = try #require(network[1].replica.record)
@@ -87,7 +88,7 @@ struct ReplicaRouteTests {
         #expect(directives == [.send(answer, to: network[2].id, over: .control)])
     }
 
-    /// Cache rule 10 ◆: a primary whose clock lagged stamped a request its coordinator had given up.
+    /// A primary whose clock lagged stamped a request its coordinator had given up (cache rule: deadlines).
     @Test func aRequestIsNotExecutedAfterItsCoordinatorHasGivenItUp() throws {
         let network = try ReplicaNetwork.settled()
         network[0].clockAhead = -400
@@ -100,7 +101,7 @@ struct ReplicaRouteTests {
         #expect(network[0].store.value(5) == nil)
     }
 
-    /// Cache rule 11.
+    /// Cache rule: stalls.
     @Test func afterAStallNothingIsServedUntilPeersHaveAnswered() throws {
         let network = try ReplicaNetwork.settled()
         for index in 0..<3 {
@@ -115,7 +116,7 @@ struct ReplicaRouteTests {
         }
     }
 
-    /// Cache rule 11 ◆: a coordinator's woken PUT beat a newer one.
+    /// A coordinator's woken PUT beat a newer one (cache rule: stalls).
     @Test func requestsQueuedDuringANodesPauseAreNotExecuted() throws {
         let network = try ReplicaNetwork.settled()
         network.pause(2, for: 900)
@@ -127,7 +128,7 @@ struct ReplicaRouteTests {
         #expect(network[0].store.held[1]?.version == new.version)
     }
 
-    /// Cache rule 4: once the primary is unreachable the heir has taken over, and a killed one is so at once.
+    /// Once the primary is unreachable the heir has taken over, and a killed one is so at once (cache rule: takeover).
     @Test func aKilledPrimaryDelaysNobodyForLong() throws {
         let network = try ReplicaNetwork.settled()
         _ = try network.write(.put(1))

@@ -5,10 +5,10 @@ import Simulator
 import TestSupport
 import Testing
 
-/// Stamps, copies and retries: cache rules 13 to 16.
+/// Stamps, copies and retries (cache rules: versions, acknowledgements, clock skew, retries).
 /// In each scenario n0 and n1 are the roster owners, n0 the first.
 struct ReplicaWriteTests {
-    /// Cache rule 14.
+    /// Cache rule: acknowledgements.
     @Test func theNextLivingNodeStandsInAtOnce() throws {
         let network = try ReplicaNetwork.settled { $0.fillAfter = 3_000 }
         _ = try network.write(.put(1), key: 1)
@@ -32,7 +32,7 @@ struct ReplicaWriteTests {
         #expect(network.clients.refused.count == 1)
     }
 
-    /// Cache rule 16: an answer that is lost with its primary is not executed again.
+    /// An answer that is lost with its primary is not executed again (cache rule: retries).
     @Test func aRetryAtTheNewPrimaryIsAnsweredAndNotRepeated() throws {
         let network = try ReplicaNetwork.settled()
         network.loses = { message, _ in if case .acknowledge = message.body { true } else { false } }
@@ -45,8 +45,9 @@ struct ReplicaWriteTests {
         #expect(network[1].store.value(3) == 1)
     }
 
-    /// Cache rule 14: a node that follows since the takeover gets what is answered again from before. The writer of one
-    /// that had reached the copy when its primary was killed waited for its whole deadline, and was refused.
+    /// A node that follows since the takeover gets what is answered again from before (cache rule: acknowledgements).
+    /// The writer of one that had reached the copy when its primary was killed waited for its whole deadline, and was
+    /// refused.
     @Test func aRetryIsCopiedToWhoFollowsSinceTheTakeover() throws {
         let network = try ReplicaNetwork.settled()
         network.loses = { message, _ in if case .acknowledge = message.body { true } else { false } }
@@ -59,7 +60,8 @@ struct ReplicaWriteTests {
         #expect(network[2].store.value(3) == 1)
     }
 
-    /// Cache rule 14: a copy that lacks older writes is none of a write of which nobody knows what it changed.
+    /// A copy that lacks older writes is none of a write of which nobody knows what it changed
+    /// (cache rule: acknowledgements).
     @Test func aRetryOfManyKeysCountsThoseAloneWhoHoldAll() throws {
         let network = try ReplicaNetwork.settled()
         network.clients.touched = .several
@@ -73,7 +75,7 @@ struct ReplicaWriteTests {
         #expect(network[2].store.value(3) == nil)
     }
 
-    /// Cache rule 14: fewer copies rather than a failure, where no number was asked for.
+    /// Fewer copies rather than a failure, where no number was asked for (cache rule: acknowledgements).
     @Test func aWriteThatGetsNoCopyIsAnsweredAfterAQuarterOfASecond() throws {
         let network = try ReplicaNetwork.settled()
         network.loses = { message, _ in if case .acknowledge = message.body { true } else { false } }
@@ -82,7 +84,7 @@ struct ReplicaWriteTests {
         #expect(answer.copies == 1 && (250...280).contains(answer.at.since(start)))
     }
 
-    /// Cache rule 14: a write waits for living nodes only, and for none where there is to be one copy.
+    /// A write waits for living nodes only, and for none where there is to be one copy (cache rule: acknowledgements).
     @Test(arguments: [(3, 1), (1, 2)]) func aWriteThatNobodyElseIsToHoldIsAnsweredAtOnce(
         _ nodes: Int, _ copies: Int
     ) throws {
@@ -92,7 +94,7 @@ struct ReplicaWriteTests {
         #expect(answer.copies == 1 && answer.at.since(start) <= 1)
     }
 
-    /// Cache rule 14: explicit copies that do not come in time.
+    /// Explicit copies that do not come in time (cache rule: acknowledgements).
     @Test func explicitCopiesThatDoNotComeInTimeAreRefused() throws {
         let network = try ReplicaNetwork.settled(copies: 3)
         network.loses = { message, to in
@@ -106,7 +108,7 @@ struct ReplicaWriteTests {
         #expect(network[1].store.value(1) == 1)
     }
 
-    /// Cache rules 13, 15: the old primary's clock was ahead.
+    /// The old primary's clock was ahead (cache rules: versions, clock skew).
     @Test func theNextPrimaryStampsAboveTheLast() throws {
         let network = try ReplicaNetwork.settled()
         network[0].clockAhead = 450
@@ -117,7 +119,7 @@ struct ReplicaWriteTests {
         #expect(network[1].store.value(1) == 2)
     }
 
-    /// Cache rule 16 ◆: keeping the last id alone added twice after an overwrite.
+    /// Keeping the last id alone added twice after an overwrite (cache rule: retries).
     @Test func aRetryAfterAnOverwriteIsAnsweredAndNotRepeated() throws {
         let network = try ReplicaNetwork.settled()
         network.losesAnswers = true
@@ -132,7 +134,7 @@ struct ReplicaWriteTests {
         #expect(network[0].store.value(3) == 10)
     }
 
-    /// Cache rules 5, 16: only a third node knows that the request was executed.
+    /// Only a third node knows that the request was executed (cache rules: catch-up, retries).
     @Test func aNewPrimaryLearnsWhichWritesOthersHaveSeen() throws {
         let network = try ReplicaNetwork.settled(nodes: 4, copies: 3)
         network.loses = { message, to in
@@ -147,7 +149,7 @@ struct ReplicaWriteTests {
         #expect(network[1].store.value(3) == 1)
     }
 
-    /// Cache rule 14: a node that follows anew may have dropped what it held when it followed before.
+    /// A node that follows anew may have dropped what it held when it followed before (cache rule: acknowledgements).
     @Test func acknowledgementsOfAnEarlierStreamCountForNothing() throws {
         let network = try ReplicaNetwork.settled()
         var lost: ReplicationMessage.Batch?
@@ -170,9 +172,10 @@ struct ReplicaWriteTests {
         #expect(isReleased(by: batch.stream))
     }
 
-    /// Cache rules 14, 16: a node that was cut off has done a write, and its client asks again, now at the old primary.
-    /// There it is not done again, nor answered before what it has written is held: at once where the receipt names the
-    /// key, and otherwise when all is there. Nor is it done again by who takes over next.
+    /// A node that was cut off has done a write, and its client asks again, now at the old primary
+    /// (cache rules: acknowledgements, retries). There it is not done again, nor answered before what it has written is
+    /// held: at once where the receipt names the key, and otherwise when all is there. Nor is it done again by who
+    /// takes over next.
     @Test(arguments: [nil, TouchedKey.several]) func aWriteElsewhereIsKnownOnceItIsHere(touched: TouchedKey?) throws {
         // Under terms, the node that is cut off would refuse the write.
         let network = try ReplicaNetwork.settled(termRules: .off)

@@ -96,7 +96,7 @@ struct ReplicationCoreTests {
         #expect(later.contains(true) && !later.contains(false))
     }
 
-    /// Cache rule 34.
+    /// Cache rule: clean stop.
     @Test(arguments: [false, true]) func aStoppingNodeKeepsItsCopiesUnlessItWasDrained(wasDrained: Bool) throws {
         var core = makeCore()
         _ = core.adopt(Self.snapshot(linked: [1, 2]))
@@ -113,7 +113,7 @@ struct ReplicationCoreTests {
         #expect(run(&core, stride(from: 5_000, to: 20_000, by: 100)) == [])
     }
 
-    /// Cache rule 11.
+    /// Cache rule: stalls.
     @Test func aStalledNodeMistrustsItselfUntilAPeerUpdatesIt() {
         var core = makeCore()
         _ = core.adopt(Self.snapshot(linked: [1]))
@@ -162,7 +162,7 @@ struct ReplicationCoreTests {
         }
     }
 
-    /// Cache rule 15: others take its partitions over.
+    /// Others take its partitions over (cache rule: clock skew).
     @Test func aNodeWithAWrongClockIsAbsentToOthersAndSeesItselfAsRefused() {
         func view(astray: Int) -> ReplicationView {
             let snapshot = Self.snapshot(linked: [1, 2], astray: [Self.identities[astray].id])

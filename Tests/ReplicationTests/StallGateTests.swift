@@ -5,8 +5,8 @@ import TestSupport
 import Testing
 
 struct StallGateTests {
-    /// Cache rules 11 and 15: the monotonic clock of a machine that is suspended stands, and one that is set is
-    /// compared with those of others.
+    /// The monotonic clock of a machine that is suspended stands, and one that is set is compared with those of others
+    /// (cache rules: stalls, clock skew).
     @Test func suspensionIsAStallAndSoIsAClockThatIsSet() {
         var watch = StallWatch(at: Moment(monotonic: 1_000, wall: 50_000))
         #expect(watch.idle(at: Moment(monotonic: 1_100, wall: 50_100)) == 100)
@@ -24,7 +24,7 @@ struct StallGateTests {
         return (times + between).sorted().filter { gate.opens(linked: linked, now: $0) }
     }
 
-    /// Cache rule 11.
+    /// Cache rule: stalls.
     @Test func trustComesBackWhenEveryLinkedPeerHasAnswered() {
         var gate = StallGate(now: 100)
         gate.answered(by: Self.peers[0], round: gate.round, isSound: true)
@@ -36,14 +36,14 @@ struct StallGateTests {
         #expect(opens && gate.isOpen && gate.deadline == nil)
     }
 
-    /// Cache rule 11: one of them not itself stalled.
+    /// One of them not itself stalled (cache rule: stalls).
     @Test func twoThatStalledTogetherWaitForTheTime() {
         var gate = StallGate(now: 100)
         for peer in Self.peers { gate.answered(by: peer, round: gate.round, isSound: false) }
         #expect(opening(gate, at: [1_099, 1_100]) == [1_100])
     }
 
-    /// Cache rule 11.
+    /// Cache rule: stalls.
     @Test func havingNoLinkIsNotBeingAlone() {
         #expect(opening(StallGate(now: 100), linked: [], at: [1_099, 1_100]) == [1_100])
     }
@@ -70,7 +70,7 @@ struct StallGateTests {
         #expect(opening(gate, at: [300, 1_199, 1_200]) == [1_200])
     }
 
-    /// Cache rule 15: however long it waits.
+    /// However long it waits (cache rule: clock skew).
     @Test(arguments: [[.behind, .behind], [.ahead, .ahead], [.behind]] as [[StallGate.ClockDifference]])
     func nobodyTrustsItselfWhoseClockIsNotThatOfMost(differences: [StallGate.ClockDifference]) {
         var gate = StallGate(now: 100)
@@ -102,7 +102,7 @@ struct StallGateTests {
         #expect(Difference(askedAt: 10_000, answer: 13_501, now: 13_000) == .ahead)
     }
 
-    /// Cache rule 10 ◆: a primary whose clock lagged stamped a request that its coordinator had given up.
+    /// A primary whose clock lagged stamped a request that its coordinator had given up (cache rule: deadlines).
     @Test func aForwardIsNotBegunHalfASecondBeforeItsDeadline() {
         #expect(ForwardDeadline.allows(10_000, now: 9_499, hops: 1))
         #expect(!ForwardDeadline.allows(10_000, now: 9_500, hops: 1))

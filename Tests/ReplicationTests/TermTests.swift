@@ -5,7 +5,8 @@ import Simulator
 import TestSupport
 import Testing
 
-/// Cache rules 42 to 46. n0 and n1 are the roster owners, n0 the first. Key 1 has the value 1.
+/// Cache rules: terms, elections, hidden entries, majority lease, minorities. n0 and n1 are the roster owners, n0 the
+/// first. Key 1 has the value 1.
 struct TermTests {
     private func written(nodes: Int = 3, copies: Int = 2) throws -> ReplicaNetwork {
         let network = try ReplicaNetwork.settled(nodes: nodes, copies: copies)

@@ -33,7 +33,7 @@ struct VersionDifferenceTests {
         #expect(difference([held(1, 5, isTombstone: true)], [held(1, 6)]) == [[], [1]])
     }
 
-    /// Cache rule 24: after FLUSHALL the others hold much that is not to come back.
+    /// After FLUSHALL the others hold much that is not to come back (cache rule: tombstones).
     @Test func entriesThatAreVoidHereAreNotRequested() {
         let mine = [held(0, 5, isTombstone: true), held(3, 6)]
         #expect(difference(mine, [held(1, 4), held(2, 5), held(3, 6), held(4, 7)], voidThrough: 5) == [[0], [4]])

@@ -9,6 +9,7 @@ from dataclasses import dataclass
 from pathlib import Path, PurePosixPath
 from typing import Callable
 
+import citations
 import swift_source
 
 FILE_LINES_MAX = 500
@@ -58,6 +59,10 @@ class File:
     @property
     def is_script(self) -> bool:
         return self.text.startswith("#!")
+
+    @property
+    def may_cite(self) -> bool:
+        return self.is_code or self.suffix in (".md", ".ts", ".js")
 
     @property
     def layer(self) -> str | None:
@@ -227,6 +232,17 @@ def old_releases_are_not_named(files: list[File]) -> list[str]:
     return found
 
 
+def cited_rules_exist(files: list[File]) -> list[str]:
+    names = citations.defined_names({file.path: file.text for file in files})
+    return [f"{file.path}:{line}: there is no {kind} rule '{name}'" for file in files if file.may_cite
+            for line, kind, name in citations.by_name(file.text) if name.lower() not in names[kind]]
+
+
+def rules_are_not_cited_by_number(files: list[File]) -> list[str]:
+    return [f"{file.path}:{line}: cite the rule by its name" for file in files if file.may_cite
+            for line in citations.by_number(file.text)]
+
+
 def scripts_are_executable(files: list[File]) -> list[str]:
     found = []
     for file in files:
@@ -246,6 +262,7 @@ RULES: list[Rule] = [
     only_the_reactor_imports_c, layers_import_only_earlier_ones, lower_layers_do_without_foundation,
     tests_never_sleep, nothing_built_is_tracked, links_lead_somewhere,
     scripts_are_executable, each_line_has_one_assignment, old_releases_are_not_named,
+    cited_rules_exist, rules_are_not_cited_by_number,
 ]
 
 

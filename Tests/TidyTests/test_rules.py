@@ -23,8 +23,19 @@ REASONED = f"final class Box: {rules.UNCHECKED} {{\n    // Used on its loop only
 UNREASONED = f"final class Box: {rules.UNCHECKED} {{\n    var value = 1\n}}\n"
 NAP = "try await Task.sl" + "eep(for: .milliseconds(1))"
 POLLING = f"func waitUntil(_ what: String) async {{\n    {NAP}\n}}\n"
+RULE = "ru" + "le"
+JOB_RULES = File(
+    "docs/internals/cluster.md",
+    "## Jobs\n- **Lost leases.** A\n  - **Nested.** B\n### More\n- **Push** is\n## Idle nodes\n- **Timers.** C\n")
 
 BREAKS = [
+    (rules.cited_rules_exist, [JOB_RULES, *swift(f"// (job {RULE}: found leases)")]),
+    (rules.cited_rules_exist, [JOB_RULES, *swift(f"// (cache {RULE}: lost leases)")]),
+    (rules.cited_rules_exist, [JOB_RULES, *swift(f"/// (job\n    /// {RULE}s: push,\n    /// timers)")]),
+    (rules.cited_rules_exist, [JOB_RULES, File("docs/a.md", f"Job {RULE}: nested.")]),
+    (rules.rules_are_not_cited_by_number, swift(f"// (Job {RULE} 5)")),
+    (rules.rules_are_not_cited_by_number, swift(f"/// (Cache {RULE}s\n    /// 7 to 9)")),
+    (rules.rules_are_not_cited_by_number, [File("docs/a.md", f"See {RULE} 102.")]),
     (rules.old_releases_are_not_named, [VERSION, File("docs/jobs.md", "Since 0.10.0.")]),
     (rules.old_releases_are_not_named, [VERSION, File(rules.UPGRADE_PAGE, "Go back to 0.9.0")]),
     (rules.old_releases_are_not_named, [VERSION, File("clients/python/README.md", "At a node of 0.8.0, it waits")]),
@@ -60,6 +71,8 @@ BREAKS = [
 ] + [(rules.nothing_is_left_for_later, swift(f"// {word}: later")) for word in rules.DEBT_WORDS]
 
 KEEPS = [
+    (rules.cited_rules_exist, [JOB_RULES, *swift(f"/// Job {RULE}s: push, lost\n    /// leases. An alert {RULE}: x")]),
+    (rules.rules_are_not_cited_by_number, swift(f"// The {RULE}s of version 9 (job {RULE}: push).")),
     (rules.old_releases_are_not_named, [
         VERSION, File("CHANGELOG.md", "## 0.9.0"), File(rules.UPGRADE_PAGE, "Go back to 0.10.0."),
         File("docs/a.md", "0.11.0 listens on 10.0.1.0 or 0.0.0.0, with httptools>=0.6.0")]),

@@ -46,7 +46,7 @@ extension RaftCore {
     }
 
     /// A member has no store: it is new, or its file was damaged. A voter has forgotten its votes with the file, so it
-    /// counts for nothing until it is a learner; only then does it get a snapshot (Job rule 39).
+    /// counts for nothing until it is a learner; only then does it get a snapshot (job rule: membership changes).
     package mutating func lacksCopy(_ member: RaftMember, at now: MonotonicTime) {
         self.now = now
         guard let followerIndex = leadership.followerIndex(of: member) else { return }

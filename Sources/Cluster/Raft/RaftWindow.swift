@@ -1,6 +1,7 @@
 import Reactor
 
-/// How much a leader may have in flight to one follower, and how long it waits to send that again (Job rule 79).
+/// How much a leader may have in flight to one follower, and how long it waits to send that again
+/// (job rule: flow control).
 ///
 /// All groups share the link to a node. If each filled its whole window for a node that has been away, a slow link
 /// would deliver nothing to any one group for seconds, and the leader would take the silence for a loss. So a follower

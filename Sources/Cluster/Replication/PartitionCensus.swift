@@ -22,7 +22,7 @@ package struct PartitionCensus: Equatable, Sendable {
     /// The number of partitions for which `PartitionState.isMoving` is true.
     package private(set) var moving = 0
     /// Those of `moving` that are homes of durable databases and only wait for their first owner to take the role, by
-    /// that owner. It may decline for good (Durable rule 9).
+    /// that owner. It may decline for good (durable rule: fitness).
     package private(set) var homesOffered: [NodeID: Int] = [:]
 
     private static let durableHomes = Set(DatabaseID.allDurable.compactMap(\.partition?.home))

@@ -19,7 +19,7 @@ package struct Reign: Hashable, Comparable, Sendable {
 }
 
 /// A node's copy of a partition during one run of its process. After a restart the copy no longer counts
-/// (Cache rule 3).
+/// (cache rule: boot ids).
 package struct CopyID: Hashable, Comparable, Sendable {
     package let node: NodeID
     package let boot: BootID
@@ -61,7 +61,8 @@ package struct Edition: Hashable, Sendable {
     }
 }
 
-/// Names a partition's primary and its complete copies (Cache rule 1). Only the primary of a reign edits its record.
+/// Names a partition's primary and its complete copies (cache rule: records). Only the primary of a reign edits its
+/// record.
 package struct PartitionRecord: Hashable, Sendable {
     package var reign: Reign
     /// Increases with every edit within a reign. Zero is reserved for the record that a predecessor publishes in a
@@ -102,9 +103,9 @@ package struct PartitionRecord: Hashable, Sendable {
     /// The latest record of a whole reign: this record if it is whole, otherwise its base.
     var foundation: Edition? { isPartial ? base : edition }
 
-    /// Resolves a conflict between records (Cache rule 2). The later foundation wins. With equal foundations, a whole
-    /// record beats a partial one **while one of its complete copies is alive**, and loses otherwise. Then the later
-    /// edition wins. This is a total order for nodes that agree on which nodes are alive.
+    /// Resolves a conflict between records (cache rule: record conflicts). The later foundation wins. With equal
+    /// foundations, a whole record beats a partial one **while one of its complete copies is alive**, and loses
+    /// otherwise. Then the later edition wins. This is a total order for nodes that agree on which nodes are alive.
     ///
     /// Without `base` the order would have cycles: the record of a node that slept through a whole reign beats the
     /// partial reign that followed, which beats the dead whole reign, which beats the sleeper. A base with only the

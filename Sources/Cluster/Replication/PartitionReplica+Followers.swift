@@ -2,9 +2,10 @@ import Cluster
 import Reactor
 
 /// Chooses the primary's followers: the owners, stand-ins for owners that are away or lagging, and all complete copies
-/// (Cache rules 7, 14).
+/// (cache rules: complete replicas, acknowledgements).
 extension PartitionReplica {
-    /// A copy is no longer complete once it has restarted, lost its link or been unreachable (Cache rule 7).
+    /// A copy is no longer complete once it has restarted, lost its link or been unreachable
+    /// (cache rule: complete replicas).
     mutating func reviewFollowers() {
         guard let reigning else { return }
         let view = self.view
@@ -118,7 +119,8 @@ extension PartitionReplica {
     }
 
     /// Handles a copy whose node has no room for it. The copy may hold entries that no other node has, for example
-    /// after a split, so the primary pulls those before it dismisses the copy (Cache rules 18, 22).
+    /// after a split, so the primary pulls those before it dismisses the copy
+    /// (cache rules: surplus replicas, eviction).
     mutating func handleOutOfMemory(_ copy: CopyID) {
         guard view.peer(copy.node)?.copy == copy else { return }
         // The copy repeats its request until it is dismissed. A repeat must not restart a pull that is still running.

@@ -2,7 +2,7 @@ package import Cluster
 import DequeModule
 import Reactor
 
-/// Drops copies that belong on other nodes, and forgets tombstones (Cache rules 18, 19).
+/// Drops copies that belong on other nodes, and forgets tombstones (cache rules: surplus replicas, tombstones).
 extension PartitionReplica {
     // MARK: Holders
 
@@ -73,7 +73,7 @@ extension PartitionReplica {
 
     /// Adds tombstones for the `unheard` keys that are gone from the store. Expiry and eviction leave none while every
     /// copy is expected to hear of the removal. But a copy that missed the write may hold an older value of the key,
-    /// and would bring it back (Cache rule 19).
+    /// and would bring it back (cache rule: tombstones).
     mutating func deleteUnheard(_ store: inout some ReplicaStore & ~Copyable) {
         guard let unheard = reigning?.unheard, !unheard.isEmpty else { return }
         reigning?.unheard = [:]

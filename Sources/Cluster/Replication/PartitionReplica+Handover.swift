@@ -1,8 +1,8 @@
 package import Cluster
 package import Reactor
 
-/// How well a node can serve the durable database of which a partition is the home (Durable rule 9). For any other
-/// partition it is always `fit`. The cases are in order from best to worst.
+/// How well a node can serve the durable database of which a partition is the home (durable rule: fitness). For any
+/// other partition it is always `fit`. The cases are in order from best to worst.
 package enum HomeFitness: Comparable, Sendable {
     case fit
     /// The node is nearly full, so it would be no help to a primary that is full.
@@ -20,7 +20,7 @@ package enum HomeFitness: Comparable, Sendable {
     case pinned
 }
 
-/// Handover: between living nodes, only the primary can pass its role on (Cache rule 6).
+/// Handover: between living nodes, only the primary can pass its role on (cache rule: handover).
 ///
 /// 1. The primary stops taking writes, and waits until all pending ones are answered, those of durable databases too.
 /// 2. It sends the heir an offer with its digest, on the same link as the stream and behind all of its writes.

@@ -3,9 +3,10 @@ extension PartitionReplica {
     /// Whether this node is an owner by the roster of the partition, but may not have all of its contents.
     package var isLacking: Bool { view.rosterOwners.contains(own.node) && !isWhole }
 
-    /// Whether a write would be lost, or have fewer copies than it could, if this node left (Cache rule 18). That is
-    /// the case if it is the primary, or holds entries that are not known to be on enough other nodes. Returns false if
-    /// no other node is staying, so that nodes do not wait for each other when the whole cluster stops.
+    /// Whether a write would be lost, or have fewer copies than it could, if this node left
+    /// (cache rule: surplus replicas). That is the case if it is the primary, or holds entries that are not known to be
+    /// on enough other nodes. Returns false if no other node is staying, so that nodes do not wait for each other when
+    /// the whole cluster stops.
     package func isNeeded(_ store: borrowing some ReplicaStore & ~Copyable) -> Bool {
         let heirs = owners.filter { $0 != own.node }
         guard !heirs.isEmpty else { return false }

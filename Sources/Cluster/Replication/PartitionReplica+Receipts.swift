@@ -1,7 +1,7 @@
 import Cluster
 import Reactor
 
-/// Write receipts from other nodes: the outcomes of recent writes, which answer retries (Cache rule 16).
+/// Write receipts from other nodes: the outcomes of recent writes, which answer retries (cache rule: retries).
 ///
 /// A receipt that arrives with its write counts immediately. Other receipts are sent separately, to followers and to
 /// new primaries, and wait in `receiptsAhead` until their writes have arrived too. Otherwise a retry would be told of

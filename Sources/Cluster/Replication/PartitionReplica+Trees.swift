@@ -2,7 +2,7 @@ import Cluster
 import Reactor
 import Structures
 
-/// Structures that are too long to be sent unasked (Cache rules 26 to 29).
+/// Structures that are too long to be sent unasked (cache rules: tree edits, tree pulls, backlog).
 ///
 /// A changed tree travels as an edit, which applies only to exactly its base. A node that lacks the base, or is sent a
 /// stub, pulls the tree in parts. Meanwhile it holds back that record and all that follows, and acknowledges none of

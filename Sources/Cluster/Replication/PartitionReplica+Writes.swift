@@ -3,7 +3,7 @@ import DequeModule
 import Reactor
 
 /// The write path: the layer above executes a write, and the replica numbers it, streams it to all followers and
-/// releases its answer (Cache rules 8, 13, 14).
+/// releases its answer (cache rules: lagging replicas, versions, acknowledgements).
 extension PartitionReplica {
     /// Replicates a write that the primary has executed. Call this only while `route` returns `execute`.
     ///
@@ -43,7 +43,7 @@ extension PartitionReplica {
         for piece in ReplicaRecord.pieces(of: entries) { append(ReplicaRecord(entries: piece)) }
     }
 
-    /// The most copies that a write can ask for. Check this before executing the write (Cache rule 14).
+    /// The most copies that a write can ask for. Check this before executing the write (cache rule: acknowledgements).
     package var copiesMax: Int { view.peers.count { $0.isPresent } }
 
     /// Whether another node may hold an entry that is removed here, or an older value of its key, and could bring it
@@ -167,7 +167,7 @@ extension PartitionReplica {
             patience: settings.acknowledgeTime, into: &outbox)
     }
 
-    /// Removes late copies from the record before a write is answered without them (Cache rule 8).
+    /// Removes late copies from the record before a write is answered without them (cache rule: lagging replicas).
     private mutating func strikeLate() {
         guard let late = writes.pending.last(where: { $0.patientUntil <= now })?.sequence else { return }
         var struck: Set<CopyID> = []

@@ -4,11 +4,12 @@ import Reactor
 /// The state that a primary keeps during its reign.
 struct PrimaryState: Sendable {
     enum Phase: Hashable, Sendable {
-        /// The new primary reads the nodes in `waiting` before it serves, until `until` at the latest (Cache rule 5).
+        /// The new primary reads the nodes in `waiting` before it serves, until `until` at the latest
+        /// (cache rule: catch-up).
         case fetching(until: MonotonicTime, waiting: [NodeID])
         case serving
-        /// The primary takes no more writes, so that `heir` can take over (Cache rule 6). `offer` is the number of the
-        /// offer, or nil if it has not been sent yet.
+        /// The primary takes no more writes, so that `heir` can take over (cache rule: handover). `offer` is the number
+        /// of the offer, or nil if it has not been sent yet.
         case yielding(heir: CopyID, offer: UInt64?, until: MonotonicTime)
     }
 
@@ -54,7 +55,7 @@ struct PrimaryState: Sendable {
     var ballot: Ballot?
     /// When the primary stopped hearing from a majority of the voters. Nil if it hears from one.
     var minoritySince: MonotonicTime?
-    /// Copies that were struck, and may answer reads under a lease until they learn of it (Cache rule 40).
+    /// Copies that were struck, and may answer reads under a lease until they learn of it (cache rule: read leases).
     var unaware: [Unaware] = []
 
     struct Unaware: Sendable {
@@ -69,7 +70,7 @@ struct PrimaryState: Sendable {
     func session(with id: NodeID) -> Int? { sessions.firstIndex { $0.peer == id } }
 }
 
-/// One round of forgetting tombstones (Cache rule 19).
+/// One round of forgetting tombstones (cache rule: tombstones).
 struct Forgetting: Hashable, Sendable {
     /// The round covers tombstones up to this time of the hybrid clock. The primary had all of them when it began.
     let time: UInt64

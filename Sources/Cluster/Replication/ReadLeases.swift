@@ -1,7 +1,7 @@
 package import Cluster
 package import Reactor
 
-/// The read leases that one loop holds and has granted (Cache rule 40).
+/// The read leases that one loop holds and has granted (cache rule: read leases).
 ///
 /// A complete copy has every answered write, unless it was struck and does not know that yet. A lease closes this gap
 /// without adding a message to any write:

@@ -3,8 +3,8 @@ import DequeModule
 package import Reactor
 
 /// The outcomes of a partition's writes in the last few seconds, so that a retry gets the first answer and does not run
-/// again (Cache rule 16). Followers know the same outcomes as the primary, because a write receipt travels with its
-/// record.
+/// again (cache rule: retries). Followers know the same outcomes as the primary, because a write receipt travels with
+/// its record.
 ///
 /// The receipts have a table of their own. If they were kept with the entries, overwriting, evicting or deleting an
 /// entry would lose them. A node keeps up to one per write in `ReplicationSettings.memoryTime`, which is 600,000 at

@@ -10,14 +10,14 @@ package struct WriteToken: Hashable, Sendable {
     }
 }
 
-/// How many copies beyond the primary a write asks for (Cache rule 14).
+/// How many copies beyond the primary a write asks for (cache rule: acknowledgements).
 package enum AckDemand: Hashable, Sendable {
     /// One, if another node is alive. The write succeeds with fewer copies rather than fail.
     case usual
     /// At least this many. The write is refused if it does not have them by `deadline`.
     case copies(Int, deadline: MonotonicTime)
-    /// One, by `deadline`, for a change of a structure (Cache rule 31). Treated as `usual` if the roster has fewer than
-    /// three nodes, or the partition is to have only one copy.
+    /// One, by `deadline`, for a change of a structure (cache rule: second replica). Treated as `usual` if the roster
+    /// has fewer than three nodes, or the partition is to have only one copy.
     case second(deadline: MonotonicTime)
 }
 
@@ -33,7 +33,7 @@ package enum ReplicaRoute: Hashable, Sendable {
     case execute
     case wait
     /// Send it to the first of these nodes that accepts it: the primary if there is a link to it, otherwise relays
-    /// (Cache rule 9).
+    /// (cache rule: routing).
     case forward([NodeID])
     /// The number of writes that wait for copies has reached `ReplicationLimits.pendingMax`.
     case full
@@ -51,10 +51,10 @@ package enum ReplicaDirective: Hashable, Sendable {
     /// Answer the write. `copies` nodes hold it, including this one.
     case release(WriteToken, copies: Int)
     case refuse(WriteToken, WriteRefusal)
-    /// Merge another node's timestamp into this node's hybrid clock (Cache rule 15).
+    /// Merge another node's timestamp into this node's hybrid clock (cache rule: clock skew).
     case merge(time: UInt64)
     /// This node has dropped all of its entries of the partition.
     case dropped
-    /// The primary has cleared entries that it could not prove (Cache rule 44).
+    /// The primary has cleared entries that it could not prove (cache rule: hidden entries).
     case cleared
 }

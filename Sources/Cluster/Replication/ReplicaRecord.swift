@@ -23,7 +23,7 @@ package struct TouchedKey: RawRepresentable, Hashable, Sendable {
     }
 }
 
-/// The remembered outcome of a write, with which a retry is answered (Cache rule 16).
+/// The remembered outcome of a write, with which a retry is answered (cache rule: retries).
 package struct WriteReceipt: Hashable, Sendable {
     package let id: WriteID
     /// By the clock of the primary that executed it.
@@ -33,7 +33,7 @@ package struct WriteReceipt: Hashable, Sendable {
     package let touched: TouchedKey
 
     package static let outcomeBytesMax = 1 << 10
-    /// The limit for a change of a structure, because a popped element exists nowhere else (Cache rule 32).
+    /// The limit for a change of a structure, because a popped element exists nowhere else (cache rule: retries).
     package static let longOutcomeBytesMax = 1 << 20
 
     /// The encoded size, not counting the four extra length bytes of a long outcome.
@@ -49,7 +49,7 @@ package struct WriteReceipt: Hashable, Sendable {
 }
 
 /// An entry of a partition, or its removal, as it travels between copies. A copy applies it only if it is newer than
-/// the version held, so it may arrive twice and in any order (Cache rule 13).
+/// the version held, so it may arrive twice and in any order (cache rule: versions).
 package struct ReplicaEntry: Hashable, Sendable {
     /// XXH3 of the key under the cluster's seed. Zero for a `clear`.
     package let keyHash: UInt64
@@ -59,15 +59,15 @@ package struct ReplicaEntry: Hashable, Sendable {
     package enum Content: Hashable, Sendable {
         /// The key, value and metadata, as the store encodes them. This layer does not look inside.
         case put([UInt8])
-        /// The entry was removed. With `leavesTombstone`, a tombstone keeps older versions from coming back (Cache rule
-        /// 19).
+        /// The entry was removed. With `leavesTombstone`, a tombstone keeps older versions from coming back
+        /// (cache rule: tombstones).
         case drop(DropReason, leavesTombstone: Bool)
         /// The partition was cleared: every entry and tombstone up to this version is void. Only the latest clear is
-        /// kept, and it is forgotten like a tombstone (Cache rule 19).
+        /// kept, and it is forgotten like a tombstone (cache rule: tombstones).
         case clear
-        /// The changes to a tree since `base`, as the store encodes them (Cache rule 26).
+        /// The changes to a tree since `base`, as the store encodes them (cache rule: tree edits).
         indirect case edit(base: Journal.Base, [UInt8])
-        /// A tree that has to be pulled (Cache rule 28).
+        /// A tree that has to be pulled (cache rule: tree pulls).
         case stub
     }
 
@@ -121,13 +121,13 @@ package struct ReplicaEntry: Hashable, Sendable {
 package enum DropReason: UInt8, CaseIterable, Sendable {
     case deleted = 0
     case expired = 1
-    /// Only a primary evicts (Cache rule 22).
+    /// Only a primary evicts (cache rule: eviction).
     case evicted = 2
     /// One of its tags was invalidated.
     case invalidated = 3
 }
 
-/// The changes of one request, which a copy applies atomically (EXEC and MSET on one primary, Cache rule 16).
+/// The changes of one request, which a copy applies atomically: EXEC and MSET on one primary (cache rule: retries).
 package struct ReplicaRecord: Hashable, Sendable {
     package let entries: [ReplicaEntry]
     /// Nil if no request caused the changes, or if its outcome need not be remembered.

@@ -8,7 +8,7 @@ package import Reactor
 /// keys, one cluster in 400,000 has such a pair.
 ///
 /// A digest is the XOR of one word per entry **and per tombstone**, computed from the key hash, the version, and which
-/// of the two it is. There are 256 buckets, chosen by the top eight bits of the key hash (Cache rule 20).
+/// of the two it is. There are 256 buckets, chosen by the top eight bits of the key hash (cache rule: anti-entropy).
 ///
 /// Clearing the partition leaves one tombstone under key hash zero, which no key has. Every other item has a later
 /// version. This tombstone sorts first in every comparison, and so removes old entries that would otherwise differ.
@@ -43,10 +43,10 @@ package protocol ReplicaStore: ~Copyable {
     mutating func install(_ tree: any ReplicaTree, as entry: ReplicaEntry) -> Bool
 
     /// Removes the entries that have expired by `wall`, and returns their number.
-    /// `leavesTombstones` asks for tombstones, because another node may hold older values (Cache rule 19).
+    /// `leavesTombstones` asks for tombstones, because another node may hold older values (cache rule: tombstones).
     mutating func expire(through wall: WallTime, leavesTombstones: Bool) -> Int
 
-    /// Forgets the tombstones whose version's time is at most `time` (Cache rule 19).
+    /// Forgets the tombstones whose version's time is at most `time` (cache rule: tombstones).
     mutating func forgetTombstones(through time: UInt64)
 
     mutating func dropAll()

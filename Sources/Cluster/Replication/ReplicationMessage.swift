@@ -44,24 +44,25 @@ package struct ReplicationMessage: Hashable, Sendable {
         case versions(Versions)
         case exchange(Exchange)
         case exchanged(session: UInt64, [ReplicaEntry])
-        /// Receipts of recent writes, which the receiver must know before a retry can reach it (Cache rule 16).
+        /// Receipts of recent writes, which the receiver must know before a retry can reach it (cache rule: retries).
         case receipts([WriteReceipt])
-        /// The sender holds entries of a partition that it does not own (Cache rule 18).
+        /// The sender holds entries of a partition that it does not own (cache rule: surplus replicas).
         case holding
         /// Enough other nodes have the holder's entries. It may drop them if its digest is still `root`.
         case dismiss(root: UInt64)
-        /// "I have stopped taking writes. Do you have this digest, and are you ready to take over?" (Cache rule 6).
+        /// "I have stopped taking writes. Do you have this digest, and are you ready to take over?"
+        /// (cache rule: handover).
         case offer(Offer)
         case ready(session: UInt64)
-        /// The sender has no memory left for its copy of this partition (Cache rule 22).
+        /// The sender has no memory left for its copy of this partition (cache rule: eviction).
         case outOfMemory
-        /// Asks for a tree's elements from `start` on (Cache rule 28).
+        /// Asks for a tree's elements from `start` on (cache rule: tree pulls).
         case pull(number: UInt64, keyHash: UInt64, start: Int)
         case part(Part)
-        /// Asks for a lease on the partition's structures (Cache rule 30).
+        /// Asks for a lease on the partition's structures (cache rule: structure leases).
         case leaseRequest(number: UInt64, until: WallTime)
         case leaseGrant(Vote)
-        /// Asks for a vote for a new term (Cache rule 43).
+        /// Asks for a vote for a new term (cache rule: elections).
         case canvass(epoch: UInt64)
         indirect case testimony(Testimony)
         indirect case attest(Attestation)

@@ -2,38 +2,41 @@ package import Reactor
 
 /// The timeouts and intervals of replication.
 package struct ReplicationSettings: Hashable, Sendable {
-    /// The longest that a new primary waits to fetch data from other nodes (Cache rule 5).
+    /// The longest that a new primary waits to fetch data from other nodes, since requests wait too
+    /// (cache rule: catch-up).
     package var fetchTime = Interval.milliseconds(250)
-    /// A write that demands no number of copies is answered after this long, with the copies it has (Cache rule 14).
+    /// A write that demands no number of copies is answered after this long, with the copies it has
+    /// (cache rule: acknowledgements).
     package var acknowledgeTime = Interval.milliseconds(250)
     /// How long the heir in a handover has to confirm that it is ready.
     package var offerTime = Interval.milliseconds(250)
     /// How long a leaving primary waits for the log of its durable databases, before it hands them over anyway. One
-    /// that can stay waits for `mistrustTime`, and then cancels (Durable rule 15).
+    /// that can stay waits for `mistrustTime`, and then cancels (durable rule: long responses).
     package var storeTimeMax = Interval.seconds(10)
     /// Each offer pauses the partition. So after `refusalTime` of refusals, a primary that can stay offers only this
     /// often.
     package var refusedOfferInterval = Interval.seconds(30)
     /// Longer than a node can be cold, so that it gets the role as soon as it is fit.
     package var refusalTime = Interval.seconds(75)
-    /// How long a stand-in follows before it is also sent the older data (Cache rule 14).
+    /// How long a stand-in follows before it is also sent the older data. Most absent owners come back sooner
+    /// (cache rule: acknowledgements).
     package var fillAfter = Interval.seconds(30)
-    /// The interval between two comparisons of a copy (Cache rule 20).
+    /// The interval between two comparisons of a copy (cache rule: anti-entropy).
     package var compareInterval = Interval.seconds(10)
     /// A session that hears nothing for this long is abandoned. A lagging follower is probed this often.
     package var sessionTime = Interval.seconds(2)
     /// After a session times out, the next one waits twice as long, up to this. Entries may be large and the link slow.
     package var sessionTimeMax = Interval.minutes(1)
-    /// A lease on structures lasts this long, and is renewed halfway (Cache rule 30).
+    /// A lease on structures lasts this long, and is renewed halfway (cache rule: structure leases).
     package var structureLeaseTime = Interval.seconds(1)
     /// A pull that receives no part for this long is abandoned.
     package var partTime = Interval.seconds(10)
     /// The delay before a session is retried, or a poll for a lease is repeated.
     package var retryTime = Interval.milliseconds(100)
-    /// Tombstones are kept for this long after all nodes know of them (Cache rule 19). A node that surrenders its copy
-    /// is also passed over for this long.
+    /// Tombstones are kept for this long after all nodes know of them (cache rule: tombstones). A node that surrenders
+    /// its copy is also passed over for this long.
     package var settlingTime = Interval.minutes(1)
-    /// A read lease ends this long after it was asked for (Cache rule 40).
+    /// A read lease ends this long after it was asked for (cache rule: read leases).
     package var readLeaseTime = Interval.milliseconds(200)
     /// The primary waits this long after a grant, which allows for clocks that run at different speeds.
     package var readLeaseWait = Interval.milliseconds(205)
@@ -41,20 +44,23 @@ package struct ReplicationSettings: Hashable, Sendable {
     package var inheritedLeaseWait = Interval.milliseconds(205)
     /// The longest that a copy answers no reads while it waits for the rest of a large write.
     package var tornTime = Interval.seconds(1)
-    /// How long a write's outcome is remembered: a second longer than the write may be retried (Cache rule 16).
+    /// How long a write's outcome is remembered: a second longer than the write may be retried (cache rule: retries).
     package var memoryTime: Interval = ForwardDeadline.changeTimeMax + .seconds(1)
-    /// How long a node that has started or stalled waits for its peers' state (Cache rule 11). Also the delay before a
-    /// failed handover is retried.
+    /// How long a node that has started or stalled waits for its peers' state (cache rule: stalls). Also the delay
+    /// before a failed handover is retried.
     package var mistrustTime = Interval.seconds(1)
-    /// A node that has heard a majority for this long knows every reign that the majority follows (Cache rule 41).
+    /// A node that has heard a majority for this long knows every reign that the majority follows
+    /// (cache rule: overruling).
     package var informTime = Interval.seconds(1)
-    /// After a stop of all nodes, a node waits this long for every other one (Cache rule 38).
+    /// After a stop of all nodes, a node waits this long for every other one, since the last to stop may alone have the
+    /// newest values (cache rule: full restart).
     package var fullRestartWait = Interval.minutes(1)
-    /// How long a new primary waits for nodes that are present and may prove its contents (Cache rule 43).
+    /// How long a new primary waits for nodes that are present and may prove its contents (cache rule: elections).
     package var proofTime = Interval.seconds(5)
-    /// How long unproven entries stay hidden before they are cleared (Cache rule 44).
+    /// How long unproven entries stay hidden before they are cleared (cache rule: hidden entries).
     package var veilTime = Interval.minutes(1)
-    /// How long a former primary, or a copy under its lease, may answer after a voter has left it (Cache rule 45).
+    /// How long a former primary, or a copy under its lease, may answer after a voter has left it
+    /// (cache rule: majority lease).
     package var rivalTime = Interval.milliseconds(410)
     /// Requests wait this long for a lost majority to return, before they are refused.
     package var minorityPatience = Interval.seconds(1)

@@ -1,7 +1,7 @@
 package import Cluster
 
-/// How far a copy's contents can be trusted not to bring deleted entries back (Cache rule 19). A snapshot saves it
-/// with the contents, so that they can be used after a restart.
+/// How far a copy's contents can be trusted not to bring deleted entries back (cache rule: tombstones). A snapshot
+/// saves it with the contents, so that they can be used after a restart.
 ///
 /// Invariant: `confirmedAt` and `floor` never decrease, and `mayBeStale` never comes back on.
 package struct SavedReplicaState: Hashable, Sendable {

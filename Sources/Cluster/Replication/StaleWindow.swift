@@ -1,7 +1,7 @@
 package import Reactor
 
 /// The time after a long stall in which clients' changes are refused: they may have waited in their sockets, and their
-/// clients may have repeated them at other nodes (Cache rule 11). Input that had arrived by the window's end stays
+/// clients may have repeated them at other nodes (cache rule: stalls). Input that had arrived by the window's end stays
 /// stale for ever, however late its turn comes.
 package struct StaleWindow: Sendable {
     /// Changes that waited behind a shorter stall still run. The promise is 2 s; the rest is margin.

@@ -1,12 +1,12 @@
 package import Cluster
 package import Reactor
 
-/// Decides whether a node may trust its view and its records (Cache rule 11).
+/// Decides whether a node may trust its view and its records (cache rule: stalls).
 ///
 /// A node that has stalled or just started does not know what was decided without it. It asks every linked peer for its
 /// records (`RecordTable`). The gate opens when all have answered and at least one of them trusts itself, or when
-/// `mistrustTime` is over. It stays shut while the node's clock disagrees with most of those that answered (rule 15),
-/// because the apparent stall may have been a clock change.
+/// `mistrustTime` is over. It stays shut while the node's clock disagrees with most of those that answered
+/// (cache rule: clock skew), because the apparent stall may have been a clock change.
 ///
 /// A node without open links does not assume that it is alone. Links that broke during the stall are being redialled,
 /// so it waits for them or for the timeout.
@@ -127,16 +127,17 @@ package struct StallWatch: Sendable {
     }
 }
 
-/// Keeps a request from starting once its coordinator may have given up on it (Cache rule 10).
+/// Keeps a request from starting once its coordinator may have given up on it (cache rule: deadlines).
 package enum ForwardDeadline {
-    /// A forwarded request is dropped this long before its deadline: the most that clocks may differ (Cache rule 15).
+    /// A forwarded request is dropped this long before its deadline: the most that clocks may differ
+    /// (cache rule: clock skew).
     package static let margin = HybridClock.aheadMax
 
     /// The longest time from the first try of a change to its last. Its outcome is remembered for only a second longer
-    /// (`ReplicationSettings.memoryTime`), so a later try could run it twice (Cache rule 16).
+    /// (`ReplicationSettings.memoryTime`), so a later try could run it twice (cache rule: retries).
     package static let changeTimeMax = Interval.seconds(5)
 
-    /// How long a Redis connection's request waits for a durable database's log, in a cluster (Durable rule 14).
+    /// How long a Redis connection's request waits for a durable database's log, in a cluster (durable rule: patience).
     package static let patience = Interval.minutes(1)
 
     /// Whether a request may still start.

@@ -1,9 +1,9 @@
 package import Cluster
 package import Reactor
 
-/// The question that a node asks its peers after a stall or a start (Cache rule 11), their answer, and the notice of a
-/// drain. Sent in frames of type `state` on the control link. Records that the asker lacks are sent before the answer,
-/// in frames of type `records`.
+/// The question that a node asks its peers after a stall or a start (cache rule: stalls), their answer, and the notice
+/// of a drain. Sent in frames of type `state` on the control link. Records that the asker lacks are sent before the
+/// answer, in frames of type `records`.
 ///
 ///     ask     0 | round 8 | hashes of records 32 x 8
 ///     answer  1 | round 8 | is sound 1 | time 8

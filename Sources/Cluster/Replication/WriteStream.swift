@@ -3,7 +3,8 @@ import DequeModule
 import Reactor
 
 /// A primary's numbered stream of writes: the records, each follower's progress, and the writes that wait for
-/// acknowledgements (Cache rules 8, 14). It is empty on other nodes, and starts over with each reign.
+/// acknowledgements (cache rules: lagging replicas, acknowledgements). It is empty on other nodes, and starts over with
+/// each reign.
 struct WriteStream: Sendable {
     /// Sorted by node.
     var followers: [Follower] = []
@@ -75,7 +76,7 @@ struct WriteStream: Sendable {
     /// - Parameters:
     ///   - others: the number of other nodes that are alive.
     ///   - wantsCopy: whether a write with the `usual` demand waits for one follower.
-    ///   - hasLease: whether changes of structures may be answered (Cache rule 30).
+    ///   - hasLease: whether changes of structures may be answered (cache rule: structure leases).
     ///   - patience: the time from a write to its `patientUntil`.
     mutating func resolvePending(
         now: MonotonicTime, others: Int, wantsCopy: Bool, hasLease: Bool, patience: Interval,
@@ -127,9 +128,9 @@ struct WriteStream: Sendable {
         if held == sequence || (!pending.isEmpty && pending[0].first <= held + 1) { trimLog() }
     }
 
-    /// Whether a change of a structure may be answered without a second node (Cache rule 31). A follower that is still
-    /// pulling a tree will get the write eventually, and a pop must not wait for a long pull. A repeated write has
-    /// already waited for its second node once.
+    /// Whether a change of a structure may be answered without a second node (cache rule: second replica). A follower
+    /// that is still pulling a tree will get the write eventually, and a pop must not wait for a long pull. A repeated
+    /// write has already waited for its second node once.
     private func mayGoAlone(_ write: PendingWrite, now: MonotonicTime, patience: Interval) -> Bool {
         guard now >= write.patientUntil else { return false }
         return write.isRepeated
@@ -182,7 +183,7 @@ struct Follower: Hashable, Sendable {
     /// After the follower was late, writes do not wait for it while `acknowledged < catchesUpAt`. The target is a fixed
     /// number rather than `sent`, because under load another record is always in flight.
     var catchesUpAt: UInt64 = 0
-    /// When the follower gets an empty batch, if it still lags then (Cache rule 8).
+    /// When the follower gets an empty batch, if it still lags then (cache rule: lagging replicas).
     var probeAt = MonotonicTime.zero
 
     /// When the follower last asked for a part of a tree.
@@ -218,6 +219,7 @@ struct PendingWrite: Hashable, Sendable {
     /// only a follower with all contents is known to have it.
     let isRepeated: Bool
     let demand: AckDemand
-    /// The write waits for complete copies until this time. After that, late copies are struck (Cache rule 8).
+    /// The write waits for complete copies until this time. After that, late copies are struck
+    /// (cache rule: lagging replicas).
     let patientUntil: MonotonicTime
 }

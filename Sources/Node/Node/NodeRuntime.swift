@@ -204,7 +204,7 @@ final class NodeRuntime: Sendable {
 
     /// Says that the node is about to go (`/readyz`, and each answer) while it goes on serving: for `drainDelay`, so
     /// that a balancer takes it off before anybody is refused, and until other nodes have what only this one has
-    /// (Cache rule 18), for `drainTimeout` at most. Then drains. A second time it ends the node at once.
+    /// (cache rule: surplus replicas), for `drainTimeout` at most. Then drains. A second time it ends the node at once.
     private func stop() {
         guard context.beginDrain() else {
             logger.warning("second signal: stopping at once")

@@ -6,7 +6,7 @@ import Testing
 
 @testable import CacheEngine
 
-/// The primary of a single node (Durable rule 17).
+/// The primary of a single node (durable rule: direct commands).
 final class DirectCommandTests {
     private let log = NaiveLog()
     private let primary: DatabaseNode

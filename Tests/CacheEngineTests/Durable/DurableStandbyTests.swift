@@ -113,7 +113,7 @@ struct DurableStandbyTests {
         #expect(counted == 0 && !isOwn, "expiry visits only a node's own partitions")
     }
 
-    /// Durable rule 10.
+    /// Durable rule: rivals.
     @Test func aNodeThatMayHaveARivalClaimsOnlyALogThatHasAnsweredForASecond() throws {
         standby.catchUp(log)
         (standby.core.home, standby.core.mayHaveRival) = (.here(isWhole: true), true)

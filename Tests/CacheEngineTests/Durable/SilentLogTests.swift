@@ -6,7 +6,7 @@ import Testing
 
 @testable import CacheEngine
 
-/// A primary whose calls to the log time out (Durable rule 14).
+/// A primary whose calls to the log time out (durable rule: patience).
 final class SilentLogTests {
     private let log = NaiveLog()
     private let primary: DatabaseNode

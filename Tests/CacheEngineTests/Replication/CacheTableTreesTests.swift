@@ -39,7 +39,7 @@ extension TableHarness {
     fileprivate mutating func written() -> [ReplicaEntry] { table.takeChanges().parts.flatMap(\.written) }
 }
 
-/// Structures in a replicated table (Cache rules 26 to 28).
+/// Structures in a replicated table (cache rules: tree edits, tree pulls).
 struct CacheTableTreesTests {
     private let key = TableHarness.keys[0]
 

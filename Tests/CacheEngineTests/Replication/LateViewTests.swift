@@ -6,7 +6,7 @@ import Testing
 
 @testable import CacheEngine
 
-/// Cache rule 47.
+/// Cache rule: takeovers first.
 struct LateViewTests {
     @Test func lateReplicasAreDueTogetherAndInOrder() {
         var late = LateViews(replicas: 4)

@@ -83,7 +83,7 @@ struct ReplicaHostTests {
         cluster.stop()
     }
 
-    /// Cache rule 16: on whatever node it is asked again.
+    /// On whatever node it is asked again (cache rule: retries).
     @Test(.optimisedOnly) func outcomeOfAWriteIsKnownToItsCopies() throws {
         let cluster = try settled(2)
         let partition = Self.partitions[1]
@@ -118,7 +118,7 @@ struct ReplicaHostTests {
         cluster.stop()
     }
 
-    /// Cache rule 19: a node that is away is waited for only while the tombstones have room.
+    /// A node that is away is waited for only while the tombstones have room (cache rule: tombstones).
     @Test(.optimisedOnly) func tombstonesGoWithoutAnAbsentNodeWhereTheyTakeTooMuch() throws {
         let cluster = try settled(3)
         let partition = Self.partitions[1]
@@ -237,7 +237,7 @@ struct ReplicaHostTests {
 
     // MARK: Stalls
 
-    /// Cache rule 11, on the first loop, without which a node hears of nobody, and on another.
+    /// On the first loop, without which a node hears of nobody, and on another (cache rule: stalls).
     @Test(.optimisedOnly, arguments: [0, 1], [1, 2]) func loopThatStoodStillMistrustsItselfIfItHasPeers(
         index: Int, nodes: Int
     ) throws {

@@ -5,7 +5,7 @@ import Testing
 
 @testable import CacheEngine
 
-/// Cache rule 22: all primaries share the eviction.
+/// All primaries share the eviction (cache rule: eviction).
 struct SharedEvictionTests {
     private let a = NodeID("a")!
     private let b = NodeID("b")!

@@ -267,7 +267,8 @@ struct ClusterCoreTests {
         #expect(network.conditions("n4") == [])
     }
 
-    /// Cache rule 18: what only they hold has to reach others first. n4 is there until nobody needs it, n3 for good.
+    /// What only they hold has to reach others first (cache rule: surplus replicas). n4 is there until nobody needs it,
+    /// n3 for good.
     @Test(.optimisedOnly) func removedNodesStayLinkedUntilTheyDepart() {
         let network = Self.started(4, departureTime: 20_000)
         network.give("n1", .file(Self.roster(2, 2)))
@@ -372,7 +373,7 @@ struct ClusterCoreTests {
 
     // MARK: Clocks
 
-    /// Cache rule 15.
+    /// Cache rule: clock skew.
     @Test func heartbeatsCarryAndMergeTheClock() {
         let network = CoreNetwork()
         for (name, error) in [("n1", 0), ("n2", 400), ("n3", -300)] {

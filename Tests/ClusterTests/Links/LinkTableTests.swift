@@ -74,7 +74,7 @@ struct LinkTableTests {
         #expect(greet(&table, as: c, 4, 5...14) == nil && greet(&table, as: c, 6, 4...15) == 4...15)
     }
 
-    /// Durable rule 12.
+    /// Durable rule: first move.
     @Test func aNodeWithOldDataOffersOnlyTheLatestVersionUntilThatHasMoved() {
         var table = makeTable()
         greet(&table, as: b, 2, 4...14)

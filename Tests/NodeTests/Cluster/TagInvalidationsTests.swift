@@ -4,7 +4,7 @@ import Testing
 @testable import CacheAPI
 @testable import Host
 
-/// The two rounds in which tags are invalidated everywhere (Cache rule 24).
+/// The two rounds in which tags are invalidated everywhere (cache rule: tag invalidation).
 struct TagInvalidationsTests {
     private static let n2 = NodeID("n2")!
     private static let n3 = NodeID("n3")!
@@ -28,7 +28,7 @@ struct TagInvalidationsTests {
         #expect(core.finishBroadcast(missed: []) == [.finish([2], pending: [])])
     }
 
-    /// Cache rule 15: else one wrong clock would void for an hour whatever is stored.
+    /// Else one wrong clock would void for an hour whatever is stored (cache rule: clock skew).
     @Test func aClockThatIsTooFarAheadDoesNotCount() {
         var core = TagInvalidations()
         _ = core.begin(1, tag: 7)

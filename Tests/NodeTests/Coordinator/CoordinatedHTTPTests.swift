@@ -155,7 +155,7 @@ import Testing
         }
     }
 
-    /// Cache rule 23: leases are the primary's, and those who wait follow them.
+    /// Leases are the primary's, and those who wait follow them (cache rule: refresh leases).
     @Test func clientsWaitingForALoadMoveToTheNextPrimary() throws {
         let key = cluster.key(of: 0, "moves")
         let partition = cluster.partition(of: key)

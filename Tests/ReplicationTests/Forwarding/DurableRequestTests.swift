@@ -4,7 +4,7 @@ import Replication
 import TestSupport
 import Testing
 
-/// Requests for a durable database wait for their fate (Durable rules 14 and 15).
+/// Requests for a durable database wait for their fate (durable rules: patience, long responses).
 struct DurableRequestTests {
     private let bench = ForwarderBench()
     private let database = DatabaseID.durableZero.partition!

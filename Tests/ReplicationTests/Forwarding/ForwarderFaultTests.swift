@@ -12,7 +12,7 @@ struct ForwarderFaultTests {
         return bench
     }
 
-    /// Cache rule 45. On a slow link, each lease has ended by the time its grant arrives.
+    /// Cache rule: majority lease. On a slow link, each lease has ended by the time its grant arrives.
     @Test(arguments: [0, 1] as [UInt8]) func aRequestWaitsForALeaseThatCoversItsArrival(hops: UInt8) {
         let bench = ForwarderBench()
         bench.setRoute(.execute)
@@ -24,7 +24,7 @@ struct ForwarderFaultTests {
         #expect(bench.changeRoute(to: nil) == [.execute(1)])
     }
 
-    /// Cache rule 46.
+    /// Cache rule: minorities.
     @Test func aPrimaryInAMinorityRefusesAtOnce() {
         let bench = ForwarderBench()
         bench.setRoute(.execute)
@@ -32,7 +32,7 @@ struct ForwarderFaultTests {
         #expect(bench.begin(isChange: true) == [.finish(1, .answered(.refused(.noMajority)))])
     }
 
-    /// Cache rule 37.
+    /// Cache rule: unsure contents.
     @Test func workOnOldContentsWaitsForTheLease() {
         let bench = unsure(.soon)
         #expect(!bench.forwarder.mayRead(ForwarderBench.partition))
@@ -42,7 +42,7 @@ struct ForwarderFaultTests {
         #expect(bench.changeRoute(to: nil) == [.execute(1)])
     }
 
-    /// Cache rule 44.
+    /// Cache rule: hidden entries.
     @Test(arguments: [true, false]) func aRefusalUnderAVeilNamesTheAbsentNodes(isPeerCurrent: Bool) {
         let bench = unsure(.open)
         bench.certainty = .veiled
@@ -67,7 +67,7 @@ struct ForwarderFaultTests {
         #expect(bench.changeRoute(to: .execute) == [.finish(1, .unanswered(mayStand: true))])
     }
 
-    /// Cache rule 39.
+    /// Cache rule: heavy commands.
     @Test(arguments: [true, false]) func heavyWorkGoesToOneNodeOnly(isRead: Bool) {
         let (bench, a, b) = (ForwarderBench(), ForwarderBench.a, ForwarderBench.b)
         bench.isHeavy = true

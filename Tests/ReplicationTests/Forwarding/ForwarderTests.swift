@@ -222,7 +222,7 @@ struct ForwarderTests {
         #expect(bench.changeRoute(to: .execute) == [.finish(1, .unanswered(mayStand: false))])
     }
 
-    /// Cache rule 16: its outcome is known for a second longer, and a try after that could do it once more.
+    /// Its outcome is known for a second longer, and a try after that could do it once more (cache rule: retries).
     @Test func changesAreNotTriedForLongerThanTheirOutcomeIsKnown() {
         let bench = Bench()
         #expect(bench.begin(isChange: true, time: 60_000) == [])

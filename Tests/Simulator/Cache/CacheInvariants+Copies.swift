@@ -4,8 +4,9 @@ import Replication
 // MARK: - Reads at copies
 
 extension CacheInvariants {
-    /// When a write is answered, each copy that would answer a read at that instant has it (Cache rule 40). Unlike
-    /// `checkReads`, this holds on a lossy or cut network too, as long as the primary takes the copy's node for alive.
+    /// When a write is answered, each copy that would answer a read at that instant has it (cache rule: read leases).
+    /// Unlike `checkReads`, this holds on a lossy or cut network too, as long as the primary takes the copy's node for
+    /// alive.
     func checkCopies(
         _ number: UInt64, _ version: Version, _ machine: CacheMachine, _ primary: CacheNode, _ world: CacheWorld
     ) {

@@ -116,7 +116,8 @@ final class CacheInvariants {
         }
     }
 
-    /// Before it serves, a new primary fetches the writes that the dead one sent to only some copies (Cache rule 5).
+    /// Before it serves, a new primary fetches the writes that the dead one sent to only some copies
+    /// (cache rule: catch-up).
     private func checkTakeover(
         _ localPartition: Int, _ waited: Interval, _ machine: CacheMachine, _ cache: CacheNode, _ world: CacheWorld
     ) {

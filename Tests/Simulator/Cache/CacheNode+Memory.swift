@@ -6,7 +6,7 @@ import TestSupport
 // MARK: - Memory, in simple form
 
 /// A budget in entries. Only what clients have given up to eviction is ever evicted, the oldest first, and only by the
-/// primary (Cache rule 22).
+/// primary (cache rule: eviction).
 extension CacheNode {
     private static let pressureMax: UInt8 = 110
     private static let surrenderInterval: Interval = 1_000

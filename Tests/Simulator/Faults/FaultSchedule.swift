@@ -67,8 +67,8 @@ package struct FaultSchedule: Sendable {
         return FaultSchedule((delays + [cut] + stops).sorted { $0.start < $1.start })
     }
 
-    /// The same with clocks that are never further apart than nodes take for possible (Cache rule 15): beyond it who
-    /// writes last is decided by the clocks.
+    /// The same with clocks that are never further apart than nodes take for possible (cache rule: clock skew): beyond
+    /// it who writes last is decided by the clocks.
     func withCloseClocks() -> FaultSchedule {
         var ahead: [Int: Int64] = [:]
         return FaultSchedule(

@@ -232,7 +232,8 @@ package struct RaftProcess: SimulatedProcess {
 
     // MARK: Snapshots
 
-    /// The copy gets a journal of its own, with this node's hard state; then the file `log` names it (Job rule 38).
+    /// The copy gets a journal of its own, with this node's hard state; then the file `log` names it
+    /// (job rule: snapshots).
     private mutating func installSnapshot(
         _ machine: RaftMachine, from peer: RaftMember, at now: MonotonicTime, calls: inout [SystemCall]
     ) {

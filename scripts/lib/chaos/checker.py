@@ -10,7 +10,7 @@ were whole again. One that did not have to survive may stand or not, as an unans
 
 Counters are keys that are only ever incremented by one. No two acknowledged increments return one value, none returns a
 value that is not above those answered before it began, and a counter stands nowhere below the acknowledged increments
-nor above all that were tried: each was executed at most once. Partial answers are exempt (Cache rule 16).
+nor above all that were tried: each was executed at most once. Partial answers are exempt (cache rule: retries).
 
 The rule for a key is that of an atomic register as in Knossos and Porcupine, but as each write has its own value, and
 acknowledged writes seldom overlap, no search is needed: sorting is enough.

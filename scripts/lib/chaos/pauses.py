@@ -82,7 +82,8 @@ def plan_nodes(stage: Stage) -> list[str]:
 
 
 def is_excused(operation: Operation, pauses: list[tuple[str, float, float]]) -> bool:
-    """Asked of a node while it was stopped or woke: it may refuse that, for it mistrusts itself (Cache rule 11)."""
+    """Asked of a node while it was stopped or woke: it may refuse that, for it mistrusts itself
+    (cache rule: stalls)."""
     return any(operation.node == node and operation.end >= began and operation.start <= ended + WAKING_SECONDS
                for node, began, ended in pauses)
 

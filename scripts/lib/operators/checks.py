@@ -42,7 +42,7 @@ def primaries(fleet: Fleet) -> list[Primary]:
 
 
 def spares_primaries(step: Step, before: Shape, victims: int) -> bool:
-    """A primary may load if its log was without a majority (Durable rule 4)."""
+    """A primary may load if its log was without a majority (durable rule: log failures)."""
     keeps_majority = victims <= (1 if before.nodes >= REDUNDANT_MIN else 0)
     return keeps_majority and not KINDS[step.name].moves_primaries
 

@@ -50,7 +50,7 @@ class Producer:
         """No connection outlives its burst."""
 
     def _enqueue(self, node: Node, serials: list[int]) -> dict[int, Outcome]:
-        """The requests arrive together, so that the node bundles them (Job rule 53)."""
+        """The requests arrive together, so that the node bundles them (job rule: batching)."""
         outcomes = dict.fromkeys(serials, Outcome.REFUSED)
         with suppress(OSError, BrokenAnswer), ExitStack() as stack:
             connections = {serial: stack.enter_context(connect(node)) for serial in serials}

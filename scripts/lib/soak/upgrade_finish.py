@@ -1,4 +1,5 @@
-"""The trials around gate 15, which opens with `tribe upgrade finish` and locks the previous release out (Job rule 88).
+"""The trials around gate 15, which opens with `tribe upgrade finish` and locks the previous release out
+(job rule: upgrade gates).
 
 Each takes that release and a folder for the nodes' logs, and yields faults.
 """

@@ -2,11 +2,11 @@ import Reactor
 
 /// Tracks nodes that were removed from the roster but have not left yet.
 ///
-/// Data that only they hold must reach other nodes first (Cache rule 18). So they keep their links and heartbeats,
-/// although placement and the member lists already exclude them. There is no agreement protocol: each node derives the
-/// departures from its previous roster or, after a start, from its disk and from the list sent on each new link. A
-/// departure ends when the removed node says goodbye or its time runs out. A crash on either side does not end it,
-/// because job partitions may need the removed node's vote.
+/// Data that only they hold must reach other nodes first (cache rule: surplus replicas). So they keep their links and
+/// heartbeats, although placement and the member lists already exclude them. There is no agreement protocol: each node
+/// derives the departures from its previous roster or, after a start, from its disk and from the list sent on each new
+/// link. A departure ends when the removed node says goodbye or its time runs out. A crash on either side does not end
+/// it, because job partitions may need the removed node's vote.
 extension ClusterCore {
     struct Departure: Sendable {
         let node: RosterNode

@@ -357,7 +357,7 @@ package struct ClusterCore: Sendable {
 
     // MARK: Clock
 
-    /// Cache rule 15.
+    /// Cache rule: clock skew.
     private mutating func compareClock(_ wall: WallTime, of peer: NodeID, at moment: Moment) {
         let origin = Int64(min(wall, .hybridEnd).milliseconds) - Int64(moment.monotonic.milliseconds)
         if clockOrigins[peer].map({ abs($0 - origin) > Self.clockOriginSlack }) ?? true {

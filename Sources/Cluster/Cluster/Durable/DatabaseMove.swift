@@ -1,8 +1,8 @@
 /// A move of keys from the cache into durable databases, which happens once in the life of an upgraded cluster.
 package enum DatabaseMove: UInt8, CaseIterable, Sendable {
-    /// Redis' keys leave the HTTP cache (Durable rule 12).
+    /// Redis' keys leave the HTTP cache (durable rule: first move).
     case zero = 0
-    /// Databases 1 to 7 leave the caches, which keep only their numbers from 16 on (Durable rule 13).
+    /// Databases 1 to 7 leave the caches, which keep only their numbers from 16 on (durable rule: second move).
     case oneToSeven = 1
 
     /// The keys of each go to its `DatabaseID.durable`.

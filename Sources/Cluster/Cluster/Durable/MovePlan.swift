@@ -1,6 +1,6 @@
 package import Reactor
 
-/// The operator's choice for the move of databases 1 to 7 (Durable rule 13).
+/// The operator's choice for the move of databases 1 to 7 (durable rule: second move).
 ///
 /// `tribe upgrade finish` only proposes a plan, because two finishes may race and the registry keeps the last write.
 /// The mover fixes one with its first append to the log of database 1.

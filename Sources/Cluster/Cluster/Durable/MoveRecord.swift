@@ -1,6 +1,6 @@
 package import Reactor
 
-/// How far a `DatabaseMove` has come on one node (Durable rules 12 and 13).
+/// How far a `DatabaseMove` has come on one node (durable rules: first move, second move).
 package enum MoveStage: UInt8, Sendable {
     /// The node has no keys of its own there, and does not know its cluster's stage yet.
     case waiting = 0

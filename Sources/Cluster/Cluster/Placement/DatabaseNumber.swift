@@ -23,7 +23,7 @@ package struct DatabaseNumber: Hashable, Sendable, CustomStringConvertible {
 
     package var index: Int { Int(value) }
 
-    /// Whether it is one of 1 to 7, which select the caches until they have moved (Durable rule 13).
+    /// Whether it is one of 1 to 7, which select the caches until they have moved (durable rule: second move).
     package var isOld: Bool { (1...7).contains(value) }
 
     /// Whether it is one of 16 to 22.

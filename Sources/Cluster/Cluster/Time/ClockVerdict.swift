@@ -1,4 +1,4 @@
-/// Decides which nodes' clocks are too far off to stamp writes (Cache rule 15).
+/// Decides which nodes' clocks are too far off to stamp writes (cache rule: clock skew).
 ///
 /// Only a node that is behind can be sure: a delayed message makes a clock look slow, never fast. So each node reports
 /// the members that are ahead of it by more than `HybridClock.aheadMax`, and all reach the same verdict. A node is

@@ -36,7 +36,8 @@ package struct Version: Hashable, Comparable, Sendable {
 /// wall clock catches up. To reach `aheadMax` this way, a node would have to stamp 65 million events a second for a
 /// second.
 package struct HybridClock: Sendable {
-    /// A stamp from a clock further ahead of ours than this is refused (Cache rule 15).
+    /// A stamp from a clock further ahead of ours than this is refused, or its writes would win over all others
+    /// (cache rule: clock skew).
     package static let aheadMax = Interval.milliseconds(500)
 
     package let node: UInt16

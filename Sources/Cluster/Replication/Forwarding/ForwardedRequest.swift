@@ -32,18 +32,19 @@ package struct RequestHead: Hashable, Sendable {
     }
 
     package let partition: PartitionID
-    /// Assigned by the node that took the request from its client. Retries keep the same id (Cache rule 16).
+    /// Assigned by the node that took the request from its client. Retries keep the same id (cache rule: retries).
     package let id: WriteID
     /// When that node took the request.
     package let issuedAt: WallTime
-    /// When that node stops trying, by its clock (Cache rule 10). Without `patience`, it stops waiting then too.
+    /// When that node stops trying, by its clock (cache rule: deadlines). Without `patience`, it stops waiting then
+    /// too.
     package var deadline: WallTime
-    /// How long the sender waits for the answer of a try that has begun in time (Durable rule 14). Zero if it waits
-    /// only until `deadline`.
+    /// How long the sender waits for the answer of a try that has begun in time (durable rule: patience). Zero if it
+    /// waits only until `deadline`.
     package var patience = Interval.zero
     /// The request changes nothing, and follows no write of its client.
     package let isRead: Bool
-    /// The copies beyond the primary that the client demands. Nil for the default (Cache rule 14).
+    /// The copies beyond the primary that the client demands. Nil for the default (cache rule: acknowledgements).
     package var acks: UInt8?
     /// How many nodes have forwarded the request: `hops <= PartitionReplica.hopsMax`.
     package var hops: UInt8 = 0
@@ -105,7 +106,7 @@ package struct WorkOutcome: Hashable, Sendable {
     /// How many nodes hold the write, and how many should.
     package var holding: UInt8 = 1
     package var wanted: UInt8 = 1
-    /// The reign is partial: a node that may hold newer data could not be asked (Cache rule 4).
+    /// The reign is partial: a node that may hold newer data could not be asked (cache rule: takeover).
     package var isPartial = false
     /// An earlier try of this change may have taken effect, whatever `bytes` say. Only the client's node knows that, so
     /// it is never encoded.
@@ -127,7 +128,7 @@ package enum ForwardRefusal: UInt8, CaseIterable, Sendable {
     /// The request may have run before, but its outcome is no longer remembered.
     case forgotten = 3
     /// The request came so late that its sender may have given up, or it needs a lease that the primary cannot get
-    /// (Cache rule 37). Nothing was done.
+    /// (cache rule: unsure contents). Nothing was done.
     case late = 4
     /// The receiver has too many requests under way. Nothing was done.
     case full = 5
@@ -135,8 +136,9 @@ package enum ForwardRefusal: UInt8, CaseIterable, Sendable {
     case unreadable = 6
     /// The request is too long to send between nodes. Nothing was done.
     case tooLong = 7
-    /// The primary cannot reach most of the cluster (Cache rule 46). Nothing was done.
+    /// The primary cannot reach most of the cluster (cache rule: minorities). Nothing was done.
     case noMajority = 8
-    /// The newest entries may be on absent nodes (Cache rule 44). Nothing was done. The previous release gets `late`.
+    /// The newest entries may be on absent nodes (cache rule: hidden entries). Nothing was done. The previous release
+    /// gets `late`.
     case copiesMissing = 9
 }

@@ -2,7 +2,7 @@ import Cluster
 
 // What a primary checks before it runs a cache request.
 extension Forwarder {
-    /// Parks or refuses a request that the primary may not run now (Cache rules 45, 46).
+    /// Parks or refuses a request that the primary may not run now (cache rules: majority lease, minorities).
     func isAdmitted(_ request: Request) -> Bool {
         switch replicas.cacheAccess(of: request.head.partition, since: request.arrival) {
         case .open: return true
@@ -14,7 +14,8 @@ extension Forwarder {
         return false
     }
 
-    /// In an unsure reign, work that builds on old contents needs the lease (Cache rule 37). A veil refuses it.
+    /// In an unsure reign, work that builds on old contents needs the lease (cache rule: unsure contents). A veil
+    /// refuses it.
     func contentsAccess(for request: Request) -> StructureAccess {
         let partition = request.head.partition
         switch replicas.certainty(of: partition) {

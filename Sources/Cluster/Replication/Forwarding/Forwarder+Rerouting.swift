@@ -41,7 +41,7 @@ extension Forwarder {
     }
 
     /// Takes back requests that were sent along an old route, before a new request can overtake them. Heavy requests
-    /// stay where they are (Cache rule 39).
+    /// stay where they are (cache rule: heavy commands).
     package func routesChanged(_ partitions: [PartitionID]) {
         guard slots.count > 0 else { return }
         withInput {
@@ -74,8 +74,9 @@ extension Forwarder {
         routesChanged(DatabaseID.allDurable.compactMap(\.partition))
     }
 
-    /// A change of a durable database stays with its old primary until that answers or hands it back (Durable rule
-    /// 15). A long answer takes the bulk link, so the handover overtakes it, and no receipt could repeat it.
+    /// A change of a durable database stays with its old primary until that answers or hands it back
+    /// (durable rule: long responses). A long answer takes the bulk link, so the handover overtakes it, and no receipt
+    /// could repeat it.
     private func stays(_ request: Request, at id: NodeID, despite route: ReplicaRoute) -> Bool {
         guard request.head.partition.isDurable, request.mayChange, let peer = peers[id] else { return false }
         // The previous release lacks `isReturning`.

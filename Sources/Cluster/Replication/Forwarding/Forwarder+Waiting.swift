@@ -82,7 +82,7 @@ extension Forwarder {
         }
     }
 
-    /// Whether a client's change has been parked through a long stall, and has never been tried (Cache rule 11).
+    /// Whether a client's change has been parked through a long stall, and has never been tried (cache rule: stalls).
     private func wasGivenUp(_ request: Request) -> Bool {
         request.isOwn && request.traits.isChange && !request.hasBegun && replicas.isStale(since: request.parkedAt)
     }
@@ -129,8 +129,8 @@ extension Forwarder {
             && replicas.cacheAccess(of: partition, since: request.arrival) != .soon
     }
 
-    /// Whether a request is past its deadline only because its try waits for the log (Durable rule 14). A pop that
-    /// failed now would still be stored, and its item would be lost.
+    /// Whether a request is past its deadline only because its try waits for the log (durable rule: patience). A pop
+    /// that failed now would still be stored, and its item would be lost.
     private func awaitsFate(_ request: Request) -> Bool {
         guard request.head.patience > .zero else { return false }
         return switch request.state {

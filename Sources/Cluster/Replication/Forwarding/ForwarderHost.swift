@@ -46,7 +46,8 @@ package struct PlainRead {
 package protocol Work: AnyObject {
     var traits: WorkTraits { get }
 
-    /// Whether it can keep a node busy for seconds, so that it must not be tried on a second one (Cache rule 39).
+    /// Whether it can keep a node busy for seconds, so that it must not be tried on a second one
+    /// (cache rule: heavy commands).
     var isHeavy: Bool { get }
 
     /// Called before each `write`. Nil if the encoding would exceed `ForwardCodec.bodyMax`.
@@ -117,7 +118,7 @@ package protocol ReplicaService: AnyObject {
     /// Replicates changes that no request waits for, such as entries that reads found expired.
     func commitDrops()
 
-    /// Whether clients' requests may have waited in their sockets during a long stall (Cache rule 11).
+    /// Whether clients' requests may have waited in their sockets during a long stall (cache rule: stalls).
     var isStale: Bool { get }
 
     /// The same for a request that arrived earlier, at `arrival`.
@@ -135,8 +136,8 @@ package protocol ReplicaService: AnyObject {
     /// Whether this node has a complete copy of the partition, as `consistency=local` requires.
     func holds(_ partition: PartitionID) -> Bool
 
-    /// Whether this node's copy may answer a read now (Cache rule 40). Asks for the lease, or renews it, if that is
-    /// due. Call this right after `route`, which has read the clock.
+    /// Whether this node's copy may answer a read now (cache rule: read leases). Asks for the lease, or renews it, if
+    /// that is due. Call this right after `route`, which has read the clock.
     func holdsReadLease(_ partition: PartitionID) -> Bool
 
     /// The configured number of copies, including the primary.

@@ -1,7 +1,7 @@
 import Reactor
 
 /// How this node gets rid of a copy that it should not hold. It reports the copy to the primary until that has made
-/// sure that nothing would be lost, and dismisses it (Cache rules 18, 22).
+/// sure that nothing would be lost, and dismisses it (cache rules: surplus replicas, eviction).
 ///
 /// Invariant: the two flags describe the present contents of a node that is not primary. A reign clears both.
 struct CopyDismissal: Sendable {
@@ -9,7 +9,8 @@ struct CopyDismissal: Sendable {
     private(set) var nextReportAt = MonotonicTime.zero
     /// This node has no room for the copy, so the primary may dismiss it even if it is an owner.
     private(set) var isRequested = false
-    /// The copy was dismissed while its node stops. No peer needs it; it stays for the last snapshot (Cache rule 34).
+    /// The copy was dismissed while its node stops. No peer needs it; it stays for the last snapshot
+    /// (cache rule: clean stop).
     private(set) var isReleased = false
 
     func isReportDue(at now: MonotonicTime) -> Bool { now >= nextReportAt && !isReleased }

@@ -1,7 +1,7 @@
 import Cluster
 import Reactor
 
-/// A follower's place in its primary's stream of writes (Cache rule 7).
+/// A follower's place in its primary's stream of writes (cache rule: complete replicas).
 ///
 /// Invariant: while there is a `source`, this copy has applied every record from the stream's start to `source.last`,
 /// all from one primary over one link. Anything else breaks the stream, and the primary must start a new one.

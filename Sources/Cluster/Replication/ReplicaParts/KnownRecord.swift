@@ -1,7 +1,8 @@
 import Cluster
 import Reactor
 
-/// The best record of a partition that this node knows (Cache rule 2), and the highest reign that it has heard of.
+/// The best record of a partition that this node knows (cache rule: record conflicts), and the highest reign that it
+/// has heard of.
 ///
 /// Invariant: `record.reign <= highest`, so a reign that is numbered above `highest` beats every known one.
 struct KnownRecord: Sendable {

@@ -10,7 +10,7 @@ struct ReplicaReview: Sendable {
     private(set) var dueAt = MonotonicTime.zero
     /// Rises with each review and stall. Other steps change neither the reign nor the comparisons.
     private(set) var revision: UInt64 = 0
-    /// Whether expiry and eviction must leave tombstones (Cache rule 19).
+    /// Whether expiry and eviction must leave tombstones (cache rule: tombstones).
     private(set) var dropsLeaveTombstones = true
     /// The reign, if the partition was steady; see `PartitionReplica+Steady`.
     private(set) var steadyReign: Reign?

@@ -1,13 +1,13 @@
 import Reactor
 
 /// Whether a replica may rely on what it knows. After its start or a stall, others may have decided things without it,
-/// so it stamps no writes, releases nothing and does not take over until its peers have reported (Cache rule 11).
+/// so it stamps no writes, releases nothing and does not take over until its peers have reported (cache rule: stalls).
 ///
 /// Invariant: a replica that mistrusts its state is not informed.
 struct ReplicaTrust: Sendable {
     private(set) var isMistrusted = true
-    /// From this time on, a majority would have told this node of a later reign (Cache rule 41). `.never` while the
-    /// node hears no majority or mistrusts its state.
+    /// From this time on, a majority would have told this node of a later reign (cache rule: overruling). `.never`
+    /// while the node hears no majority or mistrusts its state.
     private(set) var informedAt = MonotonicTime.never
 
     mutating func noteStall() {

@@ -1,7 +1,7 @@
 package import Cluster
 
-/// A primary's statement of which nodes have every confirmed write (Cache rule 42). Unlike the record, it counts only
-/// once a majority has it, so the next primary is sure to hear of it.
+/// A primary's statement of which nodes have every confirmed write (cache rule: terms). Unlike the record, it counts
+/// only once a majority has it, so the next primary is sure to hear of it.
 package struct Attestation: Hashable, Sendable {
     /// The number of the term. It is at least the time at which the term began, on the hybrid clock, so that a term of
     /// nodes that have forgotten all earlier ones is still the latest.
@@ -12,9 +12,9 @@ package struct Attestation: Hashable, Sendable {
     package var complete: [NodeID]
     /// The roster's nodes that have joined, of which the majority is counted. Sorted.
     package var voters: [NodeID]
-    /// Entries up to this version may have been replaced or deleted, and are hidden (Cache rule 44).
+    /// Entries up to this version may have been replaced or deleted, and are hidden (cache rule: hidden entries).
     package var veil: Version?
-    /// False while the primary's lease may come from a node that follows a rival (Cache rule 45).
+    /// False while the primary's lease may come from a node that follows a rival (cache rule: majority lease).
     package var allowsCopyReads: Bool
 
     package init(

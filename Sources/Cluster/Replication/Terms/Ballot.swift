@@ -1,7 +1,7 @@
 import Cluster
 import Reactor
 
-/// A primary's request for a new term, with the answers so far and what they prove (Cache rule 43).
+/// A primary's request for a new term, with the answers so far and what they prove (cache rule: elections).
 ///
 /// Only processes that were linked when it began take part. So a node that has crashed counts as a voter again only
 /// after the witnesses have confirmed, later than its start, that it follows no outdated primary.
@@ -97,7 +97,7 @@ struct Ballot: Sendable {
         }
     }
 
-    /// When no former primary, and no copy of its, can answer a request any more (Cache rule 45).
+    /// When no former primary, and no copy of its, can answer a request any more (cache rule: majority lease).
     func rivalsEnd(among peers: [ReplicaView.Peer]) -> MonotonicTime {
         let absent = peers.filter { !hasAnswered($0.id) }
         guard absent.contains(where: { $0.end == nil }) else { return .zero }

@@ -1,7 +1,8 @@
 package import Cluster
 package import Reactor
 
-/// The leases under which one loop's primaries run requests, and those that it has granted (Cache rule 45).
+/// The leases under which one loop's primaries run requests, and those that it has granted
+/// (cache rule: majority lease).
 ///
 /// A primary that is cut off does not know at once that it has been replaced. So a request runs only if a majority has
 /// answered an ask that was sent at most `readLeaseTime` before the request arrived. One lease covers all partitions

@@ -1,7 +1,8 @@
 import Cluster
 import Reactor
 
-/// Decides how a ballot ends: the primary's contents are proven, hidden for now, or cleared (Cache rules 43, 44).
+/// Decides how a ballot ends: the primary's contents are proven, hidden for now, or cleared
+/// (cache rules: elections, hidden entries).
 extension PartitionReplica {
     private enum Proof {
         /// The primary has every confirmed write, or has it above this veil.

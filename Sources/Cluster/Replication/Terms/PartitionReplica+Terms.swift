@@ -1,8 +1,9 @@
 import Cluster
 import Reactor
 
-/// The primary's side of a term (Cache rules 42, 45, 46). The record says who should serve, and nodes may disagree on
-/// it for a while. The term makes sure that only one of them does, and that it lacks no confirmed write.
+/// The primary's side of a term (cache rules: terms, majority lease, minorities). The record says who should serve, and
+/// nodes may disagree on it for a while. The term makes sure that only one of them does, and that it lacks no confirmed
+/// write.
 ///
 ///     canvass(epoch)       →  testimony: a vote, and the node's last attestation
 ///     attest(attestation)  →  attested

@@ -1,7 +1,7 @@
 import Cluster
 import Reactor
 
-/// A node's part as a voter and witness (Cache rules 42, 43, 45).
+/// A node's part as a voter and witness (cache rules: terms, elections, majority lease).
 extension PartitionReplica {
     var followsTermRules: Bool {
         view.termRules == .on || (view.termRules == .undecided && savedState.memory.promised > 0)

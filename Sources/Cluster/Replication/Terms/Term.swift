@@ -1,7 +1,7 @@
 package import Cluster
 import Reactor
 
-/// Whether a primary may run cache requests (Cache rules 45, 46).
+/// Whether a primary may run cache requests (cache rules: majority lease, minorities).
 package enum CacheAccess: Hashable, Sendable {
     case open
     /// The primary waits for its term or its lease.

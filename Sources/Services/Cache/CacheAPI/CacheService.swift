@@ -136,7 +136,7 @@ package actor CacheService: NodeService {
     }
 
     /// Applies a peer's tag invalidation. The answer is empty if the question is malformed or its time is too far ahead
-    /// (Cache rule 15: clocks that run ahead are refused).
+    /// (cache rule: clock skew).
     private func invalidate(_ payload: [UInt8], completion: @escaping @Sendable ([UInt8]) -> Void) {
         guard let question = try? TagQuestion(decoding: payload.span),
             WallTime(hybrid: question.time) <= loop.now + HybridClock.aheadMax
@@ -187,8 +187,8 @@ extension CacheTable.Policy {
 
 extension NodeSettings {
     /// A hash of the node id that distinguishes this node's clock stamps from those of other nodes. Every copy keeps
-    /// the newest version of a key (Cache rule 13). If two nodes have the same hash and stamp the same time, the stored
-    /// values break the tie.
+    /// the newest version of a key (cache rule: versions). If two nodes have the same hash and stamp the same time, the
+    /// stored values break the tie.
     fileprivate var clockNode: UInt16 {
         guard let own = ownNode else { return 0 }
         let name = own.id.text

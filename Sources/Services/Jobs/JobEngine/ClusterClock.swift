@@ -1,7 +1,7 @@
 package import Cluster
 package import Reactor
 
-/// The time that most nodes agree on, which leaders go by instead of their own clock (Job rule 19). A pure core.
+/// The time that most nodes agree on, which leaders go by instead of their own clock (job rule: log time). A pure core.
 package struct ClusterClock: Hashable, Sendable {
     package enum Trust: Hashable, Sendable {
         /// The node has just started and is waiting to hear other clocks. No entry gets a timestamp yet.

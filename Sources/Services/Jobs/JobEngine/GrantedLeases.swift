@@ -2,7 +2,7 @@ package import Cluster
 import DequeModule
 package import Reactor
 
-/// The lease requests that a leader has recently granted (Job rule 30). A pure core.
+/// The lease requests that a leader has recently granted (job rule: repeated leases). A pure core.
 ///
 /// A request's first copy can arrive after its resend was served. The partition then only repeats the grant, or what is
 /// left of it. If the copy waited for jobs, it would use up wake-ups without ever taking a job.

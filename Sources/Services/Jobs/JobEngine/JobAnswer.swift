@@ -197,7 +197,7 @@ package enum Settled: Hashable, Sendable {
     case notFound
 }
 
-/// Why a job was cancelled (Job rule 92).
+/// Why a job was cancelled (job rule: expiry).
 package enum CancelCause: UInt8, CaseIterable, Sendable {
     case request = 1
     /// It could not start before its deadline.

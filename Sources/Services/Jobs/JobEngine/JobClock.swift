@@ -1,7 +1,7 @@
 package import Reactor
 
-/// The clock for a partition's entries (Job rule 19). It never goes back, and setting the machine's clock expires no
-/// lease: it follows the monotonic clock, and runs up to 10 % faster or slower to approach the wall clock.
+/// The clock for a partition's entries (job rule: log time). It never goes back, and setting the machine's clock
+/// expires no lease: it follows the monotonic clock, and runs up to 10 % faster or slower to approach the wall clock.
 package struct JobClock: Sendable {
     /// Microseconds since 1970. In milliseconds, the correction of a short step would round to zero.
     private var time: UInt64

@@ -2,9 +2,10 @@ package import Reactor
 
 /// Limits on the requests, answers and steps of the job plane.
 package enum JobLimits {
-    /// Jobs that one entry touches (Job rule 7).
+    /// Jobs that one entry touches, so that a long purge does not stop its queue (job rule: bounded entries).
     package static let jobsPerEntryMax = 1_000
-    /// Rows that a page of a list looks at or returns (Job rule 26).
+    /// Rows that a page of a list looks at or returns, so that a filter never reads a whole queue at once
+    /// (job rule: pagination).
     package static let rowsPerPageMax = 1_000
     /// Bytes of payloads and errors after which a page of a search ends. It always reads one job.
     package static let searchBytesMax = 1 << 20
@@ -47,15 +48,15 @@ package enum JobLimits {
     package static let errorBytesMax = 16 << 10
     /// Bytes of payloads that one lease hands out, unless its first job is longer.
     package static let leaseBytesMax = 4 << 20
-    /// A job dies after this many expired leases in a row (Job rule 23).
+    /// A job dies after this many expired leases in a row, since those spend no attempt (job rule: lost leases).
     package static let lostLeasesMax = 3
-    /// How long a suspect waits while its worker runs another, under version 10 (Job rule 87).
+    /// How long a suspect waits while its worker runs another, under version 10 (job rule: poison jobs).
     static let suspectPause: ClosedRange<Interval> = .seconds(1) ... .seconds(60)
-    /// How long the outcome of a request is known (Job rule 5): longer than any request lives.
+    /// How long the outcome of a request is known (job rule: request ids): longer than any request lives.
     package static let requestMemory = Interval.minutes(2)
     /// How long the repeats of a call by tag are recognised.
     package static let fenceKeptFor = Interval.days(1)
-    /// How long dead jobs are kept at least (Job rule 25).
+    /// How long dead jobs are kept at least, so that an operator can still retry them (job rule: retention).
     package static let deadKeptFor = Interval.days(30)
     /// A death counts as recent for this long. At most `rowsPerPageMax` are counted.
     package static let recentTime = Interval.minutes(5)

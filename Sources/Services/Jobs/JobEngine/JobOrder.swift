@@ -1,6 +1,6 @@
 import Reactor
 
-/// The sort order of a list (Job rule 26). Merging the pages of several partitions needs it too.
+/// The sort order of a list (job rule: pagination). Merging the pages of several partitions needs it too.
 extension JobFilter {
     private enum Order {
         /// Latest first.

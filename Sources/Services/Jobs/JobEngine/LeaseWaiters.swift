@@ -1,4 +1,5 @@
-// The workers that wait for jobs at the node that leads their partitions (Job rules 29 to 31).
+// The workers that wait for jobs at the node that leads their partitions
+// (job rules: long polling, repeated leases, several queues).
 //
 // Waiting costs nothing until a job arrives. A ready job wakes one worker: the longest waiting one that accepts it,
 // from whichever node. A worker that waits on several nodes could be woken by all of them and take only one job, so

@@ -4,7 +4,7 @@ import JobEngine
 import Reactor
 import Web
 
-/// `POST /v1/jobs/{id}/cancel`: cancels a job, and then its unfinished descendants (Job rule 81).
+/// `POST /v1/jobs/{id}/cancel`: cancels a job, and then its unfinished descendants (job rule: cascading cancellation).
 ///
 /// Each job is cancelled by an entry of its own, before its children are listed. So no job spawns children that the
 /// walk misses, and none is woken by the end of its children. The walk keeps no state: a repeated request passes

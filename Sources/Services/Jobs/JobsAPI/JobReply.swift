@@ -13,9 +13,10 @@ enum JobReply: Sendable {
     case full
     /// The job service starts once all nodes have been up at the same time. `missing` lists those not seen yet.
     case notBegun(missing: [NodeID])
-    /// Jobs wait for the migration of old data (Durable rule 12).
+    /// Jobs wait for the migration of old data (durable rule: first move).
     case oldData
-    /// This node's jobs were started separately from the cluster's, which the listed nodes hold (Job rule 44).
+    /// This node's jobs were started separately from the cluster's, which the listed nodes hold
+    /// (job rule: manifest conflicts).
     case outranked(by: [NodeID])
     /// This node is about to stop.
     case draining

@@ -5,7 +5,7 @@ import Logging
 import Raft
 import Reactor
 
-// Keeps a copy of a data directory from calling the application (Job rule 98). `CopyCheck` decides.
+// Keeps a copy of a data directory from calling the application (job rule: clone check). `CopyCheck` decides.
 extension JobService {
     /// Call it after each review of the partitions.
     func reviewDirectory() {

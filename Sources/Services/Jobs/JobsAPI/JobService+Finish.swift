@@ -22,7 +22,8 @@ private struct FinishAnswer: Sendable {
     var sizes: [DatabaseID: DurableSize] = [:]
 }
 
-// Opens `UpgradeGate.finish`, which begins the move of databases 1 to 7 (Durable rule 13). Runs on the first loop.
+// Opens `UpgradeGate.finish`, which begins the move of databases 1 to 7 (durable rule: second move). Runs on the first
+// loop.
 extension JobService.Parts {
     /// How long a finish waits for the mover to fix a plan.
     private static let planTimeMax = Interval.seconds(30)

@@ -19,8 +19,8 @@ struct JobRecovery: Sendable {
     var rewoundDatabases: [UInt8] = []
 }
 
-// Operator actions for when a node never joined or a partition has lost its majority (Job rules 3 and 17). Each call
-// changes the manifest. Runs on the first loop.
+// Operator actions for when a node never joined or a partition has lost its majority
+// (job rules: bootstrap, damaged files). Each call changes the manifest. Runs on the first loop.
 extension JobService.Parts {
     typealias RecoveryCompletion = (Result<JobRecovery, Problem>) -> Void
 

@@ -8,7 +8,7 @@ import Web
 ///
 /// A step ends after a page of the list, or after half of the request's timeout. Its cursor leads to the next one.
 ///
-/// With `once`, a repeat reaches no job that is newer than the first try (Job rule 106).
+/// With `once`, a repeat reaches no job that is newer than the first try (job rule: fences).
 struct TaggedJobs: Sendable {
     private let call: JobExchange
     private let search: JobSearch

@@ -1,7 +1,8 @@
 import Cluster
 import Reactor
 
-/// Invalidates tags on all nodes. Every loop must learn of an invalidation, which takes two rounds (Cache rule 24):
+/// Invalidates tags on all nodes. Every loop must learn of an invalidation, which takes two rounds
+/// (cache rule: tag invalidation):
 ///
 /// 1. Each loop of each member takes a fresh stamp from its hybrid clock, voids all older entries with these tags,
 ///    and reports that stamp. If the loop only read its clock, a change between the rounds could lift an old value's
@@ -50,7 +51,7 @@ struct TagInvalidations {
     ///   - own: the highest hybrid time of this node.
     ///   - members: the highest hybrid time of each other member, or nil if it did not answer.
     ///   - now: milliseconds since 1970. A member whose time is too far ahead of `now` counts as not having
-    ///     answered (Cache rule 15: clocks that run ahead are refused).
+    ///     answered (cache rule: clock skew).
     mutating func clocksRead(own: UInt64, members: [NodeID: UInt64?], now: UInt64) -> [Directive] {
         var highest = own
         for (id, time) in members {

@@ -20,8 +20,9 @@ extension Coordinator {
 
     package func mayRunAtOnce(_ partition: PartitionID) -> Bool { !partition.isDurable && mayRunCacheAtOnce }
 
-    /// The host of a durable database whose commands may run on this loop at once (Durable rule 17). Their replies must
-    /// wait for `DurableHost.whenStored`. The answer holds for this input, while the host `takesDirectCommands`.
+    /// The host of a durable database whose commands may run on this loop at once (durable rule: direct commands).
+    /// Their replies must wait for `DurableHost.whenStored`. The answer holds for this input, while the host
+    /// `takesDirectCommands`.
     package func directHost(of partition: PartitionID) -> DurableHost? {
         guard let host = replicaHost?.directHost(of: partition), mayRunCacheAtOnce, !keyspace.isReserved(partition)
         else { return nil }

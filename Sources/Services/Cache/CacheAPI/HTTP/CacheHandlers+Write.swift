@@ -91,8 +91,8 @@ extension CacheHandlers {
     }
 
     /// Checks that the cluster can provide the requested `acks`, before anything is written. If not, responds with an
-    /// error and returns false (Cache rule 14: a client never gets fewer copies than it asked for). A captured exchange
-    /// came through the forwarder, which has already checked that enough nodes are alive.
+    /// error and returns false (cache rule: acknowledgements; a client never gets fewer copies than it asked for). A
+    /// captured exchange came through the forwarder, which has already checked that enough nodes are alive.
     static func checkAcks(_ acks: Int?, _ node: NodeContext, _ exchange: HTTPExchange) -> Bool {
         guard let acks, acks > 0 else { return true }
         guard acks < node.live.replicas else {

@@ -2,7 +2,7 @@ package import Cluster
 import Host
 import Reactor
 
-/// One loop's Redis clients, as the move of databases 1 to 7 sees them (Durable rule 13). Used on its loop.
+/// One loop's Redis clients, as the move of databases 1 to 7 sees them (durable rule: second move). Used on its loop.
 package protocol DatabaseFront: AnyObject {
     /// Holds or releases commands, and lets each session follow its number to the database that it now selects.
     func adopt(_ record: MoveRecord)

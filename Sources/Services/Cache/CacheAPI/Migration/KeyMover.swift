@@ -5,8 +5,8 @@ import Host
 import Reactor
 import Settings
 
-/// Moves the keys of a cache, which lies on all nodes, into the log of a durable database (Durable rules 12 and 13).
-/// Runs in a task of the first loop.
+/// Moves the keys of a cache, which lies on all nodes, into the log of a durable database
+/// (durable rules: first move, second move). Runs in a task of the first loop.
 ///
 /// The log decides. A mover claims it as a primary would, so a second mover shuts the first out, and the seal is the
 /// one moment at which the keys have moved. Until then nothing is removed, and a crash only starts the move over.

@@ -6,8 +6,9 @@ import Reactor
 import Replication
 import Settings
 
-/// Takes a node through one `DatabaseMove`, and starts the durable databases that it leads to (Durable rules 12 and
-/// 13). `MoveRecord` decides the stage. This class applies it, saves it, and does its work in one task:
+/// Takes a node through one `DatabaseMove`, and starts the durable databases that it leads to
+/// (durable rules: first move, second move). `MoveRecord` decides the stage. This class applies it, saves it, and does
+/// its work in one task:
 ///
 /// 1. `cache`: for database 0, see `MoveKeeper+OldData`. Databases 1 to 7 wait for `tribe upgrade finish`.
 /// 2. `closed`: the *mover*, which is the primary of database 0's home, waits until all nodes are quiet, runs the

@@ -6,7 +6,8 @@ import Reactor
 import Replication
 import Settings
 
-/// Keeps the cache on disk. It loads the snapshot before the node serves, and writes one at shutdown (Cache rule 35).
+/// Keeps the cache on disk. It loads the snapshot before the node serves, and writes one at shutdown
+/// (cache rule: snapshots).
 final class SnapshotKeeper: @unchecked Sendable {
     // Used on the first loop only. Other threads hold a reference only to schedule calls on that loop.
 

@@ -15,7 +15,8 @@ package struct WalkWork: CoordinatedWork {
         case draw
         /// Removes the keys with this prefix, starting at the given hash.
         case remove(prefix: [UInt8], from: UInt32)
-        /// Removes the entries of all databases (Cache rule 19: clearing a partition leaves a single tombstone).
+        /// Removes the entries of all databases (cache rule: tombstones; clearing a partition leaves a single
+        /// tombstone).
         case clear
         /// Removes all entries of the database.
         case flush
@@ -35,7 +36,8 @@ package struct WalkWork: CoordinatedWork {
     package let partition: PartitionID
     package let task: Task
     package var database = DatabaseID.httpCache
-    /// Whether only a primary that is sure to have the newest entries may answer (Cache rules 4 and 30).
+    /// Whether only a primary that is sure to have the newest entries may answer
+    /// (cache rules: takeover, structure leases).
     var needsWholeReign = false
 
     package init(partition: PartitionID, task: Task, database: DatabaseID = DatabaseID.httpCache) {

@@ -22,7 +22,7 @@ package struct CacheChange: Equatable, Sendable {
     package let partition: PartitionID
     package let kind: Kind
     /// Whether the removal leaves a tombstone at `version`, so that an older copy cannot bring the key back
-    /// (Cache rule 19).
+    /// (cache rule: tombstones).
     package let leavesTombstone: Bool
     /// For a put, the entry's record and `CacheArena.freeCount` at that time. They save a search of the index, which
     /// would miss the processor's cache.

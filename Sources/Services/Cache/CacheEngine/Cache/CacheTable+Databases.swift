@@ -84,8 +84,8 @@ extension CacheTable {
     // MARK: Flushing with replicas
 
     /// Removes the entries of `database` from a replicated partition and leaves one tombstone for all of them. That
-    /// keeps an old copy from bringing them back (Cache rule 19). The tombstone has a reserved key hash, and is
-    /// replicated, saved and forgotten like any other.
+    /// keeps an old copy from bringing them back (cache rule: tombstones). The tombstone has a reserved key hash, and
+    /// is replicated, saved and forgotten like any other.
     mutating func flush(_ database: DatabaseID, in partition: PartitionID, version: Version) {
         let localPartition = partitions.localPartition(of: partition)
         let keyHash = database.flushHash

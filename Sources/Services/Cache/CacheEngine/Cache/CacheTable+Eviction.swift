@@ -81,7 +81,7 @@ extension CacheTable {
     }
 
     /// Evicts a hundredth of the entries in the partitions `followed`, on behalf of a follower that is short of memory
-    /// (Cache rule 22: only primaries evict). Returns the number evicted, or nil if nothing may be evicted.
+    /// (cache rule: eviction; only primaries evict). Returns the number evicted, or nil if nothing may be evicted.
     mutating func evictShare(of followed: [PartitionID], now: UInt64) -> Int? {
         var wanted = [Bool](repeating: false, count: partitions.count)
         var entries = 0

@@ -281,8 +281,8 @@ package final class MemoryAccount: MemoryBudget {
     }
 
     /// Whether an entry of a snapshot fits. A full cache is saved slightly over its budget, and evictable entries may
-    /// come first in the file, so never-evicted entries may load up to 125 % of the budget (Cache rule 36). Eviction
-    /// later brings memory use back within the budget.
+    /// come first in the file, so never-evicted entries may load up to 125 % of the budget
+    /// (cache rule: snapshot loading). Eviction later brings memory use back within the budget.
     func hasRoomToLoad(_ bytes: Int, isKept: Bool) -> Bool {
         isKept ? used + bytes <= limits.loadingMax : !isShort(of: bytes)
     }

@@ -19,11 +19,11 @@ package struct MemoryLimits: Sendable {
     /// Above this pressure, eviction is near, so a copy forwards some of its reads to show the primary which keys are
     /// in use.
     static let samplingPressure: UInt8 = 90
-    /// When a follower reports a pressure above this, its primaries evict on its behalf (Cache rule 22: only primaries
-    /// evict).
+    /// When a follower reports a pressure above this, its primaries evict on its behalf, because only primaries evict
+    /// (cache rule: eviction).
     static let fullPressure: UInt8 = 100
     /// A node that stays above this pressure for a second gives up its largest copies of other primaries' partitions
-    /// (Cache rule 22).
+    /// (cache rule: eviction).
     static let pressureMax: UInt8 = 110
     /// The node's status shows a warning once never-evicted entries exceed this percentage of `keptMax`.
     package static let keptWarningPercent = 90

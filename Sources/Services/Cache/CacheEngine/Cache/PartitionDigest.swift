@@ -1,7 +1,7 @@
 import Cluster
 
 /// A checksum of a partition, in 256 buckets and a root. Copies with equal digests hold the same versions of the same
-/// keys, and the same tombstones (Cache rule 20: copies compare their digests every 10 s).
+/// keys, and the same tombstones (cache rule: anti-entropy; copies compare their digests every 10 s).
 ///
 /// Each bucket is the XOR of one 64-bit hash (a *word*) per entry and per tombstone, so adding and removing are the
 /// same operation, and order does not matter.

@@ -3,7 +3,7 @@ package import Reactor
 
 /// Stampede control for one shard. When several callers miss a key, one gets a lease and loads the value. The others
 /// get the stale value, wait for the fresh one, or get a miss. Leases belong to the primary, and a value loaded before
-/// an invalidation is refused (Cache rule 23).
+/// an invalidation is refused (cache rule: refresh leases).
 ///
 /// A *flight* is a key with a lease in force, plus its waiters, first come first served. Three things can happen to it:
 ///

@@ -2,7 +2,8 @@ package import Cluster
 import Reactor
 package import Replication
 
-/// The time (*stamp*) of each tag's latest invalidation, which every loop of every node must know (Cache rule 24).
+/// The time (*stamp*) of each tag's latest invalidation, which every loop of every node must know
+/// (cache rule: tag invalidation).
 ///
 /// An entry is void if its version is not later than the stamp of one of its tags. Only times are compared, and a tie
 /// voids the entry. A stamp is chosen above the clocks of all members, so every write acknowledged earlier is below it.

@@ -1,7 +1,7 @@
 import Reactor
 
-/// The held replies of direct commands (Durable rule 17) that the core has yet to hear of, so that a turn's changes
-/// form one record. It also times those whose clients wait only until a deadline, as those of REST do.
+/// The held replies of direct commands (durable rule: direct commands) that the core has yet to hear of, so that a
+/// turn's changes form one record. It also times those whose clients wait only until a deadline, as those of REST do.
 struct DirectReplies {
     private final class Limit {
         let deadline: MonotonicTime

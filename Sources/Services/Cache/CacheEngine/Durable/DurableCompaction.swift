@@ -2,8 +2,8 @@ import Cluster
 import Replication
 
 /// Writes a new *base* for a durable database's log: a copy of all its keys, which replaces the earlier records. It
-/// works in steps, and keys may change in between (Durable rule 6: the primary writes a new base while it keeps
-/// serving).
+/// works in steps, and keys may change in between (durable rule: compaction; the primary writes a new base while it
+/// keeps serving).
 struct DurableCompaction {
     /// The database to copy: the durable one, or the in-memory database whose keys are being migrated into it.
     private let source: DatabaseID

@@ -4,8 +4,8 @@ import Replication
 import Structures
 
 /// Rebuilds a durable database from its log. It replays the *base*, a copy of all keys, and then the *tail*, the
-/// changes made since (Durable rule 5). A standby, which is a node that may take over as primary, keeps reading new
-/// pages to stay up to date (Durable rule 9).
+/// changes made since (durable rule: loading). A standby, which is a node that may take over as primary, keeps reading
+/// new pages to stay up to date (durable rule: standbys).
 package struct DurableLoad {
     package enum Fault: Error {
         /// The table has run out of address space.

@@ -1,6 +1,6 @@
 import Cluster
 
-/// Whether a node has the memory to serve a durable database, or to keep a standby of it (Durable rule 9).
+/// Whether a node has the memory to serve a durable database, or to keep a standby of it (durable rule: fitness).
 ///
 /// The measure is `MemoryAccount.keptAtRest`. What is loaded at this moment would be no measure: a full node that hands
 /// a database over drops its keys, would find that it has room, and would take the database back.

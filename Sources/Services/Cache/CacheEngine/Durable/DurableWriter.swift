@@ -4,7 +4,8 @@ import Replication
 
 /// Splits the records of one primary's epoch into appends to the log, and compacts the log at the same time. The log
 /// has a *base*, a copy of all keys, and a *tail*, the changes made since. Compaction writes a new base once the tail
-/// outgrows the old base and a third of the log is garbage, or most of the base's keys are deleted (Durable rule 6).
+/// outgrows the old base and a third of the log is garbage, or most of the base's keys are deleted
+/// (durable rule: compaction).
 struct DurableWriter {
     private(set) var tail = DurableRecordWriter()
     /// The offset in `tail` after the last record that replies wait for: `awaited <= tail.end`. The records behind it

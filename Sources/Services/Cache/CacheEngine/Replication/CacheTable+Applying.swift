@@ -3,8 +3,8 @@ import Reactor
 import Replication
 import Structures
 
-/// Applies other nodes' changes to a partition if they are newer than the local state (Cache rule 13: every copy keeps
-/// the newest version). The changes are not logged in `changes`, because the caller already knows them.
+/// Applies other nodes' changes to a partition if they are newer than the local state (cache rule: versions; every copy
+/// keeps the newest version). The changes are not logged in `changes`, because the caller already knows them.
 extension CacheTable {
     /// Applies a replicated entry if it is newer than the local state, and returns whether it did. Also returns false
     /// if the entry belongs to another partition, or if there is no memory for it at all, which `overfull` records.
@@ -83,7 +83,7 @@ extension CacheTable {
 
     /// Frees some memory for a replicated entry, which is accepted even if it does not fit. Background eviction frees
     /// the rest later. At worst, the node stays far over its budget and must give up its largest copies of partitions
-    /// (Cache rule 22).
+    /// (cache rule: eviction).
     mutating func shedForCopy(_ bytes: Int, now: UInt64) {
         var units = Self.wantedUnits
         while units > 0, mustShed(extra: bytes) {

@@ -3,10 +3,10 @@ import DequeModule
 package import Reactor
 package import Replication
 
-/// Limits how many of a loop's partitions are compared with each peer at once, and queues the rest (Cache rule 21: four
-/// at a time, with pauses). A comparison also copies any data that the peer lacks. So a node that returns empty is
-/// filled a few partitions at a time, or the data in flight would overflow its link. A pause between fills leaves time
-/// for clients. A pure core.
+/// Limits how many of a loop's partitions are compared with each peer at once, and queues the rest
+/// (cache rule: migration; four at a time, with pauses). A comparison also copies any data that the peer lacks. So a
+/// node that returns empty is filled a few partitions at a time, or the data in flight would overflow its link. A pause
+/// between fills leaves time for clients. A pure core.
 package struct ComparisonQueue: Sendable {
     /// The most partitions compared with one node at a time. Each has at most one 256 KiB message of entries in flight.
     package static let perPeerMax = 4

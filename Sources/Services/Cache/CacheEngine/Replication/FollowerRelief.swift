@@ -1,7 +1,7 @@
 import Cluster
 import Reactor
 
-/// Decides when one loop evicts for followers that are over their budgets (Cache rule 22: only primaries evict).
+/// Decides when one loop evicts for followers that are over their budgets (cache rule: eviction; only primaries evict).
 ///
 /// A follower reports its memory use in each acknowledgement, and unasked while it is over its budget. Such a report
 /// triggers one round of evictions. The follower acknowledges those evictions too, so the rounds go on until it is

@@ -10,12 +10,12 @@ struct PartitionCopy: ~Copyable {
     /// The version at which the partition was last cleared. Every entry and tombstone is later. The clear counts as a
     /// tombstone itself. Zero if the partition was never cleared, or that tombstone has been forgotten.
     var clearedThrough = Version.zero
-    /// Clients do not see the entries up to this version (Cache rule 44). Zero if they see all.
+    /// Clients do not see the entries up to this version (cache rule: hidden entries). Zero if they see all.
     var veil = Version.zero
-    /// This node is the partition's primary, so only it evicts, expires and invalidates (Cache rule 22).
+    /// This node is the partition's primary, so only it evicts, expires and invalidates (cache rule: eviction).
     var isPrimary = true
     /// Whether evicted, expired and invalidated entries leave tombstones. They must while some node might hold an older
-    /// value (Cache rule 19).
+    /// value (cache rule: tombstones).
     var leavesTombstones = false
 
     var indexBytes: Int { byKeyHash.bytes }

@@ -3,7 +3,7 @@ import Reactor
 import Replication
 
 /// Responds to memory pressure. A primary evicts for followers that are over budget, and a node that is far over its
-/// own budget gives up copies (Cache rule 22).
+/// own budget gives up copies (cache rule: eviction).
 extension ReplicaHost {
     /// The number of partitions whose primaries one check tells that this node is over its budget.
     private static let reportsMax = 32
@@ -63,7 +63,7 @@ extension ReplicaHost {
     }
 
     /// Stops keeping tombstones for nodes that are absent, so that their memory can be freed. Those nodes must then
-    /// discard their copies when they return (Cache rule 19).
+    /// discard their copies when they return (cache rule: tombstones).
     private func voidAbsent() {
         for localPartition in replicas.indices where withReplica(localPartition, { $0.isServing }) {
             guard shard.store(of: partition(at: localPartition)).tombstoneCount > 0 else { continue }

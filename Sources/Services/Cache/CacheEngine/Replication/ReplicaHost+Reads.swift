@@ -2,9 +2,9 @@ package import Cluster
 import Reactor
 package import Replication
 
-/// A follower answers reads only under a lease from its primary (Cache rule 40). This extension sends and receives the
-/// messages for `ReadLeases`. It also holds back notifications, such as keyspace events, that must not arrive before
-/// the values they announce.
+/// A follower answers reads only under a lease from its primary (cache rule: read leases). This extension sends and
+/// receives the messages for `ReadLeases`. It also holds back notifications, such as keyspace events, that must not
+/// arrive before the values they announce.
 extension ReplicaHost {
     package func holdsReadLease(_ partition: PartitionID) -> Bool {
         guard let giver = summaries[localPartition(of: partition)].leaseGiver else { return false }

@@ -20,10 +20,11 @@ package protocol ReplicaShard: AnyObject {
     /// Sets whether this node is the partition's primary. Only the primary evicts or expires the partition's entries.
     ///
     /// - Parameter leavesTombstones: whether evicted, expired and invalidated entries leave tombstones. They must while
-    ///   some node might hold an older value (Cache rule 19).
+    ///   some node might hold an older value (cache rule: tombstones).
     func setReign(_ partition: PartitionID, isPrimary: Bool, leavesTombstones: Bool)
 
-    /// Hides the partition's entries up to this version from clients, or none if it is nil (Cache rule 44).
+    /// Hides the partition's entries up to this version from clients, or none if it is nil
+    /// (cache rule: hidden entries).
     func setVeil(_ veil: Version?, of partition: PartitionID)
 
     /// Merges another node's time into the hybrid clock, so that future versions are later than it.

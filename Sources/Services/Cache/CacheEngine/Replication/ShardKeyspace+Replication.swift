@@ -59,7 +59,8 @@ extension ShardKeyspace: ReplicaShard {
         box.upkeepWatcher = run
     }
 
-    /// Merges a time from another node's hybrid clock. A time that is too far ahead is refused (Cache rule 15).
+    /// Merges a time from another node's hybrid clock. A time that is too far ahead is refused
+    /// (cache rule: clock skew).
     package func merge(time: UInt64) {
         loop.assertInLoop()
         _ = box.contents.clock.merge(Version(time: time, node: 0), now: loop.now)
@@ -94,7 +95,7 @@ extension ShardKeyspace: ReplicaShard {
     package var isOverfull: Bool { !box.contents.table.roles.overfull.isEmpty }
 
     /// Whether tombstones exceed a 20th of this shard's share of the budget. If so, the primary forgets them without
-    /// waiting for absent nodes (Cache rule 19).
+    /// waiting for absent nodes (cache rule: tombstones).
     package var hasTooManyTombstones: Bool {
         loop.assertInLoop()
         return box.contents.table.use.tombstones > account.budget / account.shards / 20

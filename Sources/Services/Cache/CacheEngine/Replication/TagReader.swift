@@ -13,8 +13,9 @@ package protocol TagBook: Sendable {
     func mergeTags(_ excerpt: TagExcerpt)
 }
 
-/// Syncs this node's tag stamps with the other members (Cache rule 24: a member that missed an invalidation must catch
-/// up). It pulls the differences from each member, one message at a time. Both ends of a link do so, so they converge.
+/// Syncs this node's tag stamps with the other members (cache rule: tag invalidation; a member that missed an
+/// invalidation must catch up). It pulls the differences from each member, one message at a time. Both ends of a link
+/// do so, so they converge.
 ///
 /// A member's stamps are read on each new link, when this node distrusts its own state (as after a stall), and
 /// periodically. If a message is lost, the read starts over the next time.

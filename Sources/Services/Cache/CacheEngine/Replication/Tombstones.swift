@@ -1,7 +1,7 @@
 import Cluster
 
 /// The tombstones of one partition. Each records the version at which an entry was removed, so that an older one cannot
-/// come back (Cache rule 19).
+/// come back (cache rule: tombstones).
 ///
 /// Only the latest tombstone per key hash is kept. They are stored in an array, and a `PartitionIndex` finds and orders
 /// them by the upper half of the key hash. A tombstone costs 34 to 60 bytes.

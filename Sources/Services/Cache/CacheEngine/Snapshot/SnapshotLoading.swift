@@ -35,7 +35,7 @@ package struct SnapshotLoading: Sendable {
     ///
     /// - Parameter formerBoot: the id of this node's previous process. If that process wrote the file as it stopped,
     ///   nothing has changed since.
-    /// - Parameter isAllOrNothing: load only such a file, and only whole (Cache rule 35).
+    /// - Parameter isAllOrNothing: load only such a file, and only whole (cache rule: snapshots).
     package init(
         _ scanner: consuming SnapshotScanner, into cache: CacheDirectory, formerBoot: BootID?,
         isAllOrNothing: Bool = false

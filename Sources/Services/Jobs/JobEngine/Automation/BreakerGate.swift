@@ -1,7 +1,7 @@
 package import Reactor
 
-/// Keeps the jobs of a queue back while its breaker is open (Job rule 52). It stands outside the log, because a breaker
-/// that flaps would otherwise rewrite every job. A pure core.
+/// Keeps the jobs of a queue back while its breaker is open (job rule: breakers). It stands outside the log, because a
+/// breaker that flaps would otherwise rewrite every job. A pure core.
 package struct BreakerGate: Sendable {
     package enum Passage: Sendable {
         case all

@@ -44,8 +44,8 @@ package struct KeyLimit: Hashable, Sendable {
         self.limit = limit
     }
 
-    /// Begins the keys that Tribe gives to jobs of the same work, so that they run one at a time (Job rule 96). Version
-    /// 12 of the tables drops them for an implicit sequence.
+    /// Begins the keys that Tribe gives to jobs of the same work, so that they run one at a time
+    /// (job rule: serial keys). Version 12 of the tables drops them for an implicit sequence.
     static let serialPrefix = "tribe:serial:"
 
     /// Schedules' keys sort first, so a bounded look at these keys sees them. With the type in it, a tick of an earlier

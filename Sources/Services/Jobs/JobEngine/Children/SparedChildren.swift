@@ -1,6 +1,7 @@
 import Reactor
 
-/// The finished children that retention has passed over, because their parents may still read them (Job rule 94).
+/// The finished children that retention has passed over, because their parents may still read them
+/// (job rule: spared children).
 ///
 /// Retention takes the jobs of a queue and state in order, and either drops each or lists it here. So these rows are
 /// always the first of their range, and retention goes on after the last of them. Once their parent has ended they are

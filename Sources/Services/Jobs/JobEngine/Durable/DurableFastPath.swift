@@ -2,8 +2,8 @@ import Cluster
 import DequeModule
 package import Raft
 
-/// Tracks a leader's plain appends to durable databases (Job rule 59). Their answers can be predicted from the
-/// databases' rows, so they are answered when Raft commits them, and applied later in batches.
+/// Tracks a leader's plain appends to durable databases (job rule: early responses). Their answers can be predicted
+/// from the databases' rows, so they are answered when Raft commits them, and applied later in batches.
 package struct DurableFastPath: Sendable {
     struct Append: Sendable {
         let ticket: UInt64

@@ -1,7 +1,7 @@
 import Cluster
 package import Reactor
 
-/// An operator's correction of a job's payload, or of one step's result (Job rule 107).
+/// An operator's correction of a job's payload, or of one step's result (job rule: edits).
 package struct JobEdit: Hashable, Sendable {
     package enum Change: Hashable, Sendable {
         /// JSON. For a follow-up it is the inner payload, but an undo has the whole.

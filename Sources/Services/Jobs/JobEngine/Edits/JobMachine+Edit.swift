@@ -1,7 +1,7 @@
 import Reactor
 
 // An edit rewrites or deletes one row, and corrects the job's size. The job keeps its state and its place, so nothing
-// starts (Job rule 107). Edits are rare, so their statements are not kept.
+// starts (job rule: edits). Edits are rare, so their statements are not kept.
 
 extension JobMachine {
     private enum EditOutcome {

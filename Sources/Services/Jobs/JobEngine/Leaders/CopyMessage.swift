@@ -2,7 +2,7 @@ package import Cluster
 package import Raft
 
 /// A message between the copies of one job partition. All messages for a peer from one loop turn travel in one
-/// `JobMessage` (Job rule 33):
+/// `JobMessage` (job rule: batching):
 ///
 ///     copies  (partition 2 | kind 1 | fields) …
 package enum CopyMessage: Hashable, Sendable {

@@ -2,7 +2,7 @@ package import Cluster
 package import Raft
 package import Reactor
 
-// How a cluster agrees on where the logs of its job partitions begin (Job rule 3).
+// How a cluster agrees on where the logs of its job partitions begin (job rule: bootstrap).
 //
 // A queue that begins twice loses jobs, because an empty one would replace a full one. So jobs begin only once. When
 // all nodes of the roster are linked, the one with the lowest id drafts a manifest of all founders, and asks each node
@@ -14,7 +14,8 @@ package import Reactor
 // backup.
 //
 // Two manifests meet when a node that has run alone joins a cluster. The one that has had jobs wins, then the one with
-// more nodes. The other is given up if it never had a job; otherwise its nodes refuse jobs (Job rule 44).
+// more nodes. The other is given up if it never had a job; otherwise its nodes refuse jobs
+// (job rule: manifest conflicts).
 
 package enum JobBootstrapDirective: Hashable, Sendable {
     /// Write `record` to disk, then call `handleSaved`.
@@ -39,7 +40,8 @@ package struct JobBootstrap: Sendable {
         }
 
         /// The partitions of `next` that name this node as their founder, although it does not remember having agreed
-        /// to that. It has lost its record, so it may have founded them before and must not do so again (Job rule 3).
+        /// to that. It has lost its record, so it may have founded them before and must not do so again
+        /// (job rule: bootstrap).
         package func forgotten(in next: JobManifest, by own: RaftMember) -> [JobPartitionID] {
             guard draft?.id != next.id else { return [] }
             return JobPartitionID.first(next.partitions.count).filter { id in

@@ -6,7 +6,7 @@ package struct JobManifest: Hashable, Sendable {
     package struct Partition: Hashable, Sendable {
         /// A random id, which changes when the partition is founded again.
         package let logID: UInt64
-        /// The first voter, and the only one that may make the first file. Others join it (Job rule 2).
+        /// The first voter, and the only one that may make the first file. Others join it (job rule: bootstrap).
         package let founder: RaftMember
 
         package init(logID: UInt64, founder: RaftMember) {

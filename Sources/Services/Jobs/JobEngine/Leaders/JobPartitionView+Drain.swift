@@ -20,8 +20,8 @@ package enum DrainObstacle: Hashable, Sendable, CustomStringConvertible {
 }
 
 extension JobPartitionView {
-    /// What keeps the group from confirming writes at once if `own` stops (Job rule 80). A copy on a short disk counts,
-    /// since it still takes entries.
+    /// What keeps the group from confirming writes at once if `own` stops (job rule: drain). A copy on a short disk
+    /// counts, since it still takes entries.
     package func drainObstacles(of own: RaftMember) -> [DrainObstacle] {
         let others = members.voters.filter { $0 != own }
         let isNeeded = members.voters.contains(own) && !members.hasQuorum { $0 != own && obstacle(at: $0) == nil }
@@ -39,7 +39,7 @@ extension JobPartitionView {
         return lags(voter) ? .lagging(voter.id) : nil
     }
 
-    /// The nodes that stay, and that would have no path to `node` (Job rule 43).
+    /// The nodes that stay, and that would have no path to `node` (job rule: relays).
     private func nodesCutOff(from node: NodeID, without own: NodeID) -> [NodeID] {
         let staying = peers.keys.filter { $0 != own && report(of: $0)?.mayLead == true }
         guard staying.contains(node) else { return [] }

@@ -1,7 +1,7 @@
 package import Cluster
 
 /// Chooses the path for job messages to each other node: over their link, or through a third node while that link is
-/// down or silent (Job rule 43). A pure core.
+/// down or silent (job rule: relays). A pure core.
 package struct JobPaths: Sendable {
     package enum Path: Hashable, Sendable {
         case direct

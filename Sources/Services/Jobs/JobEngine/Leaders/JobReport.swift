@@ -16,7 +16,7 @@ package enum JobUse: UInt8, Comparable, Sendable {
 package struct JobReport: Hashable, Sendable {
     /// The revision of the node's `JobManifest`, or 0 if it has none.
     package var revision: UInt32 = 0
-    /// False while the node drains or its clock is wrong (Job rule 4).
+    /// False while the node drains or its clock is wrong (job rule: leadership transfer).
     package var mayLead = true
     package var copies: [JobPartitionID: Copy] = [:]
     package var notes = Notes()

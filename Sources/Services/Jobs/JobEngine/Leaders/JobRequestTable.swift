@@ -4,9 +4,9 @@ package import Reactor
 // Tracks this node's job requests on their way to the partitions' leaders.
 //
 // A request is answered once. Until then it is resent whenever its answer may have been lost: the leader recognises its
-// id and does nothing twice (Job rule 5). Requests wait during an election. Once a majority is unreachable they fail,
-// and say whether the change may have been made (rule 8). Patient requests, the leases of waiting workers, are kept
-// until their deadline, so that no worker idles after an outage (rule 30).
+// id and does nothing twice (job rule: request ids). Requests wait during an election. Once a majority is unreachable
+// they fail, and say whether the change may have been made (job rule: no quorum). Patient requests, the leases of
+// waiting workers, are kept until their deadline, so that no worker idles after an outage (job rule: repeated leases).
 
 /// The reason a request ended without an answer.
 package enum JobRequestEnd: Hashable, Sendable {

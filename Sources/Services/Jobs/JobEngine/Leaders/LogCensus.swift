@@ -1,7 +1,7 @@
 package import Cluster
 package import Raft
 
-// Tells a rightful sole voter from a node that was started from an old disk (Job rule 83).
+// Tells a rightful sole voter from a node that was started from an old disk (job rule: sole voter).
 //
 // A sole voter elects itself, with the wall clock as its term. If its directory dates from before the cluster grew,
 // Raft would make all other copies follow it, and they would lose everything since. A cluster id would not help,

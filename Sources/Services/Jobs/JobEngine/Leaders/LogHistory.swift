@@ -1,7 +1,8 @@
 import Cluster
 package import Raft
 
-/// What a copy tells of its log, so that a sole voter which has forgotten a part of it is found out (Job rule 83).
+/// What a copy tells of its log, so that a sole voter which has forgotten a part of it is found out
+/// (job rule: sole voter).
 ///
 /// The ends of two logs cannot tell that: a sole voter begins a new term at each start, so its end is the later one.
 package struct LogHistory: Hashable, Sendable {

@@ -3,7 +3,7 @@ package import Raft
 package import Reactor
 
 /// Holds back a copy that was opened as a sole voter: until some peer and all nodes within reach have reported, and
-/// for as long as they oppose it (Job rule 83). A pure core.
+/// for as long as they oppose it (job rule: sole voter). A pure core.
 ///
 /// A copy that became the sole voter while it was open has seen the group shrink, and needs no hold. It must not have
 /// one either: during a shrink, reports that lag can seem to outvote it.

@@ -1,25 +1,28 @@
 /// The version of the rules by which a `JobMachine` applies entries. A log or a redo file replays by the rules of its
-/// time, so no case ever goes. Only an entry raises them, because all copies must switch at the same place in the log.
+/// time, so no case ever goes. Only an entry raises them, because all copies must switch at the same place in the log
+/// (job rule: machine versions).
 package enum EntryRules: Int, Comparable, CaseIterable, Sendable {
     case basic = 2
-    /// Rules of queues, plans of jobs and schedules (Job rule 46).
+    /// Rules of queues, plans of jobs and schedules.
     case automation
     /// This version and the next one only added tables.
     case durableDatabases
     case steps
-    /// Steps have checksums and events, and a job keeps its place between two of them (Job rule 63).
+    /// Steps have checksums and events, and a job keeps its place between two of them.
     case summedSteps
-    /// Job rule 67.
+    /// A started job keeps its slot, and a retry may have a condition (job rules: ordered queues, late settlement).
     case strictTurns
-    /// Job rule 70.
+    /// An ordered queue grants only its first ready jobs, whatever their types (job rule: ordered queues).
     case strictOrder
     /// Jobs may have children.
     case families
-    /// Job rules 84 to 87.
+    /// Keys take turns, and a worker runs one suspect at a time
+    /// (job rules: fair turns, admission, debounce, poison jobs).
     case fairTurns
-    /// Job rules 90 to 96, 99 and 100.
+    /// Adds sequences, reruns and unique keys by type. "Older rules" in docs/internals/formats.md has the full list.
     case safeDefaults
-    /// Job rules 102 to 105.
+    /// Adds rules for jobs that wait in line (job rules: implicit sequences, cancellation holds, purges, coalesced
+    /// ticks).
     case gates
 
     package static let latest = gates

@@ -1,6 +1,6 @@
 import Reactor
 
-/// Pages of positions for lists, each a walk along an index (Job rule 26).
+/// Pages of positions for lists, each a walk along an index (job rule: pagination).
 final class JobLists {
     private let byID: Statement
     private let byIDInQueue: Statement

@@ -6,7 +6,7 @@ extension JobMachine {
     /// Makes due jobs ready and expires leases, up to 1,000 jobs in all. Returns whether there may be more.
     ///
     /// - Parameter leasesMayEnd: false in a leader's first seconds, or all running jobs would go to a second worker
-    ///   after an outage (Job rule 22).
+    ///   after an outage (job rule: grace period).
     func advance(to time: WallTime, leasesMayEnd: Bool) throws(DatabaseFault) -> Bool {
         advanceTime(time)
         var left = JobLimits.jobsPerEntryMax
@@ -34,7 +34,7 @@ extension JobMachine {
     }
 
     /// An expired lease does not count as an attempt: the leader may have died before any worker received the job. The
-    /// job dies at the third expiry in a row (Job rule 23).
+    /// job dies at the third expiry in a row (job rule: lost leases).
     private func lose(_ job: inout JobRow) throws(DatabaseFault) {
         try endAttempt(&job, .lost, nil)
         job.attempt -= 1

@@ -1,7 +1,7 @@
 import Reactor
 
-// What a new job does to the holder of its key, and how a job learns that a newer one has its work (Job rules 86, 90
-// and 91).
+// What a new job does to the holder of its key, and how a job learns that a newer one has its work
+// (job rules: debounce, superseded jobs, unique keys).
 
 extension JobMachine {
     /// Nil unless the job is a duplicate.

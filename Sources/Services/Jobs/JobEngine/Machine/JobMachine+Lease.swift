@@ -134,7 +134,7 @@ extension JobMachine {
         try lease(&job, &grant)
     }
 
-    /// Whether the job is a suspect, and the worker runs another (Job rule 95).
+    /// Whether the job is a suspect, and the worker runs another (job rule: poison jobs).
     private func mustWait(_ job: JobRow, _ grant: inout Grant) throws(DatabaseFault) -> Bool {
         guard job.isSuspect, rules >= .safeDefaults else { return false }
         if !grant.skipsSuspects { grant.skipsSuspects = try suspectSince(&grant) != nil }
@@ -179,8 +179,8 @@ extension JobMachine {
         grant.append(try leased(job, payload))
     }
 
-    /// Cancels a job that must not run any more (Job rules 86 and 89). Version 10 also puts off a suspect for as long
-    /// as its worker has run another (Job rule 87). Returns false if the job may start.
+    /// Cancels a job that must not run any more (job rules: debounce, expiry). Version 10 also puts off a suspect for
+    /// as long as its worker has run another (job rule: poison jobs). Returns false if the job may start.
     private func setAside(_ job: inout JobRow, _ grant: inout Grant) throws(DatabaseFault) -> Bool {
         let isOutdated = job.extras.contains(.steps) || !job.hasStarted ? false : try isSuperseded(job)
         if isOutdated || job.isExpired(at: time) {
@@ -231,7 +231,7 @@ extension JobMachine {
         return leased
     }
 
-    /// A job whose payload or step has changed on the disk is never handed out (Job rule 14).
+    /// A job whose payload or step has changed on the disk is never handed out (job rule: checksums).
     private func buryDamaged(_ job: inout JobRow, part: String) throws(DatabaseFault) {
         let error = JobError(kind: "corrupt", message: "\(part) was damaged on the disk.")
         let attempt = JobAttempt(

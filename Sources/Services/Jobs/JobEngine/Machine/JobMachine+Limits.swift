@@ -1,6 +1,6 @@
 import Reactor
 
-// Limits of queues and keys (Job rules 47 and 48).
+// Limits of queues and keys (job rules: limits, admission).
 //
 // A queue at its limit hands out nothing, and its jobs stay ready. A job with a key never becomes ready by itself: it
 // becomes held, and `admitHeld` ends every entry by making as many ready as each key has room for. So one busy key
@@ -176,8 +176,8 @@ extension JobMachine {
         return true
     }
 
-    /// Has held jobs change places with ready ones of a lower priority (Job rule 85). Returns false if the budget did
-    /// not suffice.
+    /// Has held jobs change places with ready ones of a lower priority (job rule: admission). Returns false if the
+    /// budget did not suffice.
     private func putUrgentFirst(of key: KeyTable.Key, _ budget: inout Int) throws(DatabaseFault) -> Bool {
         while let pair = try automation.keys.turns?.misplacedPair(of: key) {
             guard budget > 0 else { return false }
@@ -190,8 +190,8 @@ extension JobMachine {
         return true
     }
 
-    /// Returns the job of another key that goes before this one: that with the earliest turn (Job rule 84). The caller
-    /// then gives this job the first turn, so it is passed only once.
+    /// Returns the job of another key that goes before this one: that with the earliest turn (job rule: fair turns).
+    /// The caller then gives this job the first turn, so it is passed only once.
     func passer(of job: JobRow, types: [String]) throws(DatabaseFault) -> JobRow? {
         let keys = automation.keys
         guard job.extras.contains(.limit), job.rank != JobRank.front.milliseconds,

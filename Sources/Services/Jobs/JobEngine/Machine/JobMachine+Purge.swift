@@ -1,6 +1,6 @@
 import Reactor
 
-// A purge deletes the jobs that were in its states when it began, in entries of a bounded size (Job rule 104).
+// A purge deletes the jobs that were in its states when it began, in entries of a bounded size (job rule: purges).
 
 extension JobMachine {
     func purge(_ name: String, _ states: [JobState]) throws(DatabaseFault) -> JobAnswer {

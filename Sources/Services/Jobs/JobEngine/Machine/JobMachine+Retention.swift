@@ -1,6 +1,6 @@
 import Reactor
 
-// Removes finished jobs that are over their queue's limits (Job rules 25 and 94).
+// Removes finished jobs that are over their queue's limits (job rules: retention, spared children).
 
 extension JobMachine {
     /// Queues that one step looks at.

@@ -96,8 +96,8 @@ extension JobMachine {
         return Enqueued(id: waiting.id, isDuplicate: true)
     }
 
-    /// A tick that is due, and waits behind a job that has started (Job rule 105). It is the last in line, or else the
-    /// first, because with a delay beyond the schedule's period the last is never due.
+    /// A tick that is due, and waits behind a job that has started (job rule: coalesced ticks). It is the last in line,
+    /// or else the first, because with a delay beyond the schedule's period the last is never due.
     private func joinableTick(of key: SequenceTable.Key) throws(DatabaseFault) -> JobRow? {
         guard let front = try sequences?.jobs(2, of: key), front.count == 2, let last = try sequences?.lastJob(of: key),
             try namedJob(front[0].id).token.rawValue != 0

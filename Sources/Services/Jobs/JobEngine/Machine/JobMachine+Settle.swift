@@ -47,7 +47,8 @@ extension JobMachine {
         }
     }
 
-    /// Settles a job whose lease has expired, but which has not been leased again (Job rules 21 and 23).
+    /// Settles a job whose lease has expired, but which has not been leased again
+    /// (job rules: late settlement, lost leases).
     private func settleLate(_ job: inout JobRow, _ outcome: Settlement.Outcome) throws(DatabaseFault) -> Settled {
         beginChange()
         switch outcome {
@@ -172,8 +173,8 @@ extension JobMachine {
         return .done(job.state, expiresAt: nil)
     }
 
-    /// A job that can never start again must not keep its key, its place in an ordered queue or its parent waiting (Job
-    /// rule 92). Returns whether it has cancelled the job.
+    /// A job that can never start again must not keep its key, its place in an ordered queue or its parent waiting
+    /// (job rule: expiry). Returns whether it has cancelled the job.
     private func expire(_ job: inout JobRow, ifLateAt start: WallTime) throws(DatabaseFault) -> Bool {
         guard rules >= .safeDefaults, job.isExpired(at: start) else { return false }
         try discard(&job, as: .expired)

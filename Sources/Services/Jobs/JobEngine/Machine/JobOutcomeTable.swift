@@ -2,7 +2,7 @@ import Cluster
 import Reactor
 
 /// The outcomes of requests of the last two minutes, so that one that is sent again is answered and not repeated
-/// (Job rule 5).
+/// (job rule: request ids).
 ///
 /// Each sender's ids rise, so its rows are added at the end of a range and deleted from its start. For a lease, only
 /// the job ids and the token are kept. The answer is rebuilt from the jobs that are still leased under that token.

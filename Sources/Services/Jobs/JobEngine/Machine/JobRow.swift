@@ -14,7 +14,7 @@ struct JobRow: Sendable {
     var attempt: UInt32 = 0
     /// The number of leases in a row that have expired without an answer.
     var lostCount: UInt8 = 0
-    /// The token of the last lease. It stays valid until another is issued (Job rule 21).
+    /// The token of the last lease. It stays valid until another is issued (job rule: late settlement).
     var token = JobToken(rawValue: 0)
     /// How the last lease ended. With a token of 0 it means nothing.
     var ending = JobAttempt.Ending.running
@@ -108,10 +108,11 @@ struct JobRow: Sendable {
     }
 }
 
-/// Ready jobs go by priority, then by the time at which they became ready (Job rule 20).
+/// Ready jobs go by priority, then by the time at which they became ready (job rule: job order).
 package enum JobRank {
     static let timeBits: UInt64 = 48
-    /// The time and the rank of a job that keeps its place between two runs, ahead of all priorities (Job rule 64).
+    /// The time and the rank of a job that keeps its place between two runs, ahead of all priorities
+    /// (job rule: resumed jobs).
     static let front = WallTime.zero
 
     package static func ready(_ priority: UInt8, at time: WallTime) -> UInt64 {
@@ -136,7 +137,7 @@ struct JobHead: Sendable {
     let backoff: Backoff
     let unique: UniqueKey?
     let tags: [String]
-    /// No attempt starts from then on (Job rule 89). It is written only if there is one, which needs version 10.
+    /// No attempt starts from then on (job rule: expiry). It is written only if there is one, which needs version 10.
     var startBy: WallTime?
     @Boxed private(set) var sequence: JobSequence?
 
@@ -186,7 +187,7 @@ struct JobHead: Sendable {
     }
 
     /// The wait before the next attempt, after `attempt` have failed. The jitter is a hash, so that all copies compute
-    /// the same wait (Job rule 18).
+    /// the same wait (job rule: determinism).
     func wait(after attempt: UInt32, of id: JobID) -> Interval {
         let limited = backoff.wait(after: attempt)
         var seed = WireWriter(capacity: 12)

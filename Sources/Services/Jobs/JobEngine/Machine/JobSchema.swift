@@ -1,6 +1,6 @@
 import Reactor
 
-/// The tables of a partition (Job rule 10). They are the machine's state; memory holds no job.
+/// The tables of a partition (job rule: storage). They are the machine's state; memory holds no job.
 ///
 /// A job's life touches few pages: rows and payloads are added at the ends of their tables, and lookups by state read
 /// the ends of index ranges, whose pages stay in memory however many jobs wait.

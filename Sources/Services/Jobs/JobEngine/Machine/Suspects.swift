@@ -1,6 +1,6 @@
 import Reactor
 
-/// Finds the jobs that a worker may take while it runs a suspect (Job rule 95).
+/// Finds the jobs that a worker may take while it runs a suspect (job rule: poison jobs).
 ///
 /// Further suspects stay ready, and leases read past them: a crash loop makes suspects of a whole backlog, and putting
 /// those off would rewrite them all again and again. An index without them would slow every change of every job. So

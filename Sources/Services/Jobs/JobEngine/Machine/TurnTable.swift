@@ -1,7 +1,7 @@
 import Cluster
 import Reactor
 
-/// The turns of ready jobs that have a key, since version 10 (Job rule 84). They are columns of `keyed`.
+/// The turns of ready jobs that have a key, since version 10 (job rule: fair turns). They are columns of `keyed`.
 ///
 /// A *turn* is the job's priority, then the number of the entry that admitted it.
 final class TurnTable {

@@ -1,6 +1,7 @@
 import Reactor
 
-/// Decides who runs next in one queue (Job rules 20, 47, 48 and 68 to 70). A pure value, made for one moment.
+/// Decides who runs next in one queue (job rules: job order, limits, admission, ordered queues, fair turns). A pure
+/// value, made for one moment.
 ///
 /// A job has *started* once it has had a lease. In an ordered queue it then keeps its slot until it ends: it waits as
 /// `retrying`, and returns with `JobRank.front`. Files before version 7 give it only its old place in the line.

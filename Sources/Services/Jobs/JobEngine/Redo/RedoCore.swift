@@ -2,8 +2,9 @@ import Cluster
 import DequeModule
 import Raft
 
-/// Decides how a copy's writes reach the disk (Job rules 56 to 58). A pure core between a `JobReplica` and two threads:
-/// tell it what happens, then call `nextBatch`, `takeOrders`, `takeDraftTask`, `takeSynced` and `nextResults`.
+/// Decides how a copy's writes reach the disk (job rules: redo log, redo checkpoints). A pure core between a
+/// `JobReplica` and two threads: tell it what happens, then call `nextBatch`, `takeOrders`, `takeDraftTask`,
+/// `takeSynced` and `nextResults`.
 ///
 /// A commit of SQLite rewrites several B-tree pages. So a busy copy syncs each write to a plain *ring* file instead,
 /// and the database takes the same writes in a transaction that stays open. Each commit stores a *redo checkpoint* that

@@ -1,7 +1,7 @@
 import Raft
 import Reactor
 
-/// Decides when a leader weighs a follower's missing entries against a snapshot (Job rule 38). A pure core.
+/// Decides when a leader weighs a follower's missing entries against a snapshot (job rule: snapshots). A pure core.
 ///
 /// Weighing reads all those entries, so it does not happen for each fetch. A follower that got a snapshot gets entries
 /// for a long while, or a slow follower of a small, busy partition would get one snapshot after another.

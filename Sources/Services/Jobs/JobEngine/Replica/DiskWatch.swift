@@ -1,7 +1,7 @@
 import DequeModule
 import Raft
 
-/// Detects a hung disk, and limits the writes that queue up for it (Job rule 42). A pure core.
+/// Detects a hung disk, and limits the writes that queue up for it (job rule: slow disk). A pure core.
 ///
 /// It counts the copy's once-a-second upkeep tasks instead of time, so a paused process does not look like a hung disk.
 struct DiskWatch: Sendable {

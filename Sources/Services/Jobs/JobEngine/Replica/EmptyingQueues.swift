@@ -1,6 +1,7 @@
 import Reactor
 
-/// The queues that a leader is emptying, and of which it grants no lease (Job rule 82).
+/// The queues that a leader is emptying, and of which it grants no lease, or a worker would get a parent that the purge
+/// has woken (job rule: purges).
 ///
 /// A purge takes several entries. One of them may delete the last child of a waiting parent, which wakes that parent. A
 /// worker would take it before the next entry deletes it.

@@ -26,7 +26,7 @@ package final class JobDatabase {
     /// A snapshot replaces entries only if it saves this much, and an eighth of its own size.
     private static let snapshotSavingMin = 8 << 20
 
-    /// The commands that a copy without other members accepts as its disk fills up (Job rule 15).
+    /// The commands that a copy without other members accepts as its disk fills up (job rule: disk space).
     package enum Admission: Sendable {
         case all
         case noNewJobs
@@ -75,7 +75,7 @@ package final class JobDatabase {
         try restart(RaftHardState(term: log.state.hardState.term))
     }
 
-    /// Makes a leader's snapshot this node's own copy (Job rule 38).
+    /// Makes a leader's snapshot this node's own copy (job rule: snapshots).
     package func adoptSnapshot(hardState: RaftHardState) throws(DatabaseFault) {
         try machine.begin()
         try restart(hardState)
@@ -318,7 +318,7 @@ extension JobDatabase {
         return try machine.apply(entry.command, id: entry.id, at: nextEntryTime(to: entry.time))
     }
 
-    /// The time of the next entry. It never goes back, though a new leader's clock may be behind (Job rule 19).
+    /// The time of the next entry. It never goes back, though a new leader's clock may be behind (job rule: log time).
     private func nextEntryTime(to time: WallTime) -> WallTime {
         if time > machine.time + JobOutcomeTable.stepMax {
             log.state.skippedTime += time.since(machine.time) - JobOutcomeTable.stepMax

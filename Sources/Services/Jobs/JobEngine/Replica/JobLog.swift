@@ -72,7 +72,7 @@ final class JobLog {
     // MARK: Entries
 
     /// Appends entries, replacing any from the first one's index on. Pass false for `isStored` if they are applied at
-    /// once and no other member will ask for them (Job rule 40).
+    /// once and no other member will ask for them (job rule: log compaction).
     func append(_ entries: [RaftEntry], isStored: Bool) throws(DatabaseFault) {
         guard let first = entries.first?.index else { return }
         if let last = unapplied.last, last.index >= first {
@@ -162,7 +162,7 @@ final class JobLog {
         try delete.bind(first.rawValue).bind(last.rawValue).run()
     }
 
-    /// Returns nil if the row is damaged (Job rule 14).
+    /// Returns nil if the row is damaged (job rule: checksums).
     private static func entry(_ row: borrowing DatabaseRow) -> RaftEntry? {
         let term = Term(rawValue: row.uint(1))
         let bytes = row.blob(4)

@@ -43,7 +43,8 @@ package struct JobResults: Sendable {
     package var status = JobDatabaseStatus()
     /// The last write among the tasks. Tell the replica once the transaction is on the disk.
     package var write: UInt64?
-    /// If false, the transaction may stay open: it has only applied entries that the log already has (Job rule 32).
+    /// If false, the transaction may stay open: it has only applied entries that the log already has
+    /// (job rule: commits).
     package var needsCommit = false
     /// Entries were stored and applied in the same transaction, so their results must wait for the commit.
     package var awaitsCommit = false

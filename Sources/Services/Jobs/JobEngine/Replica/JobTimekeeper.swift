@@ -46,7 +46,7 @@ struct JobTimekeeper: Sendable {
     private var isUnchecked: Bool
     private var gap: Gap?
     private var hasRewound = false
-    /// No lease ends before this monotonic time (Job rule 22).
+    /// No lease ends before this monotonic time, or an outage would run every job twice (job rule: grace period).
     private var leasesFrom: MonotonicTime
     /// The retention that this leader last put into the log.
     private var retention: JobRetention?

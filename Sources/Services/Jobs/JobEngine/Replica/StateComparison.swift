@@ -23,8 +23,8 @@ package struct StateChecksum: Hashable, Sendable {
     }
 }
 
-/// A leader's comparison of all copies of its partition (Job rule 41). It needs no entry in the log, so an idle
-/// partition still writes nothing. A pure core.
+/// A leader's comparison of all copies of its partition (job rule: divergence). It needs no entry in the log, so an
+/// idle partition still writes nothing. A pure core.
 struct StateComparison: Sendable {
     /// The last round found different tables, and no majority for any of them.
     private(set) var isDisputed = false

@@ -69,7 +69,7 @@ package struct ScheduleDetails: Hashable, Sendable {
     package var lastTick: WallTime?
     /// The time of its last PUT. Nil before version 12 of the tables.
     package var storedAt: WallTime?
-    /// The ticks that have joined a waiting one (Job rule 105).
+    /// The ticks that have joined a waiting one (job rule: coalesced ticks).
     package var joinedTicks = 0
 }
 
@@ -103,7 +103,7 @@ package struct ScheduleTiming: Hashable, Sendable {
 }
 
 /// Moves a schedule's `last` on, provided that it still has this revision and `last`. So two leaders cannot fire one
-/// tick twice (Job rule 49).
+/// tick twice (job rule: ticks).
 package struct Firing: Hashable, Sendable {
     package var number: UInt64
     package var revision: UInt64

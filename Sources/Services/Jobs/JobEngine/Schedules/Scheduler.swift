@@ -1,6 +1,6 @@
 package import Reactor
 
-/// A leader's timetable for one partition and term: decides which ticks are due (Job rules 49 and 50). A pure core.
+/// A leader's timetable for one partition and term: decides which ticks are due (job rule: ticks). A pure core.
 ///
 /// Only the leader reads zone rules, so copies with different tzdata cannot diverge. A deleted schedule stays here
 /// until its next firing is refused.

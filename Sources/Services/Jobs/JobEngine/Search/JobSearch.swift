@@ -1,4 +1,4 @@
-/// A page of a list that also reads the payloads and errors of its jobs (Job rule 26).
+/// A page of a list that also reads the payloads and errors of its jobs (job rule: pagination).
 package struct JobSearch: Hashable, Sendable {
     package var filter: JobFilter
     /// Only jobs with this text in their payload or in an error. If nil, only the filter applies.

@@ -1,7 +1,8 @@
 import Cluster
 import Reactor
 
-/// The holds that keep a sequence shut after its first job was cancelled (Job rule 103). A hold outlives its job.
+/// The holds that keep a sequence shut after its first job was cancelled (job rule: cancellation holds). A hold
+/// outlives its job.
 final class HoldTable {
     struct Row {
         let job: JobID

@@ -1,6 +1,6 @@
 import Reactor
 
-// Cancelling a job starts nothing beside it (Job rule 103).
+// Cancelling a job starts nothing beside it (job rule: cancellation holds).
 
 extension JobMachine {
     /// Call it before the job is cancelled. A job that is behind counts only while its sequence is held already.

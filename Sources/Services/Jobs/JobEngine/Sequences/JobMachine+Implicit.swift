@@ -1,6 +1,6 @@
 import Reactor
 
-// Implicit sequences (Job rule 102): the jobs of one debounce key or schedule pass the gate of a sequence.
+// The jobs of one debounce key or schedule pass the gate of a sequence (job rule: implicit sequences).
 //
 // Their order is that of their ids, behind the job that has been let in. So one that returns, after a restart or the
 // wait for a retry, goes before the later ones without a renumbering.

@@ -1,6 +1,6 @@
 import Reactor
 
-// Sequences (Job rule 99): a gate before the ordinary life of a job.
+// A sequence is a gate before the ordinary life of a job (job rule: sequences).
 //
 // A job joins the end of its sequence as `held` and *behind*, outside its limit key and every index that a lease reads.
 // Each entry ends by letting in the first job of each sequence that it has touched. So, as with limits, there is a

@@ -1,7 +1,7 @@
 package import Reactor
 
-/// Jobs of one queue and sequence start in the order of their enqueue, each once the one before has ended (Job rule
-/// 99).
+/// Jobs of one queue and sequence start in the order of their enqueue, each once the one before has ended
+/// (job rule: sequences).
 package struct JobSequence: Hashable, Sendable {
     package static let keyBytesMax = 256
 
@@ -9,7 +9,8 @@ package struct JobSequence: Hashable, Sendable {
     /// If the job dies, it stays first until it is retried or deleted.
     package var blocksOnDeath: Bool
 
-    /// Stands in for the sequence of a debounce key or a schedule, whose name no caller sees (Job rule 102).
+    /// Stands in for the sequence of a debounce key or a schedule, whose name no caller sees
+    /// (job rule: implicit sequences).
     package static let implicit = JobSequence(key: "")
 
     package init(key: String, blocksOnDeath: Bool = false) {

@@ -1,6 +1,6 @@
 import Reactor
 
-// A retry from a step (Job rule 100).
+// A retry from a step (job rule: reruns).
 
 extension JobMachine {
     enum RerunPlan {

@@ -1,6 +1,7 @@
 import Reactor
 
-// Job rules 54, 55 and 63 to 66. A request is answered with the stored step, or with `settled` if its lease is refused.
+// Saves steps and waits (job rules: steps, waits, resumed jobs, step checksums). A request is answered with the stored
+// step, or with `settled` if its lease is refused.
 
 extension JobMachine {
     func perform(_ request: StepRequest) throws(DatabaseFault) -> JobAnswer {
@@ -109,7 +110,7 @@ extension JobMachine {
         return .steps([step.withResultOfEvent(among: waits)])
     }
 
-    /// Whether a notification came after the date of a wait that the job has reached only now (Job rule 93).
+    /// Whether a notification came after the date of a wait that the job has reached only now (job rule: waits).
     private func isLate(_ notification: JobStep, for deadline: WallTime, in job: JobRow) -> Bool {
         job.extras.contains(.strict) && deadline < min(notification.at, time)
     }

@@ -1,6 +1,6 @@
 package import Reactor
 
-/// A saved result or a wait of a job (Job rule 54). Results and waits have separate namespaces.
+/// A saved result or a wait of a job (job rule: steps). Results and waits have separate namespaces.
 package struct JobStep: Hashable, Sendable {
     /// Only `waiting` ever changes, and a notification that turns out to be too late for its wait.
     package enum State: UInt8, CaseIterable, Sendable {

@@ -36,7 +36,8 @@ package final class IncomingSnapshot: @unchecked Sendable {
         }
     }
 
-    /// Stores this node's hard state in the snapshot, then replaces the job file, which must be closed (Job rule 38).
+    /// Stores this node's hard state in the snapshot, then replaces the job file, which must be closed
+    /// (job rule: snapshots).
     package func install(hardState: RaftHardState) throws(JobStoreFault) {
         try JobStoreFault.catching {
             let copy = try JobDatabase(try Database(file.incoming.path), partition)

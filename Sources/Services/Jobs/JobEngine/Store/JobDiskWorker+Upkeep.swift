@@ -2,7 +2,7 @@ import Raft
 import Reactor
 import Synchronization
 
-// Keeps the file small, and gives its pages checksums (Job rules 45 and 97). `JobSpace` decides.
+// Keeps the file small, and gives its pages checksums (job rules: disk space, checksums). `JobSpace` decides.
 extension JobDiskWorker {
     /// The time limit of one shrink step in nanoseconds, and the pages removed between checks of the clock.
     private static let shrinkTime: UInt64 = 50_000_000

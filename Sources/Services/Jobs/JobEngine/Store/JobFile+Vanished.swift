@@ -15,7 +15,8 @@ struct OpenFiles {
     }
 }
 
-// Files that are deleted or replaced while they are open (Job rule 62). Their contents last until they are closed.
+// Files that are deleted or replaced while they are open (job rule: vanished files). Their contents last until they are
+// closed.
 extension JobFile {
     /// The database alone would look sound, and lack acknowledged writes.
     static let lostWAL = JobStoreFault.damaged("its -wal file was deleted")

@@ -45,7 +45,7 @@ extension JobFile {
     }
 
     /// Copies, syncs and renames the log. After a failed sync, Linux treats pages as written although they are not on
-    /// disk, and all later commits would be lost with them (Job rule 16). Without room for a copy, the log is
+    /// disk, and all later commits would be lost with them (job rule: failed sync). Without room for a copy, the log is
     /// overwritten in place.
     ///
     /// A torn end is cut off, so that its frames cannot mix with those of the next crash.

@@ -5,7 +5,7 @@ import Reactor
 package struct JobFile: Sendable {
     package let path: String
 
-    /// The reason a file was set aside under another name. Such files are never deleted (Job rule 17).
+    /// The reason a file was set aside under another name. Such files are never deleted (job rule: damaged files).
     enum Aside: String {
         case damaged
         case givenUp = "given-up"

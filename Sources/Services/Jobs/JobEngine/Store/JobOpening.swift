@@ -3,7 +3,7 @@ package import Raft
 import Reactor
 
 /// Says which copy to open, and how an existing file may be used. A missing file alone never permits starting a new
-/// log: an empty queue would replace a full one (Job rule 3).
+/// log: an empty queue would replace a full one (job rule: bootstrap).
 package struct JobOpening: Sendable {
     package enum Purpose: Sendable {
         /// The file has to be a copy of this log.
@@ -83,9 +83,10 @@ package struct JobOpening: Sendable {
 /// What becomes of a copy's file once it is closed.
 package enum JobClosing: Sendable {
     case keep
-    /// The copy differs from the others, and is set aside (Job rule 41).
+    /// The copy differs from the others, and is set aside (job rule: divergence).
     case diverged
-    /// The copy is a sole voter from an earlier time. It is set aside, or deleted if it never had a job (Job rule 83).
+    /// The copy is a sole voter from an earlier time. It is set aside, or deleted if it never had a job
+    /// (job rule: sole voter).
     case outvoted
 }
 

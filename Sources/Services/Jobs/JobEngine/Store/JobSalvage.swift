@@ -3,9 +3,9 @@ import DequeModule
 import Raft
 import Reactor
 
-/// Makes a new file of the rows that can still be read in a damaged one (Job rule 17), and names the rest. Indexes and
-/// counts are rebuilt, and `JobDamage` finds the result sound. A job whose payload is lost stays, and is dead once its
-/// turn comes. Blocking.
+/// Makes a new file of the rows that can still be read in a damaged one (job rule: damaged files), and names the rest.
+/// Indexes and counts are rebuilt, and `JobDamage` finds the result sound. A job whose payload is lost stays, and is
+/// dead once its turn comes. Blocking.
 package struct JobSalvage: Sendable {
     package let partition: JobPartitionID
     package internal(set) var jobs = 0

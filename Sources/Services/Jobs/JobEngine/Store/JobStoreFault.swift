@@ -10,11 +10,11 @@ package enum JobStoreFault: Error, Hashable, CustomStringConvertible {
     case foreign
     /// Damage that SQLite would not notice, in words for the operator.
     case damaged(String)
-    /// The file was damaged and has been renamed (Job rule 17).
+    /// The file was damaged and has been renamed (job rule: damaged files).
     case setAside(String, cause: String? = nil)
     /// The file belonged to no log, or to one that an operator has given up, and has been renamed.
     case givenUp(String)
-    /// The copy differed from the others, and has been renamed (Job rule 41).
+    /// The copy differed from the others, and has been renamed (job rule: divergence).
     case diverged(String)
     case missing
     /// A thread could not be started.

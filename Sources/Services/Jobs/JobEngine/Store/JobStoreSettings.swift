@@ -11,13 +11,14 @@ package struct JobStoreSettings: Hashable, Sendable {
     package var bytesMax: Int?
     /// A store in memory takes no new jobs beyond this size. Its logs do not count, because `cache.memory` limits them.
     package static let bytesInMemoryMax = 64 << 20
-    /// No lease ends for this long after an election (Job rule 22).
+    /// No lease ends for this long after an election, or an outage would run every job twice (job rule: grace period).
     package var leaseGrace = Interval.seconds(10)
     /// `jobs.payloadMax`.
     package var payloadMax = 1 << 20
     /// The partitions that share the disk.
     package var filesOpen = 1
-    /// The latest rules that all nodes can read. Only a leader acts on this, and never the machine (Job rule 88).
+    /// The latest rules that all nodes can read. Only a leader acts on this, and never the machine
+    /// (job rule: upgrade gates).
     package var readableVersion = EntryRules.latest
 
     /// Requests that may wait for an answer: beyond that they are refused as `busy`.

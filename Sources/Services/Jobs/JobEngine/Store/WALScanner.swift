@@ -1,5 +1,6 @@
-/// Tells a damaged write-ahead log from one that a crash has torn (Job rule 60). A pure core: give it the header, then
-/// each whole frame. The format is that of SQLite's "Database File Format", section 4, with big-endian numbers:
+/// Tells a damaged write-ahead log from one that a crash has torn (job rule: WAL damage). A pure core: give it the
+/// header, then each whole frame. The format is that of SQLite's "Database File Format", section 4, with big-endian
+/// numbers:
 ///
 ///     header  magic 4 | version 4 | page size 4 | checkpoint 4 | salts 8 | checksum 8
 ///     frame   page number 4 | pages after a commit, or else 0: 4 | salts 8 | checksum 8 | page

@@ -1,21 +1,21 @@
 package import Cluster
 package import Reactor
 
-/// A change of a partition's jobs as it is sent to its leader, and later kept in its log (Job rule 12):
+/// A change of a partition's jobs as it is sent to its leader, and later kept in its log (job rule: stable formats):
 ///
 ///     entry  format 1 | kind 1 | time 8 | id 16 | length 4 | fields
 ///
 /// A kind never changes: another layout is another kind. Tests/Corpus/jobs has one of each kind, which every release
 /// must read.
 package struct JobEntry: Hashable, Sendable {
-    /// By the leader's clock (Job rule 19); 0 until it has arrived there.
+    /// By the leader's clock (job rule: log time); 0 until it has arrived there.
     package var time: WallTime
     /// Nil if the request is safe to repeat.
     package var id: WriteID?
     package var command: JobCommand
 
     static let format: UInt8 = 1
-    /// The kinds of the entries that raise a file's rules (Job rule 46). They have no other content.
+    /// The kinds of the entries that raise a file's rules (job rule: machine versions). They have no other content.
     private static let raiseKinds: [EntryRules: UInt8] = [
         .automation: 11, .summedSteps: 21, .strictTurns: 23, .strictOrder: 25, .families: 26, .fairTurns: 31,
         .safeDefaults: 32, .gates: 36,

@@ -1,8 +1,8 @@
 package import Cluster
 import Reactor
 
-/// The entry that sets back the time of a partition, which a wrong clock has moved ahead (Job rule 19). Only nodes that
-/// speak version 4 of the peer protocol know it.
+/// The entry that sets back the time of a partition, which a wrong clock has moved ahead (job rule: log time). Only
+/// nodes that speak version 4 of the peer protocol know it.
 ///
 ///     rewind  format 1 | kind 1 | time 8 | relative since 8
 package struct JobRewind: Hashable, Sendable {

@@ -2,7 +2,7 @@ package import Cluster
 package import Reactor
 
 /// The entry with which a leader advances time: due jobs become ready, leases expire, and old jobs are dropped. It
-/// carries every input from the leader's clock and settings, so that all copies do the same (Job rule 18).
+/// carries every input from the leader's clock and settings, so that all copies do the same (job rule: determinism).
 ///
 ///     tick  format 1 | kind 1 | time 8 | leases may end 1 | retention | first queue to clear
 package struct JobTick: Hashable, Sendable {

@@ -3,7 +3,7 @@ import JobEngine
 import Reactor
 
 /// Batches the messages that all partitions send during one turn of the first loop, into one message per peer and kind
-/// of link (Job rule 33).
+/// of link (job rule: batching).
 final class CopyOutbox {
     private struct Parcel {
         let node: NodeID

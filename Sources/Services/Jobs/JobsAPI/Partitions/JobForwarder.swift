@@ -330,7 +330,7 @@ extension JobForwarder {
         call.completion(.answer(answer))
     }
 
-    /// Releases jobs whose worker has gone, so that other workers can lease them at once (Job rule 101).
+    /// Releases jobs whose worker has gone, so that other workers can lease them at once (job rule: abandoned grants).
     func releaseJobs(_ answer: JobAnswer) {
         guard case .leased(let jobs) = answer, let first = jobs.first else { return }
         begin(.command(.settle(jobs.map(\.givenBack)), id: nil), in: first.id.jobPartition, time: .seconds(10)) { _ in }

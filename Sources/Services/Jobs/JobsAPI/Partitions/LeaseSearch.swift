@@ -2,8 +2,8 @@ import Cluster
 import JobEngine
 import Reactor
 
-/// A lease request for queues that may have different leaders (Job rule 31). Asks the leaders in queue order, then
-/// waits at all of them. Used on the first loop.
+/// A lease request for queues that may have different leaders (job rule: several queues). Asks the leaders in queue
+/// order, then waits at all of them. Used on the first loop.
 ///
 /// A grant spends its queue's rate, even if the jobs are released. So while the search waits at several leaders, those
 /// only say that they have jobs, and it asks them for a lease one at a time. A leader behind a relay

@@ -4,7 +4,7 @@ import Logging
 import Raft
 import Reactor
 
-// Handles messages from other copies, including snapshots, which replace the file (Job rule 38).
+// Handles messages from other copies, including snapshots, which replace the file (job rule: snapshots).
 extension QueuePartition {
     /// The snapshot that is arriving.
     struct Download {

@@ -3,8 +3,8 @@ import JobEngine
 import Raft
 import Reactor
 
-// Keeps a node on an old disk from overwriting the sound copies (Job rule 83). `SoleVoterHold` decides for the sole
-// voter, and `LogCensus` for the copies that it writes to.
+// Keeps a node on an old disk from overwriting the sound copies (job rule: sole voter). `SoleVoterHold` decides for the
+// sole voter, and `LogCensus` for the copies that it writes to.
 extension QueuePartition {
     var isHeldBack: Bool { hold.map { $0.stance != .serves } ?? false }
 

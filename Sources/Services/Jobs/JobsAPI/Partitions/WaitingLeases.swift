@@ -67,7 +67,8 @@ final class WaitingLeases {
         for id in waiters.wake(ready) { checkPartsForJobs(id, in: 0) }
     }
 
-    /// Answers "not the leader" to requests that wait on a partition that this node no longer leads (Job rule 30).
+    /// Answers "not the leader" to requests that wait on a partition that this node no longer leads
+    /// (job rule: repeated leases).
     func dismissMisplaced() {
         let before = led
         led = partitions.led
@@ -120,7 +121,7 @@ extension WaitingLeases {
     /// them still waiting.
     ///
     /// The node may only seem gone, so each request is answered, and the node can then resend it. Jobs that a look in
-    /// progress grants are not released, because a resent request gets the same jobs (Job rule 101).
+    /// progress grants are not released, because a resent request gets the same jobs (job rule: abandoned grants).
     func dropAbsentNodes(_ isPresent: (NodeID) -> Bool) {
         for (asker, id) in ids where !isPresent(asker.node) {
             if waits[id]?.isLooking == true { waits[id]?.isEnding = true } else { remove(id)?.completion(nil) }
@@ -187,7 +188,8 @@ extension WaitingLeases {
         }
     }
 
-    /// Releases jobs whose worker has gone. Others can lease them at once, and no attempt is counted (Job rule 101).
+    /// Releases jobs whose worker has gone. Others can lease them at once, and no attempt is counted
+    /// (job rule: abandoned grants).
     private func releaseJobs(_ jobs: [LeasedJob]) {
         guard let first = jobs.first else { return }
         partitions.run(.settle(jobs.map(\.givenBack)), in: first.id.jobPartition, id: nil) { _ in }

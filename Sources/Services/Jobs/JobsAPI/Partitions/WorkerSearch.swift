@@ -4,7 +4,7 @@ import JobEngine
 import Reactor
 
 /// A worker's lease request. It makes sure that the worker runs one suspect at a time across all partitions, since a
-/// crash kills all that a process runs (Job rule 95). Used on the first loop.
+/// crash kills all that a process runs (job rule: poison jobs). Used on the first loop.
 ///
 /// A partition knows only its own suspects. So when one grants a suspect, the others are asked whether the worker runs
 /// one already, and if so the new one is given back. Of two grants at once, at least one finds the other. The partition

@@ -5,8 +5,8 @@ import Raft
 import Reactor
 import Settings
 
-/// A worker inside the leader: leases the jobs of pushed queues, calls the application, and settles them (Job rule
-/// 51). So retries, limits and breakers need no second implementation. Used on the first loop.
+/// A worker inside the leader: leases the jobs of pushed queues, calls the application, and settles them
+/// (job rule: push). So retries, limits and breakers need no second implementation. Used on the first loop.
 ///
 /// Leases are short and extended while a call lasts, so a new leader calls again soon after this one dies. Calls go on
 /// when leadership moves, because settlements follow the leader.

@@ -5,8 +5,8 @@ import Reactor
 import RedisCommands
 import Web
 
-/// One loop's part in the move of databases 1 to 7 (Durable rule 13). It says which commands have to wait, so that
-/// their clients see a pause and no error. Before the move, it notes who still uses the old numbers.
+/// One loop's part in the move of databases 1 to 7 (durable rule: second move). It says which commands have to wait, so
+/// that their clients see a pause and no error. Before the move, it notes who still uses the old numbers.
 struct MoveHold {
     /// This loop's copy, so that all its connections change in one step.
     var record = MoveRecord(.moved)

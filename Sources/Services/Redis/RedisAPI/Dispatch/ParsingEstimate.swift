@@ -2,7 +2,7 @@ import Reactor
 import RedisCommands
 
 /// The bytes of JSON that a transaction would parse, since each of its commands reads its whole document again. A
-/// transaction cannot pause, so a cluster refuses one that would stall its node for long (Cache rule 39).
+/// transaction cannot pause, so a cluster refuses one that would stall its node for long (cache rule: heavy commands).
 ///
 /// Growth counts only while it is certain. Any command that removes values may undo all of it, and one that empties a
 /// container may leave nothing of the stored document either.

@@ -62,7 +62,8 @@ final class PartedTransaction: @unchecked Sendable {
         guard number < plan.rounds.count, goesOn, !hasWatchedKeyChanged else { return endRounds() }
         switch plan.rounds[number] {
         case .parts(let all):
-            // Thousands of scans at once would stall every node that has some of their keys (Cache rule 39).
+            // Thousands of scans at once would stall every node that has some of their keys
+            // (cache rule: heavy commands).
             var scans = 0
             let fitting = all.dropFirst(start).prefix {
                 scans += plan.parts[$0].commands.scanCount

@@ -13,7 +13,8 @@ struct DirectRun {
 }
 
 // On a single node, a connection runs the commands of a durable database as it runs those of a cache, and encodes their
-// replies at once (Durable rule 17). While the log lacks any change, replies go into a *hold* of the `ReplyOrder`.
+// replies at once (durable rule: direct commands). While the log lacks any change, replies go into a *hold* of the
+// `ReplyOrder`.
 extension RESPConnection {
     /// Nil unless the connection's durable database takes direct commands on this loop.
     @inline(__always)

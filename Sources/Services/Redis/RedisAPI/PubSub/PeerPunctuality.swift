@@ -1,8 +1,8 @@
 import Cluster
 import Reactor
 
-/// Decides for which nodes a PUBLISH waits, so that one silent node does not slow every publisher (Cache rule 25). A
-/// pure core.
+/// Decides for which nodes a PUBLISH waits, so that one silent node does not slow every publisher
+/// (cache rule: published messages). A pure core.
 struct PeerPunctuality {
     enum Treatment {
         case awaited

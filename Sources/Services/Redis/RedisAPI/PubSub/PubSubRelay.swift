@@ -2,8 +2,8 @@ import Cluster
 import Host
 import Reactor
 
-/// Relays published messages between this node and all others (Cache rule 25). Runs on the first loop, which owns the
-/// links.
+/// Relays published messages between this node and all others (cache rule: published messages). Runs on the first loop,
+/// which owns the links.
 ///
 /// A message goes once to each linked member over the control link, which keeps frames of this class in order. Members
 /// do not announce their subscriptions, because the announcement would be too late for the first message after a

@@ -7,9 +7,9 @@ import RedisCommands
 import Replication
 
 // Ordinary clients take CLUSTERDOWN for a permanent error, and the workers of Celery and RQ exit. So a passing outage
-// of a durable database says LOADING, which they retry (Durable rule 16). That is safe only if no write of the same
-// `CommandBurst` has run. The error therefore keeps its place until the commands in flight have ended, and no further
-// command begins meanwhile.
+// of a durable database says LOADING, which they retry (durable rule: passing outages). That is safe only if no write
+// of the same `CommandBurst` has run. The error therefore keeps its place until the commands in flight have ended, and
+// no further command begins meanwhile.
 extension RESPConnection {
     /// Takes over reply `number` and returns true if this error may turn into LOADING.
     func holdsOutage(_ error: CommandError, hasEffects: Bool, number: Int) -> Bool {

@@ -3,9 +3,9 @@ import Reactor
 import RedisCommands
 import Replication
 
-// Input that has waited through a long stall must not write (Cache rule 11). It may wait in the connection's buffer, or
-// in a socket that is not being read, for long after the node has recovered. So a connection keeps the arrival time of
-// its input until it reads again, and keeps a stale one until it has run dry.
+// Input that has waited through a long stall must not write (cache rule: stalls). It may wait in the connection's
+// buffer, or in a socket that is not being read, for long after the node has recovered. So a connection keeps the
+// arrival time of its input until it reads again, and keeps a stale one until it has run dry.
 extension RESPConnection {
     /// Whether the client has sent anything that has not run yet. Do not ask while decoding.
     var hasInputWaiting: Bool { input.count > 0 || decoder.hasBlobs || connection.hasUnreadInput }

@@ -45,7 +45,7 @@ extension NodeCluster {
     }
 
     /// Waits until the other nodes have the answers to their writes, for `ReplicationSettings.storeTimeMax` or `limit`
-    /// at most. A goodbye would overtake long answers, which no other node can repeat (Durable rule 15).
+    /// at most. A goodbye would overtake long answers, which no other node can repeat (durable rule: long responses).
     package func flushAnswers(within limit: Interval) async {
         guard let replication else { return }
         let end = loop.monotonicNow + min(limit, ReplicationSettings().storeTimeMax)

@@ -2,15 +2,16 @@ package import Cluster
 import Reactor
 package import Web
 
-/// A gate keeps off what an earlier release cannot read (Job rule 88). Its raw value is the version of the peer
-/// protocol that it waits for. It is open on each node whose registry has its key, and never shuts again.
+/// A gate keeps off what an earlier release cannot read (job rule: upgrade gates). Its raw value is the version of the
+/// peer protocol that it waits for. It is open on each node whose registry has its key, and never shuts again.
 ///
 /// The key names the id of the jobs' manifest. The package starts every server alone, and the registry merges all keys,
 /// so without the id a server that joins would open the gate of its new cluster.
 package enum UpgradeGate: UInt16, Sendable {
     /// Job tables 10. Only the previous release reads this key.
     case fairTurns = 13
-    /// Job tables 11, and the move of database 0. A cluster with old data opens it by itself (Durable rule 12).
+    /// Job tables 11, and the move of database 0. A cluster with old data opens it by itself
+    /// (durable rule: first move).
     case durableZero = 14
     /// All that the previous release cannot read, and the move of databases 1 to 7. It opens only with
     /// `tribe upgrade finish`, or when a cluster of new nodes begins its jobs. Until then, the cluster can go back.

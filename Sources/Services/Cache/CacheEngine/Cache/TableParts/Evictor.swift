@@ -5,7 +5,8 @@
 struct Evictor: ~Copyable {
     /// It can change at run time.
     private(set) var policy: CacheTable.Policy
-    /// Whether entries with a `MoveRank` stay, because they are old data on its way to the disk (Durable rule 12).
+    /// Whether entries with a `MoveRank` stay, because they are old data on its way to the disk
+    /// (durable rule: first move).
     var sparesOldKeys = false
     private var ghosts = GhostQueue()
     private var skippedInARow = 0

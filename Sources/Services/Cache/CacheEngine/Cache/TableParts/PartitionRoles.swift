@@ -1,5 +1,5 @@
 /// How a table's partitions and entries divide into those that this node leads and those that it only copies. Only a
-/// primary evicts (Cache rule 22), so eviction asks here whether there is anything for it to do.
+/// primary evicts (cache rule: eviction), so eviction asks here whether there is anything for it to do.
 ///
 /// Invariant: `foreignCount` is the number of evictable entries in partitions with another primary, and
 /// `ownCount + followedCount` is at most the table's number of cache partitions.

@@ -1,6 +1,6 @@
 import Reactor
 
-/// The idle replicas of a loop that have yet to be told of a lost peer (Cache rule 47).
+/// The idle replicas of a loop that have yet to be told of a lost peer (cache rule: takeovers first).
 ///
 /// Invariant: `count` is the number of replicas that are marked, and none of them is before `next`.
 struct LateViews {

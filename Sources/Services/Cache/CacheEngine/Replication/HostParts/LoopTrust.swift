@@ -3,7 +3,7 @@ import Reactor
 import Replication
 
 /// Whether a loop's replicas may serve. A loop that stalled may have missed its peers' decisions, so it waits until
-/// the first loop has asked them (Cache rule 11).
+/// the first loop has asked them (cache rule: stalls).
 ///
 /// Invariant: only the answer to the latest stall restores trust.
 struct LoopTrust {

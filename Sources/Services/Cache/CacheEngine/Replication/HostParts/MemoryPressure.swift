@@ -1,6 +1,6 @@
 import Reactor
 
-/// A loop's last reading of its node's memory, and the time of the next (Cache rule 22).
+/// A loop's last reading of its node's memory, and the time of the next (cache rule: eviction).
 ///
 /// Invariant: copies are given up only after two checks in a row have found an excess, because a list that is being
 /// renamed is briefly charged twice.
