@@ -1,5 +1,7 @@
 """Mending a stuck job in place, over HTTP and on the command line. JobEditTests has the rules of the tables."""
 import json
+import re
+import shlex
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
@@ -236,3 +238,28 @@ def test_a_worker_at_any_node_serves_its_types():
         found = wait_until(lambda: "sms" in (types := cluster["n3"].get("/v1/queues/q/unserved")["types"]) and types,
                            "the last job has waited", 15)
         assert found == ["mial", "sms"]
+
+
+def test_an_alerts_remedy_is_a_command_that_finds_the_job():
+    with running(1) as cluster, Connection(cluster["n1"].port) as client:
+        node, queue = cluster["n1"], "the shop's"
+        first, _ = (enqueue(client, queue, sequence="order:7") for _ in range(2))
+        (job,) = post_json(client, "/v1/lease", {"queues": [queue]}).json()["jobs"]
+        assert settle(client, job, "fail", **FOR_GOOD).status == 200
+
+        def commands():
+            status = " ".join(tribe(node, "status").stdout.split())
+            return re.findall(r"`tribe (queues sequences[^`]*)`", status)
+        (command,) = wait_until(commands, "sequence-stuck has fired", 60, interval=1)
+        assert first in tribe(node, *shlex.split(command)).stdout
+
+
+def test_a_job_that_the_token_may_not_use_is_named_and_the_others_are_edited():
+    def answer(call):
+        if "/a" in call.target:
+            return Reply(403, b'{"code":"forbidden","detail":"The token is not bound to the queue."}')
+        return Reply(body=b'{"payload":7,"old":{"payload":7}}')
+
+    with Receiver(answer) as node:
+        done = tribe(node, "jobs", "edit", "-", text='{"id":"a","payload":1}\n{"id":"b","payload":1}')
+    assert (done.returncode, json.loads(done.stdout)) == (4, {"id": "b", "payload": 7}) and "(job a)" in done.stderr

@@ -154,7 +154,9 @@ def test_jobs_wait_while_their_breaker_is_open_and_spend_no_attempt(node):
         first = enqueue(node, queue, maxAttempts=1, backoff={"base": "1s"})
         wait_until(lambda: target.calls, "the first call")
         job_in(node, first, "scheduled")
-        assert job_in(node, first, "ready")["attempts"][0]["outcome"] == "released"
+        (released,) = job_in(node, first, "ready")["attempts"]
+        assert released["outcome"] == "released"
+        assert released["error"]["message"] == "the breaker of its queue is not closed: The target answered 500."
         second = enqueue(node, queue, maxAttempts=1)
         assert send(node, "POST", f"/v1/queues/{queue}/lease", {"wait": "1s"}).json()["jobs"] == []
         assert len(target.calls) == 1
