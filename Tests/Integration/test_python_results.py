@@ -1,4 +1,4 @@
-"""What Python's readers get of a result that its job could not keep."""
+"""How Python reads a result that its job could not keep."""
 import json
 from typing import Any
 

@@ -53,7 +53,7 @@ confirm.enqueue({ booking: 1, email: 'ada', bookedAt: new Date() })
 
 @pytest.fixture
 def project(tmp_path: Path) -> Path:
-    """What the guide's `npm install` leaves, and its files."""
+    """The guide's files, and the packages that its `npm install` leaves."""
     modules = tmp_path / "node_modules"
     with tarfile.open(REPOSITORY / "clients/typescript/dist/tribe-client.tgz") as archive:
         archive.extractall(modules)

@@ -81,7 +81,7 @@ package struct CommandFailure: Error {
     /// The node has answered with a server error, so further requests are likely to fail too.
     let isOutage: Bool
     var refused: [RefusedValue] = []
-    /// Of the node's answer, if there was one.
+    /// The HTTP status of the node's answer, if there was one.
     var status: Int?
 
     /// A request about another job would fail too. A token may be bound to some queues, so a 403 is no such case.

@@ -32,7 +32,7 @@ enum JobText {
         return left < 1_000 ? "due now" : "due in \(CountText.age(left))"
     }
 
-    /// What a scheduled or held job waits for. Nil for a mere delay.
+    /// The reason why a scheduled or held job waits. Nil for a mere delay.
     static func wait(_ job: JSONValue) -> String? {
         let name = (job.member("waitsFor")?.member("name")?.string).map { Terminal.cut($0, to: errorWidth) }
         if let first = job.member("behind")?.string {

@@ -13,7 +13,7 @@ from ._text import to_json
 from ._values import encode_plain
 
 RESULT_BYTES_MAX = 65_536
-"""Of a job's result or a step's."""
+"""This limit applies to a job's result and to a step's."""
 
 _MARK = {"$tribe": "dropped"}
 

@@ -101,7 +101,7 @@ def time_limit_of(leased: Mapping[str, Any], handler_limit: float | None) -> flo
 
 
 def _release_for_breaker(error: BaseException) -> Ending:
-    """Of several open breakers, the job waits for the one that stays open longest."""
+    """A job that meets several open breakers waits for the one that stays open longest."""
     refusal = max(refusals_of(error), key=lambda each: each.retry_after or 0)
     seconds = min(max(refusal.retry_after or 0, BREAKER_WAIT_MIN), BREAKER_WAIT_MAX / BREAKER_JITTER)
     return {

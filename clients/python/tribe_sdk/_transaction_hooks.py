@@ -1,4 +1,4 @@
-"""What a job asks a framework about the caller's transaction. Django's app gives the answers once it is installed."""
+"""The hooks by which a job learns of the caller's transaction. Django's app sets them once it is installed."""
 from typing import TYPE_CHECKING
 
 from ._io import IO

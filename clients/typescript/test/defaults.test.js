@@ -1,4 +1,4 @@
-// What a job gets when its author has chosen nothing.
+// The defaults that a job gets when its author has chosen nothing.
 import assert from 'node:assert/strict'
 import { hostname } from 'node:os'
 import { afterEach, beforeEach, test } from 'node:test'

@@ -294,7 +294,7 @@ const columns = [
   { name: 'Id', class: 'id', cell: (row) => h.code(row.id) }
 ]
 
-/** What a listed job waits for, or holds up. */
+/** The reason why a listed job waits, or the jobs that it holds up. */
 function standing(row) {
   const text = isBlocking(row) ? `Blocks the sequence ${row.sequence.key}` : waitOf(row, itemsOf(list))
   return text && h.small({ class: 'waits' }, text)

@@ -16,7 +16,7 @@ from .._values import encode
 from .checks import check_levels
 
 DATA_BYTES_MAX = 64 << 10
-"""Of a notification."""
+"""This limit applies to a notification."""
 CACHE_KEY_BYTES_MAX = 512
 CACHE_TAG_BYTES_MAX = 256
 

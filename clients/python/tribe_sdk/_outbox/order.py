@@ -19,7 +19,7 @@ from .statements import Page
 FIRST_SEQ = 0
 """No row has a lower one."""
 REMEMBERED_MAX = 200_000
-"""Of the tags of rows that are left, and of the rows that were seen. Beyond that, rows with tags wait."""
+"""A sweep remembers so many tags of rows that are left, and so many rows. Beyond that, rows with tags wait."""
 
 
 class _Tags:
@@ -43,7 +43,7 @@ def choose_round(picked: list[Row], unsent: list[Row]) -> list[Row]:
 
 
 class Order:
-    """What one sweep knows of the rows before its page."""
+    """One sweep's memory of the rows before its page."""
 
     def __init__(self) -> None:
         self._left = _Tags()

@@ -111,7 +111,7 @@ class Dialect:
 
 
 def list_small_table(dialect: Dialect, execute: Execute, first_seq: int) -> Listed | None:
-    """What the page's query would give. None: the table is not small."""
+    """The rows that the page's query would give, or None if the table is not small."""
     listed = execute(dialect.small_table_query(), [first_seq, *[1] * dialect.keeps_plans])
     if len(listed) >= SMALL_TABLE_ROWS:
         return None

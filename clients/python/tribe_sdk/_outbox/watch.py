@@ -21,7 +21,7 @@ TICK_SECONDS = 1.0
 SILENT_TICKS_MAX = 10
 """Ticks are counted, and not seconds, so that a frozen process or a blocked event loop blames no database."""
 GIVEN_UP_MAX = 16
-"""Of the relays that still hang. With this many, the next one starts only when one of them has ended."""
+"""The most relays that may hang at once. With this many, the next one starts only when one of them has ended."""
 
 _current: contextvars.ContextVar["_WatchedRelay"] = contextvars.ContextVar("tribe.relay")
 

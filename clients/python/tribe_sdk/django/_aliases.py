@@ -38,7 +38,7 @@ def check_has_outbox(alias: str) -> None:
 
 
 def choose_alias(open_aliases: list[str]) -> str | None:
-    """Of the databases with an open transaction, the one that a job is to follow. It may have no outbox."""
+    """The database whose open transaction a job is to follow. It may have no outbox."""
     for alias in outbox_aliases():
         if alias in open_aliases:
             return alias

@@ -18,7 +18,7 @@ export type Arrived<Value> =
       ? { [Name in keyof Value as Value[Name] extends Function ? never : Name]: Arrived<Value[Name]> }
     : null
 
-/** What the client uses of a Standard Schema, such as one of Zod, Valibot or ArkType. */
+/** The part of a Standard Schema that the client uses, such as one of Zod, Valibot or ArkType. */
 export interface PayloadSchema<Input = unknown, Output = Input> {
   readonly '~standard': {
     readonly validate: (value: unknown) => unknown
@@ -51,7 +51,7 @@ export interface JobHandler {
   readonly options: Omit<WorkOptions, 'queue'>
 }
 
-/** What `defineJob` returns. The options of a call replace the declared ones, except that its tags are added. */
+/** A declared job. The options of a call replace the declared ones, except that its tags are added. */
 export interface JobDefinition<Payload, Handled = Arrived<Payload>> {
   readonly type: string
   readonly queue: string

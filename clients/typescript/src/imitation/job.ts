@@ -92,7 +92,7 @@ export const isBlocking = (job: StoredJob): boolean => job.state === 'dead' && s
 
 export const isCancellable = (job: StoredJob): boolean => isUnfinished(job) || isBlocking(job)
 
-/** Of the running attempt. A release replaces one that reached no new step, so that errors stay in the history. */
+/** Ends the running attempt. A release replaces one that reached no new step, so that errors stay in the history. */
 export function noteOutcome(job: StoredJob, outcome: string, report: { error?: object; reason?: string }): void {
   const error = report.error ?? (report.reason && { class: '', message: report.reason, detail: '' })
   Object.assign(job.attempts.at(-1)!, { outcome }, error && { error })

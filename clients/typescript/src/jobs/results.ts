@@ -12,7 +12,7 @@ export const resultMax = 65_536
 
 interface DroppedResult {
   $tribe: 'dropped'
-  /** Of a result that was too large. Any other has a `reason`. */
+  /** The size of a result that was too large. Any other has a `reason`. */
   bytes?: number
   limit?: number
   reason?: string
@@ -32,7 +32,7 @@ function dropResult(cause: Omit<DroppedResult, '$tribe'>, warn: (text: string, t
 export const dropResultFor = (error: unknown, warn: (text: string) => void): DroppedResult =>
   dropResult({ reason: shortened(describe(error).message, 200) }, warn)
 
-/** What a node is to store for the value that a handler has returned. */
+/** The result that a node is to store for the value that a handler has returned. */
 export function storedResultOf(value: unknown, warn: (text: string) => void): unknown {
   try {
     const text = plainJSON(value) ?? 'null'

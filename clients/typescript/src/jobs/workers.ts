@@ -252,7 +252,7 @@ export function workersOver(connection: Connection, { insist, askQueue }: JobReq
     return { ...ending, isNoted: await tell(job, ending, plan) }
   }
 
-  /** What to send in place of a report that a node has refused. Older nodes take no `reason`. */
+  /** The report to send in place of one that a node has refused. Older nodes take no `reason`. */
   function plainerReport({ reason, result, ...rest }: Record<string, unknown>, error: unknown): Ending['report'] {
     if (result !== undefined && !isDropped(result)) return { result: dropResultFor(error, warn) }
     return reason === undefined && result === undefined ? undefined : rest

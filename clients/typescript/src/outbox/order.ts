@@ -16,7 +16,7 @@ import { compareSeqs, sequenceMark, type OutboxPage, type OutboxRow } from './ta
 // the pass would not tell, as it may be that of a younger transaction. So beyond the first page, a row with tags must
 // have been seen by an earlier pass. Whatever has to come before it was committed by then, and this pass has met it.
 
-/** Of the tags of rows that are left, and of the rows that were seen. Beyond that, rows with tags wait. */
+/** A sweep remembers so many tags of rows that are left, and so many rows. Beyond that, rows with tags wait. */
 const rememberedMax = 200_000
 
 export interface RowToSend extends OutboxRow {
@@ -79,7 +79,7 @@ export function chooseRound(picked: RowToSend[], unsent: RowToSend[]): RowToSend
   return end < 0 ? picked : picked.slice(0, end)
 }
 
-/** What one sweep knows of the rows before its page. */
+/** One sweep's memory of the rows before its page. */
 export class OutboxOrder {
   private left = new UnsentTags()
   private knowsAllLeft = true

@@ -176,7 +176,7 @@ export function outboxOver(connection: Connection, settings: OutboxSettings): Ou
     return false
   }
 
-  /** False: it has ended early, because Tribe is out of reach. Rows are left mostly then. */
+  /** Returns false if it has ended early, because Tribe is out of reach. Rows are left mostly then. */
   async function rest(pauses: number, signal: AbortSignal): Promise<boolean> {
     await pauseUnlessAborted(relayPause, signal)
     for (let count = 1; count < pauses && !signal.aborted; count++) {

@@ -28,7 +28,7 @@ export interface SweepCaller {
   followsCommit?: boolean
 }
 
-/** What the rows of one page have come to. */
+/** The outcomes of the rows of one page. */
 interface PageOutcome {
   stored: RowToSend[]
   /** Their keys belong to other jobs. */
@@ -200,7 +200,7 @@ export class OutboxSweep {
     }
   }
 
-  /** False: a node has refused the batch as a whole, which may be the fault of one row. */
+  /** Returns false if a node has refused the batch as a whole, which may be the fault of one row. */
   private async sendBatch(rows: RowToSend[], outcome: PageOutcome): Promise<boolean> {
     const answer = await this.post('/v1/jobs/batch', batchBodyOf(rows), {})
     const { results } = answer instanceof TribeError ? { results: undefined } : membersOf(answer.text)

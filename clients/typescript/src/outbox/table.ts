@@ -66,7 +66,7 @@ type ListedRow = NewOutboxRow
 export interface OutboxCounts {
   database: string
   waiting: number
-  /** Of the waiting rows; 0 if there are none. */
+  /** The age of the oldest waiting row; 0 if there are none. */
   oldestSeconds: number
   parked: number
 }
@@ -239,7 +239,7 @@ export class OutboxTable {
     return new Set(deleted.map(row => row.seq))
   }
 
-  /** False: the row is another relay's by now. */
+  /** Returns false if the row is another relay's by now. */
   async parkRow({ seq }: OutboxRow, error: string): Promise<boolean> {
     // PostgreSQL's text cannot hold a zero.
     const parked = await this.rowsOf(parkSQL, [seq, shortened(error, parkedErrorLengthMax).replace(/\0/g, '')])

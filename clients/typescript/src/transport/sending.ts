@@ -32,7 +32,7 @@ const idleSocketTime = 30_000
 /** By protocol. All clients share them, since an application may make a client for each request. */
 const agents = new Map<string, any>()
 
-/** What `isFetchPlain` has last seen, and its verdict. */
+/** The values that `isFetchPlain` has last seen, and its verdict. */
 let fetchSetup: { fetch: unknown; dispatcher: unknown; isPlain: boolean } | undefined
 const dispatcherKeys = [Symbol.for('undici.globalDispatcher.2'), Symbol.for('undici.globalDispatcher.1')] as const
 

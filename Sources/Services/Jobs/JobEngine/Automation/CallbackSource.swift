@@ -1,8 +1,8 @@
 import Cluster
 package import Reactor
 
-/// What a QStash callback reports of its message. The callback keeps a copy, because its handler may delete the
-/// message and then fail.
+/// The parts of a QStash message that its callback reports. The callback keeps a copy, because its handler may delete
+/// the message and then fail.
 ///
 /// The copy follows the callback's payload behind a zero byte, which no JSON has. So it shares that checksum and counts
 /// towards the job's size. It has the message's secret headers, so only a push gets it.
@@ -23,7 +23,7 @@ package struct CallbackSource: Hashable, Sendable {
         tags = job.summary.tags
     }
 
-    /// What is added to the callback's payload.
+    /// The bytes that are added to the callback's payload.
     var suffix: [UInt8] {
         var writer = WireWriter(capacity: 256 + payload.count)
         writer.append(UInt8(0))

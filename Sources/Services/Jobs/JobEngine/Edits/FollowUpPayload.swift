@@ -3,7 +3,7 @@ import Reactor
 /// The payload that the machine gives a follow-up: `{"payload":OWN,"parent":{"id":"ID","state":"…`. Only these bytes
 /// tell it from a child of the same parent, so an edit keeps all but `OWN`.
 package struct FollowUpPayload {
-    /// What follows `OWN`.
+    /// The bytes after `OWN`.
     private let rest: ArraySlice<UInt8>
 
     private static let start = Array(#"{"payload":"#.utf8)
