@@ -80,7 +80,7 @@ export interface Job {
     type: string;
     /** 1 for the first attempt. */
     attempt: number;
-    /** Of this lease. A later lease of the job has a greater one, compared as text, so a table can refuse late writes. */
+    /** The lease's token. A later lease of the job has a greater one, compared as text, so late writes can be refused. */
     token: string;
     /** An RFC 3339 time. */
     enqueuedAt: string;
@@ -651,7 +651,7 @@ export declare type Arrived<Value> = unknown extends Value ? Value : Value exten
 } : Value extends object ? {
     [Name in keyof Value as Value[Name] extends Function ? never : Name]: Arrived<Value[Name]>;
 } : null;
-/** What the client uses of a Standard Schema, such as one of Zod, Valibot or ArkType. */
+/** The part of a Standard Schema that the client uses, such as one of Zod, Valibot or ArkType. */
 export interface PayloadSchema<Input = unknown, Output = Input> {
     readonly '~standard': {
         readonly validate: (value: unknown) => unknown;
@@ -699,7 +699,7 @@ export interface JobHandler {
     readonly run: Handler<unknown>;
     readonly options: Omit<WorkOptions, 'queue'>;
 }
-/** What `defineJob` returns. The options of a call replace the declared ones, except that its tags are added. */
+/** A declared job. The options of a call replace the declared ones, except that its tags are added. */
 export interface JobDefinition<Payload, Handled = Arrived<Payload>> {
     readonly type: string;
     readonly queue: string;

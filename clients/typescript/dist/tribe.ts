@@ -90,7 +90,7 @@ export interface Job {
   type: string
   /** 1 for the first attempt. */
   attempt: number
-  /** Of this lease. A later lease of the job has a greater one, compared as text, so a table can refuse late writes. */
+  /** The lease's token. A later lease of the job has a greater one, compared as text, so late writes can be refused. */
   token: string
   /** An RFC 3339 time. */
   enqueuedAt: string
@@ -623,7 +623,7 @@ export type Arrived<Value> =
       ? { [Name in keyof Value as Value[Name] extends Function ? never : Name]: Arrived<Value[Name]> }
     : null
 
-/** What the client uses of a Standard Schema, such as one of Zod, Valibot or ArkType. */
+/** The part of a Standard Schema that the client uses, such as one of Zod, Valibot or ArkType. */
 export interface PayloadSchema<Input = unknown, Output = Input> {
   readonly '~standard': {
     readonly validate: (value: unknown) => unknown
@@ -656,7 +656,7 @@ export interface JobHandler {
   readonly options: Omit<WorkOptions, 'queue'>
 }
 
-/** What `defineJob` returns. The options of a call replace the declared ones, except that its tags are added. */
+/** A declared job. The options of a call replace the declared ones, except that its tags are added. */
 export interface JobDefinition<Payload, Handled = Arrived<Payload>> {
   readonly type: string
   readonly queue: string
@@ -1747,7 +1747,7 @@ const idleSocketTime = 30_000
 /** By protocol. All clients share them, since an application may make a client for each request. */
 const agents = new Map<string, any>()
 
-/** What `isFetchPlain` has last seen, and its verdict. */
+/** The values that `isFetchPlain` has last seen, and its verdict. */
 let fetchSetup: { fetch: unknown; dispatcher: unknown; isPlain: boolean } | undefined
 const dispatcherKeys = [Symbol.for('undici.globalDispatcher.2'), Symbol.for('undici.globalDispatcher.1')] as const
 
@@ -3528,7 +3528,7 @@ const resultMax = 65_536
 
 interface DroppedResult {
   $tribe: 'dropped'
-  /** Of a result that was too large. Any other has a `reason`. */
+  /** The size of a result that was too large. Any other has a `reason`. */
   bytes?: number
   limit?: number
   reason?: string
@@ -3548,7 +3548,7 @@ function dropResult(cause: Omit<DroppedResult, '$tribe'>, warn: (text: string, t
 const dropResultFor = (error: unknown, warn: (text: string) => void): DroppedResult =>
   dropResult({ reason: shortened(describe(error).message, 200) }, warn)
 
-/** What a node is to store for the value that a handler has returned. */
+/** The result that a node is to store for the value that a handler has returned. */
 function storedResultOf(value: unknown, warn: (text: string) => void): unknown {
   try {
     const text = plainJSON(value) ?? 'null'
@@ -5372,7 +5372,7 @@ function workersOver(connection: Connection, { insist, askQueue }: JobRequests, 
     return { ...ending, isNoted: await tell(job, ending, plan) }
   }
 
-  /** What to send in place of a report that a node has refused. Older nodes take no `reason`. */
+  /** The report to send in place of one that a node has refused. Older nodes take no `reason`. */
   function plainerReport({ reason, result, ...rest }: Record<string, unknown>, error: unknown): Ending['report'] {
     if (result !== undefined && !isDropped(result)) return { result: dropResultFor(error, warn) }
     return reason === undefined && result === undefined ? undefined : rest
@@ -7054,7 +7054,7 @@ const isBlocking = (job: StoredJob): boolean => job.state === 'dead' && sequence
 
 const isCancellable = (job: StoredJob): boolean => isUnfinished(job) || isBlocking(job)
 
-/** Of the running attempt. A release replaces one that reached no new step, so that errors stay in the history. */
+/** Ends the running attempt. A release replaces one that reached no new step, so that errors stay in the history. */
 function noteOutcome(job: StoredJob, outcome: string, report: { error?: object; reason?: string }): void {
   const error = report.error ?? (report.reason && { class: '', message: report.reason, detail: '' })
   Object.assign(job.attempts.at(-1)!, { outcome }, error && { error })
@@ -8250,7 +8250,7 @@ type ListedRow = NewOutboxRow
 interface OutboxCounts {
   database: string
   waiting: number
-  /** Of the waiting rows; 0 if there are none. */
+  /** The age of the oldest waiting row; 0 if there are none. */
   oldestSeconds: number
   parked: number
 }
@@ -8423,7 +8423,7 @@ class OutboxTable {
     return new Set(deleted.map(row => row.seq))
   }
 
-  /** False: the row is another relay's by now. */
+  /** Returns false if the row is another relay's by now. */
   async parkRow({ seq }: OutboxRow, error: string): Promise<boolean> {
     // PostgreSQL's text cannot hold a zero.
     const parked = await this.rowsOf(parkSQL, [seq, shortened(error, parkedErrorLengthMax).replace(/\0/g, '')])
@@ -8617,7 +8617,7 @@ const ignoreStatuses = (statuses: number[]) => (error: TribeError): void => {
 // the pass would not tell, as it may be that of a younger transaction. So beyond the first page, a row with tags must
 // have been seen by an earlier pass. Whatever has to come before it was committed by then, and this pass has met it.
 
-/** Of the tags of rows that are left, and of the rows that were seen. Beyond that, rows with tags wait. */
+/** A sweep remembers so many tags of rows that are left, and so many rows. Beyond that, rows with tags wait. */
 const rememberedMax = 200_000
 
 interface RowToSend extends OutboxRow {
@@ -8680,7 +8680,7 @@ function chooseRound(picked: RowToSend[], unsent: RowToSend[]): RowToSend[] {
   return end < 0 ? picked : picked.slice(0, end)
 }
 
-/** What one sweep knows of the rows before its page. */
+/** One sweep's memory of the rows before its page. */
 class OutboxOrder {
   private left = new UnsentTags()
   private knowsAllLeft = true
@@ -8755,7 +8755,7 @@ interface SweepCaller {
   followsCommit?: boolean
 }
 
-/** What the rows of one page have come to. */
+/** The outcomes of the rows of one page. */
 interface PageOutcome {
   stored: RowToSend[]
   /** Their keys belong to other jobs. */
@@ -8927,7 +8927,7 @@ class OutboxSweep {
     }
   }
 
-  /** False: a node has refused the batch as a whole, which may be the fault of one row. */
+  /** Returns false if a node has refused the batch as a whole, which may be the fault of one row. */
   private async sendBatch(rows: RowToSend[], outcome: PageOutcome): Promise<boolean> {
     const answer = await this.post('/v1/jobs/batch', batchBodyOf(rows), {})
     const { results } = answer instanceof TribeError ? { results: undefined } : membersOf(answer.text)
@@ -9179,7 +9179,7 @@ function outboxOver(connection: Connection, settings: OutboxSettings): Outbox {
     return false
   }
 
-  /** False: it has ended early, because Tribe is out of reach. Rows are left mostly then. */
+  /** Returns false if it has ended early, because Tribe is out of reach. Rows are left mostly then. */
   async function rest(pauses: number, signal: AbortSignal): Promise<boolean> {
     await pauseUnlessAborted(relayPause, signal)
     for (let count = 1; count < pauses && !signal.aborted; count++) {
