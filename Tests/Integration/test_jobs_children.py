@@ -5,9 +5,10 @@ from datetime import datetime, timedelta
 import pytest
 from expectations import expect_problem, post_json
 from http_client import Connection
-from job_client import enqueue, lease, look, new_queue, settle, state
+from job_client import enqueue, lease, look, settle, state
 from job_clusters import running
 from job_commands import tribe
+from job_fixtures import fresh_queue  # noqa: F401
 from job_groups import groups, partition_of
 from node_requests import succeed
 from waiting import wait_until
@@ -16,11 +17,6 @@ pytestmark = pytest.mark.clustered
 
 CHILD = {"type": "child"}
 DEBOUNCE = {"key": "tour:7", "for": "1h"}
-
-
-@pytest.fixture
-def queue() -> str:
-    return new_queue()
 
 
 def start_parent(client, queue: str) -> dict:

@@ -2,23 +2,12 @@
 import json
 import signal
 
-import pytest
 from http_client import Connection
-from job_client import enqueue, look, new_queue, state
+from job_client import enqueue, look, state
 from job_commands import start_worker, tribe
-from servers import STOP_SECONDS, Tribe
+from job_fixtures import dev_node, fresh_queue  # noqa: F401
+from servers import STOP_SECONDS
 from waiting import wait_until
-
-
-@pytest.fixture(scope="module")
-def node():
-    with Tribe() as server:
-        yield server
-
-
-@pytest.fixture
-def queue() -> str:
-    return new_queue()
 
 
 def test_a_job_is_enqueued_shown_listed_and_cancelled(node, queue):

@@ -7,6 +7,7 @@ from http_client import Connection
 from job_clusters import status_says
 from job_groups import groups, partition_of, wait_until_settled
 from node_jobs import enqueue, lease, post
+from node_status import wait_for_complaint
 from support_files import SUPPORT
 from waiting import wait_until
 
@@ -44,8 +45,7 @@ class Queue:
             self.payloads[enqueue(node, self.name, payload)] = payload
 
     def complaint(self, word: str) -> dict:
-        return wait_until(lambda: next((line for line in self.victim.log() if word in line.get("reason", "")), None),
-                          f"the log says '{word}'", 30)
+        return wait_for_complaint(self.victim, word)
 
     def check_all_are_delivered(self):
         assert {job["id"]: job["payload"] for job in lease(self.other, self.name)} == self.payloads

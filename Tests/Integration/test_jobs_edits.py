@@ -10,6 +10,7 @@ from http_client import Connection
 from job_client import enqueue, lease, look, new_queue, settle, state
 from job_clusters import running, takes_jobs, wait_until_all_is_well
 from job_commands import tribe
+from job_fixtures import fresh_queue, single_node  # noqa: F401
 from node_requests import succeed
 from pushing import leader_of
 from receiver import Receiver, Reply, send
@@ -17,23 +18,6 @@ from upgraded_clusters import finish, upgraded
 from waiting import wait_until
 
 FOR_GOOD = {"error": {"class": "KeyError", "message": "no currency", "detail": "line 1\nline 2"}, "retry": False}
-
-
-@pytest.fixture(scope="module")
-def node():
-    with running(1) as cluster:
-        yield cluster["n1"]
-
-
-@pytest.fixture
-def client(node):
-    with Connection(node.port) as connection:
-        yield connection
-
-
-@pytest.fixture
-def queue():
-    return new_queue()
 
 
 def edit(client, job_id, **members):

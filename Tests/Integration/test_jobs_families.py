@@ -1,7 +1,6 @@
 """Lists with payloads, cancelling and keeping a family, and what must not start a job or spend its rate by mistake."""
 import json
 import socket
-from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from datetime import UTC, datetime, timedelta
 
@@ -10,32 +9,16 @@ from application import Application
 from cluster import Cluster
 from expectations import expect_problem, post_json
 from http_client import Connection
-from job_client import enqueue, lease, look, new_queue, settle, state
+from job_client import enqueue, lease, look, new_queue, pages, settle, state
 from job_clusters import running
 from job_commands import start_worker, tribe
+from job_fixtures import cluster_client, fresh_queue, three_nodes  # noqa: F401
 from job_groups import groups, partition_of
 from pushing import pushing
 from waiting import wait_until
 
 CHILD = {"type": "child"}
 UNFINISHED = ["ready", "scheduled", "retrying", "held"]
-
-
-@pytest.fixture(scope="module")
-def cluster() -> Iterator[Cluster]:
-    with running() as found:
-        yield found
-
-
-@pytest.fixture
-def client(cluster: Cluster) -> Iterator[Connection]:
-    with Connection(cluster["n1"].port) as connection:
-        yield connection
-
-
-@pytest.fixture
-def queue() -> str:
-    return new_queue()
 
 
 def start(client: Connection, queue: str, kind: str = "parent", **members: object) -> dict:
@@ -47,18 +30,8 @@ def spawn(client: Connection, parent: dict, *jobs: dict, name: str = "pay") -> N
     assert settle(client, parent, "children", name=name, jobs=jobs).status == 200
 
 
-def pages(client: Connection, query: str) -> list[list[dict]]:
-    found, cursor = [], ""
-    while cursor is not None:
-        answer = client.request("GET", f"/v1/jobs?{query}" + (cursor and f"&cursor={cursor}"))
-        assert answer.status == 200 and "missing" not in answer.json(), answer
-        found.append(answer.json()["items"])
-        cursor = answer.json()["next"]
-    return found
-
-
 def listed(client: Connection, query: str, member: str = "type") -> list:
-    return [job[member] for page in pages(client, query) for job in page]
+    return [job[member] for page in pages(client, f"/v1/jobs?{query}") for job in page]
 
 
 def cancel_family(client: Connection, job: str, query: str = "") -> tuple[str, int]:
@@ -82,7 +55,8 @@ def test_a_list_has_only_the_members_that_were_asked_for(client, queue):
 
     def extras(words: str) -> list[dict]:
         names = ("payload", "result", "lastError", "payloadStart")
-        return [{name: job[name] for name in names if name in job} for job in pages(client, f"queue={queue}{words}")[0]]
+        page = pages(client, f"/v1/jobs?queue={queue}{words}")[0]
+        return [{name: job[name] for name in names if name in job} for job in page]
 
     assert extras("") == [{}, {}]
     assert extras("&with=result") == [{}, {"result": [7]}]
@@ -105,7 +79,7 @@ def test_a_list_keeps_a_redacted_payload_hidden():
 @pytest.mark.parametrize("query", ["queue={}", "queue={}&state=ready", "type={}"])
 def test_pages_end_early_by_their_bytes_and_leave_no_gap(client, queue, query):
     ids = [enqueue(client, queue, queue, payload="x" * 900_000, priority=number % 3) for number in range(7)]
-    found = pages(client, query.format(queue) + "&with=payload")
+    found = pages(client, f"/v1/jobs?{query.format(queue)}&with=payload")
     assert [len(page) for page in found if page] == [5, 2]
     assert sorted(job["id"] for page in found for job in page) == sorted(ids)
     assert {len(job["payload"]) for page in found for job in page} == {900_000}

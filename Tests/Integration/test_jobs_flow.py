@@ -1,6 +1,5 @@
 """Work keeps moving: past jobs that can never start, past a busy customer, and after a crash loop."""
 import json
-from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from datetime import timedelta
 from typing import Any
@@ -13,13 +12,13 @@ from job_client import (
     enqueue,
     lease,
     look,
-    new_queue,
     pause_after_failure,
     settle,
     state,
 )
-from job_clusters import QUEUES, running
+from job_clusters import QUEUES
 from job_commands import tribe
+from job_fixtures import cluster_client, fresh_queue, three_nodes  # noqa: F401
 from job_groups import partition_of
 from pushing import configure
 from waiting import wait_until
@@ -27,23 +26,6 @@ from waiting import wait_until
 Job = dict[str, Any]
 
 HOURLY = {"kind": "fixed", "base": "1h", "max": "1h", "jitter": 0}
-
-
-@pytest.fixture(scope="module")
-def cluster() -> Iterator[Cluster]:
-    with running() as found:
-        yield found
-
-
-@pytest.fixture
-def client(cluster: Cluster) -> Iterator[Connection]:
-    with Connection(cluster["n1"].port) as connection:
-        yield connection
-
-
-@pytest.fixture
-def queue() -> str:
-    return new_queue()
 
 
 def start(client: Connection, queue: str, **members: object) -> Job:

@@ -12,29 +12,13 @@ from http_client import Connection
 from job_client import enqueue, lease, look, new_queue, settle, state
 from job_clusters import data, running, wait_until_all_is_well
 from job_commands import start_worker, tribe
+from job_fixtures import fresh_queue, single_node  # noqa: F401
 from receiver import send
 from upgraded_clusters import finish, upgraded
 from waiting import wait_until
 
 FOR_GOOD = {"error": {"class": "Timeout", "message": "no answer"}, "retry": False}
 SHOP = {"key": "shop:1", "concurrency": 5}
-
-
-@pytest.fixture(scope="module")
-def node():
-    with running(1) as cluster:
-        yield cluster["n1"]
-
-
-@pytest.fixture
-def client(node):
-    with Connection(node.port) as connection:
-        yield connection
-
-
-@pytest.fixture
-def queue():
-    return new_queue()
 
 
 def put(node, queue, id, query="", cron="@yearly", job=None, **members):

@@ -1,10 +1,8 @@
 """What unique, debounce and replace keys promise: against a retry by hand, another type, and a second run at once."""
-from collections.abc import Iterator
 from datetime import UTC, datetime, timedelta
 from typing import Any
 
 import pytest
-from cluster import Cluster
 from expectations import expect_problem, post_json
 from http_client import Connection, Response
 from job_client import (
@@ -16,8 +14,8 @@ from job_client import (
     settle,
     state,
 )
-from job_clusters import running
 from job_commands import tribe
+from job_fixtures import cluster_client, fresh_queue, three_nodes  # noqa: F401
 from receiver import send
 from waiting import wait_until
 
@@ -27,23 +25,6 @@ REPLACE: Members = {"replace": "tour:7"}
 DEBOUNCE: Members = {"debounce": {"key": "tour:7", "for": "1ms"}}
 UNIQUE: Members = {"unique": {"key": "tour:7"}}
 KEYS = {"replace": REPLACE, "debounce": DEBOUNCE, "unique": UNIQUE}
-
-
-@pytest.fixture(scope="module")
-def cluster() -> Iterator[Cluster]:
-    with running() as found:
-        yield found
-
-
-@pytest.fixture
-def client(cluster: Cluster) -> Iterator[Connection]:
-    with Connection(cluster["n1"].port) as connection:
-        yield connection
-
-
-@pytest.fixture
-def queue() -> str:
-    return new_queue()
 
 
 def start(client: Connection, queue: str, kind: str = "work", **members: object) -> Members:

@@ -7,14 +7,10 @@ import pytest
 from expectations import expect_problem, post_json
 from http_client import Connection
 from job_client import enqueue, lease, look, new_queue, settle, state
+from job_fixtures import fresh_queue  # noqa: F401
 from waiting import wait_until
 
 pytestmark = pytest.mark.clustered
-
-
-@pytest.fixture
-def queue() -> str:
-    return new_queue()
 
 
 def test_a_job_is_enqueued_leased_and_completed(client, queue):

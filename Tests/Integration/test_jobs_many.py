@@ -9,24 +9,8 @@ from http_client import Connection, render_request
 from job_client import enqueue, lease, look, new_queue, settle, state
 from job_clusters import running, wait_until_copied
 from job_commands import tribe
+from job_fixtures import cluster_client, fresh_queue, three_nodes  # noqa: F401
 from job_groups import groups, partition_of
-
-
-@pytest.fixture(scope="module")
-def cluster():
-    with running() as found:
-        yield found
-
-
-@pytest.fixture
-def client(cluster):
-    with Connection(cluster["n1"].port) as connection:
-        yield connection
-
-
-@pytest.fixture
-def queue():
-    return new_queue()
 
 
 def batch(client, jobs, **members):

@@ -8,20 +8,9 @@ from expectations import expect_problem, post_json
 from http_client import Connection
 from job_client import enqueue, lease, look, new_queue
 from job_clusters import planned, running
+from job_fixtures import cluster_client, one_partition  # noqa: F401
 from job_groups import groups
 from waiting import wait_until
-
-
-@pytest.fixture(scope="module")
-def cluster():
-    with running(3, jobPartitions=1) as cluster:
-        yield cluster
-
-
-@pytest.fixture
-def client(cluster):
-    with Connection(cluster["n1"].port) as client:
-        yield client
 
 
 def test_a_new_cluster_has_no_upgrade_to_finish(cluster):

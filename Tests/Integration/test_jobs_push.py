@@ -11,6 +11,7 @@ from expectations import metrics, total
 from http_client import Connection
 from job_client import new_queue
 from job_clusters import running, status_says
+from job_fixtures import pushing_node  # noqa: F401
 from job_groups import wait_until_settled
 from pushing import (
     KEY,
@@ -30,12 +31,6 @@ from waiting import wait_until
 pytestmark = pytest.mark.full
 
 SECRET = "hunter2hunter2"
-
-
-@pytest.fixture(scope="module")
-def node():
-    with pushing() as cluster:
-        yield cluster.nodes[0]
 
 
 def test_a_job_is_posted_with_a_signature_of_each_key_and_the_answer_is_its_result(node):

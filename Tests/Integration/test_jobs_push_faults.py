@@ -5,15 +5,10 @@ import pytest
 from cluster import tribe
 from expectations import metrics, total
 from http_client import Connection
-from pushing import enqueue, job_in, pushed, pushing
+from job_fixtures import pushing_node  # noqa: F401
+from pushing import enqueue, job_in, pushed
 from receiver import Receiver, Reply, send
 from waiting import wait_until
-
-
-@pytest.fixture(scope="module")
-def node():
-    with pushing() as cluster:
-        yield cluster.nodes[0]
 
 
 def failing(node, queue: str) -> float:

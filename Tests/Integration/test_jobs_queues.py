@@ -1,25 +1,10 @@
 """Lists of jobs, and whole queues: figures, settings, pause, purge and redrive."""
 import pytest
 from expectations import expect_problem, post_json
-from job_client import enqueue, lease, look, new_queue, settle, state
+from job_client import enqueue, lease, look, new_queue, pages, settle, state
+from job_fixtures import fresh_queue  # noqa: F401
 
 pytestmark = pytest.mark.clustered
-
-
-@pytest.fixture
-def queue() -> str:
-    return new_queue()
-
-
-def pages(client, path: str) -> list[list[dict]]:
-    found, cursor = [], ""
-    while cursor is not None:
-        answer = client.request("GET", path + (f"&cursor={cursor}" if cursor else ""))
-        assert answer.status == 200, answer
-        assert "missing" not in answer.json()
-        found.append(answer.json()["items"])
-        cursor = answer.json()["next"]
-    return found
 
 
 def put_json(client, path: str, body: bytes):

@@ -14,6 +14,7 @@ from job_clusters import all_jobs, data, planned, running, status_says
 from job_groups import wait_until_settled
 from node_jobs import post
 from node_requests import run
+from node_status import wait_for_complaint
 from resp_client import BrokenReply, RESPConnection
 from support_files import SUPPORT
 from waiting import wait_until
@@ -147,10 +148,6 @@ def frail(tmp_path):
     with planned(1, **SETTINGS) as cluster:
         cluster["n1"].prefix = ("env", f"LD_PRELOAD={library}", f"DISK_FAULTS={tmp_path}")
         yield cluster.start()["n1"]
-
-
-def wait_for_complaint(node, words: str):
-    wait_until(lambda: any(words in line.get("reason", "") for line in node.log()), "a complaint", 30)
 
 
 @pytest.mark.parametrize("fault, words", [("full", "disk is full"), ("sync", "I/O error"), ("hang", "not answered")])

@@ -2,8 +2,9 @@
 import pytest
 from expectations import expect_problem, post_json
 from http_client import Connection
-from job_client import enqueue, lease, new_queue, state
+from job_client import enqueue, lease, state
 from job_clusters import running
+from job_fixtures import fresh_queue  # noqa: F401
 from receiver import send
 from waiting import wait_until
 
@@ -12,17 +13,6 @@ from waiting import wait_until
 def node():
     with running() as cluster:
         yield cluster["n1"]
-
-
-@pytest.fixture
-def client(node):
-    with Connection(node.port) as connection:
-        yield connection
-
-
-@pytest.fixture
-def queue():
-    return new_queue()
 
 
 def cancel(client, queue, query="&once=k") -> dict:

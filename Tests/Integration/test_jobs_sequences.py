@@ -9,32 +9,16 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 from expectations import expect_problem, post_json
 from http_client import BrokenAnswer, Connection
-from job_client import enqueue, lease, look, new_queue, settle, state
+from job_client import enqueue, lease, look, settle, state
 from job_clusters import count, running, wait_until_all_is_well
 from job_commands import tribe
+from job_fixtures import fresh_queue, single_node  # noqa: F401
 from job_groups import groups
 from waiting import wait_until
 
 # The default keeps the test short; it is meant to pass with 1,000 too.
 KEYS = int(os.environ.get("TRIBE_SEQUENCES", "100"))
 FOR_GOOD = {"error": {"class": "Timeout", "message": "no answer"}, "retry": False}
-
-
-@pytest.fixture(scope="module")
-def node():
-    with running(1) as cluster:
-        yield cluster["n1"]
-
-
-@pytest.fixture
-def client(node):
-    with Connection(node.port) as connection:
-        yield connection
-
-
-@pytest.fixture
-def queue():
-    return new_queue()
 
 
 def listed(node, queue, key, limit=100):

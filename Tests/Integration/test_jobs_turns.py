@@ -1,25 +1,11 @@
 """Conditional retries, late workers, and settings that read back as they were given."""
 import json
 
-import pytest
 from expectations import expect_problem, post_json
-from http_client import Connection
 from job_client import enqueue, lease, look, new_queue, settle, state
-from job_clusters import running
+from job_fixtures import cluster_client, one_partition  # noqa: F401
 from node_requests import run
 from waiting import wait_until
-
-
-@pytest.fixture(scope="module")
-def cluster():
-    with running(3, jobPartitions=1) as cluster:
-        yield cluster
-
-
-@pytest.fixture
-def client(cluster):
-    with Connection(cluster["n1"].port) as client:
-        yield client
 
 
 def put(client, path, body):

@@ -7,10 +7,10 @@ from contextlib import contextmanager
 from pathlib import Path
 
 import pytest
-from http_client import Connection
-from job_client import enqueue, look, new_queue, state
+from job_client import enqueue, look, state
 from job_clusters import running
 from job_commands import start_worker, tribe
+from job_fixtures import dev_node, fresh_queue  # noqa: F401
 from pushing import configure, job_in
 from receiver import send
 from servers import TRIBE, Tribe, free_port
@@ -18,23 +18,6 @@ from waiting import wait_until
 
 # Two processes that ignore SIGTERM, one of them in a session of its own.
 STUBBORN = ("for how in '' setsid; do $how sh -c 'trap \"\" TERM; echo $$ >> {file}; exec sleep 60' & done; wait")
-
-
-@pytest.fixture(scope="module")
-def node():
-    with Tribe() as server:
-        yield server
-
-
-@pytest.fixture
-def client(node):
-    with Connection(node.port) as client:
-        yield client
-
-
-@pytest.fixture
-def queue() -> str:
-    return new_queue()
 
 
 def drain(node, queue: str, command: str, *words: str) -> subprocess.CompletedProcess:

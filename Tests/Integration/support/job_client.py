@@ -36,6 +36,16 @@ def state(client: Connection, job_id: str) -> str:
     return look(client, job_id)["state"]
 
 
+def pages(client: Connection, path: str) -> list[list[dict]]:
+    found, cursor = [], ""
+    while cursor is not None:
+        answer = client.request("GET", path + (cursor and f"&cursor={cursor}"))
+        assert answer.status == 200 and "missing" not in answer.json(), answer
+        found.append(answer.json()["items"])
+        cursor = answer.json()["next"]
+    return found
+
+
 def pause_after_failure(client: Connection, job_id: str) -> timedelta:
     job = look(client, job_id)
     return datetime.fromisoformat(job["runAt"]) - datetime.fromisoformat(job["attempts"][-1]["endedAt"])
