@@ -38,7 +38,7 @@ def test_each_database_in_use_has_a_row_that_leads_to_its_keys(browser, axe):
         judge(page, "cache-databases")
         assert_tables_fit(page)
         on_a_phone = page.evaluate(f"document.querySelector('{DATABASES}').innerText")
-        assert f"Database 8\nDurable, served\nPrimary: {primary}\nCopies: n1, n2, n3" in on_a_phone
+        assert f"Database 8\nDurable, served\nPrimary: {primary}\nReplicas: n1, n2, n3" in on_a_phone
         show(page, "cluster")
         wait_for_text(page, "Durable keys count only at their primary.")
         show(page, "cache")
@@ -63,7 +63,7 @@ def test_the_http_cache_and_a_durable_database_0_each_have_their_own_keys(browse
         redis.pipeline([["SET", "code", "over Redis"], ["RPUSH", "list", "x"]])
         page = open_page(browser, node.port, "cache/code")
         wait_for_text(page, "over HTTP", ".details")
-        for text in ("HTTP cacheCacheCache1", "Copies: n1Durable, served2", "of 64 MiB"):
+        for text in ("HTTP cacheCacheCache1", "Replicas: n1Durable, served2", "of 64 MiB"):
             wait_for_text(page, text, DATABASES)
         wait_for_text(page, "code", KEYS)
         assert texts(page, f"{KEYS} a") == ["code"] and texts(page, f"{DATABASES} [aria-current]") == ["HTTP cache"]

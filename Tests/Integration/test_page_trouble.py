@@ -93,11 +93,11 @@ def test_dead_nodes_are_critical_in_every_view_and_their_jobs_are_unknown(browse
         assert b"Ready jobs<td>unknown" in client.request("GET", "/?plain").body
     assert "(unknown)" in tribe("top", "--url", first.url).stdout
     show(page, "application")
-    wait_for(page, ".issues", "Not included (no answer): n2, n3")
+    wait_for(page, ".issues", "Not included (no response): n2, n3")
     show(page, "cluster")
     wait_for(page, ".issues .state.bad", "The cluster needs attention")
     wait_for(page, ".issues.degraded li", "More than half of the nodes do not answer")
-    wait_for(page, ".legend", "0 complete1,024 short of copies")
+    wait_for(page, ".legend", "0 complete1,024 short of replicas")
     wait_for(page, ".node.bad[aria-label=n3]", "DiskUnknown")
     wait_for(page, ".node[aria-label=n1]", " free of ")
     disk, member = shutil.disk_usage(first.folder), first.get("/v1/metrics/figures")["members"][0]

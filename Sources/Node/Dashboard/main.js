@@ -173,7 +173,7 @@ function link() {
   const { now } = live
   if (readRefusal()) return h.p(shape('idle'), h.span('Needs the role read'))
   if (live.link === 'lost')
-    return h.p(shape('bad'), h.span('No answer', now && h.small(`for ${ago(now.time).replace(' ago', '')}`)))
+    return h.p(shape('bad'), h.span('No response', now && h.small(`for ${ago(now.time).replace(' ago', '')}`)))
   if (!now) return h.p(shape('idle'), h.span('Connecting'))
   return h.p(shape(overview.trouble()[1]), h.span(`${now.health.score} of 100`, h.small(`from ${now.node}`)))
 }

@@ -41,7 +41,7 @@ export const application = {
       h.h1({ class: 'unseen' }, 'Application'),
       problem(report.problem),
       data?.missing.length > 0 &&
-        h.p({ class: 'issues card' }, state('warn', `Not included (no answer): ${data.missing.join(', ')}`)),
+        h.p({ class: 'issues card' }, state('warn', `Not included (no response): ${data.missing.join(', ')}`)),
       data
         ? h.div({ class: `split ${shown ? 'open' : ''}` }, h.div({ class: 'stack' }, tables(data)), shown && details())
         : !report.problem && empty('Loading…')

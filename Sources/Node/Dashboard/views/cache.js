@@ -131,7 +131,7 @@ function summary({ cache, metrics }) {
     { class: 'card summary', 'aria-label': 'Figures' },
     h.dl(
       figure('Hit rate', cache.readsPerMinute > 0 ? percent(metrics.cacheHitRate) : '–', 'last minute'),
-      figure('Entries', count(cache.entries), without(live.now) || 'copies included'),
+      figure('Entries', count(cache.entries), without(live.now) || 'replicas included'),
       figure('Memory', bytes(cache.memoryUsed), `of ${bytes(cache.memoryBudget)}`),
       figure('Evicted', count(evicted), 'per minute')
     ),

@@ -108,7 +108,7 @@ const durableNote = ({ nodes }) =>
     { key: 'durable' },
     'Durable keys count only at their primary. ',
     h.a({ href: '#/cache' }, 'Cache'),
-    ' shows which nodes have copies.'
+    ' shows which nodes have replicas.'
   )
 
 /** @param {{ lastBackupAt?: string, alerts: { rule: string }[] }} now */
@@ -289,7 +289,7 @@ function map({ nodes, moving }) {
     groups[tone].map((id) => `M${(id % columns) * 10 + 1} ${Math.floor(id / columns) * 10 + 1}h8v8h-8z`).join('')
   const legend = [
     ['good', 'complete'],
-    ['warn', 'short of copies, or moving'],
+    ['warn', 'short of replicas, or moving'],
     ['bad', 'without a node']
   ]
   return section(
@@ -326,9 +326,9 @@ function jobs({ nodes }) {
   const columns = [
     { name: 'Leader', cell: (row) => row.leader ?? '–' },
     { name: 'State', cell: (row) => state(...groupStates[row.state]) },
-    { name: 'Copies', class: 'wide', cell: (row) => row.copies },
+    { name: 'Replicas', class: 'wide', cell: (row) => row.copies },
     { name: 'Partitions', class: 'more', cell: (row) => row.ids.join(', ') }
   ]
   const sorted = [...rows.values()].sort((one, other) => one.key.localeCompare(other.key))
-  return rows.size > 0 && section('Job partitions', {}, table('Copies of jobs', columns, sorted, (row) => row.key))
+  return rows.size > 0 && section('Job partitions', {}, table('Replicas of jobs', columns, sorted, (row) => row.key))
 }

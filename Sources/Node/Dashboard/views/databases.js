@@ -105,11 +105,11 @@ export function databaseTable(chosen) {
     )
   const kind = ({ durable, served }) =>
     !durable ? 'Cache' : served ? state('good', 'Durable, served') : state('bad', 'Durable, not served')
-  // Phones have no room for the columns of the kind, the primary and the copies.
+  // Phones have no room for the columns of the kind, the primary and the replicas.
   const brief = (row) => [
     h.span({ class: 'phone zero' }, kind(row)),
     row.durable && h.small({ class: 'phone' }, `Primary: ${row.primary ?? 'none'}`),
-    row.durable && h.small({ class: 'phone' }, `Copies: ${copies(row)}`)
+    row.durable && h.small({ class: 'phone' }, `Replicas: ${copies(row)}`)
   ]
   const columns = [
     { name: 'Database', cell: (row) => [link(row), brief(row)] },
@@ -117,7 +117,7 @@ export function databaseTable(chosen) {
     { name: 'Keys', number: true, cell: (row) => (row.hasMoreKeys ? 'over ' : '') + count(row.keys) },
     { name: 'Size', class: 'wide', cell: size },
     { name: 'Primary', class: 'more', cell: (row) => row.primary ?? '–' },
-    { name: 'Copies', class: 'more', cell: copies }
+    { name: 'Replicas', class: 'more', cell: copies }
   ]
   const marked = rows.map((row) => ({ ...row, rowClass: isChosen(row) ? 'chosen' : null }))
   return (

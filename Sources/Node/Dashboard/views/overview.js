@@ -213,7 +213,7 @@ const nodeStates = { suspect: ['warn', 'Silent'], unreachable: ['bad', 'Unreacha
 
 /** `[tone, word]` of a node, the same in every view. */
 export const nodeState = (name, answers) =>
-  name !== 'alive' ? (nodeStates[name] ?? ['idle', name]) : answers ? ['good', 'Alive'] : ['warn', 'No answer']
+  name !== 'alive' ? (nodeStates[name] ?? ['idle', name]) : answers ? ['good', 'Alive'] : ['warn', 'No response']
 
 /**
  * The share of `cache.memory` that a node uses, rounded as in `tribe status`. It never warns, because a full cache that

@@ -105,7 +105,7 @@ export function stepsToRerun(job, { name, isWait }) {
 }
 
 export const keyWarning =
-  'A step keeps its idempotency key, so a provider may repeat its old answer. ' +
+  'A step keeps its idempotency key, so a provider may repeat its old response. ' +
   'But a provider that has forgotten the key does the work again, and may charge twice.'
 
 /**
