@@ -35,7 +35,6 @@ IMPORT = re.compile(
     r"^\s*(?:@\w+(?:\(\w+\))?\s+)*(?:(?:package|public|internal|private|fileprivate)\s+)?"
     r"import\s+(?:(?:struct|class|enum|protocol|func|var|let|typealias)\s+)?(\w+)", re.MULTILINE)
 VERSION_FILE = "Sources/Services/Shared/Settings/TribeVersion.swift"
-UPGRADE_PAGE = "docs/operations.md"
 RELEASE = re.compile(r"(?<![\d.=])0\.([1-9]\d*)\.0(?!\.?\d)")
 MARKDOWN_LINK = re.compile(r"(?<!!)\[[^\]]*\]\(([^)\s]+)\)")
 MARKDOWN_FENCE = re.compile(r"^```.*?^```", re.MULTILINE | re.DOTALL)
@@ -219,16 +218,15 @@ def links_lead_somewhere(files: list[File]) -> list[str]:
 
 
 def old_releases_are_not_named(files: list[File]) -> list[str]:
-    """The manual and the code tell of today. Only the page on upgrades names the previous release."""
+    """The manual and the code tell of today. Only the changelog names earlier releases."""
     (current,) = (int(minor) for file in files if file.path == VERSION_FILE for minor in RELEASE.findall(file.text))
     found = []
     for file in files:
-        is_page = file.suffix == ".md" and file.path.startswith(("docs/", "clients/", "README.md"))
+        is_page = file.suffix == ".md" and not file.path.startswith(("CHANGELOG.md", "Tests/"))
         if not is_page and not file.path.startswith("Sources/"):
             continue
-        oldest = current - 1 if file.path == UPGRADE_PAGE else current
         found += [f"{file.path}:{number}: {match.group()}" for number, line in numbered(file.text)
-                  for match in RELEASE.finditer(line) if int(match[1]) < oldest]
+                  for match in RELEASE.finditer(line) if int(match[1]) < current]
     return found
 
 

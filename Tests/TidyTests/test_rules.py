@@ -37,7 +37,7 @@ BREAKS = [
     (rules.rules_are_not_cited_by_number, swift(f"/// (Cache {RULE}s\n    /// 7 to 9)")),
     (rules.rules_are_not_cited_by_number, [File("docs/a.md", f"See {RULE} 102.")]),
     (rules.old_releases_are_not_named, [VERSION, File("docs/jobs.md", "Since 0.10.0.")]),
-    (rules.old_releases_are_not_named, [VERSION, File(rules.UPGRADE_PAGE, "Go back to 0.9.0")]),
+    (rules.old_releases_are_not_named, [VERSION, File("docs/operations.md", "Go back to 0.10.0")]),
     (rules.old_releases_are_not_named, [VERSION, File("clients/python/README.md", "At a node of 0.8.0, it waits")]),
     (rules.old_releases_are_not_named, [VERSION, *swift("// 0.10.0 refuses it.")]),
     (rules.each_line_has_one_assignment, swift("(self.a, b[0]) = (\n    make(1), 2\n)")),
@@ -74,7 +74,7 @@ KEEPS = [
     (rules.cited_rules_exist, [JOB_RULES, *swift(f"/// Job {RULE}s: push, lost\n    /// leases. An alert {RULE}: x")]),
     (rules.rules_are_not_cited_by_number, swift(f"// The {RULE}s of version 9 (job {RULE}: push).")),
     (rules.old_releases_are_not_named, [
-        VERSION, File("CHANGELOG.md", "## 0.9.0"), File(rules.UPGRADE_PAGE, "Go back to 0.10.0."),
+        VERSION, File("CHANGELOG.md", "## 0.9.0"),
         File("docs/a.md", "0.11.0 listens on 10.0.1.0 or 0.0.0.0, with httptools>=0.6.0")]),
     (rules.each_line_has_one_assignment, swift("let (a, b) = pair(1, 2)\nlet (c, d) = (max(a, b)).split(1, 2)")),
     (rules.each_line_has_one_assignment, swift("var last: (time: Int, count: Int) = (0, 0)")),
