@@ -13,7 +13,7 @@ struct CopyHealthTests {
     /// Returns the members that are told they differ, and whether the next round finds a dispute.
     private func compare(_ values: [UInt64]) throws -> (odd: [NodeID], isDisputed: Bool) {
         let group = RaftMembers(voters: members)
-        let stored = RaftStored(members: [RaftMembersRecord(group, since: .zero)])
+        let stored = RaftInitialState(members: [RaftMembersRecord(group, since: .zero)])
         let raft = RaftCore(own: members[0], logID: 1, stored: stored, seed: 1, at: 0)
         var comparison = StateComparison()
         let begun = comparison.begin(raft, at: 0)
@@ -103,7 +103,7 @@ struct CopyHealthTests {
     }
 
     @Test func aCopyThatIsAheadOfItsLogBreaksAnInvariant() throws {
-        let stored = RaftStored(members: [RaftMembersRecord(RaftMembers(voters: members), since: .zero)])
+        let stored = RaftInitialState(members: [RaftMembersRecord(RaftMembers(voters: members), since: .zero)])
         let raft = RaftCore(own: members[0], logID: 1, stored: stored, seed: 1, at: 0)
         var status = JobDatabaseStatus()
         try JobReplica(raft, status, JobStoreSettings()).checkInvariants()

@@ -10,7 +10,7 @@ struct RaftElectionTests {
     @Test func aMemberThatHearsNoLeaderIsElectedByAMajority() {
         let bench = RaftBench.led(by: "n1")
         #expect(bench.leaders == ["n1"])
-        #expect(bench["n2"].core?.standing.leader == bench["n1"].identity)
+        #expect(bench["n2"].core?.softState.leader == bench["n1"].identity)
         let hardState = RaftHardState(term: Term(rawValue: 1), vote: bench["n1"].identity)
         #expect(bench.members.allSatisfy { $0.store.hardState == hardState })
     }
@@ -63,7 +63,7 @@ struct RaftElectionTests {
         while bench.leaders.isEmpty, bench.now < start + 1_000 {
             // The favoured member asks all the time, and no vote reaches it.
             let ask = bench.wire.filter { $0.from.id.text == "n2" }
-            bench.deliver { if case .vote = $0.message.body { $0.to.id.text != "n2" } else { true } }
+            bench.deliver { if case .requestVoteResponse = $0.message.body { $0.to.id.text != "n2" } else { true } }
             bench.wire = ask
             bench.now += 10
             for name in ["n2", "n3"] { bench.with(name) { $0.tick(at: $1) } }
@@ -127,7 +127,7 @@ struct RaftElectionTests {
     @Test func nobodyVotesTwiceInATermWhateverCrashes() {
         var bench = RaftBench(voters: ["n1", "n2", "n3"])
         let ask = { (log: RaftBench) in
-            RaftMessage(logID: 1, term: Term(rawValue: 1), .ask(RequestVote(.vote, last: .zero)))
+            RaftMessage(logID: 1, term: Term(rawValue: 1), .requestVote(RequestVote(.vote, last: .zero)))
         }(bench)
         let (first, second) = (bench["n1"].identity, bench["n2"].identity)
         bench.with("n3") { $0.receive(ask, from: first, at: $1) }
@@ -135,9 +135,14 @@ struct RaftElectionTests {
         bench.start("n3")
         bench.wire = []
         bench.with("n3") { $0.receive(ask, from: second, at: $1) }
-        #expect(bench.wire.map(\.message.body) == [.vote(RequestVoteResponse(isPreVote: false, isGranted: false))])
+        #expect(
+            bench.wire.map(\.message.body) == [
+                .requestVoteResponse(RequestVoteResponse(isPreVote: false, isGranted: false))
+            ])
         bench.with("n3") { $0.receive(ask, from: first, at: $1) }
-        #expect(bench.wire.last?.message.body == .vote(RequestVoteResponse(isPreVote: false, isGranted: true)))
+        #expect(
+            bench.wire.last?.message.body
+                == .requestVoteResponse(RequestVoteResponse(isPreVote: false, isGranted: true)))
     }
 
     @Test func aVoteIsHeardOfOnlyWhenItIsOnTheDisk() {
@@ -216,7 +221,7 @@ struct RaftElectionTests {
 
     @Test func messagesOfAnotherLogAreIgnored() {
         var bench = RaftBench(voters: ["n1", "n2", "n3"])
-        let other = RaftMessage(logID: 2, term: Term(rawValue: 9), .ask(RequestVote(.vote, last: .zero)))
+        let other = RaftMessage(logID: 2, term: Term(rawValue: 9), .requestVote(RequestVote(.vote, last: .zero)))
         let sender = bench["n2"].identity
         bench.with("n1") { $0.receive(other, from: sender, at: $1) }
         #expect(bench.wire.isEmpty)

@@ -16,10 +16,11 @@ struct RaftMessageTests {
         let append = AppendEntries(
             number: 6, previous: position, entries: entries, committed: LogIndex(rawValue: 8), released: .zero)
         let bodies: [RaftMessage.Body] = [
-            .ask(RequestVote(.preVote, last: position)), .ask(RequestVote(.transfer, last: .zero)),
-            .vote(RequestVoteResponse(isPreVote: true, isGranted: false)), .append(append),
-            .appended(AppendEntriesResponse(number: 6, .matches(LogIndex(rawValue: 10)))),
-            .appended(AppendEntriesResponse(number: 6, .differs(candidate: position, last: LogIndex(rawValue: 9)))),
+            .requestVote(RequestVote(.preVote, last: position)), .requestVote(RequestVote(.transfer, last: .zero)),
+            .requestVoteResponse(RequestVoteResponse(isPreVote: true, isGranted: false)), .appendEntries(append),
+            .appendEntriesResponse(AppendEntriesResponse(number: 6, .accepted(LogIndex(rawValue: 10)))),
+            .appendEntriesResponse(
+                AppendEntriesResponse(number: 6, .rejected(candidate: position, last: LogIndex(rawValue: 9)))),
             .timeoutNow,
         ]
         return bodies.map { RaftMessage(logID: 0x0102_0304_0506_0708, term: Term(rawValue: 5), $0) }
@@ -52,7 +53,7 @@ struct RaftMessageTests {
             }
             let append = AppendEntries(
                 number: 1, previous: Self.position, entries: entries, committed: .zero, released: .zero)
-            let bytes = RaftMessage(logID: 1, term: Term(rawValue: 5), .append(append)).bytes
+            let bytes = RaftMessage(logID: 1, term: Term(rawValue: 5), .appendEntries(append)).bytes
             #expect(throws: WireFault.invalid) { try RaftMessage(reading: bytes.span) }
         }
     }

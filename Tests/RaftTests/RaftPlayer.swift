@@ -80,7 +80,7 @@ struct RaftPlayer {
                 let index = bench.wire.firstIndex(where: { isBetween($0, name, voters) })
             {
                 let letter = bench.wire[index]
-                if case .vote(let vote) = letter.message.body, !vote.isPreVote {
+                if case .requestVoteResponse(let vote) = letter.message.body, !vote.isPreVote {
                     votes.append("\(letter.from): \(letter.message.text)")
                 }
                 bench.deliver(at: index)

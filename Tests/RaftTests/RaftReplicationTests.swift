@@ -79,9 +79,9 @@ struct RaftReplicationTests {
         #expect(bench["n1"].core?.log.lastIndex == index(2), "it was not demoted for lost entries")
     }
 
-    @Test func noMoreIsUnderWayToAFollowerThanTheWindowHolds() {
+    @Test func noMoreIsInFlightToAFollowerThanTheWindowHolds() {
         var settings = RaftSettings()
-        (settings.underWayMax, settings.messageMax) = (4_000, 1_000)
+        (settings.inflightBytesMax, settings.messageMax) = (4_000, 1_000)
         var bench = RaftBench.led(by: "n1", settings: settings)
         bench.run(200)
         for _ in 0..<100 { _ = bench.with("n1") { $0.propose(Array(repeating: 0, count: 100), at: $1) } }
@@ -210,7 +210,7 @@ struct RaftReplicationTests {
             _ = bench.propose("x", to: "n1")
             while bench.now < start + .seconds(seconds) {
                 bench.deliver { letter in
-                    guard case .append(let append) = letter.message.body else { return true }
+                    guard case .appendEntries(let append) = letter.message.body else { return true }
                     return append.entries.isEmpty || letter.to.id.text != "n3"
                 }
                 times += bench.wire.map { _ in bench.now.since(start).milliseconds / 1_000 }
@@ -260,7 +260,7 @@ struct RaftReplicationTests {
             committed: index(2), released: .zero)
         let leader = bench["n2"].identity
         bench.with("n3") {
-            $0.receive(RaftMessage(logID: 1, term: Term(rawValue: 2), .append(append)), from: leader, at: $1)
+            $0.receive(RaftMessage(logID: 1, term: Term(rawValue: 2), .appendEntries(append)), from: leader, at: $1)
         }
         #expect(bench["n3"].faults == [.contradiction(at: entry.position, leader: leader)])
         #expect(bench["n3"].store.last == bench["n1"].store.last)

@@ -14,7 +14,7 @@ struct RaftRestoreTests {
     /// It has committed and deleted 500 entries, the last of term 2.
     private func member(voters: [RaftMember], termMin: Term = .zero) -> RaftCore {
         let base = Self.position(500, 2)
-        let stored = RaftStored(
+        let stored = RaftInitialState(
             hardState: RaftHardState(term: base.term), log: LogOutline(base: base), applied: base.index,
             members: [RaftMembersRecord(RaftMembers(voters: voters), since: .zero)])
         return RaftCore(own: own, logID: 1, stored: stored, seed: 1, termMin: termMin, at: 0)
@@ -24,20 +24,20 @@ struct RaftRestoreTests {
         var core = member(voters: [leader, own])
         let append = AppendEntries(
             number: 1, previous: Self.position(100, 1), entries: [], committed: .zero, released: .zero)
-        core.receive(RaftMessage(logID: 1, term: Term(rawValue: 2), .append(append)), from: leader, at: 1)
+        core.receive(RaftMessage(logID: 1, term: Term(rawValue: 2), .appendEntries(append)), from: leader, at: 1)
         let answers = core.takeWork().messages.map(\.message.body)
         let outcomes: [AppendEntriesResponse.Outcome] = [
-            .differs(candidate: Self.position(500, 2), last: LogIndex(rawValue: 500)),
-            .matches(LogIndex(rawValue: 100)),
+            .rejected(candidate: Self.position(500, 2), last: LogIndex(rawValue: 500)),
+            .accepted(LogIndex(rawValue: 100)),
         ]
-        #expect(answers == outcomes.map { .appended(AppendEntriesResponse(number: 1, $0)) })
+        #expect(answers == outcomes.map { .appendEntriesResponse(AppendEntriesResponse(number: 1, $0)) })
     }
 
     @Test(arguments: [101, 500] as [UInt64]) func aLaterTermAmongItsDeletedEntriesIsAContradiction(index: UInt64) {
         var core = member(voters: [leader, own])
         let previous = Self.position(index, 9)
         let append = AppendEntries(number: 1, previous: previous, entries: [], committed: .zero, released: .zero)
-        core.receive(RaftMessage(logID: 1, term: previous.term, .append(append)), from: leader, at: 1)
+        core.receive(RaftMessage(logID: 1, term: previous.term, .appendEntries(append)), from: leader, at: 1)
         let work = core.takeWork()
         #expect(work.faults == [.contradiction(at: previous, leader: leader)] && work.messages.isEmpty)
     }

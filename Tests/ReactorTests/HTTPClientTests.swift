@@ -71,7 +71,7 @@ import Testing
         }
     }
 
-    @Test func manyRequestsAreUnderWayAtOnce() throws {
+    @Test func manyRequestsAreInFlightAtOnce() throws {
         let client = try TestClient()
         let silent = try server("")
         let quick = try server("HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\nhi")

@@ -54,7 +54,7 @@ import Testing
         #expect(server.connectionCount == 0)
     }
 
-    @Test func closingWhileAWriteIsUnderWayFreesIt() throws {
+    @Test func closingWhileAWriteIsInFlightFreesIt() throws {
         let connections = Monitor<[TCPConnection]>([])
         let server = try ScriptedServer { handler in
             handler.onBytes = { handler, _ in
@@ -238,7 +238,7 @@ import Testing
 }
 
 @Suite struct EventLoopStopTests {
-    @Test func aLoopEndsWithConnectionsOpenAndWritesUnderWay() throws {
+    @Test func aLoopEndsWithConnectionsOpenAndWritesInFlight() throws {
         let seen = Monitor(0)
         var server: ScriptedServer? = try ScriptedServer { handler in
             handler.onBytes = { handler, _ in

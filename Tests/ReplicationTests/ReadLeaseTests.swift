@@ -55,7 +55,7 @@ struct ReadLeaseTests {
         #expect(!reader.holds(Self.odd, from: 0, at: Moment(monotonic: 102, wall: moment(400).wall)))
     }
 
-    @Test mutating func aNewViewVoidsLeasesAndAsksUnderWay() throws {
+    @Test mutating func aNewViewVoidsLeasesAndAsksInFlight() throws {
         receiveGrant(try grant(askedAt: 100), at: 101)
         let late = try grant(askedAt: 150)
         changeView(at: 150)

@@ -150,7 +150,7 @@ struct WorldTests {
 
     // MARK: Disks
 
-    @Test func aCrashLosesWritesUnderWayAndAWipeLosesAll() throws {
+    @Test func aCrashLosesWritesInFlightAndAWipeLosesAll() throws {
         let crash = Fault(start: 5_000, duration: 100, kind: .crash(1))
         let slow = Fault(start: 0, duration: 9_000, kind: .slowDisk(1, milliseconds: 1_000))
         let found = (1...20 as ClosedRange<UInt64>).map { seed in

@@ -10,15 +10,15 @@ struct Leadership: Hashable, Sendable {
     var firstIndex = LogIndex.zero
     /// The number of the last message sent to any follower.
     var number: UInt64 = 0
-    var beatAt = MonotonicTime.zero
+    var heartbeatAt = MonotonicTime.zero
     /// Each follower is to get a message, whether there is anything to send or not.
-    var isBeatDue = false
+    var isHeartbeatDue = false
     var recent = RecentEntries()
     /// Counts only this leader's own entries.
     var uncommittedBytes = 0
     var reads = ReadRounds()
     /// Nil while there is something to replicate.
-    var calm: RaftCalm?
+    var idlePeriod: IdlePeriod?
     var transfer: Transfer?
     /// When the preferred leader may be asked to lead again.
     var transferAgainAt = MonotonicTime.zero

@@ -10,10 +10,10 @@ package import Cluster
 // Numbers are little-endian. A message must end where its body ends.
 extension RaftMessage {
     private enum Kind: UInt8 {
-        case ask = 1
+        case requestVote = 1
         case vote = 2
-        case append = 3
-        case appended = 4
+        case appendEntries = 3
+        case appendEntriesResponse = 4
         case timeoutNow = 5
     }
 
@@ -30,18 +30,18 @@ extension RaftMessage {
         writer.append(logID)
         writer.append(term.rawValue)
         switch body {
-        case .ask(let ask):
+        case .requestVote(let request):
             writer.append(Kind.ask.rawValue)
-            writer.append(ask.purpose.rawValue)
-            writer.append(ask.last)
-        case .vote(let vote):
+            writer.append(request.purpose.rawValue)
+            writer.append(request.last)
+        case .requestVoteResponse(let vote):
             writer.append(Kind.vote.rawValue)
             writer.append(vote.isPreVote)
             writer.append(vote.isGranted)
-        case .append(let append):
+        case .appendEntries(let append):
             writer.append(Kind.append.rawValue)
             writer.append(append)
-        case .appended(let appended):
+        case .appendEntriesResponse(let appended):
             writer.append(Kind.appended.rawValue)
             writer.append(appended)
         case .timeoutNow: writer.append(Kind.timeoutNow.rawValue)
@@ -50,7 +50,7 @@ extension RaftMessage {
 
     /// About how many bytes it takes.
     package var size: Int {
-        if case .append(let append) = body { append.entries.reduce(80) { $0 + $1.size } } else { 80 }
+        if case .appendEntries(let append) = body { append.entries.reduce(80) { $0 + $1.size } } else { 80 }
     }
 
     package init(reading bytes: Span<UInt8>) throws(WireFault) {
@@ -58,14 +58,15 @@ extension RaftMessage {
         logID = try reader.number()
         term = try reader.term()
         switch try reader.word(Kind.self) {
-        case .ask: body = .ask(RequestVote(try reader.word(), last: try reader.logPosition()))
-        case .vote: body = .vote(RequestVoteResponse(isPreVote: try reader.flag(), isGranted: try reader.flag()))
-        case .append:
+        case .requestVote: body = .requestVote(RequestVote(try reader.word(), last: try reader.logPosition()))
+        case .requestVoteResponse:
+            body = .requestVoteResponse(RequestVoteResponse(isPreVote: try reader.flag(), isGranted: try reader.flag()))
+        case .appendEntries:
             let append = try reader.raftAppend()
             // No leader has entries of a later term than its own.
             guard (append.entries.last?.term ?? append.previous.term) <= term else { throw .invalid }
-            body = .append(append)
-        case .appended: body = .appended(try reader.raftAppended())
+            body = .appendEntries(append)
+        case .appendEntriesResponse: body = .appendEntriesResponse(try reader.raftAppended())
         case .timeoutNow: body = .timeoutNow
         }
         try reader.finish()
@@ -97,10 +98,10 @@ extension WireWriter {
     fileprivate mutating func append(_ appended: AppendEntriesResponse) {
         append(appended.number)
         switch appended.outcome {
-        case .matches(let index):
+        case .accepted(let index):
             append(true)
             append(index.rawValue)
-        case .differs(let candidate, let last):
+        case .rejected(let candidate, let last):
             append(false)
             append(candidate)
             append(last.rawValue)
@@ -150,8 +151,8 @@ extension WireReader {
     fileprivate mutating func raftAppended() throws(WireFault) -> AppendEntriesResponse {
         let number: UInt64 = try number()
         guard try flag() else {
-            return AppendEntriesResponse(number: number, .differs(candidate: try logPosition(), last: try logIndex()))
+            return AppendEntriesResponse(number: number, .rejected(candidate: try logPosition(), last: try logIndex()))
         }
-        return AppendEntriesResponse(number: number, .matches(try logIndex()))
+        return AppendEntriesResponse(number: number, .accepted(try logIndex()))
     }
 }

@@ -7,10 +7,10 @@ package struct RaftMessage: Hashable, Sendable {
     package let body: Body
 
     package enum Body: Hashable, Sendable {
-        case ask(RequestVote)
-        case vote(RequestVoteResponse)
-        case append(AppendEntries)
-        case appended(AppendEntriesResponse)
+        case requestVote(RequestVote)
+        case requestVoteResponse(RequestVoteResponse)
+        case appendEntries(AppendEntries)
+        case appendEntriesResponse(AppendEntriesResponse)
         /// Tells a follower that has caught up to start an election at once (Raft thesis §3.10).
         case timeoutNow
     }
@@ -79,9 +79,9 @@ package struct AppendEntries: Hashable, Sendable {
 package struct AppendEntriesResponse: Hashable, Sendable {
     package enum Outcome: Hashable, Sendable {
         /// The sender has the leader's log up to here on its disk.
-        case matches(LogIndex)
+        case accepted(LogIndex)
         /// The sender has no such `previous`. Its log ends at `last`, and the two can't agree after `candidate`.
-        case differs(candidate: LogPosition, last: LogIndex)
+        case rejected(candidate: LogPosition, last: LogIndex)
     }
 
     package let number: UInt64

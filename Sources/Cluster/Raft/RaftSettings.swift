@@ -4,8 +4,8 @@ package import Reactor
 package struct RaftSettings: Hashable, Sendable {
     /// A follower that has heard no leader for a time drawn between the two asks to be elected. A leader that has
     /// heard no majority for the longer one steps down.
-    package var silenceMin = Interval.milliseconds(500)
-    package var silenceMax = Interval.milliseconds(750)
+    package var electionTimeoutMin = Interval.milliseconds(500)
+    package var electionTimeoutMax = Interval.milliseconds(750)
     /// The same after the link to the leader was reset: its process has probably died.
     package var resetWaitMax = Interval.milliseconds(30)
     /// A candidate without a result tries again after a time drawn between the two, doubled with each attempt.
@@ -24,9 +24,9 @@ package struct RaftSettings: Hashable, Sendable {
     package var absenceMax = Interval.milliseconds(750)
 
     /// Sent to one follower and not acknowledged.
-    package var underWayMax = 4 << 20
+    package var inflightBytesMax = 4 << 20
     /// The same for a follower that begins to catch up.
-    package var underWayMin = 256 << 10
+    package var inflightBytesMin = 256 << 10
     /// The size limit of a message. A single entry may exceed it.
     package var messageMax = 1 << 20
     /// Proposed and not committed. Further proposals are refused.

@@ -8,7 +8,7 @@ import Reactor
 /// that has to catch up begins with a small window, which grows only while acknowledgements come quickly, as in TCP's
 /// slow start. The windows of all groups together then hold about what the link carries in a second.
 struct RaftWindow: Hashable, Sendable {
-    /// The bytes by which the window exceeds `underWayMin`. Nil once the follower has caught up.
+    /// The bytes by which the window exceeds `inflightBytesMin`. Nil once the follower has caught up.
     private var growth: Int? = 0
     /// The shortest round trip since the window began. It tells a slow disk from a queue that grows.
     private var fastest: Interval?
@@ -16,7 +16,7 @@ struct RaftWindow: Hashable, Sendable {
     private var resends = 0
 
     func bytesMax(_ settings: RaftSettings) -> Int {
-        growth.map { min(settings.underWayMin + $0, settings.underWayMax) } ?? settings.underWayMax
+        growth.map { min(settings.inflightBytesMin + $0, settings.inflightBytesMax) } ?? settings.inflightBytesMax
     }
 
     /// Doubles with each resend, up to `resendAfterMax`.
@@ -38,7 +38,7 @@ struct RaftWindow: Hashable, Sendable {
         guard roundTrip <= max(settings.resendAfter / 4, fastest + fastest / 2) else { return }
         self.growth = growth + bytes / 2
         // Under steady writes a follower may never have the very last entry.
-        if self.bytesMax(settings) == settings.underWayMax { noteCaughtUp() }
+        if self.bytesMax(settings) == settings.inflightBytesMax { noteCaughtUp() }
     }
 
     mutating func noteCaughtUp() {

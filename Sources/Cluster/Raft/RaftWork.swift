@@ -12,7 +12,7 @@ package struct RaftHardState: Hashable, Sendable {
 }
 
 /// The state that a member loads from its store at startup.
-package struct RaftStored: Sendable {
+package struct RaftInitialState: Sendable {
     package var hardState: RaftHardState
     /// The terms of the entries that are kept.
     package var log: LogOutline
@@ -22,7 +22,7 @@ package struct RaftStored: Sendable {
     package var members: [RaftMembersRecord]
 
     /// The state of a joining member. The leader sends it everything it needs.
-    package static let nothing = RaftStored(members: [RaftMembersRecord(.none, since: .zero)])
+    package static let nothing = RaftInitialState(members: [RaftMembersRecord(.none, since: .zero)])
 
     package init(
         hardState: RaftHardState = RaftHardState(), log: LogOutline = LogOutline(), applied: LogIndex = .zero,
@@ -61,7 +61,7 @@ package struct RaftWork: Hashable, Sendable {
     /// Members that need a snapshot, as the log no longer goes back far enough. Answer with `snapshotEnded`.
     package var snapshots: [RaftMember] = []
     /// Another term, leader or role. Nil: as before.
-    package var standing: RaftStanding?
+    package var softState: RaftSoftState?
     /// For the log, loudly: only a disk that forgot what it had kept brings these about.
     package var faults: [RaftFault] = []
 
@@ -118,7 +118,7 @@ package struct RaftFetch: Hashable, Sendable {
 }
 
 /// This member's view of the current leadership.
-package struct RaftStanding: Hashable, Sendable {
+package struct RaftSoftState: Hashable, Sendable {
     package let term: Term
     package let role: RaftRole
     /// This member itself if `role` is `leader`. Nil: nobody, or not known yet.

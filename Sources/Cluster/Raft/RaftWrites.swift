@@ -12,10 +12,10 @@ struct RaftWrites: Hashable, Sendable {
     private var entries: [RaftEntry] = []
     private var messages: [RaftEnvelope] = []
 
-    private var underWay: Deque<UnderWay> = []
+    private var inFlight: Deque<InFlight> = []
     private var lastNumber: UInt64 = 0
 
-    private struct UnderWay: Hashable, Sendable {
+    private struct InFlight: Hashable, Sendable {
         let number: UInt64
         /// The log is on the disk up to here once this write is.
         var last: LogIndex
@@ -39,9 +39,9 @@ struct RaftWrites: Hashable, Sendable {
     init(synced: LogIndex) { self.synced = synced }
 
     /// Whether a crash would leave this member's hard state unchanged.
-    var isHardStateWritten: Bool { hardState == nil && !underWay.contains { $0.hasHardState } }
+    var isHardStateWritten: Bool { hardState == nil && !inFlight.contains { $0.hasHardState } }
 
-    var isIdle: Bool { hardState == nil && entries.isEmpty && underWay.isEmpty }
+    var isIdle: Bool { hardState == nil && entries.isEmpty && inFlight.isEmpty }
 
     mutating func stage(_ hardState: RaftHardState) { self.hardState = hardState }
 
@@ -50,7 +50,7 @@ struct RaftWrites: Hashable, Sendable {
         guard let first = entries.first else { return }
         // Writes that are under way still happen, and then this one undoes the end of what they wrote.
         synced = min(synced, first.index.previous)
-        for index in underWay.indices { underWay[index].last = min(underWay[index].last, first.index.previous) }
+        for index in inFlight.indices { inFlight[index].last = min(inFlight[index].last, first.index.previous) }
         if let start = self.entries.first, start.index < first.index {
             self.entries.removeLast(self.entries.count - Int(first.index.rawValue - start.index.rawValue))
         } else {
@@ -63,7 +63,7 @@ struct RaftWrites: Hashable, Sendable {
     mutating func holdUntilSynced(_ message: RaftEnvelope) -> Bool {
         guard !isIdle else { return false }
         if hardState == nil, entries.isEmpty {
-            underWay[underWay.count - 1].messages.append(message)
+            inFlight[inFlight.count - 1].messages.append(message)
         } else {
             messages.append(message)
         }
@@ -78,9 +78,9 @@ struct RaftWrites: Hashable, Sendable {
         write.hardState = hardState
         write.entries = entries
         write.isForMachineAlone = isForMachineAlone
-        underWay.append(
-            UnderWay(
-                number: lastNumber, last: entries.last?.index ?? underWay.last?.last ?? synced,
+        inFlight.append(
+            InFlight(
+                number: lastNumber, last: entries.last?.index ?? inFlight.last?.last ?? synced,
                 hasHardState: hardState != nil, committed: committed, isForMachineAlone: isForMachineAlone,
                 messages: messages))
         hardState = nil
@@ -93,8 +93,8 @@ struct RaftWrites: Hashable, Sendable {
     mutating func finish(_ number: UInt64) -> Done {
         precondition(number <= lastNumber, "write \(number) was never asked for")
         var done = Done()
-        while let first = underWay.first, first.number <= number {
-            underWay.removeFirst()
+        while let first = inFlight.first, first.number <= number {
+            inFlight.removeFirst()
             synced = max(synced, first.last)
             done.messages += first.messages
             done.committed = max(done.committed, first.committed)

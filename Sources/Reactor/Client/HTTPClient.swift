@@ -130,8 +130,8 @@ package final class HTTPClient {
     // MARK: Calls into libcurl
 
     private func handleSocketEvents(on socket: Int32, events: Int32) {
-        var underWay: Int32 = 0
-        unsafe curl_multi_socket_action(multi, socket, events, &underWay)
+        var inFlight: Int32 = 0
+        unsafe curl_multi_socket_action(multi, socket, events, &inFlight)
         var finished: [(item: Item, code: CURLcode)] = []
         var queued: Int32 = 0
         while let message = unsafe curl_multi_info_read(multi, &queued) {

@@ -113,7 +113,7 @@ struct DurableCoreTests {
     ) throws {
         var random = SeededRandom(seed: seed)
         let (log, primaries) = (NaiveLog(), [try Primary(), try Primary()])
-        var underWay: [() -> Void] = []
+        var inFlight: [() -> Void] = []
         var (highest, pushed) = (0, Set<Int>())
         for _ in 0..<20_000 {
             let primary = primaries.randomElement(using: &random)!
@@ -133,18 +133,18 @@ struct DurableCoreTests {
             let mayCall = primary.core.phase != .idle || Int.random(in: 0..<10, using: &random) == 0
             if mayCall, let (ticket, request) = primary.nextCall() {
                 let fate = Int.random(in: 0..<60, using: &random)
-                if fate < 2 { underWay.append { primary.answered(ticket, nil) } }
+                if fate < 2 { inFlight.append { primary.answered(ticket, nil) } }
                 for _ in 0..<(fate == 0 ? 0 : fate < 6 ? 2 : 1) {
-                    underWay.append {
+                    inFlight.append {
                         let answer = log.perform(request)
-                        underWay.append { primary.answered(ticket, answer) }
+                        inFlight.append { primary.answered(ticket, answer) }
                     }
                 }
             }
-            guard let index = underWay.indices.randomElement(using: &random), Bool.random(using: &random) else {
+            guard let index = inFlight.indices.randomElement(using: &random), Bool.random(using: &random) else {
                 continue
             }
-            underWay.remove(at: index)()
+            inFlight.remove(at: index)()
         }
         #expect(pushed.count > 100 && log.state.epoch > 20)
     }

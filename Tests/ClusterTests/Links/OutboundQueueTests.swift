@@ -48,7 +48,7 @@ struct OutboundQueueTests {
         #expect(queue.isEmpty && queue.bytes == 0)
     }
 
-    @Test func onlyOneLongMessageAtATimeIsUnderWay() {
+    @Test func onlyOneLongMessageAtATimeIsInFlight() {
         var queue = OutboundQueue()
         write(&queue, long(1, parts: 3), .replication)
         write(&queue, long(2, parts: 2, .exchange), .request)

@@ -107,7 +107,7 @@ struct RequestTableTests {
         #expect(pair.answered == [1: .timedOut] && pair.toServing.isEmpty)
     }
 
-    @Test func theLossOfTheLinkEndsWhatIsUnderWay() {
+    @Test func theLossOfTheLinkEndsWhatIsInFlight() {
         var pair = Pair()
         for token in 1...3 as ClosedRange<UInt64> { pair.ask(token) }
         pair.exchange()
@@ -134,7 +134,7 @@ struct RequestTableTests {
         #expect(pair.answered.isEmpty && pair.withdrawn == [pair.asked[0].token])
     }
 
-    @Test func howManyAreUnderWayIsBounded() {
+    @Test func howManyAreInFlightIsBounded() {
         var pair = Pair()
         let max = UInt64(RequestTable.perPeerMax)
         for token in 0...max { pair.ask(token) }
@@ -168,7 +168,7 @@ struct RequestTableTests {
     }
 
     /// A finished request is freed without waiting for its deadline.
-    @Test func memoryFollowsWhatIsUnderWay() {
+    @Test func memoryFollowsWhatIsInFlight() {
         var pair = Pair()
         for token in 0..<20_000 as Range<UInt64> {
             pair.ask(token, in: 60_000)

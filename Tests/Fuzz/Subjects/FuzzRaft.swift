@@ -22,11 +22,13 @@ struct FuzzRaft: FuzzSubject {
             RaftEntry(index: LogIndex(rawValue: 6 + UInt64($0)), term: term, $1)
         }
         let bodies: [RaftMessage.Body] = [
-            .ask(RequestVote(.vote, last: position)), .vote(RequestVoteResponse(isPreVote: true, isGranted: true)),
+            .requestVote(RequestVote(.vote, last: position)),
+            .requestVoteResponse(RequestVoteResponse(isPreVote: true, isGranted: true)),
             .timeoutNow,
-            .append(AppendEntries(number: 1, previous: position, entries: entries, committed: index, released: .zero)),
-            .appended(AppendEntriesResponse(number: 1, .matches(index))),
-            .appended(AppendEntriesResponse(number: 1, .differs(candidate: position, last: index))),
+            .appendEntries(
+                AppendEntries(number: 1, previous: position, entries: entries, committed: index, released: .zero)),
+            .appendEntriesResponse(AppendEntriesResponse(number: 1, .accepted(index))),
+            .appendEntriesResponse(AppendEntriesResponse(number: 1, .rejected(candidate: position, last: index))),
         ]
         let messages = bodies.map { RaftMessage(logID: 1, term: term, $0) }
         var part = SnapshotPart()
@@ -59,7 +61,7 @@ struct FuzzRaft: FuzzSubject {
 
     /// The core relies on entries that follow each other, in terms that never fall and never pass the sender's.
     private func checkOrder(of message: RaftMessage) {
-        guard case .append(let append) = message.body else { return }
+        guard case .appendEntries(let append) = message.body else { return }
         var last = append.previous
         for entry in append.entries {
             check(entry.index == last.index.next && entry.term >= last.term, "\(entry.position) after \(last)")

@@ -39,7 +39,7 @@ struct ReplyOrderTests {
         #expect(output.remaining == 1 << 20 + 5 && order.heldBytes == 0 && !order.isPending && !order.holdsTooMuch)
     }
 
-    @Test mutating func anOutageKeepsItsPlaceButIsNotUnderWay() {
+    @Test mutating func anOutageKeepsItsPlaceButIsNotInFlight() {
         let numbers = [order.appendWaiting(), order.appendWaiting()]
         order.holdOutage(.noPrimary, as: numbers[0])
         #expect(order.hasOutages && order.waitingCount == 1)

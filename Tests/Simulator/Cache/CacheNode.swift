@@ -79,8 +79,8 @@ final class CacheNode {
     var pressures: [NodeID: UInt8] = [:]
 
     /// A loop is looked at so often, if nothing else comes.
-    private static let pulseInterval: Interval = 250
-    private var nextPulseAt: MonotonicTime = 0
+    private static let runInterval: Interval = 250
+    private var nextRunAt: MonotonicTime = 0
 
     init(
         own: CopyID, partitions: [PartitionID], entriesMax: Int, followsTermRules: Bool, mutation: CacheMutation,
@@ -217,8 +217,8 @@ final class CacheNode {
 
     /// Runs the work that is due.
     func wake() {
-        if now >= nextPulseAt {
-            nextPulseAt = now + Self.pulseInterval
+        if now >= nextRunAt {
+            nextRunAt = now + Self.runInterval
             for index in replicas.indices where ask(index, { $0.isServing }) { expire(index) }
             lookAtMemory()
         }
@@ -246,7 +246,7 @@ final class CacheNode {
     }
 
     var nextWake: MonotonicTime {
-        min(nextPulseAt, Self.deadline(of: &core), nextTickAt ?? .never, deadlines.min() ?? .never)
+        min(nextRunAt, Self.deadline(of: &core), nextTickAt ?? .never, deadlines.min() ?? .never)
     }
 
     /// Asked after every event, and so without a copy.

@@ -101,7 +101,7 @@ struct DurableProcess: SimulatedProcess {
     private mutating func sendIfDue(at now: MonotonicTime, calls: inout [SystemCall]) {
         guard var call else { return }
         // A copy that was removed from the log goes on naming its last leader.
-        let leader = log.isMeantToHaveCopy ? log.replica?.raft.standing.leader : nil
+        let leader = log.isMeantToHaveCopy ? log.replica?.raft.softState.leader : nil
         guard call.sendAt <= now || leader != nil && leader != call.attempt?.member else { return }
         if call.attempt != nil { lastLeader = nil }
         let member = leader ?? lastLeader ?? (log.peers + [log.own]).randomElement(using: &random)!

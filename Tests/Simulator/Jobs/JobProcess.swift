@@ -50,7 +50,7 @@ struct JobProcess: SimulatedProcess {
     private var clock: ClusterClock
     private var clockOrigins: [NodeID: Int64] = [:]
     private var tellTimeAt: MonotonicTime = 0
-    private var pulseAt: MonotonicTime = 0
+    private var heartbeatsDueAt: MonotonicTime = 0
     private var backUpAt: MonotonicTime = 0
     /// Its file is to be set aside once the disk is free.
     private var isDiverged = false
@@ -80,13 +80,13 @@ struct JobProcess: SimulatedProcess {
         do {
             try handleEvent(event, at: moment, calls: &calls)
             compareClocks(at: moment, calls: &calls)
-            pulse(at: moment.monotonic, calls: &calls)
+            coalescedHeartbeat(at: moment.monotonic, calls: &calls)
             try work(at: moment, calls: &calls)
         } catch {
             preconditionFailure("a database in memory has failed: \(error)")
         }
         let deadline = replica.map { min($0.deadline, $0.raft.deadline) } ?? moment.monotonic + 60_000
-        wakeAt = min(links.nextWake, deadline, tellTimeAt, pulseAt, disks?.commitAt ?? .never)
+        wakeAt = min(links.nextWake, deadline, tellTimeAt, heartbeatsDueAt, disks?.commitAt ?? .never)
         calls.append(.wake(at: wakeAt))
     }
 
@@ -210,15 +210,17 @@ struct JobProcess: SimulatedProcess {
     }
 
     /// One node in eight neither sends nor takes pulses: its leaders must then not rest.
-    private var knowsPulses: Bool { own.uid.low % 8 != 0 }
+    private var knowsCoalescedHeartbeats: Bool { own.uid.low % 8 != 0 }
 
     /// Loses some of them.
-    private mutating func pulse(at now: MonotonicTime, calls: inout [SystemCall]) {
-        guard pulseAt <= now else { return }
-        pulseAt = now + RaftPulse.interval
-        guard knowsPulses, let (pulse, members) = replica?.raft.pulse(at: now) else { return }
+    private mutating func coalescedHeartbeat(at now: MonotonicTime, calls: inout [SystemCall]) {
+        guard heartbeatsDueAt <= now else { return }
+        heartbeatsDueAt = now + CoalescedHeartbeat.interval
+        guard knowsCoalescedHeartbeats, let (heartbeat, members) = replica?.raft.coalescedHeartbeat(at: now) else {
+            return
+        }
         for member in members where !random.happens(permille: 20) {
-            links.send(.pulse(pulse), to: member, calls: &calls)
+            links.send(.coalescedHeartbeat(heartbeat), to: member, calls: &calls)
         }
     }
 
@@ -239,14 +241,14 @@ struct JobProcess: SimulatedProcess {
 
     /// The mutant takes whatever lies within its committed entries for what it has.
     private func tampered(_ message: RaftMessage) -> RaftMessage {
-        guard mutant == .acknowledgeUnheld, let raft = replica?.raft, case .append(let append) = message.body,
+        guard mutant == .acknowledgeUnheld, let raft = replica?.raft, case .appendEntries(let append) = message.body,
             append.previous.index <= raft.committed
         else { return message }
         let rest = AppendEntries(
             number: append.number, previous: raft.log.position(at: raft.committed),
             entries: append.entries.filter { $0.index > raft.committed }, committed: append.committed,
             released: append.released)
-        return RaftMessage(logID: message.logID, term: message.term, .append(rest))
+        return RaftMessage(logID: message.logID, term: message.term, .appendEntries(rest))
     }
 
     private mutating func note(_ news: RaftLinks.News, at moment: Moment, calls: inout [SystemCall]) throws {
@@ -257,7 +259,8 @@ struct JobProcess: SimulatedProcess {
             adoptTarget(at: now)
         case .message(.clock(let wall), let peer):
             clockOrigins[peer.id] = Int64(wall.milliseconds) - Int64(now.milliseconds)
-        case .message(.pulse(let pulse), let peer): if knowsPulses { replica?.raft.receive(pulse, from: peer, at: now) }
+        case .message(.coalescedHeartbeat(let heartbeat), let peer):
+            if knowsCoalescedHeartbeats { replica?.raft.receive(heartbeat, from: peer, at: now) }
         case .down(let peer, let isReset):
             clockOrigins[peer.id] = nil
             replica?.raft.linkLost(to: peer, isReset: isReset, at: now)
@@ -266,7 +269,7 @@ struct JobProcess: SimulatedProcess {
         case .message(.copy(.raft(let message)), let peer):
             let message = tampered(message)
             replica?.raft.receive(message, from: peer, at: now)
-            guard copy == nil, wait == nil, case .append = message.body else { return }
+            guard copy == nil, wait == nil, case .appendEntries = message.body else { return }
             links.send(.copy(.noCopy(logID: 1)), to: peer, calls: &calls)
         case .message(.copy(.receipt(_, let receipt)), let peer):
             let index = sentSnapshots[peer]

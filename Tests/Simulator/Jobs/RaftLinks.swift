@@ -17,7 +17,7 @@ struct RaftLinks {
         case report(JobReport)
         /// Sent by a `JobProcess`.
         case copy(CopyMessage)
-        case pulse(RaftPulse)
+        case coalescedHeartbeat(CoalescedHeartbeat)
         /// Its wall clock, as a heartbeat has it.
         case clock(WallTime)
         /// Sent by a `BootstrapProcess`.
@@ -172,10 +172,10 @@ struct RaftLinks {
                 writer.append(UInt8(5))
                 writer.append { $0.append(raw: question.bytes) }
                 writer.append(raw: answer.bytes)
-            case .pulse(let pulse):
+            case .coalescedHeartbeat(let heartbeat):
                 writer.append(UInt8(9))
-                writer.append(pulse.logID)
-                writer.append(pulse.term.rawValue)
+                writer.append(heartbeat.logID)
+                writer.append(heartbeat.term.rawValue)
             case .report(let report):
                 writer.append(UInt8(10))
                 writer.append(sized: { JobPast(of: report).write(to: &$0) })
@@ -216,7 +216,7 @@ struct RaftLinks {
             let number: UInt64 = try reader.number()
             return .reply(
                 number, reader.remaining == 0 ? nil : try JobAnswer(reading: try reader.span(reader.remaining)))
-        case 9: return .pulse(RaftPulse(logID: try reader.number(), term: try reader.term()))
+        case 9: return .coalescedHeartbeat(CoalescedHeartbeat(logID: try reader.number(), term: try reader.term()))
         case 10:
             let length = Int(try reader.number(UInt32.self))
             let past = try JobPast(reading: try reader.span(length))

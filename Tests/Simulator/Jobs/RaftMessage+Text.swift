@@ -6,10 +6,11 @@ extension RaftMessage {
     package var text: String {
         let text =
             switch body {
-            case .ask(let ask): "\(ask.purpose)? my log ends at \(ask.last)"
-            case .vote(let vote): "\(vote.isPreVote ? "pre-vote" : "vote") \(vote.isGranted ? "granted" : "refused")"
-            case .append(let append): append.text
-            case .appended(let appended): appended.text
+            case .requestVote(let request): "\(request.purpose)? my log ends at \(request.last)"
+            case .requestVoteResponse(let vote):
+                "\(vote.isPreVote ? "pre-vote" : "vote") \(vote.isGranted ? "granted" : "refused")"
+            case .appendEntries(let append): append.text
+            case .appendEntriesResponse(let appended): appended.text
             case .timeoutNow: "lead now"
             }
         return "term \(term): \(text)"
@@ -26,8 +27,8 @@ extension AppendEntries {
 extension AppendEntriesResponse {
     fileprivate var text: String {
         switch outcome {
-        case .matches(let index): "matches up to \(index)"
-        case .differs(let candidate, let last): "differs, perhaps after \(candidate), ends at \(last)"
+        case .accepted(let index): "matches up to \(index)"
+        case .rejected(let candidate, let last): "differs, perhaps after \(candidate), ends at \(last)"
         }
     }
 }

@@ -172,7 +172,7 @@ package struct RaftProcess: SimulatedProcess {
         news.append(.started(store.machine, store.hardState))
         var settings = Self.settings
         if configuration.mutant == .resendWholeWindow {
-            (settings.underWayMin, settings.resendAfterMax) = (settings.underWayMax, settings.resendAfter)
+            (settings.inflightBytesMin, settings.resendAfterMax) = (settings.inflightBytesMax, settings.resendAfter)
         }
         core = RaftCore(
             own: own, logID: logID, stored: store.stored, settings: settings, seed: random.next(), termMin: termMin,
@@ -184,8 +184,8 @@ package struct RaftProcess: SimulatedProcess {
     /// Small, so that a run meets every limit.
     static let settings: RaftSettings = {
         var settings = RaftSettings()
-        (settings.messageMax, settings.underWayMax, settings.recentMax) = (2_000, 8_000, 4_000)
-        (settings.underWayMin, settings.uncommittedMax) = (500, 32_000)
+        (settings.messageMax, settings.inflightBytesMax, settings.recentMax) = (2_000, 8_000, 4_000)
+        (settings.inflightBytesMin, settings.uncommittedMax) = (500, 32_000)
         return settings
     }()
 
@@ -210,7 +210,7 @@ package struct RaftProcess: SimulatedProcess {
                 adoptTarget(at: now)
             case .message(.report(let report), let peer): exchange?.receive(report, from: peer)
             case .message(.raft(let message), let peer):
-                if case .append = message.body, !admit(peer, in: message.term, at: now) { continue }
+                if case .appendEntries = message.body, !admit(peer, in: message.term, at: now) { continue }
                 if !isHeldBack, !isDeaf(to: message) { core?.receive(message, from: peer, at: now) }
             case .message(.snapshot(let machine), let peer):
                 installSnapshot(machine, from: peer, at: now, calls: &calls)
@@ -226,7 +226,7 @@ package struct RaftProcess: SimulatedProcess {
     }
 
     private func isDeaf(to message: RaftMessage) -> Bool {
-        guard configuration.mutant == .refuseAsLearner, case .ask = message.body else { return false }
+        guard configuration.mutant == .refuseAsLearner, case .requestVote = message.body else { return false }
         return core?.members.voters.contains(own) != true
     }
 
@@ -309,7 +309,7 @@ package struct RaftProcess: SimulatedProcess {
             for envelope in work.messages { send(envelope, at: now, calls: &calls) }
             if let write = work.write { perform(write, at: now) }
             if let committed = work.committed { apply(through: committed) }
-            if let standing = work.standing { note(standing) }
+            if let softState = work.softState { note(softState) }
             if core!.role == .leader, core!.members != toldMembers {
                 toldMembers = core!.members
                 news.append(.changes(toldMembers))
@@ -336,7 +336,7 @@ package struct RaftProcess: SimulatedProcess {
         guard exchange?.maySend(to: envelope.to) != false else {
             return core!.linkLost(to: envelope.to, isReset: false, at: now)
         }
-        if case .vote(let vote) = envelope.message.body, vote.isGranted, !vote.isPreVote {
+        if case .requestVoteResponse(let vote) = envelope.message.body, vote.isGranted, !vote.isPreVote {
             news.append(.votes(RaftHardState(term: envelope.message.term, vote: envelope.to)))
         }
         if envelope.to.id.text == "n\(configuration.machines)", narrowLink?.enqueue(envelope, at: now) == true {
@@ -381,8 +381,8 @@ package struct RaftProcess: SimulatedProcess {
         }
     }
 
-    private mutating func note(_ standing: RaftStanding) {
-        if standing.role == .leader { news.append(.leads(standing.term)) }
+    private mutating func note(_ softState: RaftSoftState) {
+        if softState.role == .leader { news.append(.leads(softState.term)) }
         // Tickets of another term are void.
         news += (reads.map(\.number) + confirmed.map(\.number)).map { .refused($0) }
         (reads, confirmed) = ([], [])

@@ -46,10 +46,10 @@ package struct RaftSearch {
         func mayMatter(_ letter: Letter) -> Bool {
             let receiver = cores[letter.to]
             switch letter.message.body {
-            case .ask, .append, .timeoutNow: return true
-            case .vote(let vote) where vote.isGranted:
+            case .requestVote, .appendEntries, .timeoutNow: return true
+            case .requestVoteResponse(let vote) where vote.isGranted:
                 return letter.message.term == receiver.hardState.term && receiver.role == .candidate
-            case .vote, .appended: return letter.message.term > receiver.hardState.term
+            case .requestVoteResponse, .appendEntriesResponse: return letter.message.term > receiver.hardState.term
             }
         }
     }
@@ -57,21 +57,23 @@ package struct RaftSearch {
     package init(voters: Int) {
         members = (1...voters).map { RaftMember(id: NodeID("n\($0)")!, uid: NodeUID(high: 0, low: 0)) }
         var settings = RaftSettings()
-        (settings.silenceMin, settings.silenceMax, settings.heartbeat, settings.resetWaitMax) = (0, 0, 0, 0)
+        (settings.electionTimeoutMin, settings.electionTimeoutMax, settings.heartbeat, settings.resetWaitMax) = (
+            0, 0, 0, 0
+        )
         (settings.candidacyMin, settings.candidacyMax, settings.hasPreVote) = (0, 0, false)
         // One entry at a time: a conversation is a line, and may break off anywhere.
-        (settings.messageMax, settings.underWayMax) = (1, 1)
+        (settings.messageMax, settings.inflightBytesMax) = (1, 1)
         self.settings = settings
     }
 
     package mutating func run() {
         let group = RaftMembersRecord(RaftMembers(voters: members), since: .zero)
-        let cores = members.indices.map { core($0, RaftStored(members: [group])) }
+        let cores = members.indices.map { core($0, RaftInitialState(members: [group])) }
         visit(State(cores: cores, keys: cores.map(key)))
         while let state = open.popLast(), violation == nil { explore(state) }
     }
 
-    private func core(_ index: Int, _ stored: RaftStored) -> RaftCore {
+    private func core(_ index: Int, _ stored: RaftInitialState) -> RaftCore {
         RaftCore(own: members[index], logID: 1, stored: stored, settings: settings, seed: 0, at: 0)
     }
 
@@ -134,7 +136,7 @@ package struct RaftSearch {
     }
 
     private mutating func restart(_ index: Int, in state: State) {
-        var stored = RaftStored(members: [RaftMembersRecord(RaftMembers(voters: members), since: .zero)])
+        var stored = RaftInitialState(members: [RaftMembersRecord(RaftMembers(voters: members), since: .zero)])
         (stored.hardState, stored.log) = (state.cores[index].hardState, state.cores[index].log)
         stored.applied = state.cores[index].committed
         if forgetsVotes { stored.hardState.vote = nil }
@@ -225,18 +227,19 @@ package struct RaftSearch {
 }
 
 extension RaftMessage {
-    fileprivate var isAppended: Bool { if case .appended = body { true } else { false } }
+    fileprivate var isAppended: Bool { if case .appendEntriesResponse = body { true } else { false } }
 
     fileprivate var withoutNumber: RaftMessage {
         switch body {
-        case .append(let append):
+        case .appendEntries(let append):
             let same = AppendEntries(
                 number: 0, previous: append.previous, entries: append.entries, committed: append.committed,
                 released: append.released)
-            return RaftMessage(logID: logID, term: term, .append(same))
-        case .appended(let appended):
-            return RaftMessage(logID: logID, term: term, .appended(AppendEntriesResponse(number: 0, appended.outcome)))
-        case .ask, .vote, .timeoutNow: return self
+            return RaftMessage(logID: logID, term: term, .appendEntries(same))
+        case .appendEntriesResponse(let appended):
+            return RaftMessage(
+                logID: logID, term: term, .appendEntriesResponse(AppendEntriesResponse(number: 0, appended.outcome)))
+        case .requestVote, .requestVoteResponse, .timeoutNow: return self
         }
     }
 }

@@ -62,7 +62,7 @@ package struct RaftStore: Hashable, Sendable {
     }
 
     /// The state that Raft loads at startup.
-    package var stored: RaftStored {
+    package var stored: RaftInitialState {
         var terms: [LogPosition] = []
         var members = [machine.members]
         for entry in entries {
@@ -71,7 +71,7 @@ package struct RaftStore: Hashable, Sendable {
                 members.append(RaftMembersRecord(changed, since: entry.index))
             }
         }
-        return RaftStored(
+        return RaftInitialState(
             hardState: hardState, log: LogOutline(base: base, terms: terms, lastIndex: last.index),
             applied: machine.last.index, members: members)
     }

@@ -213,13 +213,13 @@ extension RequestTable {
         lastEnding += 1
         endings.insert(Ending(deadline: deadline, number: number ?? lastEnding, what: what))
         guard endings.count > 2 * (asked.count + serving.count) + Self.endingsSlack else { return }
-        endings = Heap(endings.unordered.filter(isUnderWay))
+        endings = Heap(endings.unordered.filter(isInFlight))
     }
 
     /// Extra entries of finished requests that `endings` may hold before it is rebuilt.
     private static let endingsSlack = 64
 
-    private func isUnderWay(_ ending: Ending) -> Bool {
+    private func isInFlight(_ ending: Ending) -> Bool {
         switch ending.what {
         case .asked(let stream): asked[stream]?.deadline == ending.deadline
         case .serving: serving[ending.number] != nil

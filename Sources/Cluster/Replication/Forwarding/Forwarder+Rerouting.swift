@@ -10,7 +10,7 @@ extension Forwarder {
                 request.work.withdraw()
             }
             for request in slots.all(where: { $0.state == .sent(to: peer) }) {
-                if isLongUnderWay(request) {
+                if isLongInFlight(request) {
                     finish(request, .unanswered(mayStand: request.mayStand))
                 } else {
                     handleResult(request, .reroute)
@@ -24,7 +24,7 @@ extension Forwarder {
     package func handleReconnect(_ peer: NodeID) {
         withInput {
             for request in slots.all(where: { $0.state == .sent(to: peer) }) {
-                if !isLongUnderWay(request) { handleResult(request, .reroute) }
+                if !isLongInFlight(request) { handleResult(request, .reroute) }
             }
         }
     }
@@ -89,7 +89,7 @@ extension Forwarder {
         request.head.partition.isDurable && next != nil && next == request.origin?.peer
     }
 
-    private func isLongUnderWay(_ request: Request) -> Bool {
+    private func isLongInFlight(_ request: Request) -> Bool {
         now > request.sentAt + Limits.heavyTime && request.work.isHeavy
     }
 }

@@ -8,7 +8,7 @@ extension PartitionReplica {
         /// The primary has every confirmed write, or has it above this veil.
         case found(veil: Version?)
         /// A holder has answered, and is being read.
-        case underWay
+        case inFlight
         case none
     }
 
@@ -30,7 +30,7 @@ extension PartitionReplica {
             veil = inherited
             isInDoubt = false
             isAwaiting = false
-        case .underWay: isAwaiting = true
+        case .inFlight: isAwaiting = true
         case .none: break
         }
         // Each write is still on some node, as long as none has crashed.
@@ -78,7 +78,7 @@ extension PartitionReplica {
         }
         let linked = holders.filter { view.peer($0.copy.node)?.link == $0.link }
         ballot.want(linked.map(\.copy.node))
-        return linked.isEmpty ? .none : .underWay
+        return linked.isEmpty ? .none : .inFlight
     }
 
     /// A node of the roster becomes a voter when it first answers. So growing from one node to three refuses nothing.

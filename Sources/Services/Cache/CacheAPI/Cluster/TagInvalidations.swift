@@ -30,7 +30,7 @@ struct TagInvalidations {
     }
 
     private var waiting: [Item] = []
-    private var underWay: [Item] = []
+    private var inFlight: [Item] = []
     private var silent: Set<NodeID> = []
 
     /// The most invalidations that may wait for a round.
@@ -42,7 +42,7 @@ struct TagInvalidations {
     mutating func begin(_ number: UInt64, tag: UInt64) -> [Directive]? {
         guard waiting.count < Self.waitingMax else { return nil }
         waiting.append(Item(number: number, tag: tag))
-        return underWay.isEmpty ? next() : []
+        return inFlight.isEmpty ? next() : []
     }
 
     /// Ends the first round.
@@ -66,18 +66,18 @@ struct TagInvalidations {
 
     /// Ends the second round. `missed` lists the members that did not confirm it.
     mutating func finishBroadcast(missed: [NodeID]) -> [Directive] {
-        let finished = Directive.finish(underWay.map(\.number), pending: silent.union(missed).sorted())
-        underWay = []
+        let finished = Directive.finish(inFlight.map(\.number), pending: silent.union(missed).sorted())
+        inFlight = []
         silent = []
         return [finished] + next()
     }
 
     private mutating func next() -> [Directive] {
         guard !waiting.isEmpty else { return [] }
-        underWay = Array(waiting.prefix(Self.tagsMax))
-        waiting.removeFirst(underWay.count)
+        inFlight = Array(waiting.prefix(Self.tagsMax))
+        waiting.removeFirst(inFlight.count)
         return [.readClocks(voiding: tags)]
     }
 
-    private var tags: [UInt64] { Set(underWay.map(\.tag)).sorted() }
+    private var tags: [UInt64] { Set(inFlight.map(\.tag)).sorted() }
 }

@@ -44,11 +44,11 @@ extension ReplicaHost {
 
     func relieveFollower() {
         guard let node = relief.takeDueFollower(now: loop.monotonicNow) else { return }
-        func underWay(at localPartition: Int) -> Range<UInt64> {
+        func inFlight(at localPartition: Int) -> Range<UInt64> {
             withReplica(localPartition) { $0.unacknowledged(by: node) }
         }
         let awaited = relief.awaited[node] ?? []
-        if awaited.contains(where: { underWay(at: $0.localPartition).contains($0.sequence) }) {
+        if awaited.contains(where: { inFlight(at: $0.localPartition).contains($0.sequence) }) {
             return relief.repeatRound(for: node)
         }
 
@@ -58,7 +58,7 @@ extension ReplicaHost {
         if shard.evictShare(of: followed.map(partition)) == 0 { relief.repeatRound(for: node) }
         commitDrops()
         relief.awaited[node] = followed.compactMap { localPartition in
-            underWay(at: localPartition).last.map { (localPartition, $0) }
+            inFlight(at: localPartition).last.map { (localPartition, $0) }
         }
     }
 

@@ -14,7 +14,7 @@ package protocol ReplicaTransport: AnyObject, Sendable {
     func stalled(loop index: Int, count: UInt64)
 
     /// When the first loop last ran.
-    var pulse: LoopPulse { get }
+    var lastRun: LoopLastRun { get }
 }
 
 /// An input from the first loop to a loop's replicas. Inputs arrive in order.
@@ -31,7 +31,7 @@ package enum ReplicaInput: Sendable {
 }
 
 /// The time when a loop last ran, readable from other loops.
-package final class LoopPulse: Sendable {
+package final class LoopLastRun: Sendable {
     private let last: Atomic<UInt64>
 
     package init(now: MonotonicTime) {
@@ -40,5 +40,5 @@ package final class LoopPulse: Sendable {
 
     package var time: MonotonicTime { MonotonicTime(milliseconds: last.load(ordering: .relaxed)) }
 
-    package func beat(now: MonotonicTime) { last.store(now.milliseconds, ordering: .relaxed) }
+    package func noteRun(now: MonotonicTime) { last.store(now.milliseconds, ordering: .relaxed) }
 }

@@ -8,10 +8,10 @@ package import Replication
 /// Each loop reports its own stalls, and its replicas may serve again once all linked peers have reported their state
 /// since the stall. Messages are handed over at the end of each turn, in one call per loop and one call to the links.
 package final class ReplicationHub: ReplicaTransport, @unchecked Sendable {
-    // Used on its loop only, except for `send`, `stalled` and `pulse`, which other loops call.
+    // Used on its loop only, except for `send`, `stalled` and `lastRun`, which other loops call.
 
     package let loop: EventLoop
-    package let pulse: LoopPulse
+    package let lastRun: LoopLastRun
     private let write: ([PeerMessage]) -> Void
     private var core: ReplicationCore
     private var tags: TagReader
@@ -39,7 +39,7 @@ package final class ReplicationHub: ReplicaTransport, @unchecked Sendable {
         self.write = write
         let moment = Self.moment(on: loop)
         core = ReplicationCore(own: own, settings: settings, at: moment)
-        pulse = LoopPulse(now: moment.monotonic)
+        lastRun = LoopLastRun(now: moment.monotonic)
     }
 
     /// Takes the hosts of all loops, in loop order. Call once, before anything else.
@@ -49,11 +49,11 @@ package final class ReplicationHub: ReplicaTransport, @unchecked Sendable {
         self.hosts = hosts
         inputs = Array(repeating: [], count: hosts.count)
         let timer = LoopTimer(loop: loop) { [unowned self] in
-            self.timer?.start(onGrid: ReplicaHost.pulseInterval)
+            self.timer?.start(onGrid: ReplicaHost.runInterval)
             checkForStall()
             perform(core.tick())
         }
-        timer.start(onGrid: ReplicaHost.pulseInterval)
+        timer.start(onGrid: ReplicaHost.runInterval)
         self.timer = timer
     }
 
@@ -177,7 +177,7 @@ extension ReplicationHub {
     /// Records that this loop is running, and checks for a stall. Call before handling any input.
     private func checkForStall() {
         let moment = Self.moment(on: loop)
-        pulse.beat(now: moment.monotonic)
+        lastRun.noteRun(now: moment.monotonic)
         perform(core.checkForStall(at: moment))
     }
 

@@ -31,7 +31,8 @@ package enum CopyMessage: Hashable, Sendable {
     /// Whether it belongs on the bulk link, where it holds up no heartbeat.
     package var isBulk: Bool {
         switch self {
-        case .raft(let message): if case .append(let append) = message.body { !append.entries.isEmpty } else { false }
+        case .raft(let message):
+            if case .appendEntries(let append) = message.body { !append.entries.isEmpty } else { false }
         case .part: true
         case .noCopy, .receipt, .repeated, .probe, .checksum, .differs: false
         }

@@ -63,7 +63,7 @@ package struct RedoCore: Sendable {
     /// The writes of the next batch, through `lastWrite`.
     private var gathered = WireWriter()
     /// The batch being written: its last write, and the ticks that it has taken so far.
-    private var underWay: (write: UInt64, ticks: Int)?
+    private var inFlight: (write: UInt64, ticks: Int)?
     private var isHangUntold = false
     private var space: RingSpace
 
@@ -88,7 +88,7 @@ package struct RedoCore: Sendable {
     package var isArmed: Bool { if case .armed = phase { true } else { false } }
 
     /// The file must not be opened again before this batch has ended.
-    package var isWriting: Bool { underWay != nil }
+    package var isWriting: Bool { inFlight != nil }
 }
 
 // MARK: - Inputs
@@ -154,7 +154,7 @@ extension RedoCore {
     /// A batch counts even if its ring has been dropped meanwhile, since the commit that removes the redo checkpoint
     /// covers it.
     package mutating func batchEnded(isSynced: Bool) {
-        guard let batch = underWay.take() else { preconditionFailure("no batch is being written") }
+        guard let batch = inFlight.take() else { preconditionFailure("no batch is being written") }
         if isSynced { synced = max(synced, batch.write) } else { dropRing(resting: limits.failureTicks) }
     }
 
@@ -180,7 +180,7 @@ extension RedoCore {
 extension RedoCore {
     /// For the ring's thread; answer with `batchEnded`. Call it before `takeOrders`.
     package mutating func nextBatch() -> RedoBatch? {
-        guard case .armed(let generation) = phase, underWay == nil, !gathered.bytes.isEmpty, committed >= barrier
+        guard case .armed(let generation) = phase, inFlight == nil, !gathered.bytes.isEmpty, committed >= barrier
         else { return nil }
         defer { gathered = WireWriter() }
         guard lastWrite > committed else { return nil }
@@ -191,7 +191,7 @@ extension RedoCore {
             return nil
         }
 
-        underWay = (lastWrite, 0)
+        inFlight = (lastWrite, 0)
         uncommitted.ring += range.count
         if uncommitted.ring >= limits.ringBytes / 2 { orderBacklog(commits: true) }
         return RedoBatch(offset: range.lowerBound, bytes: bytes)
@@ -254,15 +254,15 @@ extension RedoCore {
     /// A hung batch gives way to commits. If the whole disk hangs, so do those, and `DiskWatch` notices.
     private mutating func tick() {
         demand.tick(limits)
-        underWay?.ticks += 1
-        if underWay?.ticks == limits.hangTicks { isHangUntold = true }
-        if (underWay?.ticks ?? 0) >= limits.hangTicks { dropRing(resting: limits.failureTicks) }
+        inFlight?.ticks += 1
+        if inFlight?.ticks == limits.hangTicks { isHangUntold = true }
+        if (inFlight?.ticks ?? 0) >= limits.hangTicks { dropRing(resting: limits.failureTicks) }
         if demand.isIdle(limits) { dropRing() }
     }
 
     private mutating func maybeArm() {
         guard phase == .off || phase == .drafted, !awaitsCheckpoint else { return }
-        guard allowsRing, !isFrozen, underWay == nil, demand.isBusy(limits) else { return }
+        guard allowsRing, !isFrozen, inFlight == nil, demand.isBusy(limits) else { return }
         guard phase == .drafted else {
             phase = .drafting
             draftTask = .make

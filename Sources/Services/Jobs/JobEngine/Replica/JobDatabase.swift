@@ -46,7 +46,7 @@ package final class JobDatabase {
 
     package var database: Database { machine.database }
 
-    package func storedRaftState() throws(DatabaseFault) -> RaftStored { try log.stored() }
+    package func storedRaftState() throws(DatabaseFault) -> RaftInitialState { try log.stored() }
 
     /// Reads the logs of all durable databases, and throws if one is not whole. A page would not notice a lost chunk.
     package func checkDurableLogs() throws(DatabaseFault) {

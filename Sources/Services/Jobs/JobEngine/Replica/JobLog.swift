@@ -43,7 +43,7 @@ final class JobLog {
     }
 
     /// Loads the persistent state that Raft starts from.
-    func stored() throws(DatabaseFault) -> RaftStored {
+    func stored() throws(DatabaseFault) -> RaftInitialState {
         try saveEntries()
         var outline = LogOutline(base: state.base)
         let positions = try database.prepare("SELECT number, term FROM entries ORDER BY number").all {
@@ -61,7 +61,8 @@ final class JobLog {
         for entry in unapplied {
             if case .members(let next) = entry.content { members.append(RaftMembersRecord(next, since: entry.index)) }
         }
-        return RaftStored(hardState: state.hardState, log: outline, applied: state.applied.index, members: members)
+        return RaftInitialState(
+            hardState: state.hardState, log: outline, applied: state.applied.index, members: members)
     }
 
     func save() throws(DatabaseFault) {

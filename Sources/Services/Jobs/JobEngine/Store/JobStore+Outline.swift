@@ -3,7 +3,7 @@ import Raft
 extension JobStore {
     /// The facts whose change the store reports as `Event.changed`.
     struct Outline {
-        let standing: RaftStanding
+        let softState: RaftSoftState
         let members: RaftMembers
         let isSettled: Bool
         let shortage: String?
@@ -12,7 +12,7 @@ extension JobStore {
         let automation: AutomationStatus
 
         init(_ replica: borrowing JobReplica, shortage: String?) {
-            standing = replica.raft.standing
+            softState = replica.raft.softState
             members = replica.raft.members
             isSettled = replica.raft.isSettled
             self.shortage = shortage
@@ -24,7 +24,7 @@ extension JobStore {
         /// Compares in place: it runs in every turn, and making an outline costs several times as much.
         func describes(_ replica: borrowing JobReplica, shortage: String?) -> Bool {
             isUsed == replica.status.isUsed && isDiskHung == replica.isDiskHung && self.shortage == shortage
-                && standing == replica.raft.standing && isSettled == replica.raft.isSettled
+                && softState == replica.raft.softState && isSettled == replica.raft.isSettled
                 && members == replica.raft.members && automation == replica.status.automation
         }
     }

@@ -5,14 +5,14 @@ import Reactor
 /// Batches the messages that all partitions send during one turn of the first loop, into one message per peer and kind
 /// of link (job rule: batching).
 final class CopyOutbox {
-    private struct Parcel {
+    private struct OutgoingBatch {
         let node: NodeID
         let link: LinkKind
         var writer: WireWriter
     }
 
     /// In sending order. Messages are only appended to the last parcel for their node and link.
-    private var parcels: [Parcel] = []
+    private var batches: [OutgoingBatch] = []
     private let loop: EventLoop
     private let send: ([PeerMessage]) -> Void
 
@@ -25,22 +25,22 @@ final class CopyOutbox {
     }
 
     func add(_ message: CopyMessage, of partition: JobPartitionID, to node: NodeID) {
-        if parcels.isEmpty { loop.atEndOfTurn { [self] in flush() } }
+        if batches.isEmpty { loop.atEndOfTurn { [self] in flush() } }
         let link = message.isBulk ? LinkKind.bulk : .control
         let size = message.size
-        if let last = parcels.lastIndex(where: { $0.node == node && $0.link == link }),
-            parcels[last].writer.bytes.count + size <= Self.bytesMax
+        if let last = batches.lastIndex(where: { $0.node == node && $0.link == link }),
+            batches[last].writer.bytes.count + size <= Self.bytesMax
         {
-            return message.write(partition, to: &parcels[last].writer)
+            return message.write(partition, to: &batches[last].writer)
         }
         var writer = JobMessage(.copies).writer(capacity: size)
         message.write(partition, to: &writer)
-        parcels.append(Parcel(node: node, link: link, writer: writer))
+        batches.append(OutgoingBatch(node: node, link: link, writer: writer))
     }
 
     private func flush() {
-        let messages = parcels.map { PeerMessage(.jobs, $0.writer.bytes, to: $0.node, over: $0.link) }
-        parcels.removeAll(keepingCapacity: true)
+        let messages = batches.map { PeerMessage(.jobs, $0.writer.bytes, to: $0.node, over: $0.link) }
+        batches.removeAll(keepingCapacity: true)
         send(messages)
     }
 }

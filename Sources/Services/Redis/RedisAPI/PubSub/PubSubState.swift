@@ -15,22 +15,22 @@ final class PubSubState: Sendable {
     /// The total over all loops, kept separately because every incoming command reads it.
     private let monitorsInAll = Atomic<Int>(0)
     /// By loop: bytes of lines for monitors that are on their way to it.
-    private let linesUnderWay: [SharedBytes]
+    private let linesInFlight: [SharedBytes]
     /// By loop: bytes of messages to or from other nodes that are on their way to it.
-    private let messagesUnderWay: [SharedBytes]
+    private let messagesInFlight: [SharedBytes]
 
     /// A loop that is behind by more than this many bytes of lines has its monitors dropped.
-    static let linesUnderWayMax = 16 << 20
+    static let linesInFlightMax = 16 << 20
     /// A loop that is behind by more than this many bytes of messages misses further ones.
-    static let messagesUnderWayMax = 16 << 20
+    static let messagesInFlightMax = 16 << 20
 
     init(settings: NodeSettings, loops: Int, account: any MemoryBudget) {
         backlog = PushBacklog(bytesMax: settings.pushBacklogMax, loops: loops, account: account)
         tables = (0..<loops).map { _ in Locked(Subscriptions()) }
         subscriptions = (0..<loops).map { _ in SharedBytes() }
         monitors = (0..<loops).map { _ in SharedBytes() }
-        linesUnderWay = (0..<loops).map { _ in SharedBytes() }
-        messagesUnderWay = (0..<loops).map { _ in SharedBytes() }
+        linesInFlight = (0..<loops).map { _ in SharedBytes() }
+        messagesInFlight = (0..<loops).map { _ in SharedBytes() }
     }
 
     func addSubscriptions(_ count: Int, loop: Int) { subscriptions[loop].add(count) }
@@ -72,8 +72,8 @@ final class PubSubState: Sendable {
 
     /// Accounts for lines that are about to be sent to `loop`. Returns false if too many bytes are in flight already.
     func sendLines(_ bytes: Int, to loop: Int) -> Bool {
-        guard linesUnderWay[loop].value <= Self.linesUnderWayMax else { return false }
-        linesUnderWay[loop].add(bytes)
+        guard linesInFlight[loop].value <= Self.linesInFlightMax else { return false }
+        linesInFlight[loop].add(bytes)
         return true
     }
 
@@ -84,17 +84,17 @@ final class PubSubState: Sendable {
             take()
             return true
         }
-        let underWay = messagesUnderWay[loop.index]
-        guard underWay.value <= Self.messagesUnderWayMax else { return false }
-        underWay.add(bytes)
+        let inFlight = messagesInFlight[loop.index]
+        guard inFlight.value <= Self.messagesInFlightMax else { return false }
+        inFlight.add(bytes)
         loop.execute {
-            underWay.add(-bytes)
+            inFlight.add(-bytes)
             take()
         }
         return true
     }
 
-    func receivedLines(_ bytes: Int, on loop: Int) { linesUnderWay[loop].add(-bytes) }
+    func receivedLines(_ bytes: Int, on loop: Int) { linesInFlight[loop].add(-bytes) }
 }
 
 extension Locked<Subscriptions> {

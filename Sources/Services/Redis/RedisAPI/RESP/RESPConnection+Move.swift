@@ -11,7 +11,7 @@ extension RESPLoopServer {
         let hasClosed = hasNewStage && move.record.stage == .closed
         if hasClosed { settledAt = executor.loop.monotonicNow + node.live.requestTime + .seconds(1) }
         for client in Array(clients.values) {
-            if hasClosed { client.unsettled = client.workUnderWay }
+            if hasClosed { client.unsettled = client.workInFlight }
             if hasNewStage { client.session.watched.voidIfMoving() }
             client.followNumber()
         }
@@ -30,15 +30,15 @@ extension RESPLoopServer {
 
 extension RESPConnection {
     /// The commands that were under way at one moment.
-    struct WorkUnderWay {
+    struct WorkInFlight {
         /// The number after that of the last pending reply.
         var replyEnd = 0
         /// A command that holds up later ones.
         var isAwaited = false
     }
 
-    fileprivate var workUnderWay: WorkUnderWay {
-        WorkUnderWay(replyEnd: order.first + order.count, isAwaited: flow.isWaiting)
+    fileprivate var workInFlight: WorkInFlight {
+        WorkInFlight(replyEnd: order.first + order.count, isAwaited: flow.isWaiting)
     }
 
     /// A blocked command takes nothing between its tries, and asks before each.

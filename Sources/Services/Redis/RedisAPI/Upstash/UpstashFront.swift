@@ -72,7 +72,7 @@ enum UpstashLimits {
     /// A pipeline also yields after this many nanoseconds.
     static let turnMax: UInt64 = 1_000_000
     /// The maximum number of a pipeline's commands in flight at other loops and nodes.
-    static let commandsUnderWayMax = 128
+    static let commandsInFlightMax = 128
     /// A word from this size on is stored without another copy.
     static let blobMin = 16 << 10
     /// An answer from this size on is charged to the memory budget until it is sent.

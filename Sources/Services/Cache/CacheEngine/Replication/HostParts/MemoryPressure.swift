@@ -15,7 +15,7 @@ struct MemoryPressure {
     /// The index of the replica whose turn it last was to report.
     private var reportedIndex = 0
 
-    private static let checkInterval = ReplicaHost.pulseInterval
+    private static let checkInterval = ReplicaHost.runInterval
     /// The time between checks for too many tombstones or copies.
     private static let excessInterval = Interval.seconds(1)
 

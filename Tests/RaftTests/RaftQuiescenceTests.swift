@@ -4,12 +4,12 @@ import Reactor
 import TestSupport
 import Testing
 
-struct RaftRestTests {
+struct RaftQuiescenceTests {
     /// Three members that exchange pulses. Each pulse and message gets a number, and one of them can be lost.
     private struct Group {
         var bench = RaftBench.led(by: "n1")
         var frozen: [String] = []
-        var withoutPulses: [String] = []
+        var withoutCoalescedHeartbeats: [String] = []
         var lost: Int?
         var dropsMessages = false
         var sent = 0
@@ -17,10 +17,10 @@ struct RaftRestTests {
 
         var leader: RaftCore { bench["n1"].core! }
 
-        static func resting() throws -> Group {
+        static func quiesced() throws -> Group {
             var group = Group()
             group.run(2_000)
-            try #require(group.leader.isResting)
+            try #require(group.leader.isQuiesced)
             group.sent = 0
             group.messages = 0
             return group
@@ -31,8 +31,10 @@ struct RaftRestTests {
                 bench.now += 10
                 for name in ["n1", "n2", "n3"] where !frozen.contains(name) {
                     if bench[name].core!.deadline <= bench.now { bench.with(name) { $0.tick(at: $1) } }
-                    if bench.now.milliseconds % RaftPulse.interval.milliseconds < 10, !withoutPulses.contains(name) {
-                        pulse(from: name)
+                    if bench.now.milliseconds % CoalescedHeartbeat.interval.milliseconds < 10,
+                        !withoutCoalescedHeartbeats.contains(name)
+                    {
+                        heartbeat(from: name)
                     }
                 }
                 while let letter = bench.wire.first {
@@ -42,10 +44,10 @@ struct RaftRestTests {
             }
         }
 
-        private mutating func pulse(from name: String) {
-            let (pulse, members) = bench.with(name) { $0.pulse(at: $1) }
+        private mutating func coalescedHeartbeat(from name: String) {
+            let (heartbeat, members) = bench.with(name) { $0.coalescedHeartbeat(at: $1) }
             for member in members where arrives(at: member) {
-                bench.with(member.id.text) { $0.receive(pulse, from: RaftBench.member(name), at: $1) }
+                bench.with(member.id.text) { $0.receive(heartbeat, from: RaftBench.member(name), at: $1) }
             }
         }
 
@@ -55,14 +57,14 @@ struct RaftRestTests {
         }
     }
 
-    @Test func aRestingGroupSendsOnlyPulses() throws {
-        var group = try Group.resting()
+    @Test func aQuiescedGroupSendsOnlyCoalescedHeartbeats() throws {
+        var group = try Group.quiesced()
         group.run(10_000)
         #expect(group.messages == 0 && group.sent == 160 && group.bench.leaders == ["n1"])
     }
 
-    @Test(arguments: 1...24) func anyPulseOrWakingMessageMayBeLost(number: Int) throws {
-        var group = try Group.resting()
+    @Test(arguments: 1...24) func anyCoalescedHeartbeatOrWakingMessageMayBeLost(number: Int) throws {
+        var group = try Group.quiesced()
         let term = group.leader.hardState.term
         group.lost = number
         group.run(500)
@@ -70,11 +72,11 @@ struct RaftRestTests {
         group.run(RaftSettings().resendAfter + 500)
         #expect(group.bench.members.allSatisfy { $0.core?.committed == group.leader.log.lastIndex })
         group.run(2_000)
-        #expect(group.leader.isResting && group.leader.hardState.term == term)
+        #expect(group.leader.isQuiesced && group.leader.hardState.term == term)
     }
 
-    @Test func aPulseConfirmsNoReadAndKeepsNoDeafLeader() throws {
-        var group = try Group.resting()
+    @Test func aCoalescedHeartbeatConfirmsNoReadAndKeepsNoDeafLeader() throws {
+        var group = try Group.quiesced()
         group.dropsMessages = true
         #expect(group.bench.with("n1") { $0.read(at: $1) } != nil)
         group.run(1_200)
@@ -82,22 +84,22 @@ struct RaftRestTests {
     }
 
     @Test func aFrozenLeaderIsReplacedWithinTheUsualSilence() throws {
-        var group = try Group.resting()
+        var group = try Group.quiesced()
         group.frozen = ["n1"]
-        group.run(RaftSettings().silenceMax + 10)
+        group.run(RaftSettings().electionTimeoutMax + 10)
         #expect(group.bench.leaders.count == 2)
     }
 
     @Test func aLeaderWithoutFollowersStepsDownWithinTheUsualSilence() throws {
-        var group = try Group.resting()
+        var group = try Group.quiesced()
         group.frozen = ["n2", "n3"]
-        group.run(RaftSettings().silenceMax + RaftSettings().heartbeat)
+        group.run(RaftSettings().electionTimeoutMax + RaftSettings().heartbeat)
         #expect(group.bench.leaders.isEmpty)
     }
 
-    @Test func aMemberThatKnowsNoPulsesGetsHeartbeats() {
-        var group = Group(withoutPulses: ["n3"])
+    @Test func aMemberThatKnowsNoCoalescedHeartbeatsGetsHeartbeats() {
+        var group = Group(withoutCoalescedHeartbeats: ["n3"])
         group.run(5_000)
-        #expect(!group.leader.isResting && group.bench["n3"].core?.standing.leader == group.leader.own)
+        #expect(!group.leader.isQuiesced && group.bench["n3"].core?.softState.leader == group.leader.own)
     }
 }

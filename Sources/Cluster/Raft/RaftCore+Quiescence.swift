@@ -7,8 +7,8 @@ package import Reactor
 // Followers always pulse. A leader rests only while all of them do, so a member that knows no pulses gets heartbeats.
 
 /// A sign of life from one member of a group.
-package struct RaftPulse: Hashable, Sendable {
-    /// The time between two calls of `RaftCore.pulse`.
+package struct CoalescedHeartbeat: Hashable, Sendable {
+    /// The time between two calls of `RaftCore.heartbeat`.
     package static let interval = Interval.milliseconds(250)
 
     package let logID: UInt64
@@ -21,90 +21,99 @@ package struct RaftPulse: Hashable, Sendable {
 }
 
 /// How long a leader has had nothing to replicate.
-struct RaftCalm: Hashable, Sendable {
+struct IdlePeriod: Hashable, Sendable {
     /// The end of the log, and the leader's last message, when the calm began.
     let index: LogIndex
     let number: UInt64
-    var pulses = 0
-    var isResting = false
+    var heartbeats = 0
+    var isQuiesced = false
 }
 
 extension RaftCore {
-    private static var calmPulsesMin: Int { 4 }
+    private static var idleHeartbeatsMin: Int { 4 }
     /// How long a pulse counts: one may be late.
-    private static var pulseTime: Interval { 2 * RaftPulse.interval }
+    private static var coalescedLifetime: Interval { 2 * CoalescedHeartbeat.interval }
     /// How much further apart pulses are than heartbeats.
-    private static var pulseSlack: Interval { .milliseconds(150) }
+    private static var coalescedSlack: Interval { .milliseconds(150) }
 
-    package var isResting: Bool { leadership.calm?.isResting == true }
+    package var isQuiesced: Bool { leadership.idlePeriod?.isQuiesced == true }
 
     /// Decides whether a leader rests, and returns the members that are to get a pulse.
-    package mutating func pulse(at now: MonotonicTime) -> (pulse: RaftPulse, members: [RaftMember]) {
+    package mutating func coalescedHeartbeat(at now: MonotonicTime) -> (
+        heartbeat: CoalescedHeartbeat, members: [RaftMember]
+    ) {
         self.now = now
-        let pulse = RaftPulse(logID: logID, term: hardState.term)
-        guard role == .leader else { return (pulse, standing.leader.map { [$0] } ?? []) }
-        endCalmIfBusy()
-        if leadership.calm == nil, isCalm { leadership.calm = RaftCalm(index: committed, number: leadership.number) }
-        leadership.calm?.pulses += 1
-        guard mayRest else {
+        let heartbeat = CoalescedHeartbeat(logID: logID, term: hardState.term)
+        guard role == .leader else { return (heartbeat, softState.leader.map { [$0] } ?? []) }
+        endIdlePeriodIfBusy()
+        if leadership.idlePeriod == nil, isFullyReplicated {
+            leadership.idlePeriod = IdlePeriod(index: committed, number: leadership.number)
+        }
+        leadership.idlePeriod?.heartbeats += 1
+        guard mayQuiesce else {
             resumeHeartbeats()
-            return (pulse, [])
+            return (heartbeat, [])
         }
 
-        leadership.calm?.isResting = true
-        leadership.beatAt = now + Self.pulseTime
+        leadership.idlePeriod?.isQuiesced = true
+        leadership.heartbeatAt = now + Self.coalescedLifetime
         for followerIndex in leadership.followers.indices {
-            leadership.followers[followerIndex].beat(at: now, settings)
+            leadership.followers[followerIndex].tickHeartbeat(at: now, settings)
         }
-        return (pulse, leadership.followers.map(\.member))
+        return (heartbeat, leadership.followers.map(\.member))
     }
 
     /// A follower bears the same stalls of its leader as with heartbeats, and stands no later.
-    package mutating func receive(_ pulse: RaftPulse, from member: RaftMember, at now: MonotonicTime) {
+    package mutating func receive(_ heartbeat: CoalescedHeartbeat, from member: RaftMember, at now: MonotonicTime) {
         self.now = now
-        guard pulse == RaftPulse(logID: logID, term: hardState.term) else { return }
+        guard heartbeat == CoalescedHeartbeat(logID: logID, term: hardState.term) else { return }
         if let followerIndex = leadership.followerIndex(of: member) {
-            leadership.followers[followerIndex].pulsedAt = now
+            leadership.followers[followerIndex].coalescedHeartbeatAt = now
             // While heartbeats go out, only their answers show that the follower hears this leader.
-            if isResting { leadership.followers[followerIndex].recordAnswer(0, at: now) }
+            if isQuiesced { leadership.followers[followerIndex].recordAnswer(0, at: now) }
         } else if role == .follower, following.leader == member {
             following.heardAt = now
             electionAt =
                 now
-                + randomInterval(min(settings.silenceMin + Self.pulseSlack, settings.silenceMax)...settings.silenceMax)
+                + randomInterval(
+                    min(
+                        settings.electionTimeoutMin + Self.coalescedSlack, settings.electionTimeoutMax)...settings
+                        .electionTimeoutMax)
         }
     }
 
     /// Ends the calm, and with it the rest, if there is something to replicate.
-    mutating func endCalmIfBusy() {
-        guard let index = leadership.calm?.index, index != log.lastIndex || !isCalm else { return }
+    mutating func endIdlePeriodIfBusy() {
+        guard let index = leadership.idlePeriod?.index, index != log.lastIndex || !isFullyReplicated else { return }
         resumeHeartbeats()
-        leadership.calm = nil
+        leadership.idlePeriod = nil
     }
 
     /// Resumes the heartbeats.
     mutating func resumeHeartbeats() {
-        guard isResting else { return }
-        leadership.calm?.isResting = false
-        leadership.beatAt = now
+        guard isQuiesced else { return }
+        leadership.idlePeriod?.isQuiesced = false
+        leadership.heartbeatAt = now
     }
 
     /// Whether every follower has all entries.
-    private var isCalm: Bool {
+    private var isFullyReplicated: Bool {
         let last = log.lastIndex
         return isSettled && committed == last && writes.isIdle && leadership.transfer == nil
             && leadership.followers.allSatisfy { $0.phase == .replicating && $0.match == last && !$0.hasLostEntries }
     }
 
     /// Whether a heartbeat would do nothing but show that this leader lives.
-    private var mayRest: Bool {
-        guard let calm = leadership.calm, calm.pulses > Self.calmPulsesMin, leadership.reads.round == nil,
+    private var mayQuiesce: Bool {
+        guard let idlePeriod = leadership.idlePeriod, idlePeriod.heartbeats > Self.idleHeartbeatsMin,
+            leadership.reads.round == nil,
             leadership.reads.confirmed == lastRead
         else { return false }
         for follower in leadership.followers {
             // A message from within the calm has told the follower what is committed.
-            guard follower.answered > calm.number, follower.isActive(at: now, settings), let time = follower.pulsedAt,
-                now < time + Self.pulseTime
+            guard follower.answered > idlePeriod.number, follower.isActive(at: now, settings),
+                let time = follower.coalescedHeartbeatAt,
+                now < time + Self.coalescedLifetime
             else { return false }
         }
         guard let target else { return true }
