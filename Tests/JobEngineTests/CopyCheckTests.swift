@@ -6,7 +6,7 @@ struct CopyCheckTests {
         -> CopyCheck.Verdict?
     {
         var check = CopyCheck(.copied)
-        return check.review(peers: peers, isMarked: isMarked, hasAutomation: hasAutomation)
+        return check.reconcile(peers: peers, isMarked: isMarked, hasAutomation: hasAutomation)
     }
 
     @Test func aSingleNodeIsMarkedOnceItIsKnownToHaveSomethingToPause() {
@@ -17,8 +17,8 @@ struct CopyCheckTests {
 
     @Test func aNodeThatHasLostItsPeersHoldsBackWithoutAMark() {
         var check = CopyCheck(.copied, hadPeers: true)
-        #expect(check.review(peers: [], isMarked: false, hasAutomation: true) == nil && check.standing == .copied)
-        #expect(check.review(peers: [.own, nil], isMarked: false, hasAutomation: true) == .accept)
+        #expect(check.reconcile(peers: [], isMarked: false, hasAutomation: true) == nil && check.standing == .copied)
+        #expect(check.reconcile(peers: [.own, nil], isMarked: false, hasAutomation: true) == .accept)
     }
 
     @Test func oneNodeThatHasNotMovedVouchesForAllOthers() {
@@ -36,8 +36,8 @@ struct CopyCheckTests {
 
     @Test func aMarkIsSetOnceAndTheNodeHoldsBackUntilItIsStored() {
         var check = CopyCheck(.copied)
-        #expect(check.review(peers: [], isMarked: false, hasAutomation: true) == .markCluster)
-        #expect(check.review(peers: [], isMarked: true, hasAutomation: true) == nil && check.standing == .copied)
+        #expect(check.reconcile(peers: [], isMarked: false, hasAutomation: true) == .markCluster)
+        #expect(check.reconcile(peers: [], isMarked: true, hasAutomation: true) == nil && check.standing == .copied)
         #expect(verdict([nil, nil], isMarked: true) == .accept)
     }
 
@@ -48,7 +48,7 @@ struct CopyCheckTests {
         ] as [([CopyCheck.Standing?], Bool)])
     func aNewDirectoryVouchesOnlyOnceItHasSeenTheOriginal(peers: [CopyCheck.Standing?], vouches: Bool) {
         var check = CopyCheck(.unsure)
-        #expect(check.review(peers: peers, isMarked: false, hasAutomation: true) == nil)
+        #expect(check.reconcile(peers: peers, isMarked: false, hasAutomation: true) == nil)
         #expect((check.standing == .own) == vouches)
     }
 }

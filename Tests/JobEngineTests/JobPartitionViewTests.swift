@@ -37,7 +37,7 @@ private struct Reports {
     }
 
     /// Notes the view, as each review does.
-    mutating func review() {
+    mutating func reconcile() {
         var next = mark ?? LagMark()
         next.note(view)
         mark = next
@@ -47,7 +47,7 @@ private struct Reports {
     mutating func setMark(_ index: UInt64) {
         var earlier = Reports()
         earlier.setLast(index)
-        earlier.review()
+        earlier.reconcile()
         mark = earlier.mark
     }
 
@@ -108,7 +108,7 @@ struct JobPartitionViewTests {
         let returning = reports.copies.removeValue(forKey: c)
         reports.setLast(12)
         reports.setLast(210, of: b)
-        reports.review()
+        reports.reconcile()
 
         reports.copies[c] = returning
         reports.setLast(250)
@@ -116,7 +116,7 @@ struct JobPartitionViewTests {
             as [(UInt64, [DrainObstacle])]
         {
             reports.copies[a]?.behind = [0, 100, 250 - match]
-            reports.review()
+            reports.reconcile()
             #expect(reports.view.drainObstacles(of: b) == obstacles && !reports.view.lags(b), "at \(match)")
         }
     }
@@ -126,13 +126,13 @@ struct JobPartitionViewTests {
         var reports = Reports()
         reports.copies[c] = nil
         reports.setLast(5_000)
-        reports.review()
+        reports.reconcile()
 
         var restored = Reports()
         restored.mark = reports.mark
         restored.setLast(30)
         for _ in 0..<5 {
-            restored.review()
+            restored.reconcile()
             restored.mark?.tick()
         }
         #expect(restored.mark?.index(for: c.id) == 30)
@@ -221,8 +221,8 @@ struct JobPartitionViewTests {
         var part = SnapshotPart()
         (part.members, part.offset, part.bytes) = (RaftMembers(voters: [a], learners: [b]), 5, [1, 2, 3])
         let raft = RaftMessage(logID: 7, term: .zero, .timeoutNow)
-        let receipts: [CopyMessage] = [.receipt(transfer: 3, .damaged), .repeated(transfer: 3, offset: 9)]
-        for message in [CopyMessage.raft(raft), .noCopy(logID: 7), .part(part)] + receipts {
+        let acks: [CopyMessage] = [.ack(transfer: 3, .damaged), .repeated(transfer: 3, offset: 9)]
+        for message in [CopyMessage.raft(raft), .noCopy(logID: 7), .part(part)] + acks {
             var writer = WireWriter()
             message.write(partition, to: &writer)
             let (once, twice) = (writer.bytes, writer.bytes + writer.bytes)
@@ -302,7 +302,7 @@ struct JobDiskViewTests {
         reports.setMark(900)
         for tick in 0..<20 as Range<UInt64> {
             reports.setLast(1_000 + 200 * tick)
-            reports.review()
+            reports.reconcile()
             for isAfterTick in [false, true] {
                 if isAfterTick { reports.mark?.tick() }
                 #expect(reports.view.state == .ok)

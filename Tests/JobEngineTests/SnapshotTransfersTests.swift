@@ -29,7 +29,7 @@ struct SnapshotTransfersTests {
         #expect(send(3) && transfers.advance(1, past: 3) == 6)
     }
 
-    @Test mutating func twoReceiptsForOnePartAdvanceOnce() {
+    @Test mutating func twoAcksForOnePartAdvanceOnce() {
         #expect(send(0) && loseLink() == [0] && transfers.advance(1, past: nil) == 3)
         #expect(!send(0) && transfers.advance(1, past: 0) == nil)
         #expect(send(3) && transfers.advance(1, past: 0) == nil && transfers.advance(1, past: nil) == 6)

@@ -83,8 +83,8 @@ private func doubt(missing: [RaftMember]) -> SoleVoterDoubt {
 private let behind = SoleVoterDoubt(voter: a.id, opponents: [b.id], .behind)
 
 extension SoleVoterHold {
-    fileprivate mutating func review(_ census: LogCensus, revision: UInt32, at now: MonotonicTime) {
-        review(census, revision: revision, awaitsPeer: false, at: now)
+    fileprivate mutating func reconcile(_ census: LogCensus, revision: UInt32, at now: MonotonicTime) {
+        reconcile(census, revision: revision, awaitsPeer: false, at: now)
     }
 }
 
@@ -248,29 +248,29 @@ struct SoleVoterTests {
     @Test func aSoleVoterWaitsForItsFirstPeerWithoutALimit() throws {
         var hold = try makeHold()
         for now in [0, 3_600_000] as [MonotonicTime] {
-            hold.review(Nodes().census, revision: 1, awaitsPeer: true, at: now)
+            hold.reconcile(Nodes().census, revision: 1, awaitsPeer: true, at: now)
             #expect(hold.stance == .waits)
         }
-        hold.review(Nodes().census, revision: 1, at: 3_600_001)
+        hold.reconcile(Nodes().census, revision: 1, at: 3_600_001)
         #expect(hold.stance == .serves)
     }
 
     @Test func aSoleVoterWritesOnlyToNodesThatItHasHeard() throws {
         var nodes = Nodes()
         var hold = try makeHold()
-        hold.review(nodes.census, revision: 1, at: 0)
+        hold.reconcile(nodes.census, revision: 1, at: 0)
         #expect(hold.stance == .serves && !hold.maySend(to: b))
 
         nodes.peers[b.id] = .awaited
-        hold.review(nodes.census, revision: 1, at: 10)
+        hold.reconcile(nodes.census, revision: 1, at: 10)
         #expect(hold.stance == .waits)
         nodes.report(b, voters: [a])
-        hold.review(nodes.census, revision: 1, at: 20)
+        hold.reconcile(nodes.census, revision: 1, at: 20)
         #expect(hold.stance == .serves && hold.maySend(to: b))
 
         // A restart of its learner does not pause it.
         nodes.report(b, state: .opening)
-        hold.review(nodes.census, revision: 1, at: 30)
+        hold.reconcile(nodes.census, revision: 1, at: 30)
         #expect(hold.stance == .serves)
     }
 
@@ -278,10 +278,10 @@ struct SoleVoterTests {
         var nodes = Nodes()
         var hold = try makeHold()
         nodes.report(b, voters: [a, b, c])
-        for now in [0, 3_600_000] as [MonotonicTime] { hold.review(nodes.census, revision: 1, at: now) }
+        for now in [0, 3_600_000] as [MonotonicTime] { hold.reconcile(nodes.census, revision: 1, at: now) }
         #expect(hold.stance == .waits && !hold.maySend(to: b))
         nodes.report(c, voters: [a, b, c])
-        hold.review(nodes.census, revision: 1, at: 3_600_001)
+        hold.reconcile(nodes.census, revision: 1, at: 3_600_001)
         #expect(hold.stance == .givesWay && !hold.maySend(to: b))
     }
 
@@ -289,14 +289,14 @@ struct SoleVoterTests {
         var nodes = Nodes()
         var hold = try makeHold()
         nodes.report(b, voters: [a, b, c])
-        hold.review(nodes.census, revision: 1, at: 0)
+        hold.reconcile(nodes.census, revision: 1, at: 0)
         for peer in [nil, .awaited] as [JobPeer?] {
             nodes.peers[b.id] = peer
-            hold.review(nodes.census, revision: 1, at: 3_600_000)
+            hold.reconcile(nodes.census, revision: 1, at: 3_600_000)
             #expect(hold.stance == .waits)
         }
         nodes.reportNoCopy(b, revision: 1)
-        hold.review(nodes.census, revision: 1, at: 3_600_001)
+        hold.reconcile(nodes.census, revision: 1, at: 3_600_001)
         #expect(hold.stance == .serves)
     }
 
@@ -312,10 +312,10 @@ struct SoleVoterTests {
             var nodes = Nodes()
             var hold = try makeHold()
             prepare(&nodes)
-            hold.review(nodes.census, revision: 1, at: 0)
-            hold.review(nodes.census, revision: 1, at: MonotonicTime.zero + (wait - .milliseconds(1)))
+            hold.reconcile(nodes.census, revision: 1, at: 0)
+            hold.reconcile(nodes.census, revision: 1, at: MonotonicTime.zero + (wait - .milliseconds(1)))
             #expect(hold.stance == .waits)
-            hold.review(nodes.census, revision: 1, at: .zero + wait)
+            hold.reconcile(nodes.census, revision: 1, at: .zero + wait)
             #expect(hold.stance == .serves)
         }
     }
@@ -326,7 +326,7 @@ struct SoleVoterTests {
         let moments: [(JobPeer?, MonotonicTime)] = [(.awaited, 0), (nil, 1_000), (.awaited, 60_000)]
         for (peer, now) in moments {
             nodes.peers[b.id] = peer
-            hold.review(nodes.census, revision: 1, at: now)
+            hold.reconcile(nodes.census, revision: 1, at: now)
             #expect(hold.stance == (peer == nil ? .serves : .waits))
         }
     }

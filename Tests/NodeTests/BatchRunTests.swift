@@ -16,7 +16,7 @@ struct BatchRunTests {
         return (0..<count).map { BatchReplies.microseconds(at: $0, of: count, in: outcome.span) }
     }
 
-    @Test(arguments: [0, 99]) func aReceiptLosesOnlyTheReplyThatIsTooLongForIt(small: Int) throws {
+    @Test(arguments: [0, 99]) func aCachedReplyLosesOnlyTheReplyThatIsTooLongForIt(small: Int) throws {
         var run = BatchRun(isChange: true)
         for number in 0..<small { _ = run.add(.integer(number), isRead: false, nanoseconds: 0) }
         _ = run.add(.bytes(Array(repeating: 1, count: 1_200_000)), isRead: false, nanoseconds: 5_000)
@@ -31,7 +31,7 @@ struct BatchRunTests {
         #expect(try answered(isChange: isChange, areReads: !isChange, bytes: 100_000) == [1, 2, 3])
     }
 
-    @Test func aReadThatWouldSwellAReceiptIsDiscardedUnlessItComesFirst() throws {
+    @Test func aReadThatWouldSwellACachedReplyIsDiscardedUnlessItComesFirst() throws {
         #expect(try answered(isChange: true, areReads: true, bytes: 6_000) == [1, 2])
         #expect(try answered(isChange: true, areReads: true, bytes: 20_000) == [1])
     }

@@ -82,7 +82,7 @@ struct RaftMembershipTests {
         #expect(bench["n1"].core?.members.all.contains(old) == false)
     }
 
-    @Test func aNodeThatTheRosterReplacesGoesOnceItsHeirVotes() {
+    @Test func aNodeThatTheRosterReplacesGoesOnceItsSuccessorVotes() {
         var bench = RaftBench.led(by: "n1")
         bench.add(RaftBench.member("n4"), RaftStore())
         let target = bench.target("n1", "n2", "n4")

@@ -22,9 +22,9 @@ struct InvariantTests {
         }
     }
 
-    @Test func aStreamThatOutlivesItsReignIsFound() throws {
+    @Test func aStreamThatOutlivesItsPrimaryEpochIsFound() throws {
         var replica = try Self.primary()
-        replica.reigning = nil
+        replica.primaryState = nil
         #expect(throws: BrokenInvariant("only a primary has a stream of writes")) { try replica.checkInvariants() }
     }
 

@@ -8,13 +8,14 @@ struct PartitionRecordTests {
     static let copies = order.map { CopyID(node: $0, boot: BootID(rawValue: 1)) }
 
     static func record(
-        _ reign: UInt64, by primary: Int, complete: [Int] = [], missed: [Int] = [], after base: PartitionRecord? = nil,
+        _ primaryEpoch: UInt64, by primary: Int, complete: [Int] = [], missed: [Int] = [],
+        after base: PartitionRecord? = nil,
         edit: UInt32 = 0
     ) -> PartitionRecord {
         PartitionRecord(
-            reign: Reign(rawValue: reign), edit: edit, primary: copies[primary],
+            primaryEpoch: PrimaryEpoch(rawValue: primaryEpoch), edit: edit, primary: copies[primary],
             complete: Set([primary] + complete).map { copies[$0] }, missed: missed.map { order[$0] },
-            base: base?.edition)
+            base: base?.recordVersion)
     }
 
     private func beats(_ one: PartitionRecord, _ other: PartitionRecord, living: [Int] = [0, 1, 2, 3]) -> Bool {
@@ -26,7 +27,7 @@ struct PartitionRecordTests {
     }
 
     /// Cache rule: record conflicts.
-    @Test func aWholeRecordBeatsAPartialOneOfAHigherReign() {
+    @Test func aWholeRecordBeatsAPartialOneOfAHigherPrimaryEpoch() {
         let whole = Self.record(1, by: 0, complete: [1])
         #expect(beats(whole, Self.record(5, by: 2, missed: [0], after: whole)))
         #expect(beats(whole, Self.record(5, by: 2, missed: [0])))
@@ -56,13 +57,13 @@ struct PartitionRecordTests {
     }
 
     /// The primary struck a copy and died; a third node follows its last edit, and the copy knows the one before.
-    @Test func anEditBeforeTheLastDoesNotBeatThePartialReignThatFollowsTheLast() {
+    @Test func anEditBeforeTheLastDoesNotBeatThePartialPrimaryEpochThatFollowsTheLast() {
         let before = Self.record(1, by: 0, complete: [1], edit: 0)
         let partial = Self.record(2, by: 2, missed: [0, 1], after: Self.record(1, by: 0, edit: 1))
         #expect(beats(partial, before, living: [1, 2]))
     }
 
-    @Test func theHigherReignBeatsThePlaceAndThePlaceTheEdit() {
+    @Test func theHigherPrimaryEpochBeatsThePlaceAndThePlaceTheEdit() {
         #expect(beats(Self.record(2, by: 3), Self.record(1, by: 0, edit: 9)))
         #expect(beats(Self.record(2, by: 0), Self.record(2, by: 1, edit: 9)))
         #expect(beats(Self.record(2, by: 1, edit: 2), Self.record(2, by: 1, edit: 1)))
@@ -70,7 +71,7 @@ struct PartitionRecordTests {
 
     /// Without edit numbers an old copy of the record makes a struck copy complete again
     /// (cache rule: record conflicts).
-    @Test func anOlderEditDoesNotBringAStruckCopyBack() {
+    @Test func anOlderEditDoesNotBringARemovedCopyBack() {
         #expect(beats(Self.record(2, by: 0, edit: 1), Self.record(2, by: 0, complete: [1], edit: 0)))
     }
 
@@ -90,20 +91,20 @@ struct PartitionRecordTests {
 
     /// Whole records that differ have different editions, as only one node edits a reign of its own.
     private func randomRecords(using random: inout SeededRandom) -> [PartitionRecord] {
-        var wholes: [Edition: PartitionRecord] = [:]
-        var partials: [Edition: PartitionRecord] = [:]
+        var wholes: [RecordVersion: PartitionRecord] = [:]
+        var partials: [RecordVersion: PartitionRecord] = [:]
         for _ in 0..<5 {
             let record = Self.record(
                 UInt64.random(in: 1...3, using: &random), by: Int.random(in: 0..<4, using: &random),
                 complete: [Int.random(in: 0..<4, using: &random)], edit: UInt32.random(in: 0...1, using: &random))
-            wholes[record.edition] = record
+            wholes[record.recordVersion] = record
         }
         let bases = wholes.values.sorted { $0.beats($1, order: Self.order) { _ in true } }
         for _ in 0..<3 {
             let record = Self.record(
                 UInt64.random(in: 4...5, using: &random), by: Int.random(in: 0..<4, using: &random), missed: [0, 1],
                 after: bases.randomElement(using: &random))
-            partials[record.edition] = record
+            partials[record.recordVersion] = record
         }
         return bases + partials.values.sorted { $0.beats($1, order: Self.order) { _ in true } }
     }

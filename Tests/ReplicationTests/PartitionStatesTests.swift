@@ -29,13 +29,14 @@ private func makeView(absent: Set<NodeID> = [], leaving: Set<NodeID> = []) -> Re
         var records = RecordTable()
         let copies = complete.map { CopyID(node: order[$0], boot: boot) }
         let primary = CopyID(node: order[primary], boot: boot)
-        records.publish(PartitionRecord(reign: Reign(rawValue: 4), primary: primary, complete: copies), of: partition)
+        records.publish(
+            PartitionRecord(primaryEpoch: PrimaryEpoch(rawValue: 4), primary: primary, complete: copies), of: partition)
         return PartitionStates(view, records)[partition]
     }
 
     @Test func aPartitionAtHomeDoesNotMove() {
         let state = state(makeView(), complete: [0, 1])
-        #expect(!state.isMoving && state.primary == order[0] && state.reign.rawValue == 4)
+        #expect(!state.isMoving && state.primary == order[0] && state.primaryEpoch.rawValue == 4)
         #expect(state.copies == Array(order[...1]) && state.complete == state.copies)
     }
 
@@ -44,7 +45,7 @@ private func makeView(absent: Set<NodeID> = [], leaving: Set<NodeID> = []) -> Re
         #expect(state.isMoving && state.copies == Array(order[...1]) && state.complete == [order[0]])
     }
 
-    @Test func itMovesUntilItsFirstOwnerReigns() {
+    @Test func itMovesUntilItsFirstOwnerIsPrimary() {
         #expect(state(makeView(), primary: 1, complete: [0, 1]).isMoving)
     }
 
@@ -68,7 +69,8 @@ private func makeView(absent: Set<NodeID> = [], leaving: Set<NodeID> = []) -> Re
         var records = RecordTable()
         let complete = [removed, CopyID(node: order[1], boot: boot)]
         records.publish(
-            PartitionRecord(reign: Reign(rawValue: 4), primary: removed, complete: complete.sorted()), of: partition)
+            PartitionRecord(primaryEpoch: PrimaryEpoch(rawValue: 4), primary: removed, complete: complete.sorted()),
+            of: partition)
         let state = PartitionStates(view, records)[partition]
         #expect(state.primary == removed.node && state.complete == [order[1], removed.node] && state.isMoving)
     }
@@ -84,11 +86,11 @@ private func makeView(absent: Set<NodeID> = [], leaving: Set<NodeID> = []) -> Re
     }
 
     /// Records and views change at random, and what was counted before is used again.
-    @Test(.optimisedOnly) func aCensusThatIsKeptIsThatOfEachPartition() {
+    @Test(.optimisedOnly) func countsThatAreKeptUpAreThoseOfEachPartition() {
         var random = SeededRandom(seed: 3)
         var (view, records) = (makeView(), RecordTable())
         var seen: PartitionStates?
-        var census = PartitionCensus()
+        var partitionCounts = PartitionCounts()
         for round in 1...200 {
             if round.isMultiple(of: 20) {
                 view = makeView(absent: Set(ids.dropFirst().filter { _ in .random(using: &random) }))
@@ -98,24 +100,24 @@ private func makeView(absent: Set<NodeID> = [], leaving: Set<NodeID> = []) -> Re
                     CopyID(node: $0, boot: boot)
                 }
                 let record = PartitionRecord(
-                    reign: Reign(rawValue: UInt64(round)), primary: copies[0], complete: copies.sorted())
+                    primaryEpoch: PrimaryEpoch(rawValue: UInt64(round)), primary: copies[0], complete: copies.sorted())
                 records.publish(record, of: partition)
             }
             let states = PartitionStates(view, records)
-            census.update(from: seen, to: states)
+            partitionCounts.update(from: seen, to: states)
             seen = states
-            var expected = PartitionCensus()
+            var expected = PartitionCounts()
             for partition in PartitionID.all {
                 expected.count(
                     states[partition], 1,
                     isDurableHome: DatabaseID.allDurable.contains { $0.partition?.home == partition })
             }
-            #expect(census == expected)
+            #expect(partitionCounts == expected)
         }
     }
 
-    @Test func withoutARecordNobodyReigns() {
+    @Test func withoutARecordNobodyIsPrimary() {
         let state = PartitionStates(makeView(), RecordTable())[partition]
-        #expect(state.primary == nil && state.reign == .none && state.complete.isEmpty && state.isMoving)
+        #expect(state.primary == nil && state.primaryEpoch == .none && state.complete.isEmpty && state.isMoving)
     }
 }

@@ -108,7 +108,7 @@ struct ReadLeaseTests {
     }
 
     @Test(arguments: [true, false])
-    func aStrikeWaitsForTheLeaseOfALivingCopyOnly(isAlive: Bool) throws {
+    func aRemovalWaitsForTheLeaseOfALivingCopyOnly(isAlive: Bool) throws {
         let network = try ReplicaNetwork.settled(copies: 3)
         network[0].replica.readLeasesGranted = [network[1].id: network.now + 400]
         if isAlive { network.pause(1, for: 600) } else { network.kill(1) }

@@ -34,8 +34,8 @@ struct RecordTableTests {
     @Test func twoTablesThatExchangeTheirHashesHoldTheSame() throws {
         var (one, other) = (RecordTable(), RecordTable())
         for partition in PartitionID.all {
-            let reign = UInt64(partition.rawValue % 7) + 1
-            _ = learn([told(partition.rawValue, PartitionRecordTests.record(reign, by: 0))], &one)
+            let primaryEpoch = UInt64(partition.rawValue % 7) + 1
+            _ = learn([told(partition.rawValue, PartitionRecordTests.record(primaryEpoch, by: 0))], &one)
             guard partition.rawValue % 3 > 0 else { continue }
             _ = learn([told(partition.rawValue, PartitionRecordTests.record(4, by: 1))], &other)
         }

@@ -206,7 +206,7 @@ final class ReplicaClients {
             _ = node.store.apply(entry)
             record = ReplicaRecord(
                 entries: [entry],
-                receipt: WriteReceipt(
+                cachedReply: CachedReply(
                     id: id, executedAt: network.moment(at: node).wall, outcome: outcome,
                     touched: touched ?? TouchedKey([entry])))
         }
@@ -242,7 +242,7 @@ final class ReplicaClients {
         node.outcomes[token.rawValue] = nil
         switch refusal {
         case .notEnoughCopies: reply(.notEnough, request, to: asker, node, network)
-        case .reignLost: reply(.retry, request, to: asker, node, network)
+        case .primaryEpochLost: reply(.retry, request, to: asker, node, network)
         }
     }
 }

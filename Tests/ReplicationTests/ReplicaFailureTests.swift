@@ -47,7 +47,7 @@ struct ReplicaFailureTests {
         network.kill(0)
         network.run(for: 200)
         network.start(0)
-        #expect(network.run(atMost: 2_000) { network[0].store.entryCount > 0 || network.reign(0) > 0 })
+        #expect(network.run(atMost: 2_000) { network[0].store.entryCount > 0 || network.primaryEpoch(0) > 0 })
         network.heal()
         #expect(network.run(atMost: 10_000) { network.isSettled })
         for key in 1...50 as ClosedRange<UInt64> { #expect(network[0].store.value(key << 56) == key) }

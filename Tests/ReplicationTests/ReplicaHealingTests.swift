@@ -85,7 +85,7 @@ struct ReplicaHealingTests {
 
     /// Cache rule: complete replicas. A stand-in is struck once all owners are complete, but follows on while one of
     /// them is suspect.
-    @Test func aStruckStandInBecomesCompleteAgainWithoutWrites() throws {
+    @Test func aRemovedStandInBecomesCompleteAgainWithoutWrites() throws {
         let network = try ReplicaNetwork.settled { $0.fillAfter = 100 }
         network.pause(1, for: 2_000)
         network.run(for: 1_500)

@@ -85,7 +85,7 @@ struct ReplicaMemoryTests {
         #expect(network[1].store.held.isEmpty)
     }
 
-    @Test func aCopyWithoutRoomIsStruckBeforeItDropsWhatItHolds() throws {
+    @Test func aCopyWithoutRoomIsRemovedBeforeItDropsWhatItHolds() throws {
         let network = try ReplicaNetwork.settled()
         _ = try network.write(.put(1))
         let moment = network.moment
@@ -150,7 +150,7 @@ struct ReplicaMemoryTests {
     }
 
     /// Its answer to the offer comes after its word that it has no room.
-    @Test func anHeirWithoutRoomDoesNotTakeOver() throws {
+    @Test func aSuccessorWithoutRoomDoesNotTakeOver() throws {
         let network = try ReplicaNetwork.settled()
         _ = try network.write(.put(1))
         network.kill(0)

@@ -23,7 +23,7 @@ extension ReplicaNetwork {
     }
 
     /// A serving node is the primary in its own record. If two linked nodes both serve, one steps down within 300 ms.
-    func checkReigns(_ comment: String) {
+    func checkPrimaryEpochs(_ comment: String) {
         let serving = nodes.filter { isAwake($0) && $0.replica.route(isRead: true) == .execute }
         for node in serving where node.replica.record?.primary != node.copy {
             Issue.record("\(comment): \(node.id) serves in \(String(describing: node.replica.record)) at \(now)")

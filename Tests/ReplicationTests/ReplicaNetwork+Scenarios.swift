@@ -77,5 +77,5 @@ extension ReplicaNetwork {
         perform(nodes[index].replica.handleGossip(record, &nodes[index].store, at: moment), nodes[index])
     }
 
-    func reign(_ index: Int) -> UInt64 { nodes[index].replica.record?.reign.rawValue ?? 0 }
+    func primaryEpoch(_ index: Int) -> UInt64 { nodes[index].replica.record?.primaryEpoch.rawValue ?? 0 }
 }

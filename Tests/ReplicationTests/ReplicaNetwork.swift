@@ -434,10 +434,14 @@ final class ReplicaNetwork {
     private func checkPublished(_ record: PartitionRecord, _ node: Node) {
         guard lie == nil else { return }
         let last = lastPublished.updateValue(record, forKey: node.copy)
-        let hasReigned = published.contains { $0.record.primary == node.copy && $0.record.reign < record.reign }
-        #expect(record.primary == node.copy || hasReigned, "\(node.id) has published \(record)")
+        let wasPrimary = published.contains {
+            $0.record.primary == node.copy && $0.record.primaryEpoch < record.primaryEpoch
+        }
+        #expect(record.primary == node.copy || wasPrimary, "\(node.id) has published \(record)")
         guard let last else { return }
-        let isLater = record.reign > last.reign || record.reign == last.reign && record.edit > last.edit
+        let isLater =
+            record.primaryEpoch > last.primaryEpoch
+            || record.primaryEpoch == last.primaryEpoch && record.edit > last.edit
         #expect(isLater, "\(node.id) has published \(record) after \(last)")
     }
 

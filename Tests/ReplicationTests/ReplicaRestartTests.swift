@@ -73,7 +73,7 @@ struct ReplicaRestartTests {
     }
 
     /// The writes of its new reign are nowhere else (cache rules: surplus replicas, clean stop).
-    @Test func aReleasedCopyThatReignsAgainIsNeededAgain() throws {
+    @Test func aReleasedCopyThatIsPrimaryAgainIsNeededAgain() throws {
         let network = try ReplicaNetwork.settled(nodes: 2) { $0.compareInterval = 1_000 }
         _ = try network.write(.put(1))
         try network.release(0)
@@ -133,13 +133,16 @@ struct ReplicaRestartTests {
     }
 
     /// With overtaken contents it is as good as any other once it has been found equal.
-    @Test func aReignEndsThatWasBegunAfterACrash() throws {
+    @Test func aPrimaryEpochEndsThatWasBegunAfterACrash() throws {
         let network = try ReplicaNetwork.settled()
         _ = try network.write(.put(1), key: 1)
         network.restartAll(from: (0..<3).map { network.kept($0, mayBeStale: true) })
         #expect(network.run(atMost: 6_000) { network.isSettled })
         network.kill(0)
-        #expect(network.run(atMost: 6_000) { network.reign(1) > network.reign(0) && network[1].store.value(1) == 1 })
+        #expect(
+            network.run(atMost: 6_000) {
+                network.primaryEpoch(1) > network.primaryEpoch(0) && network[1].store.value(1) == 1
+            })
         network.start(0)
         #expect(network.run(atMost: 9_000) { network.isSettled })
         #expect(network[0].store.value(1) == 1)

@@ -14,17 +14,17 @@ struct ReplicaRouteTests {
         let network = try ReplicaNetwork.settled()
         network.cut(0, 1)
         network.run(for: 3_000)
-        let reign = network.reign(0)
+        let primaryEpoch = network.primaryEpoch(0)
         for key in 1...5 as ClosedRange<UInt64> { network.clients.issue(.put(key), key: key, at: 1, network) }
         network.run(for: 10_000)
-        #expect(network.reign(0) == reign || network[0].replica.record?.primary == network[0].copy)
+        #expect(network.primaryEpoch(0) == primaryEpoch || network[0].replica.record?.primary == network[0].copy)
         #expect(network[0].store.value(5) == 5)
         #expect(network.clients.acknowledged.count == 5)
         #expect(network.published.allSatisfy { $0.record.primary == network[0].copy })
     }
 
     /// A timer's late acknowledgement repeated an increment (cache rule: stalls).
-    @Test func aPrimaryThatSleptReleasesNothingOfALostReign() throws {
+    @Test func aPrimaryThatSleptReleasesNothingOfALostPrimaryEpoch() throws {
         let network = try ReplicaNetwork.settled()
         network.cut(0, 1)
         network.cut(0, 2)
@@ -41,16 +41,16 @@ struct ReplicaRouteTests {
     }
 
     /// Pauses of 1.5 s change no reign and move nothing (cache rule: stalls).
-    @Test func aShortSleepChangesNoReign() throws {
+    @Test func aShortSleepChangesNoPrimaryEpoch() throws {
         let network = try ReplicaNetwork.settled()
         for key in 1...20 as ClosedRange<UInt64> { _ = try network.write(.put(key), key: key) }
-        let reign = network.reign(2)
+        let primaryEpoch = network.primaryEpoch(2)
         let moved = network.entriesMoved
         for index in [0, 1, 2, 0, 1] {
             network.pause(index, for: 1_500)
             network.run(for: 4_000)
         }
-        #expect(network.reign(2) == reign)
+        #expect(network.primaryEpoch(2) == primaryEpoch)
         #expect(network.entriesMoved == moved)
     }
 
@@ -75,16 +75,16 @@ struct ReplicaRouteTests {
     }
 
     /// Whoever speaks in the name of a lesser reign is told the one in force (cache rule: routing).
-    @Test func aMessageOfALostReignIsAnsweredWithTheRecord() throws {
+    @Test func aMessageOfALostPrimaryEpochIsAnsweredWithTheRecord() throws {
         let network = try ReplicaNetwork.settled()
         let record = try #require(network[1].replica.record)
         let stale = ReplicationMessage(
-            partition: PartitionID(rawValue: 0), reign: record.reign,
+            partition: PartitionID(rawValue: 0), primaryEpoch: record.primaryEpoch,
             body: .replicate(.init(stream: 1, first: 1, isStart: true, records: [])))
         let directives = network[1].replica.handleMessage(
             stale, from: network[2].copy, &network[1].store, at: network.moment)
         let answer = ReplicationMessage(
-            partition: PartitionID(rawValue: 0), reign: record.reign, body: .record(record))
+            partition: PartitionID(rawValue: 0), primaryEpoch: record.primaryEpoch, body: .record(record))
         #expect(directives == [.send(answer, to: network[2].id, over: .control)])
     }
 

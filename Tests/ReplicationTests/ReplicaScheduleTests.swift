@@ -50,7 +50,7 @@ struct ReplicaSchedule {
                 fault(network, &random)
                 nextFault = network.now + .random(in: 300...3_000, using: &random)
             }
-            network.run(for: .random(in: 5...200, using: &random)) { network.checkReigns(name) }
+            network.run(for: .random(in: 5...200, using: &random)) { network.checkPrimaryEpochs(name) }
             network.noteIfSettled()
         }
         network.heal()

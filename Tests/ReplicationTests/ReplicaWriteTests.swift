@@ -162,7 +162,7 @@ struct ReplicaWriteTests {
         let batch = try #require(lost)
         func isReleased(by stream: UInt64) -> Bool {
             let message = ReplicationMessage(
-                partition: PartitionID(rawValue: 0), reign: Reign(rawValue: network.reign(0)),
+                partition: PartitionID(rawValue: 0), primaryEpoch: PrimaryEpoch(rawValue: network.primaryEpoch(0)),
                 body: .acknowledge(stream: stream, sequence: batch.last, pressure: 0))
             let directives = network[0].replica.handleMessage(
                 message, from: network[1].copy, &network[0].store, at: network.moment)
@@ -204,7 +204,7 @@ struct ReplicaWriteTests {
         var toldBack = 0
         var hasLost = false
         network.loses = { message, receiver in
-            if case .receipts = message.body, receiver == network[0].id { toldBack += 1 }
+            if case .cachedReplies = message.body, receiver == network[0].id { toldBack += 1 }
             guard case .replicate = message.body, receiver == network[1].id, !hasLost else { return false }
             hasLost = true
             return true

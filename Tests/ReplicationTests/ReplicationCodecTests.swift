@@ -8,10 +8,10 @@ import Testing
 struct ReplicationCodecTests {
     static let copy = CopyID(node: NodeID("node-1")!, boot: BootID(rawValue: 1 << 40))
     static let record = PartitionRecord(
-        reign: Reign(rawValue: 7), edit: 3, primary: copy,
+        primaryEpoch: PrimaryEpoch(rawValue: 7), edit: 3, primary: copy,
         complete: [copy, CopyID(node: NodeID("b")!, boot: BootID(rawValue: 2))], missed: [NodeID("z")!, NodeID("c")!],
-        base: Edition(reign: Reign(rawValue: 5), primary: copy, edit: 2))
-    static let receipt = WriteReceipt(
+        base: RecordVersion(primaryEpoch: PrimaryEpoch(rawValue: 5), primary: copy, edit: 2))
+    static let cachedReply = CachedReply(
         id: WriteID(high: 1, low: .max), executedAt: 77, outcome: [1, 2, 3], touched: .init(rawValue: 4))
     static let put = ReplicaEntry(
         keyHash: 1 << 63, version: Version(time: 99, node: 4), content: .put(Array("value".utf8)))
@@ -24,18 +24,19 @@ struct ReplicationCodecTests {
 
     static let bodies: [ReplicationMessage.Body] = [
         .record(record),
-        .record(.init(reign: .highest, primary: copy, complete: [copy])),
-        .record(.init(reign: Reign(rawValue: 1), primary: copy, complete: [copy], missed: [NodeID("b")!])),
+        .record(.init(primaryEpoch: .highest, primary: copy, complete: [copy])),
+        .record(
+            .init(primaryEpoch: PrimaryEpoch(rawValue: 1), primary: copy, complete: [copy], missed: [NodeID("b")!])),
         .replicate(
             .init(
                 stream: 3, first: 9, isStart: true,
-                records: [.init(entries: [put, drop, clear], receipt: receipt), .init(entries: [])],
+                records: [.init(entries: [put, drop, clear], cachedReply: cachedReply), .init(entries: [])],
                 upkeep: .forget(through: 8))),
         .replicate(
             .init(stream: 3, first: 9, isStart: false, records: [], upkeep: .expire(through: 9, leavesTombstones: true))
         ),
         .acknowledge(stream: 3, sequence: 10, pressure: 101), .gap,
-        .compare(.init(session: 1, mode: .pull, time: 2, floor: 3, root: 4, cursor: 5, wantsReceipts: true)),
+        .compare(.init(session: 1, mode: .pull, time: 2, floor: 3, root: 4, cursor: 5, wantsCachedReplies: true)),
         .compare(.init(session: 1, mode: .equalise, time: 2, floor: 3, root: 4, buckets: Array(0..<256))),
         .equal(session: 3), .differs(session: 4),
         .versions(
@@ -46,28 +47,32 @@ struct ReplicationCodecTests {
                 ],
                 root: 6, isVacant: false)),
         .exchange(.init(session: 6, entries: [put], wanted: [1, 2])), .exchanged(session: 7, [drop, put]),
-        .receipts([receipt, receipt]), .holding, .dismiss(root: 8),
+        .cachedReplies([cachedReply, cachedReply]), .holding, .dismiss(root: 8),
         .offer(.init(session: 1, root: 2, time: 3, leavesTombstones: true)),
-        .canvass(epoch: 3), .attested(epoch: 3, edit: 4), .attest(attestation), .testimony(testimony),
+        .voteRequest(termNumber: 3), .configurationAck(termNumber: 3, edit: 4), .configuration(termConfiguration),
+        .voteResponse(voteResponse),
         .ready(session: 9), .outOfMemory, .pull(number: 1, keyHash: 2, start: 3), .leaseRequest(number: 4, until: 5),
         .part(.init(number: 1, version: put.version, bytes: [1, 2], next: 7)),
         .leaseGrant(.init(number: 4, until: 5, tenure: 6, othersUntil: 7)), .exchanged(session: 7, [edit, stub]),
-        .receipts([WriteReceipt(id: receipt.id, executedAt: 1, outcome: Array(repeating: 2, count: 1_025))]),
+        .cachedReplies([CachedReply(id: cachedReply.id, executedAt: 1, outcome: Array(repeating: 2, count: 1_025))]),
     ]
 
-    private static let attestation = Attestation(
-        epoch: 3, edit: 4, complete: [NodeID("a")!], voters: [NodeID("a")!, NodeID("b")!], veil: put.version)
+    private static let termConfiguration = TermConfiguration(
+        termNumber: 3, edit: 4, complete: [NodeID("a")!], voters: [NodeID("a")!, NodeID("b")!],
+        hiddenThrough: put.version)
 
-    private static var testimony: Testimony {
-        var testimony = Testimony(epoch: 5, memory: TermMemory(past: .kept))
-        (testimony.memory.attestation, testimony.memory.promised, testimony.isLive) = (attestation, 3, true)
-        (testimony.floor, testimony.newestTime) = (6, 7)
-        (testimony.leaseHolders, testimony.leasesEndIn) = ([NodeID("b")!], 400)
-        return testimony
+    private static var voteResponse: VoteResponse {
+        var voteResponse = VoteResponse(termNumber: 5, memory: TermMemory(past: .kept))
+        (voteResponse.memory.termConfiguration, voteResponse.memory.promised, voteResponse.isLive) = (
+            termConfiguration, 3, true
+        )
+        (voteResponse.floor, voteResponse.newestTime) = (6, 7)
+        (voteResponse.leaseHolders, voteResponse.leasesEndIn) = ([NodeID("b")!], 400)
+        return voteResponse
     }
 
     static let messages = bodies.map {
-        ReplicationMessage(partition: PartitionID(rawValue: 1_023), reign: Reign(rawValue: 7), body: $0)
+        ReplicationMessage(partition: PartitionID(rawValue: 1_023), primaryEpoch: PrimaryEpoch(rawValue: 7), body: $0)
     }
 
     /// All of them, of the buckets of a comparison some.
@@ -111,8 +116,8 @@ struct ReplicationCodecTests {
         #expect(throws: WireFault.invalid) { try ReplicationCodec.decode(bytes.span) }
     }
 
-    @Test func partitionsAndReignsOutOfRangeAreRefused() {
-        let message = ReplicationMessage(partition: PartitionID(rawValue: 0), reign: .none, body: .gap)
+    @Test func partitionsAndPrimaryEpochsOutOfRangeAreRefused() {
+        let message = ReplicationMessage(partition: PartitionID(rawValue: 0), primaryEpoch: .none, body: .gap)
         for (index, value) in [(2, UInt8(4)), (10, 0xff)] {
             var bytes = ReplicationCodec.encode(message)
             bytes[index] = value

@@ -30,7 +30,7 @@ struct StateMessageTests {
 
     /// A relay reads only the partition from a message.
     @Test func messageOfReplicationNamesItsPartition() {
-        let message = ReplicationMessage(partition: PartitionID(rawValue: 1_023), reign: .none, body: .gap)
+        let message = ReplicationMessage(partition: PartitionID(rawValue: 1_023), primaryEpoch: .none, body: .gap)
         #expect(ReplicationCodec.partition(of: ReplicationCodec.encode(message).span) == message.partition)
         #expect(ReplicationCodec.partition(of: ([0, 0, 4] as [UInt8]).span) == nil)
         #expect(ReplicationCodec.partition(of: ([200, 0, 0] as [UInt8]).span) == nil)

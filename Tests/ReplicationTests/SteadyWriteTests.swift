@@ -10,8 +10,8 @@ struct SteadyWriteTests {
     private func put(_ number: UInt64, at moment: Moment) -> ReplicaRecord {
         let version = Version(time: moment.wall.hybrid | number, node: 1)
         let entry = ReplicaEntry(keyHash: 9, version: version, content: .put(Array(repeating: 1, count: 16)))
-        let receipt = WriteReceipt(id: WriteID(high: 9, low: number), executedAt: moment.wall, outcome: [0, 0])
-        return ReplicaRecord(entries: [entry], receipt: receipt)
+        let cachedReply = CachedReply(id: WriteID(high: 9, low: number), executedAt: moment.wall, outcome: [0, 0])
+        return ReplicaRecord(entries: [entry], cachedReply: cachedReply)
     }
 
     private func frames(_ directives: [ReplicaDirective]) -> [PeerMessage] {

@@ -25,7 +25,8 @@ struct TermTests {
         func primary() -> ReplicaNetwork.Node? { network.nodes[first...].first { isOpen($0, network) } }
         _ = network.run(atMost: 10_000) { primary() != nil }
         let node = try #require(primary())
-        return node.store.version(of: 1) ?? .zero > node.replica.cacheGrant.veil ?? .zero ? node.store.value(1) : nil
+        return node.store.version(of: 1) ?? .zero > node.replica.cacheGrant.hiddenThrough ?? .zero
+            ? node.store.value(1) : nil
     }
 
     private func stop(_ index: Int, _ network: ReplicaNetwork) -> Kept {
@@ -36,7 +37,7 @@ struct TermTests {
     }
 
     /// Leaves the only complete copy on n0, and the old value on n1.
-    private func strikeTheCopy(_ network: ReplicaNetwork) throws {
+    private func removeTheCopy(_ network: ReplicaNetwork) throws {
         network.loses = { message, _ in
             switch message.body {
             case .replicate, .compare: true
@@ -47,7 +48,7 @@ struct TermTests {
         #expect(network[1].store.value(1) == 1)
     }
 
-    @Test func theHeirOfAKilledPrimaryServesAtOnce() throws {
+    @Test func theSuccessorOfAKilledPrimaryServesAtOnce() throws {
         let network = try written()
         network.kill(0)
         #expect(network.run(atMost: 30) { isOpen(network[1], network) })
@@ -61,29 +62,30 @@ struct TermTests {
         #expect(network[1].replica.isServing && network[1].replica.cacheGrant.access == .noMajority)
     }
 
-    @Test func aStruckCopyIsClearedOnceThePrimaryHasCrashed() throws {
+    @Test func aRemovedCopyIsClearedOnceThePrimaryHasCrashed() throws {
         let network = try written()
-        try strikeTheCopy(network)
+        try removeTheCopy(network)
         network.kill(0)
         network.loses = { _, _ in false }
         #expect(try read(network) == nil)
         network.run(for: 500)
-        #expect(network.nodes[1...].allSatisfy { $0.store.value(1) == nil && $0.replica.cacheGrant.veil == nil })
+        #expect(
+            network.nodes[1...].allSatisfy { $0.store.value(1) == nil && $0.replica.cacheGrant.hiddenThrough == nil })
     }
 
-    @Test(arguments: [false, true]) func aStruckCopyIsHiddenUntilThePrimaryIsBack(isLate: Bool) throws {
+    @Test(arguments: [false, true]) func aRemovedCopyIsHiddenUntilThePrimaryIsBack(isLate: Bool) throws {
         let network = try written()
         network.run(for: 10)
-        try strikeTheCopy(network)
+        try removeTheCopy(network)
         network.pause(0, for: isLate ? 66_000 : 6_000)
         network.loses = { _, _ in false }
         #expect(try read(network) == nil && network[1].store.value(1) == 1)
-        #expect(network[1].replica.structureGrant.certainty == .veiled)
+        #expect(network[1].replica.structureGrant.certainty == .entriesHidden)
         network.run(for: isLate ? 70_000 : 10_000)
         #expect(try read(network) == (isLate ? nil : 2))
     }
 
-    @Test func aWriteIsAnsweredOnlyOnceAMajorityKnowsOfTheStrike() throws {
+    @Test func aWriteIsAnsweredOnlyOnceAMajorityKnowsOfTheRemoval() throws {
         let network = try written()
         network.loses = { _, _ in true }
         let id = network.clients.issue(.put(2), key: 1, at: 0, network)
@@ -91,7 +93,7 @@ struct TermTests {
         #expect(network[0].replica.record?.complete.count == 1 && network.clients.result(of: id) == nil)
     }
 
-    @Test func aNodeThatHasCrashedIsNoWitness() throws {
+    @Test func aNodeThatHasCrashedConfirmsNoConfiguration() throws {
         let network = try written(copies: 3)
         for other in [0, 1] { network.cut(2, other) }
         _ = try network.write(.put(2))

@@ -97,11 +97,12 @@ extension RaftCore {
             noteMembers()
             // A round may be waiting for a voter that has just gone, and no other may be left to answer.
             confirmReads()
-        } else if changes.isEmpty, let heir = target?.successor(of: own, in: members), caughtUp.contains(heir),
+        } else if changes.isEmpty, let successor = target?.successor(of: own, in: members),
+            caughtUp.contains(successor),
             leadership.transferAgainAt <= now
         {
             leadership.transferAgainAt = now + settings.transferInterval
-            transfer(to: heir)
+            transfer(to: successor)
         }
     }
 }

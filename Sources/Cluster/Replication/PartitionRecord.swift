@@ -1,21 +1,21 @@
 package import Cluster
 
 /// One node's time as primary of a partition. A later reign has a higher number.
-package struct Reign: Hashable, Comparable, Sendable {
+package struct PrimaryEpoch: Hashable, Comparable, Sendable {
     package let rawValue: UInt64
 
     /// Lower than any real reign.
-    package static let none = Reign(rawValue: 0)
+    package static let none = PrimaryEpoch(rawValue: 0)
     /// A record with a higher reign is refused, because it would leave no room for successors.
-    package static let highest = Reign(rawValue: UInt64.max / 2)
+    package static let highest = PrimaryEpoch(rawValue: UInt64.max / 2)
 
     package init(rawValue: UInt64) {
         self.rawValue = rawValue
     }
 
-    package var next: Reign { Reign(rawValue: min(rawValue + 1, Self.highest.rawValue)) }
+    package var next: PrimaryEpoch { PrimaryEpoch(rawValue: min(rawValue + 1, Self.highest.rawValue)) }
 
-    package static func < (left: Reign, right: Reign) -> Bool { left.rawValue < right.rawValue }
+    package static func < (left: PrimaryEpoch, right: PrimaryEpoch) -> Bool { left.rawValue < right.rawValue }
 }
 
 /// A node's copy of a partition during one run of its process. After a restart the copy no longer counts
@@ -36,21 +36,21 @@ package struct CopyID: Hashable, Comparable, Sendable {
 
 /// Identifies one edit of one reign's record. It includes the primary because both sides of a split may begin a reign
 /// with the same number.
-package struct Edition: Hashable, Sendable {
-    package var reign: Reign
+package struct RecordVersion: Hashable, Sendable {
+    package var primaryEpoch: PrimaryEpoch
     package var primary: CopyID
     package var edit: UInt32
 
-    package init(reign: Reign, primary: CopyID, edit: UInt32) {
-        self.reign = reign
+    package init(primaryEpoch: PrimaryEpoch, primary: CopyID, edit: UInt32) {
+        self.primaryEpoch = primaryEpoch
         self.primary = primary
         self.edit = edit
     }
 
     /// The higher reign wins; then the primary that is earlier in `order`, with unlisted nodes last; then the later
     /// boot id; then the higher edit.
-    func beats(_ other: Edition, order: [NodeID]) -> Bool {
-        if reign != other.reign { return reign > other.reign }
+    func beats(_ other: RecordVersion, order: [NodeID]) -> Bool {
+        if primaryEpoch != other.primaryEpoch { return primaryEpoch > other.primaryEpoch }
         if primary.node != other.primary.node {
             let index = order.firstIndex(of: primary.node) ?? order.count
             let otherIndex = order.firstIndex(of: other.primary.node) ?? order.count
@@ -64,7 +64,7 @@ package struct Edition: Hashable, Sendable {
 /// Names a partition's primary and its complete copies (cache rule: records). Only the primary of a reign edits its
 /// record.
 package struct PartitionRecord: Hashable, Sendable {
-    package var reign: Reign
+    package var primaryEpoch: PrimaryEpoch
     /// Increases with every edit within a reign. Zero is reserved for the record that a predecessor publishes in a
     /// handover. A primary that takes over by itself starts at 1, because its predecessor may have just named it under
     /// the same reign number.
@@ -76,7 +76,7 @@ package struct PartitionRecord: Hashable, Sendable {
     package var missed: [NodeID]
     /// The last record of the whole reign that this partial one follows. Nil if this reign is whole, or if no earlier
     /// whole reign was known.
-    package var base: Edition?
+    package var base: RecordVersion?
 
     /// A record with a higher edit is refused, because it would leave too little room for further edits.
     static let editMax = UInt32.max / 2
@@ -84,11 +84,11 @@ package struct PartitionRecord: Hashable, Sendable {
     package static let namesMax = 255
 
     package init(
-        reign: Reign, edit: UInt32 = 0, primary: CopyID, complete: [CopyID], missed: [NodeID] = [],
-        base: Edition? = nil
+        primaryEpoch: PrimaryEpoch, edit: UInt32 = 0, primary: CopyID, complete: [CopyID], missed: [NodeID] = [],
+        base: RecordVersion? = nil
     ) {
         precondition(complete.contains(primary), "a primary that is no complete copy")
-        self.reign = reign
+        self.primaryEpoch = primaryEpoch
         self.edit = edit
         self.primary = primary
         self.complete = Array(complete.sorted().prefix(Self.namesMax))
@@ -98,10 +98,10 @@ package struct PartitionRecord: Hashable, Sendable {
 
     package var isPartial: Bool { !missed.isEmpty }
 
-    package var edition: Edition { Edition(reign: reign, primary: primary, edit: edit) }
+    package var recordVersion: RecordVersion { RecordVersion(primaryEpoch: primaryEpoch, primary: primary, edit: edit) }
 
     /// The latest record of a whole reign: this record if it is whole, otherwise its base.
-    var foundation: Edition? { isPartial ? base : edition }
+    var foundation: RecordVersion? { isPartial ? base : recordVersion }
 
     /// Resolves a conflict between records (cache rule: record conflicts). The later foundation wins. With equal
     /// foundations, a whole record beats a partial one **while one of its complete copies is alive**, and loses
@@ -123,11 +123,13 @@ package struct PartitionRecord: Hashable, Sendable {
             let whole = isPartial ? other : self
             return whole.complete.contains(where: isAlive) != isPartial
         }
-        return edition.beats(other.edition, order: order)
+        return recordVersion.beats(other.recordVersion, order: order)
     }
 
     func isComplete(_ copy: CopyID) -> Bool { complete.contains(copy) }
 
     /// Whether both records are edits of the same reign of the same primary.
-    func isSameReign(as other: PartitionRecord) -> Bool { reign == other.reign && primary == other.primary }
+    func isSamePrimaryEpoch(as other: PartitionRecord) -> Bool {
+        primaryEpoch == other.primaryEpoch && primary == other.primary
+    }
 }

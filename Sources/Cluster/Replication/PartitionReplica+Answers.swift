@@ -6,38 +6,43 @@ extension PartitionReplica {
     mutating func handle(_ message: ReplicationMessage, from copy: CopyID, _ store: inout some ReplicaStore & ~Copyable)
     {
         switch message.body {
-        case .acknowledge, .receipts, .pull, .part, .leaseRequest: break
-        case .replicate(let batch): if batch.isStart || source == nil { review.request() }
+        case .acknowledge, .cachedReplies, .pull, .part, .leaseRequest: break
+        case .replicate(let batch): if batch.isStart || source == nil { reconcileSchedule.request() }
         case .record, .gap, .compare, .equal, .differs, .versions, .exchange, .exchanged, .holding, .dismiss, .offer,
-            .ready, .outOfMemory, .leaseGrant, .canvass, .testimony, .attest, .attested:
-            review.request()
+            .ready, .outOfMemory, .leaseGrant, .voteRequest, .voteResponse, .configuration, .configurationAck:
+            reconcileSchedule.request()
         }
         switch message.body {
         case .record(let record):
             if record.primary != own { noteDefection(of: copy.node) }
             mergeRecord(record, from: copy.node)
-        case .replicate, .compare, .exchange, .offer, .dismiss, .leaseRequest, .canvass, .attest:
+        case .replicate, .compare, .exchange, .offer, .dismiss, .leaseRequest, .voteRequest, .configuration:
             // A replaced primary must not overwrite this copy, nor one whose record has not arrived yet. The answer
             // lets whichever side is behind catch up.
-            guard record?.primary == copy, message.reign <= (record?.reign ?? .none) else {
+            guard record?.primary == copy, message.primaryEpoch <= (record?.primaryEpoch ?? .none) else {
                 return answerRecord(to: copy.node)
             }
             if case .leaseRequest(let number, let until) = message.body {
-                return grantLease(number, until: until, to: copy.node, in: message.reign)
+                return grantLease(number, until: until, to: copy.node, in: message.primaryEpoch)
             }
-            if case .canvass(let epoch) = message.body {
-                return handleCanvass(epoch, from: copy, in: message.reign, store)
+            if case .voteRequest(let termNumber) = message.body {
+                return handleVoteRequest(termNumber, from: copy, in: message.primaryEpoch, store)
             }
-            if case .attest(let new) = message.body { return handleAttestation(new, from: copy, in: message.reign) }
+            if case .configuration(let new) = message.body {
+                return handleConfiguration(new, from: copy, in: message.primaryEpoch)
+            }
             if !holdBack(message, from: copy, &store) { handleFromPrimary(message, copy, &store) }
-        case .receipts(let receipts): if !holdBack(message, from: copy, &store) { handleReceipts(receipts, of: copy) }
+        case .cachedReplies(let cachedReplies):
+            if !holdBack(message, from: copy, &store) { handleCachedReplies(cachedReplies, of: copy) }
         case .pull(let number, let keyHash, let start):
             sendTreePart(keyHash, from: start, pullNumber: number, to: copy.node, &store)
         case .part(let part): handleTreePart(part, from: copy, &store)
         case .acknowledge, .gap, .equal, .differs, .versions, .exchanged, .ready, .holding, .outOfMemory, .leaseGrant,
-            .testimony, .attested:
+            .voteResponse, .configurationAck:
             // An answer from before this node became primary would count a copy as complete for writes that it lacks.
-            guard let since = reigning?.since, message.reign >= since, message.reign <= (record?.reign ?? .none) else {
+            guard let since = primaryState?.since, message.primaryEpoch >= since,
+                message.primaryEpoch <= (record?.primaryEpoch ?? .none)
+            else {
                 return answerRecord(to: copy.node)
             }
             // The session's entries have to wait, in order, while a tree is being fetched from this copy.
@@ -55,14 +60,14 @@ extension PartitionReplica {
         _ message: ReplicationMessage, _ copy: CopyID, _ store: inout some ReplicaStore & ~Copyable
     ) {
         switch message.body {
-        case .replicate(let batch): follow(batch, from: copy, in: message.reign, &store)
-        case .compare(let comparison): compare(comparison, from: copy, in: message.reign, &store)
-        case .exchange(let exchange): handleExchange(exchange, from: copy, in: message.reign, &store)
-        case .offer(let offer): offered(offer, from: copy, in: message.reign, &store)
+        case .replicate(let batch): follow(batch, from: copy, in: message.primaryEpoch, &store)
+        case .compare(let comparison): compare(comparison, from: copy, in: message.primaryEpoch, &store)
+        case .exchange(let exchange): handleExchange(exchange, from: copy, in: message.primaryEpoch, &store)
+        case .offer(let offer): offered(offer, from: copy, in: message.primaryEpoch, &store)
         case .dismiss(let root): dismissed(root, &store)
-        case .record, .receipts, .acknowledge, .gap, .equal, .differs, .versions, .exchanged, .ready, .holding,
+        case .record, .cachedReplies, .acknowledge, .gap, .equal, .differs, .versions, .exchanged, .ready, .holding,
             .outOfMemory,
-            .pull, .part, .leaseRequest, .leaseGrant, .canvass, .testimony, .attest, .attested:
+            .pull, .part, .leaseRequest, .leaseGrant, .voteRequest, .voteResponse, .configuration, .configurationAck:
             preconditionFailure("not the primary's")
         }
     }
@@ -83,48 +88,49 @@ extension PartitionReplica {
         case .ready(let session): ready(session, copy)
         case .holding:
             guard view.peer(copy.node)?.copy == copy else { return }
-            reigning?.volunteers.insert(copy.node)
-            reigning?.vacant[copy.node] = nil
+            primaryState?.volunteers.insert(copy.node)
+            primaryState?.vacant[copy.node] = nil
         case .outOfMemory: handleOutOfMemory(copy)
         case .leaseGrant(let vote): handleLeaseGrant(vote, by: copy)
-        case .testimony(let testimony): handleTestimony(testimony, by: copy, &store)
-        case .attested(let epoch, let edit): handleAttested(epoch: epoch, edit: edit, by: copy)
-        case .record, .receipts, .replicate, .compare, .exchange, .offer, .dismiss, .pull, .part, .leaseRequest,
-            .canvass, .attest:
+        case .voteResponse(let voteResponse): handleVoteResponse(voteResponse, by: copy, &store)
+        case .configurationAck(let termNumber, let edit):
+            handleConfigurationAck(termNumber: termNumber, edit: edit, by: copy)
+        case .record, .cachedReplies, .replicate, .compare, .exchange, .offer, .dismiss, .pull, .part, .leaseRequest,
+            .voteRequest, .configuration:
             preconditionFailure("not a copy's")
         }
     }
 
     /// Returns whether this copy follows the primary's stream, and reports a gap if not. In an idle partition, no write
     /// would reveal that.
-    mutating func checkStream(from primary: CopyID, in reign: Reign) -> Bool {
+    mutating func checkStream(from primary: CopyID, in primaryEpoch: PrimaryEpoch) -> Bool {
         guard source?.primary != primary else { return true }
-        send(.gap, to: primary.node, in: reign)
+        send(.gap, to: primary.node, in: primaryEpoch)
         return false
     }
 
     private mutating func compare(
-        _ comparison: ReplicationMessage.Comparison, from copy: CopyID, in reign: Reign,
+        _ comparison: ReplicationMessage.Comparison, from copy: CopyID, in primaryEpoch: PrimaryEpoch,
         _ store: inout some ReplicaStore & ~Copyable
     ) {
         followed.noteComparison(session: comparison.session)
         outbox.append(.merge(time: comparison.time))
         voidIfForgotten(comparison, &store)
         // A copy without a stream must not be found equal, or it would count as complete and never become whole.
-        guard comparison.mode == .pull || checkStream(from: copy, in: reign) else { return }
-        if comparison.wantsReceipts, mayKnowMore {
-            sendReceipts(to: copy.node, over: comparison.mode == .pull ? .bulk : .control)
+        guard comparison.mode == .pull || checkStream(from: copy, in: primaryEpoch) else { return }
+        if comparison.wantsCachedReplies, mayKnowMore {
+            sendCachedReplies(to: copy.node, over: comparison.mode == .pull ? .bulk : .control)
         }
         _ = store.expire(through: WallTime(hybrid: comparison.time), leavesTombstones: comparison.leavesTombstones)
         if store.digestRoot == comparison.root {
             noteConfirmation(at: comparison.time)
             let kind: LinkKind = comparison.mode == .pull ? .bulk : .control
-            return send(.equal(session: comparison.session), to: copy.node, over: kind, in: reign)
+            return send(.equal(session: comparison.session), to: copy.node, over: kind, in: primaryEpoch)
         }
         var parts: [ReplicationMessage.Versions.Part] = []
         switch comparison.mode {
         case .equalise where comparison.buckets.isEmpty:
-            return send(.differs(session: comparison.session), to: copy.node, in: reign)
+            return send(.differs(session: comparison.session), to: copy.node, in: primaryEpoch)
         case .equalise:
             parts = differing(from: comparison.buckets, store)
         case .pull:
@@ -133,7 +139,7 @@ extension PartitionReplica {
         if store.isVacant { noteConfirmation(at: comparison.time) }
         let versions = ReplicationMessage.Versions(
             session: comparison.session, parts: parts, root: store.digestRoot, isVacant: store.isVacant)
-        send(.versions(versions), to: copy.node, over: .bulk, in: reign)
+        send(.versions(versions), to: copy.node, over: .bulk, in: primaryEpoch)
     }
 
     /// A primary in a minority may itself have missed tombstones that the others have forgotten.
@@ -168,7 +174,7 @@ extension PartitionReplica {
     /// Applies the primary's entries and replies with those that it wants. Only the latest session counts: an entry
     /// from an earlier one may have been removed since, without a tombstone.
     private mutating func handleExchange(
-        _ exchange: ReplicationMessage.Exchange, from copy: CopyID, in reign: Reign,
+        _ exchange: ReplicationMessage.Exchange, from copy: CopyID, in primaryEpoch: PrimaryEpoch,
         _ store: inout some ReplicaStore & ~Copyable
     ) {
         guard exchange.session == followed.askedSession else { return }
@@ -176,6 +182,6 @@ extension PartitionReplica {
         for entry in exchange.entries { _ = store.apply(entry) }
         if let time = exchange.entries.map(\.version.time).max() { outbox.append(.merge(time: time)) }
         let wanted = store.entries(of: exchange.wanted, bytesMax: ReplicationLimits.bulkBytes)
-        send(.exchanged(session: exchange.session, wanted), to: copy.node, over: .bulk, in: reign)
+        send(.exchanged(session: exchange.session, wanted), to: copy.node, over: .bulk, in: primaryEpoch)
     }
 }

@@ -6,8 +6,8 @@ import Reactor
 extension PartitionReplica {
     /// A copy is no longer complete once it has restarted, lost its link or been unreachable
     /// (cache rule: complete replicas).
-    mutating func reviewFollowers() {
-        guard let reigning else { return }
+    mutating func reconcileFollowers() {
+        guard let primaryState else { return }
         let view = self.view
         var lost: Set<CopyID> = []
         for follower in writes.followers where !isLinked(follower.copy, follower.link) { lost.insert(follower.copy) }
@@ -19,15 +19,15 @@ extension PartitionReplica {
             let peer = view.peer(copy.node)
             if peer?.copy != copy || !(peer?.isLinked ?? false) { lost.insert(copy) }
         }
-        let broken = reigning.sessions.filter { view.peer($0.peer)?.link != $0.link }
+        let broken = primaryState.sessions.filter { view.peer($0.peer)?.link != $0.link }
         for session in broken {
-            self.reigning?.equal.remove(session.peer)
+            self.primaryState?.equal.remove(session.peer)
             end(session)
         }
-        switch reigning.phase {
-        case .fetching: for copy in lost { self.reigning?.equal.remove(copy.node) }
-        case .yielding(let heir, _, _):
-            if lost.contains(heir) || view.peer(heir.node)?.suspectSince != nil { cancelHandover() }
+        switch primaryState.phase {
+        case .fetching: for copy in lost { self.primaryState?.equal.remove(copy.node) }
+        case .yielding(let successor, _, _):
+            if lost.contains(successor) || view.peer(successor.node)?.suspectSince != nil { cancelHandover() }
             markIncomplete(lost)
         case .serving: markIncomplete(lost)
         }
@@ -45,7 +45,7 @@ extension PartitionReplica {
         let leaving = writes.followers.filter { !targets.contains($0.copy.node) }
         for follower in leaving where !(record?.isComplete(follower.copy) ?? false) {
             writes.followers.removeAll { $0 == follower }
-            if let session = reigning?.sessions.first(where: { $0.peer == follower.copy.node }) { end(session) }
+            if let session = primaryState?.sessions.first(where: { $0.peer == follower.copy.node }) { end(session) }
         }
         for id in targets where writes.follower(id) == nil {
             guard let peer = view.peer(id), peer.isLinked, let copy = peer.copy, let link = peer.link else { continue }
@@ -58,22 +58,22 @@ extension PartitionReplica {
     private mutating func admit(_ copy: CopyID, _ link: UInt64) {
         guard let record else { return }
         let start = writes.logStart
-        let holdsAll = reigning?.phase == .serving && start == 0 && record.isComplete(copy)
+        let holdsAll = primaryState?.phase == .serving && start == 0 && record.isComplete(copy)
         lastNumber += 1
         let follower = Follower(
             copy: copy, link: link, stream: lastNumber, since: now, start: start, base: holdsAll ? nil : start,
             sent: start, acknowledged: start)
         let index = writes.followers.firstIndex { $0.copy > copy } ?? writes.followers.count
         writes.followers.insert(follower, at: index)
-        reigning?.equal.remove(copy.node)
-        reigning?.vacant[copy.node] = nil
+        primaryState?.equal.remove(copy.node)
+        primaryState?.vacant[copy.node] = nil
         send(.record(record), to: copy.node)
         stream([], first: start + 1, to: index)
         if let expiry = writes.expiryInLog {
             flush()
             stream([], first: writes.sequence + 1, expiry, to: index)
         }
-        if holdsAll { sendReceiptsOnce(to: copy.node) }
+        if holdsAll { sendCachedRepliesOnce(to: copy.node) }
     }
 
     /// The nodes that should follow. Takes nodes in placement order until `view.copies` healthy ones are found,
@@ -100,12 +100,12 @@ extension PartitionReplica {
         return targets
     }
 
-    func hasDeclined(_ id: NodeID) -> Bool { now < (reigning?.declined[id] ?? .zero) }
+    func hasDeclined(_ id: NodeID) -> Bool { now < (primaryState?.declined[id] ?? .zero) }
 
     /// Strikes all other copies once every owner is complete.
     private mutating func trim() {
         let owners = self.owners
-        guard case .serving = reigning?.phase, let record, owners.contains(own.node),
+        guard case .serving = primaryState?.phase, let record, owners.contains(own.node),
             owners.allSatisfy({ id in record.complete.contains { $0.node == id } })
         else { return }
         markIncomplete(Set(record.complete.filter { !owners.contains($0.node) && sparedUntil($0) ?? .zero <= now }))
@@ -115,7 +115,7 @@ extension PartitionReplica {
     mutating func dismissFollower(_ copy: CopyID) {
         markIncomplete([copy])
         writes.followers.removeAll { $0.copy == copy }
-        if let session = reigning?.sessions.first(where: { $0.peer == copy.node }) { end(session) }
+        if let session = primaryState?.sessions.first(where: { $0.peer == copy.node }) { end(session) }
     }
 
     /// Handles a copy whose node has no room for it. The copy may hold entries that no other node has, for example
@@ -124,10 +124,10 @@ extension PartitionReplica {
     mutating func handleOutOfMemory(_ copy: CopyID) {
         guard view.peer(copy.node)?.copy == copy else { return }
         // The copy repeats its request until it is dismissed. A repeat must not restart a pull that is still running.
-        if hasDeclined(copy.node), reigning?.session(with: copy.node) != nil { return }
-        if case .yielding(copy, _, _) = reigning?.phase { cancelHandover() }
+        if hasDeclined(copy.node), primaryState?.session(with: copy.node) != nil { return }
+        if case .yielding(copy, _, _) = primaryState?.phase { cancelHandover() }
         dismissFollower(copy)
-        reigning?.declined[copy.node] = now + settings.settlingTime
-        reigning?.volunteers.insert(copy.node)
+        primaryState?.declined[copy.node] = now + settings.settlingTime
+        primaryState?.volunteers.insert(copy.node)
     }
 }

@@ -8,7 +8,7 @@ extension PartitionReplica {
 
     /// A node with entries that it should not keep reminds the primary periodically, until it is dismissed.
     mutating func reportHolding(_ store: inout some ReplicaStore & ~Copyable) {
-        guard reigning == nil, dismissal.isReportDue(at: now), let record, !store.isVacant, !record.isComplete(own),
+        guard primaryState == nil, dismissal.isReportDue(at: now), let record, !store.isVacant, !record.isComplete(own),
             dismissal.isRequested || !owners.contains(own.node), view.isAlive(record.primary),
             view.peer(record.primary.node)?.isLinked ?? false
         else { return }
@@ -36,7 +36,7 @@ extension PartitionReplica {
         guard !view.isStopping else { return dismissal.noteDismissalWhileStopping() }
         dropAll(&store)
         // These write receipts belong to the dropped contents. The primary sends them again if this node follows again.
-        receiptsAhead = [:]
+        cachedRepliesAhead = [:]
     }
 
     /// The number of copies that are possible without the nodes that have declined, including this one.
@@ -67,7 +67,7 @@ extension PartitionReplica {
         let heard = followers.map(\.acknowledged).min() ?? .max
         guard heard < writes.sequence else { return }
         for record in writes.log.dropFirst(Int(max(heard, writes.logStart) - writes.logStart)) {
-            for entry in record.entries { reigning?.unheard[entry.keyHash] = entry.version }
+            for entry in record.entries { primaryState?.unheard[entry.keyHash] = entry.version }
         }
     }
 
@@ -75,8 +75,8 @@ extension PartitionReplica {
     /// copy is expected to hear of the removal. But a copy that missed the write may hold an older value of the key,
     /// and would bring it back (cache rule: tombstones).
     mutating func deleteUnheard(_ store: inout some ReplicaStore & ~Copyable) {
-        guard let unheard = reigning?.unheard, !unheard.isEmpty else { return }
-        reigning?.unheard = [:]
+        guard let unheard = primaryState?.unheard, !unheard.isEmpty else { return }
+        primaryState?.unheard = [:]
         var tombstones: [ReplicaEntry] = []
         for (keyHash, version) in unheard.sorted(by: { $0.key < $1.key })
         where store.versions(in: keyHash...keyHash, countMax: 1).isEmpty {
@@ -102,30 +102,31 @@ extension PartitionReplica {
 
     /// The primary forgets tombstones once every roster node has known of them for `settlingTime`.
     mutating func forgetTombstonesIfDue(_ store: inout some ReplicaStore & ~Copyable) {
-        guard let reigning, case .serving = reigning.phase, store.tombstoneCount > 0 else { return }
-        guard let forgetting = reigning.forgetting else {
-            if wall.hybrid > savedState.floor { self.reigning?.forgetting = Forgetting(time: wall.hybrid) }
+        guard let primaryState, case .serving = primaryState.phase, store.tombstoneCount > 0 else { return }
+        guard let forgetting = primaryState.forgetting else {
+            if wall.hybrid > savedState.floor { self.primaryState?.forgetting = Forgetting(time: wall.hybrid) }
             return
         }
         if let since = forgetting.knownSince {
             if now >= since + settings.settlingTime { forgetEverywhere(through: forgetting.time, &store) }
         } else if areConfirmed(view.order, forgetting.time) {
-            self.reigning?.forgetting?.knownSince = now
+            self.primaryState?.forgetting?.knownSince = now
         }
     }
 
     /// Whether all of `nodes`, apart from this one, have been found equal or empty since `time`.
     private func areConfirmed(_ nodes: [NodeID], _ time: UInt64) -> Bool {
-        nodes.allSatisfy { $0 == own.node || (reigning?.confirmed[$0] ?? 0) >= time }
+        nodes.allSatisfy { $0 == own.node || (primaryState?.confirmed[$0] ?? 0) >= time }
     }
 
     /// Restarts the round if a copy has supplied a tombstone old enough to be forgotten in it, because the other nodes
     /// may not know of that tombstone yet.
     mutating func restartForgetting(for entry: ReplicaEntry) {
-        guard entry.leavesTombstone, let forgetting = reigning?.forgetting, entry.version.time <= forgetting.time else {
+        guard entry.leavesTombstone, let forgetting = primaryState?.forgetting, entry.version.time <= forgetting.time
+        else {
             return
         }
-        reigning?.forgetting = nil
+        primaryState?.forgetting = nil
     }
 
     /// Forgets tombstones without waiting for absent nodes, when they exceed their share of the memory budget. The
@@ -136,11 +137,11 @@ extension PartitionReplica {
         -> [ReplicaDirective]
     {
         let present = view.order.filter { view.peer($0)?.isPresent ?? false }
-        if isServing, let forgetting = reigning?.forgetting {
+        if isServing, let forgetting = primaryState?.forgetting {
             if areConfirmed(present, forgetting.time) {
                 forgetEverywhere(through: forgetting.time, &store)
             } else {
-                for id in present where !areConfirmed([id], forgetting.time) { reigning?.comparedAt[id] = nil }
+                for id in present where !areConfirmed([id], forgetting.time) { primaryState?.comparedAt[id] = nil }
             }
         }
         return tick(&store, at: moment)
@@ -149,7 +150,7 @@ extension PartitionReplica {
     private mutating func forgetEverywhere(through time: UInt64, _ store: inout some ReplicaStore & ~Copyable) {
         // A node that has newer contents would drop them, if it returned after this.
         guard isProven else { return }
-        reigning?.forgetting = nil
+        primaryState?.forgetting = nil
         flush()
         forgetTombstones(through: time, &store)
         stream(.forget(through: time))

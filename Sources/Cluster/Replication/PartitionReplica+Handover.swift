@@ -35,19 +35,21 @@ package enum HomeFitness: Comparable, Sendable {
 /// tells it how bad things are: a full primary makes one, an unable one two, and a logless one does not stop.
 extension PartitionReplica {
     mutating func yieldIfDue(_ store: inout some ReplicaStore & ~Copyable) {
-        reviewRefusal()
-        switch reigning?.phase {
+        reconcileRefusal()
+        switch primaryState?.phase {
         case .serving:
-            guard !hasUnawareCopies, now >= max(reigning?.nextYieldAt ?? .zero, offers.leaveTurnAt) else { return }
-            guard let heir = heirToBe else { return restAfterAllRefused() }
+            guard !hasRemovedLeaseHolders, now >= max(primaryState?.nextYieldAt ?? .zero, offers.leaveTurnAt) else {
+                return
+            }
+            guard let successor = successorToBe else { return restAfterAllRefused() }
             let until = settleDeadline
-            reigning?.phase = .yielding(heir: heir, offer: nil, until: until)
-            if !hasUnstoredChanges { offerIfSettled(heir, &store) }
-        case .yielding(let heir, nil, let until):
+            primaryState?.phase = .yielding(successor: successor, offer: nil, until: until)
+            if !hasUnstoredChanges { offerIfSettled(successor, &store) }
+        case .yielding(let successor, nil, let until):
             let outwaitedLog = hasUnstoredChanges && view.isLeaving && writes.pending.isEmpty
-            if now >= until { return outwaitedLog ? offerIfSettled(heir, &store) : cancelHandover() }
-            if !hasUnstoredChanges { offerIfSettled(heir, &store) }
-        case .yielding(let heir, _, let until): if now >= until { skipSuccessor(heir) }
+            if now >= until { return outwaitedLog ? offerIfSettled(successor, &store) : cancelHandover() }
+            if !hasUnstoredChanges { offerIfSettled(successor, &store) }
+        case .yielding(let successor, _, let until): if now >= until { skipSuccessor(successor) }
         case .fetching, nil: break
         }
     }
@@ -66,15 +68,15 @@ extension PartitionReplica {
     }
 
     /// Whether any node would be a better primary than this one.
-    private var seeksHeir: Bool { isHurried || fitness == .full || fitness == .unable }
+    private var seeksSuccessor: Bool { isHurried || fitness == .full || fitness == .unable }
 
     /// Whether offers go on without the long backoff. A primary that is only full still serves reads and deletions.
     private var isHurried: Bool { view.isLeaving || fitness == .logless }
 
-    /// The first owner, if it is complete and keeps up. With `seeksHeir`, the first such follower in placement order
-    /// that is not leaving and has not been passed over.
-    private var heirToBe: CopyID? {
-        guard let record, let first = owners.first, first != own.node || seeksHeir,
+    /// The first owner, if it is complete and keeps up. With `seeksSuccessor`, the first such follower in placement
+    /// order that is not leaving and has not been passed over.
+    private var successorToBe: CopyID? {
+        guard let record, let first = owners.first, first != own.node || seeksSuccessor,
             fitness != .pinned || view.isLeaving
         else { return nil }
         for id in view.order {
@@ -82,68 +84,70 @@ extension PartitionReplica {
                 let peer = view.peer(id), peer.suspectSince == nil,
                 record.isComplete(follower.copy), !follower.isLagging
             else { continue }
-            let isNext = seeksHeir ? !peer.isLeaving && reigning?.passedOver.contains(id) == false : id == first
+            let isNext =
+                seeksSuccessor ? !peer.isLeaving && primaryState?.passedOver.contains(id) == false : id == first
             if isNext { return follower.copy }
         }
         return nil
     }
 
-    private mutating func offerIfSettled(_ heir: CopyID, _ store: inout some ReplicaStore & ~Copyable) {
+    private mutating func offerIfSettled(_ successor: CopyID, _ store: inout some ReplicaStore & ~Copyable) {
         guard isPrimary, writes.pending.isEmpty else { return }
         flush()
         lastNumber += 1
-        self.reigning?.phase = .yielding(heir: heir, offer: lastNumber, until: now + settings.offerTime)
+        self.primaryState?.phase = .yielding(successor: successor, offer: lastNumber, until: now + settings.offerTime)
         let leavesTombstones = expire(&store)
         send(
             .offer(
                 .init(
                     session: lastNumber, root: store.digestRoot, time: wall.hybrid, leavesTombstones: leavesTombstones)
             ),
-            to: heir.node)
+            to: successor.node)
     }
 
     /// Cancels a handover, and backs off before the next attempt.
     mutating func cancelHandover() {
-        guard case .yielding = reigning?.phase else { return }
-        reigning?.phase = .serving
-        reigning?.nextYieldAt = now + settings.mistrustTime
+        guard case .yielding = primaryState?.phase else { return }
+        primaryState?.phase = .serving
+        primaryState?.nextYieldAt = now + settings.mistrustTime
     }
 
     /// Cancels a handover whose heir has refused it or has not answered.
-    private mutating func skipSuccessor(_ heir: CopyID) {
+    private mutating func skipSuccessor(_ successor: CopyID) {
         cancelHandover()
-        guard !seeksHeir else {
-            if !isHurried, reigning?.refusal == nil { reigning?.refusal = (heir, since: now) }
-            reigning?.passedOver.insert(heir.node)
-            reigning?.nextYieldAt = now
-            review.request()
+        guard !seeksSuccessor else {
+            if !isHurried, primaryState?.refusal == nil { primaryState?.refusal = (successor, since: now) }
+            primaryState?.passedOver.insert(successor.node)
+            primaryState?.nextYieldAt = now
+            reconcileSchedule.request()
             return
         }
-        if reigning?.refusal?.heir != heir { reigning?.refusal = (heir, since: now) }
+        if primaryState?.refusal?.successor != successor { primaryState?.refusal = (successor, since: now) }
         restAfterRefusal()
     }
 
     private mutating func restAfterAllRefused() {
-        guard reigning?.passedOver.isEmpty == false else { return }
-        reigning?.passedOver = []
+        guard primaryState?.passedOver.isEmpty == false else { return }
+        primaryState?.passedOver = []
         restAfterRefusal()
     }
 
     private mutating func restAfterRefusal() {
-        let isLasting = reigning?.refusal.map { now >= $0.since + settings.refusalTime } ?? false
-        let repeatsOffer = fitness == .unable && reigning?.isRepeatingOffer == false
-        reigning?.isRepeatingOffer = repeatsOffer
-        let pause = seeksHeir && !isHurried && !repeatsOffer ? 2 * repetitionTime : settings.mistrustTime
-        reigning?.nextYieldAt = now + (isLasting ? settings.refusedOfferInterval : pause)
+        let isLasting = primaryState?.refusal.map { now >= $0.since + settings.refusalTime } ?? false
+        let repeatsOffer = fitness == .unable && primaryState?.isRepeatingOffer == false
+        primaryState?.isRepeatingOffer = repeatsOffer
+        let pause = seeksSuccessor && !isHurried && !repeatsOffer ? 2 * repetitionTime : settings.mistrustTime
+        primaryState?.nextYieldAt = now + (isLasting ? settings.refusedOfferInterval : pause)
     }
 
     /// Ends the long backoff of `skipSuccessor` once this node has to give up the role, or the heir has restarted.
-    private mutating func reviewRefusal() {
-        guard let heir = reigning?.refusal?.heir, let due = reigning?.nextYieldAt, isHurried || !view.isAlive(heir)
+    private mutating func reconcileRefusal() {
+        guard let successor = primaryState?.refusal?.successor, let due = primaryState?.nextYieldAt,
+            isHurried || !view.isAlive(successor)
         else { return }
-        reigning?.refusal = nil
+        primaryState?.refusal = nil
         let soon = isHurried ? now : now + settings.mistrustTime
-        reigning?.nextYieldAt = min(due, soon)
+        primaryState?.nextYieldAt = min(due, soon)
     }
 
     private var repetitionTime: Interval { 3 * settings.mistrustTime }
@@ -157,30 +161,30 @@ extension PartitionReplica {
 
     /// The heir's side of an offer.
     mutating func offered(
-        _ offer: ReplicationMessage.Offer, from primary: CopyID, in reign: Reign,
+        _ offer: ReplicationMessage.Offer, from primary: CopyID, in primaryEpoch: PrimaryEpoch,
         _ store: inout some ReplicaStore & ~Copyable
     ) {
         _ = store.expire(through: WallTime(hybrid: offer.time), leavesTombstones: offer.leavesTombstones)
         guard wantsRole(of: primary), store.digestRoot == offer.root, source?.primary == primary, !isMistrusted else {
-            send(.differs(session: offer.session), to: primary.node, in: reign)
-            _ = checkStream(from: primary, in: reign)
+            send(.differs(session: offer.session), to: primary.node, in: primaryEpoch)
+            _ = checkStream(from: primary, in: primaryEpoch)
             return
         }
         outbox.append(.merge(time: offer.time))
         followed.noteMatchedOffer()
-        send(.ready(session: offer.session), to: primary.node, in: reign)
+        send(.ready(session: offer.session), to: primary.node, in: primaryEpoch)
     }
 
     mutating func ready(_ session: UInt64, _ copy: CopyID) {
-        guard case .yielding(let heir, let offer, _) = reigning?.phase, heir == copy, offer == session,
+        guard case .yielding(let successor, let offer, _) = primaryState?.phase, successor == copy, offer == session,
             let record, !isMistrusted
         else { return }
-        guard record.isComplete(copy), !hasUnawareCopies else { return cancelHandover() }
+        guard record.isComplete(copy), !hasRemovedLeaseHolders else { return cancelHandover() }
         let followers = writes.followers
-        reigning = nil
+        primaryState = nil
         writes = WriteStream()
         let next = PartitionRecord(
-            reign: known.highest.next, primary: copy, complete: record.complete, missed: record.missed,
+            primaryEpoch: known.highest.next, primary: copy, complete: record.complete, missed: record.missed,
             base: record.base)
         replaceRecord(with: next)
         followed.noteBreak()
@@ -191,11 +195,12 @@ extension PartitionReplica {
 
     /// Cancels the handover because the heir is unfit or differs. Returns false if `session` is not the current offer.
     mutating func refusedOffer(_ session: UInt64, by copy: CopyID) -> Bool {
-        guard case .yielding(let heir, let offer, _) = reigning?.phase, heir == copy, offer == session else {
+        guard case .yielding(let successor, let offer, _) = primaryState?.phase, successor == copy, offer == session
+        else {
             return false
         }
-        skipSuccessor(heir)
-        reigning?.comparedAt[copy.node] = nil
+        skipSuccessor(successor)
+        primaryState?.comparedAt[copy.node] = nil
         return true
     }
 }

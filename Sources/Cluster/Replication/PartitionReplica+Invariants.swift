@@ -5,20 +5,22 @@ import Reactor
 extension PartitionReplica {
     /// Call this between two steps.
     package func checkInvariants() throws(BrokenInvariant) {
-        try invariant((record?.reign ?? .none) <= known.highest, "no known reign is above the highest")
+        try invariant((record?.primaryEpoch ?? .none) <= known.highest, "no known reign is above the highest")
         try invariant(!isMistrusted || trust.informedAt == .never, "a node that mistrusts its state is not informed")
         try invariant(!trees.isReplaying, "a backlog is applied within one step")
         try writes.checkInvariants()
 
-        guard let reigning else {
+        guard let primaryState else {
             return try invariant(writes.isQuiet && writes.followers.isEmpty, "only a primary has a stream of writes")
         }
         try invariant(record?.primary == own, "the record names the node that reigns")
-        try invariant(reigning.since <= (record?.reign ?? .none), "a reign's number never falls")
+        try invariant(primaryState.since <= (record?.primaryEpoch ?? .none), "a reign's number never falls")
         try invariant(source == nil, "a primary follows no other node")
         try invariant(writes.follower(own.node) == nil, "a primary is not its own follower")
-        try invariant(reigning.sessions.isSorted { $0.peer < $1.peer }, "each peer has at most one session, in order")
-        try invariant(reigning.sessions.allSatisfy { $0.number <= lastNumber }, "sessions have numbers already given")
+        try invariant(
+            primaryState.sessions.isSorted { $0.peer < $1.peer }, "each peer has at most one session, in order")
+        try invariant(
+            primaryState.sessions.allSatisfy { $0.number <= lastNumber }, "sessions have numbers already given")
     }
 }
 

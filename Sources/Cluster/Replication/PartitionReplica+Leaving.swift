@@ -8,15 +8,15 @@ extension PartitionReplica {
     /// on enough other nodes. Returns false if no other node is staying, so that nodes do not wait for each other when
     /// the whole cluster stops.
     package func isNeeded(_ store: borrowing some ReplicaStore & ~Copyable) -> Bool {
-        let heirs = owners.filter { $0 != own.node }
-        guard !heirs.isEmpty else { return false }
-        if reigning != nil { return true }
+        let successors = owners.filter { $0 != own.node }
+        guard !successors.isEmpty else { return false }
+        if primaryState != nil { return true }
         guard !store.isVacant, !dismissal.isReleased else { return false }
         guard !isMistrusted, let record, record.isComplete(own) else { return true }
         // Any complete copy counts, not only the heirs: an owner without room has a stand-in.
         let staying = record.complete.count { copy in
             copy != own && isAlive(copy) && !(view.peer(copy.node)?.isLeaving ?? true)
         }
-        return staying < heirs.count
+        return staying < successors.count
     }
 }

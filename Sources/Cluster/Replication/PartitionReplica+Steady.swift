@@ -11,14 +11,15 @@ extension PartitionReplica {
     /// Whether a put and its acknowledgements can change nothing that a review looks at.
     var isSteady: Bool {
         guard !isMistrusted, !isBehind, let record else { return false }
-        guard let reigning else {
+        guard let primaryState else {
             return source.map { $0.primary == record.primary && $0.link == view.peer($0.primary.node)?.link } ?? false
         }
-        return isInServingPhase && record.reign >= reigning.since && !hasUnawareCopies && isAttested && view.copies > 1
+        return isInServingPhase && record.primaryEpoch >= primaryState.since && !hasRemovedLeaseHolders
+            && isConfigurationCommitted && view.copies > 1
             && !writes.followers.isEmpty
             && writes.followers.allSatisfy { follower in
                 follower.base == nil && follower.hasStarted && !follower.isLagging
-                    && record.isComplete(follower.copy) && reigning.equal.contains(follower.copy.node)
+                    && record.isComplete(follower.copy) && primaryState.equal.contains(follower.copy.node)
             }
     }
 
@@ -27,7 +28,9 @@ extension PartitionReplica {
     package mutating func wroteSteadily(
         _ record: ReplicaRecord, token: WriteToken, into frames: inout PeerOutbox, at moment: Moment
     ) -> MonotonicTime? {
-        guard let reign = steadyReign(at: moment), isPrimary, writes.isQuiet, record.isOnePut else { return nil }
+        guard let primaryEpoch = steadyPrimaryEpoch(at: moment), isPrimary, writes.isQuiet, record.isOnePut else {
+            return nil
+        }
         append(record)
         let sequence = writes.sequence
         let due = now + settings.acknowledgeTime
@@ -40,10 +43,11 @@ extension PartitionReplica {
             writes.followers[index].sent = sequence
             ReplicationCodec.append(
                 record: encoded,
-                at: .init(partition: partition, reign: reign, stream: writes.followers[index].stream, sequence),
+                at: .init(
+                    partition: partition, primaryEpoch: primaryEpoch, stream: writes.followers[index].stream, sequence),
                 to: writes.followers[index].copy.node, in: &frames)
         }
-        return min(review.dueAt, due)
+        return min(reconcileSchedule.dueAt, due)
     }
 
     /// Applies and acknowledges the next record of the stream. Returns its time, which the shell merges into its clock.
@@ -51,12 +55,13 @@ extension PartitionReplica {
         _ record: ReplicaRecord, at position: StreamPosition, from sender: CopyID,
         _ store: inout some ReplicaStore & ~Copyable, into frames: inout PeerOutbox, at moment: Moment
     ) -> UInt64? {
-        guard steadyReign(at: moment) == position.reign, !isPrimary, record.isOnePut, let receipt = record.receipt,
+        guard steadyPrimaryEpoch(at: moment) == position.primaryEpoch, !isPrimary, record.isOnePut,
+            let cachedReply = record.cachedReply,
             followed.noteNextRecord(position.sequence, from: sender)
         else { return nil }
         let entry = record.entries[0]
         _ = store.apply(entry)
-        recent.insert(receipt, now: now)
+        recent.insert(cachedReply, now: now)
         ReplicationCodec.append(acknowledgementOf: position, pressure: store.pressure, to: sender.node, in: &frames)
         return entry.version.time
     }
@@ -66,29 +71,29 @@ extension PartitionReplica {
         _ position: StreamPosition, by copy: CopyID,
         into ended: inout [(token: WriteToken, end: WriteEnd)], at moment: Moment
     ) -> MonotonicTime? {
-        guard steadyReign(at: moment) == position.reign, writes.areAllUsual,
+        guard steadyPrimaryEpoch(at: moment) == position.primaryEpoch, writes.areAllUsual,
             let index = writes.follower(copy.node), writes.followers[index].copy == copy,
             writes.followers[index].stream == position.stream, position.sequence <= writes.followers[index].sent
         else { return nil }
         writes.followers[index].acknowledge(position.sequence)
         writes.releaseHeld(into: &ended)
-        return max(now + .milliseconds(1), min(review.dueAt, writes.pending.first?.patientUntil ?? .never))
+        return max(now + .milliseconds(1), min(reconcileSchedule.dueAt, writes.pending.first?.patientUntil ?? .never))
     }
 
     @inline(__always)
-    private mutating func steadyReign(at moment: Moment) -> Reign? {
+    private mutating func steadyPrimaryEpoch(at moment: Moment) -> PrimaryEpoch? {
         now = max(now, moment.monotonic)
         wall = moment.wall
-        guard review.isCurrent(at: now), !isMistrusted, !announced.isFull else { return nil }
+        guard reconcileSchedule.isCurrent(at: now), !isMistrusted, !announced.isFull else { return nil }
         recent.forget(before: now - settings.memoryTime)
-        return review.steadyReign
+        return reconcileSchedule.steadyPrimaryEpoch
     }
 }
 
 extension ReplicaRecord {
     /// Whether it is a request's only change, and a put that shares a frame with others.
     fileprivate var isOnePut: Bool {
-        guard entries.count == 1, receipt != nil, case .put(let bytes) = entries[0].content else { return false }
+        guard entries.count == 1, cachedReply != nil, case .put(let bytes) = entries[0].content else { return false }
         return bytes.count <= PeerOutbox.sharedMax / 2
     }
 }

@@ -45,7 +45,7 @@ extension PartitionReplica {
                 !Backlog.lacking(message.body.records, store).isEmpty
             else { return false }
             trees.beginBacklog(of: sender, link: link, at: now)
-            review.request()
+            reconcileSchedule.request()
         }
         let next = trees.hold(message, from: sender.node)
         proceed(next, with: sender.node, &store)
@@ -80,7 +80,7 @@ extension PartitionReplica {
     private mutating func replayBacklog(of id: NodeID, _ store: inout some ReplicaStore & ~Copyable) {
         guard let backlog = trees.beginReplay(of: id) else { return }
         defer { trees.endReplay() }
-        review.request()
+        reconcileSchedule.request()
         var ended = backlog.pulled
         for (keyHash, pulled) in backlog.pulled.sorted(by: { $0.key < $1.key }) {
             let stub = ReplicaEntry(keyHash: keyHash, version: pulled.version, content: .stub)
@@ -88,9 +88,9 @@ extension PartitionReplica {
             ended[keyHash] = nil
             outbox.append(.merge(time: pulled.version.time))
             followed.noteOtherEntries()
-            guard let session = reigning?.session(with: backlog.sender.node) else { continue }
+            guard let session = primaryState?.session(with: backlog.sender.node) else { continue }
             append(ReplicaRecord(entries: [stub]))
-            reigning?.sessions[session].pulled += 1
+            primaryState?.sessions[session].pulled += 1
         }
         for message in backlog.messages {
             // The base of an edit may have been in an earlier message that was ignored, such as a stale exchange.
@@ -104,14 +104,14 @@ extension PartitionReplica {
     /// Discards the backlog. If it came from the primary, this follower now has a gap in its stream and reports it.
     private mutating func giveUpBacklog(of id: NodeID) {
         trees.dropBacklog(of: id)
-        review.request()
+        reconcileSchedule.request()
         guard record?.primary.node == id else { return }
         followed.noteBreak()
         send(.gap, to: id)
     }
 
     /// Drops backlogs whose link, reign or session has ended, and trees that are no longer asked for.
-    mutating func reviewTrees() {
+    mutating func reconcileTrees() {
         for id in trees.backlogs.keys.sorted() {
             guard let backlog = trees.backlogs[id] else { continue }
             var isNeeded = record?.primary == backlog.sender
@@ -151,6 +151,6 @@ extension PartitionReplica {
     }
 
     private mutating func keepSessionAlive(with id: NodeID) {
-        if let index = reigning?.session(with: id) { reigning?.sessions[index].heardAt = now }
+        if let index = primaryState?.session(with: id) { primaryState?.sessions[index].heardAt = now }
     }
 }

@@ -49,13 +49,13 @@ extension PartitionReplica {
     /// Whether another node may hold an entry that is removed here, or an older value of its key, and could bring it
     /// back. Complete copies cannot, because the stream tells them of the removal. Neither can nodes found empty.
     var isPerhapsHeldElsewhere: Bool {
-        guard let reigning, let record else { return true }
+        guard let primaryState, let record else { return true }
         func isAccountedFor(_ id: NodeID) -> Bool {
             if id == own.node { return true }
             guard let index = writes.follower(id) else {
-                return reigning.vacant[id].map { $0 == view.peer(id)?.link } ?? false
+                return primaryState.vacant[id].map { $0 == view.peer(id)?.link } ?? false
             }
-            return reigning.equal.contains(id) && record.isComplete(writes.followers[index].copy)
+            return primaryState.equal.contains(id) && record.isComplete(writes.followers[index].copy)
         }
         // Nodes that were removed from the roster still have their entries.
         return !view.order.allSatisfy(isAccountedFor) || view.peers.contains { $0.isLeaving && !isAccountedFor($0.id) }
@@ -70,7 +70,7 @@ extension PartitionReplica {
     }
 
     mutating func append(_ record: ReplicaRecord) {
-        if let receipt = record.receipt { recent.insert(receipt, now: now) }
+        if let cachedReply = record.cachedReply { recent.insert(cachedReply, now: now) }
         if isPrimary { writes.append(record) }
     }
 
@@ -112,13 +112,13 @@ extension PartitionReplica {
     /// Applies a batch of the primary's stream. A follower that has missed part of the stream is incomplete, even if
     /// the record still lists it.
     mutating func follow(
-        _ batch: ReplicationMessage.Batch, from primary: CopyID, in reign: Reign,
+        _ batch: ReplicationMessage.Batch, from primary: CopyID, in primaryEpoch: PrimaryEpoch,
         _ store: inout some ReplicaStore & ~Copyable
     ) {
         guard let link = view.peer(primary.node)?.link else { return }
         guard followed.noteBatch(batch, from: primary, link: link) else {
-            review.request()
-            return send(.gap, to: primary.node, in: reign)
+            reconcileSchedule.request()
+            return send(.gap, to: primary.node, in: primaryEpoch)
         }
         var time: UInt64 = 0
         for record in batch.records {
@@ -128,7 +128,7 @@ extension PartitionReplica {
             } else {
                 for entry in record.entries { _ = store.apply(entry) }
             }
-            if let receipt = record.receipt { recent.insert(receipt, now: now) }
+            if let cachedReply = record.cachedReply { recent.insert(cachedReply, now: now) }
             followed.noteApplied(record, restDueBy: now + settings.tornTime)
         }
         switch batch.upkeep {
@@ -140,7 +140,7 @@ extension PartitionReplica {
         if time > 0 { outbox.append(.merge(time: time)) }
         send(
             .acknowledge(stream: batch.stream, sequence: batch.last, pressure: store.pressure), to: primary.node,
-            in: reign)
+            in: primaryEpoch)
     }
 
     mutating func acknowledged(_ sequence: UInt64, of stream: UInt64, by copy: CopyID) {
@@ -149,7 +149,7 @@ extension PartitionReplica {
         guard before.copy == copy, before.stream == stream, sequence <= before.sent else { return }
         var follower = before
         follower.acknowledge(sequence)
-        if before.isLagging, !follower.isLagging { review.request() }
+        if before.isLagging, !follower.isLagging { reconcileSchedule.request() }
         writes.followers[index] = follower
         grantIfHeld(index)
     }
@@ -159,8 +159,8 @@ extension PartitionReplica {
     /// Answers every write that is ready, and strikes the copies that have delayed a write for too long.
     mutating func settlePending() {
         guard !isMistrusted, let first = writes.pending.first else { return }
-        if first.patientUntil <= now { strikeLate() }
-        guard !hasUnawareCopies, isAttested else { return }
+        if first.patientUntil <= now { removeLaggingCopies() }
+        guard !hasRemovedLeaseHolders, isConfigurationCommitted else { return }
         let others = copiesMax
         writes.resolvePending(
             now: now, others: others, wantsCopy: others > 0 && view.copies > 1, hasLease: wall < structureGrant.until,
@@ -168,27 +168,27 @@ extension PartitionReplica {
     }
 
     /// Removes late copies from the record before a write is answered without them (cache rule: lagging replicas).
-    private mutating func strikeLate() {
+    private mutating func removeLaggingCopies() {
         guard let late = writes.pending.last(where: { $0.patientUntil <= now })?.sequence else { return }
-        var struck: Set<CopyID> = []
+        var removed: Set<CopyID> = []
         for (index, follower) in writes.followers.enumerated() where follower.acknowledged < late {
             // A stand-in that was admitted while a write was overdue gets its own full time to acknowledge.
             if follower.base != nil, now < follower.since + settings.acknowledgeTime, writes.hasSecond { continue }
             if !follower.isLagging {
                 // The review admits a stand-in for this follower.
-                review.request()
+                reconcileSchedule.request()
                 writes.followers[index].probeAt = now + settings.sessionTime
             }
             writes.followers[index].catchesUpAt = writes.sequence
-            struck.insert(follower.copy)
+            removed.insert(follower.copy)
         }
-        markIncomplete(struck)
+        markIncomplete(removed)
     }
 
     mutating func markIncomplete(_ copies: Set<CopyID>) {
         guard !copies.isEmpty else { return }
         noteMissedWrites(by: copies)
-        for copy in copies { reigning?.equal.remove(copy.node) }
+        for copy in copies { primaryState?.equal.remove(copy.node) }
         if record?.complete.contains(where: copies.contains) == true { endStructureLease() }
         edit { record in record.complete.removeAll { copies.contains($0) } }
     }

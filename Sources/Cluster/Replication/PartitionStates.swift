@@ -5,16 +5,16 @@ package struct PartitionState: Hashable, Sendable {
     /// Nil if the partition has no living primary.
     package let primary: NodeID?
     /// `.none` if the partition has never had a primary.
-    package let reign: Reign
+    package let primaryEpoch: PrimaryEpoch
     /// The living nodes with a complete copy: first in placement order, then those that the roster no longer lists.
     package let complete: [NodeID]
     /// The nodes that should hold it: the first in placement order that are present and not leaving. The first of them
     /// should be primary.
     package let owners: [NodeID]
 
-    package init(primary: NodeID?, reign: Reign, complete: [NodeID], owners: [NodeID]) {
+    package init(primary: NodeID?, primaryEpoch: PrimaryEpoch, complete: [NodeID], owners: [NodeID]) {
         self.primary = primary
-        self.reign = reign
+        self.primaryEpoch = primaryEpoch
         self.complete = complete
         self.owners = owners
     }
@@ -64,7 +64,7 @@ package struct PartitionStates: Sendable {
             if standings[Int(nodeIndex)].stays { owners.append(view.order.nodes[Int(nodeIndex)].id) }
         }
         guard let record = records[partition] else {
-            return PartitionState(primary: nil, reign: .none, complete: [], owners: owners)
+            return PartitionState(primary: nil, primaryEpoch: .none, complete: [], owners: owners)
         }
         var living = record.complete.filter(view.isAlive)
         var complete: [NodeID] = []
@@ -73,7 +73,7 @@ package struct PartitionStates: Sendable {
             complete.append(living.remove(at: index).node)
         }
         return PartitionState(
-            primary: view.isAlive(record.primary) ? record.primary.node : nil, reign: record.reign,
+            primary: view.isAlive(record.primary) ? record.primary.node : nil, primaryEpoch: record.primaryEpoch,
             complete: complete + living.map(\.node), owners: owners)
     }
 

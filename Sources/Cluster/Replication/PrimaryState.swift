@@ -8,15 +8,15 @@ struct PrimaryState: Sendable {
         /// (cache rule: catch-up).
         case fetching(until: MonotonicTime, waiting: [NodeID])
         case serving
-        /// The primary takes no more writes, so that `heir` can take over (cache rule: handover). `offer` is the number
-        /// of the offer, or nil if it has not been sent yet.
-        case yielding(heir: CopyID, offer: UInt64?, until: MonotonicTime)
+        /// The primary takes no more writes, so that `successor` can take over (cache rule: handover). `offer` is the
+        /// number of the offer, or nil if it has not been sent yet.
+        case yielding(successor: CopyID, offer: UInt64?, until: MonotonicTime)
     }
 
     var phase = Phase.fetching(until: .zero, waiting: [])
     /// The first number of this reign; `raise` renumbers a reign without beginning a new one. This process has never
     /// reigned under this number or a higher one before, so a reply with a lower number belongs to an earlier reign.
-    let since: Reign
+    let since: PrimaryEpoch
     /// Sorted by peer, with at most one session per peer.
     var sessions: [SyncSession] = []
     /// Peers whose contents were found equal to the primary's, in this reign and on their current link.
@@ -46,24 +46,24 @@ struct PrimaryState: Sendable {
     /// Whether an unable primary is in the second of its two quick rounds of offers.
     var isRepeatingOffer = false
     /// The first owner's process, and since when it has taken no offer.
-    var refusal: (heir: CopyID, since: MonotonicTime)?
+    var refusal: (successor: CopyID, since: MonotonicTime)?
     var forgetting: Forgetting?
     var lease = StructureLease()
     /// Nil until a ballot has succeeded, and while the rules for terms do not apply.
-    var term: Term?
+    var term: CacheTerm?
     /// The latest ballot. It stays after its term has begun, for the nodes that answer late.
-    var ballot: Ballot?
+    var election: Election?
     /// When the primary stopped hearing from a majority of the voters. Nil if it hears from one.
     var minoritySince: MonotonicTime?
     /// Copies that were struck, and may answer reads under a lease until they learn of it (cache rule: read leases).
-    var unaware: [Unaware] = []
+    var removedLeaseHolders: [RemovedLeaseHolder] = []
 
-    struct Unaware: Sendable {
+    struct RemovedLeaseHolder: Sendable {
         let copy: CopyID
         let until: MonotonicTime
     }
 
-    init(since: Reign) {
+    init(since: PrimaryEpoch) {
         self.since = since
     }
 
@@ -97,7 +97,7 @@ struct SyncSession: Hashable, Sendable {
     /// The root digests differed, so further rounds compare buckets.
     var isDetailed = false
     /// Whether to ask the peer for its write receipts. Only the first `compare` does.
-    var wantsReceipts: Bool
+    var wantsCachedReplies: Bool
     /// The key hash at which the current page of a `pull` starts.
     var cursor: UInt64 = 0
     /// The start of the following page. Nil if the current page is the last, or none has arrived yet.

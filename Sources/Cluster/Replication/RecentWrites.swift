@@ -29,7 +29,7 @@ package struct RecentWrites: Sendable {
         let touched: TouchedKey
     }
 
-    /// Beyond this many receipts, those older than `ReplicationLimits.receiptTimeMin` are dropped early.
+    /// Beyond this many receipts, those older than `ReplicationLimits.cachedReplyTimeMin` are dropped early.
     private let countUsual: Int
     /// The hard limit: `heads.count <= countMax`.
     private let countMax: Int
@@ -39,7 +39,7 @@ package struct RecentWrites: Sendable {
     private var outcomes: Deque<UInt8> = []
     /// The capacity reserved for `outcomes`: `outcomes.count <= outcomeRoom`.
     private var outcomeRoom = 0
-    /// The writes whose outcome exceeds `WriteReceipt.outcomeBytesMax`, oldest first. Their heads have an empty
+    /// The writes whose outcome exceeds `CachedReply.outcomeBytesMax`, oldest first. Their heads have an empty
     /// outcome, which remains if the long one is dropped early.
     private var longIDs: Deque<WriteID> = []
     private var longOutcomes: [WriteID: [UInt8]] = [:]
@@ -55,7 +55,9 @@ package struct RecentWrites: Sendable {
     /// The latest `executedAt` of any receipt that was dropped early, or zero if none was.
     private var forgottenThrough = WallTime.zero
 
-    package init(countUsual: Int = ReplicationLimits.receiptsUsual, countMax: Int = ReplicationLimits.receiptsMax) {
+    package init(
+        countUsual: Int = ReplicationLimits.cachedRepliesUsual, countMax: Int = ReplicationLimits.cachedRepliesMax
+    ) {
         precondition((1...1 << 20).contains(countMax))
         self.countUsual = countUsual
         self.countMax = countMax
@@ -88,36 +90,38 @@ package struct RecentWrites: Sendable {
     }
 
     /// Remembers a receipt, unless its id is already known.
-    package mutating func insert(_ receipt: WriteReceipt, now: MonotonicTime) {
-        if let slot = slot(of: receipt.id), slots[slot] != 0 { return }
+    package mutating func insert(_ cachedReply: CachedReply, now: MonotonicTime) {
+        if let slot = slot(of: cachedReply.id), slots[slot] != 0 { return }
         while heads.count == countMax
-            || (heads.count >= countUsual && heads[0].arrivedAt + ReplicationLimits.receiptTimeMin <= now)
+            || (heads.count >= countUsual && heads[0].arrivedAt + ReplicationLimits.cachedReplyTimeMin <= now)
         {
             forgottenThrough = max(forgottenThrough, heads[0].executedAt)
             removeFirst()
         }
-        guard receipt.outcome.count <= WriteReceipt.outcomeBytesMax else {
+        guard cachedReply.outcome.count <= CachedReply.outcomeBytesMax else {
             insert(
-                WriteReceipt(id: receipt.id, executedAt: receipt.executedAt, outcome: [], touched: receipt.touched),
+                CachedReply(
+                    id: cachedReply.id, executedAt: cachedReply.executedAt, outcome: [], touched: cachedReply.touched),
                 now: now)
-            longIDs.append(receipt.id)
-            longOutcomes[receipt.id] = receipt.outcome
-            longBytes += receipt.outcome.count
+            longIDs.append(cachedReply.id)
+            longOutcomes[cachedReply.id] = cachedReply.outcome
+            longBytes += cachedReply.outcome.count
             while longBytes > ReplicationLimits.longOutcomesBytesMax { removeFirstLong() }
             return
         }
         // Grows by an eighth, because the deque on its own would grow by half.
-        let bytes = outcomes.count + receipt.outcome.count
+        let bytes = outcomes.count + cachedReply.outcome.count
         if bytes > outcomeRoom {
             outcomeRoom = bytes + bytes / 8 + 16
             outcomes.reserveCapacity(outcomeRoom)
         }
-        outcomes.append(contentsOf: receipt.outcome)
+        outcomes.append(contentsOf: cachedReply.outcome)
         heads.append(
             Head(
-                id: receipt.id, executedAt: receipt.executedAt, arrivedAt: now, end: goneBytes + UInt64(outcomes.count),
-                touched: receipt.touched))
-        guard heads.count * 4 <= slots.count * 3, let slot = slot(of: receipt.id) else { return rebuild() }
+                id: cachedReply.id, executedAt: cachedReply.executedAt, arrivedAt: now,
+                end: goneBytes + UInt64(outcomes.count),
+                touched: cachedReply.touched))
+        guard heads.count * 4 <= slots.count * 3, let slot = slot(of: cachedReply.id) else { return rebuild() }
         slots[slot] = number(heads.count - 1)
     }
 
@@ -129,9 +133,9 @@ package struct RecentWrites: Sendable {
     }
 
     /// All receipts, oldest first.
-    var all: [WriteReceipt] {
+    var all: [CachedReply] {
         heads.indices.map { index in
-            WriteReceipt(
+            CachedReply(
                 id: heads[index].id, executedAt: heads[index].executedAt, outcome: outcome(at: index),
                 touched: heads[index].touched)
         }

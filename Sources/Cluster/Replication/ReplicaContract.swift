@@ -25,7 +25,7 @@ package enum WriteRefusal: CaseIterable, Sendable {
     /// Too few copies confirmed the write. It may still have taken effect.
     case notEnoughCopies
     /// Another node is primary: retry there with the same id. The write may still have taken effect.
-    case reignLost
+    case primaryEpochLost
 }
 
 /// How this node should handle a request for the partition right now.

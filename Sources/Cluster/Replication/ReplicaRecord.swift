@@ -24,7 +24,7 @@ package struct TouchedKey: RawRepresentable, Hashable, Sendable {
 }
 
 /// The remembered outcome of a write, with which a retry is answered (cache rule: retries).
-package struct WriteReceipt: Hashable, Sendable {
+package struct CachedReply: Hashable, Sendable {
     package let id: WriteID
     /// By the clock of the primary that executed it.
     package let executedAt: WallTime
@@ -131,14 +131,14 @@ package enum DropReason: UInt8, CaseIterable, Sendable {
 package struct ReplicaRecord: Hashable, Sendable {
     package let entries: [ReplicaEntry]
     /// Nil if no request caused the changes, or if its outcome need not be remembered.
-    package let receipt: WriteReceipt?
+    package let cachedReply: CachedReply?
 
     package static let entriesMax = 1 << 12
 
-    package init(entries: [ReplicaEntry], receipt: WriteReceipt? = nil) {
+    package init(entries: [ReplicaEntry], cachedReply: CachedReply? = nil) {
         precondition(entries.count <= Self.entriesMax, "a record of \(entries.count) entries")
         self.entries = entries
-        self.receipt = receipt
+        self.cachedReply = cachedReply
     }
 
     /// Bytes of entries in one record, well below the limit for a message. A single entry may be longer.
@@ -150,7 +150,7 @@ package struct ReplicaRecord: Hashable, Sendable {
     }
 
     /// The encoded size.
-    var byteCount: Int { entries.reduce(3 + (receipt?.byteCount ?? 0)) { $0 + $1.byteCount } }
+    var byteCount: Int { entries.reduce(3 + (cachedReply?.byteCount ?? 0)) { $0 + $1.byteCount } }
 }
 
 /// The version that a copy holds of a key. `isTombstone` says that it is a tombstone.
@@ -166,7 +166,7 @@ package struct HeldVersion: Hashable, Sendable {
     }
 }
 
-extension WriteReceipt {
+extension CachedReply {
     /// The outcome of nearly every SET, which is shared to save an allocation.
     static let okOutcome: [UInt8] = [0, 0]
 }

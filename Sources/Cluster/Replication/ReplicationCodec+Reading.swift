@@ -12,7 +12,7 @@ extension ReplicationCodec {
 
     package static func decode(_ bytes: Span<UInt8>) throws(WireFault) -> ReplicationMessage {
         var reader = WireReader(bytes)
-        let (kind, partition, reign) = try header(&reader)
+        let (kind, partition, primaryEpoch) = try header(&reader)
         let body: ReplicationMessage.Body
         switch kind {
         case .record: body = .record(try record(&reader))
@@ -35,11 +35,11 @@ extension ReplicationCodec {
         case .exchanged:
             let session = try reader.number(UInt64.self)
             body = .exchanged(session: session, try entries(&reader))
-        case .receipts:
-            let count = try count(&reader, UInt16.self, max: ReplicationLimits.receiptsPerMessage)
-            var receipts: [WriteReceipt] = []
-            for _ in 0..<count { receipts.append(try receipt(&reader)) }
-            body = .receipts(receipts)
+        case .cachedReplies:
+            let count = try count(&reader, UInt16.self, max: ReplicationLimits.cachedRepliesPerMessage)
+            var cachedReplies: [CachedReply] = []
+            for _ in 0..<count { cachedReplies.append(try cachedReply(&reader)) }
+            body = .cachedReplies(cachedReplies)
         case .holding: body = .holding
         case .dismiss: body = .dismiss(root: try reader.number())
         case .offer:
@@ -58,17 +58,17 @@ extension ReplicationCodec {
             body = .part(.init(number: number, version: version, bytes: bytes, next: next > 0 ? next : nil))
         case .leaseRequest: body = .leaseRequest(number: try reader.number(), until: try reader.time())
         case .leaseGrant: body = .leaseGrant(try vote(&reader))
-        case .canvass: body = .canvass(epoch: try epoch(&reader))
-        case .testimony: body = .testimony(try testimony(&reader))
-        case .attest: body = .attest(try attestation(&reader))
-        case .attested: body = .attested(epoch: try reader.number(), edit: try reader.number())
+        case .voteRequest: body = .voteRequest(termNumber: try termNumber(&reader))
+        case .voteResponse: body = .voteResponse(try voteResponse(&reader))
+        case .configuration: body = .configuration(try termConfiguration(&reader))
+        case .configurationAck: body = .configurationAck(termNumber: try reader.number(), edit: try reader.number())
         }
         try reader.finish()
-        return ReplicationMessage(partition: partition, reign: reign, body: body)
+        return ReplicationMessage(partition: partition, primaryEpoch: primaryEpoch, body: body)
     }
 
-    static func header(_ reader: inout WireReader) throws(WireFault) -> (Kind, PartitionID, Reign) {
-        (try reader.word(Kind.self), try partition(&reader), try reign(&reader))
+    static func header(_ reader: inout WireReader) throws(WireFault) -> (Kind, PartitionID, PrimaryEpoch) {
+        (try reader.word(Kind.self), try partition(&reader), try primaryEpoch(&reader))
     }
 
     static func acknowledgement(
@@ -83,8 +83,8 @@ extension ReplicationCodec {
         return PartitionID(rawValue: number)
     }
 
-    private static func vote(_ reader: inout WireReader) throws(WireFault) -> ReplicationMessage.Vote {
-        let vote = ReplicationMessage.Vote(
+    private static func vote(_ reader: inout WireReader) throws(WireFault) -> ReplicationMessage.StructureLeaseGrant {
+        let vote = ReplicationMessage.StructureLeaseGrant(
             number: try reader.number(), until: try reader.time(), tenure: try reader.number(),
             othersUntil: try reader.time())
         guard vote.until < .hybridEnd, vote.othersUntil < .hybridEnd else { throw .invalid }
@@ -96,10 +96,10 @@ extension ReplicationCodec {
         return start
     }
 
-    private static func reign(_ reader: inout WireReader) throws(WireFault) -> Reign {
-        let reign = Reign(rawValue: try reader.number())
-        guard reign <= .highest else { throw .invalid }
-        return reign
+    private static func primaryEpoch(_ reader: inout WireReader) throws(WireFault) -> PrimaryEpoch {
+        let primaryEpoch = PrimaryEpoch(rawValue: try reader.number())
+        guard primaryEpoch <= .highest else { throw .invalid }
+        return primaryEpoch
     }
 
     private static func count<Number: FixedWidthInteger & UnsignedInteger>(
@@ -112,7 +112,7 @@ extension ReplicationCodec {
 
     /// Accepts only records that the encoder can produce: sorted lists, with the primary among the complete copies.
     static func record(_ reader: inout WireReader) throws(WireFault) -> PartitionRecord {
-        let reign = try reign(&reader)
+        let primaryEpoch = try primaryEpoch(&reader)
         let edit = try reader.number(UInt32.self)
         let primary = try copy(&reader)
         var complete: [CopyID] = []
@@ -127,17 +127,17 @@ extension ReplicationCodec {
             guard missed.last.map({ $0 < next }) ?? true else { throw .invalid }
             missed.append(next)
         }
-        var base: Edition?
+        var base: RecordVersion?
         if !missed.isEmpty, try reader.flag() {
-            let reign = try Self.reign(&reader)
+            let primaryEpoch = try Self.primaryEpoch(&reader)
             let edit = try reader.number(UInt32.self)
-            base = Edition(reign: reign, primary: try copy(&reader), edit: edit)
+            base = RecordVersion(primaryEpoch: primaryEpoch, primary: try copy(&reader), edit: edit)
         }
-        guard reign > .none, edit <= PartitionRecord.editMax, complete.contains(primary),
-            base.map({ $0.reign < reign }) ?? true
+        guard primaryEpoch > .none, edit <= PartitionRecord.editMax, complete.contains(primary),
+            base.map({ $0.primaryEpoch < primaryEpoch }) ?? true
         else { throw .invalid }
         return PartitionRecord(
-            reign: reign, edit: edit, primary: primary, complete: complete, missed: missed, base: base)
+            primaryEpoch: primaryEpoch, edit: edit, primary: primary, complete: complete, missed: missed, base: base)
     }
 
     private static func copy(_ reader: inout WireReader) throws(WireFault) -> CopyID {
@@ -169,7 +169,7 @@ extension ReplicationCodec {
         // A literal is cheaper than an array that grows.
         var entries = count > 0 ? [try entry(&reader)] : []
         while entries.count < count { entries.append(try entry(&reader)) }
-        return ReplicaRecord(entries: entries, receipt: try reader.flag() ? try receipt(&reader) : nil)
+        return ReplicaRecord(entries: entries, cachedReply: try reader.flag() ? try cachedReply(&reader) : nil)
     }
 
     private static func upkeep(_ reader: inout WireReader) throws(WireFault) -> ReplicationMessage.Upkeep? {
@@ -214,7 +214,7 @@ extension ReplicationCodec {
         return Version(time: time, node: try reader.number())
     }
 
-    static func receipt(_ reader: inout WireReader) throws(WireFault) -> WriteReceipt {
+    static func cachedReply(_ reader: inout WireReader) throws(WireFault) -> CachedReply {
         let high = try reader.number(UInt64.self)
         let id = WriteID(high: high, low: try reader.number())
         let executedAt = try reader.time()
@@ -222,21 +222,21 @@ extension ReplicationCodec {
         let touched = TouchedKey(rawValue: try reader.number())
         var length = Int(try reader.number(UInt16.self))
         if length == UInt16.max {
-            length = try count(&reader, UInt32.self, max: WriteReceipt.longOutcomeBytesMax)
-            guard length > WriteReceipt.outcomeBytesMax else { throw .invalid }
-        } else if length > WriteReceipt.outcomeBytesMax {
+            length = try count(&reader, UInt32.self, max: CachedReply.longOutcomeBytesMax)
+            guard length > CachedReply.outcomeBytesMax else { throw .invalid }
+        } else if length > CachedReply.outcomeBytesMax {
             throw .tooLong
         }
         let bytes = try reader.span(length)
-        let outcome = length == 2 && bytes[0] == 0 && bytes[1] == 0 ? WriteReceipt.okOutcome : [UInt8](span: bytes)
-        return WriteReceipt(id: id, executedAt: executedAt, outcome: outcome, touched: touched)
+        let outcome = length == 2 && bytes[0] == 0 && bytes[1] == 0 ? CachedReply.okOutcome : [UInt8](span: bytes)
+        return CachedReply(id: id, executedAt: executedAt, outcome: outcome, touched: touched)
     }
 
     private static func comparison(_ reader: inout WireReader) throws(WireFault) -> ReplicationMessage.Comparison {
         let session = try reader.number(UInt64.self)
         var comparison = ReplicationMessage.Comparison(
             session: session, mode: try reader.word(), time: try reader.number(), floor: try reader.number(),
-            root: try reader.number(), cursor: try reader.number(), wantsReceipts: try reader.flag(),
+            root: try reader.number(), cursor: try reader.number(), wantsCachedReplies: try reader.flag(),
             leavesTombstones: try reader.flag())
         if try reader.flag() {
             for _ in 0..<bucketCount { comparison.buckets.append(try reader.number()) }

@@ -3,13 +3,13 @@ package import Cluster
 /// Names one record of a primary's stream to one follower.
 package struct StreamPosition: Hashable, Sendable {
     package let partition: PartitionID
-    let reign: Reign
+    let primaryEpoch: PrimaryEpoch
     let stream: UInt64
     let sequence: UInt64
 
-    init(partition: PartitionID, reign: Reign, stream: UInt64, _ sequence: UInt64) {
+    init(partition: PartitionID, primaryEpoch: PrimaryEpoch, stream: UInt64, _ sequence: UInt64) {
         self.partition = partition
-        self.reign = reign
+        self.primaryEpoch = primaryEpoch
         self.stream = stream
         self.sequence = sequence
     }
@@ -35,7 +35,7 @@ extension ReplicationCodec {
         outbox.append(to: peer) { writer in
             writer.append(
                 sizedNumbers: {
-                    writeHeader(.replicate, position.partition, position.reign, to: &$0)
+                    writeHeader(.replicate, position.partition, position.primaryEpoch, to: &$0)
                     write(BatchHead(stream: position.stream, first: position.sequence, count: 1), to: &$0)
                 }, before: record.span)
         }
@@ -47,7 +47,7 @@ extension ReplicationCodec {
         outbox.append(to: peer) { writer in
             writer.append(
                 sizedNumbers: {
-                    writeHeader(.acknowledge, position.partition, position.reign, to: &$0)
+                    writeHeader(.acknowledge, position.partition, position.primaryEpoch, to: &$0)
                     writeAcknowledgement(position.stream, position.sequence, pressure: pressure, to: &$0)
                 }, before: Span())
         }
@@ -61,15 +61,16 @@ extension ReplicationCodec {
     }
 
     private static func steadyMessage(_ reader: inout WireReader) throws(WireFault) -> SteadyMessage? {
-        let (kind, partition, reign) = try header(&reader)
+        let (kind, partition, primaryEpoch) = try header(&reader)
         if kind == .acknowledge {
             let (stream, sequence, pressure) = try acknowledgement(&reader)
-            return .acknowledge(.init(partition: partition, reign: reign, stream: stream, sequence), pressure: pressure)
+            return .acknowledge(
+                .init(partition: partition, primaryEpoch: primaryEpoch, stream: stream, sequence), pressure: pressure)
         }
         guard kind == .replicate else { return nil }
         let head = try batchHead(&reader)
         guard head.count == 1, !head.isStart, head.upkeep == nil else { return nil }
-        let position = StreamPosition(partition: partition, reign: reign, stream: head.stream, head.first)
+        let position = StreamPosition(partition: partition, primaryEpoch: primaryEpoch, stream: head.stream, head.first)
         return .record(try replicaRecord(&reader), position)
     }
 }
@@ -81,10 +82,11 @@ extension SteadyMessage {
         case .record(let record, let position):
             let batch = ReplicationMessage.Batch(
                 stream: position.stream, first: position.sequence, isStart: false, records: [record], upkeep: nil)
-            return ReplicationMessage(partition: position.partition, reign: position.reign, body: .replicate(batch))
+            return ReplicationMessage(
+                partition: position.partition, primaryEpoch: position.primaryEpoch, body: .replicate(batch))
         case .acknowledge(let position, let pressure):
             return ReplicationMessage(
-                partition: position.partition, reign: position.reign,
+                partition: position.partition, primaryEpoch: position.primaryEpoch,
                 body: .acknowledge(stream: position.stream, sequence: position.sequence, pressure: pressure))
         }
     }

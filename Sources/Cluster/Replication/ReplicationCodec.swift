@@ -45,7 +45,7 @@ package enum ReplicationCodec {
         case versions = 7
         case exchange = 8
         case exchanged = 9
-        case receipts = 10
+        case cachedReplies = 10
         case holding = 11
         case dismiss = 12
         case offer = 13
@@ -56,10 +56,10 @@ package enum ReplicationCodec {
         case leaseRequest = 18
         case leaseGrant = 19
         // 20 to 23 are in `LeaseKind`.
-        case canvass = 24
-        case testimony = 25
-        case attest = 26
-        case attested = 27
+        case voteRequest = 24
+        case voteResponse = 25
+        case configuration = 26
+        case configurationAck = 27
     }
 
     static let bucketCount = 256
@@ -102,7 +102,7 @@ package enum ReplicationCodec {
     }
 
     private static func write(_ message: ReplicationMessage, to writer: inout WireWriter) {
-        writer.appendNumbers { writeHeader(kind(of: message.body), message.partition, message.reign, to: &$0) }
+        writer.appendNumbers { writeHeader(kind(of: message.body), message.partition, message.primaryEpoch, to: &$0) }
         switch message.body {
         case .record(let record): write(record, to: &writer)
         case .replicate(let batch): write(batch, to: &writer)
@@ -117,11 +117,11 @@ package enum ReplicationCodec {
             for word in [vote.number, vote.until.milliseconds, vote.tenure, vote.othersUntil.milliseconds] {
                 writer.append(word)
             }
-        case .canvass(let epoch): writer.append(epoch)
-        case .testimony(let testimony): write(testimony, to: &writer)
-        case .attest(let attestation): write(attestation, to: &writer)
-        case .attested(let epoch, let edit):
-            writer.append(epoch)
+        case .voteRequest(let termNumber): writer.append(termNumber)
+        case .voteResponse(let voteResponse): write(voteResponse, to: &writer)
+        case .configuration(let termConfiguration): write(termConfiguration, to: &writer)
+        case .configurationAck(let termNumber, let edit):
+            writer.append(termNumber)
             writer.append(edit)
         case .pull(let number, let keyHash, let start):
             writer.append(number)
@@ -148,17 +148,19 @@ package enum ReplicationCodec {
         case .exchanged(let session, let entries):
             writer.append(session)
             write(entries, to: &writer)
-        case .receipts(let receipts):
-            writer.append(UInt16(receipts.count))
-            for receipt in receipts { write(receipt, to: &writer) }
+        case .cachedReplies(let cachedReplies):
+            writer.append(UInt16(cachedReplies.count))
+            for cachedReply in cachedReplies { write(cachedReply, to: &writer) }
         }
     }
 
     @inline(__always)
-    static func writeHeader(_ kind: Kind, _ partition: PartitionID, _ reign: Reign, to numbers: inout WireNumbers) {
+    static func writeHeader(
+        _ kind: Kind, _ partition: PartitionID, _ primaryEpoch: PrimaryEpoch, to numbers: inout WireNumbers
+    ) {
         numbers.append(kind.rawValue)
         numbers.append(partition.rawValue)
-        numbers.append(reign.rawValue)
+        numbers.append(primaryEpoch.rawValue)
     }
 
     @inline(__always)
@@ -182,7 +184,7 @@ package enum ReplicationCodec {
         case .versions: .versions
         case .exchange: .exchange
         case .exchanged: .exchanged
-        case .receipts: .receipts
+        case .cachedReplies: .cachedReplies
         case .holding: .holding
         case .dismiss: .dismiss
         case .offer: .offer
@@ -192,15 +194,15 @@ package enum ReplicationCodec {
         case .part: .part
         case .leaseRequest: .leaseRequest
         case .leaseGrant: .leaseGrant
-        case .canvass: .canvass
-        case .testimony: .testimony
-        case .attest: .attest
-        case .attested: .attested
+        case .voteRequest: .voteRequest
+        case .voteResponse: .voteResponse
+        case .configuration: .configuration
+        case .configurationAck: .configurationAck
         }
     }
 
     static func write(_ record: PartitionRecord, to writer: inout WireWriter) {
-        writer.append(record.reign.rawValue)
+        writer.append(record.primaryEpoch.rawValue)
         writer.append(record.edit)
         write(record.primary, to: &writer)
         writer.append(UInt8(record.complete.count))
@@ -210,7 +212,7 @@ package enum ReplicationCodec {
         guard record.isPartial else { return }
         writer.append(record.base != nil)
         guard let base = record.base else { return }
-        writer.append(base.reign.rawValue)
+        writer.append(base.primaryEpoch.rawValue)
         writer.append(base.edit)
         write(base.primary, to: &writer)
     }
@@ -258,8 +260,8 @@ package enum ReplicationCodec {
     static func write(_ record: ReplicaRecord, to writer: inout WireWriter) {
         writer.append(UInt16(record.entries.count))
         for entry in record.entries { write(entry, to: &writer) }
-        writer.append(record.receipt != nil)
-        if let receipt = record.receipt { write(receipt, to: &writer) }
+        writer.append(record.cachedReply != nil)
+        if let cachedReply = record.cachedReply { write(cachedReply, to: &writer) }
     }
 
     private static func write(_ entries: [ReplicaEntry], to writer: inout WireWriter) {
@@ -296,16 +298,17 @@ package enum ReplicationCodec {
         writer.append(raw: bytes)
     }
 
-    static func write(_ receipt: WriteReceipt, to writer: inout WireWriter) {
+    static func write(_ cachedReply: CachedReply, to writer: inout WireWriter) {
         writer.appendNumbers {
-            $0.append(receipt.id.high)
-            $0.append(receipt.id.low)
-            $0.append(receipt.executedAt)
-            $0.append(receipt.touched.rawValue)
-            $0.append(receipt.outcome.count > WriteReceipt.outcomeBytesMax ? .max : UInt16(receipt.outcome.count))
+            $0.append(cachedReply.id.high)
+            $0.append(cachedReply.id.low)
+            $0.append(cachedReply.executedAt)
+            $0.append(cachedReply.touched.rawValue)
+            $0.append(
+                cachedReply.outcome.count > CachedReply.outcomeBytesMax ? .max : UInt16(cachedReply.outcome.count))
         }
-        if receipt.outcome.count > WriteReceipt.outcomeBytesMax { writer.append(UInt32(receipt.outcome.count)) }
-        writer.append(raw: receipt.outcome)
+        if cachedReply.outcome.count > CachedReply.outcomeBytesMax { writer.append(UInt32(cachedReply.outcome.count)) }
+        writer.append(raw: cachedReply.outcome)
     }
 
     private static func write(_ comparison: ReplicationMessage.Comparison, to writer: inout WireWriter) {
@@ -315,7 +318,7 @@ package enum ReplicationCodec {
         writer.append(comparison.floor)
         writer.append(comparison.root)
         writer.append(comparison.cursor)
-        writer.append(comparison.wantsReceipts)
+        writer.append(comparison.wantsCachedReplies)
         writer.append(comparison.leavesTombstones)
         writer.append(!comparison.buckets.isEmpty)
         for bucket in comparison.buckets { writer.append(bucket) }

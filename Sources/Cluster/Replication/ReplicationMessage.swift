@@ -7,12 +7,12 @@ package import Reactor
 package struct ReplicationMessage: Hashable, Sendable {
     package let partition: PartitionID
     /// The reign of the primary that sends or receives the message.
-    package let reign: Reign
+    package let primaryEpoch: PrimaryEpoch
     package let body: Body
 
-    package init(partition: PartitionID, reign: Reign, body: Body) {
+    package init(partition: PartitionID, primaryEpoch: PrimaryEpoch, body: Body) {
         self.partition = partition
-        self.reign = reign
+        self.primaryEpoch = primaryEpoch
         self.body = body
     }
 
@@ -20,10 +20,11 @@ package struct ReplicationMessage: Hashable, Sendable {
     package var isAskedForAgain: Bool {
         switch body {
         case .exchange, .exchanged: true
-        case .record, .replicate, .acknowledge, .gap, .compare, .equal, .differs, .versions, .receipts, .holding,
+        case .record, .replicate, .acknowledge, .gap, .compare, .equal, .differs, .versions, .cachedReplies, .holding,
             .dismiss,
-            .offer, .ready, .outOfMemory, .pull, .part, .leaseRequest, .leaseGrant, .canvass, .testimony, .attest,
-            .attested:
+            .offer, .ready, .outOfMemory, .pull, .part, .leaseRequest, .leaseGrant, .voteRequest, .voteResponse,
+            .configuration,
+            .configurationAck:
             false
         }
     }
@@ -45,7 +46,7 @@ package struct ReplicationMessage: Hashable, Sendable {
         case exchange(Exchange)
         case exchanged(session: UInt64, [ReplicaEntry])
         /// Receipts of recent writes, which the receiver must know before a retry can reach it (cache rule: retries).
-        case receipts([WriteReceipt])
+        case cachedReplies([CachedReply])
         /// The sender holds entries of a partition that it does not own (cache rule: surplus replicas).
         case holding
         /// Enough other nodes have the holder's entries. It may drop them if its digest is still `root`.
@@ -61,16 +62,16 @@ package struct ReplicationMessage: Hashable, Sendable {
         case part(Part)
         /// Asks for a lease on the partition's structures (cache rule: structure leases).
         case leaseRequest(number: UInt64, until: WallTime)
-        case leaseGrant(Vote)
+        case leaseGrant(StructureLeaseGrant)
         /// Asks for a vote for a new term (cache rule: elections).
-        case canvass(epoch: UInt64)
-        indirect case testimony(Testimony)
-        indirect case attest(Attestation)
-        case attested(epoch: UInt64, edit: UInt32)
+        case voteRequest(termNumber: UInt64)
+        indirect case voteResponse(VoteResponse)
+        indirect case configuration(TermConfiguration)
+        case configurationAck(termNumber: UInt64, edit: UInt32)
     }
 
     /// Grants a lease: see `StructureLease`.
-    package struct Vote: Hashable, Sendable {
+    package struct StructureLeaseGrant: Hashable, Sendable {
         /// The number of the poll that this answers.
         package var number: UInt64
         /// The end of the lease. It is no later than the poll asked for.
@@ -142,13 +143,13 @@ package struct ReplicationMessage: Hashable, Sendable {
         /// The key hash at which a `pull` continues.
         package var cursor: UInt64
         /// Asks the receiver to send its recent write receipts before its answer.
-        package var wantsReceipts: Bool
+        package var wantsCachedReplies: Bool
         /// Whether entries that expire for this comparison leave tombstones, as they did at the primary.
         package var leavesTombstones: Bool
 
         package init(
             session: UInt64, mode: SessionMode, time: UInt64, floor: UInt64, root: UInt64, buckets: [UInt64] = [],
-            cursor: UInt64 = 0, wantsReceipts: Bool = false, leavesTombstones: Bool = true
+            cursor: UInt64 = 0, wantsCachedReplies: Bool = false, leavesTombstones: Bool = true
         ) {
             self.session = session
             self.mode = mode
@@ -157,7 +158,7 @@ package struct ReplicationMessage: Hashable, Sendable {
             self.root = root
             self.buckets = buckets
             self.cursor = cursor
-            self.wantsReceipts = wantsReceipts
+            self.wantsCachedReplies = wantsCachedReplies
             self.leavesTombstones = leavesTombstones
         }
     }

@@ -58,7 +58,7 @@ package struct ReplicationSettings: Hashable, Sendable {
     /// How long a new primary waits for nodes that are present and may prove its contents (cache rule: elections).
     package var proofTime = Interval.seconds(5)
     /// How long unproven entries stay hidden before they are cleared (cache rule: hidden entries).
-    package var veilTime = Interval.minutes(1)
+    package var hiddenTimeMax = Interval.minutes(1)
     /// How long a former primary, or a copy under its lease, may answer after a voter has left it
     /// (cache rule: majority lease).
     package var rivalTime = Interval.milliseconds(410)
@@ -78,12 +78,12 @@ package enum ReplicationLimits {
     package static let fetchPeersMax = 16
     /// Outcomes that a partition usually remembers. Beyond this the oldest are dropped, and a retry of a write from
     /// that time is refused.
-    package static let receiptsUsual = 1 << 16
-    /// The minimum time that an outcome is kept, unless `receiptsMax` is reached. A peer's first try looks like a retry
-    /// and clocks may differ by half a second, so less would refuse first tries on a hot key.
-    package static let receiptTimeMin = Interval.milliseconds(1_500)
-    package static let receiptsMax = 1 << 20
-    package static let receiptsPerMessage = 1 << 10
+    package static let cachedRepliesUsual = 1 << 16
+    /// The minimum time that an outcome is kept, unless `cachedRepliesMax` is reached. A peer's first try looks like a
+    /// retry and clocks may differ by half a second, so less would refuse first tries on a hot key.
+    package static let cachedReplyTimeMin = Interval.milliseconds(1_500)
+    package static let cachedRepliesMax = 1 << 20
+    package static let cachedRepliesPerMessage = 1 << 10
     /// Bytes in one message on the control link, so that it fits one frame. A single record may be longer.
     package static let controlBytes = 60 << 10
     /// Bytes of entries in one message on the bulk link. A single entry may be longer.

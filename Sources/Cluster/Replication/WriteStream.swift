@@ -179,7 +179,7 @@ struct Follower: Hashable, Sendable {
     /// The first batch, which carries `isStart`, has been sent.
     var hasStarted = false
     /// The follower has been sent the recent write receipts. Later ones reach it with the stream.
-    var knowsReceipts = false
+    var knowsCachedReplies = false
     /// After the follower was late, writes do not wait for it while `acknowledged < catchesUpAt`. The target is a fixed
     /// number rather than `sent`, because under load another record is always in flight.
     var catchesUpAt: UInt64 = 0

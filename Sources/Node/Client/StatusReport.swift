@@ -13,7 +13,7 @@ package struct StatusReport: Equatable {
         /// Nil if the node did not answer.
         package let figures: NodeFigures?
         /// Nil if the node that was asked is alone.
-        let partitions: PartitionCensus.Share?
+        let partitions: PartitionCounts.Share?
     }
 
     let isWell: Bool
@@ -55,7 +55,7 @@ package struct StatusReport: Equatable {
                 Node(
                     id: text("id"), state: text("state"), http: text("http"), resp: text("resp"),
                     zone: node.member("zone")?.string.map { Terminal.printable($0, keeping: "") }, figures: figures,
-                    partitions: PartitionCensus.Share(node.member("partitions"))))
+                    partitions: PartitionCounts.Share(node.member("partitions"))))
         }
         self.nodes = nodes
     }
@@ -118,7 +118,7 @@ package struct StatusReport: Equatable {
     }
 }
 
-extension PartitionCensus.Share {
+extension PartitionCounts.Share {
     /// Fails if the value or one of its numbers is missing.
     fileprivate init?(_ value: JSONValue?) {
         guard let primaries = value?.member("primary")?.integer(as: Int.self),

@@ -89,7 +89,7 @@ import Testing
         let (cache, ends) = (try TestCache(loops: 1), Monitor<[Bool]>([]))
         _ = cache.each { shard in
             shard.removeAll { isWhole in ends.withLock { $0.append(isWhole) } }
-            shard.keyspace.setReign(PartitionID(rawValue: 1_000), isPrimary: isPrimary, leavesTombstones: true)
+            shard.keyspace.setPrimaryEpoch(PartitionID(rawValue: 1_000), isPrimary: isPrimary, leavesTombstones: true)
         }
         #expect(ends.wait { !$0.isEmpty })
         #expect(ends.withLock { $0 } == [isPrimary])

@@ -212,7 +212,7 @@ import Testing
         }
         cache.on("key") { shard in
             let partition = shard.partition(of: "key".utf8.span)
-            shard.keyspace.setReign(partition, isPrimary: false, leavesTombstones: true)
+            shard.keyspace.setPrimaryEpoch(partition, isPrimary: false, leavesTombstones: true)
         }
         #expect(callers.outcomes.wait { $0.count == 4 })
         #expect(callers.outcomes.now.suffix(2).allSatisfy { $0.outcome == .moved })

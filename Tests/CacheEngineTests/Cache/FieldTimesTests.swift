@@ -23,7 +23,7 @@ extension TableHarness {
 
     fileprivate static func owning(_ key: [UInt8], isPrimary: Bool) throws -> TableHarness {
         var harness = try TableHarness(loop: Int(partition(of: key).rawValue), loopCount: PartitionID.count)
-        harness.table.setReign(at: 0, isPrimary: isPrimary, leavesTombstones: false)
+        harness.table.setPrimaryEpoch(at: 0, isPrimary: isPrimary, leavesTombstones: false)
         return harness
     }
 }

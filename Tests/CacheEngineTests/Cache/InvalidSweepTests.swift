@@ -13,14 +13,14 @@ struct InvalidSweepTests {
     private func shard(isPrimary: Bool) throws -> (ShardBox, [ReplicaEntry]) {
         let loop = Int(TableHarness.partition(of: Self.keys[0]).rawValue)
         var source = try TableHarness(loop: loop, loopCount: PartitionID.count)
-        source.table.setReign(at: 0, isPrimary: true, leavesTombstones: false)
+        source.table.setPrimaryEpoch(at: 0, isPrimary: true, leavesTombstones: false)
         for key in Self.keys { try source.put(key, [1], tags: [7]) }
 
         var random = SeededRandom(seed: 1)
         let empty = try TableHarness(loop: loop, loopCount: PartitionID.count)
         let box = ShardBox(
             ShardContents(table: empty.table, tags: TagStamps(using: &random), clock: HybridClock(node: 1)))
-        box.contents.table.setReign(at: 0, isPrimary: isPrimary, leavesTombstones: false)
+        box.contents.table.setPrimaryEpoch(at: 0, isPrimary: isPrimary, leavesTombstones: false)
         return (box, source.table.takeChanges().parts.flatMap(\.written))
     }
 
@@ -48,7 +48,7 @@ struct InvalidSweepTests {
         apply(entries.prefix(60), to: box)
         invalidate(7, in: box)
         #expect(sweep(box) == 0)
-        box.contents.table.setReign(at: 0, isPrimary: true, leavesTombstones: false)
+        box.contents.table.setPrimaryEpoch(at: 0, isPrimary: true, leavesTombstones: false)
         #expect(sweep(box) == 60)
         apply(entries.dropFirst(60), to: box)
         #expect(sweep(box) == 40)

@@ -63,15 +63,15 @@ struct StampTests {
         #expect(!isShown(key) && isShown(other) && version(other) > stamp)
     }
 
-    @Test func aVeilHidesOlderEntriesAndWhatWasDeletedUnderItStaysAway() throws {
+    @Test func unprovenEntriesAreHiddenAndThoseDeletedMeanwhileStayAway() throws {
         let new = bytes("{here}c")
         for key in [key, other] { try put(key) }
-        box.contents.table.setVeil(Self.future, at: 0)
+        box.contents.table.setHiddenThrough(Self.future, at: 0)
         box.contents.noteVersion(time: Self.future.time)
         try put(new)
         #expect(!isShown(key) && !isShown(other) && isShown(new))
         #expect(remove(other) == .absent && version(other) > Self.future)
-        box.contents.table.setVeil(.zero, at: 0)
+        box.contents.table.setHiddenThrough(.zero, at: 0)
         #expect(isShown(key) && !isShown(other) && isShown(new))
     }
 }

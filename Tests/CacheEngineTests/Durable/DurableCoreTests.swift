@@ -50,11 +50,11 @@ struct DurableCoreTests {
         let primary = try Primary()
         try primary.load(log)
         let now = WallTime(milliseconds: primary.harness.now)
-        let receipt = WriteReceipt(id: WriteID(high: 1, low: 1), executedAt: now, outcome: [7])
+        let cachedReply = CachedReply(id: WriteID(high: 1, low: 1), executedAt: now, outcome: [7])
         let last = log.state.last
 
         var isAnswered = false
-        primary.core.record([], receipt: receipt, mayHaveDuplicate: mayHaveDuplicate, now: primary.time)
+        primary.core.record([], cachedReply: cachedReply, mayHaveDuplicate: mayHaveDuplicate, now: primary.time)
         primary.core.holdReply { isAnswered = true }
         #expect(!isAnswered)
         primary.step(log)
@@ -65,10 +65,10 @@ struct DurableCoreTests {
         primary.store(log)
         let successor = try Primary()
         try successor.load(log)
-        #expect(successor.core.recent.answer(to: receipt.id, issuedAt: now) == .done(outcome: [7]))
+        #expect(successor.core.recent.answer(to: cachedReply.id, issuedAt: now) == .done(outcome: [7]))
     }
 
-    @Test func receiptsThatNoReplyAwaitsDoNotPileUp() throws {
+    @Test func cachedRepliesThatNoReplyAwaitsDoNotPileUp() throws {
         let log = NaiveLog()
         let primary = try Primary(chunkBytes: DurableChunk.bytesMax)
         try primary.load(log)
@@ -76,8 +76,8 @@ struct DurableCoreTests {
 
         for number in 1...70 as ClosedRange<UInt64> {
             let outcome = [UInt8](repeating: 0, count: 1_000)
-            let receipt = WriteReceipt(id: WriteID(high: 1, low: number), executedAt: now, outcome: outcome)
-            primary.core.record([], receipt: receipt, mayHaveDuplicate: false, now: primary.time)
+            let cachedReply = CachedReply(id: WriteID(high: 1, low: number), executedAt: now, outcome: outcome)
+            primary.core.record([], cachedReply: cachedReply, mayHaveDuplicate: false, now: primary.time)
             primary.store(log)
             if number == 60 { #expect(log.state.last == last) }
         }

@@ -42,7 +42,7 @@ private struct Replicas: ~Copyable {
     init(seed: UInt64) throws {
         let first = try Self.table()
         var second = try Self.table()
-        second.table.setReign(at: 0, isPrimary: false, leavesTombstones: false)
+        second.table.setPrimaryEpoch(at: 0, isPrimary: false, leavesTombstones: false)
         self.first = first
         self.second = second
         random = SeededRandom(seed: seed)
@@ -59,7 +59,7 @@ private struct Replicas: ~Copyable {
         case 84..<88: expire()
         case 88..<90: forget()
         case 90..<95: _ = first.table.expireSome(now: first.now, visits: 40)
-        case 95: reign()
+        case 95: primaryEpoch()
         case 96 where Int.random(in: 0..<5, using: &random) == 0: clear()
         default: _ = first.table.maintain(now: first.now)
         }
@@ -159,8 +159,8 @@ private struct Replicas: ~Copyable {
         #expect(first.table.entries == 0)
     }
 
-    mutating func reign() {
-        first.table.setReign(
+    mutating func primaryEpoch() {
+        first.table.setPrimaryEpoch(
             at: 0, isPrimary: Bool.random(using: &random), leavesTombstones: Bool.random(using: &random))
     }
 

@@ -13,7 +13,7 @@ extension TableHarness {
     fileprivate static func replicated(isPrimary: Bool) throws -> TableHarness {
         let loop = Int(partition(of: keys[0]).rawValue)
         var harness = try TableHarness(loop: loop, loopCount: PartitionID.count)
-        harness.table.setReign(at: 0, isPrimary: isPrimary, leavesTombstones: false)
+        harness.table.setPrimaryEpoch(at: 0, isPrimary: isPrimary, leavesTombstones: false)
         return harness
     }
 

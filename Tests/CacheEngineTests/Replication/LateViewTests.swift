@@ -37,7 +37,7 @@ struct LateViewTests {
         #expect(cluster.value(2, partition, at: owners[1]) == [2])
     }
 
-    @Test(.optimisedOnly) func idlePartitionsStrikeALostCopyAllTheSame() throws {
+    @Test(.optimisedOnly) func idlePartitionsRemoveALostCopyAllTheSame() throws {
         let (cluster, _, owners) = try settled()
         defer { cluster.stop() }
         cluster.kill(owners[2])

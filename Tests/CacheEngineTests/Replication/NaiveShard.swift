@@ -27,11 +27,11 @@ final class NaiveShard: ReplicaShard, @unchecked Sendable {
 
     func store(of partition: PartitionID) -> NaiveStore { NaiveStore(contents: contents(partition)) }
 
-    func setReign(_ partition: PartitionID, isPrimary: Bool, leavesTombstones: Bool) {
+    func setPrimaryEpoch(_ partition: PartitionID, isPrimary: Bool, leavesTombstones: Bool) {
         if isPrimary { primaries.insert(partition) } else { primaries.remove(partition) }
     }
 
-    func setVeil(_ veil: Version?, of partition: PartitionID) {}
+    func setHiddenThrough(_ hiddenThrough: Version?, of partition: PartitionID) {}
 
     func merge(time: UInt64) { _ = clock.merge(Version(time: time, node: 0), now: WallTime(hybrid: time)) }
 

@@ -174,13 +174,13 @@ struct ReplicaHostTests {
         let cluster = try settled(3)
         let partition = Self.partitions[1]
         #expect(cluster.put(7, [1], partition) == .held(copies: 2))
-        let (primary, heir) = (cluster.owners(of: partition)[0], cluster.owners(of: partition)[1])
+        let (primary, successor) = (cluster.owners(of: partition)[0], cluster.owners(of: partition)[1])
         cluster.kill(primary)
         #expect(cluster.waitUntilSettled())
-        #expect(cluster.primary(of: partition) == heir)
+        #expect(cluster.primary(of: partition) == successor)
         #expect(cluster.put(8, [2], partition) == .held(copies: 2))
         for owner in cluster.owners(of: partition) { #expect(cluster.value(7, partition, at: owner) == [1]) }
-        #expect(!cluster.ask(heir, partition) { host, _ in host.isPartial(partition) })
+        #expect(!cluster.ask(successor, partition) { host, _ in host.isPartial(partition) })
         cluster.stop()
     }
 
@@ -271,7 +271,7 @@ struct ReplicaHostTests {
         cluster.stop()
     }
 
-    @Test(.optimisedOnly) func writeAfterTheReignIsLostIsNotAnswered() throws {
+    @Test(.optimisedOnly) func writeAfterThePrimaryEpochIsLostIsNotAnswered() throws {
         let cluster = try settled(2)
         let partition = Self.partitions[0]
         let copy = cluster.owners(of: partition)[1]
@@ -282,7 +282,7 @@ struct ReplicaHostTests {
                 end.withLock { $0 = result }
             }
         }
-        #expect(end.wait { $0 != nil } && end.now == .refused(.reignLost))
+        #expect(end.wait { $0 != nil } && end.now == .refused(.primaryEpochLost))
         cluster.stop()
     }
 

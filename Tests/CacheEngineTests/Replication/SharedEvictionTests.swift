@@ -47,7 +47,7 @@ struct SharedEvictionTests {
             let partition = TableHarness.partition(of: key).rawValue
             if partition < 400, partition >= 200 || number < 30_000 { try harness.put(key, value) }
         }
-        for index in 200..<1_024 { harness.table.setReign(at: index, isPrimary: false, leavesTombstones: false) }
+        for index in 200..<1_024 { harness.table.setPrimaryEpoch(at: index, isPrimary: false, leavesTombstones: false) }
         harness.table.roles.noteFollowed(200)
         let (account, entries) = (harness.account, harness.table.entries)
 

@@ -136,7 +136,8 @@ import Testing
         cache.on("short") { shard in
             shard.put("short", "value", ttl: 30)
             // A primary's upkeep could remove the entry before the snapshot reaches it.
-            shard.keyspace.setReign(shard.partition(of: "short".utf8.span), isPrimary: false, leavesTombstones: false)
+            shard.keyspace.setPrimaryEpoch(
+                shard.partition(of: "short".utf8.span), isPrimary: false, leavesTombstones: false)
         }
         cache.put("long", "value", ttl: 600_000)
         _ = write(cache)

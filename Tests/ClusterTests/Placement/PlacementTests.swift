@@ -41,14 +41,14 @@ struct PlacementTests {
         let whole = Placement(order: order)
         let failed = order.nodes[3].id
         let after = Placement(order: order, skipping: [failed])
-        var heirs: [NodeID: Int] = [:]
+        var successors: [NodeID: Int] = [:]
         for partition in PartitionID.all where whole.primary(of: partition) == failed {
-            let heir = after.primary(of: partition)
-            #expect(heir == whole.owners(of: partition)[1])
-            heirs[heir ?? failed, default: 0] += 1
+            let successor = after.primary(of: partition)
+            #expect(successor == whole.owners(of: partition)[1])
+            successors[successor ?? failed, default: 0] += 1
         }
-        #expect(heirs.count == 9 && heirs[failed] == nil)
-        #expect(heirs.values.allSatisfy { $0 <= 30 })
+        #expect(successors.count == 9 && successors[failed] == nil)
+        #expect(successors.values.allSatisfy { $0 <= 30 })
     }
 
     @Test func withNobodyThereNobodyOwns() {

@@ -17,7 +17,7 @@ struct FuzzDurableRecords: FuzzSubject {
         writer.add(contents.map { ReplicaEntry(keyHash: 7, version: version, content: $0) })
         writer.add(
             [.clear(through: version)],
-            receipt: WriteReceipt(id: WriteID(high: 1, low: 2), executedAt: WallTime(milliseconds: 3), outcome: [4])
+            cachedReply: CachedReply(id: WriteID(high: 1, low: 2), executedAt: WallTime(milliseconds: 3), outcome: [4])
         )
         let log = writer.takeChunk(max: .max)
         return [[0] + log, [200] + log]
@@ -41,7 +41,7 @@ struct FuzzDurableRecords: FuzzSubject {
         var writer = DurableRecordWriter()
         for start in stride(from: 0, to: log.count, by: chunk) {
             reader.add(DurableChunk(number: UInt64(start), epoch: epoch, bytes: Array(log[start...].prefix(chunk))))
-            while let record = try reader.next() { writer.add(record.entries, receipt: record.receipt) }
+            while let record = try reader.next() { writer.add(record.entries, cachedReply: record.cachedReply) }
         }
         return writer.takeChunk(max: .max)
     }

@@ -38,7 +38,7 @@ struct FuzzRaft: FuzzSubject {
         let checksum = StateChecksum(
             StateProbe(position: position, first: JobID(firstAfter: WallTime(milliseconds: 1))), value: 3)
         let others: [CopyMessage] = [
-            .raft(messages[3]), .noCopy(logID: 1), .part(part), .receipt(transfer: 1, .next), .probe(checksum.probe),
+            .raft(messages[3]), .noCopy(logID: 1), .part(part), .ack(transfer: 1, .next), .probe(checksum.probe),
             .checksum(checksum), .differs(checksum), .part(sparse),
         ]
         return messages.map(\.bytes) + others.map { write([$0]) }

@@ -64,12 +64,14 @@ extension FuzzReplication {
     private static let partition = PartitionID(rawValue: 9)
     private static let copy = CopyID(node: NodeID("a")!, boot: BootID(rawValue: 1))
     private static let record = PartitionRecord(
-        reign: Reign(rawValue: 7), edit: 3, primary: copy,
+        primaryEpoch: PrimaryEpoch(rawValue: 7), edit: 3, primary: copy,
         complete: [copy, CopyID(node: NodeID("b")!, boot: BootID(rawValue: 2))], missed: [NodeID("c")!],
-        base: Edition(reign: Reign(rawValue: 5), primary: copy, edit: 2))
+        base: RecordVersion(primaryEpoch: PrimaryEpoch(rawValue: 5), primary: copy, edit: 2))
 
     var seeds: [[UInt8]] {
-        let messages = bodies.map { ReplicationMessage(partition: Self.partition, reign: Reign(rawValue: 7), body: $0) }
+        let messages = bodies.map {
+            ReplicationMessage(partition: Self.partition, primaryEpoch: PrimaryEpoch(rawValue: 7), body: $0)
+        }
         let hashes = [UInt64](repeating: 1, count: RecordTable.groupCount)
         let digest = TagDigest(floor: 1, words: Array(repeating: 1, count: TagDigest.groupCount))
         let ask = ReadLeaseMessage.Ask(
@@ -86,19 +88,19 @@ extension FuzzReplication {
 
     private var bodies: [ReplicationMessage.Body] {
         let version = Version(time: 99, node: 4)
-        let receipt = WriteReceipt(id: WriteID(high: 1, low: 2), executedAt: WallTime(milliseconds: 3), outcome: [4])
-        let long = WriteReceipt(
-            id: receipt.id, executedAt: WallTime(milliseconds: 3), outcome: Array(repeating: 4, count: 1_025))
+        let cachedReply = CachedReply(id: WriteID(high: 1, low: 2), executedAt: WallTime(milliseconds: 3), outcome: [4])
+        let long = CachedReply(
+            id: cachedReply.id, executedAt: WallTime(milliseconds: 3), outcome: Array(repeating: 4, count: 1_025))
         let contents: [ReplicaEntry.Content] = [
             .put([1]), .drop(.evicted, leavesTombstone: true), .clear, .stub,
             .edit(base: Journal.Base(keyHash: 0, version: version), [1]),
         ]
         let entries = contents.map { ReplicaEntry(keyHash: 0, version: version, content: $0) }
-        let records = [ReplicaRecord(entries: entries, receipt: receipt)]
+        let records = [ReplicaRecord(entries: entries, cachedReply: cachedReply)]
         let held = [HeldVersion(keyHash: 5, version: version, isTombstone: true)]
         return [
-            .record(Self.record), .acknowledge(stream: 1, sequence: 2, pressure: 3), .receipts([receipt]),
-            .receipts([long]),
+            .record(Self.record), .acknowledge(stream: 1, sequence: 2, pressure: 3), .cachedReplies([cachedReply]),
+            .cachedReplies([long]),
             .replicate(.init(stream: 1, first: 2, isStart: true, records: records, upkeep: .forget(through: 3))),
             .replicate(.init(stream: 1, first: 2, isStart: false, records: records, upkeep: nil)),
             .compare(.init(session: 1, mode: .pull, time: 2, floor: 3, root: 4, buckets: Array(0..<256))),

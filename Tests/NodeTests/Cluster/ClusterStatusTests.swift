@@ -66,19 +66,19 @@ private func text(_ status: ClusterStatus) -> [UInt8] {
     @Test func aHomeThatANearlyFullNodeDeclinesIsNotMoving() throws {
         var view = try makeView()
         let owners = view.snapshot.members.prefix(2).map(\.id)
-        var census = PartitionCensus()
-        let offered = PartitionState(primary: owners[1], reign: .none, complete: owners, owners: owners)
-        census.count(offered, 1, isDurableHome: true)
-        view.partitions.census = census
+        var partitionCounts = PartitionCounts()
+        let offered = PartitionState(primary: owners[1], primaryEpoch: .none, complete: owners, owners: owners)
+        partitionCounts.count(offered, 1, isDurableHome: true)
+        view.partitions.partitionCounts = partitionCounts
         func issues(full: NodeID) -> [String] {
             status(view) { $0[full]?.warnings = [Finding(.keptMemoryFull, "90")].sent(.warns) }.issues
         }
         #expect(issues(full: owners[0]).isEmpty && issues(full: owners[1]).count == 1)
 
-        let unfilled = PartitionState(primary: owners[1], reign: .none, complete: [owners[1]], owners: owners)
-        census.count(unfilled, 1, isDurableHome: true)
-        census.count(offered, 1)
-        view.partitions.census = census
+        let unfilled = PartitionState(primary: owners[1], primaryEpoch: .none, complete: [owners[1]], owners: owners)
+        partitionCounts.count(unfilled, 1, isDurableHome: true)
+        partitionCounts.count(offered, 1)
+        view.partitions.partitionCounts = partitionCounts
         #expect(issues(full: owners[0]) == ["2 partitions are not yet where they belong"])
     }
 

@@ -311,15 +311,15 @@ import Testing
         let client = try RESPLineClient(cluster.nodes[0], database: 16)
         #expect(try client.ask("INCR", key) == ":1")
         // The reign is lost after the write was done, and comes back: the same id is sent again.
-        cluster.board.state.withLock { $0.ends = [.refused(.reignLost), .refused(.reignLost)] }
+        cluster.board.state.withLock { $0.ends = [.refused(.primaryEpochLost), .refused(.primaryEpochLost)] }
         #expect(try client.ask("INCR", key) == ":2")
         #expect(try client.ask("INCR", key) == ":3")
         let local = try RESPLineClient(cluster.nodes[1], database: 16)
-        cluster.board.state.withLock { $0.ends = [.refused(.reignLost)] }
+        cluster.board.state.withLock { $0.ends = [.refused(.primaryEpochLost)] }
         #expect(try local.ask("INCR", key) == ":4")
         #expect(try local.ask("GETSET", key, String(repeating: "y", count: 5_000)) == "$1")
         #expect(try local.line() == "4")
-        cluster.board.state.withLock { $0.ends = [.refused(.reignLost)] }
+        cluster.board.state.withLock { $0.ends = [.refused(.primaryEpochLost)] }
         #expect(try local.ask("GETSET", key, "z").hasPrefix("-ERR the request was retried"))
         #expect(try local.ask("GET", key) == "$1")
         #expect(try local.line() == "z")

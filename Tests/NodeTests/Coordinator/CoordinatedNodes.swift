@@ -197,7 +197,7 @@ final class BoardReplicas: ReplicaService {
             if state.losesNextWrite {
                 state.losesNextWrite = false
                 state.structureAccess = .noMajority
-                return WriteEnd.refused(.reignLost)
+                return WriteEnd.refused(.primaryEpochLost)
             }
             state.outcomes[id] = state.outcomes[id] ?? outcome
             state.demands.append(demand)
@@ -213,7 +213,7 @@ final class BoardReplicas: ReplicaService {
 
     var inputMoment: Moment { Moment(monotonic: .zero, wall: .zero) }
 
-    func certainty(of partition: PartitionID) -> ReignCertainty { .sure }
+    func certainty(of partition: PartitionID) -> ContentCertainty { .sure }
     func wantStructures(in partition: PartitionID) {}
     func commitDrops() {}
     func confirm(_ partition: PartitionID, bytes: Int, token: WriteToken) {}

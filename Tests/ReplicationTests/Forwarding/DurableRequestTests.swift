@@ -77,13 +77,13 @@ struct DurableRequestTests {
         #expect(bench.answers == [.early])
     }
 
-    @Test(arguments: [true, false]) func aChangeStaysWithItsOldPrimary(isHeirHere: Bool) {
+    @Test(arguments: [true, false]) func aChangeStaysWithItsOldPrimary(isSuccessorHere: Bool) {
         bench.fitsLine = true
         sendToA()
-        #expect(bench.changeRoute(to: isHeirHere ? .execute : .forward([b]), of: database).isEmpty)
-        #expect(pop() == (isHeirHere ? [] : [.send(2, to: b)]) && bench.tick(after: 100).isEmpty)
+        #expect(bench.changeRoute(to: isSuccessorHere ? .execute : .forward([b]), of: database).isEmpty)
+        #expect(pop() == (isSuccessorHere ? [] : [.send(2, to: b)]) && bench.tick(after: 100).isEmpty)
         #expect(bench.answer(1, ForwarderBench.done, by: a) == [.finish(1, .answered(ForwarderBench.done))])
-        #expect(bench.tick(after: 20) == (isHeirHere ? [.execute(2)] : []))
+        #expect(bench.tick(after: 20) == (isSuccessorHere ? [.execute(2)] : []))
     }
 
     @Test func itIsTakenBackOnceThatNodeFallsSilent() {

@@ -58,7 +58,7 @@ class ForwarderBench: ForwarderHost, ReplicaService {
     var wallOffset: Interval = 1_700_000_000_000
     var (isStale, isOutside, isAlone, isSolo) = (false, false, false, false)
     var (isReserved, isCongested, isTooLong, isHeavy) = (false, false, false, false)
-    var (certainty, access) = (ReignCertainty.sure, StructureAccess.open)
+    var (certainty, access) = (ContentCertainty.sure, StructureAccess.open)
     var (needsContents, isLeaseWanted) = (false, false)
     var cacheAccess: (_ arrival: Moment) -> CacheAccess = { _ in .open }
     var arePlainReads = false
@@ -227,7 +227,7 @@ class ForwarderBench: ForwarderHost, ReplicaService {
 
     var inputMoment: Moment { moment }
 
-    func certainty(of partition: PartitionID) -> ReignCertainty { certainty }
+    func certainty(of partition: PartitionID) -> ContentCertainty { certainty }
     func wantStructures(in partition: PartitionID) { isLeaseWanted = true }
     func commitDrops() {}
     func confirm(_ partition: PartitionID, bytes: Int, token: WriteToken) {}

@@ -43,9 +43,9 @@ struct ForwarderFaultTests {
     }
 
     /// Cache rule: hidden entries.
-    @Test(arguments: [true, false]) func aRefusalUnderAVeilNamesTheAbsentNodes(isPeerCurrent: Bool) {
+    @Test(arguments: [true, false]) func aRefusalWhileEntriesAreHiddenNamesTheAbsentNodes(isPeerCurrent: Bool) {
         let bench = unsure(.open)
-        bench.certainty = .veiled
+        bench.certainty = .entriesHidden
         _ = bench.link([.init(ForwarderBench.asker, isCurrent: isPeerCurrent)], absent: [ForwarderBench.c])
         #expect(bench.begin(isChange: true) == [.finish(1, .copiesMissing([ForwarderBench.c]))])
         _ = bench.begin(isChange: true, hops: 1)

@@ -159,12 +159,12 @@ struct ForwarderTests {
         #expect(bench.tick(after: 1) == [.send(1, to: a)])
     }
 
-    @Test func writeOfALostReignIsTriedAgain() {
+    @Test func writeOfALostPrimaryEpochIsTriedAgain() {
         let bench = Bench()
         bench.setRoute(.execute)
         _ = bench.begin(isChange: true)
         bench.setRoute(.forward([b]))
-        #expect(bench.end(1, .refused(.reignLost)).isEmpty)
+        #expect(bench.end(1, .refused(.primaryEpochLost)).isEmpty)
         #expect(bench.changeRoute(to: .forward([b])) == [.send(1, to: b)])
         #expect(bench.answer(1, .refused(.late), by: b) == [.finish(1, .unanswered(mayStand: true))])
     }
@@ -265,7 +265,7 @@ struct ForwarderTests {
         #expect(bench.answer(2, .reroute, by: c) == [.finish(2, .answered(.reroute))])
         bench.setRoute(.execute)
         _ = bench.begin(hops: 1)
-        #expect(bench.end(3, .refused(.reignLost)) == [.finish(3, .answered(.reroute))])
+        #expect(bench.end(3, .refused(.primaryEpochLost)) == [.finish(3, .answered(.reroute))])
     }
 
     @Test func refusalAfterAnEarlierTryTellsNothingOfThatTry() {
@@ -322,7 +322,7 @@ struct ForwarderTests {
         let bench = Bench()
         bench.setRoute(.execute)
         _ = bench.begin(isChange: true, hops: 1)
-        _ = bench.ran(1, Array(repeating: 7, count: WriteReceipt.outcomeBytesMax))
+        _ = bench.ran(1, Array(repeating: 7, count: CachedReply.outcomeBytesMax))
         bench.remembered = .done(outcome: bench.commits[0].outcome)
         #expect(bench.begin(isChange: true, hops: 1) == [.finish(2, .answered(.refused(.forgotten)))])
         bench.remembered = .done(outcome: [0, 1])
@@ -434,7 +434,8 @@ struct ForwarderTests {
                 } else {
                     note(
                         choice == 0
-                            ? bench.ran(name) : bench.end(name, choice == 1 ? .held(copies: 1) : .refused(.reignLost)))
+                            ? bench.ran(name)
+                            : bench.end(name, choice == 1 ? .held(copies: 1) : .refused(.primaryEpochLost)))
                 }
             }
         }

@@ -136,7 +136,7 @@ final class OrderNode: ForwarderBench {
 
     override func answer(to id: WriteID, issuedAt: WallTime, _ partition: PartitionID) -> RecentWrites.Answer {
         let store = world.stores[partition]!
-        return store.receipts[id].map { .done(outcome: $0) }
+        return store.cachedReplies[id].map { .done(outcome: $0) }
             ?? (issuedAt <= store.forgottenThrough ? .forgotten : .unknown)
     }
 
@@ -147,7 +147,7 @@ final class OrderNode: ForwarderBench {
         if let name = uncommitted.take() {
             let sender = world.calls[name].node
             store.log.append((name, id))
-            store.receipts[id] = outcome
+            store.cachedReplies[id] = outcome
             store.latest[sender] = max(store.latest[sender], name)
         }
         confirm(partition, bytes: 0, token: token)

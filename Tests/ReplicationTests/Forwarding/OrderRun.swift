@@ -23,7 +23,7 @@ final class OrderRun {
         var log: [(name: Int, id: WriteID)] = []
         /// A lost reign can take back only later entries of the log.
         var confirmedCount = 0
-        var receipts: [WriteID: [UInt8]] = [:]
+        var cachedReplies: [WriteID: [UInt8]] = [:]
         var forgottenThrough: WallTime = 0
         var pending: [(token: WriteToken, count: Int, at: MonotonicTime)] = []
         var latest = [0, 0, 0]
@@ -100,7 +100,7 @@ final class OrderRun {
         case 5: move(partition, to: node.index)
         default:
             guard draw(0...3) == 0 else { return }
-            stores[partition]!.receipts = [:]
+            stores[partition]!.cachedReplies = [:]
             stores[partition]!.forgottenThrough = WallTime(
                 milliseconds: now.milliseconds + node.wallOffset.milliseconds)
         }
@@ -110,11 +110,11 @@ final class OrderRun {
     func move(_ partition: PartitionID, to primary: Int) {
         let store = stores[partition]!
         for _ in 0..<draw(0...UInt64(store.log.count - store.confirmedCount)) {
-            store.receipts[store.log.removeLast().id] = nil
+            store.cachedReplies[store.log.removeLast().id] = nil
         }
         store.latest = nodes.map { node in store.log.last { calls[$0.name].node == node.index }?.name ?? 0 }
         for (token, _, _) in store.pending {
-            nodes[store.primary].news.append((now, { $0.forwarder.writeEnded(token, .refused(.reignLost)) }))
+            nodes[store.primary].news.append((now, { $0.forwarder.writeEnded(token, .refused(.primaryEpochLost)) }))
         }
         store.pending = []
         nodes[store.primary].believed[partition] = nil

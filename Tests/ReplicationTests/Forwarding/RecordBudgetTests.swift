@@ -82,7 +82,7 @@ struct RecordBudgetTests {
             } else if draw < 9, let name = running.sorted().randomElement(using: &random) {
                 running.remove(name)
                 let ends: [WriteEnd] = [
-                    .held(copies: 2), .held(copies: 1), .refused(.notEnoughCopies), .refused(.reignLost),
+                    .held(copies: 2), .held(copies: 1), .refused(.notEnoughCopies), .refused(.primaryEpochLost),
                 ]
                 note(bench.end(name, ends.randomElement(using: &random)!))
             } else {

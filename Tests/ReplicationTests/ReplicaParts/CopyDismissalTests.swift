@@ -14,12 +14,12 @@ struct CopyDismissalTests {
         #expect(dismissal.isReportDue(at: 50))
     }
 
-    @Test func aReleasedCopyIsNotReportedUntilItsNodeReigns() {
+    @Test func aReleasedCopyIsNotReportedUntilItsNodeIsPrimary() {
         var dismissal = CopyDismissal()
         dismissal.noteOutOfMemory()
         dismissal.noteDismissalWhileStopping()
         #expect(dismissal.isRequested && !dismissal.isReportDue(at: 1))
-        dismissal.noteReignBegun()
+        dismissal.notePrimaryEpochBegun()
         #expect(!dismissal.isRequested && dismissal.isReportDue(at: 1))
     }
 }

@@ -17,7 +17,7 @@ struct HandoverOffersTests {
     }
 
     @Test(arguments: [(HomeFitness.fit, 3), (.tight, 2), (.full, 2), (.unable, 1), (.cold, 0), (.logless, 0)])
-    func theWorseOffAnHeirIsTheMoreOffersItNeeds(fitness: HomeFitness, accepted: Int) {
+    func theWorseOffASuccessorIsTheMoreOffersItNeeds(fitness: HomeFitness, accepted: Int) {
         var offers = HandoverOffers()
         #expect(answers(fitness, at: [0, 1_000, 2_000], &offers).count { $0 } == accepted)
     }
@@ -29,7 +29,7 @@ struct HandoverOffersTests {
         #expect(answers(.full, at: [3_001], &offers) == [false])
     }
 
-    @Test func anUnfitHeirAcceptsTheSecondOfferOfOneDrain() {
+    @Test func anUnfitSuccessorAcceptsTheSecondOfferOfOneDrain() {
         var offers = HandoverOffers()
         #expect(answers(.cold, isLeaving: true, at: [0], &offers) == [false])
         offers.notePrimaryStays()

@@ -6,12 +6,12 @@ import Testing
 @testable import Replication
 
 struct KnownRecordTests {
-    @Test func theHighestReignIsNeverBelowThatOfTheRecord() {
+    @Test func theHighestPrimaryEpochIsNeverBelowThatOfTheRecord() {
         var known = KnownRecord(at: 0)
         _ = known.adopt(PartSamples.record(5, PartSamples.a), at: 0)
-        let areNew = [5, 9, 7].map { known.noteReign(Reign(rawValue: $0)) }
+        let areNew = [5, 9, 7].map { known.notePrimaryEpoch(PrimaryEpoch(rawValue: $0)) }
         _ = known.adopt(PartSamples.record(6, PartSamples.a), at: 0)
-        #expect(areNew == [false, true, false] && known.highest == Reign(rawValue: 9))
+        #expect(areNew == [false, true, false] && known.highest == PrimaryEpoch(rawValue: 9))
     }
 
     @Test func eachChangeOfPrimaryIsANewTenureEvenWithinAMillisecond() {

@@ -7,7 +7,8 @@ enum PartSamples {
 
     private static func copy(_ name: String) -> CopyID { CopyID(node: NodeID(name)!, boot: BootID(rawValue: 1)) }
 
-    static func record(_ reign: UInt64, _ primary: CopyID, missed: [NodeID] = []) -> PartitionRecord {
-        PartitionRecord(reign: Reign(rawValue: reign), primary: primary, complete: [primary], missed: missed)
+    static func record(_ primaryEpoch: UInt64, _ primary: CopyID, missed: [NodeID] = []) -> PartitionRecord {
+        PartitionRecord(
+            primaryEpoch: PrimaryEpoch(rawValue: primaryEpoch), primary: primary, complete: [primary], missed: missed)
     }
 }

@@ -9,7 +9,7 @@ struct ReplicaTrustTests {
     @Test func aReplicaThatMistrustsItsStateIsNeverInformed() {
         var trust = ReplicaTrust()
         trust.noteView(hearsMajority: true, informedBy: 5)
-        trust.noteReignChange(informedBy: 5)
+        trust.notePrimaryEpochChange(informedBy: 5)
         #expect(trust.isMistrusted && trust.informedAt == .never)
 
         trust.noteRecovery()

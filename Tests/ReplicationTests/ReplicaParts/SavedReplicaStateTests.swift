@@ -22,7 +22,7 @@ struct SavedReplicaStateTests {
         #expect(drops == [!isMissed, false] && !state.mayBeStale)
     }
 
-    @Test func aPrimarysOwnStaleContentsAreJudgedAgainWhileItsReignIsPartial() {
+    @Test func aPrimarysOwnStaleContentsAreJudgedAgainWhileItsPrimaryEpochIsPartial() {
         var state = SavedReplicaState(confirmedAt: 0, floor: 0, mayBeStale: true)
         let partial = PartSamples.record(1, PartSamples.a, missed: [PartSamples.b.node])
         let drops = [partial, PartSamples.record(2, PartSamples.b)].map {

@@ -24,7 +24,7 @@ struct TreeTransfersTests {
     private static func message(_ content: ReplicaEntry.Content) -> ReplicationMessage {
         let entry = ReplicaEntry(keyHash: 9, version: version, content: content)
         return ReplicationMessage(
-            partition: PartitionID(rawValue: 0), reign: .none, body: .exchanged(session: 1, [entry]))
+            partition: PartitionID(rawValue: 0), primaryEpoch: .none, body: .exchanged(session: 1, [entry]))
     }
 
     private static func gone(_ number: UInt64) -> ReplicationMessage.Part {

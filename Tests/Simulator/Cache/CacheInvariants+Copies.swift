@@ -31,7 +31,7 @@ extension CacheInvariants {
         guard let known = copy.ask(index, { $0.record }) else { return false }
         guard known.primary != primary.own else { return true }
         guard let (from, handover) = handovers[index], handover.primary == primary.own else { return false }
-        return known.primary == from && known.reign < handover.reign
-            && primary.ask(index) { $0.record?.reign } == handover.reign
+        return known.primary == from && known.primaryEpoch < handover.primaryEpoch
+            && primary.ask(index) { $0.record?.primaryEpoch } == handover.primaryEpoch
     }
 }

@@ -203,7 +203,7 @@ extension CacheInvariants {
         guard let answeredAt = written.endedAt, !hasForgotten(written.operation.partition, since: written.startedAt)
         else { return true }
         // When two rosters conflict, one loses, and a primary that only the loser lists leaves the cluster.
-        let outsiders = reigned[localPartition(of: written.operation.partition)].lazy
+        let outsiders = wasPrimaryBefore[localPartition(of: written.operation.partition)].lazy
             .filter { $0.time >= answeredAt && !(self.cluster.best?.contains($0.machine) ?? true) }.map(\.machine)
         if Set(outsiders).count >= holders { return true }
         var times = settled[localPartition(of: written.operation.partition)].drop { $0.time <= answeredAt }

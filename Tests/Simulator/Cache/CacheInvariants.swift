@@ -25,7 +25,7 @@ final class CacheInvariants {
     /// When a partial reign was published.
     private(set) var partials: [[SimulatedTime]]
     /// The past and present primaries of each partition, with the start of each reign.
-    private(set) var reigned: [[(time: SimulatedTime, machine: Int)]]
+    private(set) var wasPrimaryBefore: [[(time: SimulatedTime, machine: Int)]]
     /// Entries that comparisons have sent, in all and by process.
     private(set) var entriesMoved: UInt64 = 0
     private var moved: [(boot: Int, entries: UInt64)]
@@ -63,7 +63,7 @@ final class CacheInvariants {
         settled = partitions.map { _ in [] }
         moved = cluster.watches.map { _ in (0, 0) }
         partials = partitions.map { _ in [] }
-        reigned = partitions.map { _ in [] }
+        wasPrimaryBefore = partitions.map { _ in [] }
         takeovers = Takeovers(partitions: partitions.count)
     }
 
@@ -95,10 +95,11 @@ final class CacheInvariants {
             case .answered(let number, let answer): self.answered(number, answer, world)
             case .published(let partition, let record):
                 world.trace.note(
-                    .news, machine: machine.index, record.reign.rawValue << 16 | UInt64(record.edit), at: world.now,
+                    .news, machine: machine.index, record.primaryEpoch.rawValue << 16 | UInt64(record.edit),
+                    at: world.now,
                     "\(partition.rawValue): \(record.text)")
                 if record.isPartial { partials[localPartition(of: partition)].append(world.now) }
-                reigned[localPartition(of: partition)].append(
+                wasPrimaryBefore[localPartition(of: partition)].append(
                     (world.now, ClusterLayout.machine(of: record.primary.node)))
                 if record.primary != cache.own { handovers[localPartition(of: partition)] = (cache.own, record) }
                 takeovers.note(record, at: localPartition(of: partition), by: cache.own)
@@ -234,7 +235,7 @@ final class CacheInvariants {
         checkMoves(world)
         lists.checkContents(world)
         for localPartition in partitions.indices {
-            checkReigns(localPartition, world)
+            checkPrimaryEpochs(localPartition, world)
             checkRecords(localPartition, world)
             if let holders = holders(of: localPartition, world) { settled[localPartition].append((world.now, holders)) }
         }
@@ -266,7 +267,7 @@ final class CacheInvariants {
     }
 
     /// If two nodes that can reach each other both serve a partition, one steps down.
-    private func checkReigns(_ localPartition: Int, _ world: CacheWorld) {
+    private func checkPrimaryEpochs(_ localPartition: Int, _ world: CacheWorld) {
         let serving = world.machines.filter { machine in
             guard let cache = machine.process?.cache, cache.replicas.count > localPartition else { return false }
             return cache.replicas[localPartition].isServing
@@ -293,12 +294,12 @@ final class CacheInvariants {
     }
 
     private func checkRecords(_ localPartition: Int, _ world: CacheWorld) {
-        var editions: [Edition: PartitionRecord] = [:]
+        var recordVersions: [RecordVersion: PartitionRecord] = [:]
         for machine in world.machines {
             guard let cache = machine.process?.cache, cache.replicas.count > localPartition,
                 let record = cache.replicas[localPartition].record
             else { continue }
-            let other = editions.updateValue(record, forKey: record.edition) ?? record
+            let other = recordVersions.updateValue(record, forKey: record.recordVersion) ?? record
             if other != record {
                 fail(
                     .oneRecord, world,
@@ -384,7 +385,7 @@ extension PartitionRecord {
     var text: String {
         let complete = complete.map(\.node.text).joined(separator: " ")
         let missed = isPartial ? ", without \(missed.map(\.text).joined(separator: " "))" : ""
-        return "reign \(reign.rawValue).\(edit) of \(primary.node), complete: \(complete)\(missed)"
+        return "reign \(primaryEpoch.rawValue).\(edit) of \(primary.node), complete: \(complete)\(missed)"
     }
 }
 

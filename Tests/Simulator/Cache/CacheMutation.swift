@@ -49,8 +49,9 @@ struct CacheMutation {
             let content = ReplicaEntry.Content.edit(base: Journal.Base(keyHash: base.keyHash, version: held), bytes)
             return ReplicaEntry(keyHash: entry.keyHash, version: entry.version, content: content)
         }
-        batch.records[0] = ReplicaRecord(entries: entries, receipt: first.receipt)
-        return ReplicationMessage(partition: message.partition, reign: message.reign, body: .replicate(batch))
+        batch.records[0] = ReplicaRecord(entries: entries, cachedReply: first.cachedReply)
+        return ReplicationMessage(
+            partition: message.partition, primaryEpoch: message.primaryEpoch, body: .replicate(batch))
     }
 
     var settings: ReplicationSettings {
@@ -103,7 +104,7 @@ struct CacheMutation {
         case .record(let record): body = .record(self.record(record, own: own))
         case .replicate(var batch):
             if mutant == .acknowledgeUnapplied {
-                batch.records = batch.records.map { ReplicaRecord(entries: [], receipt: $0.receipt) }
+                batch.records = batch.records.map { ReplicaRecord(entries: [], cachedReply: $0.cachedReply) }
             }
             if mutant == .forgetRequests { batch.records = batch.records.map { ReplicaRecord(entries: $0.entries) } }
             if mutant == .ignoreGaps {
@@ -112,14 +113,15 @@ struct CacheMutation {
                 batch.isStart = true
             }
             body = .replicate(batch)
-        case .receipts: if mutant == .forgetRequests { return nil }
+        case .cachedReplies: if mutant == .forgetRequests { return nil }
         case .compare: if mutant == .compareNothing { return nil }
         case .dismiss: if mutant == .keepForeign { return nil }
         case .acknowledge, .gap, .equal, .differs, .versions, .exchange, .exchanged, .holding, .offer, .ready,
-            .outOfMemory, .pull, .part, .leaseRequest, .leaseGrant, .canvass, .testimony, .attest, .attested:
+            .outOfMemory, .pull, .part, .leaseRequest, .leaseGrant, .voteRequest, .voteResponse, .configuration,
+            .configurationAck:
             break
         }
-        return ReplicationMessage(partition: message.partition, reign: message.reign, body: body)
+        return ReplicationMessage(partition: message.partition, primaryEpoch: message.primaryEpoch, body: body)
     }
 
     /// Nil: it is never sent.
@@ -130,11 +132,13 @@ struct CacheMutation {
             pull.start < store.list(pull.keyHash).elements.count
         {
             (part.bytes, part.next) = store.list(pull.keyHash).part(from: pull.start, bytesMax: 0)
-            return ReplicationMessage(partition: message.partition, reign: message.reign, body: .part(part))
+            return ReplicationMessage(
+                partition: message.partition, primaryEpoch: message.primaryEpoch, body: .part(part))
         }
         return switch message.body {
         case .differs(let session) where mutant == .claimEquality:
-            ReplicationMessage(partition: message.partition, reign: message.reign, body: .equal(session: session))
+            ReplicationMessage(
+                partition: message.partition, primaryEpoch: message.primaryEpoch, body: .equal(session: session))
         default: message
         }
     }

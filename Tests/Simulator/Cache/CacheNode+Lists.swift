@@ -68,7 +68,7 @@ extension CacheNode {
         localPartition(of: partition).map { index in ask(index) { $0.structureGrant.access(at: moment.wall) } } ?? .soon
     }
 
-    func certainty(of partition: PartitionID) -> ReignCertainty {
+    func certainty(of partition: PartitionID) -> ContentCertainty {
         localPartition(of: partition).map { index in ask(index) { $0.structureGrant.certainty } } ?? .sure
     }
 

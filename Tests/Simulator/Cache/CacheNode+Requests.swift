@@ -150,10 +150,11 @@ extension CacheNode: ReplicaService {
         let entries = changes
         changes = []
         waiting[token] = try? CacheOutcome(Array(outcome.dropFirst()))
-        let receipt = WriteReceipt(id: id, executedAt: moment.wall, outcome: outcome, touched: TouchedKey(entries))
+        let cachedReply = CachedReply(id: id, executedAt: moment.wall, outcome: outcome, touched: TouchedKey(entries))
         let record =
             entries.isEmpty && replicas[index].knows(id)
-            ? replicas[index].repetition(of: id, stores[index]) : ReplicaRecord(entries: entries, receipt: receipt)
+            ? replicas[index].repetition(of: id, stores[index])
+            : ReplicaRecord(entries: entries, cachedReply: cachedReply)
         if case .second = demand, record != nil, copiesWanted > 1, replicas[index].needsLease {
             seconds[token] = (index, now)
         }

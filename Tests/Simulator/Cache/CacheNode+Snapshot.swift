@@ -11,7 +11,7 @@ extension CacheNode {
             writer.append(sized: { replica.savedState.write(to: &$0) })
             let entries = stores[index].held.values.sorted { $0.keyHash < $1.keyHash }
             let message = ReplicationMessage(
-                partition: partitions[index], reign: .none, body: .exchanged(session: 0, entries))
+                partition: partitions[index], primaryEpoch: .none, body: .exchanged(session: 0, entries))
             writer.append(raw: ReplicationCodec.payload(message))
         }
         return writer.bytes

@@ -133,9 +133,9 @@ final class CacheNode {
         if !mutation.forgetsGrants { replicas[index].readLeasesGranted = readLeases.granted }
         replicas[index].majorityLeasesGranted = majorityLease.granted
         for directive in body(&replicas[index], &stores[index]) { perform(directive, at: index) }
-        let veil = ask(index) { $0.cacheGrant.veil }
-        if veil != nil, stores[index].veil == nil { news.append(.forgets(partitions[index])) }
-        if !mutation.showsUnproven { stores[index].veil = veil }
+        let hiddenThrough = ask(index) { $0.cacheGrant.hiddenThrough }
+        if hiddenThrough != nil, stores[index].hiddenThrough == nil { news.append(.forgets(partitions[index])) }
+        if !mutation.showsUnproven { stores[index].hiddenThrough = hiddenThrough }
         deadlines[index] = replicas[index].nextDeadline
         noteServing(at: index)
         checkInvariants(at: index)

@@ -121,7 +121,7 @@ extension CacheOperation {
     ) -> (outcome: CacheOutcome, entry: ReplicaEntry?) {
         let held = store.held[key].flatMap { entry in
             let end = NaiveReplicaStore.end(of: entry)
-            return (end > 0 && end <= wall) || entry.version <= store.veil ?? .zero ? nil : entry
+            return (end > 0 && end <= wall) || entry.version <= store.hiddenThrough ?? .zero ? nil : entry
         }
         let value = held.flatMap { _ in store.value(key) }
         func write(_ value: UInt64, until end: WallTime) -> (CacheOutcome, ReplicaEntry?) {

@@ -8,7 +8,7 @@ import TestSupport
 package struct NaiveReplicaStore: ReplicaStore {
     package private(set) var held: [UInt64: ReplicaEntry] = [:]
     package var pressure: UInt8 = 0
-    package var veil: Version?
+    package var hiddenThrough: Version?
     package private(set) var newestTime: UInt64 = 0
 
     package private(set) var digests: [UInt64] = Array(repeating: 0, count: Self.bucketCount)
@@ -42,7 +42,7 @@ package struct NaiveReplicaStore: ReplicaStore {
 
     /// The version for a change of these keys, as `ShardContents` stamps it.
     func lift(_ stamp: Version, over keys: [UInt64]) -> Version {
-        let time = (keys.compactMap { held[$0]?.version } + [clearedThrough, veil ?? .zero]).max()!.time
+        let time = (keys.compactMap { held[$0]?.version } + [clearedThrough, hiddenThrough ?? .zero]).max()!.time
         return stamp.time > time ? stamp : Version(time: time + 1, node: stamp.node)
     }
 

@@ -59,7 +59,7 @@ final class DurableNode {
         tickAt = moment.monotonic + Self.tickInterval
         if mutant == .expireOnStandby, core.phase == .following { keys.removeExpiredUnlogged(now: moment.wall) }
         _ = keys.table.expireSome(now: moment.wall.milliseconds, visits: 16)
-        recordChanges(receipt: nil, at: moment)
+        recordChanges(cachedReply: nil, at: moment)
     }
 
     private func run(_ request: DurableRequest, at moment: Moment) {
@@ -69,15 +69,15 @@ final class DurableNode {
         case .done(let outcome): hold(DurableReply(outcome))
         case .unknown:
             let reply = keys.run(request, now: moment.wall)
-            let receipt = WriteReceipt(id: id, executedAt: moment.wall, outcome: reply.bytes)
-            recordChanges(receipt: request.isWrite && mutant != .dropWriteMarks ? receipt : nil, at: moment)
+            let cachedReply = CachedReply(id: id, executedAt: moment.wall, outcome: reply.bytes)
+            recordChanges(cachedReply: request.isWrite && mutant != .dropWriteMarks ? cachedReply : nil, at: moment)
             hold(reply)
         }
     }
 
-    private func recordChanges(receipt: WriteReceipt?, at moment: Moment) {
+    private func recordChanges(cachedReply: CachedReply?, at moment: Moment) {
         for part in keys.table.takeDurableChanges().parts {
-            core.record(part.written + part.dropped, receipt: receipt, now: moment.monotonic)
+            core.record(part.written + part.dropped, cachedReply: cachedReply, now: moment.monotonic)
         }
     }
 

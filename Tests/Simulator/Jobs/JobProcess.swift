@@ -171,7 +171,7 @@ struct JobProcess: SimulatedProcess {
         case .identity, .loss: break
         case .install(let leader):
             try begin(at: moment)
-            if let leader { links.send(.copy(.receipt(transfer: 0, .installed)), to: leader, calls: &calls) }
+            if let leader { links.send(.copy(.ack(transfer: 0, .installed)), to: leader, calls: &calls) }
         }
     }
 
@@ -271,14 +271,14 @@ struct JobProcess: SimulatedProcess {
             replica?.raft.receive(message, from: peer, at: now)
             guard copy == nil, wait == nil, case .appendEntries = message.body else { return }
             links.send(.copy(.noCopy(logID: 1)), to: peer, calls: &calls)
-        case .message(.copy(.receipt(_, let receipt)), let peer):
+        case .message(.copy(.ack(_, let ack)), let peer):
             let index = sentSnapshots[peer]
-            replica?.raft.snapshotEnded(for: peer, at: receipt == .installed ? index : nil, at: now)
+            replica?.raft.snapshotEnded(for: peer, at: ack == .installed ? index : nil, at: now)
         case .message(.copy(.part(let part)), let peer):
             if let refusal = wait == nil && disks?.isQuiet != false && !isDiverged
                 ? part.refusal(by: own, replica?.raft) : .declined
             {
-                return links.send(.copy(.receipt(transfer: 0, refusal)), to: peer, calls: &calls)
+                return links.send(.copy(.ack(transfer: 0, refusal)), to: peer, calls: &calls)
             }
             (file, copy) = (part.transfer, try files.open(part.transfer))
             try copy!.adoptSnapshot(hardState: part.hardState(from: peer, replica?.raft))

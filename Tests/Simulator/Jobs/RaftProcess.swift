@@ -144,7 +144,7 @@ package struct RaftProcess: SimulatedProcess {
         }
         work(at: now, calls: &calls)
         let wasHeldBack = isHeldBack
-        if let report = exchange?.review(core, linked: links.peers, at: now) {
+        if let report = exchange?.reconcile(core, linked: links.peers, at: now) {
             for peer in links.peers { links.send(.report(report), to: peer, calls: &calls) }
         }
         if isHeldBack != wasHeldBack { adoptTarget(at: now) }

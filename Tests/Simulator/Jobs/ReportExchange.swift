@@ -49,11 +49,11 @@ struct ReportExchange {
     }
 
     /// Returns this node's report if one is due.
-    mutating func review(_ core: RaftCore?, linked: [RaftMember], at now: MonotonicTime) -> JobReport? {
+    mutating func reconcile(_ core: RaftCore?, linked: [RaftMember], at now: MonotonicTime) -> JobReport? {
         if core?.members.hasSoleVoter(own) != true { hold = nil }
         if !reports.isEmpty || configuration.roster.count == 1 { awaitsPeer = false }
         if hold != nil, case let census = census(core, linked: linked, at: now) {
-            hold?.review(census, revision: 0, awaitsPeer: awaitsPeer, at: now)
+            hold?.reconcile(census, revision: 0, awaitsPeer: awaitsPeer, at: now)
         }
 
         let report = report(of: core)

@@ -42,7 +42,7 @@ extension ClusterCore {
                 wasLinked = true
                 // The frame that proved the link is delivered in this step, and its receiver must know the link.
                 reportLinkChanges()
-                if conditionsHeld[.versionRefused] != nil { reviewRefusedVersions(at: moment) }
+                if conditionsHeld[.versionRefused] != nil { reconcileRefusedVersions(at: moment) }
                 sendDepartures(to: peer.id, at: moment)
                 perform(membership.linkUp(peer, at: moment), at: moment)
             case .down(let peer, .control, let evidence): linkDown(peer, evidence, at: moment)
@@ -105,7 +105,7 @@ extension ClusterCore {
             setCondition(.uidConflict, Self.conflictText(id), until: moment)
         case .notInRoster where rejection.isByPeer, .rosterOutdated where rejection.isByPeer && !wasLinked:
             setCondition(.rosterWithoutNode, "this node is not in the other nodes' roster", until: moment)
-        case .version: reviewRefusedVersions(at: moment)
+        case .version: reconcileRefusedVersions(at: moment)
         case .notInRoster, .unknown, .leaving, .replaced, .wrongCluster, .wrongIdentity,
             .noControl, .closed, .malformed, .rosterOutdated:
             break
@@ -119,7 +119,7 @@ extension ClusterCore {
     }
 
     /// Names the nodes whose latest attempt at a link this node refused for their version.
-    private mutating func reviewRefusedVersions(at moment: Moment) {
+    private mutating func reconcileRefusedVersions(at moment: Moment) {
         // The condition's remedy is to upgrade the others, but this node has to go back, and says so itself.
         guard !links.offersOnlyLatest else { return }
         let texts = links.peers.compactMap { peer -> String? in

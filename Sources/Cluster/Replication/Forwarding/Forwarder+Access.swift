@@ -20,7 +20,7 @@ extension Forwarder {
         let partition = request.head.partition
         switch replicas.certainty(of: partition) {
         case .sure: return .open
-        case .veiled: return request.work.needsContents(hasBase: false) ? .copiesMissing : .open
+        case .entriesHidden: return request.work.needsContents(hasBase: false) ? .copiesMissing : .open
         case .unsure(let hasBase):
             guard request.work.needsContents(hasBase: hasBase) else { return .open }
             replicas.wantStructures(in: partition)

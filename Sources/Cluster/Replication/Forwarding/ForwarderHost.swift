@@ -60,7 +60,7 @@ package protocol Work: AnyObject {
     func run(as number: ForwardNumber)
 
     /// Whether its result would do harm if this node lacked the newest contents: a counter that starts again, a lock
-    /// that is taken twice, a queue that looks empty. Asked only in an unsure reign; see `ReignCertainty`.
+    /// that is taken twice, a queue that looks empty. Asked only in an unsure reign; see `ContentCertainty`.
     func needsContents(hasBase: Bool) -> Bool
 
     /// The last call. The forwarder itself answers a peer's request.
@@ -161,7 +161,7 @@ package protocol ReplicaService: AnyObject {
     func structureAccess(of partition: PartitionID) -> StructureAccess
 
     /// Cheap. Always `.sure` on a node that is not the primary.
-    func certainty(of partition: PartitionID) -> ReignCertainty
+    func certainty(of partition: PartitionID) -> ContentCertainty
 
     /// Asks the primary to get or keep its lease. The observer hears of a change in access through `routesChanged`.
     func wantStructures(in partition: PartitionID)

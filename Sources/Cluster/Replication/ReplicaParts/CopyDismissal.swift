@@ -26,7 +26,7 @@ struct CopyDismissal: Sendable {
 
     mutating func noteContentsDropped() { isRequested = false }
 
-    mutating func noteReignBegun() {
+    mutating func notePrimaryEpochBegun() {
         isRequested = false
         isReleased = false
     }

@@ -44,7 +44,7 @@ struct FollowedStream: Sendable {
 
     /// A write that is too large for one record arrives in pieces, and only the last piece has a receipt.
     mutating func noteApplied(_ record: ReplicaRecord, restDueBy time: MonotonicTime) {
-        if record.receipt != nil {
+        if record.cachedReply != nil {
             tornUntil = .zero
         } else if record.entries.contains(where: \.isWritten) {
             tornUntil = time

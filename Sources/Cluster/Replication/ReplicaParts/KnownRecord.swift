@@ -4,11 +4,11 @@ import Reactor
 /// The best record of a partition that this node knows (cache rule: record conflicts), and the highest reign that it
 /// has heard of.
 ///
-/// Invariant: `record.reign <= highest`, so a reign that is numbered above `highest` beats every known one.
+/// Invariant: `record.primaryEpoch <= highest`, so a reign that is numbered above `highest` beats every known one.
 struct KnownRecord: Sendable {
     /// Nil if the node knows none yet.
     private(set) var record: PartitionRecord?
-    private(set) var highest = Reign.none
+    private(set) var highest = PrimaryEpoch.none
     /// When this node last saw the primary change. Every change increases it, so voters send it as their tenure.
     private(set) var ruledSince: MonotonicTime
     /// Stored so that routing a request allocates nothing.
@@ -22,16 +22,16 @@ struct KnownRecord: Sendable {
     init(at now: MonotonicTime) { ruledSince = now }
 
     /// Notes a record's reign, whether or not that record wins. Returns whether it is higher than all before.
-    mutating func noteReign(_ reign: Reign) -> Bool {
-        defer { highest = max(highest, reign) }
-        return reign > highest
+    mutating func notePrimaryEpoch(_ primaryEpoch: PrimaryEpoch) -> Bool {
+        defer { highest = max(highest, primaryEpoch) }
+        return primaryEpoch > highest
     }
 
     /// Returns whether the primary has changed.
     mutating func adopt(_ new: PartitionRecord, at now: MonotonicTime) -> Bool {
         let isSamePrimary = record?.primary == new.primary
         record = new
-        highest = max(highest, new.reign)
+        highest = max(highest, new.primaryEpoch)
         guard !isSamePrimary else { return false }
         ruledSince = max(now, ruledSince + .milliseconds(1))
         routeToPrimary = .forward([new.primary.node])

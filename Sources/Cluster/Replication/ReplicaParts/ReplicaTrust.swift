@@ -25,7 +25,7 @@ struct ReplicaTrust: Sendable {
 
     /// Moves the time, if there is one: forward when this node has overruled a rival, and back when a predecessor
     /// has just handed over.
-    mutating func noteReignChange(informedBy time: MonotonicTime) {
+    mutating func notePrimaryEpochChange(informedBy time: MonotonicTime) {
         if informedAt != .never { informedAt = time }
     }
 }

@@ -6,113 +6,118 @@ import Reactor
 extension PartitionReplica {
     private enum Proof {
         /// The primary has every confirmed write, or has it above this veil.
-        case found(veil: Version?)
+        case found(hiddenThrough: Version?)
         /// A holder has answered, and is being read.
         case inFlight
         case none
     }
 
-    mutating func judgeBallot(_ store: inout some ReplicaStore & ~Copyable) {
-        guard !isElected || reigning?.term?.attestation.veil != nil, var ballot = reigning?.ballot else { return }
-        defer { reigning?.ballot = ballot }
-        let voters = voters(after: ballot)
-        guard isElected || isQuorum(of: voters, ballot.hasAnswered) else { return }
-        let since = ballot.majoritySince ?? now
-        ballot.majoritySince = since
-        let absent = absentNodes(in: ballot)
-        let mayLift = ballot.testimonies.allSatisfy { $0.memory.past == .kept }
-        let proof = seekProof(in: &ballot)
+    mutating func decideElection(_ store: inout some ReplicaStore & ~Copyable) {
+        guard !isElected || primaryState?.term?.termConfiguration.hiddenThrough != nil,
+            var election = primaryState?.election
+        else { return }
+        defer { primaryState?.election = election }
+        let voters = voters(after: election)
+        guard isElected || isQuorum(of: voters, election.hasAnswered) else { return }
+        let since = election.majoritySince ?? now
+        election.majoritySince = since
+        let absent = absentNodes(in: election)
+        let mayLift = election.voteResponses.allSatisfy { $0.memory.past == .kept }
+        let proof = seekProof(in: &election)
         var isAwaiting = absent.contains { view.peer($0)?.isPresent == true }
-        var veil = isElected ? reigning?.term?.attestation.veil : nil
+        var hiddenThrough = isElected ? primaryState?.term?.termConfiguration.hiddenThrough : nil
         var isInDoubt = true
         switch proof {
         case .found(let inherited):
-            veil = inherited
+            hiddenThrough = inherited
             isInDoubt = false
             isAwaiting = false
         case .inFlight: isAwaiting = true
         case .none: break
         }
         // Each write is still on some node, as long as none has crashed.
-        if isInDoubt || veil != nil, mayLift, absent.isEmpty {
-            ballot.want(ballot.answered.map(\.copy.node))
-            isAwaiting = !ballot.answered.allSatisfy(\.isRead)
+        if isInDoubt || hiddenThrough != nil, mayLift, absent.isEmpty {
+            election.want(election.answered.map(\.copy.node))
+            isAwaiting = !election.answered.allSatisfy(\.isRead)
             if !isAwaiting {
                 isInDoubt = false
-                veil = nil
+                hiddenThrough = nil
             }
         }
         if !isElected {
-            guard voters.count <= 2 || now >= ballot.rivalsEnd(among: view.peers) else { return }
+            guard voters.count <= 2 || now >= election.rivalsEnd(among: view.peers) else { return }
             guard !isInDoubt || !isAwaiting || now >= since + settings.proofTime else { return }
             var margin = Interval.zero
             if isInDoubt {
                 // A node that may still run can have later versions, by as much as clocks differ.
                 if absent.contains(where: { view.peer($0)?.end == nil }) { margin = HybridClock.aheadMax }
-                let times = ballot.testimonies.map(\.newestTime) + [store.newestTime, (wall + margin).hybrid]
-                veil = Version(time: times.max() ?? 0, node: .max)
+                let times = election.voteResponses.map(\.newestTime) + [store.newestTime, (wall + margin).hybrid]
+                hiddenThrough = Version(time: times.max() ?? 0, node: .max)
             }
-            beginTerm(after: ballot, voters: voters, opensAt: now + margin)
+            beginTerm(after: election, voters: voters, opensAt: now + margin)
         }
-        if let hidden = veil, mustClear(absent: absent, mayLift: mayLift, isAwaiting: isAwaiting) {
-            let isEmpty = absent.isEmpty && store.isVacant && ballot.testimonies.allSatisfy(\.isVacant)
+        if let hidden = hiddenThrough, mustClear(absent: absent, mayLift: mayLift, isAwaiting: isAwaiting) {
+            let isEmpty = absent.isEmpty && store.isVacant && election.voteResponses.allSatisfy(\.isVacant)
             if !isEmpty { clear(through: hidden, &store) }
-            veil = nil
+            hiddenThrough = nil
         }
-        reigning?.term?.attestation.veil = veil
-        if veil == nil { ballot.want([]) }
+        primaryState?.term?.termConfiguration.hiddenThrough = hiddenThrough
+        if hiddenThrough == nil { election.want([]) }
     }
 
-    private func seekProof(in ballot: inout Ballot) -> Proof {
-        guard let latest = ballot.latest else {
+    private func seekProof(in election: inout Election) -> Proof {
+        guard let latest = election.latest else {
             // The first term takes over whatever the nodes served before the rules applied. It needs all of them: a
             // majority on empty disks would also find no earlier term.
             let isFirst =
-                absentNodes(in: ballot).isEmpty && ballot.testimonies.allSatisfy { $0.memory.past == .presumed }
-            return isFirst ? .found(veil: nil) : .none
+                absentNodes(in: election).isEmpty && election.voteResponses.allSatisfy { $0.memory.past == .presumed }
+            return isFirst ? .found(hiddenThrough: nil) : .none
         }
-        guard ballot.isWitnessed(latest) else { return .none }
-        let holders = ballot.holders(of: latest)
+        guard election.isConfirmedByQuorum(latest) else { return .none }
+        let holders = election.holders(of: latest)
         if let read = holders.first(where: \.isRead) {
-            return .found(veil: [latest.veil, read.testimony?.memory.attestation?.veil].compactMap { $0 }.max())
+            return .found(
+                hiddenThrough: [latest.hiddenThrough, read.voteResponse?.memory.termConfiguration?.hiddenThrough]
+                    .compactMap { $0 }.max())
         }
         let linked = holders.filter { view.peer($0.copy.node)?.link == $0.link }
-        ballot.want(linked.map(\.copy.node))
+        election.want(linked.map(\.copy.node))
         return linked.isEmpty ? .none : .inFlight
     }
 
     /// A node of the roster becomes a voter when it first answers. So growing from one node to three refuses nothing.
-    private func voters(after ballot: Ballot) -> [NodeID] {
-        guard let latest = ballot.latest, ballot.isWitnessed(latest) else { return view.order.sorted() }
-        let known = ballot.testimonies.flatMap { $0.memory.attestation?.voters ?? [] }
-        return view.order.filter { known.contains($0) || ballot.hasAnswered($0) }.sorted()
+    private func voters(after election: Election) -> [NodeID] {
+        guard let latest = election.latest, election.isConfirmedByQuorum(latest) else { return view.order.sorted() }
+        let known = election.voteResponses.flatMap { $0.memory.termConfiguration?.voters ?? [] }
+        return view.order.filter { known.contains($0) || election.hasAnswered($0) }.sorted()
     }
 
     /// The nodes that may have confirmed writes and have not answered.
-    private func absentNodes(in ballot: Ballot) -> [NodeID] {
-        let nodes = view.order + view.peers.filter(\.isPresent).map(\.id) + (ballot.latest?.voters ?? [])
-        return nodes.filter { !ballot.hasAnswered($0) }
+    private func absentNodes(in election: Election) -> [NodeID] {
+        let nodes = view.order + view.peers.filter(\.isPresent).map(\.id) + (election.latest?.voters ?? [])
+        return nodes.filter { !election.hasAnswered($0) }
     }
 
-    private mutating func beginTerm(after ballot: Ballot, voters: [NodeID], opensAt: MonotonicTime) {
-        let before = reigning?.term
-        let backers = ballot.answered.compactMap { voter in
+    private mutating func beginTerm(after election: Election, voters: [NodeID], opensAt: MonotonicTime) {
+        let before = primaryState?.term
+        let backers = election.answered.compactMap { voter in
             voter.link.flatMap {
-                view.peer(voter.copy.node)?.link == $0 ? Term.Backer(copy: voter.copy, link: $0) : nil
+                view.peer(voter.copy.node)?.link == $0 ? CacheTerm.Backer(copy: voter.copy, link: $0) : nil
             }
         }
-        let term = Term(
-            attestation: Attestation(epoch: ballot.epoch, edit: 0, complete: [], voters: voters), backers: backers,
+        let term = CacheTerm(
+            termConfiguration: TermConfiguration(
+                termNumber: election.termNumber, edit: 0, complete: [], voters: voters), backers: backers,
             opensAt: max(opensAt, before?.opensAt ?? .zero),
-            veiledAt: before.flatMap { $0.attestation.veil == nil ? nil : $0.veiledAt } ?? now)
-        reigning?.term = term
+            hiddenSince: before.flatMap { $0.termConfiguration.hiddenThrough == nil ? nil : $0.hiddenSince } ?? now)
+        primaryState?.term = term
     }
 
     /// Whether the hidden entries can no longer be proven. A node that stops leaves that to the next start.
     private func mustClear(absent: [NodeID], mayLift: Bool, isAwaiting: Bool) -> Bool {
-        guard !view.isStopping, let term = reigning?.term else { return false }
-        if now >= term.veiledAt + settings.veilTime { return true }
-        let mayMeetSurvivor = term.attestation.voters.count <= 2 && !absent.isEmpty
+        guard !view.isStopping, let term = primaryState?.term else { return false }
+        if now >= term.hiddenSince + settings.hiddenTimeMax { return true }
+        let mayMeetSurvivor = term.termConfiguration.voters.count <= 2 && !absent.isEmpty
         return !isAwaiting
             && (!(mayLift || mayMeetSurvivor) || absent.contains { !view.isKnown($0) || view.peer($0)?.end == .crash })
     }

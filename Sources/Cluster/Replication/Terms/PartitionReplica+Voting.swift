@@ -8,68 +8,76 @@ extension PartitionReplica {
     }
 
     /// Whether the term lets this copy answer reads under a lease.
-    var isAttestedReader: Bool {
+    var mayReadUnderTerm: Bool {
         guard followsTermRules else { return true }
         let memory = savedState.memory
-        guard let attestation = memory.attestation, vote.primary != nil else { return false }
-        return memory.holdsAll && attestation.epoch == memory.promised && attestation.veil == nil
-            && attestation.allowsCopyReads
+        guard let termConfiguration = memory.termConfiguration, vote.primary != nil else { return false }
+        return memory.holdsAll && termConfiguration.termNumber == memory.promised
+            && termConfiguration.hiddenThrough == nil
+            && termConfiguration.allowsCopyReads
     }
 
-    func makeTestimony(for epoch: UInt64, _ store: borrowing some ReplicaStore & ~Copyable) -> Testimony {
-        var testimony = Testimony(epoch: epoch, memory: savedState.memory)
-        testimony.isLive = vote.isLive
-        testimony.isVacant = store.isVacant
-        testimony.floor = savedState.floor
-        testimony.newestTime = store.newestTime
+    func makeVoteResponse(for termNumber: UInt64, _ store: borrowing some ReplicaStore & ~Copyable) -> VoteResponse {
+        var voteResponse = VoteResponse(termNumber: termNumber, memory: savedState.memory)
+        voteResponse.isLive = vote.isLive
+        voteResponse.isVacant = store.isVacant
+        voteResponse.floor = savedState.floor
+        voteResponse.newestTime = store.newestTime
         let end = known.ruledSince + settings.rivalTime
-        guard now < end else { return testimony }
-        testimony.leasesEndIn = UInt16(clamping: end.since(now).milliseconds)
+        guard now < end else { return voteResponse }
+        voteResponse.leasesEndIn = UInt16(clamping: end.since(now).milliseconds)
         // The last process may have granted a lease to any node.
         let isNew = now < startedAt + settings.rivalTime
-        testimony.leaseHolders = view.peers.map(\.id).filter { id in
+        voteResponse.leaseHolders = view.peers.map(\.id).filter { id in
             isNew || now < (readLeasesGranted[id] ?? .zero)
                 || majorityLeasesGranted[id].map { now < $0 + settings.readLeaseWait } ?? false
         }
-        return testimony
+        return voteResponse
     }
 
-    mutating func handleCanvass(
-        _ epoch: UInt64, from primary: CopyID, in reign: Reign, _ store: borrowing some ReplicaStore & ~Copyable
+    mutating func handleVoteRequest(
+        _ termNumber: UInt64, from primary: CopyID, in primaryEpoch: PrimaryEpoch,
+        _ store: borrowing some ReplicaStore & ~Copyable
     ) {
-        var testimony = makeTestimony(for: epoch, store)
+        var voteResponse = makeVoteResponse(for: termNumber, store)
         let promised = savedState.memory.promised
-        testimony.isVote = epoch > promised || (epoch == promised && vote.primary == primary)
-        if testimony.isVote {
-            savedState.memory.promised = epoch
+        voteResponse.isVote = termNumber > promised || (termNumber == promised && vote.primary == primary)
+        if voteResponse.isVote {
+            savedState.memory.promised = termNumber
             vote.primary = primary
         }
-        send(.testimony(testimony), to: primary.node, in: reign)
+        send(.voteResponse(voteResponse), to: primary.node, in: primaryEpoch)
     }
 
-    mutating func handleAttestation(_ attestation: Attestation, from primary: CopyID, in reign: Reign) {
-        guard vote.primary == primary, attestation.epoch == savedState.memory.promised else { return }
+    mutating func handleConfiguration(
+        _ termConfiguration: TermConfiguration, from primary: CopyID, in primaryEpoch: PrimaryEpoch
+    ) {
+        guard vote.primary == primary, termConfiguration.termNumber == savedState.memory.promised else { return }
         let before = savedState.memory
-        remember(attestation)
-        let isUnchanged = before.attestation?.epoch == attestation.epoch && before.attestation?.veil == attestation.veil
+        remember(termConfiguration)
+        let isUnchanged =
+            before.termConfiguration?.termNumber == termConfiguration.termNumber
+            && before.termConfiguration?.hiddenThrough == termConfiguration.hiddenThrough
         if savedState.memory.holdsAll, !(before.holdsAll && isUnchanged) {
             // The entries that the primary has just read may wait in a backlog.
             savedState.memory.holdsAll = false
             vote.awaitsStream = true
         }
-        send(.attested(epoch: attestation.epoch, edit: attestation.edit), to: primary.node, in: reign)
+        send(
+            .configurationAck(termNumber: termConfiguration.termNumber, edit: termConfiguration.edit), to: primary.node,
+            in: primaryEpoch)
     }
 
-    mutating func remember(_ attestation: Attestation) {
-        savedState.memory.attestation = attestation
-        savedState.memory.holdsAll = attestation.complete.contains(own.node) && record?.isComplete(own) == true
-        if attestation.veil == nil { savedState.memory.past = .kept }
+    mutating func remember(_ termConfiguration: TermConfiguration) {
+        savedState.memory.termConfiguration = termConfiguration
+        savedState.memory.holdsAll = termConfiguration.complete.contains(own.node) && record?.isComplete(own) == true
+        if termConfiguration.hiddenThrough == nil { savedState.memory.past = .kept }
         vote.isLive = true
         vote.awaitsStream = false
     }
 
-    mutating func reviewVote() {
-        if !followsTermRules, savedState.memory.attestation == nil { savedState.memory.past = .presumed }
+    mutating func reconcileVote() {
+        if !followsTermRules, savedState.memory.termConfiguration == nil { savedState.memory.past = .presumed }
         guard vote.awaitsStream, source == nil || trees.backlogs.isEmpty else { return }
         vote.awaitsStream = false
         savedState.memory.holdsAll = source != nil
@@ -87,7 +95,7 @@ extension PartitionReplica {
 struct RunningVote: Sendable {
     /// The other node that has this node's vote, as long as the record names it.
     var primary: CopyID?
-    /// See `Testimony.isLive`.
+    /// See `VoteResponse.isLive`.
     var isLive = false
     /// The attestation lists this copy, which has yet to apply the stream before it.
     var awaitsStream = false

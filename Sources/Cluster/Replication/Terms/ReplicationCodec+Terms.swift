@@ -11,73 +11,75 @@ package import Cluster
 ///     attestation  epoch 8 | edit 4 | complete | voters | allows copy reads 1 | has veil 1 | veil 10
 ///     nodes        count 2 | ids
 extension ReplicationCodec {
-    static func write(_ testimony: Testimony, to writer: inout WireWriter) {
-        writer.append(testimony.epoch)
-        writer.append(testimony.isVote)
-        write(testimony.memory, to: &writer)
-        writer.append(testimony.isLive)
-        writer.append(testimony.isVacant)
-        writer.append(testimony.floor)
-        writer.append(testimony.newestTime)
-        write(nodes: testimony.leaseHolders, to: &writer)
-        writer.append(testimony.leasesEndIn)
+    static func write(_ voteResponse: VoteResponse, to writer: inout WireWriter) {
+        writer.append(voteResponse.termNumber)
+        writer.append(voteResponse.isVote)
+        write(voteResponse.memory, to: &writer)
+        writer.append(voteResponse.isLive)
+        writer.append(voteResponse.isVacant)
+        writer.append(voteResponse.floor)
+        writer.append(voteResponse.newestTime)
+        write(nodes: voteResponse.leaseHolders, to: &writer)
+        writer.append(voteResponse.leasesEndIn)
     }
 
-    static func testimony(_ reader: inout WireReader) throws(WireFault) -> Testimony {
-        let epoch = try epoch(&reader)
+    static func voteResponse(_ reader: inout WireReader) throws(WireFault) -> VoteResponse {
+        let termNumber = try termNumber(&reader)
         let isVote = try reader.flag()
-        var testimony = Testimony(epoch: epoch, memory: try memory(&reader))
-        testimony.isVote = isVote
-        testimony.isLive = try reader.flag()
-        testimony.isVacant = try reader.flag()
-        testimony.floor = try reader.number()
-        testimony.newestTime = try reader.number()
-        testimony.leaseHolders = try nodes(&reader)
-        testimony.leasesEndIn = try reader.number()
-        return testimony
+        var voteResponse = VoteResponse(termNumber: termNumber, memory: try memory(&reader))
+        voteResponse.isVote = isVote
+        voteResponse.isLive = try reader.flag()
+        voteResponse.isVacant = try reader.flag()
+        voteResponse.floor = try reader.number()
+        voteResponse.newestTime = try reader.number()
+        voteResponse.leaseHolders = try nodes(&reader)
+        voteResponse.leasesEndIn = try reader.number()
+        return voteResponse
     }
 
     package static func write(_ memory: TermMemory, to writer: inout WireWriter) {
         writer.append(memory.past.rawValue)
         writer.append(memory.promised)
         writer.append(memory.holdsAll)
-        writer.append(memory.attestation != nil)
-        if let attestation = memory.attestation { write(attestation, to: &writer) }
+        writer.append(memory.termConfiguration != nil)
+        if let termConfiguration = memory.termConfiguration { write(termConfiguration, to: &writer) }
     }
 
     package static func memory(_ reader: inout WireReader) throws(WireFault) -> TermMemory {
         var memory = TermMemory(past: try reader.word())
-        memory.promised = try epoch(&reader)
+        memory.promised = try termNumber(&reader)
         memory.holdsAll = try reader.flag()
-        if try reader.flag() { memory.attestation = try attestation(&reader) }
+        if try reader.flag() { memory.termConfiguration = try termConfiguration(&reader) }
         return memory
     }
 
-    static func write(_ attestation: Attestation, to writer: inout WireWriter) {
-        writer.append(attestation.epoch)
-        writer.append(attestation.edit)
-        write(nodes: attestation.complete, to: &writer)
-        write(nodes: attestation.voters, to: &writer)
-        writer.append(attestation.allowsCopyReads)
-        writer.append(attestation.veil != nil)
-        guard let veil = attestation.veil else { return }
-        writer.append(veil.time)
-        writer.append(veil.node)
+    static func write(_ termConfiguration: TermConfiguration, to writer: inout WireWriter) {
+        writer.append(termConfiguration.termNumber)
+        writer.append(termConfiguration.edit)
+        write(nodes: termConfiguration.complete, to: &writer)
+        write(nodes: termConfiguration.voters, to: &writer)
+        writer.append(termConfiguration.allowsCopyReads)
+        writer.append(termConfiguration.hiddenThrough != nil)
+        guard let hiddenThrough = termConfiguration.hiddenThrough else { return }
+        writer.append(hiddenThrough.time)
+        writer.append(hiddenThrough.node)
     }
 
-    static func attestation(_ reader: inout WireReader) throws(WireFault) -> Attestation {
-        var attestation = Attestation(
-            epoch: try epoch(&reader), edit: try reader.number(), complete: try nodes(&reader),
+    static func termConfiguration(_ reader: inout WireReader) throws(WireFault) -> TermConfiguration {
+        var termConfiguration = TermConfiguration(
+            termNumber: try termNumber(&reader), edit: try reader.number(), complete: try nodes(&reader),
             voters: try nodes(&reader), allowsCopyReads: try reader.flag())
-        if try reader.flag() { attestation.veil = Version(time: try reader.number(), node: try reader.number()) }
-        return attestation
+        if try reader.flag() {
+            termConfiguration.hiddenThrough = Version(time: try reader.number(), node: try reader.number())
+        }
+        return termConfiguration
     }
 
     /// Refuses an epoch that leaves no room for successors.
-    static func epoch(_ reader: inout WireReader) throws(WireFault) -> UInt64 {
-        let epoch = try reader.number(UInt64.self)
-        guard epoch <= UInt64.max / 2 else { throw .invalid }
-        return epoch
+    static func termNumber(_ reader: inout WireReader) throws(WireFault) -> UInt64 {
+        let termNumber = try reader.number(UInt64.self)
+        guard termNumber <= UInt64.max / 2 else { throw .invalid }
+        return termNumber
     }
 
     private static func write(nodes: [NodeID], to writer: inout WireWriter) {

@@ -8,12 +8,12 @@ import Reactor
 // Keeps a copy of a data directory from calling the application (job rule: clone check). `CopyCheck` decides.
 extension JobService {
     /// Call it after each review of the partitions.
-    func reviewDirectory() {
+    func reconcileDirectory() {
         guard let parts, case let held = parts.partitions, held.copyCheck.standing != .own else { return }
         let peers = held.listed.filter { $0 != held.own.id }.map { held.reports[$0]?.notes.directory }
         let isKnown = held.statuses.allSatisfy { $0.isLeader && $0.copy?.hasCaughtUp != false }
         let hasAutomation = held.statuses.contains { $0.copy?.automation.hasPushesOrSchedules == true }
-        let verdict = held.copyCheck.review(
+        let verdict = held.copyCheck.reconcile(
             peers: peers, isMarked: held.copyMark != nil, hasAutomation: hasAutomation || isKnown ? hasAutomation : nil)
 
         switch verdict {

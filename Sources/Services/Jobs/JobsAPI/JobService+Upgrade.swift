@@ -26,10 +26,10 @@ extension JobService.Parts {
     }
 
     /// Call it when the registry, the links, the manifest or the partitions have changed.
-    func reviewUpgrade() {
+    func reconcileUpgrade() {
         let registry = cluster.registry.view
         partitions.isUpgradeFinished = manifestID.map { registry.isOpen(.finish, manifestID: $0) }
-        for move in DatabaseMove.allCases { cluster.moves[move]?.review(manifestID: manifestID) }
+        for move in DatabaseMove.allCases { cluster.moves[move]?.reconcile(manifestID: manifestID) }
         partitions.zeroStage = cluster.node.live.zeroStage
         partitions.guardsOldKeys = !keeper.isRenamed && DatabaseMove.allCases.contains(where: mustGuard)
         if partitions.isUpgradeFinished == true, hasSharedJobs { cluster.enforceUpgrade() }

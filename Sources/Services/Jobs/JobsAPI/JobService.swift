@@ -61,10 +61,10 @@ package actor JobService: NodeService {
         let calls = JobForwarder(held, leases, send: peers.send)
 
         held.onReady = { [unowned leases] in leases.wake($0) }
-        held.onReview = { [unowned self] in
+        held.onReconcile = { [unowned self] in
             parts?.applyPartitionViews()
             forgetRenameOnceConfirmed()
-            reviewDirectory()
+            reconcileDirectory()
         }
         held.moreNotices = { [unowned self] in parts?.notices ?? [] }
         peers.onDetour = { [unowned self] in parts?.handleLinkLost($0, isReset: false) }
@@ -76,7 +76,7 @@ package actor JobService: NodeService {
         let keeper = JobManifestKeeper(core, folder, loop: loop, logger: begin.logger) { [unowned cluster] in
             cluster.ask($0, .jobs, $1, completion: $2)
         } onChange: {
-            held.reviewSoon()
+            held.reconcileSoon()
         }
         keeper.onFirstDraft = { [unowned self] in parts?.openGates(ofNewManifest: $0, completion: $1) }
 
@@ -112,7 +112,7 @@ package actor JobService: NodeService {
         guard let parts else { return }
         parts.partitions.wasRestored = view.lastRestore != nil
         parts.partitions.copyMark = view.copyMark(under: parts.cluster.view.snapshot.roster)
-        parts.reviewUpgrade()
+        parts.reconcileUpgrade()
     }
 
     package var comparedTexts: [NodeFigures.Compared: String] { [.pushKeys: pushKeys?.texts.joined() ?? ""] }
@@ -164,7 +164,7 @@ package actor JobService: NodeService {
         parts.partitions.clusterChanged(view)
         parts.keeper.clusterChanged(snapshot.roster, linked: parts.partitions.peers.linked)
         parts.forwarder.missing = parts.keeper.missing
-        parts.reviewUpgrade()
+        parts.reconcileUpgrade()
         updateGuard(snapshot.roster)
     }
 
@@ -209,7 +209,7 @@ extension JobService.Parts {
         forwarder.outrankedBy = keeper.outrankedBy
         leases.dismissMisplaced()
         cluster.node.live.hasJobManifest = partitions.manifest != nil && !keeper.isUnconfirmed
-        reviewUpgrade()
+        reconcileUpgrade()
 
         // Without routes, calls wait as they do before jobs have begun.
         if keeper.isUnconfirmed {

@@ -24,15 +24,16 @@ extension MetricsPage {
 
     /// A node by itself has all.
     private func writePartitions(to page: inout FamilyList) {
-        let census = cluster.partitions.census
-        let own = census.map { $0.shares[cluster.snapshot.own.id] ?? .init() } ?? .init(primaries: PartitionID.count)
+        let partitionCounts = cluster.partitions.partitionCounts
+        let own =
+            partitionCounts.map { $0.shares[cluster.snapshot.own.id] ?? .init() } ?? .init(primaries: PartitionID.count)
         page.family("tribe_cluster_partitions", .gauge, "Partitions of this node, by role.")
         page.sample([("role", "primary")], own.primaries)
         page.sample([("role", "copy")], own.copies)
         page.sample([("role", "unfilled")], own.unfilled)
         page.single(
             "tribe_cluster_partitions_moving", .gauge, "Partitions that are still moving between nodes.",
-            census?.moving ?? 0)
+            partitionCounts?.moving ?? 0)
     }
 
     private func writeLinks(to page: inout FamilyList) {

@@ -120,7 +120,7 @@ final class NodeReplication: ReplicatedPartitions, @unchecked Sendable {
     }
 
     /// Whether another node can take over this node's partitions.
-    var hasHeirs: Bool { hub.hasHeirs }
+    var hasSuccessors: Bool { hub.hasSuccessors }
 
     func close() { hub.close() }
 }

@@ -31,7 +31,7 @@ struct KeyMover {
 
     /// Asks each partition once for all sources, because most of them are empty.
     func findSources(of move: DatabaseMove) async throws -> [Source] {
-        let answers = try await insist(PartitionID.all.map { ($0, .move(.census, from: 0)) }, in: move.sources[0])
+        let answers = try await insist(PartitionID.all.map { ($0, .move(.keyCounts, from: 0)) }, in: move.sources[0])
         return move.sources.map { database in
             let filled = zip(PartitionID.all, answers).filter { $1.count & 1 << database.index != 0 }
             return Source(database: database, partitions: filled.map(\.0))
@@ -165,7 +165,7 @@ struct KeyMover {
     private func ask(_ tasks: [(PartitionID, WalkWork.Task)], in source: DatabaseID) async throws -> [WalkAnswer]? {
         let works = tasks.map { partition, task in
             var work = WalkWork(partition: partition, task: task, database: source)
-            work.needsWholeReign = true
+            work.needsWholeContents = true
             return work
         }
         do throws(WalkFault) {

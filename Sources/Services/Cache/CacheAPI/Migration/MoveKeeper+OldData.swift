@@ -15,7 +15,7 @@ extension MoveKeeper {
     static let eightToFifteen = DatabaseID.allDurable.filter { $0.volatileTwin != nil }
 
     func applyStageOfZero() {
-        cluster.reviewVersions()
+        cluster.reconcileVersions()
         // While a node is absent, the others copy its share, and would evict to make room.
         node.cache.spareOldKeys(record.stage.hasOldKeys)
         switch record.stage {

@@ -128,10 +128,10 @@ final class MoveKeeper: @unchecked Sendable {
 // MARK: - The task
 
 extension MoveKeeper: MoveKeeping {
-    func review(manifestID: UInt64?) {
+    func reconcile(manifestID: UInt64?) {
         self.manifestID = manifestID
         if let manifestID, record.stage != .moved || record.manifestID != manifestID { updateRecord(manifestID) }
-        if move == .oneToSeven, record.stage == .cache { reviewUnfinished() }
+        if move == .oneToSeven, record.stage == .cache { reconcileUnfinished() }
         guard !isWorking, hasWork else { return }
         isWorking = true
         loop.run { [self] in await work() }
@@ -141,7 +141,7 @@ extension MoveKeeper: MoveKeeping {
 
     private var isRegistryComplete: Bool { cluster.registry.peers.map { $0.isCaughtUp && !$0.isComparing } ?? false }
 
-    private func reviewUnfinished() {
+    private func reconcileUnfinished() {
         let snapshot = cluster.view.snapshot
         // The survivor of two serves its cache, and has nobody to ask.
         let isSurvivor = snapshot.members.count == 2 && snapshot.isJoined && snapshot.links.isEmpty
@@ -199,7 +199,7 @@ extension MoveKeeper: MoveKeeping {
             case .unsaved, .objection: await loop.sleep(for: Self.restTime)
             case .nodes, .partitions, .databases, .log, nil: await loop.sleep(for: Self.pollInterval)
             }
-            review(manifestID: manifestID)
+            reconcile(manifestID: manifestID)
         }
         isWorking = false
     }

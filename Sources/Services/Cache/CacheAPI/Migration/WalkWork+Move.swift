@@ -5,7 +5,7 @@ package import Reactor
 /// What a `DatabaseMove` asks of a partition.
 package enum MoveStep: Sendable {
     /// The answer's `count` has bit N set if the partition has entries of the cache that is stored as N.
-    case census
+    case keyCounts
     /// The answer's `count` is the memory that the partition's movable entries would take.
     case weigh
     /// Like `WalkWork.Task.export`, for the movable entries. The answer's `count` is their weight.
@@ -19,7 +19,7 @@ extension WalkWork {
         let limits = ScanLimits(entries: Self.entriesMax, visits: Self.visits)
         var bytes = 0
         switch step {
-        case .census:
+        case .keyCounts:
             let filled = ([.httpCache] + DatabaseID.caches).filter { shard.entries(of: $0, in: partition) > 0 }
             return WalkAnswer(count: filled.reduce(0) { $0 | 1 << $1.index })
         case .weigh:

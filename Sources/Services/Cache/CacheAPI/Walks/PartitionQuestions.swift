@@ -36,7 +36,7 @@ extension NodeContext {
         let shard = coordinator.shard
         let partition = work.partition
         // A walk does not use a replica's read lease. It reads at the primary, so that all its steps see one table.
-        let isRead = !work.isChange && !work.needsWholeReign
+        let isRead = !work.isChange && !work.needsWholeContents
         let isHere = isRead && coordinator.mayRead(partition, usesLease: false)
         guard !isReserved, !isHere else {
             return completion(result(of: shard.assumeIsolated { work.answer(of: $0) }, to: work))

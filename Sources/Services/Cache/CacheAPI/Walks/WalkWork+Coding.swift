@@ -19,17 +19,17 @@ extension WalkWork {
         case export = 7
         case load = 8
         case exportPart = 9
-        /// A prefix for `needsWholeReign`, which comes first.
-        case wholeReign = 10
+        /// A prefix for `needsWholeContents`, which comes first.
+        case wholeContents = 10
         case weighMovable = 11
         case exportMovable = 12
         case removeMoved = 13
-        case census = 14
+        case keyCounts = 14
     }
 
     package var forwarded: ForwardedWork {
         var writer = WireWriter(capacity: byteCount + 16)
-        if needsWholeReign { writer.append(Tag.wholeReign.rawValue) }
+        if needsWholeContents { writer.append(Tag.wholeContents.rawValue) }
         if database != .httpCache {
             writer.append(Tag.database.rawValue)
             writer.append(database.number)
@@ -68,7 +68,7 @@ extension WalkWork {
 
     private static func write(_ step: MoveStep, to writer: inout WireWriter) {
         switch step {
-        case .census: writer.append(Tag.census.rawValue)
+        case .keyCounts: writer.append(Tag.keyCounts.rawValue)
         case .weigh: writer.append(Tag.weighMovable.rawValue)
         case .export: writer.append(Tag.exportMovable.rawValue)
         case .remove(let time):
@@ -79,8 +79,8 @@ extension WalkWork {
 
     init(_ reader: inout WireReader, of partition: PartitionID) throws(WireFault) {
         var tag = try reader.word(Tag.self)
-        let needsWholeReign = tag == .wholeReign
-        if needsWholeReign { tag = try reader.word() }
+        let needsWholeContents = tag == .wholeContents
+        if needsWholeContents { tag = try reader.word() }
         var database = DatabaseID.httpCache
         if tag == .database {
             database = try DatabaseID(&reader)
@@ -88,7 +88,7 @@ extension WalkWork {
         }
         let task = try Self.task(tag, &reader)
         self.init(partition: partition, task: task, database: database)
-        self.needsWholeReign = needsWholeReign
+        self.needsWholeContents = needsWholeContents
     }
 
     private static func task(_ tag: Tag, _ reader: inout WireReader) throws(WireFault) -> Task {
@@ -110,11 +110,11 @@ extension WalkWork {
             let ticket = try reader.number(UInt64.self)
             return .exportPart(key: key, ticket: ticket, from: Int(clamping: try reader.number(UInt64.self)))
         case .load: return .load(try reader.entries())
-        case .census: return .move(.census, from: try reader.number())
+        case .keyCounts: return .move(.keyCounts, from: try reader.number())
         case .weighMovable: return .move(.weigh, from: try reader.number())
         case .exportMovable: return .move(.export, from: try reader.number())
         case .removeMoved: return .move(.remove(through: try reader.time()), from: try reader.number())
-        case .database, .wholeReign: throw .invalid
+        case .database, .wholeContents: throw .invalid
         }
     }
 }

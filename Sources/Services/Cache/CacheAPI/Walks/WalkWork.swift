@@ -38,7 +38,7 @@ package struct WalkWork: CoordinatedWork {
     package var database = DatabaseID.httpCache
     /// Whether only a primary that is sure to have the newest entries may answer
     /// (cache rules: takeover, structure leases).
-    var needsWholeReign = false
+    var needsWholeContents = false
 
     package init(partition: PartitionID, task: Task, database: DatabaseID = DatabaseID.httpCache) {
         self.partition = partition
@@ -93,16 +93,16 @@ package struct WalkWork: CoordinatedWork {
     }
 
     package func run(as number: ForwardNumber, in partition: PartitionID, by coordinator: Coordinator) {
-        if coordinator.replicas.certainty(of: partition) == .veiled {
+        if coordinator.replicas.certainty(of: partition) == .entriesHidden {
             // The hidden entries may come back, so they would survive a deletion, also one that lists its keys first,
             // and be missing from a backup.
             switch task {
             case .remove, .export, .listEntries, .count, .draw: return coordinator.forwarder.refuse(number)
             case .clear, .flush, .exportPart, .load, .move:
-                if needsWholeReign { return coordinator.forwarder.refuse(number) }
+                if needsWholeContents { return coordinator.forwarder.refuse(number) }
             }
         }
-        if needsWholeReign {
+        if needsWholeContents {
             coordinator.replicas.wantStructures(in: partition)
             // The lease alone allows for one missed node, which may have the only copy. Old data has no terms that
             // would hide what it has overwritten, and must lose no key.

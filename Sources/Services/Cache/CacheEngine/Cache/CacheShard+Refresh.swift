@@ -185,8 +185,8 @@ extension CacheShard {
     }
 
     func endMovedLeases() {
-        let lost = box.reignsLost.filter { !box.contents.table.isOwn($0) }
-        box.reignsLost = []
+        let lost = box.primaryEpochsLost.filter { !box.contents.table.isOwn($0) }
+        box.primaryEpochsLost = []
         let seed = seed
         perform(leases.voidMovedLeases { lost.contains(PartitionID(of: $0.span, seed: seed)) })
     }

@@ -178,7 +178,7 @@ extension CacheShard {
         guard (box.contents.facts(of: key, now: now)?.kind ?? .bytes) == .bytes else { throw .wrongKind }
         let isThere = try box.contents.touch(key, deadlines, now: now)
         // The client takes the key for gone, so a hidden entry must not come back with its old deadline.
-        if !isThere, box.contents.table.isVeiled(key) { _ = remove(key) }
+        if !isThere, box.contents.table.hidesUnproven(key) { _ = remove(key) }
         return isThere
     }
 

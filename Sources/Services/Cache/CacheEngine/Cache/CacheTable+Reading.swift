@@ -60,7 +60,7 @@ extension CacheTable {
     func isShown<Tags: TagLookup & ~Copyable>(
         _ record: CacheRecord, allowStale: Bool, now: UInt64, tags: borrowing Tags
     ) -> Bool {
-        isInForce(record, allowStale: allowStale, now: now, tags: tags) && !isVeiled(record)
+        isInForce(record, allowStale: allowStale, now: now, tags: tags) && !hidesUnproven(record)
     }
 
     /// Whether the entry has neither expired, nor been invalidated or flushed.

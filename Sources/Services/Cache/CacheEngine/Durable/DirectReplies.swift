@@ -18,10 +18,10 @@ struct DirectReplies {
     /// The size of those replies, and an estimate of their changes.
     private var bytes = 0
     private var limits: [Limit] = []
-    private var reviewAt = MonotonicTime.zero
+    private var reconcileAt = MonotonicTime.zero
 
     static let bytesMax = 1 << 20
-    private static let reviewInterval = Interval.milliseconds(50)
+    private static let reconcileInterval = Interval.milliseconds(50)
 
     var isEmpty: Bool { replies.isEmpty }
     /// The record must end before the turn does, and count towards the backlog.
@@ -45,8 +45,8 @@ struct DirectReplies {
     }
 
     mutating func takeDue(at now: MonotonicTime) -> [DurableHost.Release] {
-        guard !limits.isEmpty, now >= reviewAt else { return [] }
-        reviewAt = now + Self.reviewInterval
+        guard !limits.isEmpty, now >= reconcileAt else { return [] }
+        reconcileAt = now + Self.reconcileInterval
         let due = limits.compactMap { $0.deadline <= now ? $0.release.take() : nil }
         limits.removeAll { $0.release == nil }
         return due

@@ -77,16 +77,16 @@ package struct DurableLoad {
 
     /// Replays a page that the log returned for `request`. If this throws, the caller must drop the loaded keys.
     mutating func replayPage(
-        _ page: DurableLogAnswer, into table: inout CacheTable, now: UInt64, remember: (WriteReceipt) -> Void
+        _ page: DurableLogAnswer, into table: inout CacheTable, now: UInt64, remember: (CachedReply) -> Void
     ) throws(Fault) {
         let isFirst = bytes.base == 0
         for chunk in try newChunks(of: page) {
             reader.add(chunk)
-            while let (entries, receipt) = try nextRecord() {
+            while let (entries, cachedReply) = try nextRecord() {
                 for entry in entries where !replay(translate(entry, for: table), in: &table, now: now) {
                     throw table.roles.takeOverfull(localPartition) ? .tooLarge : .unreadable
                 }
-                if let receipt { remember(receipt) }
+                if let cachedReply { remember(cachedReply) }
             }
             if lane == .base { bytes.base += chunk.bytes.count } else { bytes.tail += chunk.bytes.count }
         }
@@ -131,7 +131,7 @@ package struct DurableLoad {
         return chunks
     }
 
-    private mutating func nextRecord() throws(Fault) -> (entries: [ReplicaEntry], receipt: WriteReceipt?)? {
+    private mutating func nextRecord() throws(Fault) -> (entries: [ReplicaEntry], cachedReply: CachedReply?)? {
         do { return try reader.next() } catch { throw .unreadable }
     }
 

@@ -18,7 +18,7 @@ struct DurableMemory {
     /// This database's part of `keptAtRest`.
     private var bytesCounted = 0
 
-    mutating func review(_ size: DurableSize, of database: DatabaseID, in account: MemoryAccount, hasRole: Bool) {
+    mutating func reconcile(_ size: DurableSize, of database: DatabaseID, in account: MemoryAccount, hasRole: Bool) {
         let bytes = size.bytes + size.keys * MemoryLimits.keptIndexBytes
         if bytes != bytesCounted { account.keepLogged(bytes - bytesCounted, of: database) }
         bytesCounted = bytes

@@ -41,8 +41,8 @@ struct DurableWriter {
 
     var isCompacting: Bool { compaction != nil }
 
-    mutating func add(_ entries: [ReplicaEntry], receipt: WriteReceipt?, isAwaited: Bool) {
-        tail.add(entries, receipt: receipt)
+    mutating func add(_ entries: [ReplicaEntry], cachedReply: CachedReply?, isAwaited: Bool) {
+        tail.add(entries, cachedReply: cachedReply)
         if isAwaited || tail.end - awaited > limits.unawaitedBytesMax { awaited = tail.end }
     }
 

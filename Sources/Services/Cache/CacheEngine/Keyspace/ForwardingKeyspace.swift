@@ -46,7 +46,7 @@ extension ForwardingKeyspace {
 
     package func remove(_ key: Span<UInt8>) -> Bool { keyspace(of: key).remove(key) }
 
-    package func isVeiled(_ key: Span<UInt8>) -> Bool { keyspace(of: key).isVeiled(key) }
+    package func hidesUnproven(_ key: Span<UInt8>) -> Bool { keyspace(of: key).hidesUnproven(key) }
 
     package func setDeadlines(_ key: Span<UInt8>, _ deadlines: Deadlines) throws(CacheFault) -> Bool {
         try keyspace(of: key).setDeadlines(key, deadlines)

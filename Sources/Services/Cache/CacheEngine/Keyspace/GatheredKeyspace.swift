@@ -243,7 +243,7 @@ extension GatheredKeyspace {
         if let entry { set(key, entry) } else { _ = remove(key) }
     }
 
-    package func isVeiled(_ key: Span<UInt8>) -> Bool { source?.isVeiled(key) ?? false }
+    package func hidesUnproven(_ key: Span<UInt8>) -> Bool { source?.hidesUnproven(key) ?? false }
 
     package func remove(_ key: Span<UInt8>) -> Bool {
         let isThere = entry(key) != nil

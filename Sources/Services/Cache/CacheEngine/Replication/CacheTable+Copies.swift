@@ -31,13 +31,13 @@ extension CacheTable {
         return max(
             version(of: key.sharedHash, at: localPartition) ?? .zero, copies[localPartition].clearedThrough,
             flushedThrough(key.database, at: localPartition), databases[key.database].clearedAt,
-            copies[localPartition].veil)
+            copies[localPartition].hiddenThrough)
     }
 
     /// Sets whether this node is the primary of `localPartition`.
     ///
     /// - Parameter leavesTombstones: whether evicted, expired and invalidated entries leave tombstones from now on.
-    mutating func setReign(at localPartition: Int, isPrimary: Bool, leavesTombstones: Bool) {
+    mutating func setPrimaryEpoch(at localPartition: Int, isPrimary: Bool, leavesTombstones: Bool) {
         if copies[localPartition].isPrimary != isPrimary {
             if isPrimary { upkeep.requestInvalidSweep() }
             let entries = evictableEntries(at: localPartition)
@@ -50,19 +50,21 @@ extension CacheTable {
         }
     }
 
-    mutating func setVeil(_ veil: Version, at localPartition: Int) {
-        veilCount += (veil == .zero ? 0 : 1) - (copies[localPartition].veil == .zero ? 0 : 1)
-        copies.change(localPartition) { $0.veil = veil }
+    mutating func setHiddenThrough(_ hiddenThrough: Version, at localPartition: Int) {
+        hidingPartitions += (hiddenThrough == .zero ? 0 : 1) - (copies[localPartition].hiddenThrough == .zero ? 0 : 1)
+        copies.change(localPartition) { $0.hiddenThrough = hiddenThrough }
     }
 
     @inline(__always)
-    func isVeiled(_ record: CacheRecord) -> Bool { veilCount > 0 && record.version <= veil(over: record.key) }
+    func hidesUnproven(_ record: CacheRecord) -> Bool {
+        hidingPartitions > 0 && record.version <= hiddenThrough(over: record.key)
+    }
 
-    func isVeiled(_ key: Span<UInt8>) -> Bool { veilCount > 0 && veil(over: key) != .zero }
+    func hidesUnproven(_ key: Span<UInt8>) -> Bool { hidingPartitions > 0 && hiddenThrough(over: key) != .zero }
 
     @inline(never)
-    private func veil(over name: Span<UInt8>) -> Version {
-        copies[partitions.localPartition(of: key(name).partition)].veil
+    private func hiddenThrough(over name: Span<UInt8>) -> Version {
+        copies[partitions.localPartition(of: key(name).partition)].hiddenThrough
     }
 
     func leavesTombstone(_ cause: CacheChange.Kind, at localPartition: Int) -> Bool {

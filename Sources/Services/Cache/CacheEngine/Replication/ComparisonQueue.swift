@@ -44,7 +44,7 @@ package struct ComparisonQueue: Sendable {
         guard now >= nextDeadline else { return }
         for (peer, end) in restsUntil where end <= now {
             restsUntil[peer] = nil
-            review(peer)
+            reconcile(peer)
         }
     }
 
@@ -59,7 +59,7 @@ package struct ComparisonQueue: Sendable {
             for peer in after.all where !before.all.contains(peer) { count(peer, 1) }
             for peer in after.filled where !before.filled.contains(peer) {
                 restsUntil[peer] = max(restsUntil[peer] ?? .zero, now) + rest(isShort: isShort)
-                review(peer)
+                reconcile(peer)
             }
         }
         for peer in postponed where isWaiting.insert(Waiting(peer: peer, localPartition: localPartition)).inserted {
@@ -75,10 +75,10 @@ package struct ComparisonQueue: Sendable {
     private mutating func count(_ peer: NodeID, _ change: Int) {
         let count = counts[peer, default: 0] + change
         counts[peer] = count > 0 ? count : nil
-        review(peer)
+        reconcile(peer)
     }
 
-    private mutating func review(_ peer: NodeID) {
+    private mutating func reconcile(_ peer: NodeID) {
         if restsUntil[peer] != nil || counts[peer, default: 0] >= Self.perPeerMax {
             busy.insert(peer)
         } else {

@@ -11,7 +11,7 @@ struct PartitionCopy: ~Copyable {
     /// tombstone itself. Zero if the partition was never cleared, or that tombstone has been forgotten.
     var clearedThrough = Version.zero
     /// Clients do not see the entries up to this version (cache rule: hidden entries). Zero if they see all.
-    var veil = Version.zero
+    var hiddenThrough = Version.zero
     /// This node is the partition's primary, so only it evicts, expires and invalidates (cache rule: eviction).
     var isPrimary = true
     /// Whether evicted, expired and invalidated entries leave tombstones. They must while some node might hold an older

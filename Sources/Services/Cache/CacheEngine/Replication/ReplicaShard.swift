@@ -21,11 +21,11 @@ package protocol ReplicaShard: AnyObject {
     ///
     /// - Parameter leavesTombstones: whether evicted, expired and invalidated entries leave tombstones. They must while
     ///   some node might hold an older value (cache rule: tombstones).
-    func setReign(_ partition: PartitionID, isPrimary: Bool, leavesTombstones: Bool)
+    func setPrimaryEpoch(_ partition: PartitionID, isPrimary: Bool, leavesTombstones: Bool)
 
     /// Hides the partition's entries up to this version from clients, or none if it is nil
     /// (cache rule: hidden entries).
-    func setVeil(_ veil: Version?, of partition: PartitionID)
+    func setHiddenThrough(_ hiddenThrough: Version?, of partition: PartitionID)
 
     /// Merges another node's time into the hybrid clock, so that future versions are later than it.
     func merge(time: UInt64)

@@ -72,7 +72,7 @@ package final class ReplicationHub: ReplicaTransport, @unchecked Sendable {
     package var partitions: PartitionStates? { core.view.map { PartitionStates($0, core.table) } }
 
     /// Whether any other node is present and not leaving.
-    package var hasHeirs: Bool { core.view.map { view in view.peers.contains { view.stays($0.id) } } ?? false }
+    package var hasSuccessors: Bool { core.view.map { view in view.peers.contains { view.stays($0.id) } } ?? false }
 }
 
 // MARK: - From the replicas

@@ -13,26 +13,27 @@ extension ShardKeyspace: ReplicaShard {
     /// until replication says otherwise.
     ///
     /// - Parameter leavesTombstones: whether evicted, expired and invalidated entries leave tombstones from now on.
-    package func setReign(_ partition: PartitionID, isPrimary: Bool, leavesTombstones: Bool) {
+    package func setPrimaryEpoch(_ partition: PartitionID, isPrimary: Bool, leavesTombstones: Bool) {
         loop.assertInLoop()
         let localPartition = box.contents.table.partitions.localPartition(of: partition)
-        box.contents.table.setReign(at: localPartition, isPrimary: isPrimary, leavesTombstones: leavesTombstones)
+        box.contents.table.setPrimaryEpoch(at: localPartition, isPrimary: isPrimary, leavesTombstones: leavesTombstones)
         guard !isPrimary else { return }
         moveLeases(of: partition)
-        box.contents.waitingRoom?.noteReignLost(partition)
+        box.contents.waitingRoom?.notePrimaryEpochLost(partition)
     }
 
-    package func setVeil(_ veil: Version?, of partition: PartitionID) {
-        box.contents.table.setVeil(veil ?? .zero, at: box.contents.table.partitions.localPartition(of: partition))
-        box.contents.noteVersion(time: veil?.time ?? 0)
+    package func setHiddenThrough(_ hiddenThrough: Version?, of partition: PartitionID) {
+        box.contents.table.setHiddenThrough(
+            hiddenThrough ?? .zero, at: box.contents.table.partitions.localPartition(of: partition))
+        box.contents.noteVersion(time: hiddenThrough?.time ?? 0)
     }
 
     /// Ends the refresh leases of a partition whose primary is no longer this node. Waiters are told later, after the
     /// caller has finished, in one pass for all partitions lost in this turn.
     private func moveLeases(of partition: PartitionID) {
         guard box.hasLeases else { return }
-        if box.reignsLost.isEmpty { shard.tellLater { $0.endMovedLeases() } }
-        box.reignsLost.insert(partition)
+        if box.primaryEpochsLost.isEmpty { shard.tellLater { $0.endMovedLeases() } }
+        box.primaryEpochsLost.insert(partition)
     }
 
     /// Whether `takeChanges` would return anything.

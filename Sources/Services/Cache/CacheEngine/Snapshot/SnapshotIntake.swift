@@ -131,7 +131,7 @@ final class SnapshotIntake: @unchecked Sendable {
         guard outcome == .full, let parts = try? EntryCodec.Parts(entry) else { return (version, outcome) }
         if parts.isKept { tally.keptUnfitting += 1 }
         if parts.isKept || MoveRank(parts, in: .httpCache) != nil { tally.durableUnfitting += 1 }
-        if version.time > 0, savedStates[block.partition]?.memory.attestation?.voters.count ?? 1 > 1 {
+        if version.time > 0, savedStates[block.partition]?.memory.termConfiguration?.voters.count ?? 1 > 1 {
             // Another node may have an older value, which must not take this one's place.
             let keyHash = keyspace.box.contents.table.keyHash(of: parts.key)
             let before = Version(time: version.time - 1, node: .max)

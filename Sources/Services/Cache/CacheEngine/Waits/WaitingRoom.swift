@@ -17,7 +17,7 @@ package final class WaitingRoom {
     private var answers: [WaitTable.ID: Answer] = [:]
     private var timer: LoopTimer?
     private(set) var willWake = false
-    private var reignsLost: Set<PartitionID> = []
+    private var primaryEpochsLost: Set<PartitionID> = []
 
     /// The longest that a wait lasts.
     package static let waitTime = WaitTable.waitTime
@@ -59,8 +59,8 @@ package final class WaitingRoom {
 
     /// Ends the partition's waits at the end of the turn, because this node is no longer its primary. Replicated
     /// changes wake no waiter on a follower, so the clients have to wait at the new primary.
-    func noteReignLost(_ partition: PartitionID) {
-        reignsLost.insert(partition)
+    func notePrimaryEpochLost(_ partition: PartitionID) {
+        primaryEpochsLost.insert(partition)
         wakeAtEndOfTurn()
     }
 
@@ -70,9 +70,9 @@ package final class WaitingRoom {
         keyspace.loop.atEndOfTurn { [self] in
             willWake = false
             var wakes = table.wake(now: keyspace.loop.monotonicNow, supply: supply)
-            if !reignsLost.isEmpty {
-                let lost = reignsLost
-                reignsLost = []
+            if !primaryEpochsLost.isEmpty {
+                let lost = primaryEpochsLost
+                primaryEpochsLost = []
                 wakes += table.expire { lost.contains(keyspace.shard.partition(of: $0)) }
             }
             perform(wakes)

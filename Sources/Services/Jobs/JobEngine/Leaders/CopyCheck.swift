@@ -32,7 +32,7 @@ package struct CopyCheck: Sendable {
     ///   - peers: for each other node of the roster, what it has reported, if anything.
     ///   - isMarked: the registry says that the cluster is a copy.
     ///   - hasAutomation: whether this node has pushes or schedules. Nil while that is unknown.
-    package mutating func review(peers: [Standing?], isMarked: Bool, hasAutomation: Bool?) -> Verdict? {
+    package mutating func reconcile(peers: [Standing?], isMarked: Bool, hasAutomation: Bool?) -> Verdict? {
         switch standing {
         case .own: return nil
         case .unsure:

@@ -10,7 +10,7 @@ package enum CopyMessage: Hashable, Sendable {
     /// The answer to a leader from a node that has no file of this log.
     case noCopy(logID: UInt64)
     case part(SnapshotPart)
-    case receipt(transfer: UInt64, SnapshotReceipt)
+    case ack(transfer: UInt64, SnapshotAck)
     /// The receipt for a part that had been stored before. It names the part, because the first receipt may arrive too.
     case repeated(transfer: UInt64, offset: UInt64)
     /// A leader asks for a checksum.
@@ -24,7 +24,7 @@ package enum CopyMessage: Hashable, Sendable {
         switch self {
         case .raft(let message): message.size
         case .part(let part): 1_024 + part.bytes.count
-        case .noCopy, .receipt, .repeated, .probe, .checksum, .differs: 40
+        case .noCopy, .ack, .repeated, .probe, .checksum, .differs: 40
         }
     }
 
@@ -34,7 +34,7 @@ package enum CopyMessage: Hashable, Sendable {
         case .raft(let message):
             if case .appendEntries(let append) = message.body { !append.entries.isEmpty } else { false }
         case .part: true
-        case .noCopy, .receipt, .repeated, .probe, .checksum, .differs: false
+        case .noCopy, .ack, .repeated, .probe, .checksum, .differs: false
         }
     }
 }
@@ -58,7 +58,7 @@ package struct SnapshotPart: Hashable, Sendable {
     package init() {}
 
     /// Returns nil if the receiver wants the snapshot. `core` is nil if the receiver has no file.
-    package func refusal(by own: RaftMember, _ core: RaftCore?) -> SnapshotReceipt? {
+    package func refusal(by own: RaftMember, _ core: RaftCore?) -> SnapshotAck? {
         if let core { return core.needs(snapshotAt: last) ? nil : .installed }
         // A member that has lost its file has lost its votes, and may come back only as a learner.
         return members.voters.contains(own) ? .declined : nil
@@ -70,7 +70,7 @@ package struct SnapshotPart: Hashable, Sendable {
     }
 }
 
-package enum SnapshotReceipt: UInt8, Sendable {
+package enum SnapshotAck: UInt8, Sendable {
     case next = 0
     /// The receiver has everything that the snapshot has.
     case installed = 1
@@ -84,7 +84,7 @@ extension CopyMessage {
         case raft = 1
         case noCopy = 2
         // 3 is retired.
-        case receipt = 4
+        case ack = 4
         case probe = 5
         case checksum = 6
         case differs = 7
@@ -108,10 +108,10 @@ extension CopyMessage {
             writer.append(part.members)
             writer.append(part.isLast)
             writer.append(sparse: part.bytes)
-        case .receipt(let transfer, let receipt):
-            writer.append(Kind.receipt.rawValue)
+        case .ack(let transfer, let ack):
+            writer.append(Kind.ack.rawValue)
             writer.append(transfer)
-            writer.append(receipt.rawValue)
+            writer.append(ack.rawValue)
         case .repeated(let transfer, let offset):
             writer.append(Kind.repeated.rawValue)
             writer.append(transfer)
@@ -153,7 +153,7 @@ extension CopyMessage {
             guard length <= SnapshotPart.bytesMax else { throw .tooLong }
             part.bytes = try reader.sparse(length)
             self = .part(part)
-        case .receipt: self = .receipt(transfer: try reader.number(), try reader.word())
+        case .ack: self = .ack(transfer: try reader.number(), try reader.word())
         case .repeated: self = .repeated(transfer: try reader.number(), offset: try reader.number())
         case .probe: self = .probe(try reader.stateProbe())
         case .checksum: self = .checksum(StateChecksum(try reader.stateProbe(), value: try reader.number()))

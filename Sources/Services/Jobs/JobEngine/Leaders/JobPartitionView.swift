@@ -169,7 +169,7 @@ extension JobPartitionView {
         // Until its file is open, the members may be a guess.
         if leader == nil, copies[own]?.state == .opening { return true }
         guard members.voters.contains(own) else { return mayVoteAgain(own) }
-        if leader == own, let heir = preferredLeader, heir != own.id { return true }
+        if leader == own, let successor = preferredLeader, successor != own.id { return true }
         let canSettle = owners.allSatisfy { node in member(on: node).map { copies[$0]?.trouble == nil } ?? false }
         guard owners.contains(own.id) else { return canSettle || dependsOn(own) }
         guard owners.contains(where: { $0 != own.id && report(of: $0)?.mayLead == true }) else { return false }

@@ -38,7 +38,7 @@ package struct SoleVoterHold: Sendable {
 
     /// Call it when the reports change, and once a second. `revision` is that of this node's manifest.
     /// `awaitsPeer`: the node has peers, and none has reported since its start.
-    package mutating func review(_ census: LogCensus, revision: UInt32, awaitsPeer: Bool, at now: MonotonicTime) {
+    package mutating func reconcile(_ census: LogCensus, revision: UInt32, awaitsPeer: Bool, at now: MonotonicTime) {
         var pending: [NodeID: MonotonicTime] = [:]
         for (node, peer) in census.peers where node != own.id && !heard.contains(node) {
             let deadline = min(deadlines[node] ?? .never, now + Self.wait(for: peer, census, revision: revision))

@@ -42,7 +42,7 @@ extension JobMachine {
         }
         if let holds = sequences?.holds {
             try database.prepare("DELETE FROM holds WHERE queue = ?").bind(queue.id.rawValue).run()
-            try holds.review()
+            try holds.reconcile()
             try PurgeList.remove(of: queue.id, in: database)
         }
         automation.keys.forgetWake()

@@ -68,10 +68,10 @@ struct SnapshotTransfers: Sendable {
         }
     }
 
-    mutating func end(_ number: UInt64, _ receipt: SnapshotReceipt, at now: MonotonicTime) -> Transfer? {
+    mutating func end(_ number: UInt64, _ ack: SnapshotAck, at now: MonotonicTime) -> Transfer? {
         guard let transfer = all.removeValue(forKey: number) else { return nil }
-        if receipt != .installed {
-            pauses[transfer.member.id] = now + (receipt == .damaged ? Self.pauseAfterDamage : Self.pause)
+        if ack != .installed {
+            pauses[transfer.member.id] = now + (ack == .damaged ? Self.pauseAfterDamage : Self.pause)
         }
         return transfer
     }

@@ -44,11 +44,11 @@ final class HoldTable {
         selectDue = try database.prepare(
             "\(select) INDEXED BY holds_due WHERE running = ? AND until <= ? ORDER BY until, job, token LIMIT ?")
         selectAny = try database.prepare("SELECT 1 FROM holds LIMIT 1")
-        try review()
+        try reconcile()
     }
 
     /// Call it after changing the table with a statement from outside this class.
-    func review() throws(DatabaseFault) { isEmpty = try selectAny.first { _ in true } == nil }
+    func reconcile() throws(DatabaseFault) { isEmpty = try selectAny.first { _ in true } == nil }
 
     /// The hold ends at `row.until`, or at the nearest time that its limits allow.
     func save(_ row: Row) throws(DatabaseFault) {
@@ -60,7 +60,7 @@ final class HoldTable {
 
     func remove(_ row: Row) throws(DatabaseFault) {
         try delete.bind(row.job.rawValue).bind(row.token.rawValue).run()
-        try review()
+        try reconcile()
     }
 
     func all(of id: JobID) throws(DatabaseFault) -> [Row] {
@@ -110,7 +110,7 @@ extension HoldTable {
 
     func repair() throws(DatabaseFault) {
         try database.execute("DELETE FROM \(Self.impossible)")
-        try review()
+        try reconcile()
     }
 }
 

@@ -40,7 +40,7 @@ extension JobMachine {
     }
 
     /// For a first job that has been let in, while another is in line. The caller has read both from the table.
-    func reviewFirst(_ job: inout JobRow, before next: JobID) throws(DatabaseFault) {
+    func reconcileFirst(_ job: inout JobRow, before next: JobID) throws(DatabaseFault) {
         if job.token.rawValue == 0 {
             guard next < job.id else { return }
             try putBehindGate(&job, due: job.stateAt)

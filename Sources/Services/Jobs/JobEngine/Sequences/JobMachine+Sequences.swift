@@ -56,7 +56,7 @@ extension JobMachine {
             var first = try namedJob(id)
             let isImplicit = first.extras.contains(.gated)
             if !first.extras.contains(.behind) {
-                if isImplicit, front.count > 1 { try reviewFirst(&first, before: front[1].id) }
+                if isImplicit, front.count > 1 { try reconcileFirst(&first, before: front[1].id) }
             } else if try sequences.holds?.job(holding: key) == nil {
                 if budget > 0, first.isExpired(at: time) {
                     budget -= 1

@@ -23,8 +23,8 @@ extension QueuePartition {
         if case .part(let part) = message { return receiveSnapshotPart(part, from: member) }
         // A copy that installs a snapshot is reopened, which can hold its sender back again. Without the receipt, the
         // transfer would last until its timeout.
-        let isReceipt = if case .receipt = message { true } else { false }
-        guard !isHeldBack || isReceipt else { return }
+        let isAck = if case .ack = message { true } else { false }
+        guard !isHeldBack || isAck else { return }
         if case .raft(let raft) = message, case .append = raft.body {
             guard raft.logID == origin?.logID, admitLeader(member, in: raft.term) else { return }
             if case .absent = state { return host.send(.noCopy(logID: raft.logID), of: id, to: member) }
@@ -40,7 +40,7 @@ extension QueuePartition {
     }
 
     private func receiveSnapshotPart(_ part: SnapshotPart, from sender: RaftMember) {
-        let answer = { [self] in host.send(.receipt(transfer: part.transfer, $0), of: id, to: sender) }
+        let answer = { [self] in host.send(.ack(transfer: part.transfer, $0), of: id, to: sender) }
         if let refusal = refusal(of: part, from: sender) { return answer(refusal) }
         if let download, (download.sender, download.transfer) == (sender, part.transfer) {
             // A part comes again after a link was lost. One that is still being stored will get its receipt.
@@ -80,7 +80,7 @@ extension QueuePartition {
     }
 
     /// Returns nil if the snapshot should be accepted.
-    private func refusal(of part: SnapshotPart, from sender: RaftMember) -> SnapshotReceipt? {
+    private func refusal(of part: SnapshotPart, from sender: RaftMember) -> SnapshotAck? {
         guard part.logID == origin?.logID, !isHeldBack, admitLeader(sender, in: part.term) else { return .declined }
         return switch state {
         case .open, .absent: part.refusal(by: host.own, store?.raft)
@@ -88,7 +88,7 @@ extension QueuePartition {
         }
     }
 
-    private func install(_ download: Download, _ part: SnapshotPart, _ answer: @escaping (SnapshotReceipt) -> Void) {
+    private func install(_ download: Download, _ part: SnapshotPart, _ answer: @escaping (SnapshotAck) -> Void) {
         // Entries may have arrived while the file was checked.
         if let refusal = refusal(of: part, from: download.sender) {
             discardDownload()

@@ -12,7 +12,7 @@ extension QueuePartition {
     var servingStore: JobStore? { isHeldBack ? nil : store }
 
     /// Call it before this node's report is made. `others` is the state of the other nodes.
-    func reviewHold(among others: [NodeID: JobPeer]) {
+    func reconcileHold(among others: [NodeID: JobPeer]) {
         guard hold != nil else { return }
         let own = host.own
         guard let store, let origin, store.withReplica({ $0.raft.members.hasSoleVoter(own) }) else {
@@ -22,7 +22,8 @@ extension QueuePartition {
         guard hold?.stance != .givesWay else { return }
 
         let census = census(of: origin, among: others)
-        hold?.review(census, revision: host.manifest?.revision ?? 0, awaitsPeer: host.awaitsPeer, at: loop.monotonicNow)
+        hold?.reconcile(
+            census, revision: host.manifest?.revision ?? 0, awaitsPeer: host.awaitsPeer, at: loop.monotonicNow)
         if hold?.stance == .givesWay { store.close(.outvoted) }
     }
 

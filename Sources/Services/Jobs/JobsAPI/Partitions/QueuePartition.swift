@@ -31,7 +31,7 @@ actor QueuePartition: LoopActor {
     private let boundHost: LoopBound<HeldPartitions>
     /// Nil if jobs are kept in memory.
     let file: JobFile?
-    var state = State.closed(until: .zero) { didSet { host.reviewSoon() } }
+    var state = State.closed(until: .zero) { didSet { host.reconcileSoon() } }
     /// The origin of the log that `state` refers to. Nil until jobs have begun.
     private(set) var origin: JobManifest.Partition?
     var download: Download?
@@ -341,7 +341,7 @@ extension QueuePartition {
             case .jobsEnded(let ids): for answer in watchers.take(for: ids) { answer(.hasEnded) }
             case .changed:
                 if !isLeader { expiries = ExpiryCounts() }
-                host.reviewSoon()
+                host.reconcileSoon()
             case .fault:
                 reportSuspectFile("two nodes lead this partition at once, as if a data directory had been copied")
             case .rewound(let lead): host.noteRewind(by: lead)

@@ -20,7 +20,7 @@ final class Pusher: @unchecked Sendable {
         var isExtending = false
     }
 
-    var keys: PushKeys? { didSet { held.reviewSoon() } }
+    var keys: PushKeys? { didSet { held.reconcileSoon() } }
     var addresses = AddressGuard()
     var failures = PushFailures()
     /// Calls that have ended since the node started, by outcome.

@@ -43,7 +43,7 @@ final class ScheduleRunner {
 
     func forgetZones() {
         timetables = [:]
-        held.reviewSoon()
+        held.reconcileSoon()
     }
 
     /// Called when leaders or schedules may have changed.

@@ -32,7 +32,7 @@ struct LiveDocument {
             json.member("queuesComplete", figures.hasAllQueues)
             json.array("breakers", writeBreakers)
             json.array("members") { json in for member in view.snapshot.members { write(member, to: &json) } }
-            json.member("moving", view.partitions.census?.moving ?? 0)
+            json.member("moving", view.partitions.partitionCounts?.moving ?? 0)
             if let time = registry.lastBackup { json.member("lastBackupAt", time: time) }
             json.array("alerts") { AlertDocument.writeAlerts(registry, forAdmin: false, to: &$0) }
         }

@@ -46,7 +46,7 @@ extension RESPConnection {
     func endBlocking() { blocked?.run.interrupt(with: .nullArray) }
 
     /// A client may block for longer than its token is valid.
-    func reviewBlocking() {
+    func reconcileBlocking() {
         guard let (run, sent) = blocked else { return }
         let list = sent.list
         if let refusal = session.caller.refusal(of: sent.command, list.arguments, in: sent.database) {

@@ -79,13 +79,13 @@ extension RESPConnection {
 
     /// Rechecks the caller after the tokens have changed. If its token is gone, the client becomes unauthenticated and
     /// loses its transaction. If it may no longer receive its messages, the connection closes.
-    func reviewCaller() {
+    func reconcileCaller() {
         let renewed = server.access.renewed(session.caller)
         if case .token(let token) = session.caller, case .stranger = renewed { session.lostToken = token.digest }
         session.caller = renewed
         updateSufficientRoles()
         guard !isReceivingForbidden else { return connection.close() }
-        reviewBlocking()
+        reconcileBlocking()
         guard isStranger else { return }
         session.transaction = nil
         session.watched = WatchedKeys()
@@ -144,7 +144,7 @@ extension RESPConnection {
 
 extension RESPLoopServer {
     /// Rechecks every client after the tokens have changed.
-    func reviewCallers() {
-        for client in Array(clients.values) { client.reviewCaller() }
+    func reconcileCallers() {
+        for client in Array(clients.values) { client.reconcileCaller() }
     }
 }

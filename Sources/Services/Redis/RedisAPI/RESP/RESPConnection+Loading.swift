@@ -46,7 +46,7 @@ extension RESPConnection {
 
     /// Call it after a run of decoding, once the rest of the input is buffered.
     @inline(__always)
-    func reviewBurst() {
+    func reconcileBurst() {
         burst.finishDecoding()
         guard order.hasOutages else { return maybeEndBurst() }
         // With commands in flight nothing would change, and resuming the connection would bring it here again.

@@ -64,7 +64,7 @@ extension RESPConnection {
     }
 
     /// A command that is only queued waits with its EXEC.
-    func reviewForMove(_ command: Command, _ arguments: Arguments) -> MoveVerdict {
+    func reconcileForMove(_ command: Command, _ arguments: Arguments) -> MoveVerdict {
         if command.reachesKeys { noteUse() }
         let isHeld: Bool
         if let transaction = session.transaction {

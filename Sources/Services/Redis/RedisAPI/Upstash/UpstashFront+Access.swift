@@ -82,7 +82,7 @@ extension UpstashFront {
     }
 
     /// After the tokens have changed, ends the streams whose token is invalid or no longer permits them.
-    func reviewStreams() {
+    func reconcileStreams() {
         for events in Array(streams.values) {
             let renewed = access.renewed(events.caller)
             if events.isPermitted(to: renewed) { events.caller = renewed } else { events.dismiss() }

@@ -68,7 +68,7 @@ package struct ClusterDocument {
 
     private func singleNodeState(_ partition: PartitionID) -> PartitionState {
         let own = [snapshot.own.id]
-        return PartitionState(primary: own[0], reign: Reign.none.next, complete: own, owners: own)
+        return PartitionState(primary: own[0], primaryEpoch: PrimaryEpoch.none.next, complete: own, owners: own)
     }
 
     private func write(_ partition: PartitionID, _ state: PartitionState, to json: inout JSONWriter) {
@@ -78,7 +78,7 @@ package struct ClusterDocument {
             json.array("copies") { json in for id in state.copies { json.string(id.text) } }
             json.array("complete") { json in for id in state.complete { json.string(id.text) } }
             json.key("reign")
-            json.integer(state.reign.rawValue)
+            json.integer(state.primaryEpoch.rawValue)
             json.member("moving", state.isMoving)
         }
     }

@@ -33,11 +33,11 @@ package struct ClusterStatus: Sendable {
     /// A nearly full node leaves durable databases to the others until it gets more memory, so waiting for it would not
     /// end. Its warning is the only sign of that in its figures.
     var moving: Int {
-        guard let census = view.partitions.census else { return 0 }
-        let declined = census.homesOffered.filter {
+        guard let partitionCounts = view.partitions.partitionCounts else { return 0 }
+        let declined = partitionCounts.homesOffered.filter {
             figures[$0.key]?.warnings.contains { $0.name == Trouble.keptMemoryFull.name } == true
         }
-        return census.moving - declined.values.reduce(0, +)
+        return partitionCounts.moving - declined.values.reduce(0, +)
     }
 
     /// - Parameter list: its own concerns, merged with those of the health checks.
@@ -75,8 +75,8 @@ package struct ClusterStatus: Sendable {
             json.member("http", addresses.http)
             json.member("resp", addresses.resp)
             if let zone = view.snapshot.roster[member.id]?.zone { json.member("zone", zone) }
-            if let census = view.partitions.census {
-                let share = census.shares[member.id] ?? .init()
+            if let partitionCounts = view.partitions.partitionCounts {
+                let share = partitionCounts.shares[member.id] ?? .init()
                 json.object("partitions") { json in
                     json.member("primary", share.primaries)
                     json.member("copy", share.copies)

@@ -102,7 +102,7 @@ extension NodeCluster {
     func drain(_ isLeaving: Bool) -> DrainAnswer {
         guard !node.isDraining, !isRemoved else { return .stopping }
         guard let replication, let watch else { return isLeaving ? .alone : .done }
-        guard !isLeaving || watch.summary.isLeaving || replication.hasHeirs else { return .alone }
+        guard !isLeaving || watch.summary.isLeaving || replication.hasSuccessors else { return .alone }
         guard !isLeaving || !node.services.enterEach({ $0.holdsOnlyCopies }).contains(true) else { return .onlyCopies }
         if watch.summary.isLeaving != isLeaving { logger.info(isLeaving ? "drained by request" : "taken back") }
         replication.setLeaving(isLeaving)

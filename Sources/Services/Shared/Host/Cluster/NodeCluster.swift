@@ -65,7 +65,7 @@ package final class NodeCluster: @unchecked Sendable {
         }
         self.shell = shell
         self.links = links
-        reviewVersions()
+        reconcileVersions()
         enforceRegistry()
         shell.start(links)
     }
@@ -76,7 +76,7 @@ package final class NodeCluster: @unchecked Sendable {
     }
 
     /// Call it when `LiveSettings.hasOldData` has changed. The previous release would let clients change that data.
-    package func reviewVersions() { shell?.offerOnlyLatestVersion(node.live.hasOldData) }
+    package func reconcileVersions() { shell?.offerOnlyLatestVersion(node.live.hasOldData) }
 
     /// See `LinkTable.incompatiblePeers`.
     package var incompatiblePeers: [NodeID] { shell?.incompatiblePeers ?? [] }
@@ -189,7 +189,7 @@ package final class NodeCluster: @unchecked Sendable {
             loop.executeHereOrThere { LoopParts.of(loop).cluster.adopt(view, events) }
         }
         registry.peers?.clusterChanged()
-        registry.reviewCopyMark()
+        registry.reconcileCopyMark()
         node.services.enterEach { $0.clusterChanged(view) }
     }
 

@@ -5,7 +5,7 @@ package import Replication
 /// A node's report on partitions: the progress of their migration, and the state of its own copies.
 package struct PartitionSummary: Equatable, Sendable {
     /// Nil if nothing is known yet, or if this node is alone.
-    package var census: PartitionCensus?
+    package var partitionCounts: PartitionCounts?
     /// True once this node has received all the partitions that it owns, or has given up waiting. See `FillingGate`.
     package var isFilled = true
     /// Whether the node is being drained.

@@ -25,10 +25,10 @@ final class PartitionWatch: @unchecked Sendable {
     private var progress = MigrationProgress()
     private var revisionSeen: UInt64?
     private var revisionOfPrimaries: UInt64?
-    /// The states that `summary.census` was computed from.
+    /// The states that `summary.partitionCounts` was computed from.
     private var statesSeen: PartitionStates?
     /// A census of all partitions is slow, so it is spaced out to leave the loop time for other work.
-    private var nextCensusAt = MonotonicTime.zero
+    private var nextCountsAt = MonotonicTime.zero
     private var nextCountAt = MonotonicTime.zero
     private var isCounting = false
     /// Incremented whenever `isLeaving` changes, so that an earlier count cannot set `summary.needing`.
@@ -81,13 +81,13 @@ final class PartitionWatch: @unchecked Sendable {
         let before = summary
         let start = Self.now
 
-        if start >= nextCensusAt, revisionSeen != replication.revision, let states = replication.partitions {
+        if start >= nextCountsAt, revisionSeen != replication.revision, let states = replication.partitions {
             revisionSeen = replication.revision
-            var census = summary.census ?? PartitionCensus()
-            census.update(from: statesSeen, to: states)
-            summary.census = census
+            var partitionCounts = summary.partitionCounts ?? PartitionCounts()
+            partitionCounts.update(from: statesSeen, to: states)
+            summary.partitionCounts = partitionCounts
             statesSeen = states
-            nextCensusAt = start + Self.now.since(start) * Self.restMin
+            nextCountsAt = start + Self.now.since(start) * Self.restMin
         }
 
         if revisionOfPrimaries != replication.revision, let states = replication.partitions {
@@ -99,7 +99,7 @@ final class PartitionWatch: @unchecked Sendable {
             }
         }
 
-        let news = summary.census.flatMap {
+        let news = summary.partitionCounts.flatMap {
             progress.recordProgress(moving: $0.moving, now: loopSet.loops[0].monotonicNow)
         }
         if summary != before || news != nil { tell(News(summary: summary, progress: news, unfilled: nil)) }

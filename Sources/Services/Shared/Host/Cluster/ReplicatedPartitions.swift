@@ -10,7 +10,7 @@ package protocol ReplicatedPartitions: AnyObject, Sendable {
     /// Rises whenever `partitions` may have changed.
     var revision: UInt64 { get }
     /// Whether another node can take over what this one has.
-    var hasHeirs: Bool { get }
+    var hasSuccessors: Bool { get }
 
     /// Called on `loop`. Returns nil if nothing is known of the cluster yet.
     func holdings(of loop: EventLoop) -> ReplicaHoldings?

@@ -136,7 +136,7 @@ package protocol MoveKeeping: AnyObject {
     var mayHaveKeys: Bool { get }
     /// Call it whenever the registry or the manifest may have changed. The id is nil unless this node's manifest is
     /// that of the cluster.
-    func review(manifestID: UInt64?)
+    func reconcile(manifestID: UInt64?)
     /// Whether no linked node has keys to move.
     func isClusterNew() async -> Bool
     /// The keys of each source, and the memory that they would take once moved.

@@ -64,7 +64,7 @@ package final class NodeRegistry: @unchecked Sendable {
     }
 
     /// Clears a mark that the roster in force refutes, so that a later move does not obey it.
-    func reviewCopyMark() {
+    func reconcileCopyMark() {
         guard view.isCopied, peers != nil else { return }
         loop.atEndOfTurn { [self] in
             let roster = LoopParts.of(loop).nodeCluster.view.snapshot.roster
@@ -220,7 +220,7 @@ package final class NodeRegistry: @unchecked Sendable {
         }
         LoopParts.of(loop).nodeCluster.enforceRegistry()
         node.services.enterEach { $0.registryChanged(view) }
-        reviewCopyMark()
+        reconcileCopyMark()
         scheduleTidying()
     }
 

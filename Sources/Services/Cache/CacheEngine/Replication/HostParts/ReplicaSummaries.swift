@@ -32,7 +32,7 @@ struct ReplicaSummaries {
     subscript(localPartition: Int) -> Summary { @inline(__always) _read { yield all[localPartition] } }
 
     /// Returns the summary before.
-    mutating func noteReview(_ new: Summary, at localPartition: Int) -> Summary {
+    mutating func noteReconcile(_ new: Summary, at localPartition: Int) -> Summary {
         let old = all[localPartition]
         all[localPartition] = new
         soloCount += (new.isSolo ? 1 : 0) - (old.isSolo ? 1 : 0)

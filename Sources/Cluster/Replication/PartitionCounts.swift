@@ -1,7 +1,7 @@
 package import Cluster
 
 /// Counts the partitions on each node, and those that are not yet where they belong.
-package struct PartitionCensus: Equatable, Sendable {
+package struct PartitionCounts: Equatable, Sendable {
     package struct Share: Equatable, Sendable {
         /// Partitions of which the node is primary.
         package var primaries = 0
@@ -34,7 +34,7 @@ package struct PartitionCensus: Equatable, Sendable {
     /// meanwhile. Pass nil as `before` for the first count.
     package mutating func update(from before: PartitionStates?, to states: PartitionStates) {
         let known = before.flatMap { $0.hasView(of: states) ? $0 : nil }
-        if known == nil { self = PartitionCensus() }
+        if known == nil { self = PartitionCounts() }
         for number in 0..<UInt16(PartitionID.count) {
             let partition = PartitionID(rawValue: number)
             if let known {

@@ -7,7 +7,7 @@ package import Reactor
 extension PartitionReplica {
     /// - Parameter sender: the node that sent the record, or nil for gossip. If its record loses, it is sent ours.
     mutating func mergeRecord(_ other: PartitionRecord, from sender: NodeID?) {
-        let isNew = known.noteReign(other.reign)
+        let isNew = known.notePrimaryEpoch(other.primaryEpoch)
         guard let record else { return adopt(other, isNew: isNew) }
         guard other != record else { return }
         if other.beats(record, order: view.order, isAlive: isAlive) {
@@ -17,9 +17,9 @@ extension PartitionReplica {
             return
         }
         // An older edit of this reign's own record, which gossip has brought back.
-        if reigning != nil, other.isSameReign(as: record), other.edit < record.edit { return }
+        if primaryState != nil, other.isSamePrimaryEpoch(as: record), other.edit < record.edit { return }
         // A record that loses here may win where different nodes seem alive. A higher reign makes ours win everywhere.
-        if reigning != nil, !isMistrusted, other.reign >= record.reign { raise() }
+        if primaryState != nil, !isMistrusted, other.primaryEpoch >= record.primaryEpoch { raise() }
         if let sender { answerRecord(to: sender) }
     }
 
@@ -44,8 +44,8 @@ extension PartitionReplica {
             trees.dropBacklogs()
         }
         replaceRecord(with: new)
-        if reigning != nil { stepDown(for: new) }
-        countReceiptsOfPrimary()
+        if primaryState != nil { stepDown(for: new) }
+        countCachedRepliesOfPrimary()
         dismissal.noteReportOutdated(at: now)
         if new.primary == own { beginInherited(isReady: isReady, isNew: isNew) }
     }
@@ -54,15 +54,15 @@ extension PartitionReplica {
     /// the record that won, because this loop goes on granting read leases for its other partitions.
     private mutating func stepDown(for winner: PartitionRecord) {
         for follower in writes.followers { send(.record(winner), to: follower.copy.node) }
-        for write in writes.pending { outbox.append(.refuse(write.token, .reignLost)) }
-        reigning = nil
+        for write in writes.pending { outbox.append(.refuse(write.token, .primaryEpochLost)) }
+        primaryState = nil
         writes = WriteStream()
     }
 
     /// Continues the reign under a number above all known ones.
     private mutating func raise() {
         guard var record else { return }
-        record.reign = known.highest.next
+        record.primaryEpoch = known.highest.next
         record.edit = 1
         publishRecord(record)
     }
@@ -73,7 +73,7 @@ extension PartitionReplica {
         let old = record
         change(&record)
         guard record != old else { return }
-        noteStaleReaders(struckFrom: old, in: record)
+        noteStaleReaders(removedFrom: old, in: record)
         record.edit += 1
         if !record.isPartial { record.base = nil }
         publishRecord(record)
@@ -82,8 +82,8 @@ extension PartitionReplica {
     /// Stores and publishes the record. Followers get it directly, ahead of any message that depends on it.
     private mutating func publishRecord(_ new: PartitionRecord) {
         replaceRecord(with: new)
-        review.request()
-        if followsTermRules { isAttested = false }
+        reconcileSchedule.request()
+        if followsTermRules { isConfigurationCommitted = false }
         outbox.append(.publish(new))
         for follower in writes.followers { send(.record(new), to: follower.copy.node) }
     }
@@ -106,22 +106,22 @@ extension PartitionReplica {
     private mutating func overrule(_ rival: PartitionRecord) {
         raise()
         // Any node may have taken writes from the rival.
-        reigning?.comparedAt = [:]
+        primaryState?.comparedAt = [:]
         markIncomplete(Set(record?.complete.filter { $0.node == rival.primary.node } ?? []))
         // The rival left the stream when it took over, so it needs a new one, and a comparison.
         if let index = writes.follower(rival.primary.node) { dismissFollower(writes.followers[index].copy) }
         // If the rival overrules this reign in turn, it wins, so that the two cannot go on for ever.
-        trust.noteReignChange(informedBy: now + settings.informTime)
+        trust.notePrimaryEpochChange(informedBy: now + settings.informTime)
     }
 
     // MARK: Takeover
 
     mutating func takeOverIfDue() {
-        guard reigning == nil else { return }
+        guard primaryState == nil else { return }
         if let record, isAlive(record.primary) { return }
         let living = (record?.complete ?? []).filter(isAlive)
-        if let heir = living.min(by: { view.rank(of: $0.node) < view.rank(of: $1.node) }) {
-            guard heir == own else { return }
+        if let successor = living.min(by: { view.rank(of: $0.node) < view.rank(of: $1.node) }) {
+            guard successor == own else { return }
         } else {
             let first = view.order.first { $0 == own.node || view.peer($0)?.isPresent ?? false }
             guard first == own.node else { return }
@@ -144,7 +144,7 @@ extension PartitionReplica {
         begin(since: known.highest.next)
         publishRecord(
             PartitionRecord(
-                reign: known.highest.next, edit: 1, primary: own, complete: Array(Set(living + [own])),
+                primaryEpoch: known.highest.next, edit: 1, primary: own, complete: Array(Set(living + [own])),
                 missed: missed.sorted(), base: record?.foundation))
         beginFetching()
     }
@@ -158,10 +158,10 @@ extension PartitionReplica {
     private mutating func beginInherited(isReady: Bool, isNew: Bool) {
         begin(since: isNew ? known.highest : known.highest.next)
         if isReady, isNew {
-            reigning?.phase = .serving
+            primaryState?.phase = .serving
             // The predecessor has just shown that its reign was the latest.
-            trust.noteReignChange(informedBy: now)
-            reviewFollowers()
+            trust.notePrimaryEpochChange(informedBy: now)
+            reconcileFollowers()
         } else {
             beginFetching()
         }
@@ -169,17 +169,17 @@ extension PartitionReplica {
 
     /// Renumbers a reign that was inherited under a used number. This has to wait until the node trusts its state.
     mutating func raiseIfUsed() {
-        if let reigning, let record, record.reign < reigning.since { raise() }
+        if let primaryState, let record, record.primaryEpoch < primaryState.since { raise() }
     }
 
-    private mutating func begin(since: Reign) {
-        reigning = PrimaryState(since: since)
+    private mutating func begin(since: PrimaryEpoch) {
+        primaryState = PrimaryState(since: since)
         writes = WriteStream()
         followed.noteBreak()
         trees.dropBacklogs()
         structureGrant = StructureGrant()
         if followsTermRules { cacheGrant.access = .soon }
-        dismissal.noteReignBegun()
+        dismissal.notePrimaryEpochBegun()
     }
 
     private mutating func beginFetching() {
@@ -187,19 +187,19 @@ extension PartitionReplica {
         let present = view.peers.filter(\.isPresent)
         let first = view.order.filter { id in present.contains { $0.id == id } }
         let asked = first.prefix(ReplicationLimits.fetchPeersMax) + present.map(\.id).filter(complete.contains)
-        reigning?.phase = .fetching(until: now + settings.fetchTime, waiting: Set(asked).sorted())
+        primaryState?.phase = .fetching(until: now + settings.fetchTime, waiting: Set(asked).sorted())
     }
 
     /// Starts serving once all present nodes that were asked have been read, or the time is up (cache rule: catch-up).
     mutating func endFetchingIfDue() {
-        guard case .fetching(let until, let waiting) = reigning?.phase else { return }
+        guard case .fetching(let until, let waiting) = primaryState?.phase else { return }
         let present = waiting.filter { view.peer($0)?.isPresent ?? false }
         guard present.isEmpty || now >= until else {
-            reigning?.phase = .fetching(until: until, waiting: present)
+            primaryState?.phase = .fetching(until: until, waiting: present)
             return
         }
-        reigning?.phase = .serving
-        let equal = (reigning?.equal ?? []).union([own.node])
+        primaryState?.phase = .serving
+        let equal = (primaryState?.equal ?? []).union([own.node])
         edit { record in record.complete.removeAll { !equal.contains($0.node) } }
     }
 }

@@ -4,7 +4,7 @@ import Reactor
 /// writes and acknowledgements, which affect none of these and so skip the review.
 ///
 /// Invariant: the findings are true while no review is due. So any change that may affect them must call `request`.
-struct ReplicaReview: Sendable {
+struct ReconcileSchedule: Sendable {
     private(set) var isRequested = true
     /// When a deadline next calls for a review. The deadlines of pending writes are not included.
     private(set) var dueAt = MonotonicTime.zero
@@ -13,7 +13,7 @@ struct ReplicaReview: Sendable {
     /// Whether expiry and eviction must leave tombstones (cache rule: tombstones).
     private(set) var dropsLeaveTombstones = true
     /// The reign, if the partition was steady; see `PartitionReplica+Steady`.
-    private(set) var steadyReign: Reign?
+    private(set) var steadyPrimaryEpoch: PrimaryEpoch?
     private var wasBehind = false
 
     /// Asks for a review at the end of this step, or at once after it if that review is already running.
@@ -33,8 +33,10 @@ struct ReplicaReview: Sendable {
         revision += 1
     }
 
-    mutating func finish(steadyIn reign: Reign?, isBehind: Bool, dropsLeaveTombstones: Bool, nextAt: MonotonicTime) {
-        steadyReign = reign
+    mutating func finish(
+        steadyIn primaryEpoch: PrimaryEpoch?, isBehind: Bool, dropsLeaveTombstones: Bool, nextAt: MonotonicTime
+    ) {
+        steadyPrimaryEpoch = primaryEpoch
         wasBehind = isBehind
         self.dropsLeaveTombstones = dropsLeaveTombstones
         dueAt = nextAt

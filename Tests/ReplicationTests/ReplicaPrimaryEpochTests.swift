@@ -8,8 +8,8 @@ import Testing
 /// Whose record is in force, who serves and who is complete (cache rules: records, record conflicts, boot ids,
 /// takeover, catch-up, handover, complete replicas, lagging replicas). In each scenario n0 and n1 are the roster
 /// owners, n0 the first.
-struct ReplicaReignTests {
-    @Test func theFirstOwnerReignsAndTheOwnersAreComplete() throws {
+struct ReplicaPrimaryEpochTests {
+    @Test func theFirstOwnerIsPrimaryAndTheOwnersAreComplete() throws {
         let network = try ReplicaNetwork.settled()
         let record = try #require(network[2].replica.record)
         #expect(record.primary == network[0].copy)
@@ -20,21 +20,21 @@ struct ReplicaReignTests {
     }
 
     /// Cache rule: takeover.
-    @Test func theHeirTakesOverAKilledPrimaryAndNothingIsLost() throws {
+    @Test func theSuccessorTakesOverAKilledPrimaryAndNothingIsLost() throws {
         let network = try ReplicaNetwork.settled()
-        let before = network.reign(1)
+        let before = network.primaryEpoch(1)
         for key in 1...20 as ClosedRange<UInt64> {
             #expect(try network.write(.put(key * 10), key: key << 57, at: 2).copies == 2)
         }
         network.kill(0)
         #expect(network.run(atMost: 100) { network[1].replica.route(isRead: false) == .execute })
-        #expect(network.reign(1) == before + 1)
+        #expect(network.primaryEpoch(1) == before + 1)
         #expect(network[1].replica.record?.isPartial == false)
         for key in 1...20 as ClosedRange<UInt64> { #expect(network[1].store.value(key << 57) == key * 10) }
     }
 
     /// Nobody complete is left (cache rule: takeover).
-    @Test func theReignIsPartialUntilThoseWhoWereMissedHaveSynced() throws {
+    @Test func thePrimaryEpochIsPartialUntilThoseWhoWereMissedHaveSynced() throws {
         let network = try ReplicaNetwork.settled()
         _ = try network.write(.put(7))
         network.pause(0, for: 6_000)
@@ -103,7 +103,7 @@ struct ReplicaReignTests {
         #expect(network.published.allSatisfy { !$0.record.isPartial || $0.at < 11_500 })
     }
 
-    @Test func anIdlePartitionGoesToAnHeirThatMissedTheStartOfItsStream() throws {
+    @Test func anIdlePartitionGoesToASuccessorThatMissedTheStartOfItsStream() throws {
         let network = try ReplicaNetwork.settled()
         network.kill(0)
         network.run(for: 500)
@@ -145,18 +145,18 @@ struct ReplicaReignTests {
     /// The heir that a dead primary had just named takes over without having heard of it, under the same number
     /// (cache rules: record conflicts, handover). With one edition for both, some nodes kept the one and some the
     /// other.
-    @Test func aTakeoverAndAHandoverToTheSameNodeAreTwoEditions() throws {
+    @Test func aTakeoverAndAHandoverToTheSameNodeAreTwoRecordVersions() throws {
         let network = try ReplicaNetwork.settled()
         let old = try #require(network[0].replica.record)
         let handover = PartitionRecord(
-            reign: old.reign.next, primary: network[1].copy, complete: [network[0].copy, network[1].copy])
+            primaryEpoch: old.primaryEpoch.next, primary: network[1].copy, complete: [network[0].copy, network[1].copy])
         network.learn(handover, at: 2)
         network.kill(0)
         network.run(for: 1_000) {
             let records = [network[1], network[2]].compactMap(\.replica.record)
-            if records[0].edition == records[1].edition { #expect(records[0] == records[1]) }
+            if records[0].recordVersion == records[1].recordVersion { #expect(records[0] == records[1]) }
         }
-        #expect(network[1].replica.record?.reign == handover.reign)
+        #expect(network[1].replica.record?.primaryEpoch == handover.primaryEpoch)
     }
 
     /// Cache rule: complete replicas.
@@ -179,15 +179,15 @@ struct ReplicaReignTests {
     }
 
     /// Cache rule: lagging replicas.
-    @Test func aCopyIsStruckBeforeAWriteIsAnsweredWithoutIt() throws {
+    @Test func aCopyIsRemovedBeforeAWriteIsAnsweredWithoutIt() throws {
         let network = try ReplicaNetwork.settled(nodes: 2)
         network.pause(1, for: 900)
         let id = network.clients.issue(.put(1), key: 1, at: 0, network)
-        var struckAt: MonotonicTime?
+        var removedAt: MonotonicTime?
         let start = network.now
         network.run(for: 500) {
-            if network[0].replica.record?.complete == [network[0].copy], struckAt == nil { struckAt = network.now }
-            if network.clients.result(of: id) != nil { #expect(struckAt != nil) }
+            if network[0].replica.record?.complete == [network[0].copy], removedAt == nil { removedAt = network.now }
+            if network.clients.result(of: id) != nil { #expect(removedAt != nil) }
         }
         let answer = try #require(network.clients.result(of: id))
         #expect(answer.copies == 1)
@@ -202,7 +202,7 @@ struct ReplicaReignTests {
         network.kill(1)
         #expect(network.run(atMost: 400) { network[2].replica.route(isRead: false) == .execute })
         let record = network[2].replica.record
-        #expect(record?.isPartial == true && record?.base == old.edition)
+        #expect(record?.isPartial == true && record?.base == old.recordVersion)
         for _ in 0..<20 {
             network.learn(old, at: 2)
             network.run(for: 20)
@@ -213,7 +213,7 @@ struct ReplicaReignTests {
 
     /// Without edit numbers an old copy of the record makes a struck copy complete again
     /// (cache rule: record conflicts).
-    @Test func aStruckCopyIsNotMadeCompleteByAnEarlierEdit() throws {
+    @Test func aRemovedCopyIsNotMadeCompleteByAnEarlierEdit() throws {
         // Terms would clear the partition whatever the record says, because its only complete copy has crashed.
         let network = try ReplicaNetwork.settled(termRules: .off)
         let before = try #require(network[0].replica.record)
@@ -234,13 +234,13 @@ struct ReplicaReignTests {
     }
 
     /// Two complete copies began a whole reign of the same number (cache rule: record conflicts).
-    @Test func ofTwoWholeReignsOneIsLeftAndNothingIsLost() throws {
+    @Test func ofTwoWholePrimaryEpochsOneIsLeftAndNothingIsLost() throws {
         // Under terms, neither of the two would take a write.
         let network = try ReplicaNetwork.settled(copies: 3, termRules: .off)
         network.kill(0)
         network.cut(1, 2)
         network.run(for: 4_000)
-        #expect(network.reign(1) == network.reign(2))
+        #expect(network.primaryEpoch(1) == network.primaryEpoch(2))
         _ = try network.write(.put(1), key: 1, at: 1)
         _ = try network.write(.put(2), key: 2, at: 2)
         network.heal()
@@ -279,15 +279,15 @@ struct ReplicaReignTests {
     @Test(.optimisedOnly) func aCopyThatWasLateIsCompleteAgainUnderLoad() throws {
         let network = try ReplicaNetwork.settled(copies: 3)
         network.pause(1, for: 450)
-        var wasStruck = false
+        var wasRemoved = false
         var isBack = false
         network.run(for: 1_500) {
             network.clients.issue(.put(network.now.milliseconds), key: network.now.milliseconds % 50, at: 0, network)
             let isComplete = network[0].replica.record?.complete.contains(network[1].copy) ?? false
-            wasStruck = wasStruck || !isComplete
-            isBack = isBack || wasStruck && isComplete
+            wasRemoved = wasRemoved || !isComplete
+            isBack = isBack || wasRemoved && isComplete
         }
-        #expect(wasStruck && isBack)
+        #expect(wasRemoved && isBack)
     }
 
     /// Two primaries have begun a reign of one number, and one of them gets the other's from its hand: what it was told
@@ -305,8 +305,8 @@ struct ReplicaReignTests {
         network.cut(0, 1)
         network.cut(0, 2)
         #expect(network.run(atMost: 5_000) { network[0].replica.route(isRead: false) == .execute })
-        let used = network.reign(0)
-        #expect(used == network.reign(1) + 1 && network[0].replica.record?.isPartial == true)
+        let used = network.primaryEpoch(0)
+        #expect(used == network.primaryEpoch(1) + 1 && network[0].replica.record?.isPartial == true)
         // It gives way to n1 before n1 hears of that.
         let record = try #require(network[1].replica.record)
         network.learn(record, at: 0)
@@ -314,24 +314,24 @@ struct ReplicaReignTests {
         network.heal()
         #expect(network.run(atMost: 5_000) { network.isSettled })
         #expect(network[0].replica.record?.primary == network[0].copy)
-        #expect(network.reign(0) > used)
+        #expect(network.primaryEpoch(0) > used)
     }
 
     /// What was answered in a former reign of the same primary counts in no later one (cache rule: complete replicas).
-    @Test func anAnswerToAFormerReignCountsForNothing() throws {
+    @Test func anAnswerToAFormerPrimaryEpochCountsForNothing() throws {
         let network = try ReplicaNetwork.settled()
-        let former = network.reign(0)
+        let former = network.primaryEpoch(0)
         network.pause(0, for: 4_000)
         network.run(for: 3_500)
         #expect(network[1].replica.route(isRead: false) == .execute)
         #expect(network.run(atMost: 8_000) { network.isSettled })
-        #expect(network.reign(0) > former)
+        #expect(network.primaryEpoch(0) > former)
         network.clients.issue(.put(1), key: 1, at: 0, network)
         network.loses = { message, _ in if case .replicate = message.body { true } else { false } }
         network.run(for: 2)
         for stream in 1...50 {
             let stale = ReplicationMessage(
-                partition: PartitionID(rawValue: 0), reign: Reign(rawValue: former),
+                partition: PartitionID(rawValue: 0), primaryEpoch: PrimaryEpoch(rawValue: former),
                 body: .acknowledge(stream: UInt64(stream), sequence: 1, pressure: 0))
             let directives = network[0].replica.handleMessage(
                 stale, from: network[1].copy, &network[0].store, at: network.moment)

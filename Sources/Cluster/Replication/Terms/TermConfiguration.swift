@@ -2,10 +2,10 @@ package import Cluster
 
 /// A primary's statement of which nodes have every confirmed write (cache rule: terms). Unlike the record, it counts
 /// only once a majority has it, so the next primary is sure to hear of it.
-package struct Attestation: Hashable, Sendable {
+package struct TermConfiguration: Hashable, Sendable {
     /// The number of the term. It is at least the time at which the term began, on the hybrid clock, so that a term of
     /// nodes that have forgotten all earlier ones is still the latest.
-    package var epoch: UInt64
+    package var termNumber: UInt64
     /// Increases within a term, from 1.
     package var edit: UInt32
     /// Sorted.
@@ -13,23 +13,23 @@ package struct Attestation: Hashable, Sendable {
     /// The roster's nodes that have joined, of which the majority is counted. Sorted.
     package var voters: [NodeID]
     /// Entries up to this version may have been replaced or deleted, and are hidden (cache rule: hidden entries).
-    package var veil: Version?
+    package var hiddenThrough: Version?
     /// False while the primary's lease may come from a node that follows a rival (cache rule: majority lease).
     package var allowsCopyReads: Bool
 
     package init(
-        epoch: UInt64, edit: UInt32, complete: [NodeID], voters: [NodeID], veil: Version? = nil,
+        termNumber: UInt64, edit: UInt32, complete: [NodeID], voters: [NodeID], hiddenThrough: Version? = nil,
         allowsCopyReads: Bool = true
     ) {
-        self.epoch = epoch
+        self.termNumber = termNumber
         self.edit = edit
         self.complete = complete
         self.voters = voters
-        self.veil = veil
+        self.hiddenThrough = hiddenThrough
         self.allowsCopyReads = allowsCopyReads
     }
 
-    func isBefore(_ other: Attestation) -> Bool { (epoch, edit) < (other.epoch, other.edit) }
+    func isBefore(_ other: TermConfiguration) -> Bool { (termNumber, edit) < (other.termNumber, other.edit) }
 }
 
 /// What a node knows of a partition's terms. A clean stop saves it, and a crash loses it.
@@ -47,7 +47,7 @@ package struct TermMemory: Hashable, Sendable {
     /// The highest epoch that the node has voted for.
     package var promised: UInt64 = 0
     /// The latest that the node has. Only a node that has one is a *witness*.
-    package var attestation: Attestation?
+    package var termConfiguration: TermConfiguration?
     /// The attestation lists this copy, and the copy has had everything that was streamed before it.
     package var holdsAll = false
 
@@ -57,9 +57,9 @@ package struct TermMemory: Hashable, Sendable {
 }
 
 /// A node's answer to a primary that asks for its vote.
-package struct Testimony: Hashable, Sendable {
+package struct VoteResponse: Hashable, Sendable {
     /// The epoch that was asked for.
-    package var epoch: UInt64
+    package var termNumber: UInt64
     /// False if the node has voted for another term with this epoch or a higher one.
     package var isVote = true
     package var memory: TermMemory
@@ -75,8 +75,8 @@ package struct Testimony: Hashable, Sendable {
     /// In how many milliseconds those leases, and all that depend on them, have ended.
     package var leasesEndIn: UInt16 = 0
 
-    package init(epoch: UInt64, memory: TermMemory) {
-        self.epoch = epoch
+    package init(termNumber: UInt64, memory: TermMemory) {
+        self.termNumber = termNumber
         self.memory = memory
     }
 }

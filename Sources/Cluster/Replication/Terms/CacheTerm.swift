@@ -17,13 +17,13 @@ package struct CacheGrant: Hashable, Sendable {
     /// How many of them make a majority with the primary.
     package internal(set) var needed = 0
     /// The table must hide the entries up to this version.
-    package internal(set) var veil: Version?
+    package internal(set) var hiddenThrough: Version?
 
     package init() {}
 }
 
 /// The time for which a majority has accepted a primary and its contents. It lasts until the next ballot succeeds.
-struct Term: Sendable {
+struct CacheTerm: Sendable {
     /// A peer that has voted for this term. It counts until its link changes, or it sends a rival's record.
     struct Backer: Sendable {
         let copy: CopyID
@@ -32,12 +32,12 @@ struct Term: Sendable {
         var heldEdit: UInt32 = 0
     }
 
-    var attestation: Attestation
+    var termConfiguration: TermConfiguration
     var backers: [Backer]
     /// The latest edit that a majority has.
     var knownEdit: UInt32 = 0
     /// No request runs before this time.
     let opensAt: MonotonicTime
     /// When this primary began to hide entries.
-    let veiledAt: MonotonicTime
+    let hiddenSince: MonotonicTime
 }
