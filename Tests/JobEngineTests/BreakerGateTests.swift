@@ -6,13 +6,13 @@ import Testing
 
 /// A half-open queue, whose workers wait as they do in `WaitingLeases`.
 final class BreakerGateTests {
-    private let jobs: RaisedMachine
+    private let jobs: UpgradedMachine
     private var gate = BreakerGate()
     private var types: [UInt64: String] = [:]
     private var now: MonotonicTime = 0
     private var looks = 0
 
-    init() throws { jobs = try RaisedMachine() }
+    init() throws { jobs = try UpgradedMachine() }
 
     /// The workers all ask before the first gets its answer.
     private func requestLeases(_ ids: [UInt64]) throws {

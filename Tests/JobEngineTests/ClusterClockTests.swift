@@ -51,7 +51,7 @@ struct ClusterClockTests {
     @Test func anUncheckedLeaderGoesOnFromTheLastEntryAndGivesDelaysADate() {
         let status = JobDatabaseStatus(time: WallTime(milliseconds: UInt64(Self.start)))
         let (clock, moment) = (Self.clock(own: Self.hour, others: [], nodes: 2, after: 5_000), Self.moment(5_000))
-        var keeper = JobTimekeeper(Term(rawValue: 2), status, JobStoreSettings(), clock, at: moment)
+        var keeper = PartitionClock(Term(rawValue: 2), status, JobStoreSettings(), clock, at: moment)
         #expect(keeper.time(at: Self.moment(15_000), status, clock) == status.time + 10_000)
         let enqueue = { start in JobCommand.enqueue(EnqueueRequest(queue: "q", jobs: [.make { $0.start = start }])) }
         #expect(keeper.translate(enqueue(.after(7)), time: 100, wall: 500) == enqueue(.at(507)))
@@ -65,7 +65,7 @@ struct ClusterClockTests {
         let (status, settings) = (
             JobDatabaseStatus(time: WallTime(milliseconds: UInt64(Self.start + Self.hour))), JobStoreSettings()
         )
-        var keeper = JobTimekeeper(Term(rawValue: 2), status, settings, .machine, at: Self.moment(0))
+        var keeper = PartitionClock(Term(rawValue: 2), status, settings, .machine, at: Self.moment(0))
         let rewinds = [0, 9_000, 10_000].map { (time: MonotonicTime) -> WallTime? in
             let entry = keeper.dueEntry(at: Self.moment(time), status, settings, .machine)
             return if case .rewind(let rewind) = entry { rewind.time } else { nil }
@@ -80,7 +80,7 @@ struct ClusterClockTests {
         let (status, settings) = (
             JobDatabaseStatus(time: WallTime(milliseconds: UInt64(Self.start + Self.hour))), JobStoreSettings()
         )
-        var keeper = JobTimekeeper(Term(rawValue: 2), status, settings, .machine, at: Self.moment(0))
+        var keeper = PartitionClock(Term(rawValue: 2), status, settings, .machine, at: Self.moment(0))
         _ = keeper.dueEntry(at: Self.moment(0), status, settings, .machine)
         let enqueuedAt = keeper.time(at: Self.moment(0), status, .machine)
         let entry = keeper.dueEntry(at: Self.moment(10_000), status, settings, .machine)

@@ -8,7 +8,7 @@ import Testing
 struct DurableFastPathTests {
     @Test(arguments: 1...5 as ClosedRange<UInt64>) func everyPredictionIsTheAnswerOfTheTables(seed: UInt64) throws {
         var (random, predictions) = (SeededRandom(seed: seed), 0)
-        let jobs = try RaisedMachine()
+        let jobs = try UpgradedMachine()
         let claim = JobCommand.durable(DurableLogCall(database: 8, .claim))
         try jobs.apply(claim)
         for round in 0..<500 {

@@ -6,9 +6,9 @@ import Testing
 @testable import JobEngine
 
 struct DurableTablesTests {
-    private let jobs: RaisedMachine
+    private let jobs: UpgradedMachine
 
-    init() throws { jobs = try RaisedMachine() }
+    init() throws { jobs = try UpgradedMachine() }
 
     @discardableResult
     private func call(_ request: DurableLogRequest, database: UInt8 = 8) throws -> DurableLogAnswer? {

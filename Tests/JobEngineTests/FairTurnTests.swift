@@ -7,13 +7,14 @@ import Testing
 
 /// The four rules of job tables 10 (job rules: fair turns, admission, debounce, poison jobs).
 struct FairTurnTests {
-    private let jobs: RaisedMachine
+    private let jobs: UpgradedMachine
     private static let one = JobLimit(concurrency: 1)
 
     init() throws { jobs = try .withFairTurns() }
 
     /// One worker runs jobs until one of `type` has had its turn. Returns how many came before it.
-    private func countRuns(before type: String, in jobs: RaisedMachine, between: () throws -> Void = {}) throws -> Int {
+    private func countRuns(before type: String, in jobs: UpgradedMachine, between: () throws -> Void = {}) throws -> Int
+    {
         for count in 0..<2_000 {
             let job = try #require(try jobs.lease(1).first)
             try jobs.pass(1)
@@ -45,7 +46,7 @@ struct FairTurnTests {
     }
 
     @Test func jobsThatWaitedBeforeTheUpgradeTakeTurnsAfterIt() throws {
-        let jobs = try RaisedMachine.withFamilies()
+        let jobs = try UpgradedMachine.withFamilies()
         try jobs.enqueue(Array(repeating: .keyed("busy", Self.one), count: 100))
         try jobs.pass(10)
         try jobs.enqueue([.keyed("first", Self.one), .keyed("second", Self.one)])
@@ -54,7 +55,7 @@ struct FairTurnTests {
             #expect(job.type == "busy")
             try jobs.settle(job)
         }
-        try jobs.transact { try jobs.machine.raise(to: .fairTurns) }
+        try jobs.transact { try jobs.machine.upgradeMachine(to: .fairTurns) }
         #expect(try KeyTable.isSound(in: jobs.machine.database))
         #expect(try countRuns(before: "second", in: jobs) <= 4)
     }
@@ -110,13 +111,13 @@ struct FairTurnTests {
         #expect(try !KeyTable.isSound(in: jobs.machine.database))
     }
 
-    @Test func anUndoneRaiseLeavesVersion9() throws {
-        let jobs = try RaisedMachine.withFamilies()
+    @Test func anUndoneUpgradeLeavesVersion9() throws {
+        let jobs = try UpgradedMachine.withFamilies()
         try jobs.machine.begin()
-        try jobs.machine.raise(to: .fairTurns)
+        try jobs.machine.upgradeMachine(to: .fairTurns)
         try jobs.machine.undo()
         try jobs.enqueue([.keyed("a", Self.one)])
-        #expect(try jobs.machine.rules < .fairTurns && jobs.lease().count == 1)
+        #expect(try jobs.machine.machineVersion < .fairTurns && jobs.lease().count == 1)
     }
 
     // MARK: Urgent jobs
@@ -179,11 +180,11 @@ struct FairTurnTests {
     }
 
     @Test func aJobThatStartedBeforeTheUpgradeIsSpared() throws {
-        let jobs = try RaisedMachine.withFamilies()
+        let jobs = try UpgradedMachine.withFamilies()
         try jobs.enqueue([.debounced("1")])
         try jobs.pass(1_000)
         try jobs.settle(try jobs.lease()[0], .failure(retryIn: 500))
-        try jobs.transact { try jobs.machine.raise(to: .fairTurns) }
+        try jobs.transact { try jobs.machine.upgradeMachine(to: .fairTurns) }
         try jobs.enqueue([.debounced("2")])
         try jobs.pass(1_000)
         #expect(try jobs.lease().count == 2)

@@ -6,13 +6,13 @@ import Testing
 @testable import JobEngine
 
 struct FollowUpTests {
-    private let jobs: RaisedMachine
+    private let jobs: UpgradedMachine
     private let parent = NewJob.make("parent") { job in
         (job.attemptsMax, job.timeout, job.plan) = (2, 1_000, JobPlan())
         job.plan?.followUps = [FollowUp(on: .completed, .make("done", "1")), FollowUp(on: .dead, .make("dead", "2"))]
     }
 
-    init() throws { jobs = try RaisedMachine() }
+    init() throws { jobs = try UpgradedMachine() }
 
     @Test func aCompletionThatComesTwiceEnqueuesOneFollowUp() throws {
         let id = try jobs.enqueue([parent])[0]
@@ -56,16 +56,16 @@ struct FollowUpTests {
         #expect(throws: WireFault.self) { try JobEntry(reading: bytes.span) }
     }
 
-    @Test func aFileIsRaisedByTheEntryAloneAndStaysUnused() throws {
-        let machine = try RaisedMachine(version: 2).machine
+    @Test func aFileIsUpgradedByTheEntryAloneAndStaysUnused() throws {
+        let machine = try UpgradedMachine(version: 2).machine
         let command = JobCommand.enqueue(EnqueueRequest(queue: "q", jobs: [parent]))
         try machine.begin()
         #expect(try machine.apply(command, id: nil, at: 1) == .refused(.upgradePending))
-        try machine.raise(to: .automation)
+        try machine.upgradeMachine(to: .automation)
         try machine.undo()
-        #expect(try machine.database.number(of: "user_version") == 52 && machine.rules == .basic)
+        #expect(try machine.database.number(of: "user_version") == 52 && machine.machineVersion == .basic)
         try machine.begin()
-        for _ in 0..<2 { try machine.raise(to: .automation) }
+        for _ in 0..<2 { try machine.upgradeMachine(to: .automation) }
         #expect(try machine.database.number(of: "user_version") == 53 && machine.last.number == 0)
         #expect(try machine.apply(command, id: nil, at: 1) != .refused(.upgradePending))
     }

@@ -7,7 +7,7 @@ import Testing
 
 /// Random work on sequences, schedules, debounce and replace, with workers that follow the manual.
 private final class GateRun {
-    let jobs: RaisedMachine
+    let jobs: UpgradedMachine
     private var random: SeededRandom
     /// The gate of each job that has one. A name begins with `sequence`, `key` or `schedule`.
     private var gates: [JobID: String] = [:]
@@ -20,7 +20,7 @@ private final class GateRun {
     private(set) var leaseCount = 0
 
     init(seed: UInt64, version: Int, checksOldJobs: Bool = false) throws {
-        jobs = try RaisedMachine(version: version)
+        jobs = try UpgradedMachine(version: version)
         random = SeededRandom(seed: seed)
         if version < 12, !checksOldJobs { lastOldJob = .highest }
         if seed % 4 == 1 { try jobs.setRules { $0.limit.concurrency = 3 } }
@@ -28,9 +28,9 @@ private final class GateRun {
         try jobs.putSchedule("1") { ($0.expiresIn, $0.attemptsMax) = (40_000, 2) }
     }
 
-    func raise() throws {
+    func upgradeMachine() throws {
         lastOldJob = jobs.machine.last.job
-        try jobs.raise(to: 12)
+        try jobs.upgradeMachine(to: 12)
     }
 
     private func pick(_ count: Int) -> Int { Int.random(in: 0..<count, using: &random) }
@@ -75,7 +75,7 @@ private final class GateRun {
             }
             gates[try jobs.enqueue([job])[0]] = "key" + name
         default:
-            if jobs.machine.rules >= .gates, pick(8) == 0 { try jobs.putSchedule(name, addOptions) }
+            if jobs.machine.machineVersion >= .gates, pick(8) == 0 { try jobs.putSchedule(name, addOptions) }
             let before = jobs.machine.last.job
             if case let id = try jobs.tick(name), id != before { gates[id] = "schedule" + name }
         }
@@ -181,10 +181,10 @@ struct GateRunTests {
     }
 
     @Test(arguments: 0..<60 as Range<UInt64>) func jobsOfOneGateTakeTurnsAndAllEnd(seed: UInt64) throws {
-        let isRaisedLate = seed % 3 == 0
-        let run = try GateRun(seed: seed, version: isRaisedLate ? 11 : 12)
+        let isUpgradedLate = seed % 3 == 0
+        let run = try GateRun(seed: seed, version: isUpgradedLate ? 11 : 12)
         for number in 0..<500 {
-            if isRaisedLate, number == 150 { try run.raise() }
+            if isUpgradedLate, number == 150 { try run.upgradeMachine() }
             try run.step()
             if number % 25 == 0 { try #require(try JobDamage(in: run.jobs.machine.database).isEmpty) }
         }

@@ -7,19 +7,19 @@ import Testing
 
 /// Job rules: implicit sequences, coalesced ticks.
 struct ImplicitSequenceTests {
-    private let jobs: RaisedMachine
+    private let jobs: UpgradedMachine
     private let shop = NewJob.keyed("shop", JobLimit(concurrency: 5)).plan
 
-    init() throws { jobs = try RaisedMachine(version: 12) }
+    init() throws { jobs = try UpgradedMachine(version: 12) }
 
-    private func leaseOne(_ jobs: RaisedMachine) throws -> LeasedJob {
+    private func leaseOne(_ jobs: UpgradedMachine) throws -> LeasedJob {
         let leased = try jobs.lease()
         try #require(leased.count == 1)
         return leased[0]
     }
 
     /// The job waits for one child, which is returned.
-    private func join(_ job: LeasedJob, _ jobs: RaisedMachine) throws -> JobID {
+    private func join(_ job: LeasedJob, _ jobs: UpgradedMachine) throws -> JobID {
         try jobs.step(job, "spawn", .spawn(job.token, jobs: [.make("child")], queue: nil))
         let child = jobs.machine.last.job
         try jobs.apply(.step(.join(job, until: .after(.days(1)))))
@@ -197,12 +197,12 @@ struct ImplicitSequenceTests {
 
     // MARK: The handover
 
-    @Test(arguments: [2, 2_500]) func ticksFromBeforeTheRaiseKeepTheirOrder(count: Int) throws {
-        let jobs = try RaisedMachine(version: 11)
+    @Test(arguments: [2, 2_500]) func ticksFromBeforeTheUpgradeKeepTheirOrder(count: Int) throws {
+        let jobs = try UpgradedMachine(version: 11)
         try jobs.putSchedule()
         var ids = try (0..<count).map { _ in try jobs.tick() }
         let running = try leaseOne(jobs)
-        try jobs.raise(to: 12)
+        try jobs.upgradeMachine(to: 12)
         ids.insert(try join(running, jobs), at: 0)
         try jobs.pass(0)
         #expect(try JobDamage(in: jobs.machine.database).isEmpty)
@@ -213,23 +213,23 @@ struct ImplicitSequenceTests {
         }
     }
 
-    @Test(arguments: [false, true]) func aJobThatRunsAcrossTheRaiseHoldsUpTheNext(hasLimit: Bool) throws {
-        let jobs = try RaisedMachine(version: 11)
+    @Test(arguments: [false, true]) func aJobThatRunsAcrossTheUpgradeHoldsUpTheNext(hasLimit: Bool) throws {
+        let jobs = try UpgradedMachine(version: 11)
         try jobs.enqueue([.replacing("1") { $0.plan = hasLimit ? shop : nil }])
         let running = try leaseOne(jobs)
-        try jobs.raise(to: 12)
+        try jobs.upgradeMachine(to: 12)
         let new = try jobs.enqueue([.replacing("2")])
         #expect(try jobs.leasedIDs() == [])
         try jobs.settle(running)
         #expect(try jobs.leasedIDs() == new)
     }
 
-    @Test func aDeadTickFromBeforeTheRaiseWaitsForItsTurn() throws {
-        let jobs = try RaisedMachine(version: 11)
+    @Test func aDeadTickFromBeforeTheUpgradeWaitsForItsTurn() throws {
+        let jobs = try UpgradedMachine(version: 11)
         try jobs.putSchedule()
         let old = try jobs.tick()
         try jobs.settle(try leaseOne(jobs), .death)
-        try jobs.raise(to: 12)
+        try jobs.upgradeMachine(to: 12)
         try jobs.tick()
         let running = try leaseOne(jobs)
         try jobs.apply(.redrive(queue: "q", type: nil, max: 9, spares: true))

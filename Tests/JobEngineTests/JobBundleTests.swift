@@ -20,7 +20,7 @@ struct JobBundleTests {
     }
 
     @Test func eachEnqueueHasItsOwnOutcomeAndARetryGetsTheSame() throws {
-        let jobs = try RaisedMachine()
+        let jobs = try UpgradedMachine()
         let (key, reused) = (IdempotencyKey(key: "k", body: 1), IdempotencyKey(key: "k", body: 2))
         let all = bundle(enqueue(key: key), enqueue(key: reused), enqueue(jobs: 2), enqueue(key: key)).bundle
         let tries = try (0..<2).map { _ in

@@ -7,10 +7,10 @@ import Testing
 
 struct JobChildrenTests {
     private struct Family {
-        let jobs: RaisedMachine
+        let jobs: UpgradedMachine
         let parent: LeasedJob
 
-        init(_ jobs: RaisedMachine) throws {
+        init(_ jobs: UpgradedMachine) throws {
             self.jobs = jobs
             try jobs.enqueue([.make("parent")])
             parent = try #require(try jobs.lease().first)
@@ -140,7 +140,7 @@ struct JobChildrenTests {
     }
 
     @Test func refusalsAddNothing() throws {
-        let old = try Family(try RaisedMachine())
+        let old = try Family(try UpgradedMachine())
         #expect(try [old.spawn([.make()]), old.join()] == [.refused(.upgradePending), .refused(.upgradePending)])
 
         let family = try Family(try .withFamilies())
@@ -180,7 +180,7 @@ struct JobChildrenTests {
         _ = file.setAside(as: .damaged)
         _ = try JobSalvage(file, JobPartitionID(rawValue: 0), of: 16)
 
-        let jobs = try RaisedMachine(file.path)
+        let jobs = try UpgradedMachine(file.path)
         for child in try jobs.lease() { try jobs.settle(child) }
         try jobs.pass(1)
         let counts = try jobs.details(of: try #require(try jobs.lease().first).id)?.children

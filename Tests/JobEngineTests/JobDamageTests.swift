@@ -15,8 +15,8 @@ final class JobDamageTests {
     init() throws {
         folder = try HostFile.makeTemporaryFolder(prefix: "tribe-damage-")
         file = JobFile(path: folder + "/jobs")
-        let jobs = try RaisedMachine(file.path)
-        try jobs.transact { try jobs.machine.raise(to: .fairTurns) }
+        let jobs = try UpgradedMachine(file.path)
+        try jobs.transact { try jobs.machine.upgradeMachine(to: .fairTurns) }
         try jobs.setRules { $0.limit = JobLimit(concurrency: 9, rate: JobRate(count: 100, per: 1_000)) }
         let keyed = NewJob.keyed("k", JobLimit(concurrency: 1, rate: JobRate(count: 5, per: 1_000)))
         try jobs.enqueue(Array(repeating: .make(), count: 8) + [keyed, keyed])
@@ -119,13 +119,13 @@ final class JobDamageTests {
         #expect(isDamage { _ = try damage() })
         let salvage = try salvage()
         #expect(salvage.jobs == 10 && salvage.lost == 0 && salvage.notes == [])
-        #expect(try RaisedMachine(file.path).rows(in: "chunks") == 3)
+        #expect(try UpgradedMachine(file.path).rows(in: "chunks") == 3)
     }
 
     @Test func aDebouncedJobRunsIfItsSuccessorIsLost() throws {
         var ids: [JobID] = []
         do {
-            let jobs = try RaisedMachine(file.path)
+            let jobs = try UpgradedMachine(file.path)
             ids += try jobs.enqueue([.debounced("1", type: "index")])
             try jobs.pass(1_000)
             let run = try #require(try jobs.lease().first { $0.id == ids[0] })
@@ -134,9 +134,9 @@ final class JobDamageTests {
         }
         try Database(file.path).execute("UPDATE jobs SET head = x'ff' WHERE id = \(ids[1].rawValue)")
         #expect(try salvage().lost == 1)
-        let jobs = try RaisedMachine(file.path)
+        let jobs = try UpgradedMachine(file.path)
         try jobs.pass(500)
-        #expect(try jobs.machine.rules >= .fairTurns && jobs.lease().contains { $0.id == ids[0] })
+        #expect(try jobs.machine.machineVersion >= .fairTurns && jobs.lease().contains { $0.id == ids[0] })
     }
 
     @Test func aPageThatHidesItsRulesPausesTheQueue() throws {

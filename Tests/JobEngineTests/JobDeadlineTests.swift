@@ -7,9 +7,9 @@ import Testing
 
 /// Deadlines, waits and failures under job tables 11 (job rules: expiry, waits).
 struct JobDeadlineTests {
-    private let jobs: RaisedMachine
+    private let jobs: UpgradedMachine
 
-    init() throws { jobs = try RaisedMachine(version: 11) }
+    init() throws { jobs = try UpgradedMachine(version: 11) }
 
     private static func expiring(in time: Interval?) -> NewJob {
         .make { ($0.expiresIn, $0.unique) = (time, UniqueKey(key: "k", until: .finished)) }
@@ -77,9 +77,9 @@ struct JobDeadlineTests {
     func aWaitIgnoresNotificationsFromAfterItsDate(
         story: (notifiedAfter: Interval, enqueuedUnder: Int, counts: Bool), listsEvents: Bool
     ) throws {
-        let jobs = try RaisedMachine(version: story.enqueuedUnder)
+        let jobs = try UpgradedMachine(version: story.enqueuedUnder)
         let (id, date) = (try jobs.enqueue([.make()])[0], jobs.time + 1_000)
-        try jobs.raise(to: 11)
+        try jobs.upgradeMachine(to: 11)
         try jobs.pass(story.notifiedAfter)
         try jobs.apply(.step(StepRequest(id: id, name: "cancelled", .notify(result: [49]))))
         try jobs.pass(3_000 - story.notifiedAfter)

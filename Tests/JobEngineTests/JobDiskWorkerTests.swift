@@ -37,7 +37,7 @@ final class JobDiskWorkerTests {
     private func tidy() { work(.order(.tasks([.tidy(time: nil)], commits: true))) }
 
     private func checkpoint() {
-        #expect(throws: Never.self) { try file.makeRingDraft() }
+        #expect(throws: Never.self) { try file.makeRedoLogDraft() }
         work(.order(.checkpoint(RedoCheckpoint(generation: 9, write: lastWrite))))
     }
 
@@ -63,15 +63,15 @@ final class JobDiskWorkerTests {
     }
 
     @Test(arguments: [true, false]) func aDraftOutlastsNeitherACrashNorAClose(crashes: Bool) throws {
-        try file.makeRingDraft()
-        #expect(try StoredFile(file.ring + ".new").count == RedoLimits().ringBytes)
+        try file.makeRedoLogDraft()
+        #expect(try StoredFile(file.redoLog + ".new").count == RedoLimits().redoLogBytes)
         if crashes { try open() } else { work(.close(.keep)) }
-        #expect(HostFile.isMissing(file.ring + ".new"))
+        #expect(HostFile.isMissing(file.redoLog + ".new"))
     }
 
     // MARK: Checkpoints
 
-    @Test func aCheckpointIsInTheDatabaseBeforeItsRingIsUsed() throws {
+    @Test func aCheckpointIsInTheDatabaseBeforeItsRedoLogIsUsed() throws {
         checkpoint()
         #expect(try copyWithoutLog().storedCheckpoint?.generation == 9)
     }

@@ -7,9 +7,9 @@ import Testing
 
 /// Job rule: edits.
 struct JobEditTests {
-    private let jobs: RaisedMachine
+    private let jobs: UpgradedMachine
 
-    init() throws { jobs = try RaisedMachine(version: 12) }
+    init() throws { jobs = try UpgradedMachine(version: 12) }
 
     @discardableResult
     private func edit(_ id: JobID, _ change: JobEdit.Change, if count: Int? = nil) throws -> JobAnswer {

@@ -7,7 +7,7 @@ import Testing
 
 /// The options `replace` and `expiresIn`.
 struct JobExpiryTests {
-    private let jobs: RaisedMachine
+    private let jobs: UpgradedMachine
 
     init() throws { jobs = try .withFairTurns() }
 
@@ -150,7 +150,7 @@ struct JobExpiryTests {
     }
 
     @Test func olderTablesRefuseBothOptions() throws {
-        let jobs = try RaisedMachine.withFamilies()
+        let jobs = try UpgradedMachine.withFamilies()
         var parent = NewJob.make { $0.plan = JobPlan() }
         parent.plan?.followUps = [FollowUp(on: .completed, Self.expiring())]
         for job in [Self.expiring(), Self.replacing("1", .now), parent] {

@@ -26,11 +26,11 @@ struct JobFileUpgradeTests {
         let offset = hasCheckpoint ? 100 : 0
         for _ in 0..<2 {
             let machine = try JobMachine(database, Self.partition)
-            #expect(machine.rules.rawValue == version)
+            #expect(machine.machineVersion.rawValue == version)
             #expect(try database.number(of: "user_version") == version + (version < 9 ? 50 : 0) + offset)
         }
 
-        try JobMachine(database, Self.partition).raise(to: .families)
+        try JobMachine(database, Self.partition).upgradeMachine(to: .families)
         #expect(try database.number(of: "user_version") == max(version, 9) + offset)
         try JobSchema.checkDefinitions(in: database, version: max(version, 9))
     }
@@ -47,7 +47,7 @@ struct JobFileUpgradeTests {
         let wakes = { try database.prepare("SELECT count(wake) FROM limits").first { $0.int(0) } }
         let machine = try JobMachine(database, Self.partition)
         #expect(try wakes() == 0)
-        try machine.raise(to: .strictTurns)
+        try machine.upgradeMachine(to: .strictTurns)
         #expect(try wakes() == 1)
     }
 
@@ -58,7 +58,7 @@ struct JobFileUpgradeTests {
         #expect(try SalvagedRows.copy("steps", key: "job", from: old, to: new.database))
         #expect(try new.steps.all(of: JobID(rawValue: 1)).map(\.step.name) == ["charge"])
         // Both replay by the rules of version 5, although only one has the later tables.
-        #expect(try [old, new.database].map(JobSchema.evidentRules) == [.steps, .steps])
+        #expect(try [old, new.database].map(JobSchema.evidentMachineVersion) == [.steps, .steps])
     }
 
     @Test func aFileOfAnotherPartitionIsLeftAsItIs() throws {

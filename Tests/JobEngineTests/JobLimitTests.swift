@@ -6,9 +6,9 @@ import Testing
 @testable import JobEngine
 
 struct JobLimitTests {
-    private let jobs: RaisedMachine
+    private let jobs: UpgradedMachine
 
-    init() throws { jobs = try RaisedMachine() }
+    init() throws { jobs = try UpgradedMachine() }
 
     @Test func aBusyKeyDoesNotBlockOthers() throws {
         for _ in 0..<3 { try jobs.enqueue(Array(repeating: .keyed("big", JobLimit(concurrency: 2)), count: 1_000)) }

@@ -7,9 +7,9 @@ import Testing
 
 /// Lists and announcements that must not read the jobs that they leave out.
 struct JobListTests {
-    private let jobs: RaisedMachine
+    private let jobs: UpgradedMachine
 
-    init() throws { jobs = try RaisedMachine(version: 11) }
+    init() throws { jobs = try UpgradedMachine(version: 11) }
 
     private func enqueue(_ count: Int, _ type: String, in queue: String) throws -> [JobID] {
         let request = EnqueueRequest(queue: queue, jobs: Array(repeating: .make(type), count: count))

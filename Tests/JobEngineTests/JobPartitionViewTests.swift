@@ -58,10 +58,10 @@ private struct Reports {
             (report.revision, report.mayLead, report.copies) = (1, !leaving.contains(member), [partition: copy])
             report.notes.unheard = unheard[member] ?? []
             var rooms = WireWriter()
-            JobRoom.write(report.copies.compactMapValues(\.room), to: &rooms)
+            JobDiskSpace.write(report.copies.compactMapValues(\.room), to: &rooms)
             let roomBytes = rooms.bytes
             var received = try? JobReport(reading: report.bytes.span)
-            received?.copies[partition]?.room = try? JobRoom.all(in: roomBytes.span)[partition]
+            received?.copies[partition]?.room = try? JobDiskSpace.all(in: roomBytes.span)[partition]
             #expect(received == report)
             peers[member.id] = .linked(member.uid, report)
         }
@@ -256,7 +256,7 @@ struct JobDiskViewTests {
             copy.state = health == .failed ? .failed : .open
             copy.trouble = health.hasRoom ? nil : "the disk is full"
             let isMeasured = health != .old && health != .oldAndShort
-            copy.room = isMeasured ? JobRoom(fileBytes: 10, headroom: health.hasRoom ? 500 : 0) : nil
+            copy.room = isMeasured ? JobDiskSpace(fileBytes: 10, headroom: health.hasRoom ? 500 : 0) : nil
             copy.room?.hasFault = health == .failed
             reports.copies[member] = health == .away ? nil : copy
         }
@@ -288,7 +288,7 @@ struct JobDiskViewTests {
             #expect(reports(healths).view.outgrown == nil)
         }
         var broken = reports([.roomy, .failed, .roomy])
-        broken.copies[b]?.room = JobRoom(fileBytes: 10, headroom: 500)
+        broken.copies[b]?.room = JobDiskSpace(fileBytes: 10, headroom: 500)
         broken.copies[b]?.room?.hasFault = true
         var shortAndLagging = reports([.roomy, .short, .roomy])
         shortAndLagging.copies[a]?.behind = [0, 500, 0]

@@ -75,7 +75,7 @@ enum JobSamples {
 
     private static var schedule: Schedule { Schedule(cron: "0 3 * * *", zone: "Europe/Brussels", job: planned) }
 
-    private static var raisedCommands: [(String, JobCommand)] {
+    private static var upgradedCommands: [(String, JobCommand)] {
         var request = EnqueueRequest(queue: "mail", jobs: [job, planned])
         request.rules = rules
         return [
@@ -116,7 +116,7 @@ enum JobSamples {
         ]
     }
 
-    private static var raisedAnswers: [(String, JobAnswer)] {
+    private static var upgradedAnswers: [(String, JobAnswer)] {
         var (details, queue) = (JobDetails(summary: summary, payload: []), figures)
         (details.plan, queue.setup) = (planned.plan, QueueSetup(rules: rules, createdAt: time, updatedAt: time + 1))
         let timing = ScheduleTiming(
@@ -142,7 +142,7 @@ enum JobSamples {
     /// The kinds and fields that wait for gate 14.
     static var gatedCommands: [(String, JobCommand)] {
         var (timed, skipping) = (reminder, lease)
-        (timed.hasOwnTimeout, skipping.skipsSuspects) = (true, true)
+        (timed.hasOwnTimeout, skipping.skipsPoisonSuspects) = (true, true)
         let outcomes: [Settlement.Outcome] = [.postpone(error, atLeast: 5_000), .giveBack]
         return [
             ("entry-own-timeout", .enqueue(EnqueueRequest(queue: "mail", jobs: [timed]))),
@@ -159,7 +159,7 @@ enum JobSamples {
         var leased = LeasedJob(
             id: id, queue: "mail", type: "t", payload: [], attempt: 1, attemptsMax: 20, token: JobToken(rawValue: 77),
             expiresAt: time, enqueuedAt: time, priority: 5, tags: [])
-        leased.terms = LeasedJob.Terms(isSuspect: true, limitKey: "shop:7", timeout: 90_000)
+        leased.terms = LeasedJob.Terms(isPoisonSuspect: true, limitKey: "shop:7", timeout: 90_000)
         var replaced = summary
         (replaced.state, replaced.cause) = (.cancelled, .replaced)
         var behind = summary
@@ -197,7 +197,7 @@ enum JobSamples {
         ]
     }
 
-    static let entries: [(String, JobEntry)] = (commands + raisedCommands + gatedCommands + finishedCommands).map {
+    static let entries: [(String, JobEntry)] = (commands + upgradedCommands + gatedCommands + finishedCommands).map {
         ($0, JobEntry($1, id: WriteID(high: 1 << 63, low: 42), time: time))
     }
 
@@ -275,7 +275,7 @@ enum JobSamples {
             ("answer-queues", .queues([figures])),
             ("answer-changed", .changed(count: 1_000, hasMore: true)),
             ("answer-refused", .refused(.storageFull)),
-        ] + raisedAnswers + gatedAnswers
+        ] + upgradedAnswers + gatedAnswers
 
     private static var filter: JobFilter {
         var filter = JobFilter()

@@ -4,7 +4,7 @@ import Testing
 
 @testable import JobEngine
 
-extension RaisedMachine {
+extension UpgradedMachine {
     fileprivate func page(
         _ text: String?, after position: JobPosition? = nil, limit: Int = 1_000
     ) throws -> (jobs: [FoundJob], next: JobPosition?) {
@@ -54,14 +54,14 @@ struct JobSearchTests {
     }
 
     @Test func pageEndsAfterItsRowsAndTheNextOneMissesNothing() throws {
-        let jobs = try RaisedMachine()
+        let jobs = try UpgradedMachine()
         let first = try jobs.enqueue([Self.job("needle")])
         try jobs.enqueue(Array(repeating: Self.job("hay"), count: JobLimits.rowsPerPageMax))
         #expect(try jobs.pages("needle") == [[], first])
     }
 
     @Test func pageEndsAfterItsBytesAndTheNextOneMissesNothing() throws {
-        let jobs = try RaisedMachine()
+        let jobs = try UpgradedMachine()
         let large = Self.job("needle" + String(repeating: "x", count: JobLimits.searchBytesMax / 2))
         let ids = try jobs.enqueue([large, large, large])
         #expect(try jobs.pages("needle") == [[ids[2], ids[1]], [ids[0]]])
@@ -69,7 +69,7 @@ struct JobSearchTests {
     }
 
     @Test func everyErrorIsSearchedAndTheLastIsShown() throws {
-        let jobs = try RaisedMachine()
+        let jobs = try UpgradedMachine()
         let ids = try jobs.enqueue([Self.job("a")])
         let early = JobError(kind: "Timeout", message: "slow", detail: "at smtp.js:7")
         try jobs.settle(try jobs.lease()[0], .fail(early, retryIn: 1, isFinal: false))
@@ -83,7 +83,7 @@ struct JobSearchTests {
     }
 
     @Test func jobThatDiedOfLostLeasesSaysSo() throws {
-        let jobs = try RaisedMachine()
+        let jobs = try UpgradedMachine()
         try jobs.enqueue([Self.job("a")])
         for _ in 0..<JobLimits.lostLeasesMax {
             _ = try jobs.lease()
@@ -93,7 +93,7 @@ struct JobSearchTests {
     }
 
     @Test func redactedBodyIsNeverFound() throws {
-        let jobs = try RaisedMachine()
+        let jobs = try UpgradedMachine()
         var hidden = Self.job("secret")
         hidden.plan = JobPlan()
         hidden.plan?.message = PushMessage(.text, method: "POST", PushTarget(url: "http://a/", origin: "http://a"))
@@ -103,7 +103,7 @@ struct JobSearchTests {
     }
 
     @Test func runTimesAreThoseOfCompletedJobsByType() throws {
-        let jobs = try RaisedMachine()
+        let jobs = try UpgradedMachine()
         try jobs.enqueue(Array(repeating: Self.job("a"), count: 20) + [.make("u"), .make("unfinished")])
         try jobs.pass(500)
         for job in try jobs.lease().dropLast() {

@@ -6,11 +6,11 @@ import Testing
 @testable import JobEngine
 
 struct JobStepTests {
-    private let jobs: RaisedMachine
+    private let jobs: UpgradedMachine
     private let job: LeasedJob
 
     init() throws {
-        jobs = try RaisedMachine()
+        jobs = try UpgradedMachine()
         try jobs.enqueue([.make { $0.timeout = 1_000 }])
         job = try jobs.lease()[0]
     }
@@ -71,14 +71,16 @@ struct JobStepTests {
         seed: UInt64
     ) throws {
         var random = SeededRandom(seed: seed)
-        let copies = [try RaisedMachine(), try RaisedMachine()]
+        let copies = [try UpgradedMachine(), try UpgradedMachine()]
         var new = seed % 3 == 0 ? NewJob.keyed("k", JobLimit(concurrency: 1)) : .make()
         (new.timeout, new.attemptsMax) = (1_000, 2)
         for copy in copies where seed % 2 == 0 { try copy.setRules { $0.isOrdered = true } }
         let ids = try copies.map { try $0.enqueue([new, new]) }[0]
         var models = [NaiveSteps(), NaiveSteps()]
         for round in 0..<600 {
-            for copy in copies where round == 300 { try copy.transact { try copy.machine.raise(to: .summedSteps) } }
+            for copy in copies where round == 300 {
+                try copy.transact { try copy.machine.upgradeMachine(to: .summedSteps) }
+            }
             let index = Int.random(in: 0...1, using: &random)
             let before = try copies[0].machine.namedJob(ids[index])
             let command = Self.draw(for: before, round: round, using: &random)

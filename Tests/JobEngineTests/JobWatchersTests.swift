@@ -7,9 +7,9 @@ import Testing
 
 /// What a request that waits for a job's end relies on.
 struct JobWatchersTests {
-    private let jobs: RaisedMachine
+    private let jobs: UpgradedMachine
 
-    init() throws { jobs = try RaisedMachine(version: 11) }
+    init() throws { jobs = try UpgradedMachine(version: 11) }
 
     @Test func everyEndingIsReported() throws {
         let ids = try jobs.enqueue(Array(repeating: .make(), count: 5))

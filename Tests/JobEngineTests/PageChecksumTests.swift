@@ -47,12 +47,12 @@ final class PageChecksumTests {
         apply(JobEntry(.enqueue(EnqueueRequest(queue: "q", jobs: jobs)), time: 1).bytes)
     }
 
-    private func raise() { apply(JobEntry.raise(to: .safeDefaults)) }
+    private func upgradeMachine() { apply(JobEntry.upgradeMachine(to: .safeDefaults)) }
 
     /// Leaves a closed file with 300 jobs.
     private func makeSealedFile() throws {
         try open(.found)
-        raise()
+        upgradeMachine()
         enqueue(100)
         tidy()
         enqueue(200)
@@ -99,7 +99,7 @@ final class PageChecksumTests {
         if !isOld { #expect(try unsealedPages() == contents().count / Self.pageBytes) }
 
         try open()
-        raise()
+        upgradeMachine()
         // Another test may be compacting its file.
         for _ in 0..<100_000 where worker?.copy?.database.isSealed == false { tidy() }
         enqueue(300)
@@ -109,7 +109,7 @@ final class PageChecksumTests {
 
     @Test func aCrashWhileSealingLosesNothing() throws {
         try open(.found)
-        raise()
+        upgradeMachine()
         enqueue(300)
         try worker?.copy?.database.checkpointWAL()
         try worker?.copy?.database.seal(bytes: 5 * Self.pageBytes)

@@ -25,7 +25,7 @@ struct PendingRowsTests {
         }
     }
 
-    private func rows(of jobs: RaisedMachine) throws -> [[[UInt8]]] {
+    private func rows(of jobs: UpgradedMachine) throws -> [[[UInt8]]] {
         try [("jobs", 15), ("bodies", 3), ("keys", 7), ("tags", 2)].flatMap { table, columns in
             try jobs.machine.database.prepare("SELECT * FROM \(table) ORDER BY 1, 2").all { row in
                 (0..<columns).map { row.blob(Int32($0)) }
@@ -36,8 +36,8 @@ struct PendingRowsTests {
     @Test(arguments: UInt64(1)...20)
     func aBundleHasTheTablesAndAnswersOfSingleRequests(seed: UInt64) throws {
         var random = SeededRandom(seed: seed)
-        let bundled = try RaisedMachine(version: seed.isMultiple(of: 2) ? 9 : 12)
-        let single = try RaisedMachine(version: seed.isMultiple(of: 2) ? 9 : 12)
+        let bundled = try UpgradedMachine(version: seed.isMultiple(of: 2) ? 9 : 12)
+        let single = try UpgradedMachine(version: seed.isMultiple(of: 2) ? 9 : 12)
         for count in [7, 8, 9, 16, 50, 100] {
             let requests = requests(count, &random)
             #expect(try bundled.apply(.many(requests)) == .many(requests.map { try single.apply(.enqueue($0)) }))
@@ -49,8 +49,8 @@ struct PendingRowsTests {
 
     @Test func aBundleThatMeetsAFullDiskLeavesNoRowBehind() throws {
         var random = SeededRandom(seed: 1)
-        let bundled = try RaisedMachine.withFamilies()
-        let single = try RaisedMachine.withFamilies()
+        let bundled = try UpgradedMachine.withFamilies()
+        let single = try UpgradedMachine.withFamilies()
         let requests = requests(200, &random)
         let database = bundled.machine.database
         let pages = try #require(try database.prepare("PRAGMA page_count").first { $0.int(0) })

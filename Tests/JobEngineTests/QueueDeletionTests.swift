@@ -6,7 +6,7 @@ import Testing
 @testable import JobEngine
 
 struct QueueDeletionTests {
-    private let jobs: RaisedMachine
+    private let jobs: UpgradedMachine
 
     init() throws { jobs = try .withFamilies() }
 

@@ -6,10 +6,10 @@ import Testing
 @testable import JobEngine
 
 struct QueueFailuresTests {
-    private let jobs: RaisedMachine
+    private let jobs: UpgradedMachine
     private static let failure = Settlement.Outcome.failure(retryIn: 60_000)
 
-    init() throws { jobs = try RaisedMachine() }
+    init() throws { jobs = try UpgradedMachine() }
 
     private var summary: String? { jobs.machine.failures.summary(of: "q") }
 

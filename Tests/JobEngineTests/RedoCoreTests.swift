@@ -13,9 +13,9 @@ struct RedoCoreTests {
 
     init() {
         var limits = RedoLimits()
-        (limits.ringBytes, limits.batchBytesMax, limits.busyWrites, limits.idleTicks) = (5 * 4_096, 3_000, 2, 5)
+        (limits.redoLogBytes, limits.batchBytesMax, limits.busyWrites, limits.idleTicks) = (5 * 4_096, 3_000, 2, 5)
         core = RedoCore(limits, seed: 0)
-        core.noteCommit(through: nil, allowsRing: true)
+        core.noteCommit(through: nil, allowsRedoLog: true)
     }
 
     private mutating func write(_ bytes: [UInt8] = change) {
@@ -48,7 +48,7 @@ struct RedoCoreTests {
         #expect(beBusy() == .make)
         core.handleDraftResult(isMade: true)
         #expect(orders().last == "checkpoint \(generation)")
-        core.noteCommit(through: lastWrite, allowsRing: true)
+        core.noteCommit(through: lastWrite, allowsRedoLog: true)
         core.handleCheckpoint(generation, isStored: true)
     }
 
@@ -56,9 +56,11 @@ struct RedoCoreTests {
         for _ in 0..<count { core.addTasks([.tidy(time: nil)], isAwaited: false) }
     }
 
-    @Test mutating func electionsAndIdleWorkersArmNoRing() {
+    @Test mutating func electionsAndIdleWorkersArmNoRedoLog() {
         for _ in 0..<5 {
-            for bytes in [JobEntry.raise(to: .automation), JobEntry(.lease(LeaseRequest(queues: ["q"]))).bytes] {
+            for bytes in [
+                JobEntry.upgradeMachine(to: .automation), JobEntry(.lease(LeaseRequest(queues: ["q"]))).bytes,
+            ] {
                 write(bytes)
             }
         }
@@ -99,13 +101,13 @@ struct RedoCoreTests {
     @Test mutating func noDraftIsMadeWhileTheLastOneAwaitsItsRenaming() {
         _ = beBusy()
         core.handleDraftResult(isMade: true)
-        core.dropRing(resting: 0)
+        core.dropRedoLog(resting: 0)
         #expect(beBusy() == nil)
         core.handleCheckpoint(1, isStored: true)
         arm(as: 2)
     }
 
-    @Test mutating func anIdleRingIsDroppedAndTheNextHasANewGeneration() {
+    @Test mutating func anIdleRedoLogIsDroppedAndTheNextHasANewGeneration() {
         arm()
         tick(5)
         #expect(orders().suffix(2) == ["commit", "remove checkpoint"])
@@ -113,7 +115,7 @@ struct RedoCoreTests {
         arm(as: 2)
     }
 
-    @Test mutating func aHungBatchGivesWayToCommitsAndKeepsTheNextRingAway() {
+    @Test mutating func aHungBatchGivesWayToCommitsAndKeepsTheNextRedoLogAway() {
         arm()
         write()
         #expect(offset() == 4_096)
@@ -128,7 +130,7 @@ struct RedoCoreTests {
         #expect(draftTask() == nil)
     }
 
-    @Test mutating func aFullRingWaitsForACommitAndThenWraps() {
+    @Test mutating func aFullRedoLogWaitsForACommitAndThenWraps() {
         arm()
         for block in 1...4 {
             write()
@@ -137,10 +139,10 @@ struct RedoCoreTests {
         }
         write()
         #expect(offset() == nil)
-        core.noteCommit(through: lastWrite - 1, allowsRing: true)
+        core.noteCommit(through: lastWrite - 1, allowsRedoLog: true)
         write()
         #expect(offset() == nil, "the write before it is in neither place")
-        core.noteCommit(through: lastWrite - 1, allowsRing: true)
+        core.noteCommit(through: lastWrite - 1, allowsRedoLog: true)
         #expect(offset() == 4_096)
     }
 

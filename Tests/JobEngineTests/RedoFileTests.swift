@@ -12,7 +12,7 @@ final class RedoFileTests {
     private let folder: String
     private let file: JobFile
     private var copy: JobDatabase?
-    private let ring: SyncedFile
+    private let redoLog: SyncedFile
     private var lastWrite: UInt64 = 0
 
     private static let enqueue = JobCommand.enqueue(EnqueueRequest(queue: "q", jobs: [.make()]))
@@ -21,8 +21,8 @@ final class RedoFileTests {
         folder = try HostFile.makeTemporaryFolder(prefix: "tribe-redo-")
         file = JobFile(path: folder + "/jobs")
         copy = try TestJobStore.opening(file.path, .found).open(JobStoreSettings())
-        try file.makeRingDraft()
-        ring = try file.makeRing(of: 9)
+        try file.makeRedoLogDraft()
+        redoLog = try file.makeRedoLog(of: 9)
         try copy?.stage(redoCheckpoint: RedoCheckpoint(generation: 9, write: 0))
         for number in 1...6 {
             try write(JobEntry(Self.enqueue, time: 1).bytes)
@@ -39,13 +39,13 @@ final class RedoFileTests {
         var (write, writer) = (RaftWrite(number: lastWrite, committed: index), WireWriter())
         (write.entries, write.isForMachineAlone) = ([RaftEntry(index: index, term: .zero, .command(bytes))], true)
         RedoCodec.append(write, to: &writer)
-        try ring.write(RedoCodec.batch(writer.bytes, generation: 9), at: Int(lastWrite) * 4_096)
+        try redoLog.write(RedoCodec.batch(writer.bytes, generation: 9), at: Int(lastWrite) * 4_096)
         _ = try copy?.stage([.write(write)])
     }
 
     private func flipByte(inBlock block: Int) throws {
         let offset = block * 4_096 + 25
-        try HostFile.overwrite(file.ring, at: offset, with: [try file.readRing()[offset] ^ 1])
+        try HostFile.overwrite(file.redoLog, at: offset, with: [try file.readRedoLog()[offset] ^ 1])
     }
 
     private func jobsAfterCrash(_ purpose: JobOpening.Purpose = .resume) throws(JobStoreFault) -> Int? {
@@ -65,10 +65,10 @@ final class RedoFileTests {
     @Test(arguments: [("missing", 3), ("short", 4), ("header", 6), ("generation", 6), ("gap", 4)])
     func damageIsReportedAndASalvageReplaysUpToIt(damage: String, jobs: Int) throws {
         switch damage {
-        case "missing": HostFile.remove(file.ring)
-        case "short": try HostFile.replace(file.ring, with: Array(try file.readRing().prefix(5 * 4_096)))
+        case "missing": HostFile.remove(file.redoLog)
+        case "short": try HostFile.replace(file.redoLog, with: Array(try file.readRedoLog().prefix(5 * 4_096)))
         case "header": try flipByte(inBlock: 0)
-        case "generation": try ring.write(RedoBatch.header(of: 10).bytes, at: 0)
+        case "generation": try redoLog.write(RedoBatch.header(of: 10).bytes, at: 0)
         default: try flipByte(inBlock: 5)
         }
         let fault = #expect(throws: JobStoreFault.self) { try jobsAfterCrash() }
@@ -79,7 +79,7 @@ final class RedoFileTests {
         #expect(try jobsAfterCrash(.found) == jobs && version == 9 && Data(contentsOf: damaged) == before)
     }
 
-    @Test func aSalvageFindsTheLogAndTheRingOfADatabaseThatWasRenamedAlone() throws {
+    @Test func aSalvageFindsTheLogAndTheRedoLogOfADatabaseThatWasRenamedAlone() throws {
         copy = nil
         HostFile.rename(file.path, to: file.path + ".damaged")
         let salvage = try JobSalvage(file, TestJobStore.partition, of: 16)
@@ -99,36 +99,38 @@ final class RedoFileTests {
         #expect(try jobsAfterCrash(.found) == 4 && copy?.machine.tables.payload(of: ids[1]) == nil)
     }
 
-    @Test func aRingThatCannotBeReadIsTriedAgain() throws {
-        HostFile.rename(file.ring, to: folder + "/away")
-        try HostFile.makeFolder(file.ring)
+    @Test func aRedoLogThatCannotBeReadIsTriedAgain() throws {
+        HostFile.rename(file.redoLog, to: folder + "/away")
+        try HostFile.makeFolder(file.redoLog)
         let fault = #expect(throws: JobStoreFault.self) { try jobsAfterCrash() }
-        HostFile.removeFolder(file.ring)
-        HostFile.rename(folder + "/away", to: file.ring)
+        HostFile.removeFolder(file.redoLog)
+        HostFile.rename(folder + "/away", to: file.redoLog)
         #expect(try fault?.isDamage == false && jobsAfterCrash() == 6)
     }
 
-    @Test func aRingThatCannotBeReadDoesNotStopASalvage() throws {
+    @Test func aRedoLogThatCannotBeReadDoesNotStopASalvage() throws {
         copy = nil
-        HostFile.remove(file.ring)
-        try HostFile.makeFolder(file.ring)
+        HostFile.remove(file.redoLog)
+        try HostFile.makeFolder(file.redoLog)
         _ = file.setAside(as: .damaged)
         let salvage = try JobSalvage(file, TestJobStore.partition, of: 16)
         #expect(salvage.jobs == 3 && salvage.lacksLatest)
     }
 
-    @Test func aMissingRingIsNamedAndASalvageUsesItOnceItIsBack() throws {
-        HostFile.rename(file.ring, to: folder + "/away")
+    @Test func aMissingRedoLogIsNamedAndASalvageUsesItOnceItIsBack() throws {
+        HostFile.rename(file.redoLog, to: folder + "/away")
         let fault = try #require(throws: JobStoreFault.self) { try jobsAfterCrash() }
         #expect(file.setAsideIfDamaged(fault).description.contains("jobs-redo is missing"))
-        HostFile.rename(folder + "/away", to: file.ring)
+        HostFile.rename(folder + "/away", to: file.redoLog)
         let salvage = try JobSalvage(file, TestJobStore.partition, of: 16)
         #expect(salvage.jobs == 6 && !salvage.lacksLatest)
     }
 
     @Test(arguments: [0, 1]) func anEmptiedDatabaseKeepsItsLogs(bytesLeft: Int) throws {
         copy = nil
-        let logs = { (file: JobFile) in try [file.walPath, file.ring].map { try Data(contentsOf: URL(filePath: $0)) } }
+        let logs = { (file: JobFile) in
+            try [file.walPath, file.redoLog].map { try Data(contentsOf: URL(filePath: $0)) }
+        }
         let before = try logs(file)
         try HostFile.truncate(file.path, to: bytesLeft)
 
@@ -147,7 +149,7 @@ final class RedoFileTests {
     }
 
     @Test(arguments: [true, false]) func newTablesKeepTheCheckpoint(areCommitted: Bool) throws {
-        try write(JobEntry.raise(to: .fairTurns))
+        try write(JobEntry.upgradeMachine(to: .fairTurns))
         if areCommitted { try copy?.commit() }
         #expect(version == 110)
         try write(JobEntry(Self.enqueue, time: 1).bytes)

@@ -7,11 +7,11 @@ import Testing
 
 /// Job rule: reruns.
 struct RerunTests {
-    private let jobs: RaisedMachine
+    private let jobs: UpgradedMachine
     private let job: LeasedJob
 
     init() throws {
-        jobs = try RaisedMachine(version: 11)
+        jobs = try UpgradedMachine(version: 11)
         try jobs.enqueue([.make()])
         job = try jobs.lease()[0]
     }

@@ -5,11 +5,11 @@ import Testing
 @testable import JobEngine
 
 struct SchedulerTests {
-    private let jobs: RaisedMachine
+    private let jobs: UpgradedMachine
     private let start = time("2027-01-01T00:00:00Z")
     private static let (minute, hour) = (Interval.minutes(1), Interval.hours(1))
 
-    init() throws { jobs = try RaisedMachine() }
+    init() throws { jobs = try UpgradedMachine() }
 
     private func change(_ id: String, _ change: ScheduleRequest.Change, at now: WallTime) throws {
         var request = ScheduleRequest(ScheduleName(queue: "q", id: id), change)

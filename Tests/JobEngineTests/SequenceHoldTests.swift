@@ -7,19 +7,19 @@ import Testing
 
 /// What version 12 changes for sequences (job rules: sequences, cancellation holds, purges).
 struct SequenceHoldTests {
-    private let jobs: RaisedMachine
+    private let jobs: UpgradedMachine
     private let extend = Settlement.Outcome.extend(lease: nil, progress: nil)
 
-    init() throws { jobs = try RaisedMachine(version: 12) }
+    init() throws { jobs = try UpgradedMachine(version: 12) }
 
-    private func cancelRunning(_ jobs: RaisedMachine) throws -> (LeasedJob, next: JobID) {
+    private func cancelRunning(_ jobs: UpgradedMachine) throws -> (LeasedJob, next: JobID) {
         let ids = try jobs.enqueue([.sequenced(), .sequenced()])
         let running = try jobs.lease()[0]
         try jobs.apply(.cancel(running.id))
         return (running, ids[1])
     }
 
-    private func expectStart(of id: JobID, after wait: Interval, _ jobs: RaisedMachine) throws {
+    private func expectStart(of id: JobID, after wait: Interval, _ jobs: UpgradedMachine) throws {
         try jobs.pass(wait - 1)
         #expect(try jobs.leasedIDs() == [])
         try jobs.pass(1)
@@ -87,14 +87,14 @@ struct SequenceHoldTests {
         let folder = try HostFile.makeTemporaryFolder(prefix: "tribe-holds-")
         defer { HostFile.removeFolder(folder) }
         let file = JobFile(path: folder + "/jobs")
-        let (_, next) = try cancelRunning(try RaisedMachine(file.path, version: 12))
+        let (_, next) = try cancelRunning(try UpgradedMachine(file.path, version: 12))
         if isDamaged {
             try Database(file.path).execute("UPDATE holds SET until = until * 2")
             #expect(throws: DatabaseFault.self) { try JobDamage(in: try Database(file.path)) }
         }
         _ = file.setAside(as: .damaged)
         #expect(try JobSalvage(file, JobPartitionID(rawValue: 0), of: 16).lost == 0)
-        let jobs = try RaisedMachine(file.path, version: 12)
+        let jobs = try UpgradedMachine(file.path, version: 12)
         try jobs.pass(1)
         #expect(try jobs.leasedIDs() == (isDamaged ? [next] : []))
         if !isDamaged { try expectStart(of: next, after: NewJob.timeoutDefault - 1, jobs) }

@@ -18,9 +18,9 @@ extension NewJob {
 
 /// Job rule: sequences.
 struct SequenceTests {
-    private let jobs: RaisedMachine
+    private let jobs: UpgradedMachine
 
-    init() throws { jobs = try RaisedMachine(version: 11) }
+    init() throws { jobs = try UpgradedMachine(version: 11) }
 
     private func leasedIDs() throws -> [JobID] { try jobs.leasedIDs() }
 
@@ -162,7 +162,7 @@ struct SequenceTests {
 
     @Test func anOrderedQueueAndOlderTablesRefuseASequence() throws {
         let command = JobCommand.enqueue(EnqueueRequest(queue: "q", jobs: [.make(), .sequenced()]))
-        let older = try RaisedMachine(version: 10)
+        let older = try UpgradedMachine(version: 10)
         #expect(try older.apply(command) == .refused(.awaitsFinish) && older.rows(in: "jobs") == 0)
         try jobs.setRules { $0.isOrdered = true }
         #expect(try jobs.apply(command) == .refused(.sequenceInOrderedQueue) && jobs.rows(in: "jobs") == 0)
@@ -172,12 +172,12 @@ struct SequenceTests {
         let folder = try HostFile.makeTemporaryFolder(prefix: "tribe-sequences-")
         defer { HostFile.removeFolder(folder) }
         let file = JobFile(path: folder + "/jobs")
-        let ids = try RaisedMachine(file.path, version: 11).enqueue([.sequenced(), .sequenced(), .sequenced()])
+        let ids = try UpgradedMachine(file.path, version: 11).enqueue([.sequenced(), .sequenced(), .sequenced()])
         try Database(file.path).execute("UPDATE jobs SET head = x'ff' WHERE id = \(ids[0].rawValue)")
         _ = file.setAside(as: .damaged)
         #expect(try JobSalvage(file, JobPartitionID(rawValue: 0), of: 16).lost == 1)
 
-        let jobs = try RaisedMachine(file.path, version: 11)
+        let jobs = try UpgradedMachine(file.path, version: 11)
         for id in ids.dropFirst() {
             try jobs.pass(1)
             let leased = try jobs.lease()

@@ -62,12 +62,12 @@ private struct Nodes {
         peers[member.id] = .linked(uid, report)
     }
 
-    func census(at viewer: RaftMember) -> LogCensus {
-        LogCensus(partition, logID: 7, peers: peers, listed: listed, viewer: viewer)
+    func soleVoterCheck(at viewer: RaftMember) -> SoleVoterCheck {
+        SoleVoterCheck(partition, logID: 7, peers: peers, listed: listed, viewer: viewer)
     }
 
-    var census: LogCensus { census(at: a) }
-    var vote: SoleVote { census.judge(soleVoter: a) }
+    var soleVoterCheck: SoleVoterCheck { soleVoterCheck(at: a) }
+    var vote: SoleVote { soleVoterCheck.judge(soleVoter: a) }
 
     func view(at viewer: RaftMember) -> JobPartitionView {
         let manifest = JobManifest(id: 1, revision: 1, partitions: [JobManifest.Partition(logID: 7, founder: a)])
@@ -76,15 +76,15 @@ private struct Nodes {
     }
 }
 
-private func doubt(missing: [RaftMember]) -> SoleVoterDoubt {
-    SoleVoterDoubt(voter: a.id, opponents: [b.id], .undecided(missing: missing.map(\.id)))
+private func suspicion(missing: [RaftMember]) -> StaleDiskSuspicion {
+    StaleDiskSuspicion(voter: a.id, opponents: [b.id], .undecided(missing: missing.map(\.id)))
 }
 
-private let behind = SoleVoterDoubt(voter: a.id, opponents: [b.id], .behind)
+private let behind = StaleDiskSuspicion(voter: a.id, opponents: [b.id], .behind)
 
 extension SoleVoterHold {
-    fileprivate mutating func reconcile(_ census: LogCensus, revision: UInt32, at now: MonotonicTime) {
-        reconcile(census, revision: revision, awaitsPeer: false, at: now)
+    fileprivate mutating func reconcile(_ soleVoterCheck: SoleVoterCheck, revision: UInt32, at now: MonotonicTime) {
+        reconcile(soleVoterCheck, revision: revision, awaitsPeer: false, at: now)
     }
 }
 
@@ -106,19 +106,19 @@ struct SoleVoterTests {
         #expect(nodes.vote == .stands)
     }
 
-    @Test func oneOpponentCastsDoubtUntilTheThirdVoterHasReported() {
+    @Test func oneOpponentCastsSuspicionUntilTheThirdVoterHasReported() {
         var nodes = Nodes()
         nodes.report(b, voters: [a, b, c])
-        #expect(nodes.vote == .doubted(doubt(missing: [c])))
+        #expect(nodes.vote == .staleDiskSuspected(suspicion(missing: [c])))
         nodes.peers[c.id] = .awaited
-        #expect(nodes.vote == .doubted(doubt(missing: [])))
+        #expect(nodes.vote == .staleDiskSuspected(suspicion(missing: [])))
         nodes.report(c, state: .opening)
-        #expect(nodes.vote == .doubted(doubt(missing: [])))
+        #expect(nodes.vote == .staleDiskSuspected(suspicion(missing: [])))
         nodes.report(c, state: .failed)
-        #expect(nodes.vote == .doubted(doubt(missing: [c])))
+        #expect(nodes.vote == .staleDiskSuspected(suspicion(missing: [c])))
     }
 
-    @Test func theDoubtEndsIfTheThirdVoterCannotOppose() {
+    @Test func theSuspicionEndsIfTheThirdVoterCannotOppose() {
         var nodes = Nodes()
         nodes.report(b, voters: [a, b, c])
         nodes.reportNoCopy(c)
@@ -143,7 +143,7 @@ struct SoleVoterTests {
         return nodes
     }
 
-    @Test func aLearnerThatIsOnlyBehindCastsNoDoubt() {
+    @Test func aLearnerThatIsOnlyBehindCastsNoSuspicion() {
         for committed in [(0, 0), (3, 5), (7, 5), (9, 900)] as [(UInt64, UInt64)] {
             #expect(makePair(committed: committed).vote == .stands, "\(committed)")
         }
@@ -153,10 +153,10 @@ struct SoleVoterTests {
         var nodes = makePair(committed: (index, 5))
         nodes.report(a, voters: [a], term: 900)
         nodes.tell(a, committed: (10, 900), membersAt: 2, terms: [(1, 5), (8, 900)])
-        #expect(nodes.vote == .doubted(behind))
-        #expect(nodes.census(at: b).judge(leader: a, in: Term(rawValue: 900)) == .opposed)
+        #expect(nodes.vote == .staleDiskSuspected(behind))
+        #expect(nodes.soleVoterCheck(at: b).judge(leader: a, in: Term(rawValue: 900)) == .opposed)
         for viewer in [a, b] {
-            #expect(nodes.view(at: viewer).doubt == behind && nodes.view(at: viewer).state == .noQuorum)
+            #expect(nodes.view(at: viewer).suspicion == behind && nodes.view(at: viewer).state == .noQuorum)
         }
         nodes.listed.remove(b.id)
         #expect(nodes.vote == .stands, "a removed node has no say")
@@ -165,13 +165,15 @@ struct SoleVoterTests {
     @Test func laterMembersBlockAVoterThatHasRunAloneForLong() {
         var nodes = makePair(committed: (6, 5), membersAt: 4)
         nodes.tell(a, committed: (10, 900), membersAt: 0, base: 9, terms: [(10, 900)])
-        #expect(nodes.vote == .doubted(behind))
+        #expect(nodes.vote == .staleDiskSuspected(behind))
     }
 
-    @Test func aReportThatLagsCastsNoDoubt() {
+    @Test func aReportThatLagsCastsNoSuspicion() {
         let nodes = makePair(committed: (20, 900), membersAt: 15)
-        #expect(nodes.census(at: b).judge(soleVoter: a) == .stands)
-        #expect(nodes.census(at: a).judge(soleVoter: a) == .doubted(behind), "a node's own report does not lag")
+        #expect(nodes.soleVoterCheck(at: b).judge(soleVoter: a) == .stands)
+        #expect(
+            nodes.soleVoterCheck(at: a).judge(soleVoter: a) == .staleDiskSuspected(behind),
+            "a node's own report does not lag")
     }
 
     @Test func ofTwoSoleVotersTheOneWithTheLaterMembersStands() {
@@ -179,20 +181,22 @@ struct SoleVoterTests {
         nodes.report(b, voters: [b], term: 950, last: 4)
         nodes.tell(b, committed: (4, 950), membersAt: 1, terms: [(1, 5), (4, 950)], learners: [a])
         #expect(nodes.vote == .stands)
-        #expect(nodes.census.judge(soleVoter: b) == .doubted(SoleVoterDoubt(voter: b.id, opponents: [a.id], .behind)))
+        #expect(
+            nodes.soleVoterCheck.judge(soleVoter: b)
+                == .staleDiskSuspected(StaleDiskSuspicion(voter: b.id, opponents: [a.id], .behind)))
     }
 
     @Test func aHistoryArrivesAsItWasSentAndACutOneIsRefused() throws {
         guard case .linked(_, var report) = makePair(committed: (3, 5)).peers[a.id] else { return }
         report.notes.directory = .copied
         var writer = WireWriter(capacity: 0)
-        JobPast(of: report).write(to: &writer)
+        JobHistoryReport(of: report).write(to: &writer)
         let (past, plain) = (writer.bytes, report.bytes)
         var received = try JobReport(reading: plain.span)
-        try JobPast(reading: past.span).complete(&received)
+        try JobHistoryReport(reading: past.span).complete(&received)
         #expect(received == report)
         for count in 2..<past.count {
-            #expect(throws: WireFault.self) { try JobPast(reading: past.span.extracting(first: count)) }
+            #expect(throws: WireFault.self) { try JobHistoryReport(reading: past.span.extracting(first: count)) }
         }
     }
 
@@ -201,12 +205,12 @@ struct SoleVoterTests {
     @Test func aLeaderIsBelievedOnlyOnceItHasReportedItsTerm() {
         var nodes = Nodes()
         nodes.report(b, voters: [a, b, c], term: 5)
-        #expect(nodes.census.judge(leader: b, in: Term(rawValue: 5)) == .credible)
-        #expect(nodes.census.judge(leader: b, in: Term(rawValue: 6)) == .unreported)
-        #expect(nodes.census.judge(leader: c, in: Term(rawValue: 5)) == .unreported)
-        #expect(nodes.census.judge(leader: a, in: Term(rawValue: 900)) == .opposed)
+        #expect(nodes.soleVoterCheck.judge(leader: b, in: Term(rawValue: 5)) == .credible)
+        #expect(nodes.soleVoterCheck.judge(leader: b, in: Term(rawValue: 6)) == .unreported)
+        #expect(nodes.soleVoterCheck.judge(leader: c, in: Term(rawValue: 5)) == .unreported)
+        #expect(nodes.soleVoterCheck.judge(leader: a, in: Term(rawValue: 900)) == .opposed)
         nodes.reportNoCopy(c)
-        #expect(nodes.census.judge(leader: a, in: Term(rawValue: 900)) == .credible)
+        #expect(nodes.soleVoterCheck.judge(leader: a, in: Term(rawValue: 900)) == .credible)
     }
 
     @Test func anOutvotedCopyGetsNoRequestsAndFoundsNoRecovery() {
@@ -214,24 +218,24 @@ struct SoleVoterTests {
         nodes.report(b, voters: [b, c, d], isLeader: true)
         nodes.report(c, voters: [b, c, d], last: 9)
         let view = nodes.view(at: c)
-        #expect(view.route == .leader(b.id) && view.bestCopy == b.id && view.doubt == nil)
+        #expect(view.route == .leader(b.id) && view.bestCopy == b.id && view.suspicion == nil)
         #expect(view.members.voters == [b, c, d])
     }
 
-    @Test func aDoubtBlocksRequestsAndNamesTheNodes() {
+    @Test func aSuspicionBlocksRequestsAndNamesTheNodes() {
         var nodes = Nodes()
         nodes.report(b, voters: [a, b, c])
         var outage = JobOutage(unreachable: [c.id], broken: [a.id])
-        outage.doubt = doubt(missing: [c])
+        outage.suspicion = suspicion(missing: [c])
         #expect(nodes.view(at: b).route == .blocked(outage))
         nodes.peers[c.id] = .awaited
-        #expect(nodes.view(at: b).route == .awaited && nodes.view(at: b).doubt == nil)
+        #expect(nodes.view(at: b).route == .awaited && nodes.view(at: b).suspicion == nil)
     }
 
-    @Test func aVoterThatHasSeenTheShrinkGoesOnLeadingAndTellsOfTheDoubt() {
+    @Test func aVoterThatHasSeenTheShrinkGoesOnLeadingAndTellsOfTheSuspicion() {
         var nodes = Nodes()
         nodes.report(b, voters: [a, b, c])
-        #expect(nodes.view(at: a).route == .leader(a.id) && nodes.view(at: a).doubt == doubt(missing: [c]))
+        #expect(nodes.view(at: a).route == .leader(a.id) && nodes.view(at: a).suspicion == suspicion(missing: [c]))
     }
 
     // MARK: The sole voter
@@ -248,29 +252,29 @@ struct SoleVoterTests {
     @Test func aSoleVoterWaitsForItsFirstPeerWithoutALimit() throws {
         var hold = try makeHold()
         for now in [0, 3_600_000] as [MonotonicTime] {
-            hold.reconcile(Nodes().census, revision: 1, awaitsPeer: true, at: now)
+            hold.reconcile(Nodes().soleVoterCheck, revision: 1, awaitsPeer: true, at: now)
             #expect(hold.stance == .waits)
         }
-        hold.reconcile(Nodes().census, revision: 1, at: 3_600_001)
+        hold.reconcile(Nodes().soleVoterCheck, revision: 1, at: 3_600_001)
         #expect(hold.stance == .serves)
     }
 
     @Test func aSoleVoterWritesOnlyToNodesThatItHasHeard() throws {
         var nodes = Nodes()
         var hold = try makeHold()
-        hold.reconcile(nodes.census, revision: 1, at: 0)
+        hold.reconcile(nodes.soleVoterCheck, revision: 1, at: 0)
         #expect(hold.stance == .serves && !hold.maySend(to: b))
 
         nodes.peers[b.id] = .awaited
-        hold.reconcile(nodes.census, revision: 1, at: 10)
+        hold.reconcile(nodes.soleVoterCheck, revision: 1, at: 10)
         #expect(hold.stance == .waits)
         nodes.report(b, voters: [a])
-        hold.reconcile(nodes.census, revision: 1, at: 20)
+        hold.reconcile(nodes.soleVoterCheck, revision: 1, at: 20)
         #expect(hold.stance == .serves && hold.maySend(to: b))
 
         // A restart of its learner does not pause it.
         nodes.report(b, state: .opening)
-        hold.reconcile(nodes.census, revision: 1, at: 30)
+        hold.reconcile(nodes.soleVoterCheck, revision: 1, at: 30)
         #expect(hold.stance == .serves)
     }
 
@@ -278,25 +282,25 @@ struct SoleVoterTests {
         var nodes = Nodes()
         var hold = try makeHold()
         nodes.report(b, voters: [a, b, c])
-        for now in [0, 3_600_000] as [MonotonicTime] { hold.reconcile(nodes.census, revision: 1, at: now) }
+        for now in [0, 3_600_000] as [MonotonicTime] { hold.reconcile(nodes.soleVoterCheck, revision: 1, at: now) }
         #expect(hold.stance == .waits && !hold.maySend(to: b))
         nodes.report(c, voters: [a, b, c])
-        hold.reconcile(nodes.census, revision: 1, at: 3_600_001)
+        hold.reconcile(nodes.soleVoterCheck, revision: 1, at: 3_600_001)
         #expect(hold.stance == .givesWay && !hold.maySend(to: b))
     }
 
-    @Test func aDoubtOutlastsARestartOfTheOpponent() throws {
+    @Test func aSuspicionOutlastsARestartOfTheOpponent() throws {
         var nodes = Nodes()
         var hold = try makeHold()
         nodes.report(b, voters: [a, b, c])
-        hold.reconcile(nodes.census, revision: 1, at: 0)
+        hold.reconcile(nodes.soleVoterCheck, revision: 1, at: 0)
         for peer in [nil, .awaited] as [JobPeer?] {
             nodes.peers[b.id] = peer
-            hold.reconcile(nodes.census, revision: 1, at: 3_600_000)
+            hold.reconcile(nodes.soleVoterCheck, revision: 1, at: 3_600_000)
             #expect(hold.stance == .waits)
         }
         nodes.reportNoCopy(b, revision: 1)
-        hold.reconcile(nodes.census, revision: 1, at: 3_600_001)
+        hold.reconcile(nodes.soleVoterCheck, revision: 1, at: 3_600_001)
         #expect(hold.stance == .serves)
     }
 
@@ -312,10 +316,10 @@ struct SoleVoterTests {
             var nodes = Nodes()
             var hold = try makeHold()
             prepare(&nodes)
-            hold.reconcile(nodes.census, revision: 1, at: 0)
-            hold.reconcile(nodes.census, revision: 1, at: MonotonicTime.zero + (wait - .milliseconds(1)))
+            hold.reconcile(nodes.soleVoterCheck, revision: 1, at: 0)
+            hold.reconcile(nodes.soleVoterCheck, revision: 1, at: MonotonicTime.zero + (wait - .milliseconds(1)))
             #expect(hold.stance == .waits)
-            hold.reconcile(nodes.census, revision: 1, at: .zero + wait)
+            hold.reconcile(nodes.soleVoterCheck, revision: 1, at: .zero + wait)
             #expect(hold.stance == .serves)
         }
     }
@@ -326,7 +330,7 @@ struct SoleVoterTests {
         let moments: [(JobPeer?, MonotonicTime)] = [(.awaited, 0), (nil, 1_000), (.awaited, 60_000)]
         for (peer, now) in moments {
             nodes.peers[b.id] = peer
-            hold.reconcile(nodes.census, revision: 1, at: now)
+            hold.reconcile(nodes.soleVoterCheck, revision: 1, at: now)
             #expect(hold.stance == (peer == nil ? .serves : .waits))
         }
     }

@@ -7,11 +7,11 @@ import Testing
 
 /// Retention under job tables 11 (job rule: spared children).
 struct SparedChildrenTests {
-    private let jobs: RaisedMachine
+    private let jobs: UpgradedMachine
 
-    init() throws { jobs = try RaisedMachine(version: 11) }
+    init() throws { jobs = try UpgradedMachine(version: 11) }
 
-    private func keep(_ retention: JobRetention, in jobs: RaisedMachine) throws {
+    private func keep(_ retention: JobRetention, in jobs: UpgradedMachine) throws {
         var change = QueueChange()
         change.retention = retention
         try jobs.apply(.configure(queue: "q", change))
@@ -33,7 +33,7 @@ struct SparedChildrenTests {
 
     @Test(arguments: [(11, 29, 1), (11, 364, 1), (11, 366, 0), (10, 31, 0)] as [(Int, UInt64, Int)])
     func deadJobsAreKeptAsLongAsCompletedOnes(version: Int, days: UInt64, left: Int) throws {
-        let jobs = try RaisedMachine(version: version)
+        let jobs = try UpgradedMachine(version: version)
         try keep(JobRetention(age: .days(365)), in: jobs)
         try jobs.enqueue([.make()])
         try jobs.settle(try jobs.lease()[0], .death)

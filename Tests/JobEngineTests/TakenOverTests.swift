@@ -7,9 +7,9 @@ import Testing
 
 /// The keys of job tables 11 (job rules: superseded jobs, unique keys, serial keys).
 struct TakenOverTests {
-    private let jobs: RaisedMachine
+    private let jobs: UpgradedMachine
 
-    init() throws { jobs = try RaisedMachine(version: 11) }
+    init() throws { jobs = try UpgradedMachine(version: 11) }
 
     private static func unique(_ type: String = "pay", until: UniqueKey.Until = .finished) -> NewJob {
         .make(type) { $0.unique = UniqueKey(key: "k", until: until) }
@@ -102,9 +102,9 @@ struct TakenOverTests {
 
     @Test(arguments: [.finished, .started, .window(9_000)] as [UniqueKey.Until], [10, 11])
     func aUniqueKeyAppliesToOneTypeAndSurvivesTheUpgrade(until: UniqueKey.Until, version: Int) throws {
-        let jobs = try RaisedMachine(version: version)
+        let jobs = try UpgradedMachine(version: version)
         let first = try jobs.enqueue([Self.unique(until: until)])
-        try jobs.raise(to: 11)
+        try jobs.upgradeMachine(to: 11)
         #expect(try jobs.enqueue([Self.unique(until: until)]) == first)
         #expect(try jobs.enqueue([Self.unique("invoice", until: until)]) != first)
 
@@ -114,10 +114,10 @@ struct TakenOverTests {
     }
 
     @Test func anOldWindowWhoseJobIsGoneHoldsForAllTypes() throws {
-        let jobs = try RaisedMachine(version: 10)
+        let jobs = try UpgradedMachine(version: 10)
         let first = try jobs.enqueue([Self.unique(until: .window(9_000))])
         try jobs.apply(.purge(queue: "q", states: [.ready]))
-        try jobs.raise(to: 11)
+        try jobs.upgradeMachine(to: 11)
         #expect(try jobs.enqueue([Self.unique("invoice", until: .window(9_000))]) == first)
     }
 

@@ -24,7 +24,7 @@ final class TestJobStore: @unchecked Sendable {
         loop = try EventLoop(index: 0)
         let opened = Monitor<JobStoreFault??>(nil)
         loop.execute { [self] in
-            JobStore.open(Self.opening(path, purpose), settings, drafts: RingDrafts(loop: loop), loop: loop) {
+            JobStore.open(Self.opening(path, purpose), settings, drafts: RedoPreallocator(loop: loop), loop: loop) {
                 [self] result in
                 if case .failure(let fault) = result { return opened.withLock { $0 = fault } }
                 store = try? result.get()

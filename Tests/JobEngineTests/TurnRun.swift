@@ -8,7 +8,7 @@ import TestSupport
 final class TurnRun {
     struct Broken: Error { let promise: String }
 
-    let jobs: RaisedMachine
+    let jobs: UpgradedMachine
     /// False for a replay, whose workers poll, so that the order of wake-ups cannot change its entries.
     private let isChecked: Bool
     private var random: SeededRandom
@@ -34,7 +34,7 @@ final class TurnRun {
     private static let types = ["a", "b", "c"]
 
     init(seed: UInt64, version: Int, isChecked: Bool = true) throws {
-        jobs = try RaisedMachine(version: version)
+        jobs = try UpgradedMachine(version: version)
         select = try jobs.machine.database.prepare("SELECT \(JobTables.columns) FROM jobs ORDER BY id")
         random = SeededRandom(seed: seed)
         self.isChecked = isChecked
@@ -131,7 +131,9 @@ final class TurnRun {
             let before = try rows()
             let answer = try jobs.apply(.lease(seats[seat]!), id: WriteID(high: 1, low: seat))
             guard case .leased(let granted) = answer, !granted.isEmpty else { continue }
-            if rules.isOrdered, jobs.machine.rules >= .strictTurns { try checkOrder(of: granted, before: before) }
+            if rules.isOrdered, jobs.machine.machineVersion >= .strictTurns {
+                try checkOrder(of: granted, before: before)
+            }
             leases += granted
             for job in granted {
                 try checkConcurrency(of: job)
@@ -178,7 +180,8 @@ final class TurnRun {
             let old = pick(seen.suffix(3))
             guard let now = try jobs.machine.findJob(old.id) else { return }
             let condition =
-                jobs.machine.rules >= .strictTurns ? SeenState(old.state, at: old.summary(queue: "").shownAt) : nil
+                jobs.machine.machineVersion >= .strictTurns
+                ? SeenState(old.state, at: old.summary(queue: "").shownAt) : nil
             let before = jobs.machine.last.number
             try jobs.apply(.retry(old.id, if: condition))
             guard jobs.machine.last.number > before else { return }
@@ -236,8 +239,8 @@ final class TurnRun {
             // its place may be one that no worker waits for.
             let keyed = rules.isOrdered ? [] : ready.filter { $0.extras.contains(.limit) }
             let isSwap = keyed.contains { $0.id == leases[before].id } && keyed.contains { $0.rank < best.rank }
-            let mayYield = best.isSuspect || isSwap || keyed.contains { $0.id == best.id }
-            let wasEligible = state != .held && !(jobs.machine.rules >= .fairTurns && mayYield)
+            let mayYield = best.isPoisonSuspect || isSwap || keyed.contains { $0.id == best.id }
+            let wasEligible = state != .held && !(jobs.machine.machineVersion >= .fairTurns && mayYield)
             try require(leases[before].id == best.id || !wasEligible, "the best job gets the first slot")
         }
 

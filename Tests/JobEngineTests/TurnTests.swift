@@ -39,21 +39,21 @@ struct TurnTests {
         #expect(try broken(1...20, version: 8) == [:])
     }
 
-    @Test func anUndoneRaiseIsForgottenAndARaiseTakesNoEntryNumber() throws {
-        let machine = try RaisedMachine().machine
+    @Test func anUndoneUpgradeIsForgottenAndAnUpgradeTakesNoEntryNumber() throws {
+        let machine = try UpgradedMachine().machine
         try machine.begin()
-        try machine.raise(to: .strictOrder)
+        try machine.upgradeMachine(to: .strictOrder)
         #expect(try machine.database.number(of: "user_version") == 58 && machine.last.number == 0)
         try machine.undo()
-        #expect(machine.rules < .strictOrder)
+        #expect(machine.machineVersion < .strictOrder)
         #expect(
             try machine.retry(.lowest, if: SeenState(.dead, at: 1), spares: false, from: nil)
                 == .refused(.upgradePending))
     }
 
-    @Test func aJobThatIsHeldAtTheFrontDuringTheRaiseGoesOn() throws {
-        let jobs = try RaisedMachine()
-        try jobs.transact { try jobs.machine.raise(to: .summedSteps) }
+    @Test func aJobThatIsHeldAtTheFrontDuringTheUpgradeGoesOn() throws {
+        let jobs = try UpgradedMachine()
+        try jobs.transact { try jobs.machine.upgradeMachine(to: .summedSteps) }
         try jobs.setRules { $0.isOrdered = true }
         try jobs.enqueue(Array(repeating: .keyed("k", JobLimit(concurrency: 2)), count: 2))
         let first = try jobs.lease()[0]
@@ -61,14 +61,14 @@ struct TurnTests {
         try jobs.apply(.step(StepRequest(id: first.id, name: "a", .save(first.token, result: nil))))
         try jobs.settle(first, .release(after: nil))
         #expect(try jobs.machine.findJob(first.id)?.state == .held)
-        try jobs.transact { try jobs.machine.raise(to: .strictTurns) }
+        try jobs.transact { try jobs.machine.upgradeMachine(to: .strictTurns) }
         try jobs.pass(1)
         #expect(try jobs.lease().map(\.id) == [first.id])
     }
 
     @Test(arguments: [false, true]) func aLateWorkerDoesNotGetBetweenTwoSteps(isKeyed: Bool) throws {
-        let jobs = try RaisedMachine()
-        try jobs.transact { try jobs.machine.raise(to: .strictOrder) }
+        let jobs = try UpgradedMachine()
+        try jobs.transact { try jobs.machine.upgradeMachine(to: .strictOrder) }
         let one = JobLimit(concurrency: 1)
         if !isKeyed { try jobs.setRules { $0.limit = one } }
         var job: NewJob = isKeyed ? .keyed("k", one) : .make()
@@ -85,8 +85,8 @@ struct TurnTests {
     }
 
     @Test(arguments: [false, true]) func aLateCompletionCountsUnlessTheDeathHasAFollowUp(hasFollowUp: Bool) throws {
-        let jobs = try RaisedMachine()
-        try jobs.transact { try jobs.machine.raise(to: .strictTurns) }
+        let jobs = try UpgradedMachine()
+        try jobs.transact { try jobs.machine.upgradeMachine(to: .strictTurns) }
         var plan = JobPlan()
         plan.followUps = [FollowUp(on: hasFollowUp ? .dead : .completed, .make())]
         try jobs.enqueue([.make { ($0.timeout, $0.plan) = (100, plan) }])
@@ -101,8 +101,8 @@ struct TurnTests {
     }
 
     @Test(arguments: 1...2) func aLateWorkerGoesOnWhileOthersOfItsKeyAreMerelyReady(count: Int) throws {
-        let jobs = try RaisedMachine()
-        try jobs.transact { try jobs.machine.raise(to: .strictOrder) }
+        let jobs = try UpgradedMachine()
+        try jobs.transact { try jobs.machine.upgradeMachine(to: .strictOrder) }
         var job = NewJob.keyed("k", JobLimit(concurrency: 1))
         job.timeout = 100
         try jobs.enqueue(Array(repeating: job, count: count))
@@ -116,8 +116,8 @@ struct TurnTests {
     }
 
     @Test(arguments: [false, true]) func aJobWithoutAWorkerBlocksItsOrderedQueueUntilItGoes(isPurged: Bool) throws {
-        let jobs = try RaisedMachine()
-        try jobs.transact { try jobs.machine.raise(to: .strictOrder) }
+        let jobs = try UpgradedMachine()
+        try jobs.transact { try jobs.machine.upgradeMachine(to: .strictOrder) }
         try jobs.setRules { $0.isOrdered = true }
         let ids = try jobs.enqueue([.make("charge"), .make("refund")])
         var refunds = LeaseRequest(queues: ["q"])
@@ -131,7 +131,7 @@ struct TurnTests {
     }
 
     @Test func theEndOfAJobAnnouncesNoOthersWithoutAConcurrency() throws {
-        let jobs = try RaisedMachine()
+        let jobs = try UpgradedMachine()
         try jobs.setRules { $0.breaker = "mail" }
         try jobs.enqueue([.make("a"), .make("b")])
         jobs.wakeUps = []

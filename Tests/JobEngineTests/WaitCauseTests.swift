@@ -6,9 +6,9 @@ import Testing
 @testable import JobEngine
 
 struct WaitCauseTests {
-    private let jobs: RaisedMachine
+    private let jobs: UpgradedMachine
 
-    init() throws { jobs = try RaisedMachine(version: 12) }
+    init() throws { jobs = try UpgradedMachine(version: 12) }
 
     private func cause(of id: JobID) throws -> WaitCause? { try jobs.details(of: id)?.summary.waitsFor }
 
@@ -66,7 +66,7 @@ struct WaitCauseTests {
     }
 
     @Test func nothingIsSaidThatThePreviousReleaseCannotRead() throws {
-        let old = try RaisedMachine(version: 11)
+        let old = try UpgradedMachine(version: 11)
         let id = try old.enqueue([.make { $0.start = .after(1_000) }])[0]
         #expect(try #require(try old.details(of: id)).summary.waitsFor == nil)
     }

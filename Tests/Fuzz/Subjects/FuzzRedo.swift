@@ -37,11 +37,11 @@ struct FuzzRedo: FuzzSubject {
     }
 
     private func replay(_ batches: [[UInt8]]) -> (writes: [RaftWrite], damage: String?) {
-        var ring = RedoBatch.header(of: checkpoint.generation).bytes
+        var redoLog = RedoBatch.header(of: checkpoint.generation).bytes
         for batch in batches {
-            ring += [UInt8](repeating: 0, count: RedoCodec.blockBytes - ring.count % RedoCodec.blockBytes)
-            ring += batch
+            redoLog += [UInt8](repeating: 0, count: RedoCodec.blockBytes - redoLog.count % RedoCodec.blockBytes)
+            redoLog += batch
         }
-        return RedoCodec.writes(in: ring, of: ring.count, after: checkpoint)
+        return RedoCodec.writes(in: redoLog, of: redoLog.count, after: checkpoint)
     }
 }

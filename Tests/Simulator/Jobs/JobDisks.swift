@@ -5,7 +5,7 @@ import Reactor
 import TestSupport
 
 /// The two disk threads of an open copy, under the shipping `RedoCore`. It stands in for `JobDiskWorker` and
-/// `RingWriter`.
+/// `RedoLogWriter`.
 ///
 /// The ring is an array of bytes that goes through the real codec. It is never deleted, as if each deletion were lost
 /// in a crash. Each batch reaches the disk first torn and then whole, so a crash leaves either or neither.
@@ -23,7 +23,7 @@ struct JobDisks {
     private let file: UInt64
     var configuration: RaftProcess.Configuration
     private var random: SeededRandom
-    private var ring: [UInt8]
+    private var redoLog: [UInt8]
     private var isDrafting = false
     private var orders: ArraySlice<RedoCore.Order> = []
     /// The database does one thing at a time.
@@ -39,14 +39,15 @@ struct JobDisks {
     /// So small that each run arms, wraps, fills and drops its rings, and has writes that are too large for them.
     static let limits = {
         var limits = RedoLimits()
-        (limits.ringBytes, limits.batchBytesMax, limits.transactionBytesMax) = (40 << 10, 4_500, 12_000)
+        (limits.redoLogBytes, limits.batchBytesMax, limits.transactionBytesMax) = (40 << 10, 4_500, 12_000)
         (limits.backlogMax, limits.busyWrites, limits.idleTicks, limits.failureTicks) = (8, 3, 8, 3)
         return limits
     }()
 
-    init(_ copy: JobDatabase, file: UInt64, ring: [UInt8]?, _ configuration: RaftProcess.Configuration, seed: UInt64) {
+    init(_ copy: JobDatabase, file: UInt64, redoLog: [UInt8]?, _ configuration: RaftProcess.Configuration, seed: UInt64)
+    {
         (self.copy, self.file, self.configuration, random) = (copy, file, configuration, SeededRandom(seed: seed))
-        self.ring = ring ?? Array(repeating: 0, count: Self.limits.ringBytes)
+        self.redoLog = redoLog ?? Array(repeating: 0, count: Self.limits.redoLogBytes)
         redo = RedoCore(Self.limits, seed: configuration.mutant == .keepGeneration ? 0 : random.next())
     }
 
@@ -89,7 +90,7 @@ struct JobDisks {
             commit(.checkpoint(checkpoint), at: now)
         case .checkpoint(let checkpoint): redo.handleCheckpoint(checkpoint.generation, isStored: true)
         case .commit(let write, let results):
-            redo.noteCommit(through: write, allowsRing: !random.happens(permille: 10))
+            redo.noteCommit(through: write, allowsRedoLog: !random.happens(permille: 10))
             if let results { redo.stage(results) }
         }
         return write == .commit
@@ -123,7 +124,7 @@ struct JobDisks {
 
     private mutating func write(_ bytes: ArraySlice<UInt8>, at offset: Int, as write: Write, calls: inout [SystemCall])
     {
-        ring.replaceSubrange(offset..<offset + bytes.count, with: bytes)
-        calls.append(.persist(write.rawValue, name: "ring", ring))
+        redoLog.replaceSubrange(offset..<offset + bytes.count, with: bytes)
+        calls.append(.persist(write.rawValue, name: "ring", redoLog))
     }
 }

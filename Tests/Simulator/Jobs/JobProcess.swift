@@ -150,7 +150,7 @@ struct JobProcess: SimulatedProcess {
             own: own, logID: 1, stored: try copy!.storedRaftState(), settings: limits, seed: random.next(),
             termMin: Term(rawValue: (mutant == .repeatTerms ? 0 : moment.wall).milliseconds), at: now)
         replica = JobReplica(raft, try copy!.status(), settings)
-        disks = JobDisks(copy!, file: file, ring: found["ring"], configuration, seed: random.next())
+        disks = JobDisks(copy!, file: file, redoLog: found["ring"], configuration, seed: random.next())
         adoptTarget(at: now)
         try noteState()
     }
@@ -392,7 +392,7 @@ struct JobProcess: SimulatedProcess {
     private mutating func driveDisks(at now: MonotonicTime, calls: inout [SystemCall]) throws {
         let isRead = !snapshots.isEmpty || backUpAt <= now
         disks!.redo.isFrozen = isRead && mutant != .batchWhileFrozen
-        replica!.hasRing = disks!.redo.isArmed || mutant == .shortcutWithoutRing
+        replica!.hasRedoLog = disks!.redo.isArmed || mutant == .shortcutWithoutRing
         try disks!.drive(at: now, calls: &calls)
         guard isRead, disks!.isIdle else { return }
         if copy!.storedCheckpoint != nil { try copy!.stage(redoCheckpoint: nil) }

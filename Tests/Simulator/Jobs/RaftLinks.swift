@@ -178,7 +178,7 @@ struct RaftLinks {
                 writer.append(heartbeat.term.rawValue)
             case .report(let report):
                 writer.append(UInt8(10))
-                writer.append(sized: { JobPast(of: report).write(to: &$0) })
+                writer.append(sized: { JobHistoryReport(of: report).write(to: &$0) })
                 writer.append(raw: report.bytes)
             case .clock(let wall):
                 writer.append(UInt8(6))
@@ -219,7 +219,7 @@ struct RaftLinks {
         case 9: return .coalescedHeartbeat(CoalescedHeartbeat(logID: try reader.number(), term: try reader.term()))
         case 10:
             let length = Int(try reader.number(UInt32.self))
-            let past = try JobPast(reading: try reader.span(length))
+            let past = try JobHistoryReport(reading: try reader.span(length))
             var report = try JobReport(reading: try reader.span(reader.remaining))
             past.complete(&report)
             return .report(report)

@@ -52,8 +52,8 @@ struct ReportExchange {
     mutating func reconcile(_ core: RaftCore?, linked: [RaftMember], at now: MonotonicTime) -> JobReport? {
         if core?.members.hasSoleVoter(own) != true { hold = nil }
         if !reports.isEmpty || configuration.roster.count == 1 { awaitsPeer = false }
-        if hold != nil, case let census = census(core, linked: linked, at: now) {
-            hold?.reconcile(census, revision: 0, awaitsPeer: awaitsPeer, at: now)
+        if hold != nil, case let soleVoterCheck = soleVoterCheck(core, linked: linked, at: now) {
+            hold?.reconcile(soleVoterCheck, revision: 0, awaitsPeer: awaitsPeer, at: now)
         }
 
         let report = report(of: core)
@@ -71,7 +71,7 @@ struct ReportExchange {
         _ leader: RaftMember, in term: Term, to core: inout RaftCore?, linked: [RaftMember], at now: MonotonicTime
     ) -> Bool {
         guard configuration.knowsRule, core?.hasChosen(leader, in: term) != true else { return true }
-        let claim = census(core, linked: linked, at: now).judge(leader: leader, in: term)
+        let claim = soleVoterCheck(core, linked: linked, at: now).judge(leader: leader, in: term)
         if claim == .opposed { core?.adopt(term, at: now) }
         return claim == .credible
     }
@@ -89,12 +89,12 @@ struct ReportExchange {
         return report
     }
 
-    private func census(_ core: RaftCore?, linked: [RaftMember], at now: MonotonicTime) -> LogCensus {
+    private func soleVoterCheck(_ core: RaftCore?, linked: [RaftMember], at now: MonotonicTime) -> SoleVoterCheck {
         let listed = Set(configuration.roster.map { NodeID("n\($0 + 1)")! })
         var peers: [NodeID: JobPeer] = [:]
         for node in listed where now < joinedAt { peers[node] = .awaited }
         for member in linked { peers[member.id] = reports[member].map { .linked(member.uid, $0) } ?? .awaited }
         peers[own.id] = .linked(own.uid, report(of: core))
-        return LogCensus(JobFiles.partition, logID: Self.logID, peers: peers, listed: listed, viewer: own)
+        return SoleVoterCheck(JobFiles.partition, logID: Self.logID, peers: peers, listed: listed, viewer: own)
     }
 }

@@ -97,7 +97,7 @@ extension HostFacts {
         for file in JobPartitionID.first(partitions).map({ JobFile(of: $0, in: folder) }) {
             if let damaged = file.damaged {
                 damagedJobFiles.append((damaged, file.exists))
-            } else if !file.exists, file.hasWALOrRing {
+            } else if !file.exists, file.hasWALOrRedoLog {
                 missingJobFiles.append(file.path)
             }
         }

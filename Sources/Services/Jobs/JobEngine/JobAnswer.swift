@@ -34,7 +34,7 @@ package enum JobAnswer: Hashable, Sendable {
     indirect case edited(count: Int, undo: JobEdit.Change)
 
     /// The answer to `JobQuery.suspect` if the worker runs one.
-    package static let runsSuspect = JobAnswer.changed(count: 1, hasMore: false)
+    package static let runsPoisonSuspect = JobAnswer.changed(count: 1, hasMore: false)
 
     /// The number of disks that hold the new jobs or records.
     package var copies: Int {
@@ -163,7 +163,7 @@ package struct LeasedJob: Hashable, Sendable {
     package var byteCount: Int { payload.count + ($push ? push?.source?.payload.count ?? 0 : 0) }
 
     package struct Terms: Hashable, Sendable {
-        package var isSuspect = false
+        package var isPoisonSuspect = false
         /// Only a key that the job's caller gave.
         package var limitKey: String?
         /// See `NewJob.hasOwnTimeout`.

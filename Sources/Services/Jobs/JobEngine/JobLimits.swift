@@ -51,7 +51,7 @@ package enum JobLimits {
     /// A job dies after this many expired leases in a row, since those spend no attempt (job rule: lost leases).
     package static let lostLeasesMax = 3
     /// How long a suspect waits while its worker runs another, under version 10 (job rule: poison jobs).
-    static let suspectPause: ClosedRange<Interval> = .seconds(1) ... .seconds(60)
+    static let poisonSuspectPause: ClosedRange<Interval> = .seconds(1) ... .seconds(60)
     /// How long the outcome of a request is known (job rule: request ids): longer than any request lives.
     package static let requestMemory = Interval.minutes(2)
     /// How long the repeats of a call by tag are recognised.

@@ -23,10 +23,10 @@ enum JobNotices {
             + "tribe jobs begin" + peers.map { " --without \($0)" }.joined()
     }
 
-    static func doubted(_ doubt: SoleVoterDoubt) -> String {
-        let voter = doubt.voter
-        let opponents = doubt.opponents.phrase
-        return switch doubt.ground {
+    static func staleDiskSuspected(_ suspicion: StaleDiskSuspicion) -> String {
+        let voter = suspicion.voter
+        let opponents = suspicion.opponents.phrase
+        return switch suspicion.ground {
         case .undecided(let missing):
             "\(voter) has kept its jobs alone, and \(opponents) has shared them, so one of them runs on an old data "
                 + "directory. Start \(missing.phrase) with its files, which settles it. Or stop the node with the old "

@@ -12,7 +12,7 @@ extension Problem {
         case .answer: return nil
         case .unavailable(let outage, let mayStand):
             if let cause = outage.awaitsPeer
-                ? JobNotices.awaiting(outage.unreachable) : outage.doubt.map(JobNotices.doubted)
+                ? JobNotices.awaiting(outage.unreachable) : outage.suspicion.map(JobNotices.staleDiskSuspected)
             {
                 self.init(.noQuorum, "This queue waits: \(cause).\(Self.mayStandText(mayStand))")
                 return

@@ -5,15 +5,15 @@ import Logging
 import Raft
 import Reactor
 
-// Keeps a copy of a data directory from calling the application (job rule: clone check). `CopyCheck` decides.
+// Keeps a copy of a data directory from calling the application (job rule: clone check). `CloneCheck` decides.
 extension JobService {
     /// Call it after each review of the partitions.
     func reconcileDirectory() {
-        guard let parts, case let held = parts.partitions, held.copyCheck.standing != .own else { return }
+        guard let parts, case let held = parts.partitions, held.cloneCheck.standing != .own else { return }
         let peers = held.listed.filter { $0 != held.own.id }.map { held.reports[$0]?.notes.directory }
         let isKnown = held.statuses.allSatisfy { $0.isLeader && $0.copy?.hasCaughtUp != false }
         let hasAutomation = held.statuses.contains { $0.copy?.automation.hasPushesOrSchedules == true }
-        let verdict = held.copyCheck.reconcile(
+        let verdict = held.cloneCheck.reconcile(
             peers: peers, isMarked: held.copyMark != nil, hasAutomation: hasAutomation || isKnown ? hasAutomation : nil)
 
         switch verdict {
@@ -30,13 +30,13 @@ extension JobService {
     }
 
     func acceptDirectory() {
-        guard let held = parts?.partitions, held.copyCheck.standing == .copied else { return }
-        held.copyCheck.accept()
+        guard let held = parts?.partitions, held.cloneCheck.standing == .copied else { return }
+        held.cloneCheck.accept()
         if let directory = begin.dataDirectory { loop.offload(directory.acceptPlace) {} }
     }
 }
 
-extension CopyCheck {
+extension CloneCheck {
     init(_ directory: DataDirectory?) {
         guard let directory, directory.formerBoot != nil else {
             self.init(.unsure)

@@ -8,7 +8,9 @@ extension JobService {
     package var findings: [Finding] {
         guard let held = parts?.partitions else { return [] }
         var findings = Self.findings(in: held.views)
-        if let doubt = held.doubt { findings.append(Finding(.soleVoterDoubted, JobNotices.doubted(doubt))) }
+        if let suspicion = held.suspicion {
+            findings.append(Finding(.soleVoterDoubted, JobNotices.staleDiskSuspected(suspicion)))
+        }
         if case let peers = held.awaitedPeers, !peers.isEmpty {
             findings.append(Finding(.jobsAwaitPeer, JobNotices.awaiting(peers)))
         }
@@ -25,8 +27,8 @@ extension JobService {
 
         if held.awaitsRestore { findings.append(Finding(.restoreAwaited)) }
         if held.isUpgradeFinished == false, held.zeroStage == .moved { findings.append(Finding(.upgradeUnfinished)) }
-        let rings = held.statuses.compactMap { $0.copy?.ringTrouble }
-        if let example = rings.first { findings.append(Finding(.redoFilesFailing, "\(rings.count)", example)) }
+        let redoLogs = held.statuses.compactMap { $0.copy?.redoLogWarning }
+        if let example = redoLogs.first { findings.append(Finding(.redoFilesFailing, "\(redoLogs.count)", example)) }
         return findings
     }
 

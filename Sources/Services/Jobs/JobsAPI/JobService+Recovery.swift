@@ -55,8 +55,9 @@ extension JobService.Parts {
             let detail = "Jobs have not begun, so none are lost. To begin without a node: tribe jobs begin."
             return completion(.failure(Problem(.conflict, detail)))
         }
-        if let doubt = partitions.doubt {
-            let detail = "A recovery could keep the wrong copy: \(JobNotices.doubted(doubt)). Then try again."
+        if let suspicion = partitions.suspicion {
+            let detail =
+                "A recovery could keep the wrong copy: \(JobNotices.staleDiskSuspected(suspicion)). Then try again."
             return completion(.failure(Problem(.conflict, detail)))
         }
         if let problem = objection(toGivingUp: nodes) { return completion(.failure(problem)) }

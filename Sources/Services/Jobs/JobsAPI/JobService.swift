@@ -226,7 +226,7 @@ extension JobService.Parts {
     var notices: [String] {
         let paused = partitions.statuses.filter(\.isLeader).compactMap(\.copy?.automation).filter(
             partitions.isSuspended)
-        let isCopied = partitions.copyCheck.standing == .copied
+        let isCopied = partitions.cloneCheck.standing == .copied
         let copied = partitions.copyMark.map(JobNotices.copied) ?? (isCopied ? JobNotices.unvouched : nil)
         let zones = schedules.missingZones
         return [

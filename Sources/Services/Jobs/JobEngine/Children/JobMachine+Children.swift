@@ -5,7 +5,7 @@ extension JobMachine {
     func spawn(
         _ children: [NewJob], in queue: String?, _ request: StepRequest, _ token: JobToken
     ) throws(DatabaseFault) -> JobAnswer {
-        guard rules >= .families else { return .refused(.upgradePending) }
+        guard machineVersion >= .families else { return .refused(.upgradePending) }
         if let answer = try beginStep(request.name, of: request.id, token) { return answer }
         var parent = try namedJob(request.id)
         guard queue == nil || queue == queues.name(of: parent.queue) else { return .refused(.otherQueue) }

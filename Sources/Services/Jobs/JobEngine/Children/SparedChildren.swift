@@ -42,7 +42,7 @@ final class SparedChildren {
 
     /// Nil if the tables are older than version 11.
     init?(_ database: Database) throws(DatabaseFault) {
-        guard try JobSchema.rules(of: database) >= .safeDefaults else { return nil }
+        guard try JobSchema.machineVersion(of: database) >= .safeDefaults else { return nil }
         self.database = database
         insert = try database.prepare("INSERT OR REPLACE INTO spared VALUES (?, ?, ?, ?, ?, ?)")
         selectParent = try database.prepare("SELECT parent FROM spared WHERE job = ?")

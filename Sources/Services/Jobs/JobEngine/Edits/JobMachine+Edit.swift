@@ -10,7 +10,7 @@ extension JobMachine {
     }
 
     func perform(_ edit: JobEdit) throws(DatabaseFault) -> JobAnswer {
-        guard rules >= .gates else { return .refused(.awaitsFinish) }
+        guard machineVersion >= .gates else { return .refused(.awaitsFinish) }
         guard var job = try findJob(edit.id) else { return .refused(.notFound) }
         guard job.state != .leased, job.state != .completed else { return .refused(.runsOrHasCompleted) }
         let count = try editHistory(of: job)?.count ?? 0

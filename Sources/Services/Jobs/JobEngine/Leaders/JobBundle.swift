@@ -41,7 +41,7 @@ package struct JobBundle {
     /// Returns zero for a command that cannot be bundled.
     private func jobCount(of command: JobCommand) -> Int {
         if case .settle(let settlements) = command { return settlements.count }
-        if case .enqueue(let request) = command, takesPlans || !command.needsRaise { return request.jobs.count }
+        if case .enqueue(let request) = command, takesPlans || !command.needsAutomation { return request.jobs.count }
         return 0
     }
 

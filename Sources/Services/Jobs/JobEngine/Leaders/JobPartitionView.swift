@@ -22,8 +22,8 @@ package struct JobOutage: Hashable, Sendable {
     package var unlisted: [NodeID] = []
     /// Waiting is unlikely to help: the files are gone, or the outage has lasted a long time.
     package var isLasting: Bool
-    /// See `JobPartitionView.doubt`.
-    package var doubt: SoleVoterDoubt?
+    /// See `JobPartitionView.suspicion`.
+    package var suspicion: StaleDiskSuspicion?
     /// This node is the sole voter, and has heard none of `unreachable` since its start.
     package var awaitsPeer = false
 
@@ -55,7 +55,7 @@ package struct JobPartitionView: Sendable {
     package let members: RaftMembers
     /// Set while a sole voter is doubted, unless voters that are about to report will settle this
     /// (job rule: sole voter).
-    package let doubt: SoleVoterDoubt?
+    package let suspicion: StaleDiskSuspicion?
     /// The primary of a durable database that keeps its log here. If that node leads, its calls save a round trip.
     private let favourite: NodeID?
     /// Nil counts as the leader's last index.
@@ -72,23 +72,25 @@ package struct JobPartitionView: Sendable {
         mark: LagMark? = nil, peers: [NodeID: JobPeer], listed: Set<NodeID> = [], viewer: RaftMember? = nil
     ) {
         let origin = manifest[id]
-        let census = LogCensus(id, logID: origin.logID, peers: peers, listed: listed, viewer: viewer)
-        var copies = census.copies
-        var doubts: [SoleVoterDoubt] = []
-        for (member, copy) in census.copies where copy.members.hasSoleVoter(member) {
-            let vote = census.judge(soleVoter: member)
-            if case .doubted(let doubt) = vote, doubt.ground != .undecided(missing: []) { doubts.append(doubt) }
+        let soleVoterCheck = SoleVoterCheck(id, logID: origin.logID, peers: peers, listed: listed, viewer: viewer)
+        var copies = soleVoterCheck.copies
+        var suspicions: [StaleDiskSuspicion] = []
+        for (member, copy) in soleVoterCheck.copies where copy.members.hasSoleVoter(member) {
+            let vote = soleVoterCheck.judge(soleVoter: member)
+            if case .staleDiskSuspected(let suspicion) = vote, suspicion.ground != .undecided(missing: []) {
+                suspicions.append(suspicion)
+            }
             guard vote != .stands, member != viewer || !copy.isLeader else { continue }
             // An opposed copy must attract no requests, make no other copy go, and found no recovery.
             copies[member] = JobReport.Copy(logID: copy.logID, .missing)
             copies[member]?.trouble = "other copies contradict it"
         }
-        if let (voter, doubt) = census.forgetfulVoter {
-            doubts.append(doubt)
+        if let (voter, suspicion) = soleVoterCheck.forgetfulVoter {
+            suspicions.append(suspicion)
             copies[voter] = JobReport.Copy(logID: origin.logID, .missing)
             copies[voter]?.trouble = "other copies contradict it"
         }
-        doubt = doubts.min { $0.voter < $1.voter }
+        suspicion = suspicions.min { $0.voter < $1.voter }
 
         let leader = copies.filter(\.value.isLeader).max { ($0.value.term, $0.key) < ($1.value.term, $1.key) }
         let known = copies.filter { $0.value.members != .none }
@@ -133,7 +135,7 @@ extension JobPartitionView {
         var outage = JobOutage(
             unreachable: out.map(\.id).filter { peers[$0] == nil }, broken: out.map(\.id).filter { peers[$0] != nil },
             isLasting: !members.hasQuorum { !lost.contains($0) })
-        outage.doubt = doubt
+        outage.suspicion = suspicion
         return .blocked(outage)
     }
 
@@ -202,8 +204,8 @@ extension JobPartitionView {
 // MARK: - Disks
 
 extension JobPartitionView {
-    /// The `JobRoom.headroom` that a majority of the voters reaches with open copies. Nil with fewer than three voters,
-    /// where the leader's disk decides, and without an open majority, or an outage would read as a full disk.
+    /// The `JobDiskSpace.headroom` that a majority of the voters reaches with open copies. Nil with fewer than three
+    /// voters, where the leader's disk decides, and without an open majority, or an outage would read as a full disk.
     package var headroom: Int? {
         let majority = members.voters.count / 2 + 1
         let open = members.voters.filter(isOpen).compactMap { copies[$0] }

@@ -31,8 +31,8 @@ package struct JobReport: Hashable, Sendable {
         package var unheard: [NodeID] = []
         /// Problems and advice for the operator, shown by `tribe status`.
         package var notices: [String] = []
-        /// Sent as part of the `JobPast`.
-        package var directory = CopyCheck.Standing.own
+        /// Sent as part of the `JobHistoryReport`.
+        package var directory = CloneCheck.Standing.own
 
         package init() {}
     }
@@ -60,8 +60,8 @@ package struct JobReport: Hashable, Sendable {
         /// Describes a problem with the disk or the file. Such a copy leads only if no other can.
         package var trouble: String?
         /// Sent in a message of its own. Nil until it is measured.
-        package var room: JobRoom?
-        /// Sent as part of the `JobPast`. Nil unless the file is open.
+        package var room: JobDiskSpace?
+        /// Sent as part of the `JobHistoryReport`. Nil unless the file is open.
         package var history: LogHistory?
 
         package init(logID: UInt64, _ state: State) {

@@ -38,20 +38,23 @@ package struct SoleVoterHold: Sendable {
 
     /// Call it when the reports change, and once a second. `revision` is that of this node's manifest.
     /// `awaitsPeer`: the node has peers, and none has reported since its start.
-    package mutating func reconcile(_ census: LogCensus, revision: UInt32, awaitsPeer: Bool, at now: MonotonicTime) {
+    package mutating func reconcile(
+        _ soleVoterCheck: SoleVoterCheck, revision: UInt32, awaitsPeer: Bool, at now: MonotonicTime
+    ) {
         var pending: [NodeID: MonotonicTime] = [:]
-        for (node, peer) in census.peers where node != own.id && !heard.contains(node) {
-            let deadline = min(deadlines[node] ?? .never, now + Self.wait(for: peer, census, revision: revision))
+        for (node, peer) in soleVoterCheck.peers where node != own.id && !heard.contains(node) {
+            let deadline = min(
+                deadlines[node] ?? .never, now + Self.wait(for: peer, soleVoterCheck, revision: revision))
             if deadline <= now { heard.insert(node) } else { pending[node] = deadline }
         }
         deadlines = pending
 
-        switch census.judge(soleVoter: own) {
+        switch soleVoterCheck.judge(soleVoter: own) {
         case .stands:
-            opponents = opponents.filter(census.mayYetReport)
+            opponents = opponents.filter(soleVoterCheck.mayYetReport)
             stance = deadlines.isEmpty && opponents.isEmpty && !awaitsPeer ? .serves : .waits
-        case .doubted(let doubt):
-            opponents.formUnion(doubt.opponents)
+        case .staleDiskSuspected(let suspicion):
+            opponents.formUnion(suspicion.opponents)
             stance = .waits
         case .outvoted: stance = .givesWay
         }
@@ -60,11 +63,11 @@ package struct SoleVoterHold: Sendable {
     /// A link can come up between two reviews, and this copy must hear that peer's report before it leads it.
     package func maySend(to member: RaftMember) -> Bool { stance == .serves && heard.contains(member.id) }
 
-    private static func wait(for peer: JobPeer, _ census: LogCensus, revision: UInt32) -> Interval {
+    private static func wait(for peer: JobPeer, _ soleVoterCheck: SoleVoterCheck, revision: UInt32) -> Interval {
         guard case .linked(_, let report) = peer else { return reportTimeMax }
-        guard let copy = report.copies[census.id] else { return report.revision > revision ? newsTime : .zero }
-        guard copy.logID == census.logID else { return report.notes.use == .unused ? .zero : newsTime }
+        guard let copy = report.copies[soleVoterCheck.id] else { return report.revision > revision ? newsTime : .zero }
+        guard copy.logID == soleVoterCheck.logID else { return report.notes.use == .unused ? .zero : newsTime }
         guard copy.state != .opening else { return reportTimeMax }
-        return copy.members.voters.allSatisfy { census.listed.contains($0.id) } ? .zero : newsTime
+        return copy.members.voters.allSatisfy { soleVoterCheck.listed.contains($0.id) } ? .zero : newsTime
     }
 }

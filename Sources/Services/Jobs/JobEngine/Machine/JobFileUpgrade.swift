@@ -3,8 +3,8 @@ import Reactor
 
 /// Gives a new or old file the tables of version 9, so that the machine has only one schema to know.
 ///
-/// It adds empty tables and columns, and leaves the contents and the `EntryRules` alone: copies are opened at different
-/// places in their log, and would differ afterwards. Files of version 9 and later are not touched.
+/// It adds empty tables and columns, and leaves the contents and the `MachineVersion` alone: copies are opened at
+/// different places in their log, and would differ afterwards. Files of version 9 and later are not touched.
 enum JobFileUpgrade {
     /// `Trib`: marks the file as one of ours.
     private static let applicationID = 0x5472_6962
@@ -13,7 +13,7 @@ enum JobFileUpgrade {
     ///
     /// - Parameter newRules: the rules of a file that is still empty, at most those of version 9.
     static func open(
-        _ database: Database, _ partition: JobPartitionID, newRules: EntryRules = .families
+        _ database: Database, _ partition: JobPartitionID, newMachineVersion: MachineVersion = .families
     ) throws(JobStoreFault) {
         try JobStoreFault.catching {
             let version = try JobSchema.version(of: database).tables
@@ -24,7 +24,7 @@ enum JobFileUpgrade {
             if version > 0, try owner(of: database) != Int(partition.rawValue) { throw JobStoreFault.foreign }
             guard version < JobSchema.openingVersion else { return }
 
-            try addTables(to: database, after: version, partition, newRules)
+            try addTables(to: database, after: version, partition, newMachineVersion)
             // After a WAL checkpoint the file can be identified even if its write-ahead log is lost.
             try database.checkpointWAL()
         }
@@ -37,7 +37,7 @@ enum JobFileUpgrade {
     }
 
     private static func addTables(
-        to database: Database, after version: Int, _ partition: JobPartitionID, _ newRules: EntryRules
+        to database: Database, after version: Int, _ partition: JobPartitionID, _ newMachineVersion: MachineVersion
     ) throws(DatabaseFault) {
         try database.execute("BEGIN IMMEDIATE;")
         for next in version + 1...JobSchema.openingVersion where !JobSchema.waitsForEntry(next) {
@@ -47,7 +47,7 @@ enum JobFileUpgrade {
             try database.execute("PRAGMA application_id = \(applicationID);")
             try database.execute("INSERT INTO meta VALUES (1, \(partition.rawValue), 0, 0, 0);")
         }
-        try JobSchema.store(version == 0 ? newRules : try JobSchema.rules(of: database), in: database)
+        try JobSchema.store(version == 0 ? newMachineVersion : try JobSchema.machineVersion(of: database), in: database)
         try database.execute("COMMIT;")
     }
 }

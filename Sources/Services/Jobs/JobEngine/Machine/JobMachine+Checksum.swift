@@ -21,7 +21,7 @@ extension JobMachine {
             automation.rules[row.id]?.write(to: &writer)
         }
 
-        if rules >= .automation {
+        if machineVersion >= .automation {
             let sums = try database.prepare(
                 "SELECT count(*), sum(revision % 1000003), sum(last % 1000003) FROM schedules")
             _ = try sums.first { row in for column: Int32 in 0...2 { writer.append(row.uint(column)) } }

@@ -15,17 +15,17 @@ extension JobMachine {
     /// Returns false if the holder of a unique key has expired: a job that will never run must not keep a fresh one
     /// out. A window outlasts its job anyway.
     private func absorb(_ new: NewJob, into holder: JobID) throws(DatabaseFault) -> Bool {
-        guard rules >= .fairTurns, var job = try findJob(holder), let startBy = job.startBy,
+        guard machineVersion >= .fairTurns, var job = try findJob(holder), let startBy = job.startBy,
             job.head.unique?.until == .started || job.head.unique?.until == .finished
         else { return true }
         // It blocks its sequence, until somebody decides.
-        if job.state == .dead, rules >= .gates { return true }
+        if job.state == .dead, machineVersion >= .gates { return true }
         guard startBy > time || job.state == .leased else {
             try discard(&job, as: .expired)
             return false
         }
         // Otherwise a request that comes just before the holder expires would be lost with it.
-        if rules >= .safeDefaults {
+        if machineVersion >= .safeDefaults {
             try tables.setDeadline(deadline(of: new, due: dueTime(of: new.start)).map { max($0, startBy) }, of: &job)
         }
         return true
@@ -36,14 +36,14 @@ extension JobMachine {
     private func debounce(_ id: JobID, by new: NewJob) throws(DatabaseFault) -> Bool {
         var job = try namedJob(id)
         // With a limit of its own it had no serial key, and so was not handed over.
-        if rules >= .gates, !job.extras.contains(.gated), !job.state.isSettled { try adopt(&job) }
-        if rules >= .fairTurns, job.token.rawValue != 0 { return false }
-        if rules >= .safeDefaults, job.hasStarted || job.state.isSettled { return false }
+        if machineVersion >= .gates, !job.extras.contains(.gated), !job.state.isSettled { try adopt(&job) }
+        if machineVersion >= .fairTurns, job.token.rawValue != 0 { return false }
+        if machineVersion >= .safeDefaults, job.hasStarted || job.state.isSettled { return false }
         // A restarted job can hold the key although a later one is in line, which would then run last.
         if try isOutdated(job) { return false }
         guard job.extras.contains(.key), job.token.rawValue == 0 else { throw JobTables.damaged(id) }
 
-        if rules >= .safeDefaults { try replaceOptions(of: &job, with: new) }
+        if machineVersion >= .safeDefaults { try replaceOptions(of: &job, with: new) }
         try replacePayload(of: &job, with: new, due: try reschedule(&job, for: new))
         return true
     }
@@ -133,7 +133,7 @@ extension JobMachine {
 
     /// A forced retry has let go of the job's debounce key. With that key, the job gives way to later ones again.
     func retakeDebounceKey(of job: inout JobRow) throws(DatabaseFault) {
-        guard let key = job.head.unique, key.isDebounce, rules >= .safeDefaults, !job.extras.contains(.key),
+        guard let key = job.head.unique, key.isDebounce, machineVersion >= .safeDefaults, !job.extras.contains(.key),
             try keys.holder(of: key, type: job.type, in: job.queue, at: time) == nil
         else { return }
         try keys.hold(key, for: job, at: time)

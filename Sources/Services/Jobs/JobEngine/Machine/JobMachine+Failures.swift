@@ -36,10 +36,10 @@ extension JobMachine {
 
     /// Rebuilds the streaks from a newly opened file, so that a restart does not make a failing queue look healthy.
     func rebuildFailures() throws(DatabaseFault) {
-        let suspects = queues.rows.filter { $0.failed > 1 }.sorted { $0[.retrying] > $1[.retrying] }
-        guard !suspects.isEmpty else { return }
+        let poisonSuspects = queues.rows.filter { $0.failed > 1 }.sorted { $0[.retrying] > $1[.retrying] }
+        guard !poisonSuspects.isEmpty else { return }
         let progress = try steps.latestProgress(max: Self.sampledStepsMax)
-        for queue in suspects.prefix(Self.sampledQueuesMax) {
+        for queue in poisonSuspects.prefix(Self.sampledQueuesMax) {
             let failed = try sampleFailedJobs(in: queue.id)
             guard !failed.isEmpty else { continue }
             let completedAt = try latestCompletions(in: queue.id)

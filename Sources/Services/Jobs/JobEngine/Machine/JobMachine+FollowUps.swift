@@ -28,7 +28,7 @@ extension JobMachine {
 
     /// All follow-ups of a QStash message are its callbacks.
     private func callbackSource(of job: JobRow, _ plan: JobPlan) throws(DatabaseFault) -> CallbackSource? {
-        guard rules >= .gates, plan.message != nil else { return nil }
+        guard machineVersion >= .gates, plan.message != nil else { return nil }
         let summary = job.summary(queue: queues.name(of: job.queue))
         var details = JobDetails(summary: summary, payload: try tables.payload(of: job.id) ?? [])
         details.plan = plan

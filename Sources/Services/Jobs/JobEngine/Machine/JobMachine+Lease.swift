@@ -11,7 +11,7 @@ extension JobMachine {
             let before = grant.jobs.count
             grant.beginQueue(room: turns(of: queue).room)
             if let types = try narrow(request.types, to: queue) { try lease(from: queueIndex, types, &grant) }
-            if queues.rows[queueIndex][.ready] == 0 { suspects.noteEmpty(queue, named: name) }
+            if queues.rows[queueIndex][.ready] == 0 { poisonSuspects.noteEmpty(queue, named: name) }
             try automation.rules.noteLeases(grant.jobs.count - before, in: queue, at: time)
             // Waiting workers would take the short answer to mean that the queue is empty.
             if grant.isSpent { try noteReadyJobs(of: queueIndex) }
@@ -28,7 +28,7 @@ extension JobMachine {
             guard !row.isPaused, row[.ready] > 0, let types = try narrow(request.types, to: row.id),
                 let first = try candidates(queueIndex, types, 1, grant).first
             else { continue }
-            guard rules >= .safeDefaults, try mustWait(try namedJob(first.id), &grant) else { return true }
+            guard machineVersion >= .safeDefaults, try mustWait(try namedJob(first.id), &grant) else { return true }
             if try !candidates(queueIndex, types, 1, grant).isEmpty { return true }
         }
         return false
@@ -48,11 +48,11 @@ extension JobMachine {
         /// When the worker's suspect started, and nil within if it runs none. Looked up on first use.
         var suspectSince: WallTime??
         /// The worker is known to run a suspect, since version 11.
-        var skipsSuspects: Bool
+        var skipsPoisonSuspects: Bool
 
         init(_ request: LeaseRequest) {
             self.request = request
-            skipsSuspects = request.skipsSuspects
+            skipsPoisonSuspects = request.skipsPoisonSuspects
         }
 
         var countLeft: Int { countMax - jobs.count }
@@ -90,13 +90,13 @@ extension JobMachine {
         while grant.hasRoom, queues.rows[queueIndex][.ready] > 0 {
             let found = try candidates(queueIndex, types, grant.countLeft, grant)
             guard !found.isEmpty else { return }
-            let before = (queues.rows[queueIndex][.ready], last.job, skips: grant.skipsSuspects)
-            for candidate in found where grant.hasRoom && grant.skipsSuspects == before.skips {
+            let before = (queues.rows[queueIndex][.ready], last.job, skips: grant.skipsPoisonSuspects)
+            for candidate in found where grant.hasRoom && grant.skipsPoisonSuspects == before.skips {
                 try leaseInTurn(candidate.id, types, &grant)
             }
             // A pass that changes nothing would repeat for ever: the index disagrees with the rows. The follow-up of a
             // damaged job can leave the count as it was.
-            guard (queues.rows[queueIndex][.ready], last.job, grant.skipsSuspects) != before else {
+            guard (queues.rows[queueIndex][.ready], last.job, grant.skipsPoisonSuspects) != before else {
                 throw JobTables.damaged(found[0].id)
             }
         }
@@ -107,9 +107,9 @@ extension JobMachine {
         _ queueIndex: Int, _ types: [String], _ max: Int, _ grant: borrowing Grant
     ) throws(DatabaseFault) -> [JobPosition] {
         let queue = queues.rows[queueIndex].id
-        let skipsSuspects = grant.skipsSuspects
+        let skipsPoisonSuspects = grant.skipsPoisonSuspects
         func first(of type: String?) throws(DatabaseFault) -> [JobPosition] {
-            if skipsSuspects { return try suspects.firstSound(max, of: type, in: queues.rows[queueIndex]) }
+            if skipsPoisonSuspects { return try poisonSuspects.firstSound(max, of: type, in: queues.rows[queueIndex]) }
             guard let type else { return try tables.first(max, .ready, in: queue) }
             return try tables.first(max, .ready, in: queue, type: type)
         }
@@ -136,14 +136,14 @@ extension JobMachine {
 
     /// Whether the job is a suspect, and the worker runs another (job rule: poison jobs).
     private func mustWait(_ job: JobRow, _ grant: inout Grant) throws(DatabaseFault) -> Bool {
-        guard job.isSuspect, rules >= .safeDefaults else { return false }
-        if !grant.skipsSuspects { grant.skipsSuspects = try suspectSince(&grant) != nil }
-        return grant.skipsSuspects
+        guard job.isPoisonSuspect, machineVersion >= .safeDefaults else { return false }
+        if !grant.skipsPoisonSuspects { grant.skipsPoisonSuspects = try suspectSince(&grant) != nil }
+        return grant.skipsPoisonSuspects
     }
 
     private func suspectSince(_ grant: inout Grant) throws(DatabaseFault) -> WallTime? {
         if let known = grant.suspectSince { return known }
-        let since = try suspects.runningSince(at: grant.request.worker)
+        let since = try poisonSuspects.runningSince(at: grant.request.worker)
         grant.suspectSince = .some(since)
         return since
     }
@@ -152,7 +152,7 @@ extension JobMachine {
         let id = job.id
         let token = grant.token ?? JobToken(rawValue: beginChange())
         grant.token = token
-        if rules >= .fairTurns, try setAside(&job, &grant) {
+        if machineVersion >= .fairTurns, try setAside(&job, &grant) {
             grant.setAsideCount += 1
             return
         }
@@ -170,10 +170,10 @@ extension JobMachine {
         job.startedAt = time
         job.worker = grant.request.worker
         if job.extras.contains(.key), let key = job.head.unique {
-            if key.until == .started || (key.isDebounce && rules < .fairTurns) { try releaseKey(of: &job) }
+            if key.until == .started || (key.isDebounce && machineVersion < .fairTurns) { try releaseKey(of: &job) }
         }
         try retakeDebounceKey(of: &job)
-        if job.isSuspect { grant.suspectSince = time }
+        if job.isPoisonSuspect { grant.suspectSince = time }
         try move(&job, to: .leased, at: time + job.leaseTime)
         try tables.update(job)
         grant.append(try leased(job, payload))
@@ -187,8 +187,10 @@ extension JobMachine {
             try discard(&job, as: isOutdated ? .replaced : .expired)
             return true
         }
-        guard job.isSuspect, rules < .safeDefaults, let since = try suspectSince(&grant) else { return false }
-        let pause = JobLimits.suspectPause
+        guard job.isPoisonSuspect, machineVersion < .safeDefaults, let since = try suspectSince(&grant) else {
+            return false
+        }
+        let pause = JobLimits.poisonSuspectPause
         let ran = time.since(min(since, time))
         try move(&job, to: .retrying, at: time + min(max(ran, pause.lowerBound), pause.upperBound))
         try tables.update(job)
@@ -198,7 +200,7 @@ extension JobMachine {
     /// Cancels a job that no worker has, and leaves it to the next tick to drop old ones. `makeRoom` would take an
     /// entry number, which a lease uses as its token, and could delete a candidate.
     func discard(_ job: inout JobRow, as cause: CancelCause) throws(DatabaseFault) {
-        if rules >= .safeDefaults { job.extras.insert(cause == .expired ? .expired : .replaced) }
+        if machineVersion >= .safeDefaults { job.extras.insert(cause == .expired ? .expired : .replaced) }
         if cause == .expired { noteDropped(job, .expired(isOfSchedule: job.isOfSchedule)) }
         try releaseUniqueKey(of: &job)
         try move(&job, to: .cancelled, at: time)
@@ -212,8 +214,8 @@ extension JobMachine {
             attemptsMax: job.head.attemptsMax, token: job.token, expiresAt: WallTime(milliseconds: job.rank),
             enqueuedAt: job.enqueuedAt,
             priority: job.head.priority, tags: job.head.tags)
-        if rules >= .safeDefaults {
-            leased.terms.isSuspect = job.isSuspect
+        if machineVersion >= .safeDefaults {
+            leased.terms.isPoisonSuspect = job.isPoisonSuspect
             if job.extras.contains(.ownTimeout) { leased.terms.timeout = job.head.timeout }
             if job.extras.contains(.limit), case let key = try automation.keys.key(of: job).name {
                 leased.terms.limitKey = KeyLimit.isSerial(key) ? nil : key

@@ -25,7 +25,7 @@ extension JobMachine {
     }
 
     func turns(of queue: QueueID) -> Turns {
-        let isStrict = rules >= .strictTurns
+        let isStrict = machineVersion >= .strictTurns
         guard !automation.rules.rows.isEmpty, let row = automation.rules.rows[queue] else {
             return Turns(isStrict: isStrict)
         }
@@ -37,7 +37,9 @@ extension JobMachine {
     func line(of queue: QueueID) throws(DatabaseFault) -> Turns.Line {
         let turns = turns(of: queue)
         let frontCount = try tables.countAtFront(of: queue, max: turns.frontCountMax)
-        guard rules >= .strictOrder, let length = turns.lineLength else { return turns.line(frontCount: frontCount) }
+        guard machineVersion >= .strictOrder, let length = turns.lineLength else {
+            return turns.line(frontCount: frontCount)
+        }
         return turns.line(frontCount: frontCount, first: try tables.first(length, .ready, in: queue))
     }
 
@@ -54,7 +56,7 @@ extension JobMachine {
         if job.rank != JobRank.front.milliseconds {
             // Version 7 takes all ready jobs of the key for jobs at the front, even the late one itself.
             let ready =
-                rules >= .strictOrder
+                machineVersion >= .strictOrder
                 ? try keys.countReadyAtFront(of: key, max: slots) : try keys.count(.ready, of: key, max: slots)
             slots -= try ready + keys.countHeldAtFront(of: key, max: slots)
         }
@@ -122,7 +124,7 @@ extension JobMachine {
         var found = try keys.row(of: key)
         if found == nil { found = try formerRow(of: key) }
         guard var row = found else { return }
-        if rules >= .gates, KeyLimit.isSerial(key.name), try handOver(key, &budget) {
+        if machineVersion >= .gates, KeyLimit.isSerial(key.name), try handOver(key, &budget) {
             row.wake = time
             return try keys.set(row, of: key)
         }

@@ -8,7 +8,7 @@ extension JobMachine {
         guard var job = try findJob(id) else { return .refused(.notFound) }
         switch job.state {
         case .cancelled: return try details(of: id)
-        case .dead where rules >= .gates && job.extras.contains(.sequence): break
+        case .dead where machineVersion >= .gates && job.extras.contains(.sequence): break
         case .completed, .dead: return .refused(.conflict)
         case .leased: job.ending = .cancelled
         case .scheduled, .ready, .held, .retrying: break
@@ -25,8 +25,8 @@ extension JobMachine {
     }
 
     func retry(_ id: JobID, if seen: SeenState?, spares: Bool, from step: String?) throws(DatabaseFault) -> JobAnswer {
-        guard step == nil || rules >= .safeDefaults else { return .refused(.awaitsFinish) }
-        guard seen == nil || rules >= .strictTurns else { return .refused(.upgradePending) }
+        guard step == nil || machineVersion >= .safeDefaults else { return .refused(.awaitsFinish) }
+        guard seen == nil || machineVersion >= .strictTurns else { return .refused(.upgradePending) }
         guard var job = try findJob(id) else { return .refused(.notFound) }
         guard seen?.matches(job.summary(queue: "")) != false else { return .refused(.conflict) }
         if spares, job.state != .leased, try isTakenOver(job) { return .refused(.superseded) }
@@ -62,7 +62,7 @@ extension JobMachine {
         case .completed, .dead, .cancelled:
             beginChange()
             try restart(&job)
-            if !forgotten.rows.isEmpty || (step != nil && rules >= .gates) {
+            if !forgotten.rows.isEmpty || (step != nil && machineVersion >= .gates) {
                 try forget(forgotten.rows, from: forgotten.from, of: &job)
             }
         }
@@ -88,7 +88,7 @@ extension JobMachine {
         }
         if try isSuperseded(job) { try releaseKey(of: &job) }
         if let key = job.head.unique,
-            key.until == .started || key.until == .finished || (key.isDebounce && rules >= .safeDefaults),
+            key.until == .started || key.until == .finished || (key.isDebounce && machineVersion >= .safeDefaults),
             try keys.holder(of: key, type: job.type, in: job.queue, at: time) == nil
         {
             try keys.hold(key, for: job, at: time)

@@ -8,7 +8,7 @@ extension JobMachine {
         // Leased jobs stay, because workers are running them.
         var states = states.filter { $0 != .leased }
         let queue = queues.rows[queueIndex]
-        if rules >= .gates {
+        if machineVersion >= .gates {
             if let list = try purgeList(of: queue, states) { return try advance(list) }
             states = states.filter { $0 == .held } + states.filter { $0 != .held }
         }
@@ -18,7 +18,7 @@ extension JobMachine {
             let room = JobLimits.jobsPerEntryMax - count
             // From the end of the line, so that no step lets a job in.
             let found =
-                state == .held && rules >= .gates
+                state == .held && machineVersion >= .gates
                 ? try lists.last(room, state, in: queue.id) : try tables.first(room, state, in: queue.id)
             for position in found { try drop(position.id) }
             count += found.count

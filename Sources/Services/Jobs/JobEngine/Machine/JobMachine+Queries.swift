@@ -24,7 +24,8 @@ extension JobMachine {
         case .durable(let call): return try perform(call)
         case .steps(let id): return try listSteps(of: id)
         case .suspect(let worker):
-            return try suspects.runningSince(at: worker) == nil ? .changed(count: 0, hasMore: false) : .runsSuspect
+            return try poisonSuspects.runningSince(at: worker) == nil
+                ? .changed(count: 0, hasMore: false) : .runsPoisonSuspect
         case .ending(let id): return try findJob(id)?.state.isSettled == false ? .hasNotEnded : .hasEnded
         case .sequences(let queue): return try sequenceOverview(of: queue)
         }

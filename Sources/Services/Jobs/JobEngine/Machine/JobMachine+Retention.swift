@@ -44,7 +44,7 @@ extension JobMachine {
             return oldest.id
         }
         guard row[.dead] > 0, let oldest = try oldest(.dead, in: row.id) else { return nil }
-        let keptFor = rules >= .safeDefaults ? max(age, JobLimits.deadKeptFor) : JobLimits.deadKeptFor
+        let keptFor = machineVersion >= .safeDefaults ? max(age, JobLimits.deadKeptFor) : JobLimits.deadKeptFor
         return oldest.rank < (time - keptFor).milliseconds ? oldest.id : nil
     }
 

@@ -7,14 +7,14 @@ extension JobMachine {
         let row = try table.row(request.name)
         switch (request.change, row) {
         case (.put(let schedule, let isPaused, let queueRules), _):
-            guard rules >= .gates || !schedule.isGatedBesideLimit else { return .refused(.upgradePending) }
+            guard machineVersion >= .gates || !schedule.isGatedBesideLimit else { return .refused(.upgradePending) }
             if row == nil, try table.count >= JobLimits.schedulesMax { return .refused(.tooManySchedules) }
             guard let queueIndex = try findOrAddQueue(request.name.queue) else { return .refused(.tooManyQueues) }
             try adopt(queueRules, for: queueIndex)
             let details = ScheduleDetails(
                 name: request.name, schedule: schedule, isPaused: isPaused ?? row?.details.isPaused ?? false,
                 createdAt: row?.details.createdAt ?? request.now, lastTick: row?.details.lastTick,
-                storedAt: rules >= .gates ? request.now : nil, joinedTicks: row?.details.joinedTicks ?? 0)
+                storedAt: machineVersion >= .gates ? request.now : nil, joinedTicks: row?.details.joinedTicks ?? 0)
             return try replace(row, with: details, at: request.now, table)
         case (.setPaused(let isPaused), let row?):
             var details = row.details
@@ -81,7 +81,7 @@ extension JobMachine {
             job.tags.append(Self.tickPrefix + String(decoding: Array(span: text.span), as: UTF8.self))
         }
         let queue = queues.rows[queueIndex].id
-        guard rules >= .gates, !details.schedule.mayOverlap else { return try enqueue(job, queueIndex, queue) }
+        guard machineVersion >= .gates, !details.schedule.mayOverlap else { return try enqueue(job, queueIndex, queue) }
 
         try handOver(.serial(schedule: details.name.id, type: job.type), in: queue)
         job.plan = job.plan?.withoutSerialKey

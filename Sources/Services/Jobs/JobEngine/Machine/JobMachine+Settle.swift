@@ -14,7 +14,7 @@ extension JobMachine {
         guard job.token == settlement.token, settlement.token.rawValue != 0 else { return .leaseLost }
         guard job.state != .cancelled else {
             // The settlement itself may have cancelled the job, and its answer may have been lost.
-            let causes: JobRow.Extras = rules >= .gates ? [.expired, .replaced] : .expired
+            let causes: JobRow.Extras = machineVersion >= .gates ? [.expired, .replaced] : .expired
             let answer = !job.extras.isDisjoint(with: causes) ? Self.answerAgain(job, settlement.outcome) : .leaseLost
             return answer == .leaseLost ? .cancelled : .done(.cancelled, expiresAt: nil)
         }
@@ -53,16 +53,16 @@ extension JobMachine {
         beginChange()
         switch outcome {
         case .complete(let result):
-            if rules >= .strictTurns, job.state == .dead, try hasFollowUpForDeath(job) { return .leaseLost }
+            if machineVersion >= .strictTurns, job.state == .dead, try hasFollowUpForDeath(job) { return .leaseLost }
             try undoLeaseExpiry(&job)
             return try complete(&job, result)
         case .extend(let lease, let progress):
             // The unique key may have gone to another job when this one died.
             guard job.state != .dead else { return .leaseLost }
-            if rules >= .strictTurns, try !hasSlot(for: job) { return .leaseLost }
+            if machineVersion >= .strictTurns, try !hasSlot(for: job) { return .leaseLost }
             try undoLeaseExpiry(&job)
             return try extend(&job, lease, progress)
-        case .fail(let error, _, isFinal: true) where rules >= .strictTurns && job.state != .dead:
+        case .fail(let error, _, isFinal: true) where machineVersion >= .strictTurns && job.state != .dead:
             try undoLeaseExpiry(&job)
             return try fail(&job, error, nil, true)
         case .giveBack: return .done(job.state, expiresAt: nil)
@@ -148,7 +148,7 @@ extension JobMachine {
 
     private func release(_ job: inout JobRow, _ delay: Interval?, _ reason: String?) throws(DatabaseFault) -> Settled {
         // A job that is released again and again would push its errors out of its history.
-        if rules >= .gates, job.extras.contains(.attempts) { try notes.deleteIdleRelease(of: job.id) }
+        if machineVersion >= .gates, job.extras.contains(.attempts) { try notes.deleteIdleRelease(of: job.id) }
         try endAttempt(&job, .released, reason.map { JobError(message: $0) })
         job.attempt -= 1
         clearSuspicion(of: &job)
@@ -176,14 +176,14 @@ extension JobMachine {
     /// A job that can never start again must not keep its key, its place in an ordered queue or its parent waiting
     /// (job rule: expiry). Returns whether it has cancelled the job.
     private func expire(_ job: inout JobRow, ifLateAt start: WallTime) throws(DatabaseFault) -> Bool {
-        guard rules >= .safeDefaults, job.isExpired(at: start) else { return false }
+        guard machineVersion >= .safeDefaults, job.isExpired(at: start) else { return false }
         try discard(&job, as: .expired)
         return true
     }
 
     /// The job's worker has survived it.
     func clearSuspicion(of job: inout JobRow) {
-        if job.isSuspect { suspects.noteEnd() }
+        if job.isPoisonSuspect { poisonSuspects.noteEnd() }
         job.lostCount = 0
     }
 

@@ -76,7 +76,7 @@ struct JobRow: Sendable {
     var stateAt: WallTime { state == .ready ? JobRank.time(of: rank) : WallTime(milliseconds: rank) }
 
     /// One more lost lease would kill it, so it may be what kills its workers.
-    var isSuspect: Bool { lostCount >= JobLimits.lostLeasesMax - 1 }
+    var isPoisonSuspect: Bool { lostCount >= JobLimits.lostLeasesMax - 1 }
 
     /// A restart clears the token, but keeps the attempts.
     var hasStarted: Bool { token.rawValue != 0 || extras.contains(.attempts) }

@@ -140,11 +140,11 @@ enum JobSchema {
     ]
 
     /// Every open file has at least the tables of this version (`JobFileUpgrade`).
-    static let openingVersion = EntryRules.families.rawValue
+    static let openingVersion = MachineVersion.families.rawValue
 
     /// Whether the step to this version changes rows, which only an entry may do.
     static func waitsForEntry(_ version: Int) -> Bool {
-        version == EntryRules.strictTurns.rawValue || version > openingVersion
+        version == MachineVersion.strictTurns.rawValue || version > openingVersion
     }
 }
 
@@ -154,8 +154,8 @@ extension JobSchema {
     /// The contents of `user_version`. Only `version(of:)` and `changeVersion` touch that number.
     struct Version: Equatable {
         var tables: Int
-        /// The number of the `EntryRules`: `rules <= tables`.
-        var rules: Int
+        /// The number of the `MachineVersion`: `rules <= tables`.
+        var machineVersion: Int
         /// The file has a `RedoCheckpoint`.
         var hasCheckpoint: Bool
     }
@@ -168,10 +168,10 @@ extension JobSchema {
         let stored = try database.number(of: "user_version")
         let hasCheckpoint = stored > checkpointOffset
         let number = hasCheckpoint ? stored - checkpointOffset : stored
-        guard (EntryRules.basic.rawValue..<openingVersion).contains(number - oldRulesOffset) else {
-            return Version(tables: number, rules: number, hasCheckpoint: hasCheckpoint)
+        guard (MachineVersion.basic.rawValue..<openingVersion).contains(number - oldRulesOffset) else {
+            return Version(tables: number, machineVersion: number, hasCheckpoint: hasCheckpoint)
         }
-        return Version(tables: openingVersion, rules: number - oldRulesOffset, hasCheckpoint: hasCheckpoint)
+        return Version(tables: openingVersion, machineVersion: number - oldRulesOffset, hasCheckpoint: hasCheckpoint)
     }
 
     static func changeVersion(of database: Database, _ change: (inout Version) -> Void) throws(DatabaseFault) {
@@ -179,27 +179,30 @@ extension JobSchema {
         var new = old
         change(&new)
         guard new != old else { return }
-        let offsets = (new.rules < new.tables ? oldRulesOffset : 0) + (new.hasCheckpoint ? checkpointOffset : 0)
-        try database.execute("PRAGMA user_version = \(new.rules + offsets);")
+        let offsets =
+            (new.machineVersion < new.tables ? oldRulesOffset : 0) + (new.hasCheckpoint ? checkpointOffset : 0)
+        try database.execute("PRAGMA user_version = \(new.machineVersion + offsets);")
     }
 
-    static func rules(of database: Database) throws(DatabaseFault) -> EntryRules {
-        nearestRules(to: try version(of: database).rules)
+    static func machineVersion(of database: Database) throws(DatabaseFault) -> MachineVersion {
+        nearestMachineVersion(to: try version(of: database).machineVersion)
     }
 
-    private static func nearestRules(to version: Int) -> EntryRules {
-        EntryRules.allCases.last { $0.rawValue <= version } ?? .basic
+    private static func nearestMachineVersion(to version: Int) -> MachineVersion {
+        MachineVersion.allCases.last { $0.rawValue <= version } ?? .basic
     }
 
-    static func store(_ rules: EntryRules, in database: Database) throws(DatabaseFault) {
+    static func store(_ machineVersion: MachineVersion, in database: Database) throws(DatabaseFault) {
         try changeVersion(of: database) {
-            $0.tables = max(rules.rawValue, openingVersion)
-            $0.rules = rules.rawValue
+            $0.tables = max(machineVersion.rawValue, openingVersion)
+            $0.machineVersion = machineVersion.rawValue
         }
     }
 
     /// Takes the steps that have waited for this entry, within the caller's transaction.
-    static func raise(_ database: Database, from old: EntryRules, to new: EntryRules) throws(DatabaseFault) {
+    static func upgradeMachine(_ database: Database, from old: MachineVersion, to new: MachineVersion)
+        throws(DatabaseFault)
+    {
         for version in old.rawValue + 1...new.rawValue where waitsForEntry(version) {
             try database.execute(migrations[version - 1])
         }
@@ -240,10 +243,10 @@ extension JobSchema {
     }
 
     /// The header's rules, unless the tables show that the header is damaged.
-    static func evidentRules(of database: Database) throws(DatabaseFault) -> EntryRules {
+    static func evidentMachineVersion(of database: Database) throws(DatabaseFault) -> MachineVersion {
         let header = try version(of: database)
         let tables = try evidentVersion(of: database)
-        return nearestRules(to: tables > header.tables ? tables : header.rules)
+        return nearestMachineVersion(to: tables > header.tables ? tables : header.machineVersion)
     }
 
     /// A sum of each definition's bytes, which any flipped bit changes. It ignores order and white space, since SQLite

@@ -25,13 +25,13 @@ final class ScheduleTable {
     private static let timing = "number, revision, last, cron, zone, skips, paused, length(job)"
 
     private static func columns(in database: Database) throws(DatabaseFault) -> String {
-        let later = try JobSchema.rules(of: database) >= .gates ? "gated, joined, stored" : "0, 0, NULL"
+        let later = try JobSchema.machineVersion(of: database) >= .gates ? "gated, joined, stored" : "0, 0, NULL"
         return "\(timing), name, queue, created, tick, job, \(later)"
     }
 
     init(_ database: Database) throws(DatabaseFault) {
         updateCounts =
-            try JobSchema.rules(of: database) < .gates
+            try JobSchema.machineVersion(of: database) < .gates
             ? nil : try database.prepare("UPDATE schedules SET gated = ?, joined = ?, stored = ? WHERE number = ?")
         insert = try database.prepare(
             """

@@ -19,7 +19,7 @@ final class TurnTable {
 
     /// Nil if the tables are older.
     init?(_ database: Database) throws(DatabaseFault) {
-        guard try JobSchema.rules(of: database) >= .fairTurns else { return nil }
+        guard try JobSchema.machineVersion(of: database) >= .fairTurns else { return nil }
         updateJob = try database.prepare("UPDATE keyed SET state = ?, rank = ?, type = ?, turn = ? WHERE id = ?")
         updateTurn = try database.prepare("UPDATE keyed SET turn = ? WHERE id = ?")
         let select = "SELECT turn, rank, id FROM keyed INDEXED BY"
@@ -95,7 +95,7 @@ final class TurnTable {
 
     /// Whether the ready jobs, and no others, have a turn, and whether that fits their type and rank.
     static func isSound(in database: Database) throws(DatabaseFault) -> Bool {
-        guard try JobSchema.rules(of: database) >= .fairTurns else { return true }
+        guard try JobSchema.machineVersion(of: database) >= .fairTurns else { return true }
         let unfit = try database.prepare(
             """
             SELECT 1 FROM keyed LEFT JOIN jobs USING (id) WHERE CASE keyed.state

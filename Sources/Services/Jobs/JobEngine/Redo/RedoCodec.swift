@@ -48,24 +48,26 @@ enum RedoCodec {
 
     /// The writes that follow the redo checkpoint without a gap. `damage` says why acknowledged ones may be missing.
     /// Batches are written one at a time, so only the last can be torn, and that one was never acknowledged.
-    static func writes(in ring: [UInt8], of size: Int, after checkpoint: RedoCheckpoint) -> (
+    static func writes(in redoLog: [UInt8], of size: Int, after checkpoint: RedoCheckpoint) -> (
         writes: [RaftWrite], damage: String?
     ) {
         var found: [UInt64: RaftWrite] = [:]
-        for offset in stride(from: blockBytes, to: ring.count, by: blockBytes) {
-            let batch = body(in: ring, at: offset, of: checkpoint.generation).flatMap { try? readWrites($0) }
+        for offset in stride(from: blockBytes, to: redoLog.count, by: blockBytes) {
+            let batch = body(in: redoLog, at: offset, of: checkpoint.generation).flatMap { try? readWrites($0) }
             for write in batch ?? [] where write.number > checkpoint.write { found[write.number] = write }
         }
 
         var writes: [RaftWrite] = []
         while let next = found[checkpoint.write + UInt64(writes.count) + 1] { writes.append(next) }
-        guard ring.count == size else { return (writes, ring.isEmpty ? "is missing" : "is cut short") }
-        guard body(in: ring, at: 0, of: checkpoint.generation) == signature else { return (writes, "is not its own") }
+        guard redoLog.count == size else { return (writes, redoLog.isEmpty ? "is missing" : "is cut short") }
+        guard body(in: redoLog, at: 0, of: checkpoint.generation) == signature else {
+            return (writes, "is not its own")
+        }
         return (writes, writes.count == found.count ? nil : "lacks a write")
     }
 
-    private static func body(in ring: [UInt8], at offset: Int, of generation: UInt64) -> [UInt8]? {
-        var reader = WireReader(ring.span.extracting(droppingFirst: offset))
+    private static func body(in redoLog: [UInt8], at offset: Int, of generation: UInt64) -> [UInt8]? {
+        var reader = WireReader(redoLog.span.extracting(droppingFirst: offset))
         guard (try? reader.number(UInt64.self)) == generation, let checksum = try? reader.number(UInt64.self),
             let body = try? reader.data()
         else { return nil }

@@ -24,7 +24,7 @@ package struct RedoCore: Sendable {
         case removeCheckpoint
     }
 
-    /// For `RingDrafts`. A draft is the file of zeros that becomes the ring.
+    /// For `RedoPreallocator`. A draft is the file of zeros that becomes the ring.
     package enum DraftTask: Sendable {
         /// Answer with `drafted`.
         case make
@@ -40,7 +40,7 @@ package struct RedoCore: Sendable {
     }
 
     /// A snapshot or a backup is reading the file, which must have no redo checkpoint.
-    package var isFrozen = false { didSet { if isFrozen { dropRing() } } }
+    package var isFrozen = false { didSet { if isFrozen { dropRedoLog() } } }
     /// Writes up to this one may be missing from the ring, so no batch follows until they are committed.
     package var barrier: UInt64 = 0
 
@@ -51,7 +51,7 @@ package struct RedoCore: Sendable {
     private var draftTask: DraftTask?
     /// An `Order.checkpoint` is unanswered. Its draft may not have been renamed yet, so no new draft may be made.
     private var awaitsCheckpoint = false
-    private var allowsRing = false
+    private var allowsRedoLog = false
     private var demand = RedoDemand()
 
     /// Numbers of writes: `committed <= synced <= lastWrite`, and `syncedTold <= synced`.
@@ -65,12 +65,12 @@ package struct RedoCore: Sendable {
     /// The batch being written: its last write, and the ticks that it has taken so far.
     private var inFlight: (write: UInt64, ticks: Int)?
     private var isHangUntold = false
-    private var space: RingSpace
+    private var space: RedoLogSpace
 
     /// Tasks that no request is waiting for. They go to the database with the next urgent task or commit.
     private var backlog: [JobTask] = []
     /// Since a commit was last ordered: bytes of writes, and bytes of the ring.
-    private var uncommitted = (writes: 0, ring: 0)
+    private var uncommitted = (writes: 0, redoLog: 0)
     private var orders: [Order] = []
 
     /// Results that are held back until the write `after` is synced.
@@ -81,7 +81,7 @@ package struct RedoCore: Sendable {
     package init(_ limits: RedoLimits = RedoLimits(), seed: UInt64) {
         self.limits = limits
         latestGeneration = seed
-        space = RingSpace(bytes: limits.ringBytes)
+        space = RedoLogSpace(bytes: limits.redoLogBytes)
     }
 
     /// New writes are staged under a redo checkpoint, so the database cannot refuse them.
@@ -124,43 +124,43 @@ extension RedoCore {
         staged.append((results, awaited))
     }
 
-    /// Notes a commit. `allowsRing` is true if the database is a file that is in use, on a disk with plenty of room.
-    package mutating func noteCommit(through write: UInt64?, allowsRing: Bool) {
+    /// Notes a commit. `allowsRedoLog` is true if the database is a file that is in use, on a disk with plenty of room.
+    package mutating func noteCommit(through write: UInt64?, allowsRedoLog: Bool) {
         committed = max(committed, write ?? 0)
         synced = max(synced, committed)
-        self.allowsRing = allowsRing
+        self.allowsRedoLog = allowsRedoLog
         space.free(through: committed)
         // The ring itself may have made the disk tight, so the next one must not follow at once.
-        if !allowsRing { dropRing(resting: limits.failureTicks) }
+        if !allowsRedoLog { dropRedoLog(resting: limits.failureTicks) }
     }
 
     /// The answer to `DraftTask.make`.
     package mutating func handleDraftResult(isMade: Bool) {
         precondition(phase == .drafting, "no draft is being made")
         phase = .drafted
-        if isMade { maybeArm() } else { dropRing(resting: limits.failureTicks) }
+        if isMade { maybeArm() } else { dropRedoLog(resting: limits.failureTicks) }
     }
 
     /// The answer to `Order.checkpoint`.
     package mutating func handleCheckpoint(_ generation: UInt64, isStored: Bool) {
         awaitsCheckpoint = false
         guard phase == .arming(generation: generation) else { return }
-        guard isStored else { return dropRing(resting: limits.failureTicks) }
+        guard isStored else { return dropRedoLog(resting: limits.failureTicks) }
         phase = .armed(generation: generation)
         barrier = lastWrite
-        space = RingSpace(bytes: limits.ringBytes)
+        space = RedoLogSpace(bytes: limits.redoLogBytes)
     }
 
     /// A batch counts even if its ring has been dropped meanwhile, since the commit that removes the redo checkpoint
     /// covers it.
     package mutating func batchEnded(isSynced: Bool) {
         guard let batch = inFlight.take() else { preconditionFailure("no batch is being written") }
-        if isSynced { synced = max(synced, batch.write) } else { dropRing(resting: limits.failureTicks) }
+        if isSynced { synced = max(synced, batch.write) } else { dropRedoLog(resting: limits.failureTicks) }
     }
 
     /// Stops writing batches, and orders a commit without a redo checkpoint. From then on only a commit makes a write
     /// count.
-    package mutating func dropRing(resting ticks: Int = 1) {
+    package mutating func dropRedoLog(resting ticks: Int = 1) {
         guard phase != .off else { return }
         demand = RedoDemand(restTicks: ticks)
         switch phase {
@@ -192,8 +192,8 @@ extension RedoCore {
         }
 
         inFlight = (lastWrite, 0)
-        uncommitted.ring += range.count
-        if uncommitted.ring >= limits.ringBytes / 2 { orderBacklog(commits: true) }
+        uncommitted.redoLog += range.count
+        if uncommitted.redoLog >= limits.redoLogBytes / 2 { orderBacklog(commits: true) }
         return RedoBatch(offset: range.lowerBound, bytes: bytes)
     }
 
@@ -256,13 +256,13 @@ extension RedoCore {
         demand.tick(limits)
         inFlight?.ticks += 1
         if inFlight?.ticks == limits.hangTicks { isHangUntold = true }
-        if (inFlight?.ticks ?? 0) >= limits.hangTicks { dropRing(resting: limits.failureTicks) }
-        if demand.isIdle(limits) { dropRing() }
+        if (inFlight?.ticks ?? 0) >= limits.hangTicks { dropRedoLog(resting: limits.failureTicks) }
+        if demand.isIdle(limits) { dropRedoLog() }
     }
 
     private mutating func maybeArm() {
         guard phase == .off || phase == .drafted, !awaitsCheckpoint else { return }
-        guard allowsRing, !isFrozen, inFlight == nil, demand.isBusy(limits) else { return }
+        guard allowsRedoLog, !isFrozen, inFlight == nil, demand.isBusy(limits) else { return }
         guard phase == .drafted else {
             phase = .drafting
             draftTask = .make

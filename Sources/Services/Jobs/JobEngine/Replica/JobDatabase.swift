@@ -69,7 +69,7 @@ package final class JobDatabase {
         var results = JobResults()
         if let last = log.unapplied.last { try apply(through: last.index, .all, &results) }
         // A new log has no other copy yet, so it needs no entry to raise its rules.
-        try machine.raise(to: .families)
+        try machine.upgradeMachine(to: .families)
         log.state.logID = id
         log.state.members = RaftMembersRecord(RaftMembers(voters: [own]), since: log.state.applied.index)
         try restart(RaftHardState(term: log.state.hardState.term))
@@ -185,7 +185,7 @@ extension JobDatabase {
             nextReady: due.ready.map { min($0, wake ?? .never) } ?? wake, nextLeaseEnd: leaseEnd,
             isUsed: machine.last.number > 0, automation: machine.automation.status,
             failures: machine.failures, waitCounts: machine.waitCounts, databases: machine.durableTables.rows,
-            rules: machine.rules)
+            machineVersion: machine.machineVersion)
     }
 
     private func storeWrite(_ write: RaftWrite, _ admission: Admission, _ results: inout JobResults)
@@ -248,9 +248,9 @@ extension JobDatabase {
     /// Commits the writes that only the ring has. If there are none it writes nothing, so it works on a full disk.
     ///
     /// - Parameter ring: empty if the file is missing.
-    package func replay(_ ring: [UInt8], _ limits: RedoLimits = RedoLimits()) throws(DatabaseFault) {
+    package func replay(_ redoLog: [UInt8], _ limits: RedoLimits = RedoLimits()) throws(DatabaseFault) {
         guard let storedCheckpoint else { return }
-        let (writes, damage) = RedoCodec.writes(in: ring, of: limits.ringBytes, after: storedCheckpoint)
+        let (writes, damage) = RedoCodec.writes(in: redoLog, of: limits.redoLogBytes, after: storedCheckpoint)
         if let damage { throw DatabaseFault(.corrupt, "its redo file \(damage)") }
         guard !writes.isEmpty else { return }
         let fits = try stage(replaying: writes) { task throws(DatabaseFault) in _ = try stage([task]) }
@@ -307,8 +307,8 @@ extension JobDatabase {
             try machine.rewind(rewind)
             return .changed(count: 0, hasMore: false)
         }
-        if let rules = JobEntry.rules(raisedBy: bytes) {
-            try machine.raise(to: rules)
+        if let machineVersion = JobEntry.machineVersion(upgradedBy: bytes) {
+            try machine.upgradeMachine(to: machineVersion)
             return .changed(count: 0, hasMore: false)
         }
 

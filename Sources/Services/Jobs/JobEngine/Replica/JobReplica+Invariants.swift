@@ -24,8 +24,8 @@ extension JobReplica {
         try invariant(Set(tickets).count == tickets.count, "each request gets one answer")
         try invariant(changes.allSatisfy { probes[$0] == nil }, "a lease goes into the log only after its probe")
 
-        guard timekeeper == nil else { return }
-        try invariant(reads.isEmpty && appends.isEmpty && raising == nil, "only a leader takes requests")
+        guard partitionClock == nil else { return }
+        try invariant(reads.isEmpty && appends.isEmpty && upgrading == nil, "only a leader takes requests")
         try invariant(
             proposals.allSatisfy { $0.position.index <= raft.committed },
             "a former leader keeps only committed proposals")

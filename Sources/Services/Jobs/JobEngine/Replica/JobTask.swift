@@ -71,5 +71,5 @@ package struct JobDatabaseStatus: Sendable {
     package var waitCounts: [String: UInt64] = [:]
     /// The rows of the durable databases that have been queried.
     var databases: [UInt8: DurableTables.Row] = [:]
-    var rules = EntryRules.families
+    var machineVersion = MachineVersion.families
 }

@@ -36,7 +36,7 @@ extension WaitCause {
 extension JobMachine {
     /// Nil before version 12, when the node that asks may be unable to read it.
     func waitCause(of job: JobRow) throws(DatabaseFault) -> WaitCause? {
-        guard rules >= .gates else { return nil }
+        guard machineVersion >= .gates else { return nil }
         if job.extras.contains(.behind) { return WaitCause(.sequence, job.head.sequence?.key ?? "") }
         if job.state == .held {
             let key = job.extras.contains(.limit) ? try automation.keys.key(of: job).name : ""

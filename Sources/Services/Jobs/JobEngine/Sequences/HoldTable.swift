@@ -33,7 +33,7 @@ final class HoldTable {
 
     /// Nil if the tables are older than version 12.
     init?(_ database: Database) throws(DatabaseFault) {
-        guard try JobSchema.rules(of: database) >= .gates else { return nil }
+        guard try JobSchema.machineVersion(of: database) >= .gates else { return nil }
         self.database = database
         let select = "SELECT job, token, queue, key, since, lease, until FROM holds"
         insert = try database.prepare("INSERT OR REPLACE INTO holds VALUES (?, ?, ?, ?, ?, ?, ?, ?)")

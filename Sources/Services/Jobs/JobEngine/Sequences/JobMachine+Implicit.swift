@@ -112,7 +112,7 @@ extension JobMachine {
 
     /// Has `makeReady` put a restarted job behind its gate.
     func noteRestart(of job: inout JobRow) throws(DatabaseFault) {
-        guard rules >= .gates, job.implicitSequenceName != nil else { return }
+        guard machineVersion >= .gates, job.implicitSequenceName != nil else { return }
         if let limit = try automation.plan(of: job)?.limit, limit.isSerial {
             try handOver(limit, in: job.queue)
             job.extras.insert(.gated)

@@ -80,7 +80,7 @@ extension JobMachine {
             try automation.keys.add(job, limit)
         }
         if isDue {
-            try makeReady(&job, at: rules >= .gates ? min(job.stateAt, time) : time)
+            try makeReady(&job, at: machineVersion >= .gates ? min(job.stateAt, time) : time)
         } else {
             try move(&job, to: .scheduled, at: job.stateAt)
         }

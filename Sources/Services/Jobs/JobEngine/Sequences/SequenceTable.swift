@@ -43,7 +43,7 @@ final class SequenceTable {
 
     /// Nil if the tables are older than version 11.
     init?(_ database: Database) throws(DatabaseFault) {
-        guard try JobSchema.rules(of: database) >= .safeDefaults else { return nil }
+        guard try JobSchema.machineVersion(of: database) >= .safeDefaults else { return nil }
         self.database = database
         holds = try HoldTable(database)
         let ofKey = "FROM sequences INDEXED BY sequences_by_place WHERE queue = ? AND key = ?"

@@ -12,7 +12,7 @@ extension JobMachine {
     /// Finds the step with this name and all later ones. Notifications stay, because nobody would send them again. Nor
     /// can a rerun begin at one: it may have come before steps that its wait follows.
     func planRerun(of job: JobRow, from name: String) throws(DatabaseFault) -> RerunPlan {
-        guard job.state != .leased, job.state != .completed, job.state.isSettled || rules >= .gates else {
+        guard job.state != .leased, job.state != .completed, job.state.isSettled || machineVersion >= .gates else {
             return .refuse(.conflict)
         }
         let rows = try steps.all(of: job.id)

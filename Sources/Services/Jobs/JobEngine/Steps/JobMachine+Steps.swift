@@ -23,7 +23,7 @@ extension JobMachine {
 
     /// Throws if there are other copies: giving the job up here alone would make them differ.
     func hasDamagedSteps(_ id: JobID) throws(DatabaseFault) -> Bool {
-        guard rules >= .summedSteps, try steps.hasNewDamage(id) else { return false }
+        guard machineVersion >= .summedSteps, try steps.hasNewDamage(id) else { return false }
         guard !tables.hasOtherCopies else { throw JobTables.damaged(id) }
         return true
     }
@@ -31,7 +31,7 @@ extension JobMachine {
     /// Whether a job that is released without delay stays at the front of its queue. It must have saved a step in this
     /// run, or a job that is always released would block the queue.
     func keepsPlace(_ job: JobRow) throws(DatabaseFault) -> Bool {
-        guard job.extras.contains(.steps), rules >= .summedSteps else { return false }
+        guard job.extras.contains(.steps), machineVersion >= .summedSteps else { return false }
         return try steps.hasResult(of: job.id, since: job.token)
     }
 
@@ -62,7 +62,7 @@ extension JobMachine {
         -> JobAnswer
     {
         let id = request.id
-        guard request.events.isEmpty || rules >= .summedSteps else { return .refused(.upgradePending) }
+        guard request.events.isEmpty || machineVersion >= .summedSteps else { return .refused(.upgradePending) }
         guard let rows = try soundWaits(of: id) else { return .refused(.damagedSteps) }
         let known = rows.first { $0.step.isNamed(request.name) }
         if let refusal = try renewLease(of: id, token) {

@@ -25,7 +25,7 @@ final class StepTable {
 
     init(_ database: Database) throws(DatabaseFault) {
         self.database = database
-        areRowsSummed = try JobSchema.rules(of: database) >= .summedSteps
+        areRowsSummed = try JobSchema.machineVersion(of: database) >= .summedSteps
         upsert = try database.prepare(
             """
             INSERT INTO steps VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)

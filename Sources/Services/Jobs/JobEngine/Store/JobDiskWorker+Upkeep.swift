@@ -59,7 +59,9 @@ extension JobDiskWorker {
     }
 
     /// A release that could open older tables would write pages without updating their checksums.
-    private func wantsChecksums(_ copy: JobDatabase) -> Bool { file != nil && copy.machine.rules >= .safeDefaults }
+    private func wantsChecksums(_ copy: JobDatabase) -> Bool {
+        file != nil && copy.machine.machineVersion >= .safeDefaults
+    }
 
     /// Whether the file has to be compacted to make room for checksums. It gets no ring meanwhile.
     func awaitsRewrite(_ copy: JobDatabase) throws(DatabaseFault) -> Bool {

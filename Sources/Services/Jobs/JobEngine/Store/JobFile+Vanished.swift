@@ -23,8 +23,8 @@ extension JobFile {
 
     func hasLostWAL(_ open: OpenFiles = OpenFiles()) -> Bool { exists && open.hasVanished(walPath) }
 
-    func vanishedPath(_ open: OpenFiles, hasRing: Bool) -> String? {
-        (hasRing ? [path, walPath, ring] : [path, walPath]).first(where: open.hasVanished)
+    func vanishedPath(_ open: OpenFiles, hasRedoLog: Bool) -> String? {
+        (hasRedoLog ? [path, walPath, redoLog] : [path, walPath]).first(where: open.hasVanished)
     }
 
     /// Moves the log into the database before it is closed. A failure matters only if a file has vanished.

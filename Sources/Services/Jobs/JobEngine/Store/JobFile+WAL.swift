@@ -5,7 +5,7 @@ extension JobFile {
     /// Creates a missing file, accessible only to its owner, or checks an existing one. Damaged files stay unchanged.
     func prepare() throws {
         guard exists else {
-            if hasWALOrRing { _ = setAside(as: .givenUp) }
+            if hasWALOrRedoLog { _ = setAside(as: .givenUp) }
             HostFile.remove(openMarker)
             try HostFile.makeFolder(HostFile.folder(of: path))
             return try HostFile.replace(path, with: [])
@@ -24,8 +24,8 @@ extension JobFile {
 
     /// SQLite takes a database without its first page for a new one, and deletes its log.
     func checkLength() throws {
-        let ringBytes = (try? StoredFile(ring).count) ?? 0
-        guard walBytes + ringBytes > 0, try StoredFile(path).count < WALScanner.usualPageBytes else { return }
+        let redoLogBytes = (try? StoredFile(redoLog).count) ?? 0
+        guard walBytes + redoLogBytes > 0, try StoredFile(path).count < WALScanner.usualPageBytes else { return }
         throw JobStoreFault.damaged("the database was emptied, and only its logs are left")
     }
 

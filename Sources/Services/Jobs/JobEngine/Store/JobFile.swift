@@ -25,7 +25,7 @@ package struct JobFile: Sendable {
     var walPath: String { path + "-wal" }
 
     /// The path of the ring (see `RedoCore`). It matters only while the database has a redo checkpoint.
-    var ring: String { path + "-redo" }
+    var redoLog: String { path + "-redo" }
 
     /// Exists from the opening to a clean close, while the write-ahead log may hold acknowledged writes.
     var openMarker: String { path + ".open" }
@@ -33,13 +33,15 @@ package struct JobFile: Sendable {
     package var exists: Bool { HostFile.status(of: path) != nil }
 
     /// Nil if the free space is unknown. The file may be missing.
-    package func room(above reserve: Int) -> JobRoom? {
+    package func room(above reserve: Int) -> JobDiskSpace? {
         let folder = String(path[...(path.lastIndex(of: "/") ?? path.startIndex)])
         guard let free = DiskSpace.free(at: folder) else { return nil }
-        return JobRoom(fileBytes: HostFile.status(of: path)?.byteCount ?? 0, headroom: free - reserve)
+        return JobDiskSpace(fileBytes: HostFile.status(of: path)?.byteCount ?? 0, headroom: free - reserve)
     }
 
-    package var hasWALOrRing: Bool { HostFile.status(of: walPath) != nil || HostFile.status(of: ring)?.isFile == true }
+    package var hasWALOrRedoLog: Bool {
+        HostFile.status(of: walPath) != nil || HostFile.status(of: redoLog)?.isFile == true
+    }
 
     /// Where a replacement for this file is assembled.
     var incoming: JobFile { JobFile(path: path + ".incoming") }
@@ -60,22 +62,22 @@ package struct JobFile: Sendable {
     var walBytes: Int { (try? StoredFile(walPath).count) ?? 0 }
 
     /// A missing ring is damage. Any other error is worth another try.
-    func readRing() throws -> [UInt8] {
-        guard !HostFile.isMissing(ring) else {
-            throw JobStoreFault.damaged("\(HostFile.name(of: ring)) is missing; if you have it, put it back first")
+    func readRedoLog() throws -> [UInt8] {
+        guard !HostFile.isMissing(redoLog) else {
+            throw JobStoreFault.damaged("\(HostFile.name(of: redoLog)) is missing; if you have it, put it back first")
         }
-        return try HostFile.contents(of: ring, bytesMax: RedoLimits().ringBytes)
+        return try HostFile.contents(of: redoLog, bytesMax: RedoLimits().redoLogBytes)
     }
 
     /// Takes long, but does not touch the database or its present ring.
-    func makeRingDraft() throws(HostFile.Fault) { try SyncedFile.prepare(ring, bytes: RedoLimits().ringBytes) }
+    func makeRedoLogDraft() throws(HostFile.Fault) { try SyncedFile.prepare(redoLog, bytes: RedoLimits().redoLogBytes) }
 
-    func removeRingDraft() { DraftFile.removeLeftover(of: ring) }
+    func removeRedoLogDraft() { DraftFile.removeLeftover(of: redoLog) }
 
     /// Turns the draft into the ring. The database must have no redo checkpoint.
-    func makeRing(of generation: UInt64) throws(HostFile.Fault) -> SyncedFile {
-        defer { removeRingDraft() }
-        let file = try SyncedFile(prepared: ring)
+    func makeRedoLog(of generation: UInt64) throws(HostFile.Fault) -> SyncedFile {
+        defer { removeRedoLogDraft() }
+        let file = try SyncedFile(prepared: redoLog)
         let header = RedoBatch.header(of: generation)
         try file.write(header.bytes, at: header.offset)
         return file
@@ -92,7 +94,7 @@ package struct JobFile: Sendable {
         HostFile.remove(path)
         HostFile.remove(openMarker)
         HostFile.remove(walPath)
-        HostFile.remove(ring)
+        HostFile.remove(redoLog)
     }
 
     /// Puts `incoming`, whose write-ahead log is empty, in this file's place. SQLite must not find the old log there.
@@ -100,7 +102,7 @@ package struct JobFile: Sendable {
         if try hasWAL { remove() } else { try removeEmptyWAL() }
         try HostFile.sync(folder: HostFile.folder(of: path))
         try HostFile.move(incoming.path, to: path)
-        HostFile.remove(ring)
+        HostFile.remove(redoLog)
         incoming.remove()
     }
 
@@ -117,7 +119,7 @@ package struct JobFile: Sendable {
         HostFile.rename(path, to: other)
         HostFile.remove(openMarker)
         HostFile.rename(walPath, to: other + "-wal")
-        HostFile.rename(ring, to: JobFile(path: other).ring)
+        HostFile.rename(redoLog, to: JobFile(path: other).redoLog)
         return other
     }
 
@@ -132,7 +134,7 @@ package struct JobFile: Sendable {
     func finishSettingAside(as other: JobFile) {
         guard HostFile.isMissing(path) else { return }
         if HostFile.isMissing(other.walPath) { HostFile.rename(walPath, to: other.walPath) }
-        if HostFile.isMissing(other.ring) { HostFile.rename(ring, to: other.ring) }
+        if HostFile.isMissing(other.redoLog) { HostFile.rename(redoLog, to: other.redoLog) }
     }
 
     func setAsideIfDamaged(_ fault: JobStoreFault) -> JobStoreFault {

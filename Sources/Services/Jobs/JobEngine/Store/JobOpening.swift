@@ -66,7 +66,7 @@ package struct JobOpening: Sendable {
                 try Database(file?.path, settings.databaseSettings), partition)
             // A damaged job is reported when it is used. It must not keep the others from being served.
             try? copy.machine.rebuildFailures()
-            if let file, copy.storedCheckpoint != nil { try copy.replay(try file.readRing()) }
+            if let file, copy.storedCheckpoint != nil { try copy.replay(try file.readRedoLog()) }
             guard copy.log.state.logID != logID else { return copy }
 
             wasUsed = copy.isUsed
@@ -95,7 +95,7 @@ extension JobDatabase {
     var isUsed: Bool {
         machine.last.number > 0
             || log.unapplied.contains {
-                $0.content.kind == .command && JobEntry.rules(raisedBy: $0.content.bytes) == nil
+                $0.content.kind == .command && JobEntry.machineVersion(upgradedBy: $0.content.bytes) == nil
             }
     }
 }

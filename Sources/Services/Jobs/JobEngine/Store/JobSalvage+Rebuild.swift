@@ -5,11 +5,11 @@ import Reactor
 extension JobSalvage {
     /// The new file gets the old one's rules, because its unapplied entries may still be replayed.
     mutating func rebuild(_ new: Database, from old: Database) throws {
-        let rules = try JobSchema.evidentRules(of: old)
-        try JobFileUpgrade.open(new, partition, newRules: min(rules, .families))
+        let machineVersion = try JobSchema.evidentMachineVersion(of: old)
+        try JobFileUpgrade.open(new, partition, newMachineVersion: min(machineVersion, .families))
         let copy = try JobDatabase(new, partition)
         try new.execute("BEGIN IMMEDIATE")
-        try copy.machine.raise(to: rules)
+        try copy.machine.upgradeMachine(to: machineVersion)
         try copyTables(from: old, to: copy.machine)
         // Text in the place of a number would be read as 0, and compare as something else.
         try new.execute("DELETE FROM jobs WHERE typeof(state) != 'integer' OR id < 0")
@@ -31,7 +31,7 @@ extension JobSalvage {
         let orphans = try new.prepare("SELECT id FROM bodies WHERE id NOT IN (SELECT id FROM jobs)")
         goneJobs = Set(try orphans.all { JobID(rawValue: $0.uint(0)) } + unreadable.jobs).sorted()
         try new.execute(Self.repairs)
-        for table in ["edits", "forgotten"] where rules >= .gates {
+        for table in ["edits", "forgotten"] where machineVersion >= .gates {
             try new.execute("DELETE FROM \(table) WHERE job NOT IN (SELECT id FROM jobs)")
         }
         if !partialTables.isDisjoint(with: ["keys", "jobs"]) { try Self.spareJobsWithoutKeys(in: copy.machine) }
@@ -53,7 +53,7 @@ extension JobSalvage {
     }
 
     private mutating func copyTables(from old: Database, to machine: JobMachine) throws(DatabaseFault) {
-        let introduced: [(EntryRules, [String])] = [
+        let introduced: [(MachineVersion, [String])] = [
             (.automation, ["rules", "plans", "suspension", "schedules"]), (.durableDatabases, ["groups", "chunks"]),
             (.steps, ["steps"]), (.families, ["families"]), (.gates, ["holds", "edits", "forgotten"]),
         ]
@@ -127,7 +127,7 @@ extension JobSalvage {
 
     /// A job whose debounce key is lost would look superseded, and be cancelled.
     private static func spareJobsWithoutKeys(in machine: JobMachine) throws(DatabaseFault) {
-        guard machine.rules >= .fairTurns else { return }
+        guard machine.machineVersion >= .fairTurns else { return }
         let select = try machine.database.prepare("SELECT id FROM jobs WHERE extras & ? ORDER BY id")
         for id in try select.bind(Int(JobRow.Extras.key.rawValue)).all({ JobID(rawValue: $0.uint(0)) }) {
             guard var job = try machine.tables.job(id), let key = job.head.unique, key.isDebounce,

@@ -40,9 +40,9 @@ package struct JobSalvage: Sendable {
             let old = try Self.openDamaged(damaged)
             try rebuild(new, from: old)
 
-            let ring = (try? damaged.readRing()) ?? []
+            let redoLog = (try? damaged.readRedoLog()) ?? []
             do {
-                try replay(ring, from: old, to: new)
+                try replay(redoLog, from: old, to: new)
             } catch {
                 if new.isInTransaction { try new.execute("ROLLBACK") }
                 lacksLatest = true
@@ -103,7 +103,7 @@ package struct JobSalvage: Sendable {
 
     /// Applies the entries and the ring's writes that the damaged file had not applied, as far as they follow without a
     /// gap.
-    private mutating func replay(_ ring: [UInt8], from old: Database, to new: Database)
+    private mutating func replay(_ redoLog: [UInt8], from old: Database, to new: Database)
         throws
     {
         let state = try JobLogState(in: old)
@@ -116,7 +116,7 @@ package struct JobSalvage: Sendable {
 
         let count = { copy.machine.queues.rows.flatMap(\.counts).reduce(0, +) }
         let before = count()
-        let found = checkpoint.map { RedoCodec.writes(in: ring, of: RedoLimits().ringBytes, after: $0) }
+        let found = checkpoint.map { RedoCodec.writes(in: redoLog, of: RedoLimits().redoLogBytes, after: $0) }
         let fits = try copy.stage(replaying: found?.writes ?? []) { task throws(DatabaseFault) in try run(task, copy) }
         if !fits || found?.damage != nil { lacksLatest = true }
         if let last = copy.log.unapplied.last { try run(.apply(last.index), copy) }

@@ -19,7 +19,7 @@ package struct JobStoreSettings: Hashable, Sendable {
     package var filesOpen = 1
     /// The latest rules that all nodes can read. Only a leader acts on this, and never the machine
     /// (job rule: upgrade gates).
-    package var readableVersion = EntryRules.latest
+    package var readableVersion = MachineVersion.latest
 
     /// Requests that may wait for an answer: beyond that they are refused as `busy`.
     package static let waitingMax = 100_000
@@ -40,15 +40,16 @@ package struct JobStoreStatistics: Hashable, Sendable {
     /// Free pages of the file, as of the last second.
     package var spareBytes = 0
     /// See `RedoCore.noteCommit`.
-    var allowsRing = false
+    var allowsRedoLog = false
 
     package init() {}
 
     /// Nil if the free space is unknown.
-    package func room(above reserve: Int) -> JobRoom? {
+    package func room(above reserve: Int) -> JobDiskSpace? {
         guard let freeBytes else { return nil }
         // `spareBytes` can be a second old, so only a shortage gives zero.
-        return JobRoom(fileBytes: fileBytes, headroom: shortage == nil ? max(1, freeBytes + spareBytes - reserve) : 0)
+        return JobDiskSpace(
+            fileBytes: fileBytes, headroom: shortage == nil ? max(1, freeBytes + spareBytes - reserve) : 0)
     }
 
     /// Whether durable databases of this total size may grow. Emptying them takes room too: pops are logged, and a

@@ -14,7 +14,7 @@ package final class RestoredFile: @unchecked Sendable {
     /// The number of keys in durable databases, after `finish`. Nil if the file has no durable database.
     package private(set) var durableKeys: Int?
     /// The rules of the backup, after `finish`.
-    package private(set) var rules = EntryRules.basic
+    package private(set) var machineVersion = MachineVersion.basic
     /// The damaged contents that `finish` has left out.
     package private(set) var losses = JobDamage()
     /// Present if the file had a broken index or an unreadable row, so that `finish` had to copy the rest.
@@ -54,7 +54,7 @@ package final class RestoredFile: @unchecked Sendable {
             if pausesQueues { try database.execute("UPDATE queues SET paused = 1;") }
             try AutomationTables(database).suspend()
             durableKeys = try DurableTables(database).restore(at: now)
-            rules = try JobSchema.rules(of: database)
+            machineVersion = try JobSchema.machineVersion(of: database)
             try database.execute("COMMIT;")
 
             try JobDatabase(database, partition).found(logID, as: own)
@@ -79,7 +79,7 @@ package final class RestoredFile: @unchecked Sendable {
         rebuilt = nil
         draft = nil
         durableKeys = nil
-        rules = .basic
+        machineVersion = .basic
         losses = JobDamage()
         file.remove()
     }

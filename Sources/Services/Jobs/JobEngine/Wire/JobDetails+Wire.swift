@@ -34,13 +34,13 @@ extension LeasedJob {
 
 extension LeasedJob.Terms {
     func write(to writer: inout WireWriter) {
-        writer.append(isSuspect)
+        writer.append(isPoisonSuspect)
         writer.append(optional: limitKey) { $0.append(text: $1) }
         writer.append(optional: timeout) { $0.append($1) }
     }
 
     init(reading reader: inout WireReader) throws(WireFault) {
-        isSuspect = try reader.flag()
+        isPoisonSuspect = try reader.flag()
         limitKey = try reader.optionalText()
         timeout = try reader.optionalInterval()
     }

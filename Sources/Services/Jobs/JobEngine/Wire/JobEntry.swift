@@ -16,7 +16,7 @@ package struct JobEntry: Hashable, Sendable {
 
     static let format: UInt8 = 1
     /// The kinds of the entries that raise a file's rules (job rule: machine versions). They have no other content.
-    private static let raiseKinds: [EntryRules: UInt8] = [
+    private static let upgradeKinds: [MachineVersion: UInt8] = [
         .automation: 11, .summedSteps: 21, .strictTurns: 23, .strictOrder: 25, .families: 26, .fairTurns: 31,
         .safeDefaults: 32, .gates: 36,
     ]
@@ -32,7 +32,7 @@ package struct JobEntry: Hashable, Sendable {
         case configure = 6
         case purge = 7
         case redrive = 8
-        // 9 to 11 are `JobTick`, `JobRewind` and `raise`.
+        // 9 to 11 are `JobTick`, `JobRewind` and `upgradeMachine`.
         case enqueueWithPlans = 12
         case setRules = 13
         case schedule = 14
@@ -42,11 +42,11 @@ package struct JobEntry: Hashable, Sendable {
         case durable = 18
         case many = 19
         case step = 20
-        // 21 is `raiseSteps`.
+        // 21 is `upgradeSteps`.
         case waitForAny = 22
-        // 23 is `raiseTurns`.
+        // 23 is `upgradeTurns`.
         case retryIf = 24
-        // 25 and 26 are `raiseOrder` and `raiseFamilies`.
+        // 25 and 26 are `upgradeOrder` and `upgradeFamilies`.
         case enqueueDebounced = 27
         case spawn = 28
         case join = 29
@@ -104,7 +104,7 @@ package struct JobEntry: Hashable, Sendable {
 extension JobCommand {
     fileprivate var kind: JobEntry.Kind {
         switch self {
-        case .enqueue: !needsRaise ? .enqueue : needsFamilies ? .enqueueDebounced : .enqueueWithPlans
+        case .enqueue: !needsAutomation ? .enqueue : needsFamilies ? .enqueueDebounced : .enqueueWithPlans
         case .lease: .lease
         case .settle: .settle
         case .cancel(_, let isForced): isForced ? .cancelForced : .cancel
@@ -132,7 +132,7 @@ extension JobCommand {
         switch self {
         case .enqueue(let request):
             request.write(to: &writer)
-            if needsRaise { request.writePlans(to: &writer) }
+            if needsAutomation { request.writePlans(to: &writer) }
         case .lease(let request): request.write(to: &writer)
         case .settle(let settlements): writer.append(list: settlements) { $1.write(to: &$0) }
         case .cancel(let id, _): writer.append(id.rawValue)
@@ -241,13 +241,15 @@ extension JobCommand {
 }
 
 extension JobEntry {
-    static func raise(to rules: EntryRules) -> [UInt8] {
-        guard let kind = raiseKinds[rules] else { preconditionFailure("no entry raises to \(rules)") }
+    static func upgradeMachine(to machineVersion: MachineVersion) -> [UInt8] {
+        guard let kind = upgradeKinds[machineVersion] else {
+            preconditionFailure("no entry raises to \(machineVersion)")
+        }
         return [format, kind]
     }
 
     /// Nil for any other entry.
-    static func rules(raisedBy bytes: [UInt8]) -> EntryRules? {
-        bytes.count == 2 && bytes[0] == format ? raiseKinds.first { $0.value == bytes[1] }?.key : nil
+    static func machineVersion(upgradedBy bytes: [UInt8]) -> MachineVersion? {
+        bytes.count == 2 && bytes[0] == format ? upgradeKinds.first { $0.value == bytes[1] }?.key : nil
     }
 }

@@ -186,13 +186,13 @@ extension SeenState {
 }
 
 extension LeaseRequest {
-    /// Comes before `max`, for `skipsSuspects`. No request asks for so many jobs.
+    /// Comes before `max`, for `skipsPoisonSuspects`. No request asks for so many jobs.
     private static let skipMark = JobLimits.jobsPerEntryMax << 10
 
     func write(to writer: inout WireWriter) {
         writer.append(list: queues) { $0.append(text: $1) }
         writer.append(list: types) { $0.append(text: $1) }
-        if skipsSuspects { writer.append(count: Self.skipMark) }
+        if skipsPoisonSuspects { writer.append(count: Self.skipMark) }
         writer.append(count: max)
         writer.append(optional: time) { $0.append($1) }
         writer.append(text: worker)
@@ -203,7 +203,7 @@ extension LeaseRequest {
         types = try reader.list(max: JobLimits.typesPerLeaseMax) { reader throws(WireFault) in try reader.text() }
         max = try reader.count()
         if max == Self.skipMark {
-            skipsSuspects = true
+            skipsPoisonSuspects = true
             max = try reader.count()
         }
         time = try reader.optionalInterval()

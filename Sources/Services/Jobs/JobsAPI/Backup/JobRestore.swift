@@ -146,7 +146,7 @@ package final class JobRestore: RestoreSink {
 
     /// Nodes of the previous release could not open the file.
     private func objection(to file: RestoredFile) -> Problem? {
-        guard file.rules >= .gates, held.isUpgradeFinished != true else { return nil }
+        guard file.machineVersion >= .gates, held.isUpgradeFinished != true else { return nil }
         return Problem(
             .conflict, "The backup is from after an upgrade's finish. Run `tribe upgrade finish` here first.")
     }

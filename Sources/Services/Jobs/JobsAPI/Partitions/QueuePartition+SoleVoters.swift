@@ -4,7 +4,7 @@ import Raft
 import Reactor
 
 // Keeps a node on an old disk from overwriting the sound copies (job rule: sole voter). `SoleVoterHold` decides for the
-// sole voter, and `LogCensus` for the copies that it writes to.
+// sole voter, and `SoleVoterCheck` for the copies that it writes to.
 extension QueuePartition {
     var isHeldBack: Bool { hold.map { $0.stance != .serves } ?? false }
 
@@ -21,9 +21,9 @@ extension QueuePartition {
         }
         guard hold?.stance != .givesWay else { return }
 
-        let census = census(of: origin, among: others)
+        let soleVoterCheck = soleVoterCheck(of: origin, among: others)
         hold?.reconcile(
-            census, revision: host.manifest?.revision ?? 0, awaitsPeer: host.awaitsPeer, at: loop.monotonicNow)
+            soleVoterCheck, revision: host.manifest?.revision ?? 0, awaitsPeer: host.awaitsPeer, at: loop.monotonicNow)
         if hold?.stance == .givesWay { store.close(.outvoted) }
     }
 
@@ -32,16 +32,16 @@ extension QueuePartition {
         if store?.withReplica({ $0.raft.hasChosen(leader, in: term) }) == true { return true }
         guard let origin else { return false }
 
-        let claim = census(of: origin, among: host.peers.all).judge(leader: leader, in: term)
+        let claim = soleVoterCheck(of: origin, among: host.peers.all).judge(leader: leader, in: term)
         if claim == .opposed { store?.adopt(term) }
         return claim == .credible
     }
 
-    private func census(of origin: JobManifest.Partition, among others: [NodeID: JobPeer]) -> LogCensus {
+    private func soleVoterCheck(of origin: JobManifest.Partition, among others: [NodeID: JobPeer]) -> SoleVoterCheck {
         var ownReport = JobReport()
         ownReport.copies[id] = report
         var nodes = others
         nodes[host.own.id] = .linked(host.own.uid, ownReport)
-        return LogCensus(id, logID: origin.logID, peers: nodes, listed: host.listed, viewer: host.own)
+        return SoleVoterCheck(id, logID: origin.logID, peers: nodes, listed: host.listed, viewer: host.own)
     }
 }

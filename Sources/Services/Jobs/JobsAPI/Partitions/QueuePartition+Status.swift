@@ -28,7 +28,7 @@ extension QueuePartition {
         let isDiskHung: Bool
         let isDisputed: Bool
         let timeAhead: Interval?
-        let ringTrouble: String?
+        let redoLogWarning: String?
         let isUsed: Bool
     }
 
@@ -41,13 +41,13 @@ extension QueuePartition {
 
     private var openCopy: OpenCopy? {
         guard let store else { return nil }
-        return store.withReplica { [statistics = store.statistics, ringTrouble = store.ringTrouble] in
+        return store.withReplica { [statistics = store.statistics, redoLogWarning = store.redoLogWarning] in
             OpenCopy(
                 opening: openingCount, term: $0.raft.hardState.term, automation: $0.status.automation,
                 failures: $0.status.failures, waitCounts: $0.status.waitCounts, expiries: expiries,
                 statistics: statistics,
                 hasCaughtUp: $0.hasCaughtUp, isDiskHung: $0.isDiskHung,
-                isDisputed: $0.isDisputed, timeAhead: $0.timeAhead, ringTrouble: ringTrouble,
+                isDisputed: $0.isDisputed, timeAhead: $0.timeAhead, redoLogWarning: redoLogWarning,
                 isUsed: $0.status.isUsed)
         }
     }

@@ -46,7 +46,7 @@ actor QueuePartition: LoopActor {
     /// True if `trouble` is that a snapshot could not be stored. The open file works, but cannot catch up.
     var lacksSnapshot = false
     /// The disk space while the file is in trouble and not open. `JobStoreStatistics` has that of an open one.
-    private var closedRoom: JobRoom?
+    private var closedRoom: JobDiskSpace?
     private var isMeasuring = false
     /// See `JobPartitionView.headroom`.
     private var headroom: Int?
@@ -308,7 +308,7 @@ extension QueuePartition {
         guard let origin else { preconditionFailure("partition \(id.rawValue) is opened without a log") }
         state = .busy
         let opening = JobOpening(purpose, file, id, logID: origin.logID, own: host.own)
-        JobStore.open(opening, host.storeSettings, drafts: host.ringDrafts, loop: loop) { [self] result in
+        JobStore.open(opening, host.storeSettings, drafts: host.redoPreallocator, loop: loop) { [self] result in
             defer { completion() }
             switch result {
             case .failure(let fault): fail(fault)
@@ -349,7 +349,7 @@ extension QueuePartition {
                 reportSuspectFile(
                     Self.rejection, first: "if that node's log names only finished jobs, purge them. Otherwise ")
             case .snapshotInstalled: if trouble?.reason == Self.rejection { isSuspect = false }
-            case .ringFailed(let reason):
+            case .redoLogFailed(let reason):
                 log(.warning, "a redo file has failed, so writes are slower for a minute", ["reason": "\(reason)"])
             case .vanished(let path):
                 log(.warning, "a job file was deleted while it was in use", ["file": "\(path)"])

@@ -83,7 +83,7 @@ final class WorkerSearch {
         var parts = parts
         var wait = waitLeft
         if let host {
-            for index in parts.indices { parts[index].request.skipsSuspects = parts[index].partition != host }
+            for index in parts.indices { parts[index].request.skipsPoisonSuspects = parts[index].partition != host }
             var random = LoopRandom()
             wait = min(wait, .milliseconds(.random(in: Self.pauses, using: &random)))
         }
@@ -91,14 +91,14 @@ final class WorkerSearch {
         let search = LeaseSearch(parts, wait: wait, time: time, context.calls, loop: context.loop) { [self] reply in
             self.search = nil
             guard case .answer(.leased(let jobs)) = reply else { return end(reply) }
-            if jobs.contains(where: \.terms.isSuspect) { return checkSuspect(among: jobs) }
+            if jobs.contains(where: \.terms.isPoisonSuspect) { return checkPoisonSuspect(among: jobs) }
             if jobs.isEmpty, host != nil, waitLeft > .zero { start() } else { end(reply) }
         }
         self.search = search
         search.start()
     }
 
-    private func checkSuspect(among jobs: [LeasedJob]) {
+    private func checkPoisonSuspect(among jobs: [LeasedJob]) {
         let own = jobs[0].id.jobPartition
         findHost(among: context.partitions.filter { $0 != own }) { [self] host in
             guard completion != nil else { return context.calls.releaseJobs(.leased(jobs)) }
@@ -106,8 +106,8 @@ final class WorkerSearch {
             context.hosts[worker] = host ?? own
             guard let host else { return end(.answer(.leased(jobs))) }
 
-            context.calls.releaseJobs(.leased(jobs.filter(\.terms.isSuspect)))
-            let sound = jobs.filter { !$0.terms.isSuspect }
+            context.calls.releaseJobs(.leased(jobs.filter(\.terms.isPoisonSuspect)))
+            let sound = jobs.filter { !$0.terms.isPoisonSuspect }
             guard sound.isEmpty, !hasGivenBack || waitLeft > .zero else { return end(.answer(.leased(sound))) }
             hasGivenBack = true
             searchJobs(host: host)
@@ -121,7 +121,7 @@ final class WorkerSearch {
         let countdown = Countdown(from: partitions.count) { completion(host) }
         for partition in partitions {
             context.calls.begin(.query(.suspect(worker: worker)), in: partition, time: min(time, Self.askTime)) {
-                if case .answer(.runsSuspect) = $0 { host = partition }
+                if case .answer(.runsPoisonSuspect) = $0 { host = partition }
                 countdown.arrive()
             }
         }

@@ -1,7 +1,7 @@
 import Reactor
 
 /// The thread that writes a ring's batches. It ends when this object is released, after any batch under way.
-final class RingWriter {
+final class RedoLogWriter {
     private let thread: WorkThread<RedoBatch>
 
     /// `ended` is called on that thread, once for each batch, with its fault if it has one. Returns nil if the thread

@@ -7,7 +7,7 @@ import Reactor
 ///
 /// The partition's time drifts slowly towards the `ClusterClock`. It jumps if the two stay far apart for ten seconds,
 /// or at once if it is known to be ahead.
-struct JobTimekeeper: Sendable {
+struct PartitionClock: Sendable {
     enum Entry {
         case tick(JobTick)
         case rewind(JobRewind)
@@ -128,7 +128,7 @@ struct JobTimekeeper: Sendable {
 
 // MARK: - Entries
 
-extension JobTimekeeper {
+extension PartitionClock {
     mutating func dueEntry(
         at moment: Moment, _ status: JobDatabaseStatus, _ settings: JobStoreSettings, _ cluster: ClusterClock
     ) -> Entry? {

@@ -2,8 +2,8 @@ package import Cluster
 
 /// The parts of a `JobReport` that tell whether a node runs on old or copied files. They travel in a message of their
 /// own, before the report, whose layout is fixed.
-package struct JobPast: Hashable, Sendable {
-    private let directory: CopyCheck.Standing
+package struct JobHistoryReport: Hashable, Sendable {
+    private let directory: CloneCheck.Standing
     private var histories: [JobPartitionID: LogHistory] = [:]
 
     package init(of report: JobReport) {

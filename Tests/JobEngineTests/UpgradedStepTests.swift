@@ -7,16 +7,16 @@ import Testing
 @testable import JobEngine
 
 /// Version 6 of the tables: a kept place, checksums, and waits for several events.
-final class RaisedStepTests {
-    private let jobs: RaisedMachine
+final class UpgradedStepTests {
+    private let jobs: UpgradedMachine
     private var job: LeasedJob!
 
-    init() throws { jobs = try RaisedMachine() }
+    init() throws { jobs = try UpgradedMachine() }
 
-    private func raise() throws { try jobs.transact { try jobs.machine.raise(to: .summedSteps) } }
+    private func upgradeMachine() throws { try jobs.transact { try jobs.machine.upgradeMachine(to: .summedSteps) } }
 
     private func start(_ new: NewJob = .make(), hasChecksums: Bool = true) throws {
-        if hasChecksums { try raise() }
+        if hasChecksums { try upgradeMachine() }
         try jobs.enqueue([new])
         try runNext()
     }
@@ -134,7 +134,7 @@ final class RaisedStepTests {
         try wait("nap")
         try jobs.machine.database.execute("UPDATE steps SET checksum = NULL")
         let before = try jobs.machine.checksum(from: .lowest)
-        try raise()
+        try upgradeMachine()
         #expect(try jobs.machine.checksum(from: .lowest) == before)
 
         try jobs.transact { try jobs.machine.rewind(JobRewind(time: jobs.time - 60_000, relativeSince: jobs.time)) }
@@ -207,7 +207,7 @@ final class RaisedStepTests {
     @Test func aLeaderWhoseTimeIsAheadTranslatesTheDeadlineAndKeepsTheEvents() {
         let moment = Moment(monotonic: 0, wall: 1_000)
         let status = JobDatabaseStatus(time: 900_000)
-        var keeper = JobTimekeeper(.zero, status, JobStoreSettings(), .machine, at: moment)
+        var keeper = PartitionClock(.zero, status, JobStoreSettings(), .machine, at: moment)
         _ = keeper.dueEntry(at: moment, status, JobStoreSettings(), .machine)
         let wait = { (until: NewJob.Start) in
             JobCommand.step(

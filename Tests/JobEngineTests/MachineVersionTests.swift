@@ -4,7 +4,7 @@ import Testing
 @testable import JobEngine
 
 /// The checksums come from released machines. A log replays by the rules of its time, so never edit one.
-struct EntryRulesTests {
+struct MachineVersionTests {
     @Test(
         arguments: [
             (6, 1, 13_977_461_025_490_500_625), (6, 2, 2_312_089_996_326_944_598), (6, 4, 5_727_987_736_871_524_178),
@@ -37,19 +37,19 @@ struct EntryRulesTests {
             (8, 10, 23, 17_507_026_742_309_692_197), (8, 10, 14, 8_771_565_666_206_443_662),
             (9, 10, 23, 17_507_026_742_309_692_197), (9, 10, 14, 8_771_565_666_206_443_662),
         ] as [(Int, Int, UInt64, UInt64)])
-    func aRaiseInTheMiddleOfALogHasItsOldEffect(old: Int, new: Int, seed: UInt64, checksum: UInt64) throws {
-        let found = try checksumOfRaise(from: old, to: new, seed: seed)
+    func anUpgradeInTheMiddleOfALogHasItsOldEffect(old: Int, new: Int, seed: UInt64, checksum: UInt64) throws {
+        let found = try checksumOfUpgrade(from: old, to: new, seed: seed)
         #expect(found == checksum)
     }
 
     /// Nil if no job came to be held at the front, which can happen from version 6 on.
-    private func checksumOfRaise(from old: Int, to new: Int, seed: UInt64) throws -> UInt64? {
+    private func checksumOfUpgrade(from old: Int, to new: Int, seed: UInt64) throws -> UInt64? {
         let run = try TurnRun(seed: seed, version: old, isChecked: false)
         try run.mix(steps: 50)
         for _ in 0..<300 where try !run.hasHeldJobAtFront { try run.mix(steps: 1) }
         guard try old < 6 || run.hasHeldJobAtFront else { return nil }
 
-        try run.jobs.raise(to: new)
+        try run.jobs.upgradeMachine(to: new)
         try run.mix(steps: 150)
         return try run.jobs.machine.checksum(from: .lowest).value
     }

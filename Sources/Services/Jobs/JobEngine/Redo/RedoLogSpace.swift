@@ -1,7 +1,7 @@
 import DequeModule
 
 /// Allots the blocks of a ring, so that no batch overwrites one that the database has not committed.
-struct RingSpace: Sendable {
+struct RedoLogSpace: Sendable {
     /// The size of the ring without its header, in bytes.
     private let capacity: Int
     /// Bytes allotted or skipped so far: `position - kept[0].start <= capacity`.

@@ -17,13 +17,13 @@ package enum SoleVote: Hashable, Sendable {
     /// The latest shared voters have no majority without it, as after the cluster has shrunk.
     case stands
     /// They may have one, with a node that has not reported. Or they have none, but the sole voter is behind.
-    case doubted(SoleVoterDoubt)
+    case staleDiskSuspected(StaleDiskSuspicion)
     /// They have one, so the sole voter's disk is from an earlier time.
     case outvoted
 }
 
 /// `voter` may run on an old data directory, and no majority says so.
-package struct SoleVoterDoubt: Hashable, Sendable {
+package struct StaleDiskSuspicion: Hashable, Sendable {
     package enum Ground: Hashable, Sendable {
         /// Either it or the opponents do, and only further voters can tell which. `missing` are those that are down, or
         /// cannot open their files. It is empty if all of them are about to report.
@@ -54,7 +54,7 @@ package enum LeaderClaim: Hashable, Sendable {
 }
 
 /// The copies of one log, as the nodes report them. A pure value.
-package struct LogCensus: Sendable {
+package struct SoleVoterCheck: Sendable {
     let id: JobPartitionID
     let logID: UInt64
     let peers: [NodeID: JobPeer]
@@ -86,19 +86,20 @@ package struct LogCensus: Sendable {
         guard vote == .stands else { return vote }
         let ahead = copies.keys.filter { $0 != soleVoter && listed.contains($0.id) && isAhead($0, of: soleVoter) }
         guard !ahead.isEmpty else { return .stands }
-        return .doubted(SoleVoterDoubt(voter: soleVoter.id, opponents: ahead.map(\.id).sorted(), .behind))
+        return .staleDiskSuspected(
+            StaleDiskSuspicion(voter: soleVoter.id, opponents: ahead.map(\.id).sorted(), .behind))
     }
 
     /// A sole voter whose disk dates from when another copy was that. Each then waits for the other to lead.
     ///
     /// A report that lags cannot look like this: a copy takes a leader's entries only after its report on that term.
-    var forgetfulVoter: (RaftMember, SoleVoterDoubt)? {
+    var forgetfulVoter: (RaftMember, StaleDiskSuspicion)? {
         for (learner, copy) in copies where listed.contains(learner.id) {
             guard copy.members.voters.count == 1, let voter = copy.members.voters.first, voter != learner,
                 let old = copies[voter], old.members.hasSoleVoter(learner), old.last < copy.last,
                 viewer == voter || viewer == learner
             else { continue }
-            return (voter, SoleVoterDoubt(voter: voter.id, opponents: [learner.id], .behind))
+            return (voter, StaleDiskSuspicion(voter: voter.id, opponents: [learner.id], .behind))
         }
         return nil
     }
@@ -126,8 +127,8 @@ package struct LogCensus: Sendable {
         guard members.hasQuorum({ shared[$0] != nil || undecided.contains($0) }) else { return .stands }
         let missing = undecided.filter { peers[$0.id] == nil || copies[$0]?.state == .failed }
         let opponents = shared.keys.map(\.id).sorted()
-        return .doubted(
-            SoleVoterDoubt(voter: soleVoter.id, opponents: opponents, .undecided(missing: missing.map(\.id))))
+        return .staleDiskSuspected(
+            StaleDiskSuspicion(voter: soleVoter.id, opponents: opponents, .undecided(missing: missing.map(\.id))))
     }
 
     package func judge(leader: RaftMember, in term: Term) -> LeaderClaim {

@@ -4,7 +4,7 @@ package import Reactor
 /// Makes and removes the drafts of a node's rings, one at a time and away from the databases' threads. A burst of
 /// traffic makes all partitions busy at once, and zero-filling all their drafts together would hold up every commit.
 /// Used on one loop.
-package final class RingDrafts {
+package final class RedoPreallocator {
     private struct Request {
         let task: RedoCore.DraftTask
         let file: JobFile
@@ -38,8 +38,8 @@ package final class RingDrafts {
         loop.offload { [task = request.task, file = request.file] in
             Result { () throws(HostFile.Fault) in
                 switch task {
-                case .make: try file.makeRingDraft()
-                case .remove: file.removeRingDraft()
+                case .make: try file.makeRedoLogDraft()
+                case .remove: file.removeRedoLogDraft()
                 }
             }
         } completion: { [self] result in

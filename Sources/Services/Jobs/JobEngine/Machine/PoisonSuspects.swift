@@ -5,7 +5,7 @@ import Reactor
 /// Further suspects stay ready, and leases read past them: a crash loop makes suspects of a whole backlog, and putting
 /// those off would rewrite them all again and again. An index without them would slow every change of every job. So
 /// this class remembers how far it has read. That changes no answer, so copies need not agree on it.
-final class Suspects {
+final class PoisonSuspects {
     /// The ready jobs of one type, as bytes like SQLite compares them, or of all types.
     private typealias Line = [UInt8]?
     /// By `JobRank.level`: the ready jobs of that level up to this position are all suspects.
@@ -25,19 +25,19 @@ final class Suspects {
     private static let linesMax = 10_000
 
     init(_ database: Database) throws(DatabaseFault) {
-        let isSuspect = "lost >= \(JobLimits.lostLeasesMax - 1)"
+        let isPoisonSuspect = "lost >= \(JobLimits.lostLeasesMax - 1)"
         selectRunning = try database.prepare(
             """
             SELECT started FROM jobs INDEXED BY jobs_due
-            WHERE (state = 0 OR state = 3 OR state = 4) AND state = ? AND \(isSuspect) AND worker = ?
+            WHERE (state = 0 OR state = 3 OR state = 4) AND state = ? AND \(isPoisonSuspect) AND worker = ?
             ORDER BY rank, id LIMIT 1
             """)
         let ofQueue = "jobs INDEXED BY jobs_by_state WHERE queue = ?3 AND state = ?4"
         let ofType = """
             jobs INDEXED BY jobs_by_type WHERE (state = 1 OR state = 6) AND queue = ?3 AND state = ?4 AND type = ?5
             """
-        selectReady = try database.prepare(JobPosition.query(for: "rank, id, \(isSuspect)", after: ofQueue))
-        selectReadyOfType = try database.prepare(JobPosition.query(for: "rank, id, \(isSuspect)", after: ofType))
+        selectReady = try database.prepare(JobPosition.query(for: "rank, id, \(isPoisonSuspect)", after: ofQueue))
+        selectReadyOfType = try database.prepare(JobPosition.query(for: "rank, id, \(isPoisonSuspect)", after: ofType))
     }
 
     /// If the worker runs a suspect, returns since when. It reads all leased jobs, since suspects are rare.
@@ -48,7 +48,7 @@ final class Suspects {
 
 // MARK: - Reading past suspects
 
-extension Suspects {
+extension PoisonSuspects {
     /// Returns the first ready jobs that are no suspects, of one type or of all.
     func firstSound(_ max: Int, of type: String?, in queue: QueueRow) throws(DatabaseFault) -> [JobPosition] {
         let line: Line = type.map { Array($0.utf8) }
@@ -57,7 +57,9 @@ extension Suspects {
             let select = type == nil ? selectReady : selectReadyOfType
             select.bind(start.rank).bind(start.id.rawValue).bind(queue.id.rawValue).bind(Int(JobState.ready.rawValue))
             if let type { select.bind(type) }
-            let _: [Void] = try select.prefix { walk.visit(JobPosition($0), isSuspect: $0.int(2) == 1) ? () : nil }
+            let _: [Void] = try select.prefix {
+                walk.visit(JobPosition($0), isPoisonSuspect: $0.int(2) == 1) ? () : nil
+            }
         }
 
         guard walk.hasSkipped else { return walk.found }
@@ -77,8 +79,8 @@ extension Suspects {
         var restart: JobPosition? = JobPosition(rank: 0, id: JobID(rawValue: 0))
 
         /// Returns false if the query has to end.
-        mutating func visit(_ position: JobPosition, isSuspect: Bool) -> Bool {
-            guard isSuspect else {
+        mutating func visit(_ position: JobPosition, isPoisonSuspect: Bool) -> Bool {
+            guard isPoisonSuspect else {
                 found.append(position)
                 return found.count < max
             }
@@ -95,7 +97,7 @@ extension Suspects {
 
     /// Lowers the floors that would hide this job.
     func noteReady(_ job: JobRow) {
-        guard !floors.isEmpty, !job.isSuspect, floors[job.queue] != nil else { return }
+        guard !floors.isEmpty, !job.isPoisonSuspect, floors[job.queue] != nil else { return }
         let level = JobRank.level(of: job.rank)
         for line in [nil, Array(job.type.utf8)] as [Line] {
             guard let floor = floors[job.queue]?[line]?[level], !floor.precedes(job.position) else { continue }
@@ -116,7 +118,7 @@ extension Suspects {
 
 // MARK: - Waking workers
 
-extension Suspects {
+extension PoisonSuspects {
     /// A worker's suspect has ended, or is no suspect any more, so that worker may take another.
     func noteEnd() {
         stirred.formUnion(blocked)

@@ -1,7 +1,7 @@
 /// The version of the rules by which a `JobMachine` applies entries. A log or a redo file replays by the rules of its
 /// time, so no case ever goes. Only an entry raises them, because all copies must switch at the same place in the log
 /// (job rule: machine versions).
-package enum EntryRules: Int, Comparable, CaseIterable, Sendable {
+package enum MachineVersion: Int, Comparable, CaseIterable, Sendable {
     case basic = 2
     /// Rules of queues, plans of jobs and schedules.
     case automation

@@ -6,16 +6,16 @@ import Testing
 @testable import JobEngine
 
 /// Suspects (job rule: poison jobs), and the order in which types are woken.
-struct SuspectsTests {
-    private let jobs: RaisedMachine
+struct PoisonSuspectsTests {
+    private let jobs: UpgradedMachine
 
-    init() throws { jobs = try RaisedMachine(version: 11) }
+    init() throws { jobs = try UpgradedMachine(version: 11) }
 
     private func lease(by worker: String, _ max: Int = 10, types: [String] = [], skips: Bool = false) throws
         -> [LeasedJob]
     {
         var request = LeaseRequest(queues: ["q"])
-        (request.worker, request.time, request.types, request.skipsSuspects) = (worker, 1_000, types, skips)
+        (request.worker, request.time, request.types, request.skipsPoisonSuspects) = (worker, 1_000, types, skips)
         let mayGrant = try jobs.machine.mayGrant(request, id: nil)
         let leased = try jobs.lease(request, max)
         #expect(mayGrant == !leased.isEmpty)
@@ -35,14 +35,15 @@ struct SuspectsTests {
         for left in (0..<5).reversed() {
             let leased = try lease(by: "a")
             let number = jobs.machine.last.number
-            #expect(try leased.map(\.terms.isSuspect) == [true] && lease(by: "a").isEmpty)
+            #expect(try leased.map(\.terms.isPoisonSuspect) == [true] && lease(by: "a").isEmpty)
             #expect(jobs.count(.ready) == left && jobs.machine.last.number == number)
-            #expect(try jobs.machine.answer(.suspect(worker: "a")) == .runsSuspect)
+            #expect(try jobs.machine.answer(.suspect(worker: "a")) == .runsPoisonSuspect)
 
             jobs.woken = []
             try jobs.settle(leased[0], left % 2 == 0 ? .complete(result: nil) : .death)
             #expect(
-                try jobs.woken == (left > 0 ? ["q"] : []) && jobs.machine.answer(.suspect(worker: "a")) != .runsSuspect)
+                try jobs.woken == (left > 0 ? ["q"] : [])
+                    && jobs.machine.answer(.suspect(worker: "a")) != .runsPoisonSuspect)
         }
     }
 
@@ -60,7 +61,7 @@ struct SuspectsTests {
         let job = try lease(by: "a")[0]
         try jobs.settle(job, .giveBack)
         #expect(try jobs.details(of: job.id)?.attempts.map(\.ending) == [.lost, .lost])
-        #expect(try lease(by: "a").map(\.terms.isSuspect) == [true])
+        #expect(try lease(by: "a").map(\.terms.isPoisonSuspect) == [true])
         try jobs.pass(1_000)
         #expect(try jobs.state(of: job.id) == .dead)
     }
@@ -78,7 +79,7 @@ struct SuspectsTests {
         let again = try #require(try lease(by: "b").first)
         try jobs.settle(again)
         try jobs.enqueue([.make()])
-        #expect(try again.terms.isSuspect && lease(by: "b").isEmpty)
+        #expect(try again.terms.isPoisonSuspect && lease(by: "b").isEmpty)
     }
 
     /// The twin reads all rows for each lease.
@@ -97,14 +98,14 @@ struct SuspectsTests {
             default:
                 let types = [[], ["a"], ["a", "b"]].randomElement(using: &random)!
                 let worker = ["x", "y"].randomElement(using: &random)!
-                var mayTakeSuspect = !rows.contains { $0.state == .leased && $0.isSuspect && $0.worker == worker }
+                var mayTakeSuspect = !rows.contains { $0.state == .leased && $0.isPoisonSuspect && $0.worker == worker }
                 let expected = rows.filter { row in
                     guard row.state == .ready, types.isEmpty || types.contains(row.type) else { return false }
-                    return !row.isSuspect || exchange(&mayTakeSuspect, with: false)
+                    return !row.isPoisonSuspect || exchange(&mayTakeSuspect, with: false)
                 }
                 let leased = try lease(by: worker, 8, types: types)
                 try #require(leased.map(\.id) == expected.prefix(8).map(\.id), "seed \(seed)")
-                suspectLeases += leased.count(where: \.terms.isSuspect)
+                suspectLeases += leased.count(where: \.terms.isPoisonSuspect)
             }
         }
         #expect(suspectLeases > 5)

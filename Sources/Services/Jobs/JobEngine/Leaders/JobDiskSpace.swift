@@ -1,7 +1,7 @@
 package import Cluster
 
 /// The disk space of one copy of a job partition, in bytes.
-package struct JobRoom: Hashable, Sendable {
+package struct JobDiskSpace: Hashable, Sendable {
     package let fileBytes: Int
     /// Free space and the file's free pages, above `jobs.diskReserve`. Zero during a shortage.
     package let headroom: Int
@@ -14,12 +14,12 @@ package struct JobRoom: Hashable, Sendable {
     }
 
     /// Whether the two agree on all that decides who leads, and whether jobs are accepted.
-    package func isLike(_ other: JobRoom) -> Bool {
+    package func isLike(_ other: JobDiskSpace) -> Bool {
         hasFault == other.hasFault && (headroom == 0) == (other.headroom == 0)
     }
 
     /// Writes the body of a `room` message: for each copy, `partition 2 | fileBytes 8 | headroom 8 | hasFault 1`.
-    package static func write(_ rooms: [JobPartitionID: JobRoom], to writer: inout WireWriter) {
+    package static func write(_ rooms: [JobPartitionID: JobDiskSpace], to writer: inout WireWriter) {
         for (id, room) in rooms.sorted(by: { $0.key < $1.key }) {
             writer.append(id.rawValue)
             writer.append(UInt64(room.fileBytes))
@@ -28,13 +28,13 @@ package struct JobRoom: Hashable, Sendable {
         }
     }
 
-    package static func all(in bytes: Span<UInt8>) throws(WireFault) -> [JobPartitionID: JobRoom] {
+    package static func all(in bytes: Span<UInt8>) throws(WireFault) -> [JobPartitionID: JobDiskSpace] {
         var reader = WireReader(bytes)
-        var rooms: [JobPartitionID: JobRoom] = [:]
+        var rooms: [JobPartitionID: JobDiskSpace] = [:]
         while reader.remaining > 0 {
             let id = try reader.jobPartition()
             let fileBytes = Int(clamping: try reader.number(UInt64.self))
-            rooms[id] = JobRoom(fileBytes: fileBytes, headroom: Int(clamping: try reader.number(UInt64.self)))
+            rooms[id] = JobDiskSpace(fileBytes: fileBytes, headroom: Int(clamping: try reader.number(UInt64.self)))
             let hasFault = try reader.flag()
             rooms[id]?.hasFault = hasFault
         }

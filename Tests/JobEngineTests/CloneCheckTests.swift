@@ -1,11 +1,11 @@
 import JobEngine
 import Testing
 
-struct CopyCheckTests {
-    private func verdict(_ peers: [CopyCheck.Standing?], isMarked: Bool = false, hasAutomation: Bool? = true)
-        -> CopyCheck.Verdict?
+struct CloneCheckTests {
+    private func verdict(_ peers: [CloneCheck.Standing?], isMarked: Bool = false, hasAutomation: Bool? = true)
+        -> CloneCheck.Verdict?
     {
-        var check = CopyCheck(.copied)
+        var check = CloneCheck(.copied)
         return check.reconcile(peers: peers, isMarked: isMarked, hasAutomation: hasAutomation)
     }
 
@@ -16,7 +16,7 @@ struct CopyCheckTests {
     }
 
     @Test func aNodeThatHasLostItsPeersHoldsBackWithoutAMark() {
-        var check = CopyCheck(.copied, hadPeers: true)
+        var check = CloneCheck(.copied, hadPeers: true)
         #expect(check.reconcile(peers: [], isMarked: false, hasAutomation: true) == nil && check.standing == .copied)
         #expect(check.reconcile(peers: [.own, nil], isMarked: false, hasAutomation: true) == .accept)
     }
@@ -35,7 +35,7 @@ struct CopyCheckTests {
     }
 
     @Test func aMarkIsSetOnceAndTheNodeHoldsBackUntilItIsStored() {
-        var check = CopyCheck(.copied)
+        var check = CloneCheck(.copied)
         #expect(check.reconcile(peers: [], isMarked: false, hasAutomation: true) == .markCluster)
         #expect(check.reconcile(peers: [], isMarked: true, hasAutomation: true) == nil && check.standing == .copied)
         #expect(verdict([nil, nil], isMarked: true) == .accept)
@@ -45,9 +45,9 @@ struct CopyCheckTests {
         arguments: [
             ([], true), ([.unsure, .unsure], true), ([.own, nil], true), ([.unsure, nil], false),
             ([.unsure, .copied], false),
-        ] as [([CopyCheck.Standing?], Bool)])
-    func aNewDirectoryVouchesOnlyOnceItHasSeenTheOriginal(peers: [CopyCheck.Standing?], vouches: Bool) {
-        var check = CopyCheck(.unsure)
+        ] as [([CloneCheck.Standing?], Bool)])
+    func aNewDirectoryVouchesOnlyOnceItHasSeenTheOriginal(peers: [CloneCheck.Standing?], vouches: Bool) {
+        var check = CloneCheck(.unsure)
         #expect(check.reconcile(peers: peers, isMarked: false, hasAutomation: true) == nil)
         #expect((check.standing == .own) == vouches)
     }

@@ -1,6 +1,6 @@
 /// Decides whether a node on a copied data directory has only moved, or belongs to a copy of the cluster, which must
 /// not call the application again (job rule: clone check). A pure core.
-package struct CopyCheck: Sendable {
+package struct CloneCheck: Sendable {
     package enum Standing: UInt8, Sendable {
         /// The node's directory is where it was, so the cluster is the original.
         case own = 0

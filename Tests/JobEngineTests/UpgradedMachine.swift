@@ -7,7 +7,7 @@ import Testing
 
 /// A machine with the tables of version 3. Time passes as a leader would let it: a tick comes only when the
 /// tables say that one is due, so a wake-up that they miss shows as a stall.
-final class RaisedMachine {
+final class UpgradedMachine {
     let machine: JobMachine
     private(set) var time: WallTime = 1_798_761_600_000
     /// Queues whose workers were woken since this was last cleared.
@@ -17,25 +17,27 @@ final class RaisedMachine {
 
     init(_ path: String? = nil, version: Int = 3) throws {
         let database = try Database(path)
-        try JobFileUpgrade.open(database, JobPartitionID(rawValue: 0), newRules: .basic)
+        try JobFileUpgrade.open(database, JobPartitionID(rawValue: 0), newMachineVersion: .basic)
         machine = try JobMachine(database, JobPartitionID(rawValue: 0))
         time = max(time, machine.time)
-        try raise(to: version)
+        try upgradeMachine(to: version)
     }
 
-    func raise(to version: Int) throws { try transact { try machine.raise(to: EntryRules(rawValue: version)!) } }
+    func upgradeMachine(to version: Int) throws {
+        try transact { try machine.upgradeMachine(to: MachineVersion(rawValue: version)!) }
+    }
 
     /// A machine with the tables of version 9.
-    static func withFamilies(_ path: String? = nil) throws -> RaisedMachine {
-        let jobs = try RaisedMachine(path)
-        try jobs.transact { try jobs.machine.raise(to: .families) }
+    static func withFamilies(_ path: String? = nil) throws -> UpgradedMachine {
+        let jobs = try UpgradedMachine(path)
+        try jobs.transact { try jobs.machine.upgradeMachine(to: .families) }
         return jobs
     }
 
     /// A machine with the tables of version 10.
-    static func withFairTurns(_ path: String? = nil) throws -> RaisedMachine {
-        let jobs = try RaisedMachine(path)
-        try jobs.transact { try jobs.machine.raise(to: .fairTurns) }
+    static func withFairTurns(_ path: String? = nil) throws -> UpgradedMachine {
+        let jobs = try UpgradedMachine(path)
+        try jobs.transact { try jobs.machine.upgradeMachine(to: .fairTurns) }
         return jobs
     }
 
