@@ -2,12 +2,12 @@
 struct JSONScanner: ~Escapable {
     let source: Span<UInt8>
     private(set) var at = 0
-    private let replacesHalfPairs: Bool
+    private let replacesLoneSurrogates: Bool
 
     @_lifetime(copy source)
-    init(_ source: Span<UInt8>, replacingHalfPairs: Bool = false) {
+    init(_ source: Span<UInt8>, replacingLoneSurrogates: Bool = false) {
         self.source = source
-        replacesHalfPairs = replacingHalfPairs
+        replacesLoneSurrogates = replacingLoneSurrogates
     }
 
     /// The current byte, or nil at the end.
@@ -144,7 +144,7 @@ struct JSONScanner: ~Escapable {
             guard (0xD800..<0xE000).contains(unit) else { return }
             guard at < source.count else { throw JSONStop(reason: .endInString, offset: at) }
             if unit < 0xDC00, try lowHalf() { return }
-            guard replacesHalfPairs else { throw JSONStop(reason: .halfSurrogatePair, offset: start) }
+            guard replacesLoneSurrogates else { throw JSONStop(reason: .halfSurrogatePair, offset: start) }
         case nil:
             throw JSONStop(reason: .endInString, offset: at)
         case .some:

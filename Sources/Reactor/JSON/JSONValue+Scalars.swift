@@ -168,7 +168,7 @@ struct JSONUnescaper: ~Escapable {
         if (0xD800..<0xDC00).contains(value), let low = lowHalf() {
             value = 0x10000 + (value - 0xD800) << 10 + (low - 0xDC00)
         }
-        // `JSONLimits.halfPairs` may have allowed an unpaired surrogate.
+        // `JSONLimits.loneSurrogates` may have allowed an unpaired surrogate.
         let scalar = Unicode.Scalar(value) ?? "\u{FFFD}"
         for (index, byte) in scalar.utf8.enumerated() {
             pending |= UInt32(byte) << (8 * index)

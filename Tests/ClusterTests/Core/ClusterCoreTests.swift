@@ -243,15 +243,15 @@ struct ClusterCoreTests {
         #expect(network.run(atMost: 2_000) { network.isWhole })
     }
 
-    @Test func nodeThatOthersDoNotHaveYetIsAStrangerUntilTheyDo() {
+    @Test func nodeThatOthersDoNotHaveYetIsUnknownUntilTheyDo() {
         let network = Self.started()
         network.start("n4", Self.roster(2, 4))
         network.run(for: 2_000)
-        #expect(network.core("n4").snapshot.isStranger)
-        #expect(!network.core("n1").snapshot.isStranger)
+        #expect(network.core("n4").snapshot.isUnauthenticated)
+        #expect(!network.core("n1").snapshot.isUnauthenticated)
         network.give("n1", .file(Self.roster(2, 4)))
         #expect(network.run(atMost: 8_000) { network.isWhole })
-        #expect(!network.core("n4").snapshot.isStranger)
+        #expect(!network.core("n4").snapshot.isUnauthenticated)
     }
 
     @Test func removedNodeHearsOfItAndLeaves() {

@@ -79,7 +79,7 @@ struct FrameCodecTests {
         #expect(frames.count == (fault == nil ? 2 : 1))
     }
 
-    @Test func aStrangerMayHaveNextToNothingKept() {
+    @Test func anUnauthenticatedPeerMayHaveNextToNothingKept() {
         var decoder = FrameDecoder()
         var header = Array(FrameCodec.encode(Self.hello.frame).prefix(16))
         header[0...3] = [0xFF, 0xFF, 0xFF, 0x7F]

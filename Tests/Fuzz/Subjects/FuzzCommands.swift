@@ -17,7 +17,7 @@ struct FuzzCommands: FuzzSubject {
     var seeds: [[UInt8]] {
         let commands = ["set a 1", "lmove a b left right", "xread streams s 0", "zunionstore c 2 a b"].map(queued)
         let watched = WatchedKey([1], stamp: Version(time: 1, node: 2))
-        var batch = BatchRun(isChange: true)
+        var batch = BatchReplyCollector(isChange: true)
         for reply in [Reply.ok, .pairs([.bytes([1]), .double(0.5)]), .map([.null, .set([])]), .error(.syntax)] {
             _ = batch.add(reply, isRead: false, nanoseconds: 7_000)
         }

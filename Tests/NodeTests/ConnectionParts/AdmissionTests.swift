@@ -11,7 +11,7 @@ struct AdmissionTests {
         #expect(admission.sufficientRoles == [])
         admission.noteCaller(.anybody, refusesWrites: false)
         #expect(admission.sufficientRoles == .everything)
-        admission.noteCaller(.stranger, refusesWrites: false)
+        admission.noteCaller(.unauthenticated, refusesWrites: false)
         #expect(admission.sufficientRoles == .open)
     }
 

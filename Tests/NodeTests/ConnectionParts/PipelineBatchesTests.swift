@@ -10,7 +10,7 @@ struct PipelineBatchesTests {
     @Test mutating func aLoopsBatchIsSentOnce() throws {
         let loop = try EventLoop(index: 0)
         defer { loop.stopAndJoin() }
-        let batch = PrimaryBatch(for: loop)
+        let batch = CrossLoopBatch(for: loop)
         batches.begin(batch, forLoop: 1)
         #expect(batches.hasUnsent && batches.batch(forLoop: 1) === batch)
 

@@ -99,7 +99,7 @@ import Web
     }
 
     @Test(arguments: Front.allCases, Event.allCases)
-    func noWriteBeginsOnceItsMandateHasEnded(front: Front, event: Event) throws {
+    func noWriteBeginsOnceItsRequestContextHasEnded(front: Front, event: Event) throws {
         guard front == .rest || event != .deadline else { return }
         let owner = try client("owner")
         for leader in Self.leaders {

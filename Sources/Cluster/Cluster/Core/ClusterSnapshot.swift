@@ -49,7 +49,7 @@ package struct ClusterSnapshot: Sendable {
     package func speaksLatest(_ id: NodeID) -> Bool { linkVersions[id] == Hello.versionsSpoken.upperBound }
 
     /// This node is outside the cluster: peers refuse it because it is not in their roster, and none accepts it.
-    package var isStranger: Bool { links.isEmpty && conditions.contains { $0.0 == .rosterWithoutNode } }
+    package var isUnauthenticated: Bool { links.isEmpty && conditions.contains { $0.0 == .rosterWithoutNode } }
 
     /// This node's clock disagrees with most others.
     package var isAstray: Bool { clocksAstray.contains(own.id) }

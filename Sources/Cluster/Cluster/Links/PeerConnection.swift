@@ -6,7 +6,7 @@ final class PeerConnection: ConnectionHandler {
         /// Dialled; the handshake is under way.
         case dialling
         /// Accepted, but no frame has arrived. Only the handshake is sent.
-        case stranger
+        case unauthenticated
         /// Known to the core.
         case open
         /// Flushing its last writes. The core has forgotten it.
@@ -44,13 +44,13 @@ final class PeerConnection: ConnectionHandler {
 
     func handleInput(_ bytes: Span<UInt8>) {
         switch stage {
-        case .stranger, .open: break
+        case .unauthenticated, .open: break
         case .dialling, .ending, .closed: return
         }
         decoder.append(bytes)
         do throws(FrameFault) {
             while let frame = try decoder.next() {
-                if case .stranger = stage { links.introduced(self) }
+                if case .unauthenticated = stage { links.introduced(self) }
                 guard case .open = stage else { return }
                 links.handleFrame(frame, on: self)
                 guard case .open = stage else { return }

@@ -35,7 +35,7 @@ package final class PeerLinks: @unchecked Sendable {
     /// A lookup can block a thread of libuv's pool for as long as a name server is silent. File I/O needs the others.
     static let lookupsMax = 2
     /// Accepted connections that the core does not know yet, oldest first.
-    private var strangers: [PeerConnection] = []
+    private var unauthenticatedConnections: [PeerConnection] = []
     /// Connections that the core has forgotten and that are still flushing.
     private var ending: [PeerConnection] = []
     private var lastAccepted: UInt64 = 0
@@ -43,8 +43,8 @@ package final class PeerLinks: @unchecked Sendable {
     package var admitsWithoutSecret: () -> Bool = { true }
     package private(set) var statistics = PeerPortStatistics()
 
-    /// The limit on `strangers`.
-    package static let strangersMax = 64
+    /// The limit on `unauthenticatedConnections`.
+    package static let unauthenticatedMax = 64
     private static let sweepTime = Interval.milliseconds(100)
 
     /// Listens on `claim`, if any. Call on `loop`. `secrets` are newest first, or nil for no TLS. `own` is the name
@@ -138,33 +138,33 @@ package final class PeerLinks: @unchecked Sendable {
         guard keys != nil || admitsWithoutSecret() else { return connection.close() }
         statistics.accepted += 1
         lastAccepted += 2
-        let stranger = PeerConnection(
-            ConnectionID(rawValue: lastAccepted), connection, of: self, stage: .stranger,
+        let unauthenticated = PeerConnection(
+            ConnectionID(rawValue: lastAccepted), connection, of: self, stage: .unauthenticated,
             deadline: loop.monotonicNow + settings.helloTimeout)
-        if strangers.count == Self.strangersMax {
+        if unauthenticatedConnections.count == Self.unauthenticatedMax {
             statistics.crowdedOut += 1
-            strangers.removeFirst().close()
+            unauthenticatedConnections.removeFirst().close()
         }
-        strangers.append(stranger)
-        connection.handler = stranger
+        unauthenticatedConnections.append(unauthenticated)
+        connection.handler = unauthenticated
         if let keys { connection.secure(keys.server, time: settings.helloTimeout) }
         connection.startReading()
         setTimer()
     }
 
     /// Called when a stranger's first frame arrives.
-    func introduced(_ stranger: PeerConnection) {
-        let proof = stranger.connection.peerProof
+    func introduced(_ unauthenticated: PeerConnection) {
+        let proof = unauthenticated.connection.peerProof
         let claimed = proof?.name.flatMap(NodeID.init)
-        strangers.removeAll { $0 === stranger }
+        unauthenticatedConnections.removeAll { $0 === unauthenticated }
         guard keys == nil || claimed != nil else {
             statistics.unproven += 1
-            return stranger.close()
+            return unauthenticated.close()
         }
-        open[stranger.id] = stranger
-        stranger.open()
-        step(.accepted(stranger.id, claimed: claimed))
-        noteIfOutdated(stranger)
+        open[unauthenticated.id] = unauthenticated
+        unauthenticated.open()
+        step(.accepted(unauthenticated.id, claimed: claimed))
+        noteIfOutdated(unauthenticated)
     }
 
     /// The secrets may have been replaced while the connection was being set up.
@@ -185,9 +185,9 @@ package final class PeerLinks: @unchecked Sendable {
         case .ending:
             ending.removeAll { $0 === connection }
             finishClosing()
-        case .stranger:
+        case .unauthenticated:
             statistics.unproven += 1
-            strangers.removeAll { $0 === connection }
+            unauthenticatedConnections.removeAll { $0 === connection }
         case .dialling: handshakeFailed(connection)
         case .open:
             open[connection.id] = nil
@@ -206,15 +206,15 @@ package final class PeerLinks: @unchecked Sendable {
     private func sweep() {
         isTimerSet = false
         let now = loop.monotonicNow
-        let late = strangers.filter { $0.deadline.map { $0 <= now } ?? false }
+        let late = unauthenticatedConnections.filter { $0.deadline.map { $0 <= now } ?? false }
         statistics.unproven += UInt64(late.count)
-        strangers.removeAll { stranger in late.contains { $0 === stranger } }
+        unauthenticatedConnections.removeAll { unauthenticated in late.contains { $0 === unauthenticated } }
         let written = ending.filter { $0.deadline.map { $0 <= now } ?? false }
         ending.removeAll { connection in written.contains { $0 === connection } }
         for connection in late + written { connection.close() }
         for id in dials.keys.sorted() where dials[id].map({ $0.deadline <= now }) ?? false { fail(id, .timedOut) }
         finishClosing()
-        if !(strangers.isEmpty && ending.isEmpty && dials.isEmpty), !isClosed { setTimer() }
+        if !(unauthenticatedConnections.isEmpty && ending.isEmpty && dials.isEmpty), !isClosed { setTimer() }
     }
 
     // MARK: End
@@ -228,8 +228,8 @@ package final class PeerLinks: @unchecked Sendable {
         listener = nil
         self.whenClosed = whenClosed
         for id in dials.keys.sorted() { dials.removeValue(forKey: id)?.cancel() }
-        for connection in strangers + open.values { connection.close() }
-        strangers = []
+        for connection in unauthenticatedConnections + open.values { connection.close() }
+        unauthenticatedConnections = []
         open = [:]
         finishClosing()
     }

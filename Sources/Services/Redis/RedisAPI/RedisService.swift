@@ -27,7 +27,7 @@ package actor RedisService: NodeService {
     var recentRefusals = RecentRefusals()
     var endedScripts = RecentRefusals()
     var missingCommands = RecentRefusals()
-    var deafSubscriptions = DeafSubscriptions()
+    var wrongDatabaseSubscriptions = WrongDatabaseSubscriptions()
 
     /// The value last sent to the loops. Nil while they still have their initial one.
     private var hasMajority: Bool?
@@ -106,7 +106,7 @@ package actor RedisService: NodeService {
         let scripts = endedScripts.summary(now: now).map { Finding(.scriptsEnded, $0) }
         let missing = missingCommands.summary(now: now).map { Finding(.commandsMissing, $0) }
         return [recentRefusals.finding(now: now), scripts, missing, singleNodeCalls.finding].compactMap(\.self)
-            + deafSubscriptions.findings(now: now)
+            + wrongDatabaseSubscriptions.findings(now: now)
     }
 
     package func gatherMetrics() -> [MetricFamily] { traffic.families(member: cluster.node.identity.id) }

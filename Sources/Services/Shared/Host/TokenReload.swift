@@ -46,7 +46,7 @@ extension LoopParts {
         api.loop.closeWaitingRequests { caller in
             guard let token = caller as? Token else { return false }
             return switch access.renewed(.token(token)) {
-            case .stranger: true
+            case .unauthenticated: true
             case .anybody: false
             case .token(let renewed): !renewed.keepsRights(of: token)
             }

@@ -37,7 +37,7 @@ extension HTTPExchange {
         text: Span<UInt8>, _ limits: JSONLimits, _ read: (inout JSONFields) -> Output?
     ) -> Output? {
         var limits = limits
-        limits.halfPairs = .replaced
+        limits.loneSurrogates = .replaced
         var reader = JSONReader(limits: limits)
         do throws(JSONFault) {
             let value = try reader.read(text)

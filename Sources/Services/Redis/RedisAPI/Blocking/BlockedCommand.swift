@@ -47,7 +47,7 @@ final class BlockedCommand: @unchecked Sendable {
     private let waits: LoopWaits
     /// Nil if the command does not block.
     private var client: RESPConnection?
-    private let mandate: Mandate
+    private let requestContext: RequestContext
     private let completion: @Sendable (Reply) -> Void
     private var state = State.trying
     private var shares: [Share] = []
@@ -73,7 +73,7 @@ final class BlockedCommand: @unchecked Sendable {
 
     init(
         _ bound: QueuedCommand, _ call: BlockingCall, client: RESPConnection?, executor: CommandExecutor,
-        under mandate: Mandate = .unlimited, completion: @escaping @Sendable (Reply) -> Void
+        under requestContext: RequestContext = .unlimited, completion: @escaping @Sendable (Reply) -> Void
     ) {
         command = bound.command
         list = bound.list
@@ -81,7 +81,7 @@ final class BlockedCommand: @unchecked Sendable {
         self.call = call
         self.client = client
         self.executor = executor
-        self.mandate = mandate
+        self.requestContext = requestContext
         self.completion = completion
         since = executor.loop.now.milliseconds
         // The loop's clock is rounded down, and a timeout must not end early.
@@ -170,13 +170,13 @@ final class BlockedCommand: @unchecked Sendable {
 extension BlockedCommand {
     private func attempt(_ words: ArgumentList) {
         state = .trying
-        executor.runKeyed(command, words, under: mandate) { [self] in handleAttemptReply($0) }
+        executor.runKeyed(command, words, under: requestContext) { [self] in handleAttemptReply($0) }
     }
 
     private func attemptEachKey() {
         let list = list
         let parts = (0..<call.indexes.count).map { call.words(forKey: $0, of: list.arguments) }
-        executor.runEach(command, parts, under: mandate) { [self] in
+        executor.runEach(command, parts, under: requestContext) { [self] in
             handleAttemptReply(BlockingCall.join($0, keepsResults: !isRead))
         }
     }
@@ -344,14 +344,14 @@ extension CommandExecutor {
     /// Runs several calls of a command concurrently. `completion` gets their replies in order, on this loop, possibly
     /// before this returns.
     func runEach(
-        _ command: Command, _ calls: [ArgumentList], under mandate: Mandate = .unlimited,
+        _ command: Command, _ calls: [ArgumentList], under requestContext: RequestContext = .unlimited,
         completion: @escaping @Sendable ([Reply]) -> Void
     ) {
         let replies = Collected<(index: Int, reply: Reply)>(from: calls.count) { found in
             completion(found.sorted { $0.index < $1.index }.map(\.reply))
         }
         for (index, list) in calls.enumerated() {
-            runKeyed(command, list, under: mandate) { replies.add([(index, $0)]) }
+            runKeyed(command, list, under: requestContext) { replies.add([(index, $0)]) }
         }
     }
 }

@@ -24,7 +24,7 @@ final class ChannelEntry: Sendable {
     static let dataMax = 16 << 10
     static let dataLimits = {
         var limits = JSONLimits(bytesMax: dataMax)
-        limits.halfPairs = .replaced
+        limits.loneSurrogates = .replaced
         return limits
     }()
 

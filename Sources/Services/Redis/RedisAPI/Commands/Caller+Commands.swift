@@ -24,7 +24,7 @@ extension Caller {
     func refusal(of command: Command, _ arguments: Arguments, in database: DatabaseID) -> CommandError? {
         switch self {
         case .anybody: return nil
-        case .stranger: return command.roles.contains(.open) ? nil : .noAuth
+        case .unauthenticated: return command.roles.contains(.open) ? nil : .noAuth
         case .token(let token):
             if command.concession?.permits(self, arguments, in: database) == true { return nil }
             if let refusal = token.roles.refusal(

@@ -14,7 +14,9 @@ enum BorrowingRun {
     static let keysMax = 1_024
 
     /// Call this from a task of the executor's loop.
-    static func run(_ command: Command, _ list: ArgumentList, by executor: CommandExecutor, under mandate: Mandate)
+    static func run(
+        _ command: Command, _ list: ArgumentList, by executor: CommandExecutor, under requestContext: RequestContext
+    )
         async throws(CommandError) -> Reply
     {
         let keys = distinctKeys(of: command, list.arguments)
@@ -24,7 +26,7 @@ enum BorrowingRun {
         var bytesLeft = bytesMax
         for key in keys.dropFirst() {
             let read = lend.call([key, Array(String(bytesLeft).utf8)])
-            if let entry = try await executor.reply(to: read, under: mandate).bytesOrNil {
+            if let entry = try await executor.reply(to: read, under: requestContext).bytesOrNil {
                 copies += [key, entry]
                 bytesLeft -= entry.count
             }
@@ -35,7 +37,7 @@ enum BorrowingRun {
         var words = carrier.call([keys[0], Array(String(copies.count).utf8)] + copies).list
         copies = []
         for index in 0..<list.count { words.append(word: index, of: list.arguments) }
-        return try await executor.reply(to: QueuedCommand(command: carrier, list: words), under: mandate)
+        return try await executor.reply(to: QueuedCommand(command: carrier, list: words), under: requestContext)
     }
 
     private static func distinctKeys(of command: Command, _ arguments: Arguments) -> [[UInt8]] {

@@ -11,22 +11,23 @@ extension CommandExecutor {
     /// Runs a command as its row's `spread` says, without blocking. Calls `completion` once on this loop, possibly
     /// before returning.
     func runSpread(
-        _ command: Command, _ list: ArgumentList, isRead: Bool, under mandate: Mandate,
+        _ command: Command, _ list: ArgumentList, isRead: Bool, under requestContext: RequestContext,
         completion: @escaping @Sendable (Reply) -> Void
     ) {
         do throws(CommandError) {
             switch command.spread {
             case .refuse: throw command.isClusterProbe(list.arguments) ? .clusterProbed : command.crossSlot
-            case .split: try runInParts(command, list, isRead: isRead, under: mandate, completion: completion)
+            case .split: try runInParts(command, list, isRead: isRead, under: requestContext, completion: completion)
             case .borrow:
                 loop.reply(to: completion) { [self] in
-                    try await BorrowingRun.run(command, list, by: self, under: mandate)
+                    try await BorrowingRun.run(command, list, by: self, under: requestContext)
                 }
             case .transfer(let kind): loop.reply(to: completion) { [self] in try await transfer(kind, list) }
             case .survey:
                 guard let call = try BlockingCall(command.name, list.arguments) else { throw command.crossSlot }
                 let bound = QueuedCommand(command: command, list: list)
-                BlockedCommand(bound, call, client: nil, executor: self, under: mandate, completion: completion).start()
+                BlockedCommand(bound, call, client: nil, executor: self, under: requestContext, completion: completion)
+                    .start()
             }
         } catch {
             completion(.error(error))
@@ -34,7 +35,7 @@ extension CommandExecutor {
     }
 
     private func runInParts(
-        _ command: Command, _ list: ArgumentList, isRead: Bool, under mandate: Mandate,
+        _ command: Command, _ list: ArgumentList, isRead: Bool, under requestContext: RequestContext,
         completion: @escaping @Sendable (Reply) -> Void
     ) throws(CommandError) {
         guard let split = try CommandSplit(command, list, partitionOf: { shard.partition(of: $0) }) else {
@@ -45,7 +46,7 @@ extension CommandExecutor {
         }
         for (index, share) in split.shares.enumerated() {
             let work = CommandWork(command, share.words)
-            submit(share.partition, isRead: isRead, usesLease: isRead, work, under: mandate) {
+            submit(share.partition, isRead: isRead, usesLease: isRead, work, under: requestContext) {
                 replies.add([(index, Reply($0))])
             }
         }

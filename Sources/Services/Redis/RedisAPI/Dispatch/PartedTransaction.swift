@@ -77,7 +77,7 @@ final class PartedTransaction: @unchecked Sendable {
             }
             for index in parts {
                 let part = plan.parts[index]
-                run(part, under: number == 0 && start == 0 ? requester.mandate : .unlimited) { [self] reply in
+                run(part, under: number == 0 && start == 0 ? requester.requestContext : .unlimited) { [self] reply in
                     handleReply(reply, of: part)
                     countdown.arrive()
                 }
@@ -89,11 +89,12 @@ final class PartedTransaction: @unchecked Sendable {
 
     /// Calls `completion` with an outcome of `CommandWork`.
     private func run(
-        _ part: TransactionPlan.Part, under mandate: Mandate, completion: @escaping @Sendable (Reply) -> Void
+        _ part: TransactionPlan.Part, under requestContext: RequestContext,
+        completion: @escaping @Sendable (Reply) -> Void
     ) {
         guard plan.joinsCache, part.partition == TransactionPlan.wholeCache else {
             let work = CommandWork(transaction: part.commands, watched: watched)
-            return executor.submit(part.partition, isRead: false, work, under: mandate) { completion(Reply($0)) }
+            return executor.submit(part.partition, isRead: false, work, under: requestContext) { completion(Reply($0)) }
         }
         // A second node may have joined during an earlier round.
         guard !executor.hasOthers else { return completion(.error(.needsAllLoops)) }

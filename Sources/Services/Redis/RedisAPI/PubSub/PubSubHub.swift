@@ -19,8 +19,8 @@ final class PubSubHub: @unchecked Sendable {
     private var subscribers: [SubscriberID: any Subscriber] = [:]
     private let outbox: RelayOutbox
     private var outputs: [SubscriberID: PushOutput] = [:]
-    /// The subscriptions that this loop has reported to `DeafSubscriptions`.
-    private var deaf: Set<Subscription> = []
+    /// The subscriptions that this loop has reported to `WrongDatabaseSubscriptions`.
+    private var wrongDatabase: Set<Subscription> = []
     var monitors: [any CommandMonitor] = []
     /// Lines for monitors on other loops, to be sent in the next turn.
     var linesToSend: [[UInt8]] = []
@@ -89,9 +89,11 @@ extension PubSubHub {
     }
 
     /// Has `tribe status` warn of a subscription until an hour after it ends.
-    func noteDeaf(_ id: SubscriberID, to name: [UInt8], as kind: Subscriptions.Kind, in database: DatabaseNumber) {
-        guard deaf.insert(Subscription(id: id, name: name, kind: kind)).inserted else { return }
-        redis.tell { $0.deafSubscriptions.began(name, in: database, now: $0.loop.monotonicNow) }
+    func noteWrongDatabase(
+        _ id: SubscriberID, to name: [UInt8], as kind: Subscriptions.Kind, in database: DatabaseNumber
+    ) {
+        guard wrongDatabase.insert(Subscription(id: id, name: name, kind: kind)).inserted else { return }
+        redis.tell { $0.wrongDatabaseSubscriptions.began(name, in: database, now: $0.loop.monotonicNow) }
     }
 
     /// Ends the subscription of `name`, if there is one.
@@ -99,8 +101,8 @@ extension PubSubHub {
         guard subscriptions.withLock({ $0.unsubscribe(id, from: name, as: kind) }) else { return }
         node.cache.account.release(Subscriptions.cost(of: name))
         redis.pubsub.addSubscriptions(-1, loop: loop.index)
-        if deaf.remove(Subscription(id: id, name: name, kind: kind)) != nil {
-            redis.tell { $0.deafSubscriptions.ended(name, now: $0.loop.monotonicNow) }
+        if wrongDatabase.remove(Subscription(id: id, name: name, kind: kind)) != nil {
+            redis.tell { $0.wrongDatabaseSubscriptions.ended(name, now: $0.loop.monotonicNow) }
         }
         if count(of: id) + count(of: id, .shardChannel) == 0 { subscribers[id] = nil }
         updateStatistics()

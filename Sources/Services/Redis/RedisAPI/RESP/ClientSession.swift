@@ -53,7 +53,7 @@ final class ClientSession: @unchecked Sendable {
     /// It is shown every command (MONITOR).
     var isMonitor = false
 
-    var mandate: Mandate { Mandate(caller: caller, arrivedAt: arrivedAt) }
+    var requestContext: RequestContext { RequestContext(caller: caller, arrivedAt: arrivedAt) }
 
     /// The database of the next command, which differs from `database` after a queued SELECT.
     var nextDatabase: DatabaseID { transaction?.selected?.database ?? database }

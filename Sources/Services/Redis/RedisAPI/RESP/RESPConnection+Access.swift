@@ -8,15 +8,15 @@ import Web
 
 extension RESPConnection {
     /// Whether the node has a tokens file and the client has presented no valid token.
-    var isStranger: Bool {
-        if case .stranger = session.caller { true } else { false }
+    var isUnauthenticated: Bool {
+        if case .unauthenticated = session.caller { true } else { false }
     }
 
     /// Checks access and charges the token's rate limit, for callers whose roles alone do not decide. Replies with an
     /// error and returns false if the command may not run.
     func admits(_ command: Command, _ row: Int, _ arguments: Arguments) -> Bool {
         if let refusal = session.caller.refusal(of: command, arguments, in: session.nextDatabase) {
-            if isStranger, let lost = session.lostToken { server.access.onInvalidToken(lost) }
+            if isUnauthenticated, let lost = session.lostToken { server.access.onInvalidToken(lost) }
             reject(refusal, row)
             return false
         }
@@ -81,15 +81,15 @@ extension RESPConnection {
     /// loses its transaction. If it may no longer receive its messages, the connection closes.
     func reconcileCaller() {
         let renewed = server.access.renewed(session.caller)
-        if case .token(let token) = session.caller, case .stranger = renewed { session.lostToken = token.digest }
+        if case .token(let token) = session.caller, case .unauthenticated = renewed { session.lostToken = token.digest }
         session.caller = renewed
         updateSufficientRoles()
         guard !isReceivingForbidden else { return connection.close() }
         reconcileBlocking()
-        guard isStranger else { return }
+        guard isUnauthenticated else { return }
         session.transaction = nil
         session.watched = WatchedKeys()
-        limitAsStranger()
+        applyUnauthenticatedLimits()
         updateMode()
     }
 
@@ -119,25 +119,25 @@ extension RESPConnection {
 extension RESPConnection {
     /// Limits on the commands of an unauthenticated client, as in Redis. The node buffers no more than the client needs
     /// to present a token.
-    private static let strangerArgumentsMax = 10
-    private static let strangerBulkMax = 16 << 10
+    private static let unauthenticatedArgumentsMax = 10
+    private static let unauthenticatedBulkMax = 16 << 10
 
     static func limits(of session: ClientSession, _ server: RESPLoopServer) -> RESPLimits {
-        guard case .stranger = session.caller else { return server.limits }
+        guard case .unauthenticated = session.caller else { return server.limits }
         var limits = server.limits
-        limits.argumentsMax = min(limits.argumentsMax, strangerArgumentsMax)
-        limits.bulkMax = min(limits.bulkMax, strangerBulkMax)
+        limits.argumentsMax = min(limits.argumentsMax, unauthenticatedArgumentsMax)
+        limits.bulkMax = min(limits.bulkMax, unauthenticatedBulkMax)
         return limits
     }
 
-    func limitAsStranger() {
+    func applyUnauthenticatedLimits() {
         decoder.limits = Self.limits(of: session, server)
-        admission.noteLimits(areForStranger: true)
+        admission.noteLimits(areForUnauthenticated: true)
     }
 
     /// Returns the limits for the next command. They stay strict until the client has authenticated.
     func liftLimits() -> RESPLimits {
-        admission.noteLimits(areForStranger: isStranger)
+        admission.noteLimits(areForUnauthenticated: isUnauthenticated)
         return Self.limits(of: session, server)
     }
 }

@@ -40,7 +40,7 @@ extension RESPConnection {
 
         if let auth {
             try logIn(name: arguments[auth + 1], token: arguments[auth + 2])
-        } else if isStranger {
+        } else if isUnauthenticated {
             throw .noAuthForHello
         }
 
@@ -65,7 +65,7 @@ extension RESPConnection {
         session.reset()
         session.caller = server.access.newcomer
         updateSufficientRoles()
-        admission.noteLimits(areForStranger: isStranger)
+        admission.noteLimits(areForUnauthenticated: isUnauthenticated)
         updateMode()
         replyInTurn { $0.simple("RESET") }
     }

@@ -47,7 +47,7 @@ extension RESPConnection {
     private static let pipelineStep = 256 << 10
 
     func handleBlockedOutput() {
-        guard pushes == nil, !isStranger, pipelineRoom > 0 || connection.hasUnreadInput else { return }
+        guard pushes == nil, !isUnauthenticated, pipelineRoom > 0 || connection.hasUnreadInput else { return }
         let wanted = pipelineRoomWanted
         guard wanted <= server.node.live.outputMax, wanted > pipelineRoom,
             executor.redis.pubsub.backlog.reserve(forReplies: wanted - pipelineRoom)

@@ -43,8 +43,8 @@ extension RESPConnection: Subscriber {
         for index in 1..<arguments.count {
             let name = arguments.bytes(index)
             try hub.subscribe(self, to: name, as: kind)
-            if isMovedByToken, DeafSubscriptions.isOfDatabaseZero(name) {
-                hub.noteDeaf(subscriberID, to: name, as: kind, in: session.number)
+            if isMovedByToken, WrongDatabaseSubscriptions.isOfDatabaseZero(name) {
+                hub.noteWrongDatabase(subscriberID, to: name, as: kind, in: session.number)
             }
             sendConfirmation(kind.words.subscribe, name, kind)
         }

@@ -28,7 +28,7 @@ extension RESPConnection {
 
     /// Replies with an error, or hangs up, and returns true if the input's mandate no longer covers these commands.
     func refusesForAge(mayWrite: @autoclosure () -> Bool, row: Int) -> Bool {
-        guard staleness.isStale, let refusal = session.mandate.refusal(mayWrite: mayWrite(), at: executor) else {
+        guard staleness.isStale, let refusal = session.requestContext.refusal(mayWrite: mayWrite(), at: executor) else {
             return false
         }
         if !hangsUp(after: refusal) { reject(refusal, row) }

@@ -154,7 +154,7 @@ struct ClientFilter: Sendable {
         if let address, session.address != address { return false }
         if let localAddress, session.localAddress != localAddress { return false }
         if let userName, session.caller.userName != userName { return false }
-        if let tokenName, connection.isStranger || session.caller.userName != tokenName { return false }
+        if let tokenName, connection.isUnauthenticated || session.caller.userName != tokenName { return false }
         guard let kind else { return true }
         switch kind {
         case .normal: return !session.isSubscriber

@@ -27,7 +27,9 @@ extension UpstashFront {
             let database = requester.database
             let command = try resolve(arguments, in: database)
             if let refusal = requester.caller.refusal(of: command, arguments, in: database) { throw refusal }
-            if let refusal = requester.mandate.refusal(mayWrite: command.mayWrite, at: executor) { throw refusal }
+            if let refusal = requester.requestContext.refusal(mayWrite: command.mayWrite, at: executor) {
+                throw refusal
+            }
             showToMonitors(command, arguments, exchange, in: database)
             guard let reply = executor.replyAtOnce(command, arguments, requester, mayUseKeys: !isBehindWrites) else {
                 return .later(command)

@@ -11,8 +11,8 @@ extension UpstashFront {
     func caller(of exchange: HTTPExchange) -> Caller { access.caller(of: exchange) }
 
     /// Call this once, before the request's first command.
-    func mandate(takingOver exchange: HTTPExchange) -> Mandate {
-        Mandate(caller: caller(of: exchange), takingOver: exchange)
+    func requestContext(takingOver exchange: HTTPExchange) -> RequestContext {
+        RequestContext(caller: caller(of: exchange), takingOver: exchange)
     }
 
     /// Checks the token in `Authorization` or `?_token=`, and charges its rate limit. Responds and returns false if

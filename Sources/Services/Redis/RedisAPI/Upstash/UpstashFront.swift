@@ -214,7 +214,7 @@ extension UpstashFront {
             return binder.withWords(arguments, keyAt: 1, in: database) { answerValue(of: $0[1], exchange, format) }
         }
 
-        let requester = Requester(mandate(takingOver: exchange), database: database)
+        let requester = Requester(requestContext(takingOver: exchange), database: database)
         switch tryAtOnce(arguments, exchange, requester) {
         case .reply(let reply, let mayWrite):
             answer(exchange, reply.atUpstash(to: arguments), format, mayWrite: mayWrite)
@@ -223,7 +223,9 @@ extension UpstashFront {
             executor.run(command, list, requester) { [self] reply in
                 let reply = mustStore ? reply.orMissingParent : reply
                 noteDone(command, reply, in: database)
-                if case .error(let error) = reply { return answerError(exchange, error, under: requester.mandate) }
+                if case .error(let error) = reply {
+                    return answerError(exchange, error, under: requester.requestContext)
+                }
                 answer(exchange, reply, format, mayWrite: command.mayWrite)
             }
         }
@@ -233,8 +235,8 @@ extension UpstashFront {
     private func runTransaction(
         _ batch: ArgumentBatch, _ exchange: HTTPExchange, _ format: UpstashFormat, in database: DatabaseID
     ) {
-        let mandate = mandate(takingOver: exchange)
-        let caller = mandate.caller
+        let requestContext = requestContext(takingOver: exchange)
+        let caller = requestContext.caller
         var commands: [QueuedCommand] = []
         commands.reserveCapacity(batch.count)
         for index in 0..<batch.count {
@@ -252,8 +254,10 @@ extension UpstashFront {
 
         let queued = commands
         let mayWrite = queued.contains(where: \.command.mayWrite)
-        if let refusal = mandate.refusal(mayWrite: mayWrite, at: executor) { return answerError(exchange, refusal) }
-        var requester = Requester(mandate, database: database)
+        if let refusal = requestContext.refusal(mayWrite: mayWrite, at: executor) {
+            return answerError(exchange, refusal)
+        }
+        var requester = Requester(requestContext, database: database)
         requester.weightMax = answerMax
         executor.transact(queued, [], requester) { [self] outcome, _ in
             switch outcome {
@@ -262,11 +266,11 @@ extension UpstashFront {
                 charge.lower(to: 0)
                 for queued in queued { showToMonitors(queued.command, queued.list.arguments, exchange, in: database) }
                 for (queued, reply) in zip(queued, replies) { noteDone(queued.command, reply, in: database) }
-                for case .error in replies where mandate.isExpired(at: executor) { return expire(exchange) }
+                for case .error in replies where requestContext.isExpired(at: executor) { return expire(exchange) }
                 // Upstash's documentation says that transactions are answered in JSON, whatever the requested format.
                 let shown = zip(queued, replies).map { $1.atUpstash(to: $0.list.arguments) }
                 answer(exchange, list: shown, format == .resp2 ? .text : format, mayWrite: mayWrite)
-            case .refused(let error): answerError(exchange, error, under: mandate)
+            case .refused(let error): answerError(exchange, error, under: requestContext)
             case .watchedKeyChanged: preconditionFailure("no key was watched")
             }
         }
@@ -283,8 +287,8 @@ extension UpstashFront {
     func expire(_ exchange: HTTPExchange) { answerTimeout(exchange, .outcomeUnknown) }
 
     /// A request that fails after its deadline gets 503, whether its command or its exchange notices first.
-    private func answerError(_ exchange: HTTPExchange, _ error: CommandError, under mandate: Mandate) {
-        guard mandate.isExpired(at: executor) else { return answerError(exchange, error) }
+    private func answerError(_ exchange: HTTPExchange, _ error: CommandError, under requestContext: RequestContext) {
+        guard requestContext.isExpired(at: executor) else { return answerError(exchange, error) }
         answerTimeout(exchange, error)
     }
 

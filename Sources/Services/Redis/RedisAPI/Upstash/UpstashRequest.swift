@@ -13,7 +13,7 @@ struct UpstashReader: Sendable {
     /// Long words are charged to `budget`.
     init(bodyMax: Int, budget: any MemoryBudget) {
         var limits = JSONLimits(bytesMax: bodyMax)
-        limits.halfPairs = .replaced
+        limits.loneSurrogates = .replaced
         json = JSONReader(limits: limits)
         self.budget = budget
     }

@@ -18,7 +18,7 @@ package struct NodeReadiness {
         let joined = snapshot.isJoined
         // New nodes may link to each other while the cluster refuses them. An established node ignores the refusal,
         // which then comes from a node with a stale roster.
-        let isOutside = snapshot.isStranger || (snapshot.isUnknownToMember && !node.live.hasJobManifest)
+        let isOutside = snapshot.isUnauthenticated || (snapshot.isUnknownToMember && !node.live.hasJobManifest)
         let refusal: String? =
             if isOutside {
                 "refused: not in the other nodes' roster"

@@ -58,7 +58,7 @@ package final class APIService: DescribedService {
 
     package func respond(to exchange: HTTPExchange, body: Span<UInt8>) {
         // The token may have been revoked since the request's head was admitted.
-        if exchange.match != nil, !access.isUnguarded, case .stranger = access.caller(of: exchange) {
+        if exchange.match != nil, !access.isUnguarded, case .unauthenticated = access.caller(of: exchange) {
             exchange.match = nil
         }
         switch exchange.match.map({ handlerKind(of: $0) }) ?? findHandler(of: exchange) {

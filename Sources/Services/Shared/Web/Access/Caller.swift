@@ -3,13 +3,13 @@ package enum Caller: Sendable {
     /// There is no tokens file: anybody may do everything.
     case anybody
     /// The client has not presented a valid token.
-    case stranger
+    case unauthenticated
     case token(Token)
 
     package var roles: Roles {
         switch self {
         case .anybody: .everything
-        case .stranger: .open
+        case .unauthenticated: .open
         case .token(let token): token.roles
         }
     }
@@ -17,7 +17,7 @@ package enum Caller: Sendable {
     /// The keys and channels that the caller is bound to, or nil if it may access all.
     package var patterns: NamePatterns? {
         switch self {
-        case .anybody, .stranger: nil
+        case .anybody, .unauthenticated: nil
         case .token(let token): token.hasAllKeys ? nil : token.keys
         }
     }
@@ -25,7 +25,7 @@ package enum Caller: Sendable {
     /// The user name that CLIENT LIST shows.
     package var userName: String {
         switch self {
-        case .anybody, .stranger: "default"
+        case .anybody, .unauthenticated: "default"
         case .token(let token): token.name
         }
     }

@@ -27,7 +27,7 @@ package final class LoopAccess {
     package var isUnguarded: Bool { tokens == nil }
 
     /// The identity of a client that has not presented a token.
-    package var newcomer: Caller { isUnguarded ? .anybody : .stranger }
+    package var newcomer: Caller { isUnguarded ? .anybody : .unauthenticated }
 
     /// Whether a connection can have this user name. Clients without a token are `default`.
     package func isUser(_ name: String) -> Bool {
@@ -64,7 +64,7 @@ package final class LoopAccess {
     /// Looks `caller` up again after the token table has been replaced.
     package func renewed(_ caller: Caller) -> Caller {
         switch caller {
-        case .anybody, .stranger: newcomer
+        case .anybody, .unauthenticated: newcomer
         case .token(let token): tokens?.token(known: token.digest).map { .token($0) } ?? newcomer
         }
     }
@@ -127,7 +127,7 @@ extension LoopAccess {
     /// The caller that was authenticated for this request, or a stranger if its token has since been revoked.
     package func caller(of exchange: HTTPExchange) -> Caller {
         guard !isUnguarded else { return .anybody }
-        guard let token = exchange.caller as? Token, !token.isRevoked else { return .stranger }
+        guard let token = exchange.caller as? Token, !token.isRevoked else { return .unauthenticated }
         return .token(token)
     }
 }

@@ -20,7 +20,7 @@ struct PipelineBatches {
     /// Whether the open run of plain commands reads or writes. Nil if `durable` is no such run.
     private(set) var openRunReads: Bool?
     /// The unsent batch for each loop's coordinator.
-    private var byLoop: [PrimaryBatch?]
+    private var byLoop: [CrossLoopBatch?]
 
     /// An idle connection keeps room for this many `calls`.
     private static let idleCallsMax = 128
@@ -32,9 +32,9 @@ struct PipelineBatches {
     var loops: Range<Int> { byLoop.indices }
 
     @inline(__always)
-    func batch(forLoop index: Int) -> PrimaryBatch? { byLoop[index] }
+    func batch(forLoop index: Int) -> CrossLoopBatch? { byLoop[index] }
 
-    mutating func begin(_ batch: PrimaryBatch, forLoop index: Int) {
+    mutating func begin(_ batch: CrossLoopBatch, forLoop index: Int) {
         byLoop[index] = batch
         hasUnsent = true
     }
@@ -43,7 +43,7 @@ struct PipelineBatches {
     mutating func beginSending() { hasUnsent = false }
 
     @inline(__always)
-    mutating func takeBatch(forLoop index: Int) -> PrimaryBatch? { byLoop[index].take() }
+    mutating func takeBatch(forLoop index: Int) -> CrossLoopBatch? { byLoop[index].take() }
 
     // MARK: The durable database
 

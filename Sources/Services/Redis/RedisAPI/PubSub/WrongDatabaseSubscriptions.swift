@@ -4,7 +4,7 @@ import Reactor
 
 /// Subscriptions to the key events of database 0 by clients that their token has put into another database. Such a
 /// program believes that it is in database 0, and never hears of its keys. A pure core.
-struct DeafSubscriptions {
+struct WrongDatabaseSubscriptions {
     private struct Entry {
         let database: UInt8
         var openCount = 0

@@ -7,7 +7,7 @@ import Web
 
 /// A client's authority for the commands that it has sent, but that have not begun. The rest of a pipeline can wait
 /// long enough for its client to give up and repeat it elsewhere, or to lose its token.
-struct Mandate: Sendable {
+struct RequestContext: Sendable {
     var caller: Caller
     /// No input of these commands arrived earlier. Nil for the node's own work.
     private var arrivedAt: MonotonicTime?
@@ -15,7 +15,7 @@ struct Mandate: Sendable {
     private var deadline: MonotonicTime?
 
     /// For the node's own work, and for later steps of a command that must finish or undo what it has begun.
-    static let unlimited = Mandate(caller: .anybody)
+    static let unlimited = RequestContext(caller: .anybody)
 
     /// A command may outlive the deadline by this much, because peers would refuse a shorter time.
     private static let overrunMax = Forwarder.Limits.timeMin + 2 * Forwarder.tickInterval
@@ -39,12 +39,12 @@ struct Mandate: Sendable {
         let access = executor.part.access
         switch caller {
         case .anybody: if access.isUnguarded { return false }
-        case .stranger: return false
+        case .unauthenticated: return false
         case .token(let token): if !token.isRevoked { return false }
         }
         caller = access.renewed(caller)
         // This loop's table may still have a token that was removed.
-        if case .token(let token) = caller, token.isRevoked { caller = .stranger }
+        if case .token(let token) = caller, token.isRevoked { caller = .unauthenticated }
         return true
     }
 

@@ -7,7 +7,7 @@ import RedisCommands
 
 /// Commands that arrived together on one connection, for keys of one other loop. Each runs at its key's primary.
 /// Replies return to the connection's loop as they become ready, batched by turn.
-final class PrimaryBatch: CommandAsker, @unchecked Sendable {
+final class CrossLoopBatch: CommandAsker, @unchecked Sendable {
     // Filled on the connection's loop, then used on the other; the loops' inboxes order the accesses.
 
     private struct Item {

@@ -7,7 +7,7 @@ private let old = "an old secret of the cluster"
 private let new = "a new secret of the cluster"
 
 /// A caller on the peer port with no secret, or the wrong one, gets nothing but a TLS handshake.
-struct PeerStrangerTests {
+struct UnauthenticatedPeerTests {
     /// A TLS record of one of these types may leave before a peer has proved anything: handshake, the change of ciphers
     /// that TLS 1.3 keeps for appearance, and an alert.
     private static let handshakeTypes: Set<UInt8> = [20, 21, 22]
@@ -123,15 +123,17 @@ struct PeerStrangerTests {
     }
 
     /// Strangers hold few places and not for long, and peers get in meanwhile.
-    @Test(arguments: [nil, [old]] as [[String]?]) func idleStrangersKeepNobodyOut(secrets: [String]?) throws {
+    @Test(arguments: [nil, [old]] as [[String]?]) func idleUnauthenticatedPeersKeepNobodyOut(secrets: [String]?) throws
+    {
         let nodes = try LinkedNode.nodes(["a", "b"], secrets: [secrets, secrets])
-        let strangers = try (0..<(3 * PeerLinks.strangersMax)).map { _ in try ClientSocket(port: nodes[0].address.port)
+        let unauthenticatedConnections = try (0..<(3 * PeerLinks.unauthenticatedMax)).map { _ in
+            try ClientSocket(port: nodes[0].address.port)
         }
-        #expect(Deadline.waitUntil { nodes[0].portStatistics.crowdedOut >= UInt64(2 * PeerLinks.strangersMax) })
+        #expect(Deadline.waitUntil { nodes[0].portStatistics.crowdedOut >= UInt64(2 * PeerLinks.unauthenticatedMax) })
         nodes[1].start()
         #expect(nodes[1].waitUntilUp())
         #expect(Deadline.waitUntil { nodes[0].connectionCount == 2 })
-        #expect(strangers.count == 3 * PeerLinks.strangersMax)
+        #expect(unauthenticatedConnections.count == 3 * PeerLinks.unauthenticatedMax)
     }
 
     @Test func aHelloInTheNameOfAnotherIsRefused() throws {

@@ -3,10 +3,10 @@ import Testing
 
 @testable import RedisAPI
 
-struct BatchRunTests {
+struct BatchReplyCollectorTests {
     /// Runs up to 100 commands with replies of this size, and returns the durations of those that are answered.
     private func answered(isChange: Bool, areReads: Bool, bytes: Int) throws -> [UInt64] {
-        var run = BatchRun(isChange: isChange)
+        var run = BatchReplyCollector(isChange: isChange)
         for number: UInt64 in 1...100 {
             let reply = Reply.bytes(Array(repeating: 1, count: bytes))
             guard run.add(reply, isRead: areReads, nanoseconds: number * 1_000) else { break }
@@ -17,7 +17,7 @@ struct BatchRunTests {
     }
 
     @Test(arguments: [0, 99]) func aCachedReplyLosesOnlyTheReplyThatIsTooLongForIt(small: Int) throws {
-        var run = BatchRun(isChange: true)
+        var run = BatchReplyCollector(isChange: true)
         for number in 0..<small { _ = run.add(.integer(number), isRead: false, nanoseconds: 0) }
         _ = run.add(.bytes(Array(repeating: 1, count: 1_200_000)), isRead: false, nanoseconds: 5_000)
         let whole = run.finish()
@@ -37,7 +37,7 @@ struct BatchRunTests {
     }
 
     @Test func aPartEndsBeforeItsRecordGrowsLarge() {
-        var run = BatchRun(isChange: true)
+        var run = BatchReplyCollector(isChange: true)
         let hasRoom = (1...4).map { _ in
             run.bytesToLog += 1 << 20
             return run.add(.ok, isRead: false, nanoseconds: 0)

@@ -8,7 +8,7 @@ import Replication
 /// The outcome of a part that writes is kept in a receipt, which holds less than 1 MiB. Without it a failover would
 /// lose popped items. The outcome is an array of at least one reply, and then a string with four bytes of duration for
 /// each.
-struct BatchRun {
+struct BatchReplyCollector {
     private let isChange: Bool
     /// The head of the array, whose count is set last, and the replies so far.
     private var writer = WireWriter(capacity: 512)
@@ -78,14 +78,14 @@ struct BatchRun {
 
 /// The replies to a part of a `DurableBatch`, as its front gets them.
 enum BatchReplies: Sendable {
-    /// The outcome of a `BatchRun`, whose head and durations have been checked.
+    /// The outcome of a `BatchReplyCollector`, whose head and durations have been checked.
     case encoded([UInt8], count: Int)
     /// The same untimed reply for each command.
     case same(Reply, count: Int)
 
     static let startOfItems = 5
 
-    /// Nil if the outcome is not that of a `BatchRun`.
+    /// Nil if the outcome is not that of a `BatchReplyCollector`.
     init?(outcome bytes: [UInt8]) {
         var reader = WireReader(bytes.span)
         guard let items = ReplyCodec.countOfArray(&reader), items > 1 else { return nil }
