@@ -84,34 +84,34 @@ struct BreakerNodes {
         _ name: String, at node: NodeID, calls: UInt32, failures: UInt32, slow: UInt32 = 0, caller: UInt64 = 1,
         retryAfter: Interval = 0, successes: UInt32? = nil
     ) {
-        var news = BreakerNews(epoch: verdict(name, at: node).epoch)
+        var activity = BreakerActivity(epoch: verdict(name, at: node).epoch)
         let counts = CallCounts(calls: calls, failures: failures, slow: slow, successes: successes)
-        news.count(counts, of: CallerID(rawValue: caller))
-        if retryAfter > 0 { news.note(retryAt: now + retryAfter, errorClass: "Busy") }
-        tell(news, of: name, at: node)
+        activity.count(counts, of: CallerID(rawValue: caller))
+        if retryAfter > 0 { activity.note(retryAt: now + retryAfter, errorClass: "Busy") }
+        tell(activity, of: name, at: node)
     }
 
     /// The probe that a caller gets while the breaker is half open; nil: it is refused.
     mutating func takeProbe(_ name: String, at node: NodeID) -> UInt32? {
-        var news = BreakerNews(epoch: verdict(name, at: node).epoch)
+        var activity = BreakerActivity(epoch: verdict(name, at: node).epoch)
         let allowance = probes[node]![name]
-        let probe = allowance?.epoch == news.epoch ? allowance?.acquireProbe() : nil
-        if let probe { news.taken.append(probe) } else { news.lacksProbes = true }
-        tell(news, of: name, at: node)
+        let probe = allowance?.epoch == activity.epoch ? allowance?.acquireProbe() : nil
+        if let probe { activity.taken.append(probe) } else { activity.lacksProbes = true }
+        tell(activity, of: name, at: node)
         return probe
     }
 
     mutating func settle(
         _ probe: UInt32?, _ outcome: CallOutcome, of name: String, at node: NodeID, retryAfter: Interval = 0
     ) {
-        var news = BreakerNews(epoch: verdict(name, at: node).epoch)
-        if retryAfter > 0 { news.note(retryAt: now + retryAfter, errorClass: nil) }
-        news.settle(probe, outcome)
-        tell(news, of: name, at: node)
+        var activity = BreakerActivity(epoch: verdict(name, at: node).epoch)
+        if retryAfter > 0 { activity.note(retryAt: now + retryAfter, errorClass: nil) }
+        activity.settle(probe, outcome)
+        tell(activity, of: name, at: node)
     }
 
-    private mutating func tell(_ news: BreakerNews, of name: String, at node: NodeID) {
-        step(node) { core, moment, _ in core.handleNews([(name: name, news: news)], at: moment) }
+    private mutating func tell(_ activity: BreakerActivity, of name: String, at node: NodeID) {
+        step(node) { core, moment, _ in core.handleActivity([(name: name, activity: activity)], at: moment) }
     }
 
     mutating func set(_ rules: BreakerRules) {

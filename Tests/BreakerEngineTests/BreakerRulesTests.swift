@@ -19,7 +19,7 @@ struct BreakerRulesTests {
         #expect(names.map { rules.settings(of: $0).minimumCalls } == [3, 2, 1, 20])
     }
 
-    @Test func statusesOfTheCallersOwnFaultsAreIgnoredButForExceptions() {
+    @Test func statusesOfTheCallersOwnErrorsAreIgnoredButForExceptions() {
         let settings = BreakerSettings()
         #expect([400, 404, 499].allSatisfy(settings.ignores))
         #expect(![200, 408, 425, 429, 500, 503].contains(where: settings.ignores))

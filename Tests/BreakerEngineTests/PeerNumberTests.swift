@@ -13,11 +13,11 @@ struct PeerNumberTests {
         var writer = BreakerMessage.verdictsHead
         writer.append("stripe", verdict, now: 0)
         let bytes = writer.bytes
-        #expect(throws: WireFault.invalid) { _ = try BreakerMessage(reading: bytes, now: 0) }
+        #expect(throws: WireError.invalid) { _ = try BreakerMessage(reading: bytes, now: 0) }
     }
 
     @Test func aTimeThatNoClockShowsIsRefused() {
         let bytes = BreakerMessage.reportsHead(now: .never).bytes
-        #expect(throws: WireFault.invalid) { _ = try BreakerMessage(reading: bytes, now: 0) }
+        #expect(throws: WireError.invalid) { _ = try BreakerMessage(reading: bytes, now: 0) }
     }
 }

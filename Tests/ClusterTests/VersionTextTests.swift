@@ -83,7 +83,7 @@ struct VersionTextTests {
     ])
     func malformedListIsAFault(header: String) {
         for comparison in [EntityTags.Comparison.strong, .weak] {
-            #expect(throws: EntityTags.Fault.malformed) {
+            #expect(throws: EntityTags.Failure.malformed) {
                 try EntityTags(header.utf8.span, comparison: comparison)
             }
         }
@@ -102,7 +102,7 @@ struct VersionTextTests {
         let most = Array(repeating: Self.tag, count: EntityTags.countMax).joined(separator: ",")
         let versions = Array(repeating: Self.version, count: EntityTags.countMax)
         #expect(try EntityTags(most.utf8.span, comparison: .strong) == .several(versions))
-        #expect(throws: EntityTags.Fault.tooMany) {
+        #expect(throws: EntityTags.Failure.tooMany) {
             try EntityTags("\(most),\(Self.tag)".utf8.span, comparison: .strong)
         }
     }

@@ -36,9 +36,9 @@ struct CronTests {
         ("0 22-2 * * *", 3, "wrap"), ("0 0 30 2 *", 5, "no"), ("1,,2 * * * *", 3, "minute"), ("@often", 1, "@daily"),
         ("@every 10ms", 8, "at least 1s"), ("@daily 5", 8, "follow"), ("0 0 L * *", 5, "1 to 31"),
     ])
-    func aFaultNamesItsPosition(_ cron: String, _ position: Int, _ words: String) {
-        let fault = #expect(throws: Cron.Fault.self) { try Cron(cron) }
-        #expect(fault?.position == position && fault?.message.contains(words) == true)
+    func anErrorNamesItsPosition(_ cron: String, _ position: Int, _ words: String) {
+        let failure = #expect(throws: Cron.Failure.self) { try Cron(cron) }
+        #expect(failure?.position == position && failure?.message.contains(words) == true)
     }
 
     @Test func aSkippedTimeFiresAtTheJump() throws {

@@ -74,7 +74,7 @@ struct DurableTablesTests {
         let epoch = try claim()
         try call(append(epoch, 1, tail: [1]))
         try jobs.machine.database.execute("UPDATE chunks SET bytes = x'02'")
-        #expect(throws: DatabaseFault.self) { try call(.page(epoch: epoch, lane: .tail, from: 0)) }
+        #expect(throws: DatabaseError.self) { try call(.page(epoch: epoch, lane: .tail, from: 0)) }
     }
 
     @Test(arguments: [
@@ -89,7 +89,7 @@ struct DurableTablesTests {
         let tables = try DurableTables(jobs.machine.database)
         #expect(try tables.damagedDatabases() == [8])
         let page = DurableLogCall(database: 8, .page(epoch: epoch, lane: .tail, from: 1))
-        #expect(throws: DatabaseFault.self) { try tables.perform(page, at: 0) }
+        #expect(throws: DatabaseError.self) { try tables.perform(page, at: 0) }
     }
 
     @Test(arguments: [0, 1, 7] as [UInt8]) func anOldStrayRowIsNoPartOfALaterDatabase(number: UInt8) throws {
@@ -111,6 +111,6 @@ struct DurableTablesTests {
         try jobs.machine.database.execute("INSERT INTO chunks VALUES (-1, 0, 0, x''), (1 << 60, 0, 0, x'')")
         #expect(try call(.page(epoch: epoch, lane: .tail, from: 0))?.chunks.count == 1)
         try jobs.machine.database.execute("UPDATE chunks SET id = id + (1 << 58) WHERE epoch > 0")
-        #expect(throws: DatabaseFault.self) { try call(.page(epoch: epoch, lane: .tail, from: 0)) }
+        #expect(throws: DatabaseError.self) { try call(.page(epoch: epoch, lane: .tail, from: 0)) }
     }
 }

@@ -53,7 +53,7 @@ struct FollowUpTests {
         var outer = parent
         outer.plan?.followUps = [FollowUp(on: .dead, parent)]
         let bytes = JobEntry(.enqueue(EnqueueRequest(queue: "q", jobs: [outer]))).bytes
-        #expect(throws: WireFault.self) { try JobEntry(reading: bytes.span) }
+        #expect(throws: WireError.self) { try JobEntry(reading: bytes.span) }
     }
 
     @Test func aFileIsUpgradedByTheEntryAloneAndStaysUnused() throws {

@@ -35,7 +35,7 @@ struct ImplicitSequenceTests {
         #expect(try jobs.enqueue([.replacing("3") { ($0.start, $0.priority) = (.after(5_000), 9) }]) == new)
         let summary = try #require(try jobs.details(of: new[0])?.summary)
         #expect(summary.state == .held && summary.stateAt == jobs.time + 5_000)
-        #expect(summary.standing?.behind == old[0] && summary.standing?.isImplicit == true)
+        #expect(summary.sequencePosition?.behind == old[0] && summary.sequencePosition?.isImplicit == true)
 
         try jobs.settle(running)
         try jobs.pass(4_999)

@@ -145,8 +145,8 @@ struct JobChildrenTests {
 
         let family = try Family(try .withFamilies())
         #expect(try family.spawn([.make()], in: "other") == .refused(.otherQueue))
-        #expect(throws: WireFault.invalid) { try family.spawn([.debounced("1")]) }
-        #expect(throws: WireFault.invalid) { try family.spawn([.make { $0.tags = (0..<10).map(String.init) }]) }
+        #expect(throws: WireError.invalid) { try family.spawn([.debounced("1")]) }
+        #expect(throws: WireError.invalid) { try family.spawn([.make { $0.tags = (0..<10).map(String.init) }]) }
         try family.jobs.setRules { $0.isOrdered = true }
         #expect(try [family.spawn([.make()]), family.join()] == [.refused(.orderedParent), .refused(.orderedParent)])
         #expect(try ["jobs", "families", "steps"].map(family.jobs.rows) == [1, 0, 0])
@@ -174,7 +174,7 @@ struct JobChildrenTests {
             let checksum = try machine.checksum(from: .lowest).value
             try machine.database.execute(harm)
             #expect(try machine.checksum(from: .lowest).value != checksum)
-            #expect(throws: DatabaseFault.self) { try JobDamage(in: machine.database) }
+            #expect(throws: DatabaseError.self) { try JobDamage(in: machine.database) }
             try machine.database.checkpointWAL(emptiesWAL: true)
         }
         _ = file.setAside(as: .damaged)

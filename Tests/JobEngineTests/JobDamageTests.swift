@@ -81,7 +81,7 @@ final class JobDamageTests {
     }
 
     private func isDamage(_ body: () throws -> Void) -> Bool {
-        do throws(JobStoreFault) { try JobStoreFault.catching(body) } catch { return error.isDamage }
+        do throws(JobStoreError) { try JobStoreError.catching(body) } catch { return error.isDamage }
         return false
     }
 

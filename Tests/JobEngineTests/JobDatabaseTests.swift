@@ -37,12 +37,12 @@ struct JobDatabaseTests {
         let first = LogIndex(rawValue: 1)
         #expect(try copy.log.read(first, through: first, bytesMax: 1).count == 1)
         try copy.database.execute("UPDATE entries SET term = 2")
-        #expect(throws: DatabaseFault.self) { try copy.log.read(first, through: first, bytesMax: 1) }
+        #expect(throws: DatabaseError.self) { try copy.log.read(first, through: first, bytesMax: 1) }
     }
 
     @Test func anEntryOfALaterReleaseStopsTheCopyAndAMalformedOneDoesNot() throws {
         #expect(try apply(Array(JobEntry(enqueue, time: start).bytes.dropLast())) == .refused(.conflict))
-        #expect(throws: DatabaseFault.self) { try apply([1, 200, 0]) }
+        #expect(throws: DatabaseError.self) { try apply([1, 200, 0]) }
     }
 
     /// Logs keep ticks, so their layout is for ever.

@@ -27,7 +27,7 @@ final class JobDiskWorkerTests {
     deinit { HostFile.removeFolder(folder) }
 
     /// An open file is left as a crash would leave it.
-    private func open(_ purpose: JobOpening.Purpose = .resume) throws(JobStoreFault) {
+    private func open(_ purpose: JobOpening.Purpose = .resume) throws(JobStoreError) {
         storage = nil
         storage = try JobDiskWorker(TestJobStore.opening(file.path, purpose), JobStoreSettings())
     }
@@ -120,7 +120,7 @@ final class JobDiskWorkerTests {
 
     @Test func anUnreadableRestoredFileFoundsNoEmptyLog() throws {
         try HostFile.replace(file.restored.path, with: Array(repeating: 1, count: 4_096))
-        #expect(throws: JobStoreFault.self) { try open(.found) }
+        #expect(throws: JobStoreError.self) { try open(.found) }
         #expect(file.damaged == nil)
     }
 
@@ -168,7 +168,7 @@ final class JobDiskWorkerTests {
         #expect(vanished == [file.path])
 
         work(.close(.keep))
-        #expect(throws: JobStoreFault.setAside(file.path + ".damaged")) { try open() }
+        #expect(throws: JobStoreError.setAside(file.path + ".damaged")) { try open() }
         let salvage = try JobSalvage(file, TestJobStore.partition, of: 16)
         #expect(salvage.jobs == 1 && !salvage.lacksLatest)
     }
@@ -179,7 +179,7 @@ final class JobDiskWorkerTests {
         DiskFaults.during(DiskFaults(folder: folder, isFull: true)) {
             if isClosing { work(.close(.keep)) } else { enqueue() }
         }
-        #expect(throws: JobStoreFault.setAside(file.path + ".damaged")) { try open() }
+        #expect(throws: JobStoreError.setAside(file.path + ".damaged")) { try open() }
         #expect(try JobSalvage(file, TestJobStore.partition, of: 16).lacksLatest)
     }
 }

@@ -63,7 +63,7 @@ struct JobFileUpgradeTests {
 
     @Test func aFileOfAnotherPartitionIsLeftAsItIs() throws {
         let database = try file(version: 3)
-        #expect(throws: JobStoreFault.foreign) { try JobMachine(database, JobPartitionID(rawValue: 1)) }
+        #expect(throws: JobStoreError.foreign) { try JobMachine(database, JobPartitionID(rawValue: 1)) }
         #expect(try database.number(of: "user_version") == 3)
     }
 

@@ -228,7 +228,7 @@ struct JobPartitionViewTests {
             let (once, twice) = (writer.bytes, writer.bytes + writer.bytes)
             #expect(try CopyMessage.all(in: twice.span).map(\.1) == [message, message])
             for length in 1..<once.count {
-                #expect(throws: WireFault.self) { try CopyMessage.all(in: once.span.extracting(0..<length)) }
+                #expect(throws: WireError.self) { try CopyMessage.all(in: once.span.extracting(0..<length)) }
             }
         }
     }
@@ -257,7 +257,7 @@ struct JobDiskViewTests {
             copy.trouble = health.hasRoom ? nil : "the disk is full"
             let isMeasured = health != .old && health != .oldAndShort
             copy.room = isMeasured ? JobDiskSpace(fileBytes: 10, headroom: health.hasRoom ? 500 : 0) : nil
-            copy.room?.hasFault = health == .failed
+            copy.room?.hasError = health == .failed
             reports.copies[member] = health == .away ? nil : copy
         }
         return reports
@@ -289,7 +289,7 @@ struct JobDiskViewTests {
         }
         var broken = reports([.roomy, .failed, .roomy])
         broken.copies[b]?.room = JobDiskSpace(fileBytes: 10, headroom: 500)
-        broken.copies[b]?.room?.hasFault = true
+        broken.copies[b]?.room?.hasError = true
         var shortAndLagging = reports([.roomy, .short, .roomy])
         shortAndLagging.copies[a]?.behind = [0, 500, 0]
         #expect(shortAndLagging.view.outgrown == nil)

@@ -163,7 +163,7 @@ enum JobSamples {
         var replaced = summary
         (replaced.state, replaced.cause) = (.cancelled, .replaced)
         var behind = summary
-        behind.standing = SequenceStanding(JobSequence(key: "order:7"), place: 2, behind: id)
+        behind.sequencePosition = SequencePosition(JobSequence(key: "order:7"), place: 2, behind: id)
         var parked = summary
         parked.waitsFor = WaitCause(.step, "paid")
         var edited = JobDetails(summary: summary, payload: [49])
@@ -315,7 +315,7 @@ enum JobSamples {
         + queries.map { ($0, $1.bytes) }
 
     /// Reads `bytes` as the value that the sample `name` is, and writes that again.
-    static func read(_ name: String, _ bytes: Span<UInt8>) throws(WireFault) -> [UInt8] {
+    static func read(_ name: String, _ bytes: Span<UInt8>) throws(WireError) -> [UInt8] {
         if name.hasPrefix("entry") { return try JobEntry(reading: bytes).bytes }
         if name.hasPrefix("answer") { return try JobAnswer(reading: bytes).bytes }
         return try JobQuery(reading: bytes).bytes

@@ -25,7 +25,7 @@ struct JobWireTests {
     @Test func everyPrefixIsRefused() {
         for (name, bytes) in JobSamples.all {
             for length in 0..<bytes.count {
-                #expect(throws: WireFault.self, "\(name), \(length) bytes") {
+                #expect(throws: WireError.self, "\(name), \(length) bytes") {
                     try JobSamples.read(name, bytes.span.extracting(0..<length))
                 }
             }
@@ -34,7 +34,7 @@ struct JobWireTests {
 
     @Test func trailingBytesAreRejected() {
         for (name, bytes) in JobSamples.all {
-            #expect(throws: WireFault.trailing, "\(name)") { try JobSamples.read(name, (bytes + [0]).span) }
+            #expect(throws: WireError.trailing, "\(name)") { try JobSamples.read(name, (bytes + [0]).span) }
         }
     }
 

@@ -25,7 +25,7 @@ final class PageChecksumTests {
     deinit { HostFile.removeFolder(folder) }
 
     /// An open file is left as a crash would leave it.
-    private func open(_ purpose: JobOpening.Purpose = .resume) throws(JobStoreFault) {
+    private func open(_ purpose: JobOpening.Purpose = .resume) throws(JobStoreError) {
         worker = nil
         worker = try JobDiskWorker(TestJobStore.opening(file.path, purpose), JobStoreSettings())
     }
@@ -148,8 +148,8 @@ final class PageChecksumTests {
         try HostFile.replace(file.path, with: bytes)
         let database = try Database(file.path)
         let free = try FreePages(in: database, fileBytes: bytes.count)
-        let fault = #expect(throws: DatabaseFault.self) { try database.verifyPages(bytes, at: 0, except: free) }
-        #expect("\(String(describing: fault))".contains("page \(first / size + 1) fails its checksum"))
+        let failure = #expect(throws: DatabaseError.self) { try database.verifyPages(bytes, at: 0, except: free) }
+        #expect("\(String(describing: failure))".contains("page \(first / size + 1) fails its checksum"))
     }
 
     @Test(.optimisedOnly) func everyFlippedBitStopsABackupAndASalvageLosesNothing() throws {
@@ -206,7 +206,7 @@ final class PageChecksumTests {
         worker = nil
         HostFile.rename(file.walPath, to: folder + "/elsewhere")
         let cause = "jobs-wal is missing; if you have it, put it back first"
-        #expect(throws: JobStoreFault.setAside(file.path + ".damaged", cause: cause)) { try self.open() }
+        #expect(throws: JobStoreError.setAside(file.path + ".damaged", cause: cause)) { try self.open() }
 
         if isPutBack { HostFile.rename(folder + "/elsewhere", to: file.walPath) }
         let salvage = try JobSalvage(file, TestJobStore.partition, of: 16)

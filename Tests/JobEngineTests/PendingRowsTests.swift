@@ -58,7 +58,7 @@ struct PendingRowsTests {
         // The disk fills at another row each time.
         for room in 1...8 {
             try database.execute("PRAGMA max_page_count = \(pages + room)")
-            #expect(throws: DatabaseFault.self) { try bundled.apply(.many(requests)) }
+            #expect(throws: DatabaseError.self) { try bundled.apply(.many(requests)) }
             try bundled.machine.undo()
             #expect(try rows(of: bundled).isEmpty)
         }

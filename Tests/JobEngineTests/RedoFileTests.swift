@@ -48,7 +48,7 @@ final class RedoFileTests {
         try HostFile.overwrite(file.redoLog, at: offset, with: [try file.readRedoLog()[offset] ^ 1])
     }
 
-    private func jobsAfterCrash(_ purpose: JobOpening.Purpose = .resume) throws(JobStoreFault) -> Int? {
+    private func jobsAfterCrash(_ purpose: JobOpening.Purpose = .resume) throws(JobStoreError) -> Int? {
         copy = nil
         copy = try TestJobStore.opening(file.path, purpose).open(JobStoreSettings())
         return copy?.machine.queues.rows[0][.ready]
@@ -71,8 +71,8 @@ final class RedoFileTests {
         case "generation": try redoLog.write(RedoBatch.header(of: 10).bytes, at: 0)
         default: try flipByte(inBlock: 5)
         }
-        let fault = #expect(throws: JobStoreFault.self) { try jobsAfterCrash() }
-        #expect(fault?.isDamage == true)
+        let failure = #expect(throws: JobStoreError.self) { try jobsAfterCrash() }
+        #expect(failure?.isDamage == true)
         let damaged = URL(filePath: file.setAside(as: .damaged))
         let (before, salvage) = (try Data(contentsOf: damaged), try JobSalvage(file, TestJobStore.partition, of: 16))
         #expect(salvage.jobs == jobs && salvage.lacksLatest)
@@ -102,10 +102,10 @@ final class RedoFileTests {
     @Test func aRedoLogThatCannotBeReadIsTriedAgain() throws {
         HostFile.rename(file.redoLog, to: folder + "/away")
         try HostFile.makeFolder(file.redoLog)
-        let fault = #expect(throws: JobStoreFault.self) { try jobsAfterCrash() }
+        let failure = #expect(throws: JobStoreError.self) { try jobsAfterCrash() }
         HostFile.removeFolder(file.redoLog)
         HostFile.rename(folder + "/away", to: file.redoLog)
-        #expect(try fault?.isDamage == false && jobsAfterCrash() == 6)
+        #expect(try failure?.isDamage == false && jobsAfterCrash() == 6)
     }
 
     @Test func aRedoLogThatCannotBeReadDoesNotStopASalvage() throws {
@@ -119,8 +119,8 @@ final class RedoFileTests {
 
     @Test func aMissingRedoLogIsNamedAndASalvageUsesItOnceItIsBack() throws {
         HostFile.rename(file.redoLog, to: folder + "/away")
-        let fault = try #require(throws: JobStoreFault.self) { try jobsAfterCrash() }
-        #expect(file.setAsideIfDamaged(fault).description.contains("jobs-redo is missing"))
+        let failure = try #require(throws: JobStoreError.self) { try jobsAfterCrash() }
+        #expect(file.setAsideIfDamaged(failure).description.contains("jobs-redo is missing"))
         HostFile.rename(folder + "/away", to: file.redoLog)
         let salvage = try JobSalvage(file, TestJobStore.partition, of: 16)
         #expect(salvage.jobs == 6 && !salvage.lacksLatest)
@@ -134,9 +134,9 @@ final class RedoFileTests {
         let before = try logs(file)
         try HostFile.truncate(file.path, to: bytesLeft)
 
-        let fault = try #require(throws: JobStoreFault.self) { try jobsAfterCrash() }
-        _ = file.setAsideIfDamaged(fault)
-        #expect(throws: fault) { try JobSalvage(file, TestJobStore.partition, of: 16) }
+        let failure = try #require(throws: JobStoreError.self) { try jobsAfterCrash() }
+        _ = file.setAsideIfDamaged(failure)
+        #expect(throws: failure) { try JobSalvage(file, TestJobStore.partition, of: 16) }
         #expect(try logs(JobFile(path: file.path + ".damaged")) == before)
     }
 

@@ -137,8 +137,8 @@ final class RefillTests {
         try HostFile.replace(file.path, with: bytes)
         worker = try JobDiskWorker(TestJobStore.opening(file.path, .resume), JobStoreSettings())
 
-        let fault = #expect(throws: JobStoreFault.self) { try self.transfer() }
-        #expect(fault?.isDamage == true)
+        let failure = #expect(throws: JobStoreError.self) { try self.transfer() }
+        #expect(failure?.isDamage == true)
     }
 
     // MARK: Entries or a snapshot

@@ -29,7 +29,7 @@ struct SequenceHoldTests {
     @Test func aHoldLastsAsLongAsTheLeaseAndOutlivesItsJob() throws {
         let (running, next) = try cancelRunning(jobs)
         try jobs.apply(.purge(queue: "q", states: [.cancelled]))
-        #expect(try jobs.details(of: next)?.summary.standing?.behind == running.id)
+        #expect(try jobs.details(of: next)?.summary.sequencePosition?.behind == running.id)
         #expect(try jobs.apply(.retry(next)) == .refused(.behindInSequence))
         #expect(try JobDamage(in: jobs.machine.database).isEmpty)
         try jobs.pass(30_000)
@@ -90,7 +90,7 @@ struct SequenceHoldTests {
         let (_, next) = try cancelRunning(try UpgradedMachine(file.path, version: 12))
         if isDamaged {
             try Database(file.path).execute("UPDATE holds SET until = until * 2")
-            #expect(throws: DatabaseFault.self) { try JobDamage(in: try Database(file.path)) }
+            #expect(throws: DatabaseError.self) { try JobDamage(in: try Database(file.path)) }
         }
         _ = file.setAside(as: .damaged)
         #expect(try JobSalvage(file, JobPartitionID(rawValue: 0), of: 16).lost == 0)

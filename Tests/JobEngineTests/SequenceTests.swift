@@ -41,7 +41,7 @@ struct SequenceTests {
         let ids = try jobs.enqueue([.sequenced { $0.timeout = 1_000 }, .sequenced { $0.priority = 9 }, .sequenced("b")])
         var leased = try jobs.lease()
         #expect(try leased.map(\.id) == [ids[0], ids[2]] && jobs.state(of: ids[1]) == .held)
-        #expect(try jobs.details(of: ids[1])?.summary.standing?.behind == ids[0])
+        #expect(try jobs.details(of: ids[1])?.summary.sequencePosition?.behind == ids[0])
         try jobs.settle(leased[1])
 
         let wait = StepRequest.Action.wait

@@ -196,7 +196,7 @@ struct SoleVoterTests {
         try JobHistoryReport(reading: past.span).complete(&received)
         #expect(received == report)
         for count in 2..<past.count {
-            #expect(throws: WireFault.self) { try JobHistoryReport(reading: past.span.extracting(first: count)) }
+            #expect(throws: WireError.self) { try JobHistoryReport(reading: past.span.extracting(first: count)) }
         }
     }
 

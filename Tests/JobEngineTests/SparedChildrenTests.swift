@@ -97,7 +97,7 @@ struct SparedChildrenTests {
         try jobs.pass(1)
         try jobs.dropOld()
         try jobs.machine.database.execute("UPDATE spared SET rank = rank + 9")
-        #expect(throws: DatabaseFault.self) { try JobDamage(in: jobs.machine.database) }
+        #expect(throws: DatabaseError.self) { try JobDamage(in: jobs.machine.database) }
     }
 
     /// A copy that was just opened must decide like one that has run all along, so one run rereads its tables.

@@ -13,7 +13,7 @@ final class TestJobStore: @unchecked Sendable {
     private var store: JobStore!
     let ready = Monitor<[ReadyJobs]>([])
     /// Why it has ended; `.some(nil)`: it was closed.
-    let end = Monitor<JobStoreFault??>(nil)
+    let end = Monitor<JobStoreError??>(nil)
 
     static let partition = JobPartitionID(rawValue: 7)
 
@@ -22,7 +22,7 @@ final class TestJobStore: @unchecked Sendable {
         _ path: String? = nil, _ settings: JobStoreSettings = JobStoreSettings(), _ purpose: JobOpening.Purpose = .found
     ) throws {
         loop = try EventLoop(index: 0)
-        let opened = Monitor<JobStoreFault??>(nil)
+        let opened = Monitor<JobStoreError??>(nil)
         loop.execute { [self] in
             JobStore.open(Self.opening(path, purpose), settings, drafts: RedoPreallocator(loop: loop), loop: loop) {
                 [self] result in

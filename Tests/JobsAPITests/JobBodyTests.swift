@@ -36,13 +36,13 @@ import Testing
         #expect(body.job == job)
     }
 
-    @Test func allFaultsOfAJobAreNamedAtOnce() {
+    @Test func allErrorsOfAJobAreNamedAtOnce() {
         let text = """
             {"queue":"..","delay":"soon","priority":10,"maxAttempts":0,"backoff":{"base":"2h","max":"1h"},\
             "unique":{"key":"k","until":"window"},"tags":[""],"url":"http://a"}
             """
         #expect(
-            Self.read(text, { JobBody.read(&$0, blocksByDefault: true) }).faults == [
+            Self.read(text, { JobBody.read(&$0, blocksByDefault: true) }).errors == [
                 "/type", "/queue", "/delay", "/priority", "/maxAttempts", "/backoff/max", "/unique/window", "/tags/0",
                 "/url",
             ])
@@ -54,8 +54,8 @@ import Testing
         (#"{"id":"0000000000000001","token":"0000000000000002","outcome":"win","result":1}"#, ["/outcome"]),
         (#"{"id":"0000000000000001","token":"0000000000000002","outcome":"release","result":1}"#, ["/result"]),
     ])
-    func allFaultsOfASettlementAreNamedAtOnce(text: String, pointers: [String]) {
-        #expect(Set(Self.faultsOfSettlement(text)) == Set(pointers))
+    func allErrorsOfASettlementAreNamedAtOnce(text: String, pointers: [String]) {
+        #expect(Set(Self.errorsOfSettlement(text)) == Set(pointers))
     }
 
     @Test func aLongErrorIsCutBetweenCharacters() throws {
@@ -73,23 +73,23 @@ import Testing
 
     private struct Unexpected: Error {}
 
-    private static func faultsOfSettlement(_ text: String) -> [String] {
+    private static func errorsOfSettlement(_ text: String) -> [String] {
         var reader = JSONReader()
         guard let value = try? reader.read(text.utf8.span) else { return ["no JSON"] }
-        let faults = JSONFaults()
-        _ = SettlementBody.shape.read(value, faults)
-        return faults.report(in: value).map(\.pointer)
+        let errors = JSONErrors()
+        _ = SettlementBody.shape.read(value, errors)
+        return errors.report(in: value).map(\.pointer)
     }
 
     private static func read<Value>(
         _ text: String, _ read: (inout JSONFields) -> Value?
-    ) -> (value: Value?, faults: [String]) {
+    ) -> (value: Value?, errors: [String]) {
         var reader = JSONReader()
         guard let value = try? reader.read(text.utf8.span) else { return (nil, ["no JSON"]) }
-        let faults = JSONFaults()
-        var fields = JSONFields(of: value, faults)
+        let errors = JSONErrors()
+        var fields = JSONFields(of: value, errors)
         let output = read(&fields)
         fields.reportExtraMembers()
-        return (faults.isEmpty ? output : nil, faults.report(in: value).map(\.pointer))
+        return (errors.isEmpty ? output : nil, errors.report(in: value).map(\.pointer))
     }
 }

@@ -73,8 +73,8 @@ struct PushTests {
 
     @Test(arguments: ["", "hunter2", "whsec_aHVudGVyMg==", String(repeating: "whsec_hunter2 ", count: 3)])
     func aWrongKeyIsRefusedWithoutBeingQuoted(_ text: String) {
-        let fault = #expect(throws: HostFile.Fault.self) { try PushKeys(text, path: "keys") }
-        #expect(fault?.description.contains("hunter2") == false)
+        let failure = #expect(throws: HostFile.Failure.self) { try PushKeys(text, path: "keys") }
+        #expect(failure?.description.contains("hunter2") == false)
     }
 
     @Test(

@@ -11,7 +11,7 @@ struct ErrorGroupWireTests {
         var writer = WireWriter()
         ErrorGroup.write([group], to: &writer)
         let bytes = writer.bytes
-        #expect(throws: WireFault.invalid) {
+        #expect(throws: WireError.invalid) {
             var reader = WireReader(bytes.span)
             _ = try ErrorGroup.read(from: &reader)
         }

@@ -75,12 +75,12 @@ struct TimelineFileTests {
         let folder = try TemporaryFolder()
         let path = "\(folder.path)/timeline"
         try HostFile.replace(path, with: Array(repeating: 7, count: 8_192))
-        let faults = Mutex(0)
-        let file = try TimelineFile(path) { _ in faults.withLock { $0 += 1 } }
+        let errors = Mutex(0)
+        let file = try TimelineFile(path) { _ in errors.withLock { $0 += 1 } }
         file.saveMinute(Self.minute(1, [("requests", 1)]))
         file.saveMinute(Self.minute(2, [("requests", 2)]))
         #expect(await Self.read(file, from: 0) == [Self.minute(2, [("requests", 2)])])
-        #expect(faults.withLock { $0 } == 1)
+        #expect(errors.withLock { $0 } == 1)
         #expect(HostFile.status(of: path + ".damaged") != nil)
         await Self.close(file)
     }

@@ -13,7 +13,7 @@ import Testing
 
     @Test func everyParameterIsRead() {
         let query = read("ttl=60s&st%61le=5%6D&tags=a,b%2Cc&acks=1&refresh=5s&wait=2s&consistency=local")
-        #expect(query.faults.isEmpty)
+        #expect(query.errors.isEmpty)
         #expect(query.ttl == 60_000)
         #expect(query.stale == 300_000)
         #expect(query.tags == ["a", "b,c"].map { Array($0.utf8) })
@@ -25,7 +25,7 @@ import Testing
 
     @Test func omittedParametersGetTheirDefaults() {
         let query = read("")
-        #expect(query.faults.isEmpty)
+        #expect(query.errors.isEmpty)
         #expect(query.ttl == nil && query.stale == nil && query.acks == nil && query.refresh == nil)
         #expect(query.wait == 0 && !query.isLocal && query.tags.isEmpty)
     }
@@ -39,22 +39,22 @@ import Testing
         ("a%zz=1", "a%zz"), ("ttl=%", "ttl"), ("tags=a,%", "tags"),
     ])
     func anInvalidValueIsReportedUnderItsParameter(text: String, parameter: String) {
-        let faults = read(text).faults
-        #expect(faults.map(\.place) == [.parameter(parameter)], "\(text): \(faults)")
+        let errors = read(text).errors
+        #expect(errors.map(\.place) == [.parameter(parameter)], "\(text): \(errors)")
     }
 
-    @Test func allFaultsAreToldAtOnce() {
-        #expect(read("ttl=x&acks=9&refresh=0&nothing=1").faults.count == 4)
+    @Test func allErrorsAreToldAtOnce() {
+        #expect(read("ttl=x&acks=9&refresh=0&nothing=1").errors.count == 4)
     }
 
     @Test func aRouteTakesItsOwnParametersOnly() {
-        #expect(read("ttl=1s", [.wait]).faults.map(\.place) == [.parameter("ttl")])
+        #expect(read("ttl=1s", [.wait]).errors.map(\.place) == [.parameter("ttl")])
     }
 
     @Test func thirtyTwoTagsAreTheMost() {
         let tags = (1...33).map { "t\($0)" }
-        #expect(read("tags=" + tags.prefix(32).joined(separator: ",")).faults.isEmpty)
-        #expect(read("tags=" + tags.joined(separator: ",")).faults.count == 1)
+        #expect(read("tags=" + tags.prefix(32).joined(separator: ",")).errors.isEmpty)
+        #expect(read("tags=" + tags.joined(separator: ",")).errors.count == 1)
     }
 }
 

@@ -24,7 +24,7 @@ import Testing
     @Test func aProblemHasEveryMemberOfTheContract() throws {
         let problem = Problem(
             .invalidBody, "two members are wrong",
-            faults: [.init(pointer: "/ttl", detail: "no unit"), .init(pointer: "/by", detail: "no integer")])
+            errors: [.init(pointer: "/ttl", detail: "no unit"), .init(pointer: "/by", detail: "no integer")])
         let id = "f81d4fae-7dec-11d0-a765-00a0c91e6bf6"
         let body = try decoded(problem, id)
         #expect(Set(body.keys) == ["type", "title", "status", "detail", "instance", "code", "errors"])
@@ -34,8 +34,8 @@ import Testing
         #expect(body["detail"] as? String == "two members are wrong")
         #expect(body["instance"] as? String == "urn:uuid:\(id)")
         #expect(body["code"] as? String == "invalid_body")
-        let faults = [["pointer": "/ttl", "detail": "no unit"], ["pointer": "/by", "detail": "no integer"]]
-        #expect(body["errors"] as? [[String: String]] == faults)
+        let errors = [["pointer": "/ttl", "detail": "no unit"], ["pointer": "/by", "detail": "no integer"]]
+        #expect(body["errors"] as? [[String: String]] == errors)
     }
 
     /// RFC 9562 §4: what follows urn:uuid: is a UUID. A client's own id may be any text.
@@ -48,7 +48,7 @@ import Testing
         #expect(try decoded(Problem(.notFound, ""), id)["instance"] as? String == instance)
     }
 
-    @Test func errorsAreThereForFaultsOnly() throws {
+    @Test func errorsAreThereForErrorsOnly() throws {
         #expect(try decoded(Problem(.notFound, "no such key"), "x")["errors"] == nil)
     }
 

@@ -79,7 +79,7 @@ import Testing
         frame.append(message("text"))
         for count in frame.bytes.indices where count != 8 {
             let part = Array(frame.bytes.prefix(count))
-            #expect(throws: WireFault.self) {
+            #expect(throws: WireError.self) {
                 _ = try PublishedFrame.decode(part.span, budget: node.redis.pubsub.backlog)
             }
         }

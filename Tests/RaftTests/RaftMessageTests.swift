@@ -38,10 +38,10 @@ struct RaftMessageTests {
             let bytes = message.bytes
             for count in bytes.indices {
                 let cut = Array(bytes.prefix(count))
-                #expect(throws: WireFault.self) { try RaftMessage(reading: cut.span) }
+                #expect(throws: WireError.self) { try RaftMessage(reading: cut.span) }
             }
             let longer = bytes + [0]
-            #expect(throws: WireFault.trailing) { try RaftMessage(reading: longer.span) }
+            #expect(throws: WireError.trailing) { try RaftMessage(reading: longer.span) }
         }
     }
 
@@ -54,7 +54,7 @@ struct RaftMessageTests {
             let append = AppendEntries(
                 number: 1, previous: Self.position, entries: entries, committed: .zero, released: .zero)
             let bytes = RaftMessage(logID: 1, term: Term(rawValue: 5), .appendEntries(append)).bytes
-            #expect(throws: WireFault.invalid) { try RaftMessage(reading: bytes.span) }
+            #expect(throws: WireError.invalid) { try RaftMessage(reading: bytes.span) }
         }
     }
 }

@@ -46,7 +46,7 @@ import Testing
                         switch outcome {
                         case .success(let response):
                             "\(response.status) \(String(decoding: response.body, as: UTF8.self))"
-                        case .failure(let fault): "\(fault)"
+                        case .failure(let failure): "\(failure)"
                         }
                     outcomes.withLock { $0[name] = text }
                 }

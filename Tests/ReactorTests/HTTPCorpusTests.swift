@@ -27,32 +27,32 @@ import Testing
     @Test(arguments: HTTPCorpus.smugglingNames)
     func smuggledRequestsNeverRun(name: String) throws {
         let bytes = try HTTPCorpus.bytes("smuggling/\(name)")
-        let fault = try #require(try HTTPCorpus.smugglingFaults()[name])
+        let failure = try #require(try HTTPCorpus.smugglingErrors()[name])
         let lines = transcript(of: bytes, cuts: []).split(separator: "\n")
         let heads = lines.filter { $0.hasPrefix("head ") }
         #expect(heads.count <= 1 && heads.allSatisfy { !$0.contains("/smuggled") })
-        if fault == "-" {
+        if failure == "-" {
             #expect(lines.contains { $0.hasPrefix("data ") && $0.contains("/smuggled") })
             #expect(lines.suffix(2) == ["end", "idle"])
         } else {
-            #expect(lines.last?.hasSuffix(" \(fault)") == true, "\(lines.last ?? "") for \(fault)")
+            #expect(lines.last?.hasSuffix(" \(failure)") == true, "\(lines.last ?? "") for \(failure)")
         }
     }
 
     @Test func theCorpusIsWhole() throws {
         #expect(HTTPCorpus.validNames.count >= 25)
         #expect(HTTPCorpus.smugglingNames.count >= 60)
-        #expect(try Set(HTTPCorpus.smugglingFaults().keys) == Set(HTTPCorpus.smugglingNames))
+        #expect(try Set(HTTPCorpus.smugglingErrors().keys) == Set(HTTPCorpus.smugglingNames))
         for name in HTTPCorpus.smugglingNames {
             let text = String(decoding: try HTTPCorpus.bytes("smuggling/\(name)"), as: UTF8.self)
             #expect(text.contains("GET /smuggled HTTP/1.1\r\nHost: a\r\n\r\n"), "\(name)")
         }
     }
 
-    @Test func everyFaultButLimitsIsInTheCorpus() throws {
-        let covered = Set(try HTTPCorpus.smugglingFaults().values)
-        let limits: [HTTPFault] = [.headTooLarge, .fieldsTooMany, .targetTooLong, .trailersTooLarge]
-        let missing = HTTPFault.allCases.filter { !covered.contains($0.code) }
+    @Test func everyErrorButLimitsIsInTheCorpus() throws {
+        let covered = Set(try HTTPCorpus.smugglingErrors().values)
+        let limits: [HTTPError] = [.headTooLarge, .fieldsTooMany, .targetTooLong, .trailersTooLarge]
+        let missing = HTTPError.allCases.filter { !covered.contains($0.code) }
         // No input is known any more that passes the validator and is read in another way by the parser.
         #expect(Set(missing) == Set(limits + [.readingsDiffer]))
     }

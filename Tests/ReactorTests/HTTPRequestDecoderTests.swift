@@ -29,8 +29,8 @@ import Testing
         ("GET http://u@a/ HTTP/1.1\r\n", "400 target_form_unsupported"),
         ("GET https://a/ HTTP/1.1\r\n", "400 target_form_unsupported"),
     ])
-    func requestLinesAreRefusedAtTheByteThatSpoilsThem(text: String, fault: String) {
-        #expect(last(text) == "fault " + fault)
+    func requestLinesAreRefusedAtTheByteThatSpoilsThem(text: String, failure: String) {
+        #expect(last(text) == "fault " + failure)
         let before = text.unicodeScalars.dropLast()
         #expect(last(String(String.UnicodeScalarView(before))).hasPrefix("fault") == text.hasPrefix("PRI"))
     }
@@ -55,7 +55,7 @@ import Testing
     func otherAbsoluteTargetsAreRefusedOverTLSToo(target: String) {
         var decoder = HTTPRequestDecoder(limits: HTTPLimits(), isSecure: true)
         let bytes = Array("GET \(target) HTTP/1.1\r\nHost: a\r\n\r\n".utf8)
-        #expect(throws: HTTPFault.self) { try decoder.next(bytes.span, into: HTTPRequestHead()) }
+        #expect(throws: HTTPError.self) { try decoder.next(bytes.span, into: HTTPRequestHead()) }
     }
 
     @Test(arguments: [
@@ -66,17 +66,17 @@ import Testing
         #expect(last("GET / HTTP/1.1\r\nHost: \(host)\r\n") == "fault 400 host_malformed")
     }
 
-    @Test func aFaultIsRepeatedWhateverFollows() {
+    @Test func anErrorIsRepeatedWhateverFollows() {
         var decoder = HTTPRequestDecoder(limits: HTTPLimits())
         let head = HTTPRequestHead()
         for text in ["GET / HTTP/1.1\n", "", "GET / HTTP/1.1\r\nHost: a\r\n\r\n"] {
-            var fault: HTTPFault?
-            do throws(HTTPFault) {
+            var failure: HTTPError?
+            do throws(HTTPError) {
                 _ = try decoder.next(Array(text.utf8).span, into: head)
             } catch {
-                fault = error
+                failure = error
             }
-            #expect(fault == .bareLineBreak)
+            #expect(failure == .bareLineBreak)
         }
     }
 
@@ -128,13 +128,13 @@ import Testing
         #expect(last(head + "X-\(name.spelling): x\r\n\r\n") == "idle")
     }
 
-    @Test func everyFaultHasItsOwnWords() {
-        let codes = HTTPFault.allCases.map(\.code)
+    @Test func everyErrorHasItsOwnWords() {
+        let codes = HTTPError.allCases.map(\.code)
         #expect(Set(codes).count == codes.count)
         #expect(codes.allSatisfy { $0.wholeMatch(of: /[a-z0-9]+(_[a-z0-9]+)*/) != nil })
-        #expect(Set(HTTPFault.allCases.map(\.detail)).count == codes.count)
-        #expect(HTTPFault.allCases.allSatisfy { $0.detail.hasSuffix(".") && $0.detail.count < 110 })
-        #expect(Set(HTTPFault.allCases.map(\.status)) == [400, 414, 417, 431, 501, 505])
+        #expect(Set(HTTPError.allCases.map(\.detail)).count == codes.count)
+        #expect(HTTPError.allCases.allSatisfy { $0.detail.hasSuffix(".") && $0.detail.count < 110 })
+        #expect(Set(HTTPError.allCases.map(\.status)) == [400, 414, 417, 431, 501, 505])
     }
 
     private func text(_ bytes: Span<UInt8>) -> String {

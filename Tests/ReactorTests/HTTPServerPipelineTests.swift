@@ -89,7 +89,7 @@ private struct Parked: Sendable {
     }
 
     @Test(arguments: [true, false])
-    func theLastAnswersReachTheClientOneByOne(_ endsByFault: Bool) throws {
+    func theLastAnswersReachTheClientOneByOne(_ endsByError: Bool) throws {
         let parked = Monitor(Parked())
         let loops = Monitor<[EventLoop]>([])
         let server = try HTTPTestServer(loops: 2) { exchange, body in
@@ -103,7 +103,7 @@ private struct Parked: Sendable {
         let client = try server.client()
         try client.send(get("/1") + get("/2") + get("/3"))
         #expect(parked.wait { $0.exchanges.count == 3 })
-        if endsByFault {
+        if endsByError {
             try client.send("GET / HTTP/1.1\r\n\r\n")
             #expect(server.log.wait { !$0.refused.isEmpty })
         } else {
@@ -116,7 +116,7 @@ private struct Parked: Sendable {
             Self.answer(parked, index, "answer \(index)")
             #expect(try client.answer().text == "answer \(index)")
         }
-        if endsByFault { #expect(try client.answer().status == 400) }
+        if endsByError { #expect(try client.answer().status == 400) }
         #expect(try client.rest().isEmpty)
     }
 

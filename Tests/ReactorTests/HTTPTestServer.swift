@@ -52,7 +52,7 @@ private final class ScriptedService: HTTPService {
 
     private static func describe(_ refusal: HTTPRefusal) -> (status: UInt16, name: String) {
         switch refusal {
-        case .fault(let fault): (UInt16(fault.status), fault.code)
+        case .fault(let failure): (UInt16(failure.status), failure.code)
         case .bodyTooLarge: (413, "body_too_large")
         case .beyondMemory: (503, "beyond_memory")
         case .overloaded: (503, "overloaded")

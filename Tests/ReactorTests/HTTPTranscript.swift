@@ -101,13 +101,13 @@ enum HTTPCorpus {
     }
 
     /// By vector: the code of its fault, or `-` where the hidden request is a body and stays one.
-    static func smugglingFaults() throws -> [String: String] {
+    static func smugglingErrors() throws -> [String: String] {
         let text = try String(contentsOf: root.appending(path: "smuggling/faults.txt"), encoding: .utf8)
-        var faults: [String: String] = [:]
+        var errors: [String: String] = [:]
         for line in text.split(separator: "\n") where !line.hasPrefix("#") {
             let words = line.split(separator: " ", omittingEmptySubsequences: true)
-            faults[String(words[0])] = String(words[1])
+            errors[String(words[0])] = String(words[1])
         }
-        return faults
+        return errors
     }
 }

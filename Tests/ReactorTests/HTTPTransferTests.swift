@@ -7,7 +7,7 @@ import Testing
         var request = HTTPTransfer.Request("GET", "http://127.0.0.1:1/")
         request.headers = [("Authorization", value)]
         var name: String?
-        do throws(HTTPTransfer.Fault) {
+        do throws(HTTPTransfer.Failure) {
             _ = try HTTPTransfer.perform(request)
         } catch {
             if case .malformedField(let field) = error { name = field }

@@ -19,8 +19,8 @@ import Testing
         return path
     }
 
-    private func fault(_ path: String, bytesMax: Int = 1 << 20, _ demand: HostFile.Demand = .regular) -> String? {
-        do throws(HostFile.Fault) {
+    private func makeError(_ path: String, bytesMax: Int = 1 << 20, _ demand: HostFile.Demand = .regular) -> String? {
+        do throws(HostFile.Failure) {
             _ = try HostFile.contents(of: path, bytesMax: bytesMax, demand)
             return nil
         } catch {
@@ -33,7 +33,7 @@ import Testing
         defer { try? FileManager.default.removeItem(at: folder) }
         let path = try write(count)
         #expect(try HostFile.contents(of: path, bytesMax: count) == [UInt8](repeating: 7, count: count))
-        if count > 0 { #expect(fault(path, bytesMax: count - 1)?.hasPrefix("it has more than ") == true) }
+        if count > 0 { #expect(makeError(path, bytesMax: count - 1)?.hasPrefix("it has more than ") == true) }
     }
 
     @Test func pipesDevicesAndFoldersAreRejectedWithoutBlocking() {
@@ -41,10 +41,10 @@ import Testing
         let pipe = folder.appending(path: "pipe").path
         let made = unsafe mkfifo(pipe, 0o600)
         #expect(made == 0)
-        #expect(fault(pipe) == "it is a pipe, socket or device, not a file")
-        #expect(fault("/dev/zero") == "it is a pipe, socket or device, not a file")
-        #expect(fault(folder.path) == "it is a folder")
-        #expect(fault(folder.path + "/absent") == "No such file or directory")
+        #expect(makeError(pipe) == "it is a pipe, socket or device, not a file")
+        #expect(makeError("/dev/zero") == "it is a pipe, socket or device, not a file")
+        #expect(makeError(folder.path) == "it is a folder")
+        #expect(makeError(folder.path + "/absent") == "No such file or directory")
     }
 
     @Test(arguments: [0o400, 0o600, 0o640, 0o660, 0o604, 0o602, 0o777])
@@ -52,9 +52,9 @@ import Testing
         defer { try? FileManager.default.removeItem(at: folder) }
         let path = try write(1, mode: mode)
         let octal = "it has mode 0\(String(mode, radix: 8)): "
-        #expect(fault(path) == nil)
-        #expect(fault(path, .ownerOnly)?.hasPrefix(octal) ?? false == (mode & 0o077 != 0))
-        #expect(fault(path, .restricted)?.hasPrefix(octal) ?? false == (mode & 0o006 != 0))
+        #expect(makeError(path) == nil)
+        #expect(makeError(path, .ownerOnly)?.hasPrefix(octal) ?? false == (mode & 0o077 != 0))
+        #expect(makeError(path, .restricted)?.hasPrefix(octal) ?? false == (mode & 0o006 != 0))
     }
 
     /// Kubernetes and systemd hand a service the secrets of root: by its group, or by an access list, whose mask `stat`

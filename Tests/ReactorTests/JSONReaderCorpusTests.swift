@@ -7,7 +7,7 @@ struct JSONCorpusDocument: Sendable, CustomTestStringConvertible {
     let kind: Substring
     let name: Substring
     let bytes: [UInt8]
-    let fault: Substring
+    let failure: Substring
 
     var isAccepted: Bool { kind == "y" || kind == "i+" }
     var testDescription: String { "\(kind) \(name)" }
@@ -27,7 +27,7 @@ struct JSONCorpusDocument: Sendable, CustomTestStringConvertible {
         let columns = line.split(separator: "\t", omittingEmptySubsequences: false)
         kind = columns[0]
         name = columns[1]
-        fault = columns.count > 3 ? columns[3] : ""
+        failure = columns.count > 3 ? columns[3] : ""
         var bytes: [UInt8] = []
         var rest = columns[2].utf8
         while let byte = rest.popFirst() {
@@ -47,11 +47,11 @@ struct JSONCorpusDocument: Sendable, CustomTestStringConvertible {
 
 @Test(arguments: JSONCorpusDocument.all)
 func aDocumentIsAcceptedOrRefusedAsTheCorpusSays(_ document: JSONCorpusDocument) {
-    do throws(JSONFault) {
+    do throws(JSONError) {
         _ = try JSONDocument(document.bytes)
         #expect(document.isAccepted)
     } catch {
-        #expect(error.description == document.fault)
+        #expect(error.description == document.failure)
         #expect(!document.isAccepted)
     }
 }
@@ -63,10 +63,10 @@ func everyPrefixOfADocumentIsRefused(_ document: JSONCorpusDocument) {
     var reader = JSONReader(limits: JSONLimits(depthMax: 65))
     for length in bytes.indices {
         let prefix = Array(bytes[..<length])
-        let fault = #expect(throws: JSONFault.self, "prefix of \(length) bytes") {
+        let failure = #expect(throws: JSONError.self, "prefix of \(length) bytes") {
             _ = try reader.read(prefix.span).kind
         }
-        #expect((0...length).contains(fault?.offset ?? -1))
+        #expect((0...length).contains(failure?.offset ?? -1))
     }
     #expect(throws: Never.self) { _ = try reader.read(bytes.span).kind }
 }

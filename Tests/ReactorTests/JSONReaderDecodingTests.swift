@@ -54,9 +54,9 @@ private func decode<Output>(
     _ text: String, _ shape: JSONShape<Output>, limits: JSONLimits = JSONLimits()
 ) throws -> (Output?, [String]) {
     let document = try JSONDocument(Array(text.utf8), limits: limits)
-    let faults = JSONFaults()
-    let output = shape.read(document.root, faults)
-    return (output, faults.report(in: document.root).map(\.description))
+    let errors = JSONErrors()
+    let output = shape.read(document.root, errors)
+    return (output, errors.report(in: document.root).map(\.description))
 }
 
 @Test func anIncrementBodyIsDecoded() throws {
@@ -65,10 +65,10 @@ private func decode<Output>(
     #expect(try decode(#"{"by":null,"ttl":null}"#, Increment.shape) == (Increment(by: 1), []))
 }
 
-@Test func allFaultsOfABodyAreReportedAtOnceInTheOrderOfTheText() throws {
-    let (_, faults) = try decode("{\"tll\":\"60s\",\n \"by\":1.5,\n \"ttl\":60}", Increment.shape)
+@Test func allErrorsOfABodyAreReportedAtOnceInTheOrderOfTheText() throws {
+    let (_, errors) = try decode("{\"tll\":\"60s\",\n \"by\":1.5,\n \"ttl\":60}", Increment.shape)
     #expect(
-        faults == [
+        errors == [
             #"line 1, column 2 (/tll): unknown member "tll", did you mean "ttl"?"#,
             "line 2, column 7 (/by): expected a whole number, got 1.5",
             #"line 3, column 8 (/ttl): expected a duration such as "30s", got a number"#,
@@ -80,8 +80,8 @@ private func decode<Output>(
         {"operations":[{"op":"put","key":"a","value":"aGk=","ttl":"60s"},{"key":"b","op":"get"},
         {"op":"delete","key":"\\u0063"},{"op":"increment","key":"n","by":-7}]}
         """
-    let (operations, faults) = try decode(text, Operation.batch)
-    #expect(faults == [])
+    let (operations, errors) = try decode(text, Operation.batch)
+    #expect(errors == [])
     #expect(
         operations == [
             .put(key: "a", value: "aGk=", ttl: "60s"), .get(key: "b"), .delete(key: "c"),
@@ -89,7 +89,7 @@ private func decode<Output>(
         ])
 }
 
-@Test func faultsOfNestedValuesHaveTheirOwnPlaces() throws {
+@Test func errorsOfNestedValuesHaveTheirOwnPlaces() throws {
     let text = """
         {"operations": [
           {"op": "put", "kye": "a", "value": [1]},
@@ -98,10 +98,10 @@ private func decode<Output>(
           "get"
         ], "atomic": true}
         """
-    let (operations, faults) = try decode(text, Operation.batch)
+    let (operations, errors) = try decode(text, Operation.batch)
     #expect(operations == nil)
     #expect(
-        faults == [
+        errors == [
             #"line 2, column 3 (/operations/0/key): the member "key" is missing"#,
             #"line 2, column 17 (/operations/0/kye): unknown member "kye", did you mean "key"?"#,
             "line 2, column 38 (/operations/0/value): expected a string, got an array",
@@ -120,8 +120,8 @@ private func decode<Output>(
     (#"{"operations":{}}"#, "line 1, column 15 (/operations): expected an array, got an object"),
     (#"{"operations":[1,2,3,4,5]}"#, "line 1, column 15 (/operations): expected at most 4 elements, got 5"),
 ])
-func aWrongBodyHasOneFault(_ text: String, _ fault: String) throws {
-    #expect(try decode(text, Operation.batch) == (nil, [fault]))
+func aWrongBodyHasOneError(_ text: String, _ failure: String) throws {
+    #expect(try decode(text, Operation.batch) == (nil, [failure]))
 }
 
 @Test(arguments: [
@@ -130,8 +130,8 @@ func aWrongBodyHasOneFault(_ text: String, _ fault: String) throws {
     (#"{"ttl":"soon"}"#, #"line 1, column 8 (/ttl): expected a duration such as "30s", got "soon""#),
     (#"{"\u001bred\n":1}"#, #"line 1, column 2 (/\u{1B}red\n): unknown member "\u001bred\n""#),
 ])
-func aFaultSaysWhatWasExpectedAndWhatCame(_ text: String, _ fault: String) throws {
-    #expect(try decode(text, Increment.shape).1 == [fault])
+func anErrorSaysWhatWasExpectedAndWhatCame(_ text: String, _ failure: String) throws {
+    #expect(try decode(text, Increment.shape).1 == [failure])
 }
 
 @Test func numbersAndBooleansAndRawValuesAreDecoded() throws {
@@ -148,33 +148,33 @@ func aFaultSaysWhatWasExpectedAndWhatCame(_ text: String, _ fault: String) throw
 
 @Test func repeatedNamesLeftToTheFieldsAreReportedBesideTheOthers() throws {
     let limits = JSONLimits(repeatedNames: .leftToFields)
-    let (increment, faults) = try decode(#"{"by":1,"by":2,"bye":3,"\u0062y":4}"#, Increment.shape, limits: limits)
+    let (increment, errors) = try decode(#"{"by":1,"by":2,"bye":3,"\u0062y":4}"#, Increment.shape, limits: limits)
     #expect(increment?.by == 1)
     #expect(
-        faults == [
+        errors == [
             #"line 1, column 9 (/by): the object has an earlier member "by""#,
             #"line 1, column 16 (/bye): unknown member "bye", did you mean "by"?"#,
             #"line 1, column 24 (/by): the object has an earlier member "by""#,
         ])
 }
 
-@Test func aMillionFaultsAreCountedButNotListed() throws {
+@Test func aMillionErrorsAreCountedButNotListed() throws {
     let unknown = (0..<1000).map { "\"unknown \($0)\":0" }.joined(separator: ",")
     let document = try JSONDocument(Array("{\(unknown)}".utf8))
-    let faults = JSONFaults()
-    _ = Increment.shape.read(document.root, faults)
-    let report = faults.report(in: document.root)
-    #expect(report.count == JSONFaults.countMax)
-    #expect(faults.omitted == 1000 - JSONFaults.countMax)
+    let errors = JSONErrors()
+    _ = Increment.shape.read(document.root, errors)
+    let report = errors.report(in: document.root)
+    #expect(report.count == JSONErrors.countMax)
+    #expect(errors.omitted == 1000 - JSONErrors.countMax)
     #expect(report.last?.pointer == "/unknown 99")
 }
 
 @Test func aLongValueIsQuotedInPartAndNotInTheMiddleOfACharacter() throws {
     for padding in 0..<4 {
         let text = String(repeating: "x", count: padding) + String(repeating: "😀", count: 50)
-        let fault = try #require(try decode("\"\(text)\"", duration).1.first)
-        #expect(fault.hasSuffix("😀…"))
-        #expect(fault.utf8.count < 160)
+        let failure = try #require(try decode("\"\(text)\"", duration).1.first)
+        #expect(failure.hasSuffix("😀…"))
+        #expect(failure.utf8.count < 160)
     }
 }
 

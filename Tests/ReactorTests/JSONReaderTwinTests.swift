@@ -155,14 +155,14 @@ private func hasNumberBeyondDouble(_ value: JSONValue) -> Bool {
 }
 
 /// Whether Foundation knowingly accepts what we refused for `fault`.
-private func isDeviation(_ fault: JSONFault, _ bytes: [UInt8]) -> Bool {
-    let next = fault.offset < bytes.count ? bytes[fault.offset] : 0
-    switch fault.code {
+private func isDeviation(_ failure: JSONError, _ bytes: [UInt8]) -> Bool {
+    let next = failure.offset < bytes.count ? bytes[failure.offset] : 0
+    switch failure.code {
     case .duplicateMember, .tooDeep:
         return true
-    case .syntax where fault.message == JSONStop.Reason.expectedValue.message(under: JSONLimits()):
+    case .syntax where failure.message == JSONStop.Reason.expectedValue.message(under: JSONLimits()):
         return next == UInt8(ascii: "]") || bytes.contains(0)
-    case .syntax where fault.message == JSONStop.Reason.expectedName.message(under: JSONLimits()):
+    case .syntax where failure.message == JSONStop.Reason.expectedName.message(under: JSONLimits()):
         return next == UInt8(ascii: "}") || bytes.contains(0)
     default:
         return bytes.contains(0) || bytes.starts(with: [0xEF, 0xBB, 0xBF]) || bytes.starts(with: [0xFE, 0xFF])
@@ -194,7 +194,7 @@ private func isDeviation(_ fault: JSONFault, _ bytes: [UInt8]) -> Bool {
         }
         let twin = foundation(bytes)
         let agrees: Bool
-        do throws(JSONFault) {
+        do throws(JSONError) {
             let value = try reader.read(bytes.span)
             agrees = twin.map { isSame(value, $0) } ?? hasNumberBeyondDouble(value)
         } catch {
@@ -220,7 +220,7 @@ private func isDeviation(_ fault: JSONFault, _ bytes: [UInt8]) -> Bool {
             repeated = repeated ?? (isNew ? nil : Int(member.name.node.start))
         }
         var offset: Int?
-        do throws(JSONFault) {
+        do throws(JSONError) {
             _ = try reader.read(Array(text.utf8).span).kind
         } catch {
             offset = error.offset

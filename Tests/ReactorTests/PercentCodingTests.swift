@@ -35,10 +35,10 @@ import Testing
     ])
     func aBrokenEscapeIsAFaultAndLeavesTheBufferAlone(_ raw: String, _ offset: Int) {
         var bytes: [UInt8] = [1, 2]
-        #expect(throws: PercentFault(offset: offset)) {
+        #expect(throws: PercentError(offset: offset)) {
             try PercentCoding.decode(segment: raw.utf8.span, appendingTo: &bytes)
         }
-        #expect(throws: PercentFault(offset: offset)) {
+        #expect(throws: PercentError(offset: offset)) {
             try PercentCoding.decode(query: raw.utf8.span, appendingTo: &bytes)
         }
         #expect(bytes == [1, 2])

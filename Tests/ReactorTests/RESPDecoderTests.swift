@@ -19,11 +19,11 @@ import Testing
     ])
     func itReadsCommands(text: String, commands: [[String]]) {
         #expect(commands == read(Array(text.utf8)).commands)
-        #expect(read(Array(text.utf8)).fault == nil)
+        #expect(read(Array(text.utf8)).failure == nil)
     }
 
     @Test(arguments: [
-        ("*x\r\n", RESPFault.multibulkLengthInvalid), ("*\r\n", .multibulkLengthInvalid),
+        ("*x\r\n", RESPError.multibulkLengthInvalid), ("*\r\n", .multibulkLengthInvalid),
         ("*1\n", .multibulkLengthInvalid), ("*1048577\r\n", .multibulkLengthInvalid),
         ("*2147483647\r\n", .multibulkLengthInvalid), ("*99999999999999999999\r\n", .multibulkLengthTooLong),
         ("*1\r\n:1\r\n", .bulkExpected(0x3A)), ("*1\r\n$-1\r\n", .bulkLengthInvalid),
@@ -33,25 +33,25 @@ import Testing
         ("GET / HTTP/1.1\r\n", .http), ("POST x\r\n", .http), ("host: a\r\n", .http),
         (String(repeating: "a", count: 65_537), .inlineTooLong),
     ])
-    func itRefuses(text: String, fault: RESPFault) {
+    func itRefuses(text: String, failure: RESPError) {
         let result = read(Array(text.utf8))
-        #expect(result.fault == fault)
+        #expect(result.failure == failure)
         #expect(result.commands == [])
     }
 
     @Test(arguments: [
-        ("*3\r\n$1\r\na\r\n$1\r\nb\r\n$1\r\nc\r\n", RESPFault.multibulkLengthInvalid),
+        ("*3\r\n$1\r\na\r\n$1\r\nb\r\n$1\r\nc\r\n", RESPError.multibulkLengthInvalid),
         ("*2\r\n$6\r\nabcdef\r\n$6\r\nabcdef\r\n", .commandTooLarge(max: 10)),
         ("*1\r\n$9\r\nabcdefghi\r\n", .bulkLengthInvalid),
     ])
-    func limitsAlsoApplyToACommandThatArrivesInOnePiece(text: String, fault: RESPFault) {
+    func limitsAlsoApplyToACommandThatArrivesInOnePiece(text: String, failure: RESPError) {
         var limits = RESPLimits()
         limits.argumentsMax = 2
         limits.bulkMax = 8
         limits.commandBytesMax = 10
         let bytes = Array(text.utf8)
-        #expect(read(bytes, limits: limits).fault == fault)
-        #expect(read(bytes, piece: 1, limits: limits).fault == fault)
+        #expect(read(bytes, limits: limits).failure == failure)
+        #expect(read(bytes, piece: 1, limits: limits).failure == failure)
     }
 
     @Test func whereverTheBytesAreCutTheCommandsAreTheSame() {
@@ -65,10 +65,10 @@ import Testing
         }
     }
 
-    @Test func anyPrefixOfCommandsIsNoFault() {
+    @Test func anyPrefixOfCommandsIsNoError() {
         let bytes = Array("*2\r\n$3\r\nGET\r\n$1\r\na\r\nset a \"x\\x41\"\r\n*1\r\n$4\r\nPING\r\n".utf8)
         for count in 0..<bytes.count {
-            #expect(read(Array(bytes[..<count])).fault == nil, "prefix of \(count)")
+            #expect(read(Array(bytes[..<count])).failure == nil, "prefix of \(count)")
         }
     }
 
@@ -96,7 +96,7 @@ import Testing
         let result = read(bytes, piece: 1_000, budget: 1_000)
         #expect(result.commands == [["SET", "a", ""], ["PING"]])
         #expect(result.shortOfMemory == [true, false])
-        #expect(result.fault == nil)
+        #expect(result.failure == nil)
     }
 
     /// A length is a claim: what it costs is bounded by what has come.
@@ -142,7 +142,7 @@ import Testing
 
     private static func next(
         _ decoder: inout RESPDecoder, _ bytes: [UInt8], _ budget: any MemoryBudget
-    ) throws(RESPFault) -> Bool {
+    ) throws(RESPError) -> Bool {
         try decoder.next(bytes.span, budget: budget)
     }
 
@@ -157,14 +157,14 @@ import Testing
             let whole = read(bytes)
             let pieces = read(bytes, piece: 1)
             #expect(whole.commands == pieces.commands, "seed \(seed): \(bytes)")
-            #expect(whole.fault == pieces.fault, "seed \(seed): \(bytes)")
+            #expect(whole.failure == pieces.failure, "seed \(seed): \(bytes)")
         }
     }
 
     private struct Result {
         var commands: [[String]] = []
         var shortOfMemory: [Bool] = []
-        var fault: RESPFault?
+        var failure: RESPError?
     }
 
     /// Shows the decoder the bytes in pieces, as a connection does.
@@ -180,7 +180,7 @@ import Testing
             let end = min(bytes.count, position + min(piece, bytes.count))
             kept += bytes[position..<end]
             position = end
-            do throws(RESPFault) {
+            do throws(RESPError) {
                 while try decoder.next(kept.span, budget: account) {
                     let command = words(decoder, kept)
                     if !command.isEmpty {
@@ -193,7 +193,7 @@ import Testing
                 let keptCount = decoder.bytesToKeep(of: kept.span)
                 kept.removeLast(kept.count - keptCount)
             } catch {
-                result.fault = error
+                result.failure = error
                 return result
             }
         }

@@ -79,13 +79,13 @@ import Testing
 
     @Test func twoRoutesOfOneShapeAndMethodClash() {
         let table: [(HTTPMethod, String)] = [(.get, "/a/{x}/b"), (.put, "/a/{x}/b"), (.get, "/a/{x}/b")]
-        #expect(throws: RouterFault.clash("GET /a/{x}/b", "GET /a/{x}/b")) { try router(of: table) }
+        #expect(throws: RouterError.clash("GET /a/{x}/b", "GET /a/{x}/b")) { try router(of: table) }
     }
 
     @Test func aParameterHasOneName() {
         let table: [(HTTPMethod, String)] = [(.get, "/a/{x}"), (.put, "/a/{y}/b")]
-        #expect(throws: RouterFault.namesDiffer("GET /a/{x}", "PUT /a/{y}/b")) { try router(of: table) }
-        #expect(RouterFault.clash("GET /a", "GET /b").description == "GET /a and GET /b match the same requests")
+        #expect(throws: RouterError.namesDiffer("GET /a/{x}", "PUT /a/{y}/b")) { try router(of: table) }
+        #expect(RouterError.clash("GET /a", "GET /b").description == "GET /a and GET /b match the same requests")
     }
 
     @Test(arguments: [
@@ -94,8 +94,8 @@ import Testing
         "/{a}/{a}", "/.", "/..", "/a b", "/%61", "/a?b", "/é", "/{a}/{b}/{c}/{d}/{e}", "/{a}{b}", "/{é}",
     ])
     func aMalformedPatternIsRefused(_ pattern: String) {
-        let fault = #expect(throws: RouterFault.self) { try router(of: [(.get, "/ok"), (.get, pattern)]) }
-        #expect(fault?.description.hasPrefix("the pattern \(pattern) is malformed: ") == true)
+        let failure = #expect(throws: RouterError.self) { try router(of: [(.get, "/ok"), (.get, pattern)]) }
+        #expect(failure?.description.hasPrefix("the pattern \(pattern) is malformed: ") == true)
     }
 
     @Test func aTemplateOmitsTheKinds() throws {

@@ -29,7 +29,7 @@ import Testing
     }
 
     @Test(arguments: [
-        ("", SocketAddress.Fault.noPort("")),
+        ("", SocketAddress.Failure.noPort("")),
         ("127.0.0.1", .noPort("127.0.0.1")),
         ("127.0.0.1:", .badPort("")),
         ("127.0.0.1:65536", .badPort("65536")),
@@ -51,9 +51,9 @@ import Testing
         ("LOCALHOST:80", .badHost("LOCALHOST")),
         ("[::g]:80", .badHost("::g")),
     ])
-    func aMalformedAddressIsRejectedWithTheFaultyPart(_ text: String, _ fault: SocketAddress.Fault) {
-        #expect(throws: fault) { try SocketAddress(parsing: text) }
-        #expect(!fault.description.isEmpty)
+    func aMalformedAddressIsRejectedWithTheFaultyPart(_ text: String, _ failure: SocketAddress.Failure) {
+        #expect(throws: failure) { try SocketAddress(parsing: text) }
+        #expect(!failure.description.isEmpty)
     }
 
     @Test(arguments: [

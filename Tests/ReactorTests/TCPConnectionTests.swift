@@ -166,8 +166,8 @@ import Testing
     @Test func aPortThatIsListenedOnCannotBeClaimed() throws {
         let server = try ScriptedServer { _ in }
         let address = try SocketAddress(host: "127.0.0.1", port: server.port)
-        let fault = #expect(throws: PortClaim.Taken.self) { try PortClaim(address) }
-        #expect(fault?.holder == getpid())
+        let failure = #expect(throws: PortClaim.Taken.self) { try PortClaim(address) }
+        #expect(failure?.holder == getpid())
         server.stopListening()
         #expect(try PortClaim(address).address.port == server.port)
     }
@@ -175,8 +175,8 @@ import Testing
     /// Two nodes that start in the same instant: neither listens yet.
     @Test func aPortIsClaimedOnce() throws {
         let first = try PortClaim(SocketAddress(host: "127.0.0.1", port: 0))
-        let fault = #expect(throws: PortClaim.Taken.self) { try PortClaim(first.address) }
-        #expect(fault?.description == "cannot bind \(first.address): this node already listens there")
+        let failure = #expect(throws: PortClaim.Taken.self) { try PortClaim(first.address) }
+        #expect(failure?.description == "cannot bind \(first.address): this node already listens there")
         let elsewhere = try PortClaim(SocketAddress(host: "127.0.0.2", port: first.address.port))
         #expect(elsewhere.address.port == first.address.port)
     }
@@ -184,9 +184,9 @@ import Testing
     @Test func aPortThatAnotherProgramListensOnCannotBeClaimed() throws {
         let plain = try ListeningSocket()
         let address = try SocketAddress(host: "127.0.0.1", port: plain.port)
-        let fault = #expect(throws: PortClaim.Taken.self) { try PortClaim(address) }
-        #expect(fault?.holder == nil)
-        #expect(fault?.description == "cannot bind \(address): another process listens there")
+        let failure = #expect(throws: PortClaim.Taken.self) { try PortClaim(address) }
+        #expect(failure?.holder == nil)
+        #expect(failure?.description == "cannot bind \(address): another process listens there")
     }
 
     @Test func aClaimOfPort0NamesAFreePort() throws {

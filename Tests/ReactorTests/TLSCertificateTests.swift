@@ -10,13 +10,13 @@ import Testing
         files = try TestCertificate(name: "db.example")
     }
 
-    private func load(certificate: String? = nil, key: String? = nil) throws(TLSFault) -> TLSContext {
+    private func load(certificate: String? = nil, key: String? = nil) throws(TLSError) -> TLSContext {
         let pair = TLSCertificateFiles(certificate: certificate ?? files.certificate, key: key ?? files.key)
         return try TLSContext.load(pair, minVersion: .tls12)
     }
 
-    private func fault(certificate: String? = nil, key: String? = nil) -> String {
-        do throws(TLSFault) {
+    private func makeError(certificate: String? = nil, key: String? = nil) -> String {
+        do throws(TLSError) {
             _ = try load(certificate: certificate, key: key)
             return "none"
         } catch {
@@ -41,23 +41,23 @@ import Testing
 
     @Test func aMissingFileIsNamed() {
         let path = files.folder + "/absent.pem"
-        #expect(fault(certificate: path) == "\(path): No such file or directory")
-        #expect(fault(key: path) == "\(path): No such file or directory")
-        #expect(fault(key: files.folder) == "\(files.folder): it is a folder")
+        #expect(makeError(certificate: path) == "\(path): No such file or directory")
+        #expect(makeError(key: path) == "\(path): No such file or directory")
+        #expect(makeError(key: files.folder) == "\(files.folder): it is a folder")
     }
 
     @Test func aFileOfSomethingElseIsNamed() throws {
         let path = try write("nothing\n")
-        #expect(fault(certificate: path) == "\(path): no certificate in PEM: no start line")
-        #expect(fault(key: path).hasPrefix("\(path): no private key in PEM: "))
-        #expect(fault(certificate: files.key).hasPrefix("\(files.key): no certificate in PEM: "))
+        #expect(makeError(certificate: path) == "\(path): no certificate in PEM: no start line")
+        #expect(makeError(key: path).hasPrefix("\(path): no private key in PEM: "))
+        #expect(makeError(certificate: files.key).hasPrefix("\(files.key): no certificate in PEM: "))
     }
 
     @Test(arguments: [TestCertificate.Kind.ellipticCurve, .rsa])
     func theKeyOfAnotherCertificateIsRefused(kind: TestCertificate.Kind) throws {
         let other = try TestCertificate(kind)
         let expected = "the key in \(other.key) is not the key of the certificate in \(files.certificate)"
-        #expect(fault(key: other.key) == expected)
+        #expect(makeError(key: other.key) == expected)
     }
 
     @Test func anEncryptedKeyIsRefused() throws {
@@ -65,13 +65,14 @@ import Testing
         try TestCertificate.openssl(["ec", "-in", files.key, "-aes256", "-passout", "pass:secret", "-out", path])
         try FileManager.default.setAttributes([.posixPermissions: 0o600], ofItemAtPath: path)
         let reason = "the key is encrypted, and a server cannot prompt for its passphrase"
-        #expect(fault(key: path) == "\(path): \(reason)")
+        #expect(makeError(key: path) == "\(path): \(reason)")
     }
 
     @Test func aKeyThatEverybodyMayReadIsRefused() throws {
         try FileManager.default.setAttributes([.posixPermissions: 0o644], ofItemAtPath: files.key)
-        #expect(fault() == "\(files.key): it has mode 0644: everybody may read or change it; chmod o-rw '\(files.key)'")
+        #expect(
+            makeError() == "\(files.key): it has mode 0644: everybody may read or change it; chmod o-rw '\(files.key)'")
         try FileManager.default.setAttributes([.posixPermissions: 0o640], ofItemAtPath: files.key)
-        #expect(fault() == "none")
+        #expect(makeError() == "none")
     }
 }

@@ -134,6 +134,6 @@ import Testing
     }
 
     @Test(arguments: [[], ["too short"], [old, "x"]]) func secretsThatCanBeGuessedAreRefused(secrets: [String]) {
-        #expect(throws: TLSFault.self) { try TLSSecrets(name: "n1", secrets: secrets) }
+        #expect(throws: TLSError.self) { try TLSSecrets(name: "n1", secrets: secrets) }
     }
 }

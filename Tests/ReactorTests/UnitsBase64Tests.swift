@@ -49,7 +49,7 @@ struct UnitsBase64Tests {
                     let bytes = try Base64.decode(text.span)
                     #expect(Base64.encode(bytes.span) == text)
                 } else {
-                    #expect(throws: Base64.Fault.badCharacter(at: index)) { try Base64.decode(text.span) }
+                    #expect(throws: Base64.Failure.badCharacter(at: index)) { try Base64.decode(text.span) }
                 }
             }
         }
@@ -57,7 +57,7 @@ struct UnitsBase64Tests {
 
     @Test(arguments: ["Z", "Zg", "Zg=", "Zm9vY", "Zm9vYg=", "=", "==", "===", "Zm9v\n"])
     func lengthThatIsNoMultipleOfFourIsIncomplete(text: String) {
-        #expect(throws: Base64.Fault.incomplete) { try Base64.decode(text.utf8.span) }
+        #expect(throws: Base64.Failure.incomplete) { try Base64.decode(text.utf8.span) }
     }
 
     @Test(arguments: [
@@ -66,12 +66,12 @@ struct UnitsBase64Tests {
         ("Zm9vYm\nv", 6), (" m9v", 0),
     ])
     func characterOutOfPlaceIsNamed(text: String, offset: Int) {
-        #expect(throws: Base64.Fault.badCharacter(at: offset)) { try Base64.decode(text.utf8.span) }
+        #expect(throws: Base64.Failure.badCharacter(at: offset)) { try Base64.decode(text.utf8.span) }
     }
 
     @Test(arguments: ["Zh==", "Zv==", "Z/==", "Zm9=", "Zm+=", "Zm9vZh=="])
     func bitsBeyondTheLastByteAreRefused(text: String) {
-        #expect(throws: Base64.Fault.looseBits) { try Base64.decode(text.utf8.span) }
+        #expect(throws: Base64.Failure.looseBits) { try Base64.decode(text.utf8.span) }
     }
 }
 

@@ -21,7 +21,7 @@ struct UnitsDurationTests {
         "٣s", "5e3s", "0x5s", "5\u{0}s", "inf",
     ])
     func otherSpellingsAreMalformed(text: String) {
-        #expect(throws: DurationText.Fault.malformed) { try DurationText.parse(text.utf8.span) }
+        #expect(throws: DurationText.Failure.malformed) { try DurationText.parse(text.utf8.span) }
     }
 
     @Test(arguments: [
@@ -30,7 +30,7 @@ struct UnitsDurationTests {
         "18446744073709551616s", "99999999999999999999999999999d", "106751991168d",
     ])
     func durationOverAHundredYearsIsTooLong(text: String) {
-        #expect(throws: DurationText.Fault.tooLong) { try DurationText.parse(text.utf8.span) }
+        #expect(throws: DurationText.Failure.tooLong) { try DurationText.parse(text.utf8.span) }
     }
 
     @Test(
@@ -77,9 +77,9 @@ struct UnitsDurationTests {
         #expect(DurationText.measured(milliseconds: milliseconds) == text)
     }
 
-    @Test func faultsSayWhatIsExpected() {
-        #expect(DurationText.Fault.malformed.detail.contains(#""500ms", "30s", "5m", "24h" or "7d""#))
-        #expect(DurationText.Fault.tooLong.detail.contains("36500d"))
+    @Test func errorsSayWhatIsExpected() {
+        #expect(DurationText.Failure.malformed.detail.contains(#""500ms", "30s", "5m", "24h" or "7d""#))
+        #expect(DurationText.Failure.tooLong.detail.contains("36500d"))
     }
 }
 
@@ -100,14 +100,14 @@ struct UnitsByteSizeTests {
         "0x10", "64PiB", "1_000", "六",
     ])
     func otherSpellingsAreMalformed(text: String) {
-        #expect(throws: ByteSize.Fault.malformed) { try ByteSize.parse(text.utf8.span) }
+        #expect(throws: ByteSize.Failure.malformed) { try ByteSize.parse(text.utf8.span) }
     }
 
     @Test(arguments: [
         "9223372036854775808", "8388608TiB", "9223372036854776KB", "18446744073709551617", "99999999999999999999MB",
     ])
     func sizeThatNoIntegerHoldsIsTooLarge(text: String) {
-        #expect(throws: ByteSize.Fault.tooLarge) { try ByteSize.parse(text.utf8.span) }
+        #expect(throws: ByteSize.Failure.tooLarge) { try ByteSize.parse(text.utf8.span) }
     }
 
     @Test(arguments: [
@@ -121,9 +121,9 @@ struct UnitsByteSizeTests {
         #expect(try ByteSize.parse(text.utf8.span) == size)
     }
 
-    @Test func faultsSayWhatIsExpected() {
-        #expect(ByteSize.Fault.malformed.detail.contains(#""64KiB""#))
-        #expect(ByteSize.Fault.tooLarge.detail.contains("9223372036854775807"))
+    @Test func errorsSayWhatIsExpected() {
+        #expect(ByteSize.Failure.malformed.detail.contains(#""64KiB""#))
+        #expect(ByteSize.Failure.tooLarge.detail.contains("9223372036854775807"))
     }
 }
 

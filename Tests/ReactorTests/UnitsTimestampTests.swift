@@ -40,7 +40,7 @@ struct UnitsTimestampTests {
         "2020-02-29T00-00-00Z", "2020-02-29T00:00:00+0a:00", "2020-02-29T00:00:00GMT",
     ])
     func otherSpellingsAreMalformed(text: String) {
-        #expect(throws: Timestamp.Fault.malformed) { try Timestamp(rfc3339: text.utf8.span) }
+        #expect(throws: Timestamp.Failure.malformed) { try Timestamp(rfc3339: text.utf8.span) }
     }
 
     @Test(arguments: [
@@ -55,7 +55,7 @@ struct UnitsTimestampTests {
 
     @Test(arguments: ["2020-02-29T00:00:00", "2020-02-29 00:00:00.5"])
     func aTimeWithoutAZoneIsRefused(text: String) {
-        #expect(throws: Timestamp.Fault.noZone) { try Timestamp(rfc3339: text.utf8.span) }
+        #expect(throws: Timestamp.Failure.noZone) { try Timestamp(rfc3339: text.utf8.span) }
     }
 
     @Test(arguments: [
@@ -65,13 +65,13 @@ struct UnitsTimestampTests {
         "0000-01-01T00:00:00+01:00",
     ])
     func timeThatNeverWasIsRefused(text: String) {
-        #expect(throws: Timestamp.Fault.noSuchTime) { try Timestamp(rfc3339: text.utf8.span) }
+        #expect(throws: Timestamp.Failure.noSuchTime) { try Timestamp(rfc3339: text.utf8.span) }
     }
 
     @Test func everyPrefixOfATimeIsReadOrRefused() {
         let text = Array("2020-02-29T12:34:56.789Z".utf8)
         for length in 0..<text.count {
-            #expect(throws: Timestamp.Fault.self) { try Timestamp(rfc3339: text.span.extracting(0..<length)) }
+            #expect(throws: Timestamp.Failure.self) { try Timestamp(rfc3339: text.span.extracting(0..<length)) }
         }
     }
 

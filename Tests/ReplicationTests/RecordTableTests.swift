@@ -71,7 +71,7 @@ struct RecordTableTests {
         let bytes = message.encoded()
         #expect((try? RecordMessage(decoding: bytes.span)) == message)
         for length in 0..<bytes.count {
-            #expect(throws: WireFault.self) { try RecordMessage(decoding: Array(bytes.prefix(length)).span) }
+            #expect(throws: WireError.self) { try RecordMessage(decoding: Array(bytes.prefix(length)).span) }
         }
     }
 }

@@ -31,9 +31,11 @@ struct ReplicationCodecTests {
             .init(
                 stream: 3, first: 9, isStart: true,
                 records: [.init(entries: [put, drop, clear], cachedReply: cachedReply), .init(entries: [])],
-                upkeep: .forget(through: 8))),
+                maintenance: .forget(through: 8))),
         .replicate(
-            .init(stream: 3, first: 9, isStart: false, records: [], upkeep: .expire(through: 9, leavesTombstones: true))
+            .init(
+                stream: 3, first: 9, isStart: false, records: [],
+                maintenance: .expire(through: 9, leavesTombstones: true))
         ),
         .acknowledge(stream: 3, sequence: 10, pressure: 101), .gap,
         .compare(.init(session: 1, mode: .pull, time: 2, floor: 3, root: 4, cursor: 5, wantsCachedReplies: true)),
@@ -94,7 +96,7 @@ struct ReplicationCodecTests {
     @Test(arguments: messages) func everyPrefixOfAMessageIsRefused(_ message: ReplicationMessage) {
         let bytes = ReplicationCodec.encode(message)
         for length in offsets(in: bytes) {
-            #expect(throws: WireFault.self) { try ReplicationCodec.decode(Array(bytes.prefix(length)).span) }
+            #expect(throws: WireError.self) { try ReplicationCodec.decode(Array(bytes.prefix(length)).span) }
         }
     }
 
@@ -113,7 +115,7 @@ struct ReplicationCodecTests {
         var bytes = ReplicationCodec.encode(Self.messages[0])
         // kind 1, partition 2, reign 8; reign 8, edit 4; then the primary's id of six letters.
         bytes[11 + 12 + 1] = UInt8(ascii: "m")
-        #expect(throws: WireFault.invalid) { try ReplicationCodec.decode(bytes.span) }
+        #expect(throws: WireError.invalid) { try ReplicationCodec.decode(bytes.span) }
     }
 
     @Test func partitionsAndPrimaryEpochsOutOfRangeAreRefused() {
@@ -121,7 +123,7 @@ struct ReplicationCodecTests {
         for (index, value) in [(2, UInt8(4)), (10, 0xff)] {
             var bytes = ReplicationCodec.encode(message)
             bytes[index] = value
-            #expect(throws: WireFault.invalid) { try ReplicationCodec.decode(bytes.span) }
+            #expect(throws: WireError.invalid) { try ReplicationCodec.decode(bytes.span) }
         }
     }
 }

@@ -17,15 +17,15 @@ struct StateMessageTests {
         #expect(bytes.count <= LinkKind.control.payloadMax)
         for count in bytes.indices {
             let cut = Array(bytes[..<count])
-            #expect(throws: WireFault.truncated) { try StateMessage(decoding: cut.span) }
+            #expect(throws: WireError.truncated) { try StateMessage(decoding: cut.span) }
         }
         let longer = bytes + [0]
-        #expect(throws: WireFault.trailing) { try StateMessage(decoding: longer.span) }
+        #expect(throws: WireError.trailing) { try StateMessage(decoding: longer.span) }
     }
 
     @Test func unknownKindsAndFlagsAreRejected() {
-        #expect(throws: WireFault.invalid) { try StateMessage(decoding: ([3] as [UInt8]).span) }
-        #expect(throws: WireFault.invalid) { try StateMessage(decoding: ([2, 2] as [UInt8]).span) }
+        #expect(throws: WireError.invalid) { try StateMessage(decoding: ([3] as [UInt8]).span) }
+        #expect(throws: WireError.invalid) { try StateMessage(decoding: ([2, 2] as [UInt8]).span) }
     }
 
     /// A relay reads only the partition from a message.

@@ -46,7 +46,7 @@ struct SteadyWriteTests {
             let (copy, received) = (network.node(batch.to), try message(in: batch))
             var (twin, store) = (copy.replica, copy.store)
             let expected = frames(twin.handleMessage(received.general, from: primary.copy, &store, at: moment))
-            guard case .record(let record, let position) = received else { throw WireFault.invalid }
+            guard case .record(let record, let position) = received else { throw WireError.invalid }
             let times = (0..<2).map { _ in
                 copy.replica.followSteadily(
                     record, at: position, from: primary.copy, &copy.store, into: &outbox, at: moment)
@@ -55,7 +55,7 @@ struct SteadyWriteTests {
             #expect(times == [record.entries[0].version.time, nil])
             #expect(replies.map(\.payload) == expected.map(\.payload) && copy.store.digestRoot == store.digestRoot)
             guard case .acknowledge(let acknowledged, _) = try message(in: replies[0]) else {
-                throw WireFault.invalid
+                throw WireError.invalid
             }
             _ = primary.replica.acknowledgedSteadily(acknowledged, by: copy.copy, into: &ended, at: moment)
         }

@@ -21,7 +21,7 @@ struct TagMessageTests {
         for message in Self.messages {
             let bytes = message.encoded()
             for part in (0..<bytes.count).map({ Array(bytes.prefix($0)) }) + [bytes + [0]] {
-                #expect(throws: WireFault.self) { _ = try TagMessage(decoding: part.span) }
+                #expect(throws: WireError.self) { _ = try TagMessage(decoding: part.span) }
             }
         }
     }

@@ -2,7 +2,7 @@ import Glibc
 
 /// A client's TCP connection to a port of this machine. Its calls block, at most until `Deadline.seconds` have passed.
 package final class ClientSocket {
-    package enum Fault: Error, Equatable {
+    package enum Failure: Error, Equatable {
         case timedOut
         /// The server reset the connection.
         case reset
@@ -18,7 +18,7 @@ package final class ClientSocket {
     /// `receiveBuffer`: bytes that the kernel is asked to keep for a reader that is slow.
     package init(port: UInt16, receiveBuffer: Int32? = nil) throws {
         descriptor = socket(AF_INET, Int32(SOCK_STREAM.rawValue), 0)
-        guard descriptor >= 0 else { throw Fault.system(errno) }
+        guard descriptor >= 0 else { throw Failure.system(errno) }
         if var size = receiveBuffer {
             unsafe setsockopt(descriptor, SOL_SOCKET, SO_RCVBUF, &size, socklen_t(MemoryLayout<Int32>.size))
         }
@@ -30,7 +30,7 @@ package final class ClientSocket {
             let generic = unsafe UnsafeRawPointer(pointer).assumingMemoryBound(to: sockaddr.self)
             return unsafe connect(descriptor, generic, socklen_t(MemoryLayout<sockaddr_in>.size))
         }
-        guard status == 0 else { throw Self.fault(errno) }
+        guard status == 0 else { throw Self.makeError(errno) }
     }
 
     deinit {
@@ -64,7 +64,7 @@ package final class ClientSocket {
             return unsafe Glibc.send(descriptor, buffer.baseAddress! + start, buffer.count - start, flags)
         }
         if count >= 0 { return count }
-        guard errno == EAGAIN || errno == EINTR else { throw Self.fault(errno) }
+        guard errno == EAGAIN || errno == EINTR else { throw Self.makeError(errno) }
         return 0
     }
 
@@ -109,19 +109,19 @@ package final class ClientSocket {
             status = unsafe recv(descriptor, buffer.baseAddress, buffer.count, 0)
             count = Swift.max(status, 0)
         }
-        guard status >= 0 else { throw Self.fault(errno) }
+        guard status >= 0 else { throw Self.makeError(errno) }
         return bytes
     }
 
     private func wait(for events: Int32) throws -> Int32 {
         var entry = pollfd(fd: descriptor, events: Int16(events), revents: 0)
         let status = unsafe poll(&entry, 1, Int32(Deadline.seconds * 1_000))
-        guard status > 0 else { throw status == 0 ? Fault.timedOut : Self.fault(errno) }
+        guard status > 0 else { throw status == 0 ? Failure.timedOut : Self.makeError(errno) }
         // An error shows itself in the call that follows.
         return Int32(entry.revents) & events == 0 ? events : Int32(entry.revents)
     }
 
-    private static func fault(_ code: Int32) -> Fault {
+    private static func makeError(_ code: Int32) -> Failure {
         code == ECONNRESET || code == EPIPE ? .reset : .system(code)
     }
 

@@ -18,7 +18,7 @@ package final class ListeningSocket {
                 && getsockname(descriptor, generic, &length) == 0
         }
         port = UInt16(bigEndian: address.sin_port)
-        guard isListening else { throw ClientSocket.Fault.system(errno) }
+        guard isListening else { throw ClientSocket.Failure.system(errno) }
     }
 
     deinit { _ = close(descriptor) }

@@ -46,10 +46,10 @@ package final class TestCertificate: Sendable {
         try process.run()
         let text = String(decoding: errors.fileHandleForReading.readDataToEndOfFile(), as: UTF8.self)
         process.waitUntilExit()
-        guard process.terminationStatus == 0 else { throw Fault(description: "openssl \(arguments): \(text)") }
+        guard process.terminationStatus == 0 else { throw Failure(description: "openssl \(arguments): \(text)") }
     }
 
-    package struct Fault: Error, CustomStringConvertible {
+    package struct Failure: Error, CustomStringConvertible {
         package let description: String
     }
 }

@@ -57,7 +57,7 @@ package enum RaftContent: Hashable, Sendable {
         }
     }
 
-    package init(_ kind: Kind, reading bytes: [UInt8]) throws(WireFault) {
+    package init(_ kind: Kind, reading bytes: [UInt8]) throws(WireError) {
         switch kind {
         case .none:
             guard bytes.isEmpty else { throw .trailing }

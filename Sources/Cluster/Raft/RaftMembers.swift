@@ -96,18 +96,18 @@ extension WireWriter {
 }
 
 extension WireReader {
-    package mutating func raftMember() throws(WireFault) -> RaftMember {
+    package mutating func raftMember() throws(WireError) -> RaftMember {
         RaftMember(id: try nodeID(), uid: NodeUID(high: try number(), low: try number()))
     }
 
-    package mutating func raftMembers() throws(WireFault) -> RaftMembers {
+    package mutating func raftMembers() throws(WireError) -> RaftMembers {
         let voters = try raftMemberList()
         let learners = try raftMemberList()
         guard RaftMembers.areDistinct(voters + learners) else { throw .invalid }
         return RaftMembers(voters: voters, learners: learners)
     }
 
-    private mutating func raftMemberList() throws(WireFault) -> [RaftMember] {
+    private mutating func raftMemberList() throws(WireError) -> [RaftMember] {
         let count = Int(try number(UInt8.self))
         guard count <= RaftMembers.countMax else { throw .tooLong }
         var list: [RaftMember] = []

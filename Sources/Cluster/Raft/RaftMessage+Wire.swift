@@ -11,7 +11,7 @@ package import Cluster
 extension RaftMessage {
     private enum Kind: UInt8 {
         case requestVote = 1
-        case vote = 2
+        case requestVoteResponse = 2
         case appendEntries = 3
         case appendEntriesResponse = 4
         case timeoutNow = 5
@@ -31,18 +31,18 @@ extension RaftMessage {
         writer.append(term.rawValue)
         switch body {
         case .requestVote(let request):
-            writer.append(Kind.ask.rawValue)
+            writer.append(Kind.requestVote.rawValue)
             writer.append(request.purpose.rawValue)
             writer.append(request.last)
         case .requestVoteResponse(let vote):
-            writer.append(Kind.vote.rawValue)
+            writer.append(Kind.requestVoteResponse.rawValue)
             writer.append(vote.isPreVote)
             writer.append(vote.isGranted)
         case .appendEntries(let append):
-            writer.append(Kind.append.rawValue)
+            writer.append(Kind.appendEntries.rawValue)
             writer.append(append)
         case .appendEntriesResponse(let appended):
-            writer.append(Kind.appended.rawValue)
+            writer.append(Kind.appendEntriesResponse.rawValue)
             writer.append(appended)
         case .timeoutNow: writer.append(Kind.timeoutNow.rawValue)
         }
@@ -53,7 +53,7 @@ extension RaftMessage {
         if case .appendEntries(let append) = body { append.entries.reduce(80) { $0 + $1.size } } else { 80 }
     }
 
-    package init(reading bytes: Span<UInt8>) throws(WireFault) {
+    package init(reading bytes: Span<UInt8>) throws(WireError) {
         var reader = WireReader(bytes)
         logID = try reader.number()
         term = try reader.term()
@@ -110,22 +110,22 @@ extension WireWriter {
 }
 
 extension WireReader {
-    package mutating func logIndex() throws(WireFault) -> LogIndex { LogIndex(rawValue: try counter()) }
+    package mutating func logIndex() throws(WireError) -> LogIndex { LogIndex(rawValue: try counter()) }
 
-    package mutating func term() throws(WireFault) -> Term { Term(rawValue: try counter()) }
+    package mutating func term() throws(WireError) -> Term { Term(rawValue: try counter()) }
 
-    package mutating func logPosition() throws(WireFault) -> LogPosition {
+    package mutating func logPosition() throws(WireError) -> LogPosition {
         LogPosition(index: try logIndex(), term: try term())
     }
 
-    private mutating func counter() throws(WireFault) -> UInt64 {
+    private mutating func counter() throws(WireError) -> UInt64 {
         let number: UInt64 = try number()
         // No log gets there, and arithmetic stays clear of the end.
         guard number < 1 << 62 else { throw .invalid }
         return number
     }
 
-    fileprivate mutating func raftAppend() throws(WireFault) -> AppendEntries {
+    fileprivate mutating func raftAppend() throws(WireError) -> AppendEntries {
         let number: UInt64 = try number()
         let previous = try logPosition()
         let committed = try logIndex()
@@ -148,7 +148,7 @@ extension WireReader {
             number: number, previous: previous, entries: entries, committed: committed, released: released)
     }
 
-    fileprivate mutating func raftAppended() throws(WireFault) -> AppendEntriesResponse {
+    fileprivate mutating func raftAppended() throws(WireError) -> AppendEntriesResponse {
         let number: UInt64 = try number()
         guard try flag() else {
             return AppendEntriesResponse(number: number, .rejected(candidate: try logPosition(), last: try logIndex()))

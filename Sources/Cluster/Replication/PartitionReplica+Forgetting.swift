@@ -93,7 +93,7 @@ extension PartitionReplica {
     mutating func expire(_ store: inout some ReplicaStore & ~Copyable) -> Bool {
         let leavesTombstones = isPerhapsHeldElsewhere
         if store.expire(through: wall, leavesTombstones: leavesTombstones) > 0 {
-            let expiry = ReplicationMessage.Upkeep.expire(through: wall, leavesTombstones: leavesTombstones)
+            let expiry = ReplicationMessage.Maintenance.expire(through: wall, leavesTombstones: leavesTombstones)
             stream(expiry)
             if !writes.log.isEmpty { writes.expiryInLog = expiry }
         }

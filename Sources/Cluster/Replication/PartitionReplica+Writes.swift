@@ -83,9 +83,9 @@ extension PartitionReplica {
         }
     }
 
-    /// Sends `upkeep` to all followers, behind the records already streamed to them.
-    mutating func stream(_ upkeep: ReplicationMessage.Upkeep) {
-        for index in writes.followers.indices { stream([], first: writes.sequence + 1, upkeep, to: index) }
+    /// Sends `maintenance` to all followers, behind the records already streamed to them.
+    mutating func stream(_ maintenance: ReplicationMessage.Maintenance) {
+        for index in writes.followers.indices { stream([], first: writes.sequence + 1, maintenance, to: index) }
     }
 
     /// Sends lagging followers an empty batch. A follower that has dropped the end of its stream answers with `gap`.
@@ -98,11 +98,12 @@ extension PartitionReplica {
     }
 
     mutating func stream(
-        _ records: [ReplicaRecord], first: UInt64, _ upkeep: ReplicationMessage.Upkeep? = nil, to index: Int
+        _ records: [ReplicaRecord], first: UInt64, _ maintenance: ReplicationMessage.Maintenance? = nil, to index: Int
     ) {
         var follower = writes.followers[index]
         let batch = ReplicationMessage.Batch(
-            stream: follower.stream, first: first, isStart: !follower.hasStarted, records: records, upkeep: upkeep)
+            stream: follower.stream, first: first, isStart: !follower.hasStarted, records: records,
+            maintenance: maintenance)
         follower.hasStarted = true
         follower.sent = batch.last
         writes.followers[index] = follower
@@ -131,7 +132,7 @@ extension PartitionReplica {
             if let cachedReply = record.cachedReply { recent.insert(cachedReply, now: now) }
             followed.noteApplied(record, restDueBy: now + settings.tornTime)
         }
-        switch batch.upkeep {
+        switch batch.maintenance {
         case .expire(let wall, let leavesTombstones):
             _ = store.expire(through: wall, leavesTombstones: leavesTombstones)
         case .forget(let time) where time > savedState.floor: forgetTombstones(through: time, &store)

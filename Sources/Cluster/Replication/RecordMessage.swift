@@ -40,7 +40,7 @@ package enum RecordMessage: Hashable, Sendable {
         return writer.bytes
     }
 
-    package init(decoding bytes: Span<UInt8>) throws(WireFault) {
+    package init(decoding bytes: Span<UInt8>) throws(WireError) {
         var reader = WireReader(bytes)
         switch try reader.number(UInt8.self) {
         case 0:

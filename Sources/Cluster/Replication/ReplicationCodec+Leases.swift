@@ -41,7 +41,7 @@ extension ReplicationCodec {
         }
     }
 
-    private static func readLease(_ kind: LeaseKind, _ reader: inout WireReader) throws(WireFault) -> ReadLeaseMessage {
+    private static func readLease(_ kind: LeaseKind, _ reader: inout WireReader) throws(WireError) -> ReadLeaseMessage {
         let ask = ReadLeaseMessage.Ask(
             loop: try reader.number(), at: Moment(monotonic: try reader.monotonicTime(), wall: try reader.time()),
             purpose: kind == .ask || kind == .grant ? .copy : .primary)

@@ -10,7 +10,7 @@ extension ReplicationCodec {
         return try? partition(&reader)
     }
 
-    package static func decode(_ bytes: Span<UInt8>) throws(WireFault) -> ReplicationMessage {
+    package static func decode(_ bytes: Span<UInt8>) throws(WireError) -> ReplicationMessage {
         var reader = WireReader(bytes)
         let (kind, partition, primaryEpoch) = try header(&reader)
         let body: ReplicationMessage.Body
@@ -67,23 +67,23 @@ extension ReplicationCodec {
         return ReplicationMessage(partition: partition, primaryEpoch: primaryEpoch, body: body)
     }
 
-    static func header(_ reader: inout WireReader) throws(WireFault) -> (Kind, PartitionID, PrimaryEpoch) {
+    static func header(_ reader: inout WireReader) throws(WireError) -> (Kind, PartitionID, PrimaryEpoch) {
         (try reader.word(Kind.self), try partition(&reader), try primaryEpoch(&reader))
     }
 
     static func acknowledgement(
         _ reader: inout WireReader
-    ) throws(WireFault) -> (stream: UInt64, sequence: UInt64, pressure: UInt8) {
+    ) throws(WireError) -> (stream: UInt64, sequence: UInt64, pressure: UInt8) {
         (try reader.number(), try reader.number(), try reader.number())
     }
 
-    static func partition(_ reader: inout WireReader) throws(WireFault) -> PartitionID {
+    static func partition(_ reader: inout WireReader) throws(WireError) -> PartitionID {
         let number = try reader.number(UInt16.self)
         guard number < PartitionID.count else { throw .invalid }
         return PartitionID(rawValue: number)
     }
 
-    private static func vote(_ reader: inout WireReader) throws(WireFault) -> ReplicationMessage.StructureLeaseGrant {
+    private static func vote(_ reader: inout WireReader) throws(WireError) -> ReplicationMessage.StructureLeaseGrant {
         let vote = ReplicationMessage.StructureLeaseGrant(
             number: try reader.number(), until: try reader.time(), tenure: try reader.number(),
             othersUntil: try reader.time())
@@ -91,12 +91,12 @@ extension ReplicationCodec {
         return vote
     }
 
-    private static func start(_ reader: inout WireReader) throws(WireFault) -> Int {
+    private static func start(_ reader: inout WireReader) throws(WireError) -> Int {
         guard let start = Int(exactly: try reader.number(UInt64.self)) else { throw .invalid }
         return start
     }
 
-    private static func primaryEpoch(_ reader: inout WireReader) throws(WireFault) -> PrimaryEpoch {
+    private static func primaryEpoch(_ reader: inout WireReader) throws(WireError) -> PrimaryEpoch {
         let primaryEpoch = PrimaryEpoch(rawValue: try reader.number())
         guard primaryEpoch <= .highest else { throw .invalid }
         return primaryEpoch
@@ -104,14 +104,14 @@ extension ReplicationCodec {
 
     private static func count<Number: FixedWidthInteger & UnsignedInteger>(
         _ reader: inout WireReader, _ type: Number.Type, max: Int
-    ) throws(WireFault) -> Int {
+    ) throws(WireError) -> Int {
         let count = Int(try reader.number(type))
         guard count <= max else { throw .tooLong }
         return count
     }
 
     /// Accepts only records that the encoder can produce: sorted lists, with the primary among the complete copies.
-    static func record(_ reader: inout WireReader) throws(WireFault) -> PartitionRecord {
+    static func record(_ reader: inout WireReader) throws(WireError) -> PartitionRecord {
         let primaryEpoch = try primaryEpoch(&reader)
         let edit = try reader.number(UInt32.self)
         let primary = try copy(&reader)
@@ -140,31 +140,32 @@ extension ReplicationCodec {
             primaryEpoch: primaryEpoch, edit: edit, primary: primary, complete: complete, missed: missed, base: base)
     }
 
-    private static func copy(_ reader: inout WireReader) throws(WireFault) -> CopyID {
+    private static func copy(_ reader: inout WireReader) throws(WireError) -> CopyID {
         let node = try reader.nodeID()
         return CopyID(node: node, boot: BootID(rawValue: try reader.number()))
     }
 
-    private static func batch(_ reader: inout WireReader) throws(WireFault) -> ReplicationMessage.Batch {
+    private static func batch(_ reader: inout WireReader) throws(WireError) -> ReplicationMessage.Batch {
         let head = try batchHead(&reader)
         var records: [ReplicaRecord] = []
         records.reserveCapacity(head.count)
         for _ in 0..<head.count { records.append(try replicaRecord(&reader)) }
         return .init(
-            stream: head.stream, first: head.first, isStart: head.isStart, records: records, upkeep: head.upkeep)
+            stream: head.stream, first: head.first, isStart: head.isStart, records: records,
+            maintenance: head.maintenance)
     }
 
-    static func batchHead(_ reader: inout WireReader) throws(WireFault) -> BatchHead {
+    static func batchHead(_ reader: inout WireReader) throws(WireError) -> BatchHead {
         let stream = try reader.number(UInt64.self)
         let first = try reader.number(UInt64.self)
         let isStart = try reader.flag()
-        let upkeep = try upkeep(&reader)
+        let maintenance = try maintenance(&reader)
         let count = try count(&reader, UInt16.self, max: ReplicationMessage.Batch.recordsMax)
         guard first > 0, first <= UInt64.max / 2 else { throw .invalid }
-        return BatchHead(stream: stream, first: first, isStart: isStart, upkeep: upkeep, count: count)
+        return BatchHead(stream: stream, first: first, isStart: isStart, maintenance: maintenance, count: count)
     }
 
-    static func replicaRecord(_ reader: inout WireReader) throws(WireFault) -> ReplicaRecord {
+    static func replicaRecord(_ reader: inout WireReader) throws(WireError) -> ReplicaRecord {
         let count = try count(&reader, UInt16.self, max: ReplicaRecord.entriesMax)
         // A literal is cheaper than an array that grows.
         var entries = count > 0 ? [try entry(&reader)] : []
@@ -172,7 +173,7 @@ extension ReplicationCodec {
         return ReplicaRecord(entries: entries, cachedReply: try reader.flag() ? try cachedReply(&reader) : nil)
     }
 
-    private static func upkeep(_ reader: inout WireReader) throws(WireFault) -> ReplicationMessage.Upkeep? {
+    private static func maintenance(_ reader: inout WireReader) throws(WireError) -> ReplicationMessage.Maintenance? {
         switch try reader.number(UInt8.self) {
         case 0: nil
         case 1: .expire(through: try reader.time(), leavesTombstones: try reader.flag())
@@ -181,14 +182,14 @@ extension ReplicationCodec {
         }
     }
 
-    private static func entries(_ reader: inout WireReader) throws(WireFault) -> [ReplicaEntry] {
+    private static func entries(_ reader: inout WireReader) throws(WireError) -> [ReplicaEntry] {
         let count = try count(&reader, UInt32.self, max: entriesMax)
         var entries: [ReplicaEntry] = []
         for _ in 0..<count { entries.append(try entry(&reader)) }
         return entries
     }
 
-    static func entry(_ reader: inout WireReader) throws(WireFault) -> ReplicaEntry {
+    static func entry(_ reader: inout WireReader) throws(WireError) -> ReplicaEntry {
         let keyHash = try reader.number(UInt64.self)
         let version = try version(&reader)
         let content: ReplicaEntry.Content
@@ -209,12 +210,12 @@ extension ReplicationCodec {
         return ReplicaEntry(keyHash: keyHash, version: version, content: content)
     }
 
-    private static func version(_ reader: inout WireReader) throws(WireFault) -> Version {
+    private static func version(_ reader: inout WireReader) throws(WireError) -> Version {
         let time = try reader.number(UInt64.self)
         return Version(time: time, node: try reader.number())
     }
 
-    static func cachedReply(_ reader: inout WireReader) throws(WireFault) -> CachedReply {
+    static func cachedReply(_ reader: inout WireReader) throws(WireError) -> CachedReply {
         let high = try reader.number(UInt64.self)
         let id = WriteID(high: high, low: try reader.number())
         let executedAt = try reader.time()
@@ -232,7 +233,7 @@ extension ReplicationCodec {
         return CachedReply(id: id, executedAt: executedAt, outcome: outcome, touched: touched)
     }
 
-    private static func comparison(_ reader: inout WireReader) throws(WireFault) -> ReplicationMessage.Comparison {
+    private static func comparison(_ reader: inout WireReader) throws(WireError) -> ReplicationMessage.Comparison {
         let session = try reader.number(UInt64.self)
         var comparison = ReplicationMessage.Comparison(
             session: session, mode: try reader.word(), time: try reader.number(), floor: try reader.number(),
@@ -244,7 +245,7 @@ extension ReplicationCodec {
         return comparison
     }
 
-    private static func versions(_ reader: inout WireReader) throws(WireFault) -> ReplicationMessage.Versions {
+    private static func versions(_ reader: inout WireReader) throws(WireError) -> ReplicationMessage.Versions {
         let session = try reader.number(UInt64.self)
         let root = try reader.number(UInt64.self)
         let isVacant = try reader.flag()

@@ -60,7 +60,7 @@ extension ReplicationCodec {
         return message
     }
 
-    private static func steadyMessage(_ reader: inout WireReader) throws(WireFault) -> SteadyMessage? {
+    private static func steadyMessage(_ reader: inout WireReader) throws(WireError) -> SteadyMessage? {
         let (kind, partition, primaryEpoch) = try header(&reader)
         if kind == .acknowledge {
             let (stream, sequence, pressure) = try acknowledgement(&reader)
@@ -69,7 +69,7 @@ extension ReplicationCodec {
         }
         guard kind == .replicate else { return nil }
         let head = try batchHead(&reader)
-        guard head.count == 1, !head.isStart, head.upkeep == nil else { return nil }
+        guard head.count == 1, !head.isStart, head.maintenance == nil else { return nil }
         let position = StreamPosition(partition: partition, primaryEpoch: primaryEpoch, stream: head.stream, head.first)
         return .record(try replicaRecord(&reader), position)
     }
@@ -81,7 +81,7 @@ extension SteadyMessage {
         switch self {
         case .record(let record, let position):
             let batch = ReplicationMessage.Batch(
-                stream: position.stream, first: position.sequence, isStart: false, records: [record], upkeep: nil)
+                stream: position.stream, first: position.sequence, isStart: false, records: [record], maintenance: nil)
             return ReplicationMessage(
                 partition: position.partition, primaryEpoch: position.primaryEpoch, body: .replicate(batch))
         case .acknowledge(let position, let pressure):

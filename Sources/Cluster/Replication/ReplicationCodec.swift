@@ -227,13 +227,13 @@ package enum ReplicationCodec {
         let stream: UInt64
         let first: UInt64
         var isStart = false
-        var upkeep: ReplicationMessage.Upkeep?
+        var maintenance: ReplicationMessage.Maintenance?
         let count: Int
     }
 
     private static func write(_ batch: ReplicationMessage.Batch, to writer: inout WireWriter) {
         let head = BatchHead(
-            stream: batch.stream, first: batch.first, isStart: batch.isStart, upkeep: batch.upkeep,
+            stream: batch.stream, first: batch.first, isStart: batch.isStart, maintenance: batch.maintenance,
             count: batch.records.count)
         writer.appendNumbers { write(head, to: &$0) }
         for record in batch.records { write(record, to: &writer) }
@@ -244,7 +244,7 @@ package enum ReplicationCodec {
         numbers.append(head.stream)
         numbers.append(head.first)
         numbers.append(head.isStart)
-        switch head.upkeep {
+        switch head.maintenance {
         case nil: numbers.append(UInt8(0))
         case .expire(let time, let leavesTombstones):
             numbers.append(UInt8(1))

@@ -93,7 +93,7 @@ package struct ReplicationMessage: Hashable, Sendable {
     }
 
     /// Maintenance that the primary runs on the whole partition. Followers repeat it to keep the same tombstones.
-    package enum Upkeep: Hashable, Sendable {
+    package enum Maintenance: Hashable, Sendable {
         /// Removes the entries that have expired by `through`, with or without tombstones.
         case expire(through: WallTime, leavesTombstones: Bool)
         /// Drops the tombstones whose version has a time at or before `through`.
@@ -110,16 +110,16 @@ package struct ReplicationMessage: Hashable, Sendable {
         package var isStart: Bool
         package var records: [ReplicaRecord]
         /// Applied after the records.
-        package var upkeep: Upkeep?
+        package var maintenance: Maintenance?
 
         package init(
-            stream: UInt64, first: UInt64, isStart: Bool, records: [ReplicaRecord], upkeep: Upkeep? = nil
+            stream: UInt64, first: UInt64, isStart: Bool, records: [ReplicaRecord], maintenance: Maintenance? = nil
         ) {
             self.stream = stream
             self.first = first
             self.isStart = isStart
             self.records = records
-            self.upkeep = upkeep
+            self.maintenance = maintenance
         }
 
         package var last: UInt64 { first + UInt64(records.count) - 1 }

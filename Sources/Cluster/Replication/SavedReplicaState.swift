@@ -46,7 +46,7 @@ extension SavedReplicaState {
     }
 
     /// - Parameter mayBeStale: whether the node ran on after it saved this state. It is then no witness.
-    package init(reading bytes: Span<UInt8>, mayBeStale: Bool) throws(WireFault) {
+    package init(reading bytes: Span<UInt8>, mayBeStale: Bool) throws(WireError) {
         var reader = WireReader(bytes)
         let confirmedAt = try reader.number(UInt64.self)
         let floor = try reader.number(UInt64.self)

@@ -36,7 +36,7 @@ package enum StateMessage: Hashable, Sendable {
         return writer.bytes
     }
 
-    package init(decoding bytes: Span<UInt8>) throws(WireFault) {
+    package init(decoding bytes: Span<UInt8>) throws(WireError) {
         var reader = WireReader(bytes)
         switch try reader.number(UInt8.self) {
         case 0:

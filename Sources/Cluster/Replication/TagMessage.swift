@@ -87,7 +87,7 @@ package enum TagMessage: Hashable, Sendable {
         }
     }
 
-    package init(decoding bytes: Span<UInt8>) throws(WireFault) {
+    package init(decoding bytes: Span<UInt8>) throws(WireError) {
         var reader = WireReader(bytes)
         let kind = try reader.number(UInt8.self)
         let round = try reader.number(UInt32.self)

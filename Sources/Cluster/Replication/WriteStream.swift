@@ -19,7 +19,7 @@ struct WriteStream: Sendable {
     private(set) var pending: Deque<PendingWrite> = []
     /// The last expiry that was streamed while `log` had records. It may apply to those records, so a new follower gets
     /// it after them.
-    var expiryInLog: ReplicationMessage.Upkeep?
+    var expiryInLog: ReplicationMessage.Maintenance?
     /// The token of the last entry that `awaitPending` added to `pending`.
     var lastAwaited: WriteToken?
     /// The number of pending writes with a `copies` demand.

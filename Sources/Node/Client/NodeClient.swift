@@ -96,9 +96,9 @@ package struct NodeClient: Sendable {
         let words = document.root.member("detail")?.string ?? document.root.member("error")?.string ?? "no reason given"
         let code = document.root.member("code")?.string.map { " \($0)" } ?? ""
         let refused = refusedValues(in: document.root)
-        let faults = refused.map { "\n  " + ($0.place.isEmpty ? "" : "\($0.place): ") + $0.detail }.joined()
+        let errors = refused.map { "\n  " + ($0.place.isEmpty ? "" : "\($0.place): ") + $0.detail }.joined()
         var failure = CommandFailure(
-            kind: kind, message: "\(response.status)\(code): \(words)\(hint)\(faults)", isOutage: isOutage)
+            kind: kind, message: "\(response.status)\(code): \(words)\(hint)\(errors)", isOutage: isOutage)
         failure.status = response.status
         if response.status == 422 { failure.refused = refused }
         return failure
@@ -107,12 +107,12 @@ package struct NodeClient: Sendable {
     /// Each thing that is wrong with the request: `ttl: More than 0 and at most 36500d.`
     private static func refusedValues(in problem: JSONValue) -> [RefusedValue] {
         guard var elements = problem.member("errors")?.elements else { return [] }
-        var faults: [RefusedValue] = []
-        while let fault = elements.next() {
-            let place = ["parameter", "header", "pointer"].compactMap { fault.member($0)?.string }.first ?? ""
-            faults.append(RefusedValue(place: place, detail: fault.member("detail")?.string ?? ""))
+        var errors: [RefusedValue] = []
+        while let failure = elements.next() {
+            let place = ["parameter", "header", "pointer"].compactMap { failure.member($0)?.string }.first ?? ""
+            errors.append(RefusedValue(place: place, detail: failure.member("detail")?.string ?? ""))
         }
-        return faults
+        return errors
     }
 
     /// The path of a key: each byte that is no plain letter or digit percent-encoded, and so legal whatever it is.

@@ -111,7 +111,7 @@ extension QueuesCommand {
         }
 
         func validate() throws {
-            let faults = [
+            let errors = [
                 (
                     (concurrency ?? rate ?? ordered ?? breaker) == nil,
                     "Give --concurrency, --rate, --ordered or --breaker."
@@ -120,7 +120,7 @@ extension QueuesCommand {
                 (rate != nil && rate != "off" && rateParts == nil, "--rate takes a form like 2/1s or 100/1m, or off."),
                 (!["on", "off"].contains(ordered ?? "on"), "--ordered takes on or off."),
             ]
-            if let fault = faults.first(where: \.0) { throw ValidationError(fault.1) }
+            if let failure = errors.first(where: \.0) { throw ValidationError(failure.1) }
         }
 
         func run() throws {

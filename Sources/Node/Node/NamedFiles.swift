@@ -29,15 +29,15 @@ struct NamedFiles: Sendable {
 
     /// Reads them. On a thread that is no loop. With `hasValidCertificate`, an expired one is a fault.
     init(of reading: SettingsReading, _ sources: SettingsSources, hasValidCertificate: Bool = false)
-        throws(SettingFaults)
+        throws(SettingErrors)
     {
-        var faults: [SettingFault] = []
+        var errors: [SettingError] = []
         func note(_ key: String, _ message: String, hint: String) {
-            faults.append(SettingFault(reading.place(of: reading.table[key], sources), message, hint: hint))
+            errors.append(SettingError(reading.place(of: reading.table[key], sources), message, hint: hint))
         }
         var tokens: [TokenEntry]?
         if let path = reading.settings.tokensFile {
-            do throws(TokenFile.Faults) {
+            do throws(TokenFile.Failures) {
                 tokens = try TokenFile.read(path)
             } catch {
                 for line in error.lines { note("tokensFile", line, hint: "See docs/security.md") }
@@ -45,7 +45,7 @@ struct NamedFiles: Sendable {
         }
         self.tokens = tokens
         var tls: TLSContext?
-        do throws(TLSFault) {
+        do throws(TLSError) {
             tls = try NodeTLS.load(reading.settings.tls)
         } catch {
             note("tls.cert", "\(error)", hint: "Name a certificate with its chain and its key, as PEM files")
@@ -58,14 +58,14 @@ struct NamedFiles: Sendable {
         self.tls = tls
         var secrets: PeerSecrets?
         if let path = reading.settings.secretFile {
-            do throws(PeerSecrets.Fault) {
+            do throws(PeerSecrets.Failure) {
                 secrets = try PeerSecrets.read(path)
             } catch {
                 note("secretFile", "\(error)", hint: "One secret a line, the newest first")
             }
         }
         self.secrets = secrets
-        do throws(HostFile.Fault) {
+        do throws(HostFile.Failure) {
             pushKeys = try reading.settings.jobs.pushKeysFile.map(PushKeys.read)
         } catch {
             note("jobs.push.keysFile", "\(error)", hint: "Make one: \(PushKeys.recipe)")
@@ -79,7 +79,7 @@ struct NamedFiles: Sendable {
                 note("alerts.slackWebhookFile", "\(error)", hint: hint)
             }
         }
-        guard faults.isEmpty else { throw SettingFaults(all: faults) }
+        guard errors.isEmpty else { throw SettingErrors(all: errors) }
     }
 
     /// Puts them in force on every loop. On the first loop.

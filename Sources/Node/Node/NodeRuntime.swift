@@ -46,11 +46,11 @@ final class NodeRuntime: Sendable {
         let claim = try addresses.claim(addresses.http)
         let respClaim = try addresses.claim(addresses.resp)
         let peerClaim = try addresses.peer.map(addresses.claim)
-        for fault in [claim, respClaim, peerClaim].compactMap({ $0?.ipv6Fault }) {
+        for failure in [claim, respClaim, peerClaim].compactMap({ $0?.ipv6Error }) {
             // Many servers have no IPv6 at all.
             logger.log(
-                level: fault is PortClaim.Taken ? .warning : .info, "not listening on IPv6",
-                metadata: ["reason": "\(fault)"])
+                level: failure is PortClaim.Taken ? .warning : .info, "not listening on IPv6",
+                metadata: ["reason": "\(failure)"])
         }
         let loopSet = try LoopSet(count: settings.loops)
         let services = try NodeServices(
@@ -67,7 +67,7 @@ final class NodeRuntime: Sendable {
         self.logger = logger
         self.respAddress = respClaim.address
         let nodeCluster = NodeCluster(context, dataDirectory, logger: logger)
-        if isAlone, files?.tokens != nil, nodeCluster.registry.isLost { throw DataDirectory.Fault.registryLost }
+        if isAlone, files?.tokens != nil, nodeCluster.registry.isLost { throw DataDirectory.Failure.registryLost }
         if let change = saved?.copied { try nodeCluster.registry.noteCopied(change, logger) }
         for loop in loopSet.loops {
             loop.wait {
@@ -102,7 +102,7 @@ final class NodeRuntime: Sendable {
     private static func checkPeers(_ settings: NodeSettings, saved: Roster?, _ files: NamedFiles?) throws -> Bool {
         let isAlone = settings.roster.count <= 1 && (saved?.nodes.count ?? 1) == 1
         guard isAlone || files?.tokens == nil || files?.secrets != nil || settings.insecure else {
-            throw DataDirectory.Fault.peersWithoutSecret
+            throw DataDirectory.Failure.peersWithoutSecret
         }
         return isAlone
     }

@@ -31,7 +31,7 @@ final class NodeTLS: @unchecked Sendable {
 
     /// Loads the configured context, or returns nil if TLS is off. Throws if the files are invalid. Blocks on file
     /// reads, so do not call it on a loop.
-    static func load(_ settings: TLSSettings) throws(TLSFault) -> TLSContext? {
+    static func load(_ settings: TLSSettings) throws(TLSError) -> TLSContext? {
         guard let files = settings.files else { return nil }
         return try TLSContext.load(files, minVersion: settings.versionMin)
     }

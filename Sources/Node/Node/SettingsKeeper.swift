@@ -22,7 +22,7 @@ final class SettingsKeeper: @unchecked Sendable {
     private var settings: NodeSettings
     private(set) var contents: String?
     /// The first fault of the last reading.
-    private(set) var rejection: SettingFault?
+    private(set) var rejection: SettingError?
     /// The generation that added the second node. The file watch usually reads it before `tribe reload` asks.
     private var grownGeneration: Int?
     /// The last change that the file watch has applied. It usually comes before the `tribe reload` that asks about it.
@@ -100,12 +100,12 @@ extension SettingsKeeper {
         loop.offload { [paths] in
             let former = paths.map(FileStamp.init)
             var reading = reader.read()
-            guard reading.faults.isEmpty else { return Fresh(reading, nil, former) }
-            do throws(SettingFaults) {
+            guard reading.errors.isEmpty else { return Fresh(reading, nil, former) }
+            do throws(SettingErrors) {
                 let files = try NamedFiles(of: reading, reader.sources, hasValidCertificate: hasValidCertificate)
                 return Fresh(reading, files, former)
             } catch {
-                reading.faults = error.all
+                reading.errors = error.all
                 return Fresh(reading, nil, former)
             }
         } completion: { [self] fresh in
@@ -128,11 +128,11 @@ extension SettingsKeeper {
         let hasFile = reader.sources.file != nil
         if hasFile, !change.isRejected {
             change.applyRuling(cluster.read(roster), fresh.reading, reader.sources)
-        } else if hasFile, fresh.reading.faults.isEmpty, fresh.reading.settings.generation <= clusterGeneration {
+        } else if hasFile, fresh.reading.errors.isEmpty, fresh.reading.settings.generation <= clusterGeneration {
             // Refused already, and the cluster cannot take it over. It holds a condition until the file is mended.
             _ = cluster.read(Roster(of: fresh.reading.settings, own: node.identity.peer.id))
         }
-        rejection = change.faults.first
+        rejection = change.errors.first
         guard !change.isRejected else {
             // The cure may be in a file that only the rejected settings name.
             updateWatch(to: fresh.former + fresh.reading.stamps.filter { !paths.contains($0.path) })
@@ -155,7 +155,7 @@ extension SettingsKeeper {
             }
         }
         if former.roster.count <= 1, settings.roster.count > 1 { grownGeneration = settings.generation }
-        let warnings = grownGeneration == settings.generation ? node.services.findings.texts(.hindersGrowth) : []
+        let warnings = grownGeneration == settings.generation ? node.services.diagnostics.texts(.hindersGrowth) : []
         let report = ReloadReport(change, generation: settings.generation, warnings: warnings)
         guard hasFile else { return completion(report) }
         // It is on the disk first. If it cannot be kept, a condition says so, and the file is as good as not reloaded.
@@ -181,8 +181,8 @@ extension SettingsKeeper {
 
     private func log(_ report: ReloadReport, cause: String) {
         var metadata: Logger.Metadata = ["cause": "\(cause)", "generation": "\(report.generation)"]
-        guard report.faults.isEmpty else {
-            metadata["faults"] = "\(report.faults.map(\.description).joined(separator: " | "))"
+        guard report.errors.isEmpty else {
+            metadata["faults"] = "\(report.errors.map(\.description).joined(separator: " | "))"
             return logger.warning("settings rejected: the old ones stay in force", metadata: metadata)
         }
         metadata["applied"] = "\(report.applied.joined(separator: " "))"
@@ -221,7 +221,7 @@ struct ReloadReport: Sendable {
     var applied: [String]
     let needsRestart: [String]
     /// None: nothing was refused.
-    let faults: [SettingFault]
+    let errors: [SettingError]
     let warnings: [String]
 
     init(_ change: SettingsChange, generation: Int, warnings: [String] = []) {
@@ -229,8 +229,8 @@ struct ReloadReport: Sendable {
         self.generation = generation
         applied = change.applied.map(\.key)
         needsRestart = change.waiting.map(\.key)
-        faults = change.faults
+        errors = change.errors
     }
 
-    var isUnchanged: Bool { applied.isEmpty && needsRestart.isEmpty && faults.isEmpty }
+    var isUnchanged: Bool { applied.isEmpty && needsRestart.isEmpty && errors.isEmpty }
 }

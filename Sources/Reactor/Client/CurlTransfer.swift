@@ -8,7 +8,7 @@ final class CurlTransfer {
     private let receiver: TransferReceiver
     private var fields: UnsafeMutablePointer<curl_slist>?
 
-    init(_ request: HTTPTransfer.Request, sink: HTTPTransfer.Sink? = nil) throws(HTTPTransfer.Fault) {
+    init(_ request: HTTPTransfer.Request, sink: HTTPTransfer.Sink? = nil) throws(HTTPTransfer.Failure) {
         for (name, value) in request.headers where value.utf8.contains(where: { $0 < 0x20 || $0 == 0x7F }) {
             throw .malformedField(name)
         }
@@ -32,7 +32,7 @@ final class CurlTransfer {
     }
 
     /// Returns the response after libcurl has finished the request with `code`.
-    func response(_ code: CURLcode) throws(HTTPTransfer.Fault) -> HTTPTransfer.Response {
+    func response(_ code: CURLcode) throws(HTTPTransfer.Failure) -> HTTPTransfer.Response {
         if receiver.response.isCut, !request.cutsLongBody { throw .bodyTooLarge(max: request.bodyMax) }
         if code != CURLE_OK, request.cutsLongBody, receiver.hasHead { receiver.response.isCut = true }
         guard code == CURLE_OK || receiver.response.isCut else {

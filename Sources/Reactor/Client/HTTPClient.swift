@@ -7,7 +7,7 @@ import CCURL
 /// Redirects are not followed, because a server could otherwise send the node anywhere.
 @safe
 package final class HTTPClient {
-    package typealias Outcome = Result<HTTPTransfer.Response, HTTPTransfer.Fault>
+    package typealias Outcome = Result<HTTPTransfer.Response, HTTPTransfer.Failure>
 
     /// Identifies a request until its completion is called.
     package struct Ticket: Sendable {
@@ -62,7 +62,7 @@ package final class HTTPClient {
         loop.assertInLoop()
         guard timer != nil else { return fail(.cancelled, completion) }
         guard items.count < requestsMax else { return fail(.tooManyRequests(max: requestsMax), completion) }
-        do throws(HTTPTransfer.Fault) {
+        do throws(HTTPTransfer.Failure) {
             let transfer = try CurlTransfer(request)
             let key = unsafe Self.key(transfer.handle)
             items[key] = Item(transfer: transfer, completion: completion)
@@ -79,8 +79,8 @@ package final class HTTPClient {
         unsafe curl_multi_remove_handle(multi, item.transfer.handle)
     }
 
-    private func fail(_ fault: HTTPTransfer.Fault, _ completion: @escaping (Outcome) -> Void) -> Ticket? {
-        loop.atEndOfTurn { completion(.failure(fault)) }
+    private func fail(_ failure: HTTPTransfer.Failure, _ completion: @escaping (Outcome) -> Void) -> Ticket? {
+        loop.atEndOfTurn { completion(.failure(failure)) }
         return nil
     }
 
@@ -143,7 +143,7 @@ package final class HTTPClient {
             finished.append((item, code))
         }
         for (item, code) in finished {
-            item.completion(Result { () throws(HTTPTransfer.Fault) in try item.transfer.response(code) })
+            item.completion(Result { () throws(HTTPTransfer.Failure) in try item.transfer.response(code) })
         }
     }
 

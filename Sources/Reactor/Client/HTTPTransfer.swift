@@ -48,7 +48,7 @@ package struct HTTPTransfer {
         }
     }
 
-    package enum Fault: Error, CustomStringConvertible {
+    package enum Failure: Error, CustomStringConvertible {
         /// The URL is not a valid HTTP URL.
         case malformedURL(String)
         /// This field's value contains control characters. A line break would split it into two fields.
@@ -89,7 +89,7 @@ package struct HTTPTransfer {
     package typealias Sink = (Span<UInt8>) -> Bool
 
     /// With a `sink`, the request's `timeout` limits silence instead of the whole transfer.
-    package static func perform(_ request: Request, sink: Sink? = nil) throws(Fault) -> Response {
+    package static func perform(_ request: Request, sink: Sink? = nil) throws(Failure) -> Response {
         let transfer = try CurlTransfer(request, sink: sink)
         return try transfer.response(unsafe curl_easy_perform(transfer.handle))
     }

@@ -3,7 +3,7 @@
 package final class RedisClient: @unchecked Sendable {
     // All mutable state belongs to the loop. The calling thread only waits for a `WaitBox`.
 
-    package struct Fault: Error, CustomStringConvertible {
+    package struct Failure: Error, CustomStringConvertible {
         package let description: String
     }
 
@@ -13,10 +13,10 @@ package final class RedisClient: @unchecked Sendable {
     private var connection: TCPConnection?
     private var timer: LoopTimer?
     private var sentCount: UInt64 = 0
-    private var fault: Fault?
+    private var failure: Failure?
 
     private var decoder = RedisReplyDecoder()
-    private var waiter: WaitBox<[RedisReply], Fault>?
+    private var waiter: WaitBox<[RedisReply], Failure>?
     private var expectedCount = 0
     private var replies: [RedisReply] = []
     private var receivedBytes = 0
@@ -27,7 +27,7 @@ package final class RedisClient: @unchecked Sendable {
     /// Connects. With `tls`, the server's certificate must be valid for `name`.
     package init(
         loop: EventLoop, addresses: [SocketAddress], tls: TLSContext?, name: String, silenceMax: Interval
-    ) throws(Fault) {
+    ) throws(Failure) {
         self.loop = loop
         self.silenceMax = silenceMax
         _ = try wait { [self] in
@@ -41,7 +41,7 @@ package final class RedisClient: @unchecked Sendable {
     }
 
     /// Sends the commands as one pipeline and returns a reply for each. Error replies are values.
-    package func send(_ commands: [[[UInt8]]]) throws(Fault) -> [RedisReply] {
+    package func send(_ commands: [[[UInt8]]]) throws(Failure) -> [RedisReply] {
         guard !commands.isEmpty else { return [] }
         return try wait { [self] in
             guard let connection else { return wake() }
@@ -56,9 +56,9 @@ package final class RedisClient: @unchecked Sendable {
         }
     }
 
-    private func wait(_ begin: @escaping @Sendable () -> Void) throws(Fault) -> [RedisReply] {
+    private func wait(_ begin: @escaping @Sendable () -> Void) throws(Failure) -> [RedisReply] {
         precondition(!loop.isInLoop, "a loop cannot wait for itself")
-        let box = WaitBox<[RedisReply], Fault>()
+        let box = WaitBox<[RedisReply], Failure>()
         loop.execute { [self] in
             waiter = box
             begin()
@@ -87,7 +87,7 @@ package final class RedisClient: @unchecked Sendable {
     private func wake() {
         guard let box = waiter else { return }
         timer?.stop()
-        box.result = fault.map { .failure($0) } ?? .success(replies)
+        box.result = failure.map { .failure($0) } ?? .success(replies)
         waiter = nil
         replies = []
         expectedCount = 0
@@ -96,8 +96,8 @@ package final class RedisClient: @unchecked Sendable {
     }
 
     private func fail(_ reason: String) {
-        guard fault == nil else { return }
-        fault = Fault(description: reason)
+        guard failure == nil else { return }
+        failure = Failure(description: reason)
         connection?.close()
         timer?.close()
         connection = nil
@@ -118,7 +118,7 @@ extension RedisClient: ConnectionHandler {
     package func handleInputEnd() { handleClosed() }
 
     package func handleClosed() {
-        if case .failed(let fault)? = connection?.layer?.engine.state { return fail("TLS failed: \(fault)") }
+        if case .failed(let failure)? = connection?.layer?.engine.state { return fail("TLS failed: \(failure)") }
         // A server that hangs up on a command says why first.
         if case .error(let text)? = replies.last { return fail("the connection was closed after '\(text)'") }
         fail("the connection was closed")

@@ -95,7 +95,7 @@ extension HTTPExchange {
     /// Creates an exchange without a connection from a request head. Its answer must be captured. Call it on `loop`.
     ///
     /// Throws if the head is invalid or is followed by more bytes.
-    package static func standalone(on loop: EventLoop, head bytes: Span<UInt8>) throws(HTTPFault) -> HTTPExchange {
+    package static func standalone(on loop: EventLoop, head bytes: Span<UInt8>) throws(HTTPError) -> HTTPExchange {
         loop.assertInLoop()
         let limits = HTTPLimits(
             headerMax: HTTPLimits.headerCeiling, fieldsMax: HTTPLimits.fieldsCeiling, uriMax: HTTPLimits.headerCeiling)

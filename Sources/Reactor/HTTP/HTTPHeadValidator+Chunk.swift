@@ -8,7 +8,7 @@ extension HTTPHeadValidator {
     ///
     /// Chunk extensions are rejected, although RFC 9112 §7.1.1 says to skip them. Our clients need none, and parsers
     /// disagree about where an extension ends.
-    static func chunkSize(_ input: Span<UInt8>) throws(HTTPFault) -> (size: UInt64, length: Int)? {
+    static func chunkSize(_ input: Span<UInt8>) throws(HTTPError) -> (size: UInt64, length: Int)? {
         var size: UInt64 = 0
         var index = 0
         while index < input.count, let digit = input[index].hexValue {
@@ -28,7 +28,7 @@ extension HTTPHeadValidator {
     }
 
     /// Checks the CR LF after a chunk's data. Returns false if it is incomplete.
-    static func chunkEnd(_ input: Span<UInt8>) throws(HTTPFault) -> Bool {
+    static func chunkEnd(_ input: Span<UInt8>) throws(HTTPError) -> Bool {
         if input.count > 0 && input[0] != .carriageReturn { throw .chunkEndMissing }
         if input.count > 1 && input[1] != .lineFeed { throw .chunkEndMissing }
         return input.count > 1

@@ -1,6 +1,6 @@
 /// Field lines, of heads and of trailers: `name ":" OWS value OWS CR LF`.
 extension HTTPHeadValidator {
-    mutating func readLineStart(_ bytes: Span<UInt8>, _ index: Int) throws(HTTPFault) -> Int {
+    mutating func readLineStart(_ bytes: Span<UInt8>, _ index: Int) throws(HTTPError) -> Int {
         switch bytes[index] {
         case .carriageReturn:
             state = .lastLineFeed
@@ -18,16 +18,16 @@ extension HTTPHeadValidator {
         }
     }
 
-    mutating func readName(_ bytes: Span<UInt8>, _ start: Int) throws(HTTPFault) -> Int {
+    mutating func readName(_ bytes: Span<UInt8>, _ start: Int) throws(HTTPError) -> Int {
         let index = bytes.endOfRun(from: start) { $0.isToken }
         guard index < bytes.count else { return index }
-        guard bytes[index] == .colon, index > Int(nameStart) else { throw Self.faultOfName(bytes[index]) }
+        guard bytes[index] == .colon, index > Int(nameStart) else { throw Self.errorOfName(bytes[index]) }
         nameEnd = UInt16(index)
         state = .value
         return index + 1
     }
 
-    private static func faultOfName(_ byte: UInt8) -> HTTPFault {
+    private static func errorOfName(_ byte: UInt8) -> HTTPError {
         switch byte {
         case .lineFeed: .bareLineBreak
         case .space, .tab: .fieldNameSpaced
@@ -35,7 +35,7 @@ extension HTTPHeadValidator {
         }
     }
 
-    mutating func readValue(_ bytes: Span<UInt8>, _ start: Int) throws(HTTPFault) -> Int {
+    mutating func readValue(_ bytes: Span<UInt8>, _ start: Int) throws(HTTPError) -> Int {
         let index = bytes.endOfRun(from: start) { $0.isFieldValue }
         guard index < bytes.count else { return index }
         guard bytes[index] == .carriageReturn else {
@@ -46,7 +46,7 @@ extension HTTPHeadValidator {
     }
 
     /// Applies the framing and routing rules to a complete field line.
-    mutating func checkField(_ bytes: Span<UInt8>, valueEnd: Int) throws(HTTPFault) {
+    mutating func checkField(_ bytes: Span<UInt8>, valueEnd: Int) throws(HTTPError) {
         let name = bytes.extracting(Int(nameStart)..<Int(nameEnd))
         if isTrailers {
             guard HTTPFieldName(name) == nil, !Self.isDisguised(name) else { throw .trailerForbidden }
@@ -76,7 +76,7 @@ extension HTTPHeadValidator {
         return name.equalsIgnoringCase("content_length") || name.equalsIgnoringCase("transfer_encoding")
     }
 
-    private mutating func checkHost(_ bytes: Span<UInt8>, _ value: Range<Int>) throws(HTTPFault) {
+    private mutating func checkHost(_ bytes: Span<UInt8>, _ value: Range<Int>) throws(HTTPError) {
         guard !seen.contains(.host) else { throw .hostRepeated }
         let host = bytes.trimmingBlanks(value)
         guard Self.isHost(bytes.extracting(host)) else { throw .hostMalformed }
@@ -92,7 +92,7 @@ extension HTTPHeadValidator {
         !value.isEmpty && value[0] == .space ? value.extracting(1..<value.count) : value
     }
 
-    private mutating func checkContentLength(_ value: Span<UInt8>) throws(HTTPFault) {
+    private mutating func checkContentLength(_ value: Span<UInt8>) throws(HTTPError) {
         guard !seen.contains(.contentLength) else { throw .contentLengthRepeated }
         guard !seen.contains(.chunked) else { throw .contentLengthWithEncoding }
         let digits = Self.framingValue(value)
@@ -111,7 +111,7 @@ extension HTTPHeadValidator {
         contentLength = UInt64(length)
     }
 
-    private mutating func checkTransferEncoding(_ value: Span<UInt8>) throws(HTTPFault) {
+    private mutating func checkTransferEncoding(_ value: Span<UInt8>) throws(HTTPError) {
         guard versionMinor > 0 else { throw .transferEncodingVersion }
         guard !seen.contains(.chunked) else { throw .transferEncodingRepeated }
         guard !seen.contains(.contentLength) else { throw .contentLengthWithEncoding }
@@ -119,7 +119,7 @@ extension HTTPHeadValidator {
         seen.insert(.chunked)
     }
 
-    private mutating func checkExpectation(_ value: Span<UInt8>) throws(HTTPFault) {
+    private mutating func checkExpectation(_ value: Span<UInt8>) throws(HTTPError) {
         guard !seen.contains(.expectation), value.equalsIgnoringCase("100-continue") else {
             throw .expectationUnsupported
         }

@@ -3,18 +3,18 @@ extension HTTPHeadValidator {
     /// No registered method is longer than 17 bytes, so one beyond this limit is certainly unsupported.
     static let methodMax = 24
 
-    mutating func readMethod(_ bytes: Span<UInt8>, _ start: Int) throws(HTTPFault) -> Int {
+    mutating func readMethod(_ bytes: Span<UInt8>, _ start: Int) throws(HTTPError) -> Int {
         let index = bytes.endOfRun(from: start) { $0.isToken }
         guard index <= Self.methodMax else { throw .methodUnsupported }
         guard index < bytes.count else { return index }
-        guard bytes[index] == .space, index > 0 else { throw Self.faultOfMethod(bytes, index) }
+        guard bytes[index] == .space, index > 0 else { throw Self.errorOfMethod(bytes, index) }
         targetStart = UInt16(index + 1)
         state = .target
         return index + 1
     }
 
     /// The fault for a method that ends at `index` with a byte other than a space.
-    private static func faultOfMethod(_ bytes: Span<UInt8>, _ index: Int) -> HTTPFault {
+    private static func errorOfMethod(_ bytes: Span<UInt8>, _ index: Int) -> HTTPError {
         let byte = bytes[index]
         if byte == .lineFeed { return .bareLineBreak }
         if index > 0 {
@@ -28,7 +28,7 @@ extension HTTPHeadValidator {
         }
     }
 
-    mutating func readTarget(_ bytes: Span<UInt8>, _ start: Int) throws(HTTPFault) -> Int {
+    mutating func readTarget(_ bytes: Span<UInt8>, _ start: Int) throws(HTTPError) -> Int {
         let indexMax = Int(targetStart) + limits.uriMax
         let index = bytes.extracting(first: indexMax).endOfRun(from: start) { $0.isTarget }
         guard index < bytes.count else { return index }
@@ -45,7 +45,7 @@ extension HTTPHeadValidator {
 
     /// Rejects a higher minor version, although RFC 9110 §2.5 would treat it as 1.1. None has ever been published, so
     /// such a request is suspicious.
-    mutating func readVersion(_ bytes: Span<UInt8>, _ start: Int) throws(HTTPFault) -> Int {
+    mutating func readVersion(_ bytes: Span<UInt8>, _ start: Int) throws(HTTPError) -> Int {
         let versionStart = Int(targetEnd) + 1
         if start == versionStart, let minor = Self.wholeVersion(bytes, start) {
             versionMinor = minor
@@ -55,20 +55,20 @@ extension HTTPHeadValidator {
         for index in start..<bytes.count {
             let byte = bytes[index]
             switch index - versionStart {
-            case 0: guard byte == UInt8(ascii: "H") else { throw Self.faultOfVersion(byte) }
-            case 1, 2: guard byte == UInt8(ascii: "T") else { throw Self.faultOfVersion(byte) }
-            case 3: guard byte == UInt8(ascii: "P") else { throw Self.faultOfVersion(byte) }
-            case 4: guard byte == UInt8(ascii: "/") else { throw Self.faultOfVersion(byte) }
+            case 0: guard byte == UInt8(ascii: "H") else { throw Self.errorOfVersion(byte) }
+            case 1, 2: guard byte == UInt8(ascii: "T") else { throw Self.errorOfVersion(byte) }
+            case 3: guard byte == UInt8(ascii: "P") else { throw Self.errorOfVersion(byte) }
+            case 4: guard byte == UInt8(ascii: "/") else { throw Self.errorOfVersion(byte) }
             case 5:
-                guard byte.isDigit else { throw Self.faultOfVersion(byte) }
+                guard byte.isDigit else { throw Self.errorOfVersion(byte) }
                 guard byte == UInt8(ascii: "1") else { throw .versionUnsupported }
-            case 6: guard byte == UInt8(ascii: ".") else { throw Self.faultOfVersion(byte) }
+            case 6: guard byte == UInt8(ascii: ".") else { throw Self.errorOfVersion(byte) }
             case 7:
-                guard byte.isDigit else { throw Self.faultOfVersion(byte) }
+                guard byte.isDigit else { throw Self.errorOfVersion(byte) }
                 versionMinor = byte - UInt8(ascii: "0")
                 guard versionMinor <= 1 else { throw .versionUnsupported }
             default:
-                guard byte == .carriageReturn else { throw Self.faultOfVersion(byte) }
+                guard byte == .carriageReturn else { throw Self.errorOfVersion(byte) }
                 state = .requestLineFeed
                 return index + 1
             }
@@ -91,12 +91,12 @@ extension HTTPHeadValidator {
         return minor <= 1 ? UInt8(minor) : nil
     }
 
-    private static func faultOfVersion(_ byte: UInt8) -> HTTPFault {
+    private static func errorOfVersion(_ byte: UInt8) -> HTTPError {
         byte == .lineFeed ? .bareLineBreak : .versionMalformed
     }
 
     /// Checks that this server supports a complete, well-formed request line.
-    mutating func checkRequestLine(_ bytes: Span<UInt8>) throws(HTTPFault) {
+    mutating func checkRequestLine(_ bytes: Span<UInt8>) throws(HTTPError) {
         guard let method = HTTPMethod(bytes.extracting(0..<Int(targetStart) - 1)) else { throw .methodUnsupported }
         self.method = method
         let target = bytes.extracting(Int(targetStart)..<Int(targetEnd))

@@ -83,7 +83,7 @@ struct HTTPHeadValidator {
 
     /// Continues checking. `input` must start at the beginning of the section, including the bytes of earlier calls.
     /// Returns true once the section has passed; it is then `length` bytes long.
-    mutating func advance(over input: Span<UInt8>) throws(HTTPFault) -> Bool {
+    mutating func advance(over input: Span<UInt8>) throws(HTTPError) -> Bool {
         let lengthMax = isTrailers ? limits.trailerMax : limits.headerMax
         let bytes = input.extracting(first: lengthMax)
         var index = Int(position)
@@ -103,7 +103,7 @@ struct HTTPHeadValidator {
     }
 
     /// Reads from `start` to the end of the state or of the bytes, and returns where it stopped.
-    private mutating func readCurrentState(_ bytes: Span<UInt8>, _ start: Int) throws(HTTPFault) -> Int {
+    private mutating func readCurrentState(_ bytes: Span<UInt8>, _ start: Int) throws(HTTPError) -> Int {
         switch state {
         case .method: return try readMethod(bytes, start)
         case .target: return try readTarget(bytes, start)
@@ -130,7 +130,7 @@ struct HTTPHeadValidator {
     }
 
     /// Runs the checks that need the whole head.
-    private func checkHead(_ bytes: Span<UInt8>) throws(HTTPFault) {
+    private func checkHead(_ bytes: Span<UInt8>) throws(HTTPError) {
         guard seen.contains(.host) else {
             if versionMinor > 0 { throw .hostMissing }
             return

@@ -1,4 +1,4 @@
-/// The methods that this server routes. Any other well-formed method is `HTTPFault.methodUnsupported`.
+/// The methods that this server routes. Any other well-formed method is `HTTPError.methodUnsupported`.
 package enum HTTPMethod: UInt8, CaseIterable, Sendable {
     case get, head, post, put, delete, patch, options
 

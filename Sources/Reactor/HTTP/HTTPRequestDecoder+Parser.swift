@@ -136,8 +136,8 @@ extension HTTPRequestDecoder {
                 }
             }
             unsafe raw.data = nil
-            let fault = unsafe withUnsafePointer(to: raw) { unsafe tribe_parser_errno($0) }
-            return fault == HPE_OK.rawValue ? consumed : -1
+            let failure = unsafe withUnsafePointer(to: raw) { unsafe tribe_parser_errno($0) }
+            return failure == HPE_OK.rawValue ? consumed : -1
         }
 
         /// The callbacks for a head. A non-zero result stops http_parser, which shows in the consumed count.

@@ -29,7 +29,7 @@ package struct HTTPRequestDecoder: ~Copyable {
         case chunk(UInt64)
         case chunkEnd
         case trailers
-        case failed(HTTPFault)
+        case failed(HTTPError)
     }
 
     private var memo: HTTPFieldMemo?
@@ -69,15 +69,15 @@ package struct HTTPRequestDecoder: ~Copyable {
     /// input. `head` is written only when the event is `head`.
     package mutating func next(
         _ input: Span<UInt8>, into head: HTTPRequestHead
-    ) throws(HTTPFault) -> (event: Event, consumed: Int) {
-        do throws(HTTPFault) {
+    ) throws(HTTPError) -> (event: Event, consumed: Int) {
+        do throws(HTTPError) {
             switch phase {
             case .idle: return try beginRequest(input, into: head)
             case .head: return try readHead(input, from: 0, into: head)
             case .length(let left): return try readLength(input, left)
             case .chunk(let left): return try readChunk(input, left)
             case .chunkEnd, .chunkSize, .trailers: return try readBetweenChunks(input)
-            case .failed(let fault): throw fault
+            case .failed(let failure): throw failure
             }
         } catch {
             phase = .failed(error)
@@ -87,7 +87,7 @@ package struct HTTPRequestDecoder: ~Copyable {
 
     private mutating func beginRequest(
         _ input: Span<UInt8>, into head: HTTPRequestHead
-    ) throws(HTTPFault) -> (event: Event, consumed: Int) {
+    ) throws(HTTPError) -> (event: Event, consumed: Int) {
         guard input.count > 0 else { return (.incomplete, 0) }
         guard input[0] == .carriageReturn else {
             phase = .head
@@ -101,7 +101,7 @@ package struct HTTPRequestDecoder: ~Copyable {
 
     private mutating func readHead(
         _ input: Span<UInt8>, from start: Int, into head: HTTPRequestHead
-    ) throws(HTTPFault) -> (event: Event, consumed: Int) {
+    ) throws(HTTPError) -> (event: Event, consumed: Int) {
         let bytes = input.extracting(droppingFirst: start)
         if gate.length == 0, let memo, let length = try readRepeatedHead(bytes, memo, into: head) {
             beginBody(head.body)
@@ -131,7 +131,7 @@ package struct HTTPRequestDecoder: ~Copyable {
     /// Returns the length of the head, or nil if it has to be read in full.
     private mutating func readRepeatedHead(
         _ input: Span<UInt8>, _ memo: HTTPFieldMemo, into head: HTTPRequestHead
-    ) throws(HTTPFault) -> Int? {
+    ) throws(HTTPError) -> Int? {
         let bytes = input.extracting(first: gate.limits.headerMax)
         guard let lineFeed = bytes.firstIndex(of: .lineFeed), let match = memo.match(bytes, from: lineFeed + 1) else {
             return nil
@@ -169,7 +169,7 @@ package struct HTTPRequestDecoder: ~Copyable {
 
     private mutating func readLength(
         _ input: Span<UInt8>, _ left: UInt64
-    ) throws(HTTPFault) -> (event: Event, consumed: Int) {
+    ) throws(HTTPError) -> (event: Event, consumed: Int) {
         guard left > 0 else {
             phase = .idle
             return (.end, 0)
@@ -188,7 +188,7 @@ extension HTTPRequestDecoder {
     /// Reads the framing before the next chunk's data, and then as much of that data as is available.
     private mutating func readBetweenChunks(
         _ input: Span<UInt8>
-    ) throws(HTTPFault) -> (event: Event, consumed: Int) {
+    ) throws(HTTPError) -> (event: Event, consumed: Int) {
         var consumed = 0
         if case .chunkEnd = phase {
             guard try HTTPHeadValidator.chunkEnd(input) else { return (.incomplete, 0) }
@@ -219,7 +219,7 @@ extension HTTPRequestDecoder {
 
     private mutating func readChunk(
         _ input: Span<UInt8>, from start: Int = 0, _ left: UInt64
-    ) throws(HTTPFault) -> (event: Event, consumed: Int) {
+    ) throws(HTTPError) -> (event: Event, consumed: Int) {
         let count = Int(min(UInt64(input.count - start), left))
         guard count > 0 else { return (.incomplete, start) }
         try feedParser(input.extracting(start..<start + count))
@@ -227,7 +227,7 @@ extension HTTPRequestDecoder {
         return (.body(start..<start + count), start + count)
     }
 
-    private mutating func feedParser(_ bytes: Span<UInt8>, endsMessage: Bool = false) throws(HTTPFault) {
+    private mutating func feedParser(_ bytes: Span<UInt8>, endsMessage: Bool = false) throws(HTTPError) {
         guard parser.readAll(bytes, endsMessage: endsMessage) else { throw .readingsDiffer }
     }
 }

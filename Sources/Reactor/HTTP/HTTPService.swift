@@ -29,7 +29,7 @@ package enum HTTPBodyPlan {
 /// Why the server itself refuses a request, before any handler sees it.
 package enum HTTPRefusal: Error {
     /// The validator or the parser found it malformed or over a limit.
-    case fault(HTTPFault)
+    case fault(HTTPError)
     case bodyTooLarge(max: Int)
     /// The body alone is larger than the whole memory budget.
     case beyondMemory

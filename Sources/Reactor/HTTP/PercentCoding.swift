@@ -1,14 +1,14 @@
 /// Percent-coding of parts of a URI (RFC 3986 §2.1). Decoding is strict: a malformed escape is an error.
 package enum PercentCoding {
     /// Decodes one path segment and appends it to `bytes`, which stays unchanged on a fault.
-    package static func decode(segment: Span<UInt8>, appendingTo bytes: inout [UInt8]) throws(PercentFault) {
+    package static func decode(segment: Span<UInt8>, appendingTo bytes: inout [UInt8]) throws(PercentError) {
         try decode(segment, plus: UInt8(ascii: "+"), &bytes)
     }
 
     /// Decodes a query name or value and appends it to `bytes`, which stays unchanged on a fault. `+` means a space, as
     /// in the WHATWG URL standard (RFC 3986 leaves it open): client libraries encode a space that way, and never send a
     /// bare `+` for a plus. A hand-written URL needs `%2B`.
-    package static func decode(query: Span<UInt8>, appendingTo bytes: inout [UInt8]) throws(PercentFault) {
+    package static func decode(query: Span<UInt8>, appendingTo bytes: inout [UInt8]) throws(PercentError) {
         try decode(query, plus: UInt8(ascii: " "), &bytes)
     }
 
@@ -20,7 +20,7 @@ package enum PercentCoding {
         return bytes.span.isEqual(to: text)
     }
 
-    private static func decode(_ raw: Span<UInt8>, plus: UInt8, _ bytes: inout [UInt8]) throws(PercentFault) {
+    private static func decode(_ raw: Span<UInt8>, plus: UInt8, _ bytes: inout [UInt8]) throws(PercentError) {
         let before = bytes.count
         bytes.reserveCapacity(before + raw.count)
         var index = 0
@@ -29,7 +29,7 @@ package enum PercentCoding {
             case UInt8(ascii: "%"):
                 guard let byte = escaped(raw, at: index) else {
                     bytes.removeLast(bytes.count - before)
-                    throw PercentFault(offset: index)
+                    throw PercentError(offset: index)
                 }
                 bytes.append(byte)
                 index += 3
@@ -68,7 +68,7 @@ package enum PercentCoding {
 }
 
 /// A `%` without two hexadecimal digits after it, `offset` bytes into the text.
-package struct PercentFault: Error, Hashable, Sendable {
+package struct PercentError: Error, Hashable, Sendable {
     package let offset: Int
 }
 

@@ -1,6 +1,6 @@
 extension RouteTrie {
     /// Builds the trie. A route's index is its position in the list.
-    init(_ routes: [(method: HTTPMethod, pattern: String)]) throws(RouterFault) {
+    init(_ routes: [(method: HTTPMethod, pattern: String)]) throws(RouterError) {
         precondition(routes.count <= Int16.max, "\(routes.count) routes")
         var builder = RouteTrieBuilder(routes: routes)
         for route in routes.indices {
@@ -22,7 +22,7 @@ private struct RouteTrieBuilder {
         self.routes = routes
     }
 
-    mutating func insert(_ route: Int) throws(RouterFault) {
+    mutating func insert(_ route: Int) throws(RouterError) {
         let (method, text) = routes[route]
         var node = 0
         for segment in try RoutePattern(text).segments {
@@ -62,7 +62,7 @@ private struct RouteTrieBuilder {
 
     private mutating func child(
         of node: Int, _ parameter: RoutePattern.Parameter, of route: Int
-    ) throws(RouterFault) -> Int {
+    ) throws(RouterError) -> Int {
         if let child = trie.nodes[node].parameter(parameter.kind) {
             if let earlier = names[child], earlier.name != parameter.name {
                 throw .namesDiffer(title(earlier.route), title(route))

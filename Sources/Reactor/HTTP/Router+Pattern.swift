@@ -29,13 +29,13 @@ package struct RoutePattern: Hashable, Sendable {
         case any
     }
 
-    package init(_ text: String) throws(RouterFault) {
+    package init(_ text: String) throws(RouterError) {
         guard text.first == "/" else { throw .malformed(text, "it must begin with '/'") }
         var segments: [Segment] = []
         let pieces = text.dropFirst().split(separator: "/", omittingEmptySubsequences: false)
         for (index, piece) in pieces.enumerated() {
             guard !piece.isEmpty || index == pieces.count - 1 else { throw .malformed(text, "a segment is empty") }
-            do throws(SegmentFault) {
+            do throws(SegmentError) {
                 segments.append(try Segment(piece))
             } catch {
                 throw .malformed(text, "'\(piece)' \(error.reason)")
@@ -71,25 +71,25 @@ package struct RoutePattern: Hashable, Sendable {
 }
 
 /// The rest of a sentence that begins with the segment.
-private struct SegmentFault: Error {
+private struct SegmentError: Error {
     let reason: String
 }
 
 extension RoutePattern.Segment {
-    fileprivate init(_ piece: Substring) throws(SegmentFault) {
+    fileprivate init(_ piece: Substring) throws(SegmentError) {
         guard piece.contains(where: { $0 == "{" || $0 == "}" }) else {
             self = .text(try Self.checked(piece))
             return
         }
         guard piece.first == "{", piece.last == "}" else {
-            throw SegmentFault(reason: "must be a text or a parameter, not both")
+            throw SegmentError(reason: "must be a text or a parameter, not both")
         }
         let parts = piece.dropFirst().dropLast().split(separator: ":", omittingEmptySubsequences: false)
         guard let name = parts.first, Self.isName(name), parts.count <= 2 else {
-            throw SegmentFault(reason: "is not of the form {name} or {name:kind}, the name in letters")
+            throw SegmentError(reason: "is not of the form {name} or {name:kind}, the name in letters")
         }
         guard let kind = Kind(parts.count == 2 ? parts[1] : nil) else {
-            throw SegmentFault(reason: "has a kind that is neither int nor word")
+            throw SegmentError(reason: "has a kind that is neither int nor word")
         }
         self = .parameter(RoutePattern.Parameter(name: String(name), kind: kind))
     }
@@ -102,10 +102,10 @@ extension RoutePattern.Segment {
 
     /// A literal may contain only RFC 3986's unreserved characters. They need no escapes, so the router can compare raw
     /// bytes.
-    private static func checked(_ text: Substring) throws(SegmentFault) -> String {
-        guard text != ".", text != ".." else { throw SegmentFault(reason: "is collapsed by clients") }
+    private static func checked(_ text: Substring) throws(SegmentError) -> String {
+        guard text != ".", text != ".." else { throw SegmentError(reason: "is collapsed by clients") }
         guard text.allSatisfy({ $0.isASCII && ($0.isLetter || $0.isNumber || "-._~".contains($0)) }) else {
-            throw SegmentFault(reason: "has a character that is not one of A-Z a-z 0-9 - . _ ~")
+            throw SegmentError(reason: "has a character that is not one of A-Z a-z 0-9 - . _ ~")
         }
         return String(text)
     }
@@ -123,7 +123,7 @@ extension RoutePattern.Kind {
 }
 
 /// Why a router could not be built. A bug of the route table, found at start.
-package enum RouterFault: Error, Hashable, Sendable {
+package enum RouterError: Error, Hashable, Sendable {
     case malformed(_ pattern: String, _ reason: String)
     /// Two routes have the same method and shape, so the second is unreachable.
     case clash(_ first: String, _ second: String)
@@ -131,7 +131,7 @@ package enum RouterFault: Error, Hashable, Sendable {
     case namesDiffer(_ first: String, _ second: String)
 }
 
-extension RouterFault: CustomStringConvertible {
+extension RouterError: CustomStringConvertible {
     package var description: String {
         switch self {
         case .malformed(let pattern, let reason): "the pattern \(pattern) is malformed: \(reason)"

@@ -15,7 +15,7 @@ package struct Router<Payload> {
 
     package init(
         _ routes: [(method: HTTPMethod, pattern: String, payload: Payload)]
-    ) throws(RouterFault) {
+    ) throws(RouterError) {
         trie = try RouteTrie(routes.map { ($0.method, $0.pattern) })
         payloads = routes.map(\.payload)
     }

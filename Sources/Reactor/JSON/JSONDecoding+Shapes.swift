@@ -2,10 +2,10 @@
 ///
 /// Store composite shapes, such as `.object` or `.array(of:)`, in constants, because creating one allocates.
 package struct JSONShape<Output>: Sendable {
-    /// Returns nil if the value is invalid, and records the reason in `faults`.
-    package let read: @Sendable (JSONValue, JSONFaults) -> Output?
+    /// Returns nil if the value is invalid, and records the reason in `errors`.
+    package let read: @Sendable (JSONValue, JSONErrors) -> Output?
 
-    package init(read: @escaping @Sendable (JSONValue, JSONFaults) -> Output?) {
+    package init(read: @escaping @Sendable (JSONValue, JSONErrors) -> Output?) {
         self.read = read
     }
 }
@@ -13,13 +13,13 @@ package struct JSONShape<Output>: Sendable {
 extension JSONShape {
     /// A string that `parse` understands; `phrase` says what it must be, as in "a duration such as \"30s\"".
     package static func text(_ phrase: String, parse: @escaping @Sendable (String) -> Output?) -> JSONShape {
-        JSONShape { value, faults in
+        JSONShape { value, errors in
             guard let string = value.string else {
-                faults.addMismatch(at: value, expected: phrase)
+                errors.addMismatch(at: value, expected: phrase)
                 return nil
             }
             guard let output = parse(string) else {
-                faults.add(.invalidValue, at: value, "expected \(phrase), got \(value.excerpt)")
+                errors.add(.invalidValue, at: value, "expected \(phrase), got \(value.excerpt)")
                 return nil
             }
             return output
@@ -28,8 +28,8 @@ extension JSONShape {
 
     /// An object whose members `read` asks for; those it does not ask for are faults.
     package static func object(_ read: @escaping @Sendable (inout JSONFields) -> Output?) -> JSONShape {
-        JSONShape { value, faults in
-            var fields = JSONFields(of: value, faults)
+        JSONShape { value, errors in
+            var fields = JSONFields(of: value, errors)
             let output = read(&fields)
             fields.reportExtraMembers()
             return output
@@ -39,20 +39,20 @@ extension JSONShape {
     /// An array of at most `countMax` elements of one shape. Nil if any of them is invalid.
     package static func array<Element>(of element: JSONShape<Element>, countMax: Int) -> JSONShape
     where Output == [Element] {
-        JSONShape { value, faults in
+        JSONShape { value, errors in
             guard var elements = value.elements else {
-                faults.addMismatch(at: value, expected: "an array")
+                errors.addMismatch(at: value, expected: "an array")
                 return nil
             }
             let count = elements.count
             guard count <= countMax else {
-                faults.add(.outOfRange, at: value, "expected at most \(countMax) elements, got \(count)")
+                errors.add(.outOfRange, at: value, "expected at most \(countMax) elements, got \(count)")
                 return nil
             }
             var outputs: [Element] = []
             outputs.reserveCapacity(count)
             while let next = elements.next() {
-                if let output = element.read(next, faults) { outputs.append(output) }
+                if let output = element.read(next, errors) { outputs.append(output) }
             }
             return outputs.count == count ? outputs : nil
         }
@@ -64,12 +64,12 @@ extension JSONShape where Output: CaseIterable & RawRepresentable & Sendable, Ou
     package static var word: JSONShape {
         let words = Array(Output.allCases)
         let phrase = "one of " + words.map { "\"\($0.rawValue)\"" }.joined(separator: ", ")
-        return JSONShape { value, faults in
+        return JSONShape { value, errors in
             if let word = words.first(where: { value.equals($0.rawValue) }) { return word }
             if value.kind == .string {
-                faults.add(.invalidValue, at: value, "expected \(phrase), got \(value.excerpt)")
+                errors.add(.invalidValue, at: value, "expected \(phrase), got \(value.excerpt)")
             } else {
-                faults.addMismatch(at: value, expected: phrase)
+                errors.addMismatch(at: value, expected: phrase)
             }
             return nil
         }
@@ -78,9 +78,9 @@ extension JSONShape where Output: CaseIterable & RawRepresentable & Sendable, Ou
 
 extension JSONShape where Output == String {
     package static var string: JSONShape {
-        JSONShape { value, faults in
+        JSONShape { value, errors in
             if let string = value.string { return string }
-            faults.addMismatch(at: value, expected: "a string")
+            errors.addMismatch(at: value, expected: "a string")
             return nil
         }
     }
@@ -95,9 +95,9 @@ extension JSONShape where Output == [UInt8] {
 
 extension JSONShape where Output == Bool {
     package static var boolean: JSONShape {
-        JSONShape { value, faults in
+        JSONShape { value, errors in
             if let boolean = value.boolean { return boolean }
-            faults.addMismatch(at: value, expected: "a boolean")
+            errors.addMismatch(at: value, expected: "a boolean")
             return nil
         }
     }
@@ -106,18 +106,18 @@ extension JSONShape where Output == Bool {
 extension JSONShape where Output: FixedWidthInteger & Sendable {
     /// A number without fraction and exponent.
     package static func integer(in range: ClosedRange<Output>) -> JSONShape {
-        JSONShape { value, faults in
+        JSONShape { value, errors in
             guard value.kind == .number else {
-                faults.addMismatch(at: value, expected: "a whole number")
+                errors.addMismatch(at: value, expected: "a whole number")
                 return nil
             }
             guard value.isInteger else {
-                faults.add(.invalidValue, at: value, "expected a whole number, got \(value.excerpt)")
+                errors.add(.invalidValue, at: value, "expected a whole number, got \(value.excerpt)")
                 return nil
             }
             guard let integer: Output = value.integer(), range.contains(integer) else {
                 let bounds = "\(range.lowerBound) to \(range.upperBound)"
-                faults.add(.outOfRange, at: value, "expected \(bounds), got \(value.excerpt)")
+                errors.add(.outOfRange, at: value, "expected \(bounds), got \(value.excerpt)")
                 return nil
             }
             return integer
@@ -131,14 +131,14 @@ extension JSONShape where Output == Int64 {
 
 extension JSONShape where Output == Double {
     package static func number(in range: ClosedRange<Double>) -> JSONShape {
-        JSONShape { value, faults in
+        JSONShape { value, errors in
             guard value.kind == .number else {
-                faults.addMismatch(at: value, expected: "a number")
+                errors.addMismatch(at: value, expected: "a number")
                 return nil
             }
             guard let number = value.double, range.contains(number) else {
                 let bounds = "\(range.lowerBound) to \(range.upperBound)"
-                faults.add(.outOfRange, at: value, "expected \(bounds), got \(value.excerpt)")
+                errors.add(.outOfRange, at: value, "expected \(bounds), got \(value.excerpt)")
                 return nil
             }
             return number
@@ -146,7 +146,7 @@ extension JSONShape where Output == Double {
     }
 }
 
-extension JSONFaults {
+extension JSONErrors {
     func addMismatch(at value: JSONValue, expected phrase: String) {
         add(.wrongType, at: value, "expected \(phrase), got \(value.kind.phrase)")
     }

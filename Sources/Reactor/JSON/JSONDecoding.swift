@@ -11,7 +11,7 @@
 // too. Codable would stop at the first fault, report no position in the text, and ignore unknown members.
 
 /// The faults found in one document so far. A class, because each nested object of the body adds to it.
-package final class JSONFaults {
+package final class JSONErrors {
     /// Further faults are only counted, so that a body with a million faults does not get a huge answer.
     package static let countMax = 100
 
@@ -23,7 +23,7 @@ package final class JSONFaults {
         let node: Int
         /// The name of the member that `node` lacks.
         let missing: String?
-        let code: JSONFault.Code
+        let code: JSONError.Code
         let message: String
         let hint: String?
     }
@@ -34,7 +34,7 @@ package final class JSONFaults {
 
     /// Records a fault in `value`, or the absence of its member `missing`.
     package func add(
-        _ code: JSONFault.Code, at value: JSONValue, missing: String? = nil, hint: @autoclosure () -> String? = nil,
+        _ code: JSONError.Code, at value: JSONValue, missing: String? = nil, hint: @autoclosure () -> String? = nil,
         _ message: @autoclosure () -> String
     ) {
         guard entries.count < Self.countMax else {
@@ -45,28 +45,28 @@ package final class JSONFaults {
     }
 
     /// Returns the faults in source order, with their positions. `value` may be any value of the document.
-    package func report(in value: JSONValue) -> [JSONFault] {
+    package func report(in value: JSONValue) -> [JSONError] {
         var path = JSONPath(source: value.source, nodes: value.nodes)
         var place = JSONPlace()
-        var faults: [JSONFault] = []
+        var errors: [JSONError] = []
         // Break ties by the order of discovery, so that the result does not depend on a stable sort.
         let order = entries.indices.sorted { (entries[$0].node, $0) < (entries[$1].node, $1) }
         for entry in order.map({ entries[$0] }) {
             let offset = Int(value.nodes[entry.node].start)
             place.advance(to: offset, in: value.source)
-            faults.append(
-                JSONFault(
+            errors.append(
+                JSONError(
                     code: entry.code, message: entry.message, hint: entry.hint,
-                    pointer: path.pointer(to: entry.node, lacking: entry.missing, bytesMax: JSONFault.pointerMax),
+                    pointer: path.pointer(to: entry.node, lacking: entry.missing, bytesMax: JSONError.pointerMax),
                     offset: offset, line: place.line, column: place.column))
         }
-        return faults
+        return errors
     }
 }
 
 /// Looks up the members of one object by name. `reportExtraMembers` reports those that were never looked up.
 package struct JSONFields: ~Escapable {
-    package let faults: JSONFaults
+    package let errors: JSONErrors
     private let object: JSONValue
     /// If false, the value is not an object, and no other fault is reported for it.
     private let isObject: Bool
@@ -78,12 +78,12 @@ package struct JSONFields: ~Escapable {
     private static let suggestedMax = 64
 
     @_lifetime(copy value)
-    package init(of value: JSONValue, _ faults: JSONFaults) {
+    package init(of value: JSONValue, _ errors: JSONErrors) {
         object = value
-        self.faults = faults
+        self.errors = errors
         isObject = value.kind == .object
         if !isObject {
-            faults.addMismatch(at: value, expected: "an object")
+            errors.addMismatch(at: value, expected: "an object")
         }
     }
 
@@ -99,23 +99,23 @@ package struct JSONFields: ~Escapable {
     /// Reads an optional member, treating null as absent. The shape is built only if the member is present.
     package mutating func optional<Output>(_ name: String, _ shape: @autoclosure () -> JSONShape<Output>) -> Output? {
         guard let value = value(name), !value.isNull else { return nil }
-        return shape().read(value, faults)
+        return shape().read(value, errors)
     }
 
     /// A member whose absence is a fault.
     package mutating func required<Output>(_ name: String, _ shape: JSONShape<Output>) -> Output? {
         guard let value = value(name) else {
             if isObject {
-                faults.add(.missingMember, at: object, missing: name, "the member \"\(name)\" is missing")
+                errors.add(.missingMember, at: object, missing: name, "the member \"\(name)\" is missing")
             }
             return nil
         }
-        return shape.read(value, faults)
+        return shape.read(value, errors)
     }
 
     /// Reports that the member `name` conflicts with other members.
-    package func addFault(_ name: String, _ message: String) {
-        if let value = object.member(name) { faults.add(.invalidValue, at: value, message) }
+    package func addError(_ name: String, _ message: String) {
+        if let value = object.member(name) { errors.add(.invalidValue, at: value, message) }
     }
 
     /// Reports unknown and duplicate members.
@@ -128,14 +128,14 @@ package struct JSONFields: ~Escapable {
                 continue
             }
             if seen & 1 << index != 0 {
-                faults.add(.duplicateMember, at: member.name, "the object has an earlier member \"\(known[index])\"")
+                errors.add(.duplicateMember, at: member.name, "the object has an earlier member \"\(known[index])\"")
             }
             seen |= 1 << index
         }
     }
 
     private func reportUnknown(_ name: JSONValue) {
-        faults.add(
+        errors.add(
             .unknownMember, at: name, hint: known.isEmpty ? nil : "Known: \(known.joined(separator: ", "))",
             "unknown member \(name.excerpt)\(suggestion(for: name))")
     }

@@ -5,7 +5,7 @@ extension JSONValue {
         return path.pointer(to: index, bytesMax: .max)
     }
 
-    /// Line and column of its first byte, as in `JSONFault`. Counts from the start of the source.
+    /// Line and column of its first byte, as in `JSONError`. Counts from the start of the source.
     package var position: (line: Int, column: Int) {
         var place = JSONPlace()
         place.advance(to: Int(node.start), in: source)

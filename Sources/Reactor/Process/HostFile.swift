@@ -51,19 +51,19 @@ package enum HostFile {
     /// The group `tribe`, if this machine has one.
     private static let serviceGroup: UInt32? = unsafe getgrnam("tribe")?.pointee.gr_gid
 
-    package static func share(_ path: String, mode: UInt32) throws(Fault) {
-        guard unsafe chmod(path, mode) == 0 else { throw fault(path) }
+    package static func share(_ path: String, mode: UInt32) throws(Failure) {
+        guard unsafe chmod(path, mode) == 0 else { throw makeError(path) }
     }
 
     /// Lets the group `tribe` read a private file of root. Another user's file stays private, for that user's own node.
-    package static func shareWithService(_ path: String) throws(Fault) {
+    package static func shareWithService(_ path: String) throws(Failure) {
         guard geteuid() == 0, let serviceGroup else { return }
-        guard unsafe chown(path, 0, serviceGroup) == 0 else { throw fault(path) }
+        guard unsafe chown(path, 0, serviceGroup) == 0 else { throw makeError(path) }
         try share(path, mode: 0o440)
     }
 
     /// The path at the end of a chain of symbolic links. No file needs to be there yet.
-    package static func resolvingLinks(_ start: String) throws(Fault) -> String {
+    package static func resolvingLinks(_ start: String) throws(Failure) -> String {
         let linksMax = 40
         var path = start
         var bytes = [UInt8](repeating: 0, count: Int(PATH_MAX))
@@ -73,7 +73,7 @@ package enum HostFile {
             let target = String(decoding: bytes[..<count], as: UTF8.self)
             path = target.hasPrefix("/") ? target : (path.lastIndex(of: "/").map { path[...$0] } ?? "") + target
         }
-        throw Fault(path: start, reason: "too many symbolic links")
+        throw Failure(path: start, reason: "too many symbolic links")
     }
 
     package static func status(of path: String) -> Status? {
@@ -93,7 +93,7 @@ package enum HostFile {
     /// Whether there is certainly no such file. False after any other error.
     package static func isMissing(_ path: String) -> Bool { unsafe access(path, F_OK) != 0 && errno == ENOENT }
 
-    package struct Fault: Error, CustomStringConvertible {
+    package struct Failure: Error, CustomStringConvertible {
         package let path: String
         package let reason: String
         package let description: String
@@ -116,8 +116,8 @@ package enum HostFile {
     }
 
     /// The error of the call that has just failed.
-    static func fault(_ path: String) -> Fault {
-        Fault(path: path, reason: unsafe String(cString: strerror(errno)))
+    static func makeError(_ path: String) -> Failure {
+        Failure(path: path, reason: unsafe String(cString: strerror(errno)))
     }
 
     /// The requirements that a file must meet before it is read.
@@ -136,7 +136,8 @@ package enum HostFile {
 
     /// Reads a whole file of at most `bytesMax` bytes. `demand` is checked on the open descriptor, so swapping the file
     /// at `path` cannot bypass it.
-    package static func contents(of path: String, bytesMax: Int, _ demand: Demand = .regular) throws(Fault) -> [UInt8] {
+    package static func contents(of path: String, bytesMax: Int, _ demand: Demand = .regular) throws(Failure) -> [UInt8]
+    {
         let descriptor = try open(path, demand)
         defer { Glibc.close(descriptor) }
         var bytes: [UInt8] = []
@@ -144,24 +145,24 @@ package enum HostFile {
         while true {
             let count = unsafe Glibc.read(descriptor, &piece, piece.count)
             if count < 0, errno == EINTR { continue }
-            guard count >= 0 else { throw fault(path) }
+            guard count >= 0 else { throw makeError(path) }
             guard count > 0 else { return bytes }
             bytes += piece[..<count]
-            guard bytes.count <= bytesMax else { throw Fault(path: path, exceeding: bytesMax) }
+            guard bytes.count <= bytesMax else { throw Failure(path: path, exceeding: bytesMax) }
         }
     }
 
     /// Throws if the file cannot be opened or does not meet `demand`.
-    package static func check(_ path: String, _ demand: Demand) throws(Fault) {
+    package static func check(_ path: String, _ demand: Demand) throws(Failure) {
         Glibc.close(try open(path, demand))
     }
 
-    private static func open(_ path: String, _ demand: Demand) throws(Fault) -> Int32 {
+    private static func open(_ path: String, _ demand: Demand) throws(Failure) -> Int32 {
         // Without O_NONBLOCK, opening a pipe blocks until it has a writer.
         let patience = demand.contains(.regular) ? O_NONBLOCK : 0
         let descriptor = unsafe Glibc.open(path, O_RDONLY | O_CLOEXEC | patience)
-        guard descriptor >= 0 else { throw fault(path) }
-        do throws(Fault) {
+        guard descriptor >= 0 else { throw makeError(path) }
+        do throws(Failure) {
             try check(descriptor, path, demand)
             return descriptor
         } catch {
@@ -170,22 +171,22 @@ package enum HostFile {
         }
     }
 
-    private static func check(_ descriptor: Int32, _ path: String, _ demand: Demand) throws(Fault) {
+    private static func check(_ descriptor: Int32, _ path: String, _ demand: Demand) throws(Failure) {
         var status = stat()
-        guard unsafe fstat(descriptor, &status) == 0 else { throw fault(path) }
+        guard unsafe fstat(descriptor, &status) == 0 else { throw makeError(path) }
         let kind = status.st_mode & S_IFMT
-        guard kind != S_IFDIR else { throw Fault(path: path, reason: "it is a folder") }
+        guard kind != S_IFDIR else { throw Failure(path: path, reason: "it is a folder") }
         guard kind == S_IFREG || !demand.contains(.regular) else {
-            throw Fault(path: path, reason: "it is a pipe, socket or device, not a file")
+            throw Failure(path: path, reason: "it is a pipe, socket or device, not a file")
         }
         let mode = "it has mode 0\(String(status.st_mode & 0o777, radix: 8)): "
         let isOpen = Status.isOpenToOthers(mode: status.st_mode & 0o7777, isOwn: status.st_uid == geteuid())
         if demand.contains(.ownerOnly), isOpen {
             let cure = Self.status(of: path)?.privateMode ?? "600"
-            throw Fault(path: path, reason: mode + "other users have access to it; chmod \(cure) '\(path)'")
+            throw Failure(path: path, reason: mode + "other users have access to it; chmod \(cure) '\(path)'")
         }
         if demand.contains(.restricted), status.st_mode & (S_IROTH | S_IWOTH) != 0 {
-            throw Fault(path: path, reason: mode + "everybody may read or change it; chmod o-rw '\(path)'")
+            throw Failure(path: path, reason: mode + "everybody may read or change it; chmod o-rw '\(path)'")
         }
     }
 
@@ -208,23 +209,24 @@ package enum HostFile {
     }
 
     /// Creates a folder and any missing parents, accessible only to their owner. They outlast a power cut.
-    package static func makeFolder(_ path: String) throws(Fault) {
+    package static func makeFolder(_ path: String) throws(Failure) {
         if let status = status(of: path) {
-            guard status.isFolder else { throw Fault(path: path, reason: "it is not a folder") }
+            guard status.isFolder else { throw Failure(path: path, reason: "it is not a folder") }
             return
         }
         let parent = folder(of: path)
         if parent != path, parent != "." { try makeFolder(parent) }
-        guard unsafe mkdir(path, 0o700) == 0 || errno == EEXIST else { throw fault(path) }
+        guard unsafe mkdir(path, 0o700) == 0 || errno == EEXIST else { throw makeError(path) }
         try sync(folder: parent)
     }
 
     /// Creates a folder in the system's temporary directory and returns its path. Its name begins with `prefix`.
-    package static func makeTemporaryFolder(prefix: String) throws(Fault) -> String {
+    package static func makeTemporaryFolder(prefix: String) throws(Failure) -> String {
         let pattern = (HostProcess.environment("TMPDIR") ?? "/tmp") + "/\(prefix)XXXXXX"
         var path = Array(pattern.utf8CString)
         guard unsafe mkdtemp(&path) != nil else {
-            throw Fault(path: pattern, reason: fault(pattern).reason + "; set TMPDIR to a folder that can be written")
+            throw Failure(
+                path: pattern, reason: makeError(pattern).reason + "; set TMPDIR to a folder that can be written")
         }
         return String(decoding: path.dropLast().map { UInt8(bitPattern: $0) }, as: UTF8.self)
     }
@@ -233,8 +235,8 @@ package enum HostFile {
     package static func rename(_ path: String, to other: String) { _ = unsafe Glibc.rename(path, other) }
 
     /// Renames a file within one folder, or throws. The new name is durable when this returns.
-    package static func move(_ path: String, to other: String) throws(Fault) {
-        guard unsafe Glibc.rename(path, other) == 0 else { throw fault(other) }
+    package static func move(_ path: String, to other: String) throws(Failure) {
+        guard unsafe Glibc.rename(path, other) == 0 else { throw makeError(other) }
         try sync(folder: folder(of: other))
     }
 
@@ -264,35 +266,35 @@ package enum HostFile {
 
     /// Replaces a file atomically. Readers see the old contents or the new, even after a power cut. Only its owner may
     /// read the new file.
-    package static func replace(_ path: String, with bytes: [UInt8]) throws(Fault) {
-        let draft = try DraftFile(of: path)
+    package static func replace(_ path: String, with bytes: [UInt8]) throws(Failure) {
+        let draft = try AtomicFile(of: path)
         try draft.append(bytes.span)
         try draft.commit()
     }
 
     /// Writes over a part of a file and syncs it. Unlike `replace` this needs no free block, so it works on a full
     /// disk, but a power cut may tear anything longer than a sector.
-    package static func overwrite(_ path: String, at offset: Int = 0, with bytes: [UInt8]) throws(Fault) {
+    package static func overwrite(_ path: String, at offset: Int = 0, with bytes: [UInt8]) throws(Failure) {
         let descriptor = unsafe Glibc.open(path, O_WRONLY | O_CLOEXEC)
-        guard descriptor >= 0 else { throw fault(path) }
+        guard descriptor >= 0 else { throw makeError(path) }
         defer { Glibc.close(descriptor) }
         guard unsafe pwrite(descriptor, bytes, bytes.count, off_t(offset)) == bytes.count, fsync(descriptor) == 0
-        else { throw fault(path) }
+        else { throw makeError(path) }
     }
 
     /// Cuts a file to `count` bytes and syncs it.
-    package static func truncate(_ path: String, to count: Int) throws(Fault) {
+    package static func truncate(_ path: String, to count: Int) throws(Failure) {
         let descriptor = unsafe Glibc.open(path, O_WRONLY | O_CLOEXEC)
-        guard descriptor >= 0 else { throw fault(path) }
+        guard descriptor >= 0 else { throw makeError(path) }
         defer { Glibc.close(descriptor) }
-        guard ftruncate(descriptor, off_t(count)) == 0, fsync(descriptor) == 0 else { throw fault(path) }
+        guard ftruncate(descriptor, off_t(count)) == 0, fsync(descriptor) == 0 else { throw makeError(path) }
     }
 
     /// Syncs a folder's entries to disk.
-    package static func sync(folder: String) throws(Fault) {
+    package static func sync(folder: String) throws(Failure) {
         let descriptor = unsafe Glibc.open(folder, O_RDONLY | O_DIRECTORY | O_CLOEXEC)
-        guard descriptor >= 0 else { throw fault(folder) }
+        guard descriptor >= 0 else { throw makeError(folder) }
         defer { Glibc.close(descriptor) }
-        guard fsync(descriptor) == 0 else { throw fault(folder) }
+        guard fsync(descriptor) == 0 else { throw makeError(folder) }
     }
 }

@@ -112,16 +112,16 @@ package enum HostProcess {
     }
 
     package static func writeToStandardOutput(_ bytes: [UInt8]) {
-        if !write(bytes, to: STDOUT_FILENO) { outputError.store(errno, ordering: .relaxed) }
+        if !write(bytes, to: STDOUT_FILENO) { outputErrno.store(errno, ordering: .relaxed) }
     }
 
     /// The reason a write to standard output failed, such as a full disk. Nil if all writes succeeded.
-    package static var outputFault: String? {
-        let error = outputError.load(ordering: .relaxed)
+    package static var outputError: String? {
+        let error = outputErrno.load(ordering: .relaxed)
         return error == 0 ? nil : unsafe String(cString: strerror(error))
     }
 
-    private static let outputError = Atomic<Int32>(0)
+    private static let outputErrno = Atomic<Int32>(0)
 
     /// Returns false, with `errno` set, if it could not write everything.
     @discardableResult

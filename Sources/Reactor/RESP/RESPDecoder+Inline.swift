@@ -1,7 +1,7 @@
 /// Inline commands: a line of words, as typed into telnet. Words are split and unquoted as Redis does.
 extension RESPDecoder {
     /// Reads the words of one line, if it has any, into `slots`. Returns false if the line is incomplete.
-    mutating func readInline(_ bytes: Span<UInt8>) throws(RESPFault) -> Bool {
+    mutating func readInline(_ bytes: Span<UInt8>) throws(RESPError) -> Bool {
         let end = bytes.firstIndex(of: UInt8(ascii: "\n"), from: position) ?? bytes.count
         guard end - position <= RESPLimits.inlineMax else { throw .inlineTooLong }
         guard end < bytes.count else { return false }
@@ -35,7 +35,7 @@ extension RESPDecoder {
         return line.extracting(start..<end)
     }
 
-    private mutating func splitWords(_ line: Span<UInt8>) throws(RESPFault) {
+    private mutating func splitWords(_ line: Span<UInt8>) throws(RESPError) {
         var index = 0
         while true {
             while index < line.count, line[index].isInlineSpace { index += 1 }
@@ -47,7 +47,7 @@ extension RESPDecoder {
     }
 
     /// Appends the word at `start` to `inlineBytes` and returns where it ends.
-    private mutating func readWord(_ line: Span<UInt8>, from start: Int) throws(RESPFault) -> Int {
+    private mutating func readWord(_ line: Span<UInt8>, from start: Int) throws(RESPError) -> Int {
         var index = start
         while index < line.count, !line[index].isInlineSpace {
             let byte = line[index]
@@ -62,7 +62,7 @@ extension RESPDecoder {
         return index
     }
 
-    private mutating func readQuoted(_ line: Span<UInt8>, from start: Int, quote: UInt8) throws(RESPFault) -> Int {
+    private mutating func readQuoted(_ line: Span<UInt8>, from start: Int, quote: UInt8) throws(RESPError) -> Int {
         var index = start
         while index < line.count {
             let byte = line[index]

@@ -30,7 +30,7 @@ package final class Database: @unchecked Sendable {
     private static let configured = (tribe_count_no_memory(), tribe_register_page_sums())
 
     /// Opens or creates the file. A nil `path` creates an in-memory database.
-    package init(_ path: String?, _ settings: Settings = Settings()) throws(DatabaseFault) {
+    package init(_ path: String?, _ settings: Settings = Settings()) throws(DatabaseError) {
         _ = Self.configured
         unsafe walPages = .allocate(capacity: 1)
         unsafe walPages.initialize(to: 0)
@@ -39,7 +39,7 @@ package final class Database: @unchecked Sendable {
         let layer = settings.mendsFlippedBits ? TRIBE_VFS_MENDING : TRIBE_VFS_CHECKING
         let code = unsafe sqlite3_open_v2(path ?? ":memory:", &connection, flags, layer)
         guard code == SQLITE_OK else {
-            throw unsafe DatabaseFault(code: code, "open \(path ?? "a database in memory")", of: connection)
+            throw unsafe DatabaseError(code: code, "open \(path ?? "a database in memory")", of: connection)
         }
         try execute("PRAGMA page_size = \(pageBytes); PRAGMA locking_mode = EXCLUSIVE;")
         // In a file that has this layout, asking for it would be a write.
@@ -65,7 +65,7 @@ package final class Database: @unchecked Sendable {
     }
 
     /// Asks for a file that can shrink, and has room for checksums. Only a new file or a compact copy can comply.
-    private func requestLayout() throws(DatabaseFault) {
+    private func requestLayout() throws(DatabaseError) {
         var reserve = Int32(TRIBE_PAGE_SUM_BYTES)
         try check(unsafe sqlite3_file_control(connection, "main", SQLITE_FCNTL_RESERVE_BYTES, &reserve), "reserve")
         try execute("PRAGMA auto_vacuum = INCREMENTAL;")
@@ -82,19 +82,19 @@ package final class Database: @unchecked Sendable {
         unsafe connection = nil
     }
 
-    package func adopt(_ settings: Settings) throws(DatabaseFault) {
+    package func adopt(_ settings: Settings) throws(DatabaseError) {
         try execute("PRAGMA cache_size = -\(max(settings.cacheBytes >> 10, 64));")
         let pagesMax = settings.bytesMax.map { max($0 / pageBytes, 1) } ?? 0xFFFF_FFFE
         try execute("PRAGMA max_page_count = \(pagesMax);")
     }
 
     /// Runs statements and discards their results.
-    package func execute(_ text: String) throws(DatabaseFault) {
+    package func execute(_ text: String) throws(DatabaseError) {
         try check(unsafe sqlite3_exec(connection, text, nil, nil, nil), text)
     }
 
     /// Prepares a statement for repeated use.
-    package func prepare(_ text: String) throws(DatabaseFault) -> Statement {
+    package func prepare(_ text: String) throws(DatabaseError) -> Statement {
         var statement: OpaquePointer?
         let code = unsafe sqlite3_prepare_v3(
             connection, text, -1, UInt32(SQLITE_PREPARE_PERSISTENT), &statement, nil)
@@ -105,7 +105,7 @@ package final class Database: @unchecked Sendable {
     /// Copies the write-ahead log into the database, so that the log starts over.
     ///
     /// - Parameter emptiesWAL: truncate the log file instead of leaving it to be overwritten.
-    package func checkpointWAL(emptiesWAL: Bool = false) throws(DatabaseFault) {
+    package func checkpointWAL(emptiesWAL: Bool = false) throws(DatabaseError) {
         let mode = emptiesWAL ? SQLITE_CHECKPOINT_TRUNCATE : SQLITE_CHECKPOINT_PASSIVE
         try check(unsafe sqlite3_wal_checkpoint_v2(connection, nil, mode, nil, nil), "checkpoint")
         unsafe walPages.pointee = 0
@@ -113,14 +113,14 @@ package final class Database: @unchecked Sendable {
 
     /// False for files of earlier releases, which only `writeCompactCopy` makes smaller.
     package var canShrink: Bool {
-        get throws(DatabaseFault) { try number(of: "auto_vacuum") != 0 }
+        get throws(DatabaseError) { try number(of: "auto_vacuum") != 0 }
     }
 
     /// Removes free pages. The file gets shorter with the next checkpoint.
-    package func shrink(pages: Int) throws(DatabaseFault) { try execute("PRAGMA incremental_vacuum(\(pages));") }
+    package func shrink(pages: Int) throws(DatabaseError) { try execute("PRAGMA incremental_vacuum(\(pages));") }
 
     /// Writes a copy without free pages, which can shrink and be sealed, into an empty file.
-    package func writeCompactCopy(to path: String) throws(DatabaseFault) {
+    package func writeCompactCopy(to path: String) throws(DatabaseError) {
         try requestLayout()
         try prepare("VACUUM INTO ?").bind(path).run()
     }
@@ -130,41 +130,41 @@ package final class Database: @unchecked Sendable {
 
     /// The size that the database has after a checkpoint.
     package var fileBytes: Int {
-        get throws(DatabaseFault) { try number(of: "page_count") * pageBytes }
+        get throws(DatabaseError) { try number(of: "page_count") * pageBytes }
     }
 
     /// `fileBytes` minus the free pages.
     package var usedBytes: Int {
-        get throws(DatabaseFault) { try fileBytes - number(of: "freelist_count") * pageBytes }
+        get throws(DatabaseError) { try fileBytes - number(of: "freelist_count") * pageBytes }
     }
 
     /// Reads raw bytes from the database file, which only a checkpoint changes.
-    package func readFile(at offset: Int, _ count: Int) throws(DatabaseFault) -> [UInt8] {
+    package func readFile(at offset: Int, _ count: Int) throws(DatabaseError) -> [UInt8] {
         var bytes = [UInt8](repeating: 0, count: count)
         try check(unsafe tribe_read_file(connection, &bytes, Int32(count), Int64(offset)), "read the file")
         return bytes
     }
 
     /// Reads every page, and throws if one is damaged or an index disagrees with its table.
-    package func verify() throws(DatabaseFault) {
+    package func verify() throws(DatabaseError) {
         let verdict = try prepare("PRAGMA integrity_check(1)").first { $0.text(0) } ?? ""
-        guard verdict == "ok" else { throw DatabaseFault(.corrupt, verdict) }
+        guard verdict == "ok" else { throw DatabaseError(.corrupt, verdict) }
     }
 
     /// A transaction has begun and has not been committed or rolled back.
     package var isInTransaction: Bool { unsafe sqlite3_get_autocommit(connection) == 0 }
 
     /// Returns the integer value of a pragma.
-    package func number(of pragma: String) throws(DatabaseFault) -> Int {
+    package func number(of pragma: String) throws(DatabaseError) -> Int {
         try prepare("PRAGMA \(pragma)").first { $0.int(0) } ?? 0
     }
 
-    func check(_ code: Int32, _ operation: @autoclosure () -> String) throws(DatabaseFault) {
-        guard code == SQLITE_OK else { throw fault(code, operation()) }
+    func check(_ code: Int32, _ operation: @autoclosure () -> String) throws(DatabaseError) {
+        guard code == SQLITE_OK else { throw makeError(code, operation()) }
     }
 
-    func fault(_ code: Int32, _ operation: String) -> DatabaseFault {
-        unsafe DatabaseFault(code: code, operation, of: connection)
+    func makeError(_ code: Int32, _ operation: String) -> DatabaseError {
+        unsafe DatabaseError(code: code, operation, of: connection)
     }
 }
 
@@ -178,13 +178,13 @@ extension Database {
     package var isSealed: Bool { unsafe tribe_is_sealed(connection) }
 
     /// Gives the next pages checksums. From the first call on, a write by any other program leaves the file damaged.
-    package func seal(bytes: Int) throws(DatabaseFault) {
+    package func seal(bytes: Int) throws(DatabaseError) {
         let code = unsafe tribe_seal(connection, &sealedBytes, Int64(bytes))
-        guard code == SQLITE_OK else { throw unsafe DatabaseFault(code: code, "add checksums", of: nil) }
+        guard code == SQLITE_OK else { throw unsafe DatabaseError(code: code, "add checksums", of: nil) }
     }
 
     /// Checks whole pages that `readFile` has returned from `offset` on, except for the free ones.
-    package func verifyPages(_ bytes: [UInt8], at offset: Int, except free: FreePages) throws(DatabaseFault) {
+    package func verifyPages(_ bytes: [UInt8], at offset: Int, except free: FreePages) throws(DatabaseError) {
         guard canSeal else { return }
         for start in stride(from: 0, through: bytes.count - pageBytes, by: pageBytes)
         where !free.hasPage(at: offset + start) {
@@ -193,7 +193,7 @@ extension Database {
                 unsafe tribe_page_is_sound($0.baseAddress, Int64(offset + start), isSealed)
             }
             guard isSound else {
-                throw DatabaseFault(.corrupt, "page \((offset + start) / pageBytes + 1) fails its checksum")
+                throw DatabaseError(.corrupt, "page \((offset + start) / pageBytes + 1) fails its checksum")
             }
         }
     }

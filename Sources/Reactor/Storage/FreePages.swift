@@ -17,7 +17,7 @@ package struct FreePages {
     ///
     /// A damaged list ends the walk, or marks a page in use. `Database.verify` finds either in the copy, because the
     /// copy has the same list.
-    package init(in database: Database, fileBytes: Int) throws(DatabaseFault) {
+    package init(in database: Database, fileBytes: Int) throws(DatabaseError) {
         pageBytes = database.pageBytes
         let count = fileBytes / pageBytes
         isLeaf = [Bool](repeating: false, count: count + 1)

@@ -93,19 +93,19 @@ extension Statement {
 
 extension Statement {
     /// Runs a statement that returns no rows.
-    package func run() throws(DatabaseFault) {
+    package func run() throws(DatabaseError) {
         defer { reset() }
         _ = try step()
     }
 
     /// Binds `blob` as the last parameter without copying it, and runs the statement.
-    package func run(blob: [UInt8]) throws(DatabaseFault) {
+    package func run(blob: [UInt8]) throws(DatabaseError) {
         guard !blob.isEmpty else { return try bind(blob).run() }
         bound += 1
-        let failure: DatabaseFault? = unsafe blob.withUnsafeBytes { bytes in
+        let failure: DatabaseError? = unsafe blob.withUnsafeBytes { bytes in
             _ = noted(unsafe tribe_bind_blob_in_place(statement, bound, bytes.baseAddress, Int32(bytes.count)))
             let code = unsafe sqlite3_step(statement)
-            let reason = code == SQLITE_DONE ? nil : fault(code)
+            let reason = code == SQLITE_DONE ? nil : makeError(code)
             unsafe sqlite3_reset(statement)
             unsafe sqlite3_bind_null(statement, bound)
             return reason
@@ -115,27 +115,27 @@ extension Statement {
     }
 
     /// Maps the first row with `read`. Returns nil if there are no rows.
-    package func first<Value>(_ read: (borrowing DatabaseRow) -> Value) throws(DatabaseFault) -> Value? {
+    package func first<Value>(_ read: (borrowing DatabaseRow) -> Value) throws(DatabaseError) -> Value? {
         defer { reset() }
         return try step() ? read(unsafe DatabaseRow(statement)) : nil
     }
 
     /// Maps every row with `read`.
-    package func all<Value>(_ read: (borrowing DatabaseRow) -> Value) throws(DatabaseFault) -> [Value] {
+    package func all<Value>(_ read: (borrowing DatabaseRow) -> Value) throws(DatabaseError) -> [Value] {
         try prefix { read($0) }
     }
 
     /// Maps rows with `read` until it returns nil.
-    package func prefix<Value>(_ read: (borrowing DatabaseRow) -> Value?) throws(DatabaseFault) -> [Value] {
+    package func prefix<Value>(_ read: (borrowing DatabaseRow) -> Value?) throws(DatabaseError) -> [Value] {
         defer { reset() }
         var values: [Value] = []
         while try step(), let value = read(unsafe DatabaseRow(statement)) { values.append(value) }
         return values
     }
 
-    private func step() throws(DatabaseFault) -> Bool {
+    private func step() throws(DatabaseError) -> Bool {
         let code = unsafe sqlite3_step(statement)
-        guard code == SQLITE_ROW || code == SQLITE_DONE else { throw fault(code) }
+        guard code == SQLITE_ROW || code == SQLITE_DONE else { throw makeError(code) }
         return code == SQLITE_ROW
     }
 
@@ -144,8 +144,8 @@ extension Statement {
         bound = 0
     }
 
-    private func fault(_ code: Int32) -> DatabaseFault {
-        database.fault(code, unsafe String(cString: sqlite3_sql(statement)))
+    private func makeError(_ code: Int32) -> DatabaseError {
+        database.makeError(code, unsafe String(cString: sqlite3_sql(statement)))
     }
 }
 

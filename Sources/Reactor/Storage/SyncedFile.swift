@@ -12,9 +12,9 @@ package final class SyncedFile: Sendable {
     /// Other syncs on the same disk wait for at most this many zeros.
     private static let pieceBytes = 256 << 10
 
-    /// Writes the zeros to a draft beside `path`. `DraftFile.removeLeftover` removes it.
-    package static func prepare(_ path: String, bytes: Int) throws(HostFile.Fault) {
-        let draft = try DraftFile(of: path)
+    /// Writes the zeros to a draft beside `path`. `AtomicFile.removeLeftover` removes it.
+    package static func prepare(_ path: String, bytes: Int) throws(HostFile.Failure) {
+        let draft = try AtomicFile(of: path)
         let zeros = [UInt8](repeating: 0, count: pieceBytes)
         while draft.count < bytes {
             try draft.append(zeros.span.extracting(first: bytes - draft.count))
@@ -24,13 +24,13 @@ package final class SyncedFile: Sendable {
     }
 
     /// Renames the draft that `prepare` has made, syncs its folder, and opens it.
-    package init(prepared path: String) throws(HostFile.Fault) {
-        try HostFile.move(DraftFile.draft(of: path), to: path)
+    package init(prepared path: String) throws(HostFile.Failure) {
+        try HostFile.move(AtomicFile.draft(of: path), to: path)
         let flags = O_WRONLY | O_DSYNC | O_CLOEXEC
         var opened = unsafe open(path, flags | __O_DIRECT)
         // Some file systems, such as tmpfs, cannot bypass the page cache.
         if opened < 0 { opened = unsafe open(path, flags) }
-        guard opened >= 0 else { throw HostFile.fault(path) }
+        guard opened >= 0 else { throw HostFile.makeError(path) }
         self.path = path
         descriptor = opened
     }
@@ -38,7 +38,7 @@ package final class SyncedFile: Sendable {
     deinit { close(descriptor) }
 
     /// Writes the bytes, and zeros up to the end of their last block.
-    package func write(_ bytes: [UInt8], at offset: Int) throws(HostFile.Fault) {
+    package func write(_ bytes: [UInt8], at offset: Int) throws(HostFile.Failure) {
         precondition(offset.isMultiple(of: Self.blockBytes), "a write at \(offset)")
         let count = (bytes.count + Self.blockBytes - 1) / Self.blockBytes * Self.blockBytes
         let buffer = UnsafeMutableRawPointer.allocate(byteCount: count, alignment: Self.blockBytes)
@@ -50,7 +50,7 @@ package final class SyncedFile: Sendable {
             written = unsafe pwrite(descriptor, buffer, count, offset)
         } while written < 0 && (errno == EINTR || (errno == EINVAL && stopBypassingCache()))
         guard written == count else {
-            throw written < 0 ? HostFile.fault(path) : HostFile.Fault(path: path, reason: "a write was cut short")
+            throw written < 0 ? HostFile.makeError(path) : HostFile.Failure(path: path, reason: "a write was cut short")
         }
     }
 

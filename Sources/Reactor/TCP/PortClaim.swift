@@ -32,7 +32,7 @@ package final class PortClaim: Sendable {
     /// The address is `::`, and leaves IPv4 to a claim on `0.0.0.0`.
     let isIPv6Only: Bool
     /// Why `::` was not claimed, although `alsoIPv6` asked for it.
-    package let ipv6Fault: (any Error)?
+    package let ipv6Error: (any Error)?
     /// Whether connections that arrive at a public address need TLS.
     package let guardsPublic: Bool
     /// The abstract Unix socket that holds the name.
@@ -53,9 +53,9 @@ package final class PortClaim: Sendable {
         var others = try hosts.map { try PortClaim(SocketAddress(host: $0, port: address.port)) }
         do {
             if alsoIPv6 { others.append(try PortClaim(ipv6Port: address.port)) }
-            ipv6Fault = nil
+            ipv6Error = nil
         } catch {
-            ipv6Fault = error
+            ipv6Error = error
         }
         self.others = others
         isIPv6Only = false
@@ -66,7 +66,7 @@ package final class PortClaim: Sendable {
         others = []
         guardsPublic = false
         isIPv6Only = true
-        ipv6Fault = nil
+        ipv6Error = nil
         (address, descriptor) = try Self.claimAddress(
             SocketAddress(host: "::", port: ipv6Port), isIPv6Only: true, attempts: 1)
     }

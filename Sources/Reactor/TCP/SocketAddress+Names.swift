@@ -27,15 +27,15 @@ extension SocketAddress {
     package static func resolve(_ text: String) throws -> [SocketAddress] {
         do {
             return [try SocketAddress(parsing: text)]
-        } catch Fault.badHost {
+        } catch Failure.badHost {
             guard let colon = text.lastIndex(of: ":"), let port = UInt16(text[text.index(after: colon)...]) else {
-                throw Fault.noPort(text)
+                throw Failure.noPort(text)
             }
             return try hosts(named: String(text[..<colon])).map { try SocketAddress(host: $0, port: port) }
         }
     }
 
-    private static func hosts(named name: String) throws(Fault) -> [String] {
+    private static func hosts(named name: String) throws(Failure) -> [String] {
         var hints = unsafe addrinfo()
         unsafe hints.ai_socktype = Int32(SOCK_STREAM.rawValue)
         var list: UnsafeMutablePointer<addrinfo>?

@@ -113,7 +113,7 @@ extension TCPConnection {
     }
 
     private var canWrite: Bool {
-        switch life {
+        switch lifecycle {
         case .open, .finishing: true
         case .lingering, .closing: false
         }
@@ -182,7 +182,7 @@ extension TCPConnection {
     }
 
     private func didWriteAll() {
-        guard case .finishing = life else { return }
+        guard case .finishing = lifecycle else { return }
         if let layer, layer.endOutput() { return flush() }
         if isInputEnded { return close() }
         shutDownOutput()
@@ -196,13 +196,13 @@ extension TCPConnection {
     /// unread input would reset the connection and destroy the answer.
     package func finish() {
         guard isOpen else { return }
-        life = .finishing
+        lifecycle = .finishing
         startReading()
         flushAtEndOfTurn()
     }
 
     private func shutDownOutput() {
-        life = .lingering(deadline: loop.monotonicNow + Self.lingerTime)
+        lifecycle = .lingering(deadline: loop.monotonicNow + Self.lingerTime)
         let request = UnsafeMutablePointer<uv_shutdown_t>.allocate(capacity: 1)
         let status = unsafe uv_shutdown(request, tribe_stream_of_tcp(handle)) { request, _ in
             unsafe request!.deallocate()
@@ -215,8 +215,8 @@ extension TCPConnection {
 
     /// Closes at once, discarding unsent output.
     package func close() {
-        if case .closing = life { return }
-        life = .closing
+        if case .closing = lifecycle { return }
+        lifecycle = .closing
         loop.connections.remove(self)
         stopReading()
         if let gathering { loop.outputPool.recycle(gathering) }
@@ -242,7 +242,7 @@ extension TCPConnection {
 
     /// Enforces the linger, handshake and slow-reader deadlines, then lets the handler check its own.
     func checkDeadlines(now: MonotonicTime, limits: OutputLimits) {
-        switch life {
+        switch lifecycle {
         case .closing:
             return
         case .lingering(let deadline):

@@ -41,7 +41,7 @@ extension ConnectionHandler {
 package final class TCPConnection: @unchecked Sendable {
     // Used on its loop only; other threads at most carry the reference back to it.
 
-    enum Life {
+    enum Lifecycle {
         case open
         /// No more requests: write out, then shut our end.
         case finishing
@@ -53,7 +53,7 @@ package final class TCPConnection: @unchecked Sendable {
     package let loop: EventLoop
     private var handlerInUse: (any ConnectionHandler)?
     let handle: UnsafeMutablePointer<uv_tcp_t>
-    var life = Life.open
+    var lifecycle = Lifecycle.open
     private var isReading = false
     private var hasInputEnded = false
     /// Nil for a plaintext connection.
@@ -134,11 +134,11 @@ package final class TCPConnection: @unchecked Sendable {
     package var isInputEnded: Bool { hasInputEnded }
 
     package var isOpen: Bool {
-        if case .open = life { true } else { false }
+        if case .open = lifecycle { true } else { false }
     }
 
     var isClosing: Bool {
-        if case .closing = life { true } else { false }
+        if case .closing = lifecycle { true } else { false }
     }
 
     /// The peer's address, or nil once it has disconnected.
@@ -166,7 +166,7 @@ extension TCPConnection {
     package func startReading() {
         loop.assertInLoop()
         guard !isReading, !hasInputEnded, layer?.queuedInput == nil else { return }
-        switch life {
+        switch lifecycle {
         case .open, .finishing, .lingering: break
         case .closing: return
         }
@@ -225,7 +225,7 @@ extension TCPConnection {
             if !layer.isUntouched { layer.count(.failed) }
             return close()
         }
-        switch life {
+        switch lifecycle {
         case .open:
             handler?.handleInputEnd()
             flush()

@@ -28,9 +28,9 @@ package struct TLSCertificateFiles: Sendable, Equatable {
     }
 
     /// Loads both files into an SSL_CTX. The key must match the certificate.
-    func load(into context: OpaquePointer) throws(TLSFault) -> TLSCertificate {
+    func load(into context: OpaquePointer) throws(TLSError) -> TLSCertificate {
         ERR_clear_error()
-        do throws(HostFile.Fault) {
+        do throws(HostFile.Failure) {
             try HostFile.check(certificate, .regular)
             try HostFile.check(key, [.regular, .restricted])
         } catch {
@@ -42,7 +42,7 @@ package struct TLSCertificateFiles: Sendable, Equatable {
             throw .file(certificate, reason: "no certificate in PEM: \(OpenSSLErrors.takeReason())")
         }
         guard unsafe SSL_CTX_use_PrivateKey_file(context, key, SSL_FILETYPE_PEM) == 1 else {
-            throw keyFault()
+            throw keyError()
         }
         guard unsafe SSL_CTX_check_private_key(context) == 1 else {
             ERR_clear_error()
@@ -51,7 +51,7 @@ package struct TLSCertificateFiles: Sendable, Equatable {
         return unsafe Self.describe(SSL_CTX_get0_certificate(context)!)
     }
 
-    private func keyFault() -> TLSFault {
+    private func keyError() -> TLSError {
         let reason = OpenSSLErrors.takeReason()
         // The certificate is already loaded, so OpenSSL checks for a mismatch while it loads the key.
         if Self.mismatches.contains(reason) { return .mismatch(certificate: certificate, key: key) }

@@ -85,7 +85,7 @@ package enum TLSApplicationProtocol: String, Sendable {
 extension TLSContext {
     /// Creates a server context with fresh session ticket keys. Throws if the files are invalid. Blocks on file reads,
     /// so do not call it on a loop.
-    package static func load(_ files: TLSCertificateFiles, minVersion: TLSVersion) throws(TLSFault) -> TLSContext {
+    package static func load(_ files: TLSCertificateFiles, minVersion: TLSVersion) throws(TLSError) -> TLSContext {
         let pointer = unsafe make(.server, minVersion: minVersion, suites: suites)
         do {
             let certificate = unsafe try files.load(into: pointer)
@@ -167,7 +167,7 @@ extension TLSApplicationProtocol {
 
 extension TLSContext {
     /// A client's context, which checks certificates against those in the PEM file `trusted`, or against the system's.
-    package static func client(trusting trusted: String? = nil, minVersion: TLSVersion) throws(TLSFault) -> TLSContext {
+    package static func client(trusting trusted: String? = nil, minVersion: TLSVersion) throws(TLSError) -> TLSContext {
         let pointer = unsafe make(.client, minVersion: minVersion, suites: suites)
         unsafe SSL_CTX_set_verify(pointer, SSL_VERIFY_PEER, nil)
         let status: Int32

@@ -17,7 +17,7 @@ package final class TLSEngine {
         /// The peer has ended its stream by close_notify. This side may still send.
         case ended
         /// Nothing more can be read or sent. The alert for the peer, if there is one, is in the output.
-        case failed(TLSFault)
+        case failed(TLSError)
     }
 
     package private(set) var state = State.handshaking

@@ -26,7 +26,7 @@ package struct TLSSecrets: Sendable {
 
     /// `secrets` lists the newest first. Each needs at least 16 bytes, because a recorded handshake allows offline
     /// guessing.
-    package init(name: String, secrets: [String]) throws(TLSFault) {
+    package init(name: String, secrets: [String]) throws(TLSError) {
         guard !secrets.isEmpty else { throw .secret(reason: "no secret is given") }
         self.name = name
         var entries: [Entry] = []

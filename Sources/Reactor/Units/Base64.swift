@@ -1,7 +1,7 @@
 /// Strict Base64 (RFC 4648 §4): the standard alphabet, padded, no line breaks, and all unused trailing bits zero. So
 /// each byte string has one spelling, and a key that travels as `key64` cannot name one entry in two ways.
 package enum Base64 {
-    package enum Fault: Error, Equatable {
+    package enum Failure: Error, Equatable {
         /// The length, including padding, is not a multiple of four.
         case incomplete
         /// The offset of a byte that is not in the alphabet, or padding in the wrong place.
@@ -47,19 +47,19 @@ package enum Base64 {
     }
 
     /// How many bytes `text` stands for, if it is well-formed.
-    package static func decodedCount(_ text: Span<UInt8>) throws(Fault) -> Int {
+    package static func decodedCount(_ text: Span<UInt8>) throws(Failure) -> Int {
         guard text.count.isMultiple(of: 4) else { throw .incomplete }
         guard text.count > 0 else { return 0 }
         let padded = text[text.count - 1] == padding ? (text[text.count - 2] == padding ? 2 : 1) : 0
         return text.count / 4 * 3 - padded
     }
 
-    package static func decode(_ text: Span<UInt8>) throws(Fault) -> [UInt8] {
-        try [UInt8](capacity: decodedCount(text)) { output throws(Fault) in try decode(text, into: &output) }
+    package static func decode(_ text: Span<UInt8>) throws(Failure) -> [UInt8] {
+        try [UInt8](capacity: decodedCount(text)) { output throws(Failure) in try decode(text, into: &output) }
     }
 
     /// `output` must have room for `decodedCount(text)`.
-    package static func decode(_ text: Span<UInt8>, into output: inout OutputSpan<UInt8>) throws(Fault) {
+    package static func decode(_ text: Span<UInt8>, into output: inout OutputSpan<UInt8>) throws(Failure) {
         let count = try decodedCount(text)
         let values = values.span
         let whole = count / 3
@@ -78,7 +78,7 @@ package enum Base64 {
     /// Decodes a padded last group, which holds one or two bytes.
     private static func decodeLast(
         _ text: Span<UInt8>, bytes: Int, _ values: Span<UInt8>, into output: inout OutputSpan<UInt8>
-    ) throws(Fault) {
+    ) throws(Failure) {
         let start = text.count - 4
         var bits: UInt32 = 0
         for index in start..<start + bytes + 1 {

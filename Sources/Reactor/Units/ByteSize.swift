@@ -3,7 +3,7 @@
 /// Units are spelled as the IEC and SI spell them, in capitals: `KB` is 1000 bytes and `KiB` is 1024. `64k` is a fault,
 /// because people disagree on which of the two it is.
 package enum ByteSize {
-    package enum Fault: Error, Equatable {
+    package enum Failure: Error, Equatable {
         case malformed
         case tooLarge
 
@@ -16,7 +16,7 @@ package enum ByteSize {
         }
     }
 
-    package static func parse(_ text: Span<UInt8>) throws(Fault) -> Int {
+    package static func parse(_ text: Span<UInt8>) throws(Failure) -> Int {
         let number = DecimalPrefix(of: text)
         guard number.length > 0,
             let unit = units.first(where: { isTail(of: text, from: number.length, $0.name) })

@@ -5,7 +5,7 @@ package enum DurationText {
     /// A hundred years. Any instant of ours plus this fits the 48 bits that a `Version` has for milliseconds.
     package static let longest = Duration.milliseconds(36_500 * 86_400_000)
 
-    package enum Fault: Error, Equatable {
+    package enum Failure: Error, Equatable {
         case malformed
         case tooLong
 
@@ -18,7 +18,7 @@ package enum DurationText {
         }
     }
 
-    package static func parse(_ text: Span<UInt8>) throws(Fault) -> Duration {
+    package static func parse(_ text: Span<UInt8>) throws(Failure) -> Duration {
         let number = DecimalPrefix(of: text)
         guard number.length > 0 else { throw .malformed }
         let (billionths, end) = try fraction(text, from: number.length)
@@ -47,7 +47,8 @@ package enum DurationText {
     }
 
     /// Parses the digits after a decimal point at `start`, if there is one. Digits after the ninth are cut off.
-    private static func fraction(_ text: Span<UInt8>, from start: Int) throws(Fault) -> (billionths: Int64, end: Int) {
+    private static func fraction(_ text: Span<UInt8>, from start: Int) throws(Failure) -> (billionths: Int64, end: Int)
+    {
         guard start < text.count, text[start] == UInt8(ascii: ".") else { return (0, start) }
         var billionths: Int64 = 0
         var weight: Int64 = 100_000_000

@@ -22,7 +22,7 @@ package struct Timestamp: Hashable, Comparable, Sendable {
 
     package static func < (left: Timestamp, right: Timestamp) -> Bool { left.milliseconds < right.milliseconds }
 
-    package enum Fault: Error, Equatable {
+    package enum Failure: Error, Equatable {
         case malformed
         case noSuchTime
         case noZone
@@ -40,7 +40,7 @@ package struct Timestamp: Hashable, Comparable, Sendable {
     /// Reads an RFC 3339 time, and what Python, Ruby and PostgreSQL print instead: a space for the `T`, and zones such
     /// as `+0100`, `+01` or ` UTC`. The fraction of a second may be absent or up to nine digits long; it is truncated
     /// to milliseconds. Leap seconds (`:60`) are refused: POSIX time has no number for them.
-    package init(rfc3339 text: Span<UInt8>) throws(Fault) {
+    package init(rfc3339 text: Span<UInt8>) throws(Failure) {
         guard text.count >= 19, Self.hasSeparators(text), let year = Self.number(text, 0, 4),
             let month = Self.number(text, 5, 2), let day = Self.number(text, 8, 2), let hour = Self.number(text, 11, 2),
             let minute = Self.number(text, 14, 2), let second = Self.number(text, 17, 2)
@@ -110,7 +110,7 @@ extension Timestamp {
     }
 
     /// The milliseconds after the whole second, and where the zone starts.
-    private static func fraction(_ text: Span<UInt8>) throws(Fault) -> (milliseconds: Int, end: Int) {
+    private static func fraction(_ text: Span<UInt8>) throws(Failure) -> (milliseconds: Int, end: Int) {
         guard text.count > 19, text[19] == UInt8(ascii: ".") else { return (0, 19) }
         var milliseconds = 0
         var index = 20
@@ -124,7 +124,7 @@ extension Timestamp {
     }
 
     /// Minutes ahead of UTC, from the zone that ends the text.
-    private static func offset(_ text: Span<UInt8>, from start: Int) throws(Fault) -> Int {
+    private static func offset(_ text: Span<UInt8>, from start: Int) throws(Failure) -> Int {
         guard start < text.count else { throw .noZone }
         if ["Z", "z", " UTC"].contains(where: { isTail(of: text, from: start, $0) }) { return 0 }
         let isSpaced = text[start] == UInt8(ascii: " ")

@@ -92,12 +92,12 @@ import Testing
                 stored += 1
             }
         } catch {
-            #expect(error as? CacheFault == .full)
+            #expect(error as? CacheError == .full)
         }
         #expect(stored > 5_000 && stored < 20_000)
         let changes = harness.table.changes.count
         let used = harness.account.used
-        #expect(throws: CacheFault.full) { try harness.put(bytes("one more"), [UInt8](repeating: 1, count: 5_000)) }
+        #expect(throws: CacheError.full) { try harness.put(bytes("one more"), [UInt8](repeating: 1, count: 5_000)) }
         #expect(harness.table.changes.count == changes)
         #expect(harness.account.used == used)
         for number in 0..<stored {
@@ -110,7 +110,7 @@ import Testing
     @Test func entryLargerThanTheBudgetIsRefusedAndNothingIsEvictedForIt() throws {
         var harness = try TableHarness(budget: 8 << 20)
         try harness.put(bytes("a"), bytes("1"))
-        #expect(throws: CacheFault.tooLarge) {
+        #expect(throws: CacheError.tooLarge) {
             try harness.put(bytes("b"), [UInt8](repeating: 1, count: 8 << 20))
         }
         #expect(harness.table.entries == 1)
@@ -120,7 +120,7 @@ import Testing
         var harness = try TableHarness(budget: 16 << 20)
         _ = try Self.fill(&harness, "a", length: 100, count: 120_000)
         let large = [UInt8](repeating: 1, count: 6 << 20)
-        #expect(throws: CacheFault.full) { try harness.put(bytes("large"), large) }
+        #expect(throws: CacheError.full) { try harness.put(bytes("large"), large) }
         for _ in 0..<200 {
             _ = harness.table.maintain(now: harness.now)
         }

@@ -124,9 +124,9 @@ import Testing
         var harness = try TableHarness(budget: budget, policy: .refuse)
         try harness.put(key, [UInt8](repeating: 1, count: 5 << 20))
         let before = harness.account.used
-        #expect(throws: CacheFault.full) { try harness.overwrite(key, from: 5 << 20, with: [2]) }
-        #expect(throws: CacheFault.tooLarge) { try harness.overwrite(key, from: budget, with: [2]) }
-        #expect(throws: CacheFault.tooLarge) { try harness.overwrite(bytes("other"), from: budget, with: [2]) }
+        #expect(throws: CacheError.full) { try harness.overwrite(key, from: 5 << 20, with: [2]) }
+        #expect(throws: CacheError.tooLarge) { try harness.overwrite(key, from: budget, with: [2]) }
+        #expect(throws: CacheError.tooLarge) { try harness.overwrite(bytes("other"), from: budget, with: [2]) }
         #expect(harness.account.used == before)
         #expect(harness.get(key)?.count == 5 << 20)
         try harness.overwrite(key, from: 100, with: [3])

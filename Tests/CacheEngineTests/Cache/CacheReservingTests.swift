@@ -26,7 +26,7 @@ import Testing
         for index in 0..<200 { harness.remove(bytes("fill\(index)")) }
         let (used, entries) = (harness.account.used, harness.table.entries)
         let words = Self.words((0..<5_000).map { ("new\($0)", 1_000) })
-        #expect(throws: CacheFault.full) { try harness.reserveRoom(words) }
+        #expect(throws: CacheError.full) { try harness.reserveRoom(words) }
         #expect(harness.account.used <= used)
         #expect(harness.table.entries == entries)
         #expect(count > 10_000)
@@ -47,7 +47,7 @@ import Testing
     @Test func aPairThatIsTooLargeAloneIsRefusedBeforeTheOthers() throws {
         var harness = try TableHarness(budget: 1 << 20, policy: .refuse)
         let words = Self.words([("small", 10), ("large", 2 << 20)])
-        #expect(throws: CacheFault.tooLarge) { try harness.reserveRoom(words) }
+        #expect(throws: CacheError.tooLarge) { try harness.reserveRoom(words) }
     }
 
     /// A reservation always covers the write that follows, for any data and however full the table is.

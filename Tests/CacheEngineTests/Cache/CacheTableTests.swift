@@ -197,7 +197,7 @@ import Testing
     func textThatRedisWouldNotIncrementIsNotAnInteger(text: String) throws {
         var harness = try TableHarness()
         try harness.put(key, bytes(text))
-        #expect(throws: CacheFault.notAnInteger) { try harness.increment(self.key, by: 1) }
+        #expect(throws: CacheError.notAnInteger) { try harness.increment(self.key, by: 1) }
         #expect(harness.get(key) == bytes(text))
     }
 
@@ -209,7 +209,7 @@ import Testing
         #expect(harness.get(key) == bytes("0"))
         #expect(try harness.increment(key, by: .min) == .min)
         #expect(harness.get(key) == bytes("-9223372036854775808"))
-        #expect(throws: CacheFault.overflow) { try harness.increment(self.key, by: -1) }
+        #expect(throws: CacheError.overflow) { try harness.increment(self.key, by: -1) }
         #expect(harness.get(key) == bytes("-9223372036854775808"))
         #expect(try harness.increment(key, by: .max) == -1)
         #expect(try harness.increment(key, by: .max) == .max - 1)

@@ -59,7 +59,7 @@ struct FieldTimesTests {
         let before = harness.encoded(key)
         for (time, expected) in [(4, []), (5, [key])] as [(UInt64, Set<[UInt8]>)] {
             let removed = harness.table.expireSome(now: harness.now + time, visits: 100_000)
-            let due = harness.table.upkeep.dueHashes
+            let due = harness.table.maintenance.dueHashes
             #expect(removed == 0 && due == expected)
         }
         let after = harness.encoded(key)
@@ -74,7 +74,7 @@ struct FieldTimesTests {
         let keyHash = primary.table.takeChanges().parts.flatMap(\.written)[0].keyHash
         try primary.editHash(key, times, more: 1)
         guard case .edit(_, let edit) = primary.table.takeChanges().parts.flatMap(\.written)[0].content else {
-            throw WireFault.invalid
+            throw WireError.invalid
         }
         let (lent, whole) = (primary.table.tree(of: keyHash, at: 0), primary.encoded(key))
         let part = try #require(lent).part(from: 50, bytesMax: 1_000).bytes

@@ -37,7 +37,7 @@ struct InvalidSweepTests {
         let removed = (0..<500).reduce(0) { sum, _ in sum + box.contents.dropSomeInvalid(visits: 8) }
         for _ in 0..<3 {
             _ = box.contents.dropSomeInvalid(visits: 1)
-            let cursor = box.contents.table.upkeep.invalidCursor
+            let cursor = box.contents.table.maintenance.invalidCursor
             #expect(cursor == .start)
         }
         return removed

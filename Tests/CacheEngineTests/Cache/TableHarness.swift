@@ -102,7 +102,7 @@ struct TableHarness: ~Copyable {
     }
 
     @discardableResult
-    mutating func overwrite(_ key: [UInt8], from offset: Int, with bytes: [UInt8]) throws(CacheFault) -> Int {
+    mutating func overwrite(_ key: [UInt8], from offset: Int, with bytes: [UInt8]) throws(CacheError) -> Int {
         let version = stamp()
         return try table.overwrite(
             table.key(key.span), from: offset, with: bytes.span, now: now, version: version, tags: tags)

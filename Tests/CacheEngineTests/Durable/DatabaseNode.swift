@@ -88,8 +88,8 @@ final class DatabaseNode {
     }
 
     func load(_ log: NaiveLog) throws {
-        while core.phase != .serving, core.fault == nil { step(log) }
-        try #require(core.fault == nil)
+        while core.phase != .serving, core.failure == nil { step(log) }
+        try #require(core.failure == nil)
     }
 
     var report: DurableReport { core.report(harness.table, now: time) }

@@ -22,7 +22,7 @@ import Testing
 
     private func overfill(_ network: SickNetwork, _ node: Int, percent: Int = 100) {
         let account = network.nodes[node].database.harness.table.account
-        account.adjustKept(account.budget / 100 * percent, entries: 0, unlogged: account.budget / 100 * percent)
+        account.adjustNeverEvicted(account.budget / 100 * percent, entries: 0, unlogged: account.budget / 100 * percent)
     }
 
     private func conditions(_ network: SickNetwork, at node: Int) -> [ClusterCondition] {
@@ -157,7 +157,7 @@ import Testing
         }
         database.commit {}
         network.run(for: 8_000)
-        let bytes = database.harness.table.account.kept
+        let bytes = database.harness.table.account.neverEvicted
         for process in network.nodes {
             process.database.harness.table.account.budget = bytes * 100 / percent(process.node)
         }

@@ -34,14 +34,14 @@ private struct KeyspaceHistory {
     }
 
     /// Both keyspaces answer the same.
-    private func same<Answer: Equatable>(_ body: (any Keyspace) throws(CacheFault) -> Answer) {
+    private func same<Answer: Equatable>(_ body: (any Keyspace) throws(CacheError) -> Answer) {
         #expect(Self.result(shard, body) == Self.result(copies, body), "seed \(seed)")
     }
 
     private static func result<Answer>(
-        _ keys: any Keyspace, _ body: (any Keyspace) throws(CacheFault) -> Answer
-    ) -> Result<Answer, CacheFault> {
-        do throws(CacheFault) {
+        _ keys: any Keyspace, _ body: (any Keyspace) throws(CacheError) -> Answer
+    ) -> Result<Answer, CacheError> {
+        do throws(CacheError) {
             return .success(try body(keys))
         } catch {
             return .failure(error)
@@ -81,7 +81,7 @@ private struct KeyspaceHistory {
         let (value, deadlines, keeps) = (value(), deadlines(), Bool.random(using: &random))
         let condition: CacheCondition = [.always, .ifAbsent, .ifPresent][Int(random.next() % 3)]
         let isBlob = Bool.random(using: &random)
-        same { keys throws(CacheFault) in
+        same { keys throws(CacheError) in
             let value: CacheValue = isBlob ? .blob(shard.blob(value)) : .bytes(value.span)
             let outcome = try keys.put(key.span, value, deadlines, keepsDeadlines: keeps, condition: condition)
             // Versions are the table's own.
@@ -95,24 +95,24 @@ private struct KeyspaceHistory {
 
     private mutating func overwrite(_ key: [UInt8]) {
         let (bytes, offset) = (value(), Int.random(in: 0...50_000, using: &random) >> Int(random.next() % 16))
-        same { keys throws(CacheFault) in try keys.overwrite(key.span, from: offset, with: bytes.span) }
+        same { keys throws(CacheError) in try keys.overwrite(key.span, from: offset, with: bytes.span) }
     }
 
     private mutating func increment(_ key: [UInt8]) {
         let amount = Int64.random(in: .min ... .max, using: &random) >> Int64(random.next() % 64)
-        same { keys throws(CacheFault) in try keys.increment(key.span, by: amount) }
+        same { keys throws(CacheError) in try keys.increment(key.span, by: amount) }
     }
 
     private mutating func setDeadlines(_ key: [UInt8]) {
         let isPast = Int.random(in: 0..<4, using: &random) == 0
         let deadlines = isPast ? Deadlines(expiresAt: shard.now) : deadlines()
-        same { keys throws(CacheFault) in try keys.setDeadlines(key.span, deadlines) }
+        same { keys throws(CacheError) in try keys.setDeadlines(key.span, deadlines) }
     }
 
     /// The entry of another key, as COPY does.
     private mutating func store(_ key: [UInt8]) {
         guard let source = keys.randomElement(using: &random) else { return }
-        same { keys throws(CacheFault) in
+        same { keys throws(CacheError) in
             guard let entry = keys.copy(of: source.span) else { return false }
             try keys.store(key.span, entry)
             return true
@@ -154,7 +154,7 @@ extension ShardKeyspace {
             let copies = GatheredKeyspace(now: 1, in: cache.directory, entries: [(key, nil)])
             #expect(try copies.overwrite(key.span, from: 1_000_000, with: key.span) == 1_000_003)
             #expect(cache.account.used >= used + 1_000_003)
-            #expect(throws: CacheFault.full) { try copies.overwrite(key.span, from: 100 << 20, with: key.span) }
+            #expect(throws: CacheError.full) { try copies.overwrite(key.span, from: 100 << 20, with: key.span) }
             #expect(copies.facts(of: key.span)?.length == 1_000_003)
         }
         #expect(cache.account.used == used)

@@ -62,10 +62,10 @@ import Testing
         limits.patternLengthMax = 2
         var subscriptions = Subscriptions(limits: limits)
         expect(try subscriptions.subscribe(subscriber(1), to: name("abcd"), as: .channel))
-        #expect(throws: Subscriptions.Fault.nameTooLong) {
+        #expect(throws: Subscriptions.Failure.nameTooLong) {
             try subscriptions.subscribe(subscriber(1), to: name("abcde"), as: .channel)
         }
-        #expect(throws: Subscriptions.Fault.nameTooLong) {
+        #expect(throws: Subscriptions.Failure.nameTooLong) {
             try subscriptions.subscribe(subscriber(1), to: name("abc"), as: .pattern)
         }
     }
@@ -76,7 +76,7 @@ import Testing
         var subscriptions = Subscriptions(limits: limits)
         _ = try subscriptions.subscribe(subscriber(1), to: name("a"), as: .channel)
         _ = try subscriptions.subscribe(subscriber(1), to: name("a"), as: .pattern)
-        #expect(throws: Subscriptions.Fault.full) {
+        #expect(throws: Subscriptions.Failure.full) {
             try subscriptions.subscribe(subscriber(2), to: name("a"), as: .channel)
         }
         _ = subscriptions.unsubscribe(subscriber(1), from: name("a"), as: .channel)
@@ -89,7 +89,7 @@ import Testing
         var subscriptions = Subscriptions(limits: limits)
         _ = try subscriptions.subscribe(subscriber(1), to: name("ab"), as: .pattern)
         expect(try subscriptions.subscribe(subscriber(2), to: name("ab"), as: .pattern))
-        #expect(throws: Subscriptions.Fault.full) {
+        #expect(throws: Subscriptions.Failure.full) {
             try subscriptions.subscribe(subscriber(1), to: name("cd"), as: .pattern)
         }
         expect(try subscriptions.subscribe(subscriber(1), to: name("c"), as: .pattern))
@@ -105,7 +105,7 @@ import Testing
         let hostile = name("*" + String(repeating: "a", count: 50) + "b")
         _ = try subscriptions.subscribe(subscriber(1), to: hostile, as: .pattern)
         #expect(try subscriptions.audiences(of: name("aaaaab")).isEmpty)
-        #expect(throws: Subscriptions.Fault.tooMuchWork) {
+        #expect(throws: Subscriptions.Failure.tooMuchWork) {
             try subscriptions.audiences(of: name(String(repeating: "a", count: 1_000)))
         }
     }

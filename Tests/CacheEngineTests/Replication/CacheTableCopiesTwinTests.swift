@@ -114,7 +114,7 @@ private struct Replicas: ~Copyable {
         let value = [UInt8](repeating: 7, count: Int.random(in: 0..<300, using: &random))
         let hasNamesake = Self.namesakes.contains { $0 != number && first.get(Self.key($0)) != nil }
         if Self.namesakes.contains(number), hasNamesake {
-            #expect(throws: CacheFault.hashTaken) { try first.put(Self.key(number), value, ttl: ttl) }
+            #expect(throws: CacheError.hashTaken) { try first.put(Self.key(number), value, ttl: ttl) }
         } else {
             try first.put(Self.key(number), value, ttl: ttl)
         }

@@ -90,7 +90,7 @@ struct CacheTableTreesTests {
         primary.table.dropAll(at: 0)
         copy.table.dropAll(at: 0)
         let left = [
-            primary.table.use.trees, copy.table.use.trees, primary.table.charges.kept.bytes,
+            primary.table.use.trees, copy.table.use.trees, primary.table.charges.neverEvicted.bytes,
             copy.table.roles.foreignCount,
         ]
         #expect(left == [0, 0, 0, 0])
@@ -108,7 +108,7 @@ struct CacheTableTreesTests {
         let first = primary.written()[0]
         try primary.push(key, count: 1)
         let second = primary.written()[0]
-        guard case .edit(_, let splices) = first.content else { throw WireFault.invalid }
+        guard case .edit(_, let splices) = first.content else { throw WireError.invalid }
         #expect(splices.count < 130)
 
         var (pulled, start): (TreeEntry, Int?) = (TreeEntry(), 0)
@@ -147,6 +147,6 @@ struct CacheTableTreesTests {
         for number in 0..<30_000 { try harness.putPlain(bytes("\(number)"), Array(repeating: 0, count: 1_000)) }
         let found = [kept, expiring].map { harness.version($0) != nil }
         #expect(found == [true, false])
-        #expect(throws: CacheFault.full) { try harness.push(kept, count: 3_200, length: 1_000) }
+        #expect(throws: CacheError.full) { try harness.push(kept, count: 3_200, length: 1_000) }
     }
 }

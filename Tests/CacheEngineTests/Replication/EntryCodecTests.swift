@@ -19,7 +19,7 @@ import Testing
             self.value = value
         }
 
-        init(reading bytes: [UInt8]) throws(WireFault) {
+        init(reading bytes: [UInt8]) throws(WireError) {
             let parts = try EntryCodec.Parts(bytes.span)
             key = array(parts.key)
             value = array(parts.value)
@@ -36,7 +36,7 @@ import Testing
         }
     }
 
-    private static func fault(_ bytes: [UInt8]) -> WireFault? {
+    private static func makeError(_ bytes: [UInt8]) -> WireError? {
         do {
             _ = try Plain(reading: bytes)
             return nil
@@ -76,18 +76,18 @@ import Testing
 
     @Test func malformedEntriesAreRejected() {
         let zeros = [UInt8](repeating: 0, count: 300)
-        #expect(Self.fault([]) == .truncated)
-        #expect(Self.fault([0, 0, 2, 0, 1]) == .truncated)
-        #expect(Self.fault([128, 0, 0, 0]) == .invalid)
-        #expect(Self.fault([32, 1, 0, 0] + zeros) == .invalid)
-        #expect(Self.fault([0, 9, 0, 0]) == .invalid)
-        #expect(Self.fault([0, 0, 9, 128]) == .tooLong)
-        #expect(Self.fault([1, 0, 0, 0] + zeros) == .invalid)
-        #expect(Self.fault([1, 0, 0, 0] + [UInt8](repeating: 255, count: 8)) == .invalid)
-        #expect(Self.fault([2, 0, 0, 0, 1] + zeros) == .invalid)
-        #expect(Self.fault([4, 0, 0, 0, 0]) == .invalid)
-        #expect(Self.fault([8, 0, 0, 0, 65] + zeros) == .tooLong)
-        #expect(Self.fault([16, 0, 0, 0, 33] + zeros) == .tooLong)
+        #expect(Self.makeError([]) == .truncated)
+        #expect(Self.makeError([0, 0, 2, 0, 1]) == .truncated)
+        #expect(Self.makeError([128, 0, 0, 0]) == .invalid)
+        #expect(Self.makeError([32, 1, 0, 0] + zeros) == .invalid)
+        #expect(Self.makeError([0, 9, 0, 0]) == .invalid)
+        #expect(Self.makeError([0, 0, 9, 128]) == .tooLong)
+        #expect(Self.makeError([1, 0, 0, 0] + zeros) == .invalid)
+        #expect(Self.makeError([1, 0, 0, 0] + [UInt8](repeating: 255, count: 8)) == .invalid)
+        #expect(Self.makeError([2, 0, 0, 0, 1] + zeros) == .invalid)
+        #expect(Self.makeError([4, 0, 0, 0, 0]) == .invalid)
+        #expect(Self.makeError([8, 0, 0, 0, 65] + zeros) == .tooLong)
+        #expect(Self.makeError([16, 0, 0, 0, 33] + zeros) == .tooLong)
     }
 
     /// And what is read is written as it was: there is one form of each entry.

@@ -35,7 +35,7 @@ final class NaiveShard: ReplicaShard, @unchecked Sendable {
 
     func merge(time: UInt64) { _ = clock.merge(Version(time: time, node: 0), now: WallTime(hybrid: time)) }
 
-    func whenUpkeepChanges(_ run: @escaping () -> Void) {}
+    func whenMaintenanceChanges(_ run: @escaping () -> Void) {}
 
     func countFollowed(_ change: Int) {}
     var pressure: UInt8 { 0 }

@@ -66,7 +66,7 @@ struct SharedEvictionTests {
         let unit = 1 << 20
         let account = MemoryAccount(budget: 100 * unit, shards: 1)
         account.charge((102 - bodies) * unit)
-        account.adjustKept(kept * unit, entries: 0, unlogged: 0)
+        account.adjustNeverEvicted(kept * unit, entries: 0, unlogged: 0)
         #expect(account.reserve(bodies * unit) && account.pressure == 102)
         #expect(account.acknowledgedPressure == (isHelped ? 102 : 100))
         #expect(account.mayDeferEviction(extra: 0) == isHelped)

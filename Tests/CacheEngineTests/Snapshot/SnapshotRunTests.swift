@@ -208,7 +208,7 @@ import Testing
         defer { try? FileManager.default.removeItem(at: folder) }
         let cache = try TestCache(loops: 1)
         _ = write(cache, seed: PlacementSeed(rawValue: 8))
-        #expect(throws: SnapshotLoading.Fault.ofAnotherCluster) { try read(into: cache) }
+        #expect(throws: SnapshotLoading.Failure.ofAnotherCluster) { try read(into: cache) }
     }
 
     @Test func aFailedSaveKeepsThePreviousSnapshot() throws {

@@ -92,11 +92,11 @@ struct SnapshotScannerTests {
     @Test func aLaterFormatIsNotGuessedAt() {
         var contents = Self.header.block.contents
         contents[0] = UInt8(SnapshotHeader.format + 1)
-        #expect(throws: SnapshotHeader.Fault.ofLaterVersion) {
+        #expect(throws: SnapshotHeader.Failure.ofLaterVersion) {
             try SnapshotHeader(SnapshotBlock(.begin, contents: contents))
         }
         for length in 0..<Self.header.block.contents.count {
-            #expect(throws: SnapshotHeader.Fault.self) {
+            #expect(throws: SnapshotHeader.Failure.self) {
                 try SnapshotHeader(
                     SnapshotBlock(.begin, contents: Array(Self.header.block.contents.prefix(length))))
             }

@@ -7,7 +7,7 @@ struct FrameCodecTests {
         versions: 1...3, cluster: "prod", identity: LinkNetwork.identity(NodeID("n1")!, uid: 5, boot: 9), kind: .bulk,
         round: 70_000, roster: RosterVersion(generation: 12, hash: 0xABCD_EF01_2345_6789))
 
-    private func decode(_ bytes: [UInt8], piece: Int = .max) -> (frames: [Frame], fault: FrameFault?) {
+    private func decode(_ bytes: [UInt8], piece: Int = .max) -> (frames: [Frame], failure: FrameError?) {
         var decoder = FrameDecoder()
         var frames: [Frame] = []
         var rest = bytes[...]
@@ -34,15 +34,15 @@ struct FrameCodecTests {
 
     @Test(arguments: [1, 2, 15, 16, 17, 100, Int.max]) func framesPassInAnyPieces(piece: Int) {
         let frames = Self.stream()
-        let (decoded, fault) = decode(frames.flatMap(FrameCodec.encode), piece: piece)
-        #expect(decoded == frames && fault == nil)
+        let (decoded, failure) = decode(frames.flatMap(FrameCodec.encode), piece: piece)
+        #expect(decoded == frames && failure == nil)
     }
 
     @Test func everyPrefixIsWaitedWith() {
         let bytes = Self.stream().flatMap(FrameCodec.encode)
         for count in bytes.indices {
-            let (frames, fault) = decode(Array(bytes[..<count]))
-            #expect(fault == nil && frames == Array(Self.stream().prefix(frames.count)), "\(count) bytes")
+            let (frames, failure) = decode(Array(bytes[..<count]))
+            #expect(failure == nil && frames == Array(Self.stream().prefix(frames.count)), "\(count) bytes")
         }
     }
 
@@ -53,8 +53,8 @@ struct FrameCodecTests {
         for bit in 0..<bytes.count * 8 {
             var altered = bytes
             altered[bit / 8] ^= 1 << UInt8(bit % 8)
-            let (decoded, fault) = decode(altered)
-            #expect(fault != nil || decoded.count < frames.count, "bit \(bit)")
+            let (decoded, failure) = decode(altered)
+            #expect(failure != nil || decoded.count < frames.count, "bit \(bit)")
             #expect(decoded == Array(frames.prefix(decoded.count)), "bit \(bit)")
         }
     }
@@ -68,15 +68,15 @@ struct FrameCodecTests {
 
     @Test(
         arguments: [
-            (LinkKind.control, 64 << 10, nil), (.control, (64 << 10) + 1, FrameFault.tooLong((64 << 10) + 1)),
+            (LinkKind.control, 64 << 10, nil), (.control, (64 << 10) + 1, FrameError.tooLong((64 << 10) + 1)),
             (.bulk, 1 << 20, nil), (.bulk, (1 << 20) + 1, .tooLong((1 << 20) + 1)),
-        ] as [(LinkKind, Int, FrameFault?)])
-    func thePayloadHasALimitForEachKind(kind: LinkKind, count: Int, fault: FrameFault?) {
+        ] as [(LinkKind, Int, FrameError?)])
+    func thePayloadHasALimitForEachKind(kind: LinkKind, count: Int, failure: FrameError?) {
         let opening = Frame(type: .hello, flags: kind.rawValue, payload: Self.hello.frame.payload)
         let long = Frame(type: .request, payload: [UInt8](repeating: 1, count: count))
         let (frames, found) = decode(FrameCodec.encode(opening) + FrameCodec.encode(long), piece: 10_000)
-        #expect(found == fault)
-        #expect(frames.count == (fault == nil ? 2 : 1))
+        #expect(found == failure)
+        #expect(frames.count == (failure == nil ? 2 : 1))
     }
 
     @Test func anUnauthenticatedPeerMayHaveNextToNothingKept() {
@@ -84,23 +84,23 @@ struct FrameCodecTests {
         var header = Array(FrameCodec.encode(Self.hello.frame).prefix(16))
         header[0...3] = [0xFF, 0xFF, 0xFF, 0x7F]
         decoder.append(header.span)
-        #expect(throws: FrameFault.tooLong(0x7FFF_FFFF)) { try decoder.next() }
+        #expect(throws: FrameError.tooLong(0x7FFF_FFFF)) { try decoder.next() }
         for _ in 0..<1_000 { decoder.append([UInt8](repeating: 0, count: 10_000).span) }
         #expect(decoder.pendingCount == 0)
-        #expect(throws: FrameFault.tooLong(0x7FFF_FFFF)) { try decoder.next() }
+        #expect(throws: FrameError.tooLong(0x7FFF_FFFF)) { try decoder.next() }
     }
 
     @Test(arguments: FrameType.allCases.filter { $0 != .hello && $0 != .goodbye })
     func aStreamBeginsWithHello(type: FrameType) {
-        #expect(decode(FrameCodec.encode(Frame(type: type))).fault == .noHello)
+        #expect(decode(FrameCodec.encode(Frame(type: type))).failure == .noHello)
     }
 
     @Test(.optimisedOnly, arguments: 0..<2_000) func garbageIsAFault(seed: UInt64) {
         var random = SeededRandom(seed: seed)
         let bytes = (0..<Int.random(in: 16...400, using: &random)).map { _ in UInt8.random(in: 0...255, using: &random)
         }
-        let (frames, fault) = decode(bytes, piece: Int.random(in: 1...50, using: &random))
-        #expect(frames.isEmpty && fault != nil)
+        let (frames, failure) = decode(bytes, piece: Int.random(in: 1...50, using: &random))
+        #expect(frames.isEmpty && failure != nil)
     }
 
     // MARK: Parts
@@ -109,25 +109,26 @@ struct FrameCodecTests {
         Frame(type: type, flags: flags, payload: payload)
     }
 
-    private func decode(after hello: Frame = hello.frame, _ frames: [Frame]) -> (frames: [Frame], fault: FrameFault?) {
+    private func decode(after hello: Frame = hello.frame, _ frames: [Frame]) -> (frames: [Frame], failure: FrameError?)
+    {
         decode(([hello] + frames).flatMap(FrameCodec.encode), piece: 1_000)
     }
 
     @Test func partsAreOneMessageAndOthersPassBetween() {
         let ping = Frame(type: .ping)
         let whole = part(0, [9])
-        let (frames, fault) = decode([part(1, [1, 2]), ping, part(1, [3]), whole, part(3, [4]), part(0, [5])])
-        #expect(fault == nil)
+        let (frames, failure) = decode([part(1, [1, 2]), ping, part(1, [3]), whole, part(3, [4]), part(0, [5])])
+        #expect(failure == nil)
         #expect(frames.dropFirst() == [ping, whole, part(0, [1, 2, 3, 4]), part(0, [5])])
     }
 
     @Test func partsThatBelongToNothingAreAFault() {
-        #expect(decode([part(3, [1])]).fault == .strayPart)
-        #expect(decode([part(1, [])]).fault == .strayPart)
-        #expect(decode([part(1, [1]), part(1, [2], .exchange)]).fault == .strayPart)
-        #expect(decode([part(1, [1]), part(3, [2], .exchange)]).fault == .strayPart)
-        #expect(decode([part(1, [1]), part(3, [2]), part(3, [3])]).fault == .strayPart)
-        #expect(decode([part(2, [1])]).fault == .reserved)
+        #expect(decode([part(3, [1])]).failure == .strayPart)
+        #expect(decode([part(1, [])]).failure == .strayPart)
+        #expect(decode([part(1, [1]), part(1, [2], .exchange)]).failure == .strayPart)
+        #expect(decode([part(1, [1]), part(3, [2], .exchange)]).failure == .strayPart)
+        #expect(decode([part(1, [1]), part(3, [2]), part(3, [3])]).failure == .strayPart)
+        #expect(decode([part(2, [1])]).failure == .reserved)
     }
 
     @Test func aMessageInPartsHasALimit() {
@@ -136,7 +137,7 @@ struct FrameCodecTests {
         decoder.append(FrameCodec.encode(Self.hello.frame).span)
         let bytes = FrameCodec.encode(part(1, piece))
         var taken = 0
-        #expect(throws: FrameFault.tooLong(Frame.messageMax + piece.count)) {
+        #expect(throws: FrameError.tooLong(Frame.messageMax + piece.count)) {
             _ = try decoder.next()
             while taken <= 100 {
                 decoder.append(bytes.span)
@@ -167,7 +168,7 @@ struct FrameCodecTests {
         let frame = Self.hello.frame
         for count in frame.payload.indices {
             let cut = Frame(type: .hello, flags: frame.flags, payload: Array(frame.payload[..<count]))
-            #expect(throws: WireFault.self, "\(count) bytes") { try Hello(cut) }
+            #expect(throws: WireError.self, "\(count) bytes") { try Hello(cut) }
         }
     }
 

@@ -57,7 +57,7 @@ struct MembershipCodecTests {
         // The text of a roster ends with the frame, so its prefixes are texts too.
         let start = if case .roster(.part) = message { 17 } else { bytes.count }
         for length in 0..<start {
-            #expect(throws: WireFault.self) { try MembershipCodec.decode(bytes.span.extracting(0..<length)) }
+            #expect(throws: WireError.self) { try MembershipCodec.decode(bytes.span.extracting(0..<length)) }
         }
     }
 
@@ -67,7 +67,7 @@ struct MembershipCodecTests {
         default: break
         }
         let bytes = MembershipCodec.encode(message) + [0]
-        #expect(throws: WireFault.trailing) { try MembershipCodec.decode(bytes.span) }
+        #expect(throws: WireError.trailing) { try MembershipCodec.decode(bytes.span) }
     }
 
     /// Each message has one encoding, so any bytes that decode must re-encode identically.
@@ -94,22 +94,22 @@ struct MembershipCodecTests {
     struct Wrong: Sendable {
         let index: Int
         let byte: UInt8
-        let fault: WireFault
+        let failure: WireError
     }
 
     /// The first message of all, with one byte changed.
     @Test(arguments: [
-        Wrong(index: 0, byte: 6, fault: .invalid), Wrong(index: 17, byte: 2, fault: .invalid),
-        Wrong(index: 16, byte: 0xff, fault: .invalid), Wrong(index: 58, byte: 33, fault: .invalid),
-        Wrong(index: 59, byte: 4, fault: .invalid),
-        Wrong(index: 68, byte: 2, fault: .invalid), Wrong(index: 69, byte: 65, fault: .tooLong),
-        Wrong(index: 71, byte: 0, fault: .invalid), Wrong(index: 71, byte: 33, fault: .invalid),
-        Wrong(index: 72, byte: UInt8(ascii: "N"), fault: .invalid),
+        Wrong(index: 0, byte: 6, failure: .invalid), Wrong(index: 17, byte: 2, failure: .invalid),
+        Wrong(index: 16, byte: 0xff, failure: .invalid), Wrong(index: 58, byte: 33, failure: .invalid),
+        Wrong(index: 59, byte: 4, failure: .invalid),
+        Wrong(index: 68, byte: 2, failure: .invalid), Wrong(index: 69, byte: 65, failure: .tooLong),
+        Wrong(index: 71, byte: 0, failure: .invalid), Wrong(index: 71, byte: 33, failure: .invalid),
+        Wrong(index: 72, byte: UInt8(ascii: "N"), failure: .invalid),
     ])
-    func wrongByteHasItsFault(_ wrong: Wrong) {
+    func wrongByteHasItsError(_ wrong: Wrong) {
         var bytes = MembershipCodec.encode(Self.messages[0])
         bytes[wrong.index] = wrong.byte
-        #expect(throws: wrong.fault) { try MembershipCodec.decode(bytes.span) }
+        #expect(throws: wrong.failure) { try MembershipCodec.decode(bytes.span) }
     }
 
     /// In a claim, of the sender itself, and of how the receiver is held.
@@ -126,7 +126,7 @@ struct MembershipCodecTests {
             heartbeat(beyond, held: .highest), heartbeat(.highest, held: beyond),
             .state(.init(claims: [claim], wantsReturn: false)),
         ] {
-            #expect(throws: WireFault.invalid) { try MembershipCodec.decode(MembershipCodec.encode(message).span) }
+            #expect(throws: WireError.invalid) { try MembershipCodec.decode(MembershipCodec.encode(message).span) }
         }
         #expect(Incarnation.highest.next == .highest)
     }

@@ -16,9 +16,9 @@ struct RegistryExchangeTests {
             guard case .compare(let range) = try RegistryMessage(decoding: question.span) else { return messages }
             let answer = other.missingRecords(for: range).bytes
             #expect(answer.count <= RequestTable.payloadMax)
-            let news = try RegistryNews(decoding: answer.span)
-            _ = registry.merge(news.records, now: 1)
-            after = news.next
+            let delta = try RegistryDelta(decoding: answer.span)
+            _ = registry.merge(delta.records, now: 1)
+            after = delta.next
             messages += 1
         } while after != nil
         return messages
@@ -52,7 +52,7 @@ struct RegistryExchangeTests {
         let record = RegistryRecord(
             key: "k", value: nil, version: RegistryVersion(time: time, node: Self.nodes[0]), author: "ann",
             until: until)
-        #expect(throws: WireFault.invalid) {
+        #expect(throws: WireError.invalid) {
             try RegistryMessage(decoding: RegistryMessage.take([record]).bytes.span)
         }
     }
@@ -94,9 +94,9 @@ struct RegistryExchangeTests {
         for message in messages {
             let bytes = message.bytes
             #expect(try RegistryMessage(decoding: bytes.span) == message)
-            #expect(throws: WireFault.self) { try RegistryMessage(decoding: (bytes + [0]).span) }
+            #expect(throws: WireError.self) { try RegistryMessage(decoding: (bytes + [0]).span) }
             for end in bytes.indices {
-                #expect(throws: WireFault.self) { try RegistryMessage(decoding: Array(bytes[..<end]).span) }
+                #expect(throws: WireError.self) { try RegistryMessage(decoding: Array(bytes[..<end]).span) }
             }
         }
     }

@@ -146,8 +146,8 @@ struct RegistryTests {
         for index in bytes.indices {
             var damaged = bytes
             damaged[index] ^= 0x10
-            #expect(throws: WireFault.self) { try RegistryFile.read(damaged, now: 1) }
-            #expect(throws: WireFault.self) { try RegistryFile.read(Array(bytes[..<index]), now: 1) }
+            #expect(throws: WireError.self) { try RegistryFile.read(damaged, now: 1) }
+            #expect(throws: WireError.self) { try RegistryFile.read(Array(bytes[..<index]), now: 1) }
         }
     }
 }

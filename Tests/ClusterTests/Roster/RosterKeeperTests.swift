@@ -105,7 +105,7 @@ struct RosterKeeperTests {
         #expect(keeper.read(Self.roster(42, replicas: 1)).ruling == .accepted)
     }
 
-    @Test func fileThatIsReadAgainUnchangedIsNoFaultThoughTheClusterIsAhead() {
+    @Test func fileThatIsReadAgainUnchangedIsNoErrorThoughTheClusterIsAhead() {
         var keeper = RosterKeeper(file: Self.roster(3), saved: Self.roster(9))
         #expect(keeper.read(Self.roster(3)).ruling == .unchanged)
         #expect(keeper.read(Self.roster(9)).ruling == .unchanged)

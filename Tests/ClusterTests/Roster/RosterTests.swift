@@ -68,17 +68,17 @@ struct RosterTests {
     @Test func everyPrefixOfATextIsRefused() {
         let text = Self.roster(1).text
         for length in 0..<text.count {
-            #expect(throws: RosterText.Fault.notJSON) { try RosterText.read(Array(text.prefix(length))) }
+            #expect(throws: RosterText.Failure.notJSON) { try RosterText.read(Array(text.prefix(length))) }
         }
     }
 
     struct Wrong: Sendable {
         let from: String
         let to: String
-        let fault: RosterText.Fault
+        let failure: RosterText.Failure
 
-        init(_ from: String, _ to: String, _ fault: RosterText.Fault = .malformed) {
-            (self.from, self.to, self.fault) = (from, to, fault)
+        init(_ from: String, _ to: String, _ failure: RosterText.Failure = .malformed) {
+            (self.from, self.to, self.failure) = (from, to, failure)
         }
     }
 
@@ -99,7 +99,7 @@ struct RosterTests {
         let right = String(decoding: Self.roster(1).text, as: UTF8.self)
         let text = right.replacing(wrong.from, with: wrong.to)
         #expect(text != right)
-        #expect(throws: wrong.fault) { try RosterText.read(Array(text.utf8)) }
+        #expect(throws: wrong.failure) { try RosterText.read(Array(text.utf8)) }
     }
 
     @Test func largestRosterIsNotTooLong() throws {

@@ -67,9 +67,9 @@ struct FuzzBackups: FuzzSubject {
         return file
     }
 
-    private func read(_ pieces: [[UInt8]]) -> Result<Sound, BackupFault> {
+    private func read(_ pieces: [[UInt8]]) -> Result<Sound, BackupError> {
         var (reader, blocks): (BackupReader, [BackupBlock]) = (BackupReader(), [])
-        do throws(BackupFault) {
+        do throws(BackupError) {
             for piece in pieces { blocks += try reader.read(piece.span) }
             try reader.finish()
         } catch {

@@ -18,7 +18,7 @@ struct FuzzCron: FuzzSubject {
     init() throws {
         let known = ZoneRules.read(Set(Self.zoneNames))
         zones = try Self.zoneNames.map { name in
-            guard let zone = known[name] else { throw HostFile.Fault(path: name, reason: "no such zone") }
+            guard let zone = known[name] else { throw HostFile.Failure(path: name, reason: "no such zone") }
             return zone
         }
     }
@@ -37,7 +37,7 @@ struct FuzzCron: FuzzSubject {
 
     func run(_ input: [UInt8]) -> Bool {
         let text = String(decoding: input.dropFirst(7), as: UTF8.self)
-        do throws(Cron.Fault) {
+        do throws(Cron.Failure) {
             checkTick(
                 of: try Cron(text), after: WallTime(milliseconds: input.number(at: 1, size: 6)),
                 in: input.choice(at: 0, among: zones))

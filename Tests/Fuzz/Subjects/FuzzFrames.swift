@@ -9,14 +9,14 @@ import Reactor
 /// A decoder's output so far.
 private struct Outcome: Equatable {
     var frames: [Frame] = []
-    var fault: FrameFault?
+    var failure: FrameError?
 }
 
 private func decode(_ bytes: [UInt8], cuts: [Int]) -> Outcome {
     var decoder = FrameDecoder()
     var outcome = Outcome()
     var position = 0
-    do throws(FrameFault) {
+    do throws(FrameError) {
         for cut in cuts + [bytes.count] {
             decoder.append(bytes.span.extracting(position..<cut))
             position = cut
@@ -25,7 +25,7 @@ private func decode(_ bytes: [UInt8], cuts: [Int]) -> Outcome {
                 decoder.pendingCount < FrameCodec.headerSize + LinkKind.bulk.payloadMax + Frame.messageMax)
         }
     } catch {
-        outcome.fault = error
+        outcome.failure = error
         check(decoder.pendingCount == 0)
     }
     return outcome
@@ -105,7 +105,7 @@ struct FuzzFrames: FuzzSubject {
         check(whole == decode(bytes, cuts: cuts(of: bytes.count, source)), "\(whole)")
         let joined = join(built)
         check(whole.frames == Array(joined.prefix(whole.frames.count)), "\(whole)")
-        check(whole.fault != nil || whole.frames.count == joined.count, "\(whole)")
-        return whole.fault == nil && !whole.frames.isEmpty
+        check(whole.failure != nil || whole.frames.count == joined.count, "\(whole)")
+        return whole.failure == nil && !whole.frames.isEmpty
     }
 }

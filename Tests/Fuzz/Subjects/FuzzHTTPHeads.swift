@@ -9,7 +9,7 @@ private struct Outcome: Equatable {
     var heads: [[UInt8]] = []
     var bodies: [[UInt8]] = []
     var ended: [Int] = []
-    var fault: HTTPFault?
+    var failure: HTTPError?
     var isMidRequest = false
 }
 
@@ -46,7 +46,7 @@ private func decode(_ bytes: [UInt8], cuts: [Int]) -> Outcome {
         }
         outcome.isMidRequest = decoder.isMidRequest
     } catch {
-        outcome.fault = error
+        outcome.failure = error
     }
     return outcome
 }

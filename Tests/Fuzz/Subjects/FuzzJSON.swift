@@ -9,7 +9,7 @@ struct FuzzJSON: FuzzSubject {
     func run(_ input: [UInt8]) -> Bool {
         let source = input.span
         var reader = JSONReader()
-        do throws(JSONFault) {
+        do throws(JSONError) {
             let document = try reader.read(source)
             checkPlaces(of: document, in: source)
             checkRewriting(of: document)
@@ -27,7 +27,7 @@ private func checkRewriting(of document: JSONValue) {
     write(document, to: &written)
     var reader = JSONReader()
     var scratch: (one: [UInt8], other: [UInt8]) = ([], [])
-    do throws(JSONFault) {
+    do throws(JSONError) {
         let again = try reader.read(written.span)
         check(isSame(document, again, &scratch.one, &scratch.other), "written anew, the document differs")
         check(isEqual(again.span, written.span), "the source of the root is not the document")
@@ -38,10 +38,10 @@ private func checkRewriting(of document: JSONValue) {
 
 /// The faults of its members lead to the same places that each value knows of itself.
 private func checkPlaces(of document: JSONValue, in source: Span<UInt8>) {
-    let faults = JSONFaults()
-    JSONFields(of: document, faults).reportExtraMembers()
-    for fault in faults.report(in: document) {
-        check((0..<source.count).contains(fault.offset), "a fault outside of the document: \(fault)")
+    let errors = JSONErrors()
+    JSONFields(of: document, errors).reportExtraMembers()
+    for failure in errors.report(in: document) {
+        check((0..<source.count).contains(failure.offset), "a fault outside of the document: \(failure)")
     }
     guard var members = document.members else { return }
     while let member = members.next() {

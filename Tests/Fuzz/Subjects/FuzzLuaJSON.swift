@@ -35,10 +35,10 @@ struct FuzzLuaJSON: FuzzSubject {
 
     func run(_ input: [UInt8]) -> Bool {
         guard let result = script.run([input]) else { fatalError("out of memory") }
-        guard case .string(let fault) = result else { return true }
+        guard case .string(let failure) = result else { return true }
         var reader = JSONReader()
         let isValid = (try? reader.read(input.span)) != nil
-        check(!isValid, "valid JSON is refused: \(String(decoding: fault, as: UTF8.self))")
+        check(!isValid, "valid JSON is refused: \(String(decoding: failure, as: UTF8.self))")
         return false
     }
 }

@@ -7,7 +7,7 @@ import Reactor
 /// A decoder's output so far.
 private struct Outcome: Equatable {
     var commands: [[[UInt8]]] = []
-    var fault: RESPFault?
+    var failure: RESPError?
 }
 
 private final class Budget: MemoryBudget {
@@ -32,7 +32,7 @@ private func decode(_ bytes: [UInt8], cuts: [Int], budget: Budget) -> Outcome {
     var outcome = Outcome()
     var kept: [UInt8] = []
     var position = 0
-    do throws(RESPFault) {
+    do throws(RESPError) {
         for cut in cuts + [bytes.count] {
             kept += bytes[position..<cut]
             position = cut
@@ -47,7 +47,7 @@ private func decode(_ bytes: [UInt8], cuts: [Int], budget: Budget) -> Outcome {
             kept.removeLast(kept.count - count)
         }
     } catch {
-        outcome.fault = error
+        outcome.failure = error
     }
     return outcome
 }
@@ -105,7 +105,7 @@ struct FuzzRESP: FuzzSubject {
         check(whole == inPieces, "whole: \(whole)\nin pieces: \(inPieces)")
         let withoutMemory = decode(bytes, cuts: cuts, budget: Budget(bytesMax: 0))
         check(
-            whole.commands.count == withoutMemory.commands.count && whole.fault == withoutMemory.fault,
+            whole.commands.count == withoutMemory.commands.count && whole.failure == withoutMemory.failure,
             "whole: \(whole)\nwithout memory: \(withoutMemory)")
         return !whole.commands.isEmpty
     }

@@ -101,8 +101,8 @@ extension FuzzReplication {
         return [
             .record(Self.record), .acknowledge(stream: 1, sequence: 2, pressure: 3), .cachedReplies([cachedReply]),
             .cachedReplies([long]),
-            .replicate(.init(stream: 1, first: 2, isStart: true, records: records, upkeep: .forget(through: 3))),
-            .replicate(.init(stream: 1, first: 2, isStart: false, records: records, upkeep: nil)),
+            .replicate(.init(stream: 1, first: 2, isStart: true, records: records, maintenance: .forget(through: 3))),
+            .replicate(.init(stream: 1, first: 2, isStart: false, records: records, maintenance: nil)),
             .compare(.init(session: 1, mode: .pull, time: 2, floor: 3, root: 4, buckets: Array(0..<256))),
             .versions(.init(session: 1, parts: [.init(from: 4, through: 6, held: held)], root: 2, isVacant: false)),
             .exchange(.init(session: 1, entries: entries, wanted: [2])), .exchanged(session: 1, entries),

@@ -5,12 +5,12 @@ import Testing
 @testable import Web
 
 @Suite struct TokenTableTests {
-    private func faults(_ text: String) -> [String] {
-        do throws(TokenFaults) {
+    private func errors(_ text: String) -> [String] {
+        do throws(TokenErrors) {
             _ = try TokenTable.entries(in: text.utf8.span)
             return []
         } catch {
-            return error.faults.map { "\($0.pointer): \($0.message)" }
+            return error.errors.map { "\($0.pointer): \($0.message)" }
         }
     }
 
@@ -51,8 +51,8 @@ import Testing
         #expect(!token.hasAllKeys && !token.permits(key: "k".utf8.span))
     }
 
-    @Test func everyFaultIsReportedAtOnceWithItsPlace() {
-        let found = faults(
+    @Test func everyErrorIsReportedAtOnceWithItsPlace() {
+        let found = errors(
             """
             [{"name":"a b","sha256":"AB","roles":["reader"],"keys":[""],"rate":{"perSecond":0}},
              {"sha256":"\(Self.digest)","roles":[],"colour":1},
@@ -68,13 +68,13 @@ import Testing
     }
 
     @Test func aTokenThatStandsInPlaceOfItsDigestIsNotRepeated() {
-        let found = faults(#"[{"name":"a","sha256":"tribe_secret","roles":["read"]}]"#)
+        let found = errors(#"[{"name":"a","sha256":"tribe_secret","roles":["read"]}]"#)
         #expect(found.count == 1 && !found[0].contains("secret"), "\(found)")
     }
 
     @Test(arguments: ["", "{}", "[", "null", #"["x"]"#, "[{}] x"])
     func aMalformedTokenListIsRejected(text: String) {
-        #expect(!faults(text).isEmpty)
+        #expect(!errors(text).isEmpty)
     }
 
     @Test func twoTokensAreValidAtOnceWhileOneTakesThePlaceOfTheOther() {

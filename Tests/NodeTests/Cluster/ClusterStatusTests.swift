@@ -71,7 +71,7 @@ private func text(_ status: ClusterStatus) -> [UInt8] {
         partitionCounts.count(offered, 1, isDurableHome: true)
         view.partitions.partitionCounts = partitionCounts
         func issues(full: NodeID) -> [String] {
-            status(view) { $0[full]?.warnings = [Finding(.keptMemoryFull, "90")].sent(.warns) }.issues
+            status(view) { $0[full]?.warnings = [Diagnostic(.keptMemoryFull, "90")].sent(.warns) }.issues
         }
         #expect(issues(full: owners[0]).isEmpty && issues(full: owners[1]).count == 1)
 

@@ -12,7 +12,7 @@ struct ConcernListTests {
     private let view: ClusterView
     private var figures = ClusterFigures(conditions: [])
     private var nodes: [NodeID: NodeFigures] = [:]
-    private var findings: [Finding] = []
+    private var diagnostics: [Diagnostic] = []
 
     private static let (first, second) = (NodeID("n1")!, NodeID("n2")!)
 
@@ -25,7 +25,7 @@ struct ConcernListTests {
         }
     }
 
-    private var status: ClusterStatus { ClusterStatus(view: view, figures: nodes, findings: findings) }
+    private var status: ClusterStatus { ClusterStatus(view: view, figures: nodes, diagnostics: diagnostics) }
 
     private func list(isFresh: Bool = true) -> [Concern] {
         ConcernList.merge(status, Health(figures), isFresh: isFresh)
@@ -54,30 +54,30 @@ struct ConcernListTests {
         return (unwrapped, [Concern](in: live.root))
     }
 
-    @Test(arguments: Trouble.all.indices) func everyTroubleReachesAllFourViewsWithItsRemedy(index: Int) throws {
-        let trouble = Trouble.all[index]
+    @Test(arguments: DiagnosticKind.all.indices) func everyTroubleReachesAllFourViewsWithItsRemedy(index: Int) throws {
+        let kind = DiagnosticKind.all[index]
         var test = self
-        if trouble.effect == .hindersGrowth {
+        if kind.effect == .hindersGrowth {
             var alone = view
             alone.snapshot = view.snapshot.alone
             test = try ConcernListTests(view: alone)
         }
-        let text = trouble.text.replacing("…", with: "7")
-        switch trouble.effect {
-        case .warns: test.nodes[Self.second]?.warnings = [SentFinding(name: trouble.name, text: text)]
-        case .degradesNode: test.nodes[Self.second]?.issues = [SentFinding(name: trouble.name, text: text)]
+        let text = kind.text.replacing("…", with: "7")
+        switch kind.effect {
+        case .warns: test.nodes[Self.second]?.warnings = [SentDiagnostic(name: kind.name, text: text)]
+        case .degradesNode: test.nodes[Self.second]?.issues = [SentDiagnostic(name: kind.name, text: text)]
         case .degradesCluster, .hindersGrowth, .informs:
-            test.findings = [Finding(trouble, details: trouble.text.filter { $0 == "…" }.map { _ in "7" })]
+            test.diagnostics = [Diagnostic(kind, details: kind.text.filter { $0 == "…" }.map { _ in "7" })]
         }
 
         let list = test.list()
         let concern = try #require(list.first)
-        #expect(list.count == 1 && concern.text.hasSuffix(text) && concern.remedy == trouble.plainRemedy)
-        #expect(!trouble.plainRemedy.isEmpty && !trouble.plainRemedy.contains("]"))
+        #expect(list.count == 1 && concern.text.hasSuffix(text) && concern.remedy == kind.plainRemedy)
+        #expect(!kind.plainRemedy.isEmpty && !kind.plainRemedy.contains("]"))
 
         let (texts, dashboard) = try test.views(of: list)
         for shown in texts {
-            #expect(shown.contains(concern.text) && shown.contains(trouble.plainRemedy), "\(shown)")
+            #expect(shown.contains(concern.text) && shown.contains(kind.plainRemedy), "\(shown)")
             let isCalm = shown.contains("all is well") || shown.contains("Nothing needs attention")
             #expect(isCalm == (concern.severity == .note), "\(shown)")
         }
@@ -86,14 +86,16 @@ struct ConcernListTests {
 
     @Test func aTextOfAnotherReleaseIsShownWithoutARemedy() throws {
         var test = self
-        test.nodes[Self.second]?.warnings = [SentFinding(name: "tomorrow", text: "has a trouble of tomorrow: mend it")]
+        test.nodes[Self.second]?.warnings = [
+            SentDiagnostic(name: "tomorrow", text: "has a trouble of tomorrow: mend it")
+        ]
         #expect(test.list() == [Concern(.warning, "n2 has a trouble of tomorrow: mend it")])
     }
 
     @Test func aFailingCheckIsInEveryViewAndDoesNotDegradeTheStatus() throws {
         var test = self
         test.figures.families = [MetricFamily(MetricName.jobsOldestReadySeconds, .gauge, "", 7_200)]
-        test.nodes[Self.second]?.warnings = [SentFinding(name: "unknown", text: "has a warning")]
+        test.nodes[Self.second]?.warnings = [SentDiagnostic(name: "unknown", text: "has a warning")]
         let list = test.list()
         #expect(list.map(\.severity) == [.critical, .warning] && test.status.issues.isEmpty)
         #expect(try test.views(of: list).texts.allSatisfy { $0.contains("has been waiting for 120 minutes") })
@@ -129,7 +131,7 @@ struct ConcernListTests {
 
     @Test func anAlertRaisesTheSeverityOfTheWarningBehindIt() {
         var test = self
-        test.nodes[Self.second]?.warnings = [Finding(.cacheFull, "90")].sent(.warns)
+        test.nodes[Self.second]?.warnings = [Diagnostic(.cacheFull, "90")].sent(.warns)
         test.fire("needs-attention", ("name", "cache_full"))
         #expect(test.list().map(\.severity) == [.critical] && test.list()[0].text.hasPrefix("n2 has used"))
     }

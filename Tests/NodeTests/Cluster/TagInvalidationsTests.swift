@@ -72,7 +72,7 @@ struct TagInvalidationsTests {
         let body = Array(question.payload(as: .clock).dropFirst())
         #expect(try TagQuestion(decoding: body.span) == question)
         let cut = Array(body.dropLast())
-        #expect(throws: WireFault.self) { _ = try TagQuestion(decoding: cut.span) }
+        #expect(throws: WireError.self) { _ = try TagQuestion(decoding: cut.span) }
         #expect(ClockAnswer.decode(ClockAnswer.encode(77)) == 77)
         #expect(ClockAnswer.decode([]) == nil)
     }

@@ -26,7 +26,7 @@ import Testing
         try fixture.write("x", to: DemoPlan.secretFile)
         for node in plan.nodes {
             let reading = SettingsReader(sources: SettingsSources(file: file, nodeID: node.id)).read()
-            #expect(reading.faults.isEmpty)
+            #expect(reading.errors.isEmpty)
             #expect(reading.settings.http == "127.0.0.1:\(node.http)")
             #expect(reading.settings.loops == 2)
             #expect(reading.settings.replicas == (count == 3 ? 3 : 2))

@@ -7,7 +7,7 @@ import Testing
 @Suite struct DoctorTests {
     private static let good = HostFacts(
         descriptorMax: 1 << 20, memoryLimit: 16 << 30, cores: 8, refusesOvercommit: false,
-        wallMilliseconds: 1_900_000_000_000, isClockSynchronised: true, portFaults: [],
+        wallMilliseconds: 1_900_000_000_000, isClockSynchronised: true, portErrors: [],
         libraries: [("libuv", "1.44.2"), ("OpenSSL", "3.0.22"), ("http_parser", "2.9.4"), ("xxHash", "0.8.1")])
 
     private static var settings: NodeSettings {
@@ -17,9 +17,9 @@ import Testing
         return settings
     }
 
-    @Test func aGoodMachineHasNoFinding() {
+    @Test func aGoodMachineHasNoDiagnostic() {
         let doctor = Doctor(Self.settings, on: Self.good)
-        #expect(doctor.isWell && doctor.findings.allSatisfy { $0.severity == .ok && $0.fix.isEmpty })
+        #expect(doctor.isWell && doctor.diagnostics.allSatisfy { $0.severity == .ok && $0.fix.isEmpty })
     }
 
     private static let spoilers:
@@ -32,21 +32,21 @@ import Testing
             ("loops", .warning, { $0.cores = 2 }),
             ("clock", .fault, { $0.wallMilliseconds = 86_400_000 }),
             ("clock", .warning, { $0.isClockSynchronised = false }),
-            ("port", .fault, { $0.portFaults = [("127.0.0.1:6380", "address already in use")] }),
+            ("port", .fault, { $0.portErrors = [("127.0.0.1:6380", "address already in use")] }),
             ("libuv", .fault, { $0.libraries[0].version = "1.9.1" }),
             ("OpenSSL", .fault, { $0.libraries[1].version = "1.1.1w" }),
         ]
 
     @Test(arguments: spoilers.indices)
-    func eachFaultIsNamedWithAFix(index: Int) throws {
+    func eachErrorIsNamedWithAFix(index: Int) throws {
         let (subject, severity, spoil) = Self.spoilers[index]
         var host = Self.good
         spoil(&host)
         let doctor = Doctor(Self.settings, on: host)
-        let found = doctor.findings.filter { $0.severity != .ok }
+        let found = doctor.diagnostics.filter { $0.severity != .ok }
         #expect(found.count == 1)
-        let finding = try #require(found.first)
-        #expect(finding.subject == subject && finding.severity == severity && !finding.fix.isEmpty)
+        let diagnostic = try #require(found.first)
+        #expect(diagnostic.subject == subject && diagnostic.severity == severity && !diagnostic.fix.isEmpty)
         #expect(doctor.isWell == (severity == .warning))
     }
 }
@@ -54,7 +54,7 @@ import Testing
 @Suite struct ClusterDoctorTests {
     private static let host = HostFacts(
         descriptorMax: 1 << 20, memoryLimit: 16 << 30, cores: 8, refusesOvercommit: false,
-        wallMilliseconds: 1_900_000_000_000, isClockSynchronised: true, portFaults: [], libraries: [])
+        wallMilliseconds: 1_900_000_000_000, isClockSynchronised: true, portErrors: [], libraries: [])
 
     private func settings(hosts: [String], secretFile: String? = nil) -> NodeSettings {
         var settings = NodeSettings()
@@ -70,18 +70,18 @@ import Testing
 
     @Test func thePeerPortIsLookedAtToo() throws {
         var host = Self.host
-        host.portFaults = [("127.0.0.1:7400", "address already in use")]
+        host.portErrors = [("127.0.0.1:7400", "address already in use")]
         let doctor = Doctor(settings(hosts: ["127.0.0.1", "127.0.0.1"]), on: host)
-        let finding = try #require(doctor.findings.first { $0.severity == .fault })
-        #expect(finding.subject == "port" && finding.detail.contains("127.0.0.1:7400"))
+        let diagnostic = try #require(doctor.diagnostics.first { $0.severity == .fault })
+        #expect(diagnostic.subject == "port" && diagnostic.detail.contains("127.0.0.1:7400"))
     }
 
     @Test func aSecretThatOthersMayReadIsAFault() throws {
         var host = Self.host
-        host.secretFault = "'secret' has mode 0644"
+        host.secretError = "'secret' has mode 0644"
         let doctor = Doctor(settings(hosts: ["10.0.0.1", "10.0.0.2"], secretFile: "secret"), on: host)
-        let finding = try #require(doctor.findings.first { $0.subject == "secret" })
-        #expect(finding.severity == .fault && finding.fix.contains("chmod 600 secret"))
+        let diagnostic = try #require(doctor.diagnostics.first { $0.subject == "secret" })
+        #expect(diagnostic.severity == .fault && diagnostic.fix.contains("chmod 600 secret"))
     }
 
     @Test func withoutASecretOnlyOneMachineIsSafe() {
@@ -89,7 +89,7 @@ import Testing
             (["127.0.0.1", "127.0.0.1"], Doctor.Severity.ok), (["10.0.0.1", "10.0.0.2"], .warning),
         ] {
             let doctor = Doctor(settings(hosts: hosts), on: Self.host)
-            #expect(doctor.findings.first { $0.subject == "secret" }?.severity == severity)
+            #expect(doctor.diagnostics.first { $0.subject == "secret" }?.severity == severity)
         }
     }
 }

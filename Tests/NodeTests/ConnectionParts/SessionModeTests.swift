@@ -20,7 +20,7 @@ struct SessionModeTests {
     @Test func eachSpecialModeLeavesTheFastPath() {
         let changes: [(ClientSession) -> Void] = [
             { $0.transaction = OpenTransaction(budget: NoBudget()) }, { $0.channelCount = 1 }, { $0.isMonitor = true },
-            { $0.replyMode = .skipNext }, { $0.databaseFault = .outOfMemory },
+            { $0.replyMode = .skipNext }, { $0.databaseError = .outOfMemory },
         ]
         for change in changes {
             session.reset()

@@ -28,7 +28,7 @@ struct CommandWorkTests {
             #expect(read.forwarded.bytes == bytes)
             #expect(read.isChange == work.isChange && work.isChange == (words[0] != "GET"))
             for length in bytes.indices {
-                #expect(throws: WireFault.self) { try self.read(Array(bytes.prefix(length))) }
+                #expect(throws: WireError.self) { try self.read(Array(bytes.prefix(length))) }
             }
         }
     }
@@ -58,7 +58,7 @@ struct CommandWorkTests {
                 writer.append(UInt32(word.utf8.count))
                 writer.append(raw: Array(word.utf8))
             }
-            #expect(throws: WireFault.invalid) { try self.read(writer.bytes) }
+            #expect(throws: WireError.invalid) { try self.read(writer.bytes) }
         }
     }
 
@@ -71,6 +71,6 @@ struct CommandWorkTests {
         writer.append(Version?.none)
         writer.append(Version(time: 7, node: 1))
         #expect(try WatchWork.versions(writer.bytes, count: 2) == [nil, Version(time: 7, node: 1)])
-        #expect(throws: WireFault.trailing) { try WatchWork.versions(writer.bytes, count: 1) }
+        #expect(throws: WireError.trailing) { try WatchWork.versions(writer.bytes, count: 1) }
     }
 }

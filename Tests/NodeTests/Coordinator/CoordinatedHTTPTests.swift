@@ -89,7 +89,7 @@ import Testing
         #expect(try ask(0, "DELETE", "/v1/cache/\(key)", "If-Match: \(tag)\r\n").status == 412)
     }
 
-    @Test func faultsAreAnsweredAsOnOneNode() throws {
+    @Test func errorsAreAnsweredAsOnOneNode() throws {
         let key = cluster.key(of: 1, "fault")
         #expect(try ask(0, "PUT", "/v1/cache/\(key)?tll=5s", body: "1").status == 422)
         #expect(try ask(0, "GET", "/v1/cache/\(key)?refresh=0s").status == 422)

@@ -60,7 +60,7 @@ struct ExchangeWorkTests {
         #expect(work.forwarded.bytes == bytes)
         #expect(work.isChange)
         for length in bytes.indices {
-            #expect(throws: WireFault.self) { try self.read(Array(bytes.prefix(length))) }
+            #expect(throws: WireError.self) { try self.read(Array(bytes.prefix(length))) }
         }
         #expect(try !read(BatchWork([Self.operations[5]], requestID: "").forwarded.bytes).isChange)
     }

@@ -51,16 +51,16 @@ struct ReplyCodecTests {
         let items: [Reply] = if case .array(let items) = packed { items } else { [] }
         #expect(items.prefix(packable.count).count { if case .strings = $0 { true } else { false } } == packable.count)
         for length in bytes.indices {
-            #expect(throws: WireFault.self) { try ReplyCodec.decode(Array(bytes.prefix(length)), packsItems: true) }
+            #expect(throws: WireError.self) { try ReplyCodec.decode(Array(bytes.prefix(length)), packsItems: true) }
         }
     }
 
     @Test(arguments: replies.indices) func everyPrefixOfAReplyIsRefused(_ index: Int) {
         let bytes = ReplyCodec.encode(Self.replies[index])
         for length in bytes.indices {
-            #expect(throws: WireFault.self) { try ReplyCodec.decode(Array(bytes.prefix(length))) }
+            #expect(throws: WireError.self) { try ReplyCodec.decode(Array(bytes.prefix(length))) }
         }
-        #expect(throws: WireFault.self) { try ReplyCodec.decode(bytes + [0]) }
+        #expect(throws: WireError.self) { try ReplyCodec.decode(bytes + [0]) }
     }
 
     @Test func bytesWithoutSenseAreRefusedOrRead() {
@@ -72,8 +72,8 @@ struct ReplyCodecTests {
             guard let reply = try? ReplyCodec.decode(bytes) else { continue }
             #expect(ReplyCodec.encode(reply).count == bytes.count || reply.copiedBytes > 0)
         }
-        #expect(throws: WireFault.tooLong) { try ReplyCodec.decode([7, 255, 255, 255, 255]) }
+        #expect(throws: WireError.tooLong) { try ReplyCodec.decode([7, 255, 255, 255, 255]) }
         let nested = [[UInt8]](repeating: [7, 1, 0, 0, 0], count: 60).joined()
-        #expect(throws: WireFault.tooLong) { try ReplyCodec.decode(Array(nested)) }
+        #expect(throws: WireError.tooLong) { try ReplyCodec.decode(Array(nested)) }
     }
 }

@@ -41,7 +41,7 @@ struct DataDirectoryTests {
         let record = try String(contentsOfFile: fixture.path("data/node.json"), encoding: .utf8)
         #expect(record.contains("\(boot)"))
         try fixture.write(record.replacing("\(boot)", with: "\(UInt64.max)"), to: "data/node.json")
-        #expect(throws: DataDirectory.Fault.self) {
+        #expect(throws: DataDirectory.Failure.self) {
             try DataDirectory(of: settings(), ServiceList.settings, at: fixture.path("data"))
         }
     }

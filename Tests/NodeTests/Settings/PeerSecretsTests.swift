@@ -20,28 +20,28 @@ import Testing
 
     @Test func aShortOrLongSecretIsNamedByItsLine() {
         for bad in [String(repeating: "a", count: 31), String(repeating: "a", count: 257)] {
-            #expect(throws: PeerSecrets.Fault.badLength(path: "secret", line: 2)) {
+            #expect(throws: PeerSecrets.Failure.badLength(path: "secret", line: 2)) {
                 try PeerSecrets(Array("\(Self.first)\n\(bad)\n".utf8), path: "secret")
             }
         }
     }
 
     @Test(arguments: ["", "\n\n"]) func aFileWithoutASecretIsRefused(text: String) {
-        #expect(throws: PeerSecrets.Fault.none(path: "secret")) { try PeerSecrets(Array(text.utf8), path: "secret") }
+        #expect(throws: PeerSecrets.Failure.none(path: "secret")) { try PeerSecrets(Array(text.utf8), path: "secret") }
     }
 
     @Test func moreThanCanRotateAreRefused() {
         let text = String(repeating: "\(Self.first)\n", count: PeerSecrets.secretsMax + 1)
-        #expect(throws: PeerSecrets.Fault.tooMany(path: "secret")) {
+        #expect(throws: PeerSecrets.Failure.tooMany(path: "secret")) {
             try PeerSecrets(Array(text.utf8), path: "secret")
         }
     }
 
-    @Test func noFaultShowsASecret() {
-        let faults: [PeerSecrets.Fault] = [
+    @Test func noErrorShowsASecret() {
+        let errors: [PeerSecrets.Failure] = [
             .none(path: "p"), .tooMany(path: "p"), .badLength(path: "p", line: 1),
             .file("'p' has mode 0644"),
         ]
-        for fault in faults { #expect("\(fault)".contains("'p'")) }
+        for failure in errors { #expect("\(failure)".contains("'p'")) }
     }
 }

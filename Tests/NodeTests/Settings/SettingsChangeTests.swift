@@ -9,11 +9,11 @@ import Testing
 
     private func change(
         from old: NodeSettings, _ contents: String = "a", to new: NodeSettings, _ newContents: String = "b",
-        faults: [SettingFault] = [], clusterGeneration: Int = 0
+        errors: [SettingError] = [], clusterGeneration: Int = 0
     ) -> SettingsChange {
         var reading = SettingsReading(table: ServiceList.settings, settings: new)
         reading.contents = newContents
-        reading.faults = faults
+        reading.errors = errors
         return SettingsChange(
             from: old, contents: contents, to: reading, Self.sources, memoryMax: 1 << 30,
             clusterGeneration: clusterGeneration)
@@ -53,7 +53,7 @@ import Testing
             #expect(change.waiting.map(\.key) == [key] && change.applied.map(\.key) == ["generation"])
             #expect(setting.value(change.settings) == setting.value(old))
         case .fixed:
-            #expect(change.isRejected && change.faults.count == 1 && change.applied.isEmpty)
+            #expect(change.isRejected && change.errors.count == 1 && change.applied.isEmpty)
             #expect(setting.value(change.settings) == setting.value(old) && change.settings.generation == 0)
         }
     }
@@ -87,8 +87,8 @@ import Testing
         settings.generation = 1
         var new = settings
         new.replicas += 1
-        #expect(change(from: settings, to: new, clusterGeneration: 7).faults[0].hint == "Write \"generation\": 8")
-        #expect(change(from: settings, to: new, clusterGeneration: 1).faults[0].hint == "Write \"generation\": 2")
+        #expect(change(from: settings, to: new, clusterGeneration: 7).errors[0].hint == "Write \"generation\": 8")
+        #expect(change(from: settings, to: new, clusterGeneration: 1).errors[0].hint == "Write \"generation\": 2")
     }
 
     @Test func moreMemoryThanThereAreAddressesForWaits() {
@@ -126,17 +126,17 @@ import Testing
             let change = change(from: old, to: new)
             let isRefused = address != "127.0.0.1:80" && !isInsecure
             #expect(change.isRejected == isRefused)
-            #expect(change.faults.allSatisfy { $0.message.hasPrefix(key) && $0.message.contains(address) })
+            #expect(change.errors.allSatisfy { $0.message.hasPrefix(key) && $0.message.contains(address) })
             #expect((change.settings.tokensFile == "/tokens") == isRefused)
         }
     }
 
-    @Test func aFaultRefusesAll() {
+    @Test func anErrorRefusesAll() {
         var new = NodeSettings()
         (new.replicas, new.generation) = (3, 1)
-        let fault = SettingFault(.flag("--x"), "wrong", hint: "")
-        let change = change(from: NodeSettings(), to: new, faults: [fault])
-        #expect(change.faults == [fault] && change.settings.replicas == 2 && change.applied.isEmpty)
+        let failure = SettingError(.flag("--x"), "wrong", hint: "")
+        let change = change(from: NodeSettings(), to: new, errors: [failure])
+        #expect(change.errors == [failure] && change.settings.replicas == 2 && change.applied.isEmpty)
     }
 
     @Test func blanksAndOrderAreNoChange() throws {

@@ -31,7 +31,7 @@ import Testing
         let file = Self.root.appending(path: "cluster.json").path
         for node in ["n1", "n2", "n3"] {
             let reading = SettingsReader(sources: SettingsSources(file: file, nodeID: node)).read()
-            #expect(reading.faults.isEmpty)
+            #expect(reading.errors.isEmpty)
             #expect(reading.settings.roster.count == 3 && reading.settings.dataDir?.hasSuffix("data/\(node)") == true)
         }
     }

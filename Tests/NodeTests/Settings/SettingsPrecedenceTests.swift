@@ -88,7 +88,7 @@ import Testing
             try fixture.read(text, variables: variable, flags: flag),
         ]
         for (reading, shown) in zip(readings, sample.shown) {
-            #expect(reading.faults == [] && setting.shownValue(reading.settings).text == shown)
+            #expect(reading.errors == [] && setting.shownValue(reading.settings).text == shown)
         }
         let origins = readings.map { $0.origin(of: setting) }
         guard case .file = origins[0] else {
@@ -100,7 +100,7 @@ import Testing
 
     @Test func withoutAnySourceEveryKeyHasItsDefault() {
         let reading = SettingsFixture.reading()
-        #expect(reading.faults == [] && reading.origins.isEmpty)
+        #expect(reading.errors == [] && reading.origins.isEmpty)
         for setting in ServiceList.settings.all {
             #expect(setting.value(reading.settings) == setting.value(NodeSettings()), "\(setting.key)")
         }
@@ -116,7 +116,7 @@ import Testing
                 "alerts": {"slackWebhookFile": "slack"}, "jobs": {"push": {"keysFile": "push"}}
                 """#),
             node: "n1", variables: [(name: "TRIBE_TOKENSFILE", value: fixture.path("tokens"))])
-        #expect(reading.faults == [])
+        #expect(reading.errors == [])
         #expect(reading.settings.secretFile == fixture.path("secret"))
         #expect(reading.settings.tokensFile == fixture.path("tokens"))
         #expect(reading.settings.dataDir == fixture.path("state/n1"))
@@ -128,12 +128,12 @@ import Testing
         let reading = SettingsFixture.reading(variables: [
             (name: "TRIBE_JOBS_PUSH_ALLOW", value: "10.0.0.0/8, fd00::/8")
         ])
-        #expect(reading.faults == [] && reading.settings.jobs.pushAllow == ["10.0.0.0/8", "fd00::/8"])
+        #expect(reading.errors == [] && reading.settings.jobs.pushAllow == ["10.0.0.0/8", "fd00::/8"])
     }
 
     @Test func aShareOfTheMemoryIsASize() {
         let reading = SettingsFixture.reading(variables: [(name: "TRIBE_CACHE_MEMORY", value: "50%")])
-        #expect(reading.faults == [] && reading.settings.memory > NodeSettings().memory)
+        #expect(reading.errors == [] && reading.settings.memory > NodeSettings().memory)
     }
 
     @Test func secretsAreNeverShown() throws {
@@ -143,7 +143,7 @@ import Testing
             SettingsFixture.text(
                 "\"alerts\": {\"heartbeatURL\": \"\(marker)\", \"webhooks\": [{\"url\": \"\(marker)\"}]}"),
             variables: [(name: "TRIBE_SLACK_WEBHOOK_URL", value: marker)])
-        #expect(reading.faults == [] && reading.settings.alerts.webhookURLs == [marker])
+        #expect(reading.errors == [] && reading.settings.alerts.webhookURLs == [marker])
         #expect(reading.settings.alerts.slackWebhookURL == marker)
         for setting in ServiceList.settings.all {
             #expect(!setting.shownValue(reading.settings).text.contains("marker"), "\(setting.key)")
@@ -153,7 +153,7 @@ import Testing
                 "\"alerts\": {\"heartbeatURL\": \"marker\", \"webhooks\": [{\"url\": \"marker\"}, {\"uri\": 1}]}"),
             variables: [(name: "TRIBE_SLACK_WEBHOOK_URL", value: "marker")],
             flags: [.init(name: "--set", key: "alerts.heartbeatURL", text: "marker")])
-        #expect(wrong.faults.count == 6)
-        for fault in wrong.faults { #expect(!fault.description.contains("marker")) }
+        #expect(wrong.errors.count == 6)
+        for failure in wrong.errors { #expect(!failure.description.contains("marker")) }
     }
 }

@@ -39,7 +39,7 @@ import Testing
             ], count: 2, next: 9),
     ]
 
-    private static func read(_ bytes: [UInt8]) throws(WireFault) -> WalkWork {
+    private static func read(_ bytes: [UInt8]) throws(WireError) -> WalkWork {
         var reader = WireReader(bytes.span)
         let work = try WalkWork(&reader, of: partition)
         try reader.finish()
@@ -52,14 +52,14 @@ import Testing
         let read = try Self.read(bytes)
         #expect(read.forwarded == work.forwarded && read.isChange == work.isChange)
         for length in bytes.indices {
-            #expect(throws: WireFault.self) { try Self.read(Array(bytes.prefix(length))) }
+            #expect(throws: WireError.self) { try Self.read(Array(bytes.prefix(length))) }
         }
     }
 
     @Test(arguments: answers) func answerIsReadAsItWasWrittenAndNoPartOfItIs(_ answer: WalkAnswer) throws {
         #expect(try WalkAnswer.read(answer.bytes) == answer)
         for length in answer.bytes.indices {
-            #expect(throws: WireFault.self) { try WalkAnswer.read(Array(answer.bytes.prefix(length))) }
+            #expect(throws: WireError.self) { try WalkAnswer.read(Array(answer.bytes.prefix(length))) }
         }
     }
 

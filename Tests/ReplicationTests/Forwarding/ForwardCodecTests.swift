@@ -80,7 +80,7 @@ struct ForwardCodecTests {
 
     @Test(arguments: messages.map(\.bytes)) func everyPrefixOfAMessageIsRefused(_ bytes: [UInt8]) {
         for length in 1..<bytes.count {
-            #expect(throws: WireFault.self) { try Sample.all(in: Array(bytes.prefix(length))) }
+            #expect(throws: WireError.self) { try Sample.all(in: Array(bytes.prefix(length))) }
         }
     }
 
@@ -96,6 +96,6 @@ struct ForwardCodecTests {
     }
 
     @Test(arguments: [0, 3, 255] as [UInt8]) func anInvalidHopCountIsRejected(hops: UInt8) {
-        #expect(throws: WireFault.invalid) { try Sample.all(in: Self.request(1, hops: hops).bytes) }
+        #expect(throws: WireError.invalid) { try Sample.all(in: Self.request(1, hops: hops).bytes) }
     }
 }

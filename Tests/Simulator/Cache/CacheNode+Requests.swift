@@ -81,7 +81,7 @@ extension CacheNode: ForwarderHost {
         forwarder.handleUnsent(messages.compactMap { if case .request = $0.body { $0.number } else { nil } }, to: peer)
     }
 
-    func work(_ kind: ForwardedWork.Kind, _ bytes: Span<UInt8>, _ head: RequestHead) throws(WireFault) -> any Work {
+    func work(_ kind: ForwardedWork.Kind, _ bytes: Span<UInt8>, _ head: RequestHead) throws(WireError) -> any Work {
         OperationWork(try CacheOperation(Array(span: bytes)), on: self, isOwn: false, givenUpAt: deadlineAsSent)
     }
 

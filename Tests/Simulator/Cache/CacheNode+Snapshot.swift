@@ -18,7 +18,7 @@ extension CacheNode {
     }
 
     /// Loads the file only if the last process wrote it.
-    func load(_ snapshot: [UInt8], formerBoot: BootID?) throws(WireFault) {
+    func load(_ snapshot: [UInt8], formerBoot: BootID?) throws(WireError) {
         var reader = WireReader(snapshot.span)
         guard BootID(rawValue: try reader.number()) == formerBoot || mutation.loadsAfterCrash else { return }
         settings.isAfterCleanStop = true

@@ -58,7 +58,7 @@ struct CacheOperation: Hashable, Sendable {
         self.patience = patience
     }
 
-    init(_ bytes: [UInt8]) throws(WireFault) {
+    init(_ bytes: [UInt8]) throws(WireError) {
         var reader = WireReader(bytes.span)
         number = try reader.number()
         partition = PartitionID(rawValue: try reader.number())
@@ -101,7 +101,7 @@ struct CacheOutcome: Hashable, Sendable {
         self.isWritten = isWritten
     }
 
-    init(_ bytes: [UInt8]) throws(WireFault) {
+    init(_ bytes: [UInt8]) throws(WireError) {
         var reader = WireReader(bytes.span)
         let hasValue = try reader.flag()
         let value = try reader.number(UInt64.self)

@@ -172,7 +172,7 @@ final class ClusterInvariants {
     }
 
     private func check(
-        _ ruling: RosterKeeper.Ruling, of file: RosterVersion, by machine: ClusterMachine, in world: ClusterWorld
+        _ ruling: RosterKeeper.Outcome, of file: RosterVersion, by machine: ClusterMachine, in world: ClusterWorld
     ) {
         guard refusalsDue[machine.index] == file else { return }
         refusalsDue[machine.index] = nil

@@ -10,7 +10,7 @@ package enum ClusterNews: Sendable {
     /// The epoch names the table.
     case placement(epoch: UInt64)
     /// The ruling on the operator's file with this roster version.
-    case ruling(RosterKeeper.Ruling, of: RosterVersion)
+    case ruling(RosterKeeper.Outcome, of: RosterVersion)
     case condition(ClusterCondition, text: String?)
 }
 

@@ -127,7 +127,7 @@ extension JobBootstrap.Record {
         return writer.bytes
     }
 
-    fileprivate init(_ bytes: [UInt8]) throws(WireFault) {
+    fileprivate init(_ bytes: [UInt8]) throws(WireError) {
         var reader = WireReader(bytes.span)
         self.init()
         if try reader.number(UInt8.self) == 1 { manifest = try reader.jobManifest() }

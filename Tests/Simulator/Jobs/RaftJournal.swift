@@ -44,7 +44,7 @@ extension RaftStore {
         }
     }
 
-    private static func records(of journal: [UInt8]) throws(WireFault) -> [[UInt8]] {
+    private static func records(of journal: [UInt8]) throws(WireError) -> [[UInt8]] {
         var records: [[UInt8]] = []
         var reader = WireReader(journal.span)
         while reader.remaining > 0 {
@@ -54,7 +54,7 @@ extension RaftStore {
         return records
     }
 
-    private mutating func replay(_ record: [UInt8], _ applied: inout [RaftMachine]) throws(WireFault) {
+    private mutating func replay(_ record: [UInt8], _ applied: inout [RaftMachine]) throws(WireError) {
         var reader = WireReader(record.span)
         switch try reader.number(UInt8.self) {
         case 0:
@@ -93,12 +93,12 @@ extension WireWriter {
 }
 
 extension WireReader {
-    fileprivate mutating func hardState() throws(WireFault) -> RaftHardState {
+    fileprivate mutating func hardState() throws(WireError) -> RaftHardState {
         let term = Term(rawValue: try number())
         return RaftHardState(term: term, vote: try flag() ? try raftMember() : nil)
     }
 
-    fileprivate mutating func write() throws(WireFault) -> RaftWrite {
+    fileprivate mutating func write() throws(WireError) -> RaftWrite {
         let number: UInt64 = try number()
         var write = RaftWrite(number: number, committed: LogIndex(rawValue: try self.number()))
         write.isForMachineAlone = try flag()

@@ -116,7 +116,7 @@ struct RaftLinks {
         link.heardAt = now
         link.bytes += bytes
         var news: [News] = []
-        do throws(WireFault) {
+        do throws(WireError) {
             while let payload = try Self.cut(&link.bytes) {
                 if let peer = link.peer {
                     news.append(.message(try Self.message(payload), from: peer))
@@ -135,7 +135,7 @@ struct RaftLinks {
     }
 
     /// The next whole message.
-    private static func cut(_ bytes: inout [UInt8]) throws(WireFault) -> [UInt8]? {
+    private static func cut(_ bytes: inout [UInt8]) throws(WireError) -> [UInt8]? {
         guard bytes.count >= 4 else { return nil }
         var reader = WireReader(bytes.span)
         let length = Int(try reader.number(UInt32.self))
@@ -196,7 +196,7 @@ struct RaftLinks {
         calls.append(.write(socket, writer.bytes))
     }
 
-    private static func message(_ payload: [UInt8]) throws(WireFault) -> Message {
+    private static func message(_ payload: [UInt8]) throws(WireError) -> Message {
         var reader = WireReader(payload.span)
         switch try reader.number(UInt8.self) {
         case 0: return .raft(try RaftMessage(reading: try reader.span(reader.remaining)))

@@ -103,7 +103,7 @@ package struct RaftMachine: Hashable, Sendable {
         return writer.bytes
     }
 
-    package init(reading reader: inout WireReader) throws(WireFault) {
+    package init(reading reader: inout WireReader) throws(WireError) {
         last = try reader.logPosition()
         digest = try reader.number()
         let since = LogIndex(rawValue: try reader.number())

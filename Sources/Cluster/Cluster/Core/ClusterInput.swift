@@ -38,7 +38,7 @@ package enum ClusterDirective: Sendable {
     /// Save the roster to disk, then report `rosterSaved`. Directives that depend on it are held back until then.
     case persist(Roster)
     /// The outcome of a `file` input.
-    case ruling(RosterKeeper.Ruling)
+    case ruling(RosterKeeper.Outcome)
     case event(MemberEvent)
     /// This roster is in force.
     case roster(Roster)

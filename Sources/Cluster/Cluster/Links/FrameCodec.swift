@@ -1,7 +1,7 @@
 package import Reactor
 
 /// A framing error in a peer's bytes. It closes the connection, because later frames cannot be delimited.
-package enum FrameFault: Error, Hashable, Sendable {
+package enum FrameError: Error, Hashable, Sendable {
     /// The payload length, in bytes, exceeds the limit.
     case tooLong(Int)
     case unknownType(UInt8)
@@ -71,7 +71,7 @@ package struct FrameDecoder: Sendable {
     private var start = 0
     /// Nil until HELLO arrives.
     private var kind: LinkKind?
-    private var fault: FrameFault?
+    private var failure: FrameError?
     /// The parts of a split message received so far. `joinedType` is nil if there are none.
     private var joined: [UInt8] = []
     private var joinedType: FrameType?
@@ -85,7 +85,7 @@ package struct FrameDecoder: Sendable {
     package var pendingCount: Int { bytes.count - start + joined.count }
 
     package mutating func append(_ more: Span<UInt8>) {
-        guard fault == nil else { return }
+        guard failure == nil else { return }
         if start > 0 {
             bytes.removeFirst(start)
             start = 0
@@ -94,8 +94,8 @@ package struct FrameDecoder: Sendable {
     }
 
     /// Returns the next frame, or nil if it has not fully arrived.
-    package mutating func next() throws(FrameFault) -> Frame? {
-        if let fault { throw fault }
+    package mutating func next() throws(FrameError) -> Frame? {
+        if let failure { throw failure }
         do {
             while let (frame, opened) = try parseFrame() {
                 kind = kind ?? opened
@@ -105,7 +105,7 @@ package struct FrameDecoder: Sendable {
             }
             return nil
         } catch {
-            fault = error
+            failure = error
             clearBuffer(keepingCapacity: false)
             joined = []
             throw error
@@ -113,7 +113,7 @@ package struct FrameDecoder: Sendable {
     }
 
     /// Returns the frame itself or the message that it completes, or nil if more parts will follow.
-    private mutating func joinParts(_ frame: Frame) throws(FrameFault) -> Frame? {
+    private mutating func joinParts(_ frame: Frame) throws(FrameError) -> Frame? {
         guard frame.type.mayBeCut, frame.flags != 0 else { return frame }
         guard frame.flags == Frame.part || frame.flags == Frame.lastPart else { throw .reserved }
         let isLast = frame.flags == Frame.lastPart
@@ -139,7 +139,7 @@ package struct FrameDecoder: Sendable {
     }
 
     /// The first frame in the buffer, and the kind of link that it opens.
-    private func parseFrame() throws(FrameFault) -> (Frame, LinkKind?)? {
+    private func parseFrame() throws(FrameError) -> (Frame, LinkKind?)? {
         let waiting = bytes.span.extracting(start..<bytes.count)
         guard waiting.count >= FrameCodec.headerSize else { return nil }
         // Check the header before the payload arrives, or a stranger could make this node buffer a megabyte.
@@ -160,7 +160,7 @@ package struct FrameDecoder: Sendable {
     }
 
     /// The kind of link that a first frame opens; GOODBYE may stand in place of HELLO, as a refusal.
-    private func openedKind(_ type: FrameType, flags: UInt8) throws(FrameFault) -> LinkKind? {
+    private func openedKind(_ type: FrameType, flags: UInt8) throws(FrameError) -> LinkKind? {
         guard kind == nil else { return nil }
         switch type {
         case .hello:

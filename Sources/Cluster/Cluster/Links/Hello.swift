@@ -62,7 +62,7 @@ package struct Hello: Hashable, Sendable {
         return Frame(type: .hello, flags: kind.rawValue, payload: writer.bytes)
     }
 
-    package init(_ frame: Frame) throws(WireFault) {
+    package init(_ frame: Frame) throws(WireError) {
         guard frame.type == .hello, let kind = Self.kind(flags: frame.flags) else { throw .invalid }
         var reader = WireReader(frame.payload.span)
         let lowest: UInt16 = try reader.number()

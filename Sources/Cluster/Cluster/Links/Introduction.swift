@@ -29,7 +29,7 @@ package struct Introduction: Hashable, Sendable {
         for port in [sender.peer, sender.http, sender.resp] { writer.append(UInt16(port)) }
     }
 
-    init(of id: NodeID, reading reader: inout WireReader) throws(WireFault) {
+    init(of id: NodeID, reading reader: inout WireReader) throws(WireError) {
         addressHash = try reader.number()
         let length = Int(try reader.number(UInt8.self))
         guard 1...RosterNode.hostLengthMax ~= length,

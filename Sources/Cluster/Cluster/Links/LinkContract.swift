@@ -49,7 +49,7 @@ package enum CloseCause: Hashable, Sendable {
     /// The peer's end of stream.
     case ended
     /// The peer sent an invalid frame.
-    case fault(FrameFault)
+    case fault(FrameError)
     /// There was no room for a frame of the class `replication`.
     case overflow
 }

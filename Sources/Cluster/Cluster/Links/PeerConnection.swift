@@ -48,7 +48,7 @@ final class PeerConnection: ConnectionHandler {
         case .dialling, .ending, .closed: return
         }
         decoder.append(bytes)
-        do throws(FrameFault) {
+        do throws(FrameError) {
             while let frame = try decoder.next() {
                 if case .unauthenticated = stage { links.introduced(self) }
                 guard case .open = stage else { return }

@@ -120,7 +120,7 @@ package final class PeerLinks: @unchecked Sendable {
 
     /// Replaces the secrets. New handshakes offer the newest first and accept all of them. Connections that used a
     /// removed secret are reported to the core as outdated. Throws if the node started without secrets.
-    package func replaceSecrets(_ secrets: [String]) throws(TLSFault) {
+    package func replaceSecrets(_ secrets: [String]) throws(TLSError) {
         guard let before = keys else { throw .secret(reason: "this node was started without a secret") }
         let keys = try PeerKeys(own: before.own, secrets: secrets)
         self.keys = keys
@@ -259,7 +259,7 @@ struct PeerKeys {
     let server: TLSContext
     let client: TLSContext
 
-    init(own: NodeID, secrets: [String]) throws(TLSFault) {
+    init(own: NodeID, secrets: [String]) throws(TLSError) {
         self.own = own
         self.secrets = try TLSSecrets(name: own.text, secrets: secrets)
         server = .peer(.server, self.secrets)

@@ -130,7 +130,7 @@ package enum MembershipCodec {
 
     // MARK: Reading
 
-    package static func decode(_ bytes: Span<UInt8>) throws(WireFault) -> MembershipMessage {
+    package static func decode(_ bytes: Span<UInt8>) throws(WireError) -> MembershipMessage {
         guard bytes.count <= bytesMax else { throw .tooLong }
         var reader = WireReader(bytes)
         let message: MembershipMessage
@@ -151,7 +151,7 @@ package enum MembershipCodec {
         return message
     }
 
-    private static func heartbeat(_ reader: inout WireReader) throws(WireFault) -> MembershipMessage.Heartbeat {
+    private static func heartbeat(_ reader: inout WireReader) throws(WireError) -> MembershipMessage.Heartbeat {
         let sequence = try reader.number(UInt64.self)
         let incarnation = try incarnation(&reader)
         let state = try reader.word(MemberState.self)
@@ -171,7 +171,7 @@ package enum MembershipCodec {
             wantsAnswer: wantsAnswer, claims: claims)
     }
 
-    private static func relay(_ reader: inout WireReader) throws(WireFault) -> MembershipMessage.RelayedProbe {
+    private static func relay(_ reader: inout WireReader) throws(WireError) -> MembershipMessage.RelayedProbe {
         let step = try reader.word(MembershipMessage.RelayedProbe.Step.self)
         let origin = try reader.nodeID()
         let target = try reader.nodeID()
@@ -186,7 +186,7 @@ package enum MembershipCodec {
             step: step, origin: origin, target: target, askedAt: askedAt, held: held, claim: claim)
     }
 
-    private static func rosterPart(_ reader: inout WireReader) throws(WireFault) -> MembershipMessage.RosterMessage {
+    private static func rosterPart(_ reader: inout WireReader) throws(WireError) -> MembershipMessage.RosterMessage {
         let version = try version(&reader)
         let part = Int(try reader.number(UInt16.self))
         let count = Int(try reader.number(UInt16.self))
@@ -195,28 +195,28 @@ package enum MembershipCodec {
         return .part(version, part: part, of: count, text: try reader.raw(reader.remaining))
     }
 
-    private static func departure(_ reader: inout WireReader) throws(WireFault) -> MembershipMessage.Departure {
+    private static func departure(_ reader: inout WireReader) throws(WireError) -> MembershipMessage.Departure {
         let timeLeft = Interval(milliseconds: UInt64(try reader.number(UInt32.self)))
         let claim = try claim(&reader)
         guard let node = RosterText.node(try reader.raw(reader.remaining)), node.id == claim.id else { throw .invalid }
         return .init(node: node, timeLeft: timeLeft, claim: claim)
     }
 
-    private static func version(_ reader: inout WireReader) throws(WireFault) -> RosterVersion {
+    private static func version(_ reader: inout WireReader) throws(WireError) -> RosterVersion {
         RosterVersion(generation: Int(try reader.number(UInt32.self)), hash: try reader.number())
     }
 
-    private static func held(_ reader: inout WireReader) throws(WireFault) -> MembershipMessage.HeldView {
+    private static func held(_ reader: inout WireReader) throws(WireError) -> MembershipMessage.HeldView {
         .init(state: try reader.word(), incarnation: try incarnation(&reader))
     }
 
-    private static func incarnation(_ reader: inout WireReader) throws(WireFault) -> Incarnation {
+    private static func incarnation(_ reader: inout WireReader) throws(WireError) -> Incarnation {
         let incarnation = Incarnation(rawValue: try reader.number())
         guard incarnation <= .highest else { throw .invalid }
         return incarnation
     }
 
-    private static func claims(_ reader: inout WireReader, countMax: Int) throws(WireFault) -> [MemberClaim] {
+    private static func claims(_ reader: inout WireReader, countMax: Int) throws(WireError) -> [MemberClaim] {
         let count = Int(try reader.number(UInt16.self))
         guard count <= countMax else { throw .tooLong }
         var claims: [MemberClaim] = []
@@ -224,7 +224,7 @@ package enum MembershipCodec {
         return claims
     }
 
-    private static func claim(_ reader: inout WireReader) throws(WireFault) -> MemberClaim {
+    private static func claim(_ reader: inout WireReader) throws(WireError) -> MemberClaim {
         let identity = try reader.identity()
         let incarnation = try incarnation(&reader)
         let state = try reader.word(MemberState.self)

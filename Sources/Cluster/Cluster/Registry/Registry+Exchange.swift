@@ -29,21 +29,21 @@ extension Registry {
     }
 
     /// The records that the sender of `range` lacks.
-    package func missingRecords(for range: RegistryRange) -> RegistryNews {
+    package func missingRecords(for range: RegistryRange) -> RegistryDelta {
         var known: [String: RegistryVersion] = [:]
         for item in range.items { known[item.key] = item.version }
-        var news: [RegistryRecord] = []
+        var delta: [RegistryRecord] = []
         var bytes = 0
         for record in records(after: range.after) {
             if let through = range.through, through.utf8.lexicographicallyPrecedes(record.key.utf8) { break }
             if let version = known[record.key], version >= record.version { continue }
             bytes += record.wireSize
             guard bytes <= RegistryMessage.recordBytesMax else {
-                return RegistryNews(records: news, next: news.last?.key)
+                return RegistryDelta(records: delta, next: delta.last?.key)
             }
-            news.append(record)
+            delta.append(record)
         }
-        return RegistryNews(records: news, next: range.through)
+        return RegistryDelta(records: delta, next: range.through)
     }
 
     private func records(after key: String?) -> ArraySlice<RegistryRecord> {
@@ -68,7 +68,7 @@ package struct RegistryRange: Hashable, Sendable {
     }
 }
 
-package struct RegistryNews: Hashable, Sendable {
+package struct RegistryDelta: Hashable, Sendable {
     package let records: [RegistryRecord]
     /// The key to continue after, or nil if the exchange is complete.
     package let next: String?

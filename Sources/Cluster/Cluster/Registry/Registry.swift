@@ -63,18 +63,18 @@ package struct Registry: Sendable {
 
     /// Merges records from another node or from disk. Returns those that were new.
     package mutating func merge(_ others: [RegistryRecord], now: WallTime) -> [RegistryRecord] {
-        var news: [(record: RegistryRecord, removesValue: Bool)] = []
+        var delta: [(record: RegistryRecord, removesValue: Bool)] = []
         for var record in others {
             if record.hasEnded(at: now) { record.value = nil }
             guard !Self.isForgotten(record, now: now) else { continue }
             let known = self[record.key]
             if let known, known.version >= record.version { continue }
             put(record, at: records.registryIndex(of: record.key))
-            news.append((record, known?.value != nil))
+            delta.append((record, known?.value != nil))
         }
-        if news.contains(where: { $0.record.isOldTombstone(at: now) }) { dropOldTombstones(now: now) }
+        if delta.contains(where: { $0.record.isOldTombstone(at: now) }) { dropOldTombstones(now: now) }
         // A peer offers a dropped tombstone again at each comparison.
-        return news.filter { $0.removesValue || self[$0.record.key] != nil }.map(\.record)
+        return delta.filter { $0.removesValue || self[$0.record.key] != nil }.map(\.record)
     }
 
     /// Removes expired values and drops old tombstones. Returns true if a value was removed.

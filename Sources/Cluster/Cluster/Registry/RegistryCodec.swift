@@ -21,7 +21,7 @@ extension WireWriter {
 }
 
 extension WireReader {
-    package mutating func registryRecord() throws(WireFault) -> RegistryRecord {
+    package mutating func registryRecord() throws(WireError) -> RegistryRecord {
         let key = try countedText(max: RegistryLimits.keyBytes)
         guard !key.isEmpty else { throw .invalid }
         let version = RegistryVersion(time: try number(), node: try nodeID())
@@ -37,13 +37,13 @@ extension WireReader {
             key: key, value: value, version: version, author: author, reason: reason, until: until)
     }
 
-    package mutating func counted(max: Int) throws(WireFault) -> [UInt8] {
+    package mutating func counted(max: Int) throws(WireError) -> [UInt8] {
         let count = Int(try number(UInt16.self))
         guard count <= max else { throw .tooLong }
         return try raw(count)
     }
 
-    package mutating func countedText(max: Int) throws(WireFault) -> String {
+    package mutating func countedText(max: Int) throws(WireError) -> String {
         let bytes = try counted(max: max)
         guard let text = String(validating: bytes, as: UTF8.self) else { throw .invalid }
         return text
@@ -68,7 +68,7 @@ package enum RegistryFile {
         return writer.bytes
     }
 
-    package static func read(_ bytes: [UInt8], now: WallTime) throws(WireFault) -> (Registry, ChangeLog) {
+    package static func read(_ bytes: [UInt8], now: WallTime) throws(WireError) -> (Registry, ChangeLog) {
         guard bytes.count >= 8 else { throw .truncated }
         let end = bytes.count - 8
         var checksum = WireReader(bytes.span.extracting(end...))
@@ -83,7 +83,7 @@ package enum RegistryFile {
         return (registry, changes)
     }
 
-    private static func records(_ reader: inout WireReader) throws(WireFault) -> [RegistryRecord] {
+    private static func records(_ reader: inout WireReader) throws(WireError) -> [RegistryRecord] {
         let count = Int(try reader.number(UInt32.self))
         var records: [RegistryRecord] = []
         for _ in 0..<count { records.append(try reader.registryRecord()) }

@@ -1,5 +1,5 @@
 /// What a node's registry is worth to a peer that has lost its own.
-package enum RegistryStanding: UInt8, Sendable {
+package enum RegistryHealth: UInt8, Sendable {
     case sound = 0
     /// The node has started without a registry, and has not caught up yet.
     case new = 1
@@ -10,7 +10,7 @@ package enum RegistryStanding: UInt8, Sendable {
 ///
 /// A node that was replaced or away may not know that a token is revoked, so it must not let that token make others.
 package struct RegistryComparisons {
-    private typealias Comparison = (link: UInt64, standing: RegistryStanding)
+    private typealias Comparison = (link: UInt64, health: RegistryHealth)
 
     /// For each peer, the number of the link over which a comparison last finished, and its standing then.
     private var finished: [NodeID: Comparison] = [:]
@@ -19,8 +19,8 @@ package struct RegistryComparisons {
 
     package var hasAny: Bool { !finished.isEmpty }
 
-    package mutating func finish(with peer: NodeID, _ standing: RegistryStanding, over link: UInt64) {
-        finished[peer] = (link, standing)
+    package mutating func finish(with peer: NodeID, _ health: RegistryHealth, over link: UInt64) {
+        finished[peer] = (link, health)
     }
 
     /// - Parameter links: the number of the current link to each other member that has one.
@@ -30,14 +30,14 @@ package struct RegistryComparisons {
 
     /// Whether a new node knows as much as the others. It learns nothing from a peer that has lost its registry.
     package func informsNewNode(members: Int, links: [NodeID: UInt64]) -> Bool {
-        Self.isEnough(finished.filter { $0.value.standing != .lost }, members: members, links: links)
+        Self.isEnough(finished.filter { $0.value.health != .lost }, members: members, links: links)
     }
 
     /// Whether the peers have made up for this node's lost registry. It may have been the only other one to hold a
     /// revocation, so it does not count itself: it needs a sound majority, or all peers and a sound one among them.
     package func replacesLostRegistry(members: Int, links: [NodeID: UInt64]) -> Bool {
         let heard = finished.filter { links[$0.key] == $0.value.link }
-        let sound = heard.count { $0.value.standing == .sound }
+        let sound = heard.count { $0.value.health == .sound }
         return sound * 2 > members || (sound > 0 && heard.count >= members - 1)
     }
 

@@ -1,11 +1,11 @@
 /// A registry request between nodes. A valid answer is never empty: an empty one means that the node does not know the
 /// request.
 package enum RegistryMessage: Hashable, Sendable {
-    /// Pushes changed records. Answered with `RegistryNews` that holds any newer records of the receiver.
+    /// Pushes changed records. Answered with `RegistryDelta` that holds any newer records of the receiver.
     case take([RegistryRecord])
     /// Asks for the receiver's digest and standing. Answered with `encode(digest:_:)`.
     case digest
-    /// Asks for the records in this range that the sender lacks. Answered with `RegistryNews`.
+    /// Asks for the records in this range that the sender lacks. Answered with `RegistryDelta`.
     case compare(RegistryRange)
     /// Asks for the changes before a place. Answered with `ChangeLog.Page`.
     case changes(before: ChangeLog.Place?, limit: Int)
@@ -65,7 +65,7 @@ package enum RegistryMessage: Hashable, Sendable {
         return writer.bytes
     }
 
-    package init(decoding bytes: Span<UInt8>) throws(WireFault) {
+    package init(decoding bytes: Span<UInt8>) throws(WireError) {
         var reader = WireReader(bytes)
         switch try reader.word(Kind.self) {
         case .take: self = .take(try reader.registryRecords())
@@ -93,20 +93,20 @@ package enum RegistryMessage: Hashable, Sendable {
         try reader.finish()
     }
 
-    package static func encode(digest: UInt64, _ standing: RegistryStanding) -> [UInt8] {
+    package static func encode(digest: UInt64, _ health: RegistryHealth) -> [UInt8] {
         var writer = WireWriter()
         writer.append(digest)
-        writer.append(standing.rawValue)
+        writer.append(health.rawValue)
         return writer.bytes
     }
 
-    package static func decode(digest bytes: [UInt8]) -> (digest: UInt64, standing: RegistryStanding)? {
+    package static func decode(digest bytes: [UInt8]) -> (digest: UInt64, health: RegistryHealth)? {
         var reader = WireReader(bytes.span)
         return try? (reader.number(), reader.word())
     }
 }
 
-extension RegistryNews {
+extension RegistryDelta {
     package var bytes: [UInt8] {
         var writer = WireWriter()
         writer.append(optional: next)
@@ -114,7 +114,7 @@ extension RegistryNews {
         return writer.bytes
     }
 
-    package init(decoding bytes: Span<UInt8>) throws(WireFault) {
+    package init(decoding bytes: Span<UInt8>) throws(WireError) {
         var reader = WireReader(bytes)
         next = try reader.optionalKey()
         records = try reader.registryRecords()
@@ -130,7 +130,7 @@ extension ChangeLog.Page {
         return writer.bytes
     }
 
-    package init(decoding bytes: Span<UInt8>) throws(WireFault) {
+    package init(decoding bytes: Span<UInt8>) throws(WireError) {
         var reader = WireReader(bytes)
         isCut = try reader.flag()
         records = try reader.registryRecords()
@@ -151,13 +151,13 @@ extension WireWriter {
 }
 
 extension WireReader {
-    fileprivate mutating func registryRecords() throws(WireFault) -> [RegistryRecord] {
+    fileprivate mutating func registryRecords() throws(WireError) -> [RegistryRecord] {
         var records: [RegistryRecord] = []
         for _ in 0..<(try number(UInt16.self)) { records.append(try registryRecord()) }
         return records
     }
 
-    fileprivate mutating func optionalKey() throws(WireFault) -> String? {
+    fileprivate mutating func optionalKey() throws(WireError) -> String? {
         try flag() ? try countedText(max: RegistryLimits.keyBytes) : nil
     }
 }

@@ -68,7 +68,7 @@ package struct RosterKeeper: Sendable {
     }
 
     /// The outcome of reading the operator's file.
-    package enum Ruling: Hashable, Sendable {
+    package enum Outcome: Hashable, Sendable {
         /// The file matches the newest roster, or has not changed.
         case unchanged
         case accepted
@@ -99,7 +99,7 @@ package struct RosterKeeper: Sendable {
     }
 
     /// The operator's file was read again.
-    package mutating func read(_ roster: Roster) -> (ruling: Ruling, directives: [Directive]) {
+    package mutating func read(_ roster: Roster) -> (ruling: Outcome, directives: [Directive]) {
         let ruling = rule(roster)
         switch ruling {
         case .accepted:
@@ -119,7 +119,7 @@ package struct RosterKeeper: Sendable {
     }
 
     /// The ruling that `read` would give for this roster now.
-    package func rule(_ roster: Roster) -> Ruling {
+    package func rule(_ roster: Roster) -> Outcome {
         if roster.version == file || roster.version == newest.version { return .unchanged }
         // The same file was put on all nodes, and a peer has read its copy first.
         if roster.version == named, roster.version.supersedes(newest.version) { return .accepted }

@@ -7,7 +7,7 @@ import Reactor
 ///
 /// Any other spelling of the same roster is rejected, because a roster's hash is the hash of its text.
 package enum RosterText {
-    package enum Fault: Error, Equatable {
+    package enum Failure: Error, Equatable {
         case tooLong
         case notJSON
         case malformed
@@ -53,7 +53,7 @@ package enum RosterText {
     }
 
     /// Parses a roster from another node or from disk.
-    package static func read(_ text: [UInt8]) throws(Fault) -> Roster {
+    package static func read(_ text: [UInt8]) throws(Failure) -> Roster {
         guard text.count <= bytesMax else { throw .tooLong }
         let limits = JSONLimits(depthMax: 4, nodesMax: 32 * Roster.nodesMax, bytesMax: bytesMax)
         let document: JSONDocument

@@ -51,7 +51,7 @@ package enum EntityTags: Hashable, Sendable {
         case weak
     }
 
-    package enum Fault: Error, Equatable {
+    package enum Failure: Error, Equatable {
         case malformed
         case tooMany
 
@@ -66,7 +66,7 @@ package enum EntityTags: Hashable, Sendable {
 
     /// Reads the value of the header; several headers of one name are joined by commas first. One tag costs no
     /// allocation.
-    package init(_ header: Span<UInt8>, comparison: Comparison) throws(Fault) {
+    package init(_ header: Span<UInt8>, comparison: Comparison) throws(Failure) {
         var reader = Reader(header)
         if try reader.takeStar() {
             self = .any
@@ -92,7 +92,7 @@ package enum EntityTags: Hashable, Sendable {
         }
     }
 
-    private mutating func add(_ version: Version) throws(Fault) {
+    private mutating func add(_ version: Version) throws(Failure) {
         switch self {
         case .several(var versions) where !versions.isEmpty:
             guard versions.count < Self.countMax else { throw .tooMany }
@@ -121,7 +121,7 @@ extension EntityTags {
         }
 
         /// Whether the text is a star and nothing else; a star next to something else is malformed.
-        mutating func takeStar() throws(Fault) -> Bool {
+        mutating func takeStar() throws(Failure) -> Bool {
             skipBlanks()
             guard offset < text.count, text[offset] == UInt8(ascii: "*") else { return false }
             offset += 1
@@ -131,7 +131,7 @@ extension EntityTags {
         }
 
         /// The next tag; its version is nil if it is not ours. Nil at the end of the list.
-        mutating func next() throws(Fault) -> (version: Version?, isWeak: Bool)? {
+        mutating func next() throws(Failure) -> (version: Version?, isWeak: Bool)? {
             skipSeparators()
             guard offset < text.count else { return nil }
             guard !needsComma else { throw .malformed }
@@ -161,7 +161,7 @@ extension EntityTags {
             }
         }
 
-        private mutating func skipTag() throws(Fault) {
+        private mutating func skipTag() throws(Failure) {
             guard offset < text.count, text[offset] == UInt8(ascii: "\"") else { throw .malformed }
             offset += 1
             while offset < text.count, Self.isTagCharacter(text[offset]) { offset += 1 }

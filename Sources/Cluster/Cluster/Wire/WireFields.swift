@@ -27,11 +27,11 @@ extension WireWriter {
 }
 
 extension WireReader {
-    package mutating func data() throws(WireFault) -> [UInt8] {
+    package mutating func data() throws(WireError) -> [UInt8] {
         try raw(Int(try number(UInt32.self)))
     }
 
-    package mutating func text() throws(WireFault) -> String {
+    package mutating func text() throws(WireError) -> String {
         let bytes = try span(Int(try number(UInt32.self)))
         guard let text = try? UTF8Span(validating: bytes) else { throw .invalid }
         return String(copying: text)
@@ -39,15 +39,15 @@ extension WireReader {
 
     @inlinable
     package mutating func optional<Value>(
-        _ read: (inout WireReader) throws(WireFault) -> Value
-    ) throws(WireFault) -> Value? {
+        _ read: (inout WireReader) throws(WireError) -> Value
+    ) throws(WireError) -> Value? {
         try flag() ? try read(&self) : nil
     }
 
     @inlinable
     package mutating func list<Value>(
-        max: Int, _ read: (inout WireReader) throws(WireFault) -> Value
-    ) throws(WireFault) -> [Value] {
+        max: Int, _ read: (inout WireReader) throws(WireError) -> Value
+    ) throws(WireError) -> [Value] {
         let count = Int(try number(UInt32.self))
         guard count <= max else { throw .tooLong }
         var values: [Value] = []
@@ -57,20 +57,20 @@ extension WireReader {
         return values
     }
 
-    package mutating func count() throws(WireFault) -> Int {
+    package mutating func count() throws(WireError) -> Int {
         guard let count = Int(exactly: try number(UInt64.self)) else { throw .invalid }
         return count
     }
 
-    package mutating func optionalNumber() throws(WireFault) -> UInt64? {
+    package mutating func optionalNumber() throws(WireError) -> UInt64? {
         try flag() ? try number() : nil
     }
 
-    package mutating func optionalData() throws(WireFault) -> [UInt8]? {
+    package mutating func optionalData() throws(WireError) -> [UInt8]? {
         try flag() ? try data() : nil
     }
 
-    package mutating func optionalText() throws(WireFault) -> String? {
+    package mutating func optionalText() throws(WireError) -> String? {
         try flag() ? try text() : nil
     }
 }

@@ -13,16 +13,16 @@ extension WireNumbers {
 }
 
 extension WireReader {
-    package mutating func time() throws(WireFault) -> WallTime { WallTime(milliseconds: try number()) }
+    package mutating func time() throws(WireError) -> WallTime { WallTime(milliseconds: try number()) }
 
     /// Only the process that read the clock can use this time. Others send it back.
-    package mutating func monotonicTime() throws(WireFault) -> MonotonicTime {
+    package mutating func monotonicTime() throws(WireError) -> MonotonicTime {
         MonotonicTime(milliseconds: try number())
     }
 
-    package mutating func interval() throws(WireFault) -> Interval { .milliseconds(try number()) }
+    package mutating func interval() throws(WireError) -> Interval { .milliseconds(try number()) }
 
-    package mutating func optionalTime() throws(WireFault) -> WallTime? { try flag() ? try time() : nil }
+    package mutating func optionalTime() throws(WireError) -> WallTime? { try flag() ? try time() : nil }
 
-    package mutating func optionalInterval() throws(WireFault) -> Interval? { try flag() ? try interval() : nil }
+    package mutating func optionalInterval() throws(WireError) -> Interval? { try flag() ? try interval() : nil }
 }

@@ -117,7 +117,7 @@ package enum ForwardCodec {
 
     // MARK: Reading
 
-    package static func decode(_ payload: Span<UInt8>) throws(WireFault) -> [ForwardMessage] {
+    package static func decode(_ payload: Span<UInt8>) throws(WireError) -> [ForwardMessage] {
         var reader = WireReader(payload)
         var messages: [ForwardMessage] = []
         messages.reserveCapacity(min(payload.count / 24 + 1, 32))
@@ -135,7 +135,7 @@ package enum ForwardCodec {
 
     private static func body(
         _ kind: Kind, _ reader: inout WireReader
-    ) throws(WireFault) -> (ForwardMessage.Body, contentLength: Int) {
+    ) throws(WireError) -> (ForwardMessage.Body, contentLength: Int) {
         switch kind {
         case .request, .orderedRequest, .patientRequest:
             let patience = kind == .patientRequest ? try reader.number(UInt32.self) : 0
@@ -157,19 +157,19 @@ package enum ForwardCodec {
     }
 
     /// Reads a time in milliseconds. The bound keeps later arithmetic on it from overflowing.
-    private static func time(_ reader: inout WireReader) throws(WireFault) -> WallTime {
+    private static func time(_ reader: inout WireReader) throws(WireError) -> WallTime {
         let time = try reader.time()
         guard time < .hybridEnd else { throw .invalid }
         return time
     }
 
-    private static func predecessor(_ reader: inout WireReader) throws(WireFault) -> RequestHead.Predecessor {
+    private static func predecessor(_ reader: inout WireReader) throws(WireError) -> RequestHead.Predecessor {
         RequestHead.Predecessor(
             id: WriteID(high: try reader.number(), low: try reader.number()), issuedAt: try time(&reader),
             deadline: try time(&reader))
     }
 
-    private static func head(_ reader: inout WireReader) throws(WireFault) -> RequestHead {
+    private static func head(_ reader: inout WireReader) throws(WireError) -> RequestHead {
         let partition = try reader.number(UInt16.self)
         guard PartitionID.exists(Int(partition)) else { throw .invalid }
         let high = try reader.number(UInt64.self)
@@ -186,7 +186,7 @@ package enum ForwardCodec {
     }
 
     @_lifetime(copy reader)
-    private static func content(_ reader: inout WireReader) throws(WireFault) -> Span<UInt8> {
+    private static func content(_ reader: inout WireReader) throws(WireError) -> Span<UInt8> {
         let count = Int(try reader.number(UInt32.self))
         guard count <= bodyMax else { throw .tooLong }
         return try reader.span(count)

@@ -6,7 +6,7 @@ package protocol ForwarderHost: AnyObject {
     var moment: Moment { get }
 
     /// Decodes a peer's request. Throws if any of its keys lies outside `head.partition`.
-    func work(_ kind: ForwardedWork.Kind, _ bytes: Span<UInt8>, _ head: RequestHead) throws(WireFault) -> any Work
+    func work(_ kind: ForwardedWork.Kind, _ bytes: Span<UInt8>, _ head: RequestHead) throws(WireError) -> any Work
 
     /// Recognises a peer's GET of one key of `partition` that nothing holds up, which is most of what peers send.
     func plainRead(_ kind: ForwardedWork.Kind, _ bytes: Span<UInt8>, of partition: PartitionID) -> PlainRead?

@@ -13,10 +13,10 @@ struct TreeTransfers: Sendable {
     /// True while a backlog is being applied, so that its messages are not held back again.
     private(set) var isReplaying = false
     /// By pulling node.
-    private var loans: [NodeID: Loan] = [:]
+    private var pinnedTrees: [NodeID: PinnedTree] = [:]
 
     /// A fixed version of a tree, held while one node pulls it.
-    private struct Loan: Sendable {
+    private struct PinnedTree: Sendable {
         let pullNumber: UInt64
         let version: Version
         let tree: any ReplicaTree
@@ -103,24 +103,24 @@ struct TreeTransfers: Sendable {
     mutating func lend(
         _ tree: any ReplicaTree, _ version: Version, to id: NodeID, pullNumber: UInt64, at now: MonotonicTime
     ) {
-        loans[id] = Loan(pullNumber: pullNumber, version: version, tree: tree, askedAt: now)
+        pinnedTrees[id] = PinnedTree(pullNumber: pullNumber, version: version, tree: tree, askedAt: now)
     }
 
     /// Nil if that pull has no loan. The last part ends the loan.
     mutating func takePart(for id: NodeID, pullNumber: UInt64, from start: Int, at now: MonotonicTime)
         -> ReplicationMessage.Part?
     {
-        guard let loan = loans[id], loan.pullNumber == pullNumber else { return nil }
-        let (bytes, next) = loan.tree.part(from: start, bytesMax: ReplicationLimits.controlBytes)
-        if next == nil { loans[id] = nil } else { loans[id]?.askedAt = now }
-        return ReplicationMessage.Part(number: pullNumber, version: loan.version, bytes: bytes, next: next)
+        guard let pinned = pinnedTrees[id], pinned.pullNumber == pullNumber else { return nil }
+        let (bytes, next) = pinned.tree.part(from: start, bytesMax: ReplicationLimits.controlBytes)
+        if next == nil { pinnedTrees[id] = nil } else { pinnedTrees[id]?.askedAt = now }
+        return ReplicationMessage.Part(number: pullNumber, version: pinned.version, bytes: bytes, next: next)
     }
 
     mutating func dropLoans(idleFor time: Interval, at now: MonotonicTime) {
-        if !loans.isEmpty { loans = loans.filter { now < $0.value.askedAt + time } }
+        if !pinnedTrees.isEmpty { pinnedTrees = pinnedTrees.filter { now < $0.value.askedAt + time } }
     }
 
-    mutating func dropLoans() { loans = [:] }
+    mutating func dropLoans() { pinnedTrees = [:] }
 }
 
 /// Messages from one sender that are held back until this node has pulled the trees that they need.

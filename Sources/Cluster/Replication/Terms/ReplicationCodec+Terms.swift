@@ -23,7 +23,7 @@ extension ReplicationCodec {
         writer.append(voteResponse.leasesEndIn)
     }
 
-    static func voteResponse(_ reader: inout WireReader) throws(WireFault) -> VoteResponse {
+    static func voteResponse(_ reader: inout WireReader) throws(WireError) -> VoteResponse {
         let termNumber = try termNumber(&reader)
         let isVote = try reader.flag()
         var voteResponse = VoteResponse(termNumber: termNumber, memory: try memory(&reader))
@@ -45,7 +45,7 @@ extension ReplicationCodec {
         if let termConfiguration = memory.termConfiguration { write(termConfiguration, to: &writer) }
     }
 
-    package static func memory(_ reader: inout WireReader) throws(WireFault) -> TermMemory {
+    package static func memory(_ reader: inout WireReader) throws(WireError) -> TermMemory {
         var memory = TermMemory(past: try reader.word())
         memory.promised = try termNumber(&reader)
         memory.holdsAll = try reader.flag()
@@ -65,7 +65,7 @@ extension ReplicationCodec {
         writer.append(hiddenThrough.node)
     }
 
-    static func termConfiguration(_ reader: inout WireReader) throws(WireFault) -> TermConfiguration {
+    static func termConfiguration(_ reader: inout WireReader) throws(WireError) -> TermConfiguration {
         var termConfiguration = TermConfiguration(
             termNumber: try termNumber(&reader), edit: try reader.number(), complete: try nodes(&reader),
             voters: try nodes(&reader), allowsCopyReads: try reader.flag())
@@ -76,7 +76,7 @@ extension ReplicationCodec {
     }
 
     /// Refuses an epoch that leaves no room for successors.
-    static func termNumber(_ reader: inout WireReader) throws(WireFault) -> UInt64 {
+    static func termNumber(_ reader: inout WireReader) throws(WireError) -> UInt64 {
         let termNumber = try reader.number(UInt64.self)
         guard termNumber <= UInt64.max / 2 else { throw .invalid }
         return termNumber
@@ -87,7 +87,7 @@ extension ReplicationCodec {
         for id in nodes { writer.append(id) }
     }
 
-    private static func nodes(_ reader: inout WireReader) throws(WireFault) -> [NodeID] {
+    private static func nodes(_ reader: inout WireReader) throws(WireError) -> [NodeID] {
         var nodes: [NodeID] = []
         for _ in 0..<Int(try reader.number(UInt16.self)) { nodes.append(try reader.nodeID()) }
         return nodes

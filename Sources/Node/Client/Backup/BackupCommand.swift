@@ -70,17 +70,17 @@ package struct BackupCommand: ParsableCommand {
     }
 
     /// Renaming a draft over a link would replace the link, and leave its target as it was.
-    private func makeDraft(of file: String) throws -> DraftFile {
-        try DraftFile(claiming: try HostFile.resolvingLinks(file))
+    private func makeDraft(of file: String) throws -> AtomicFile {
+        try AtomicFile(claiming: try HostFile.resolvingLinks(file))
     }
 
     private func pipe(_ bytes: Span<UInt8>) throws {
         HostProcess.writeToStandardOutput(Array(span: bytes))
-        if let reason = HostProcess.outputFault { throw HostFile.Fault(path: "standard output", reason: reason) }
+        if let reason = HostProcess.outputError { throw HostFile.Failure(path: "standard output", reason: reason) }
     }
 
     /// A damaged backup must not replace an older one, but it may be the best copy of the rest.
-    private func verifyAndCommit(_ draft: DraftFile, as file: String) throws -> BackupSummary {
+    private func verifyAndCommit(_ draft: AtomicFile, as file: String) throws -> BackupSummary {
         let summary = try BackupFile(draft, named: file).inspect()
         let aside = try HostFile.resolvingLinks(file) + ".damaged"
         if let damage = summary.damage(keptAs: aside) {

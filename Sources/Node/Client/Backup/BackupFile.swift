@@ -20,21 +20,21 @@ struct BackupFile {
         }
         do {
             file = path == "-" ? try Self.spoolInput() : try StoredFile(path)
-        } catch let fault as BackupFault {
-            throw Self.failure(fault, of: self.path)
+        } catch let damage as BackupError {
+            throw Self.failure(damage, of: self.path)
         } catch {
             throw CommandFailure(kind: .usage, message: "\(error)")
         }
     }
 
     /// A draft that is to get the name `path`.
-    init(_ draft: DraftFile, named path: String) throws(HostFile.Fault) {
+    init(_ draft: AtomicFile, named path: String) throws(HostFile.Failure) {
         self.path = path
         file = try draft.openForReading()
     }
 
-    private static func failure(_ fault: BackupFault, of path: String) -> CommandFailure {
-        CommandFailure(kind: .negative, message: "\(path) cannot be used: \(Terminal.plain("\(fault)"))")
+    private static func failure(_ damage: BackupError, of path: String) -> CommandFailure {
+        CommandFailure(kind: .negative, message: "\(path) cannot be used: \(Terminal.plain("\(damage)"))")
     }
 
     /// A restore reads the backup twice: first to check it, so that a damaged one changes nothing. The header
@@ -42,7 +42,7 @@ struct BackupFile {
     private static func spoolInput() throws -> StoredFile {
         let folder = try HostFile.makeTemporaryFolder(prefix: "tribe-input-")
         defer { HostFile.removeFolder(folder) }
-        let draft = try DraftFile(of: folder + "/backup")
+        let draft = try AtomicFile(of: folder + "/backup")
         var piece = [UInt8](repeating: 0, count: pieceBytes)
         var start = BackupReader()
         while true {
@@ -52,7 +52,7 @@ struct BackupFile {
                 if start.header == nil { _ = try start.read(piece.span.extracting(first: count)) }
                 try draft.append(piece.span.extracting(first: count))
             } else if errno != EINTR {
-                throw HostFile.Fault(path: "standard input", reason: "it cannot be read")
+                throw HostFile.Failure(path: "standard input", reason: "it cannot be read")
             }
         }
         try draft.commit()
@@ -65,8 +65,8 @@ struct BackupFile {
         do {
             try forEachPiece(saying: "checked") { _, bytes in try reader.read(bytes.span).forEach(eachBlock) }
             try reader.finish()
-        } catch let fault as BackupFault {
-            throw Self.failure(fault, of: path)
+        } catch let damage as BackupError {
+            throw Self.failure(damage, of: path)
         }
         return reader
     }

@@ -48,7 +48,7 @@ struct ImportServer {
                 tls: tls, name: url.host,
                 silenceMax: .milliseconds(UInt64(timeout)))
         } catch {
-            throw CommandFailure(kind: error is TLSFault ? .usage : .unreachable, message: "\(role) \(url): \(error)")
+            throw CommandFailure(kind: error is TLSError ? .usage : .unreachable, message: "\(role) \(url): \(error)")
         }
         // PING finds a wrong port or scheme before the password is sent to it.
         _ = try ask(words("PING"))

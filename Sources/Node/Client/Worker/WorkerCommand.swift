@@ -93,7 +93,7 @@ package struct WorkerCommand: ParsableCommand {
             plan.printsJSON = options.json
             let code = try JobWorker(plan).run()
             // An orderly exit would wait for the request for jobs that is under way.
-            HostProcess.endAtOnce(HostProcess.outputFault == nil ? code : CommandFailure.Kind.negative.rawValue)
+            HostProcess.endAtOnce(HostProcess.outputError == nil ? code : CommandFailure.Kind.negative.rawValue)
         }
     }
 }

@@ -33,7 +33,7 @@ final class RestoreSession {
     /// `completion` gets the JSON of the answer.
     func restorePiece(_ bytes: [UInt8], completion: @escaping (Result<[UInt8], Problem>) -> Void) {
         let blocks: [BackupBlock]
-        do throws(BackupFault) {
+        do throws(BackupError) {
             blocks = try reader.read(bytes.span)
         } catch {
             close()

@@ -53,27 +53,27 @@ struct ConfigCommand: ParsableCommand {
             let variables = node == nil ? [] : HostProcess.environment(prefix: "TRIBE_")
             let sources = SettingsSources(file: file, nodeID: node, variables: variables)
             var reading = SettingsReader(sources: sources).read()
-            if node != nil, reading.faults.isEmpty {
-                do throws(SettingFaults) {
+            if node != nil, reading.errors.isEmpty {
+                do throws(SettingErrors) {
                     _ = try NamedFiles(of: reading, sources)
                     let refusals = StartRefusals(reading: reading, sources: sources)
                     try refusals.checkAddresses()
-                    if refusals.hasLostRegistry { reading.faults = [refusals.lostRegistry] }
+                    if refusals.hasLostRegistry { reading.errors = [refusals.lostRegistry] }
                 } catch {
-                    reading.faults = error.all
+                    reading.errors = error.all
                 }
             }
             if json {
                 HostProcess.writeToStandardOutput(ConfigCommand.document(of: reading))
-            } else if reading.faults.isEmpty {
+            } else if reading.errors.isEmpty {
                 let count = reading.settings.roster.count
                 let generation = reading.settings.generation
                 HostProcess.writeToStandardOutput(
                     "\(file): nothing is wrong; \(count) node\(count == 1 ? "" : "s"), generation \(generation)\n")
             } else {
-                HostProcess.writeToStandardError(reading.faultLines.map { "\($0)\n" }.joined())
+                HostProcess.writeToStandardError(reading.errorLines.map { "\($0)\n" }.joined())
             }
-            if !reading.faults.isEmpty { throw ExitCode(2) }
+            if !reading.errors.isEmpty { throw ExitCode(2) }
         }
     }
 
@@ -151,14 +151,14 @@ struct ConfigCommand: ParsableCommand {
         text + String(repeating: " ", count: max(0, width - text.count))
     }
 
-    /// `{"faults":[…],"omitted":0}`: those that are listed, and how many more there are.
+    /// `{"errors":[…],"omitted":0}`: those that are listed, and how many more there are.
     private static func document(of reading: SettingsReading) -> String {
         var writer = JSONWriter()
         writer.object { writer in
             writer.array("faults") { writer in
-                for fault in reading.faults { fault.write(to: &writer) }
+                for failure in reading.errors { failure.write(to: &writer) }
             }
-            writer.member("omitted", reading.faultsOmitted)
+            writer.member("omitted", reading.errorsOmitted)
         }
         return String(decoding: writer.bytes, as: UTF8.self) + "\n"
     }

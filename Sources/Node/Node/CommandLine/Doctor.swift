@@ -18,12 +18,12 @@ struct HostFacts {
     /// Nil: the kernel does not say.
     var isClockSynchronised: Bool?
     /// By address, as the settings have it: why it cannot be listened on.
-    var portFaults: [(address: String, reason: String)]
+    var portErrors: [(address: String, reason: String)]
     /// By address: the id of this cluster's node that is listening there.
     var portHolders: [String: String] = [:]
     var libraries: [(name: String, version: String)]
     /// Why the peers' secret cannot be read; nil: it can, or there is none.
-    var secretFault: String?
+    var secretError: String?
     /// See `HostFile.Status.privateMode`.
     var secretMode = "600"
     /// The node's host in the roster, if it is a loopback address on this machine alone; see `ListeningAddresses`.
@@ -31,7 +31,7 @@ struct HostFacts {
     /// Other nodes of the roster, with why their peer port cannot be reached from here; nil: it can.
     var peers: [(id: NodeID, fault: String?)] = []
     /// Why `jobs.push.keysFile` cannot be used.
-    var pushKeysFault: String?
+    var pushKeysError: String?
     var hasTimeZones = true
     /// Job files that were set aside as damaged, and whether their partitions have a file again.
     var damagedJobFiles: [(path: String, isReplaced: Bool)] = []
@@ -52,7 +52,7 @@ struct Doctor: Equatable {
         case ok, warning, fault
     }
 
-    struct Finding: Equatable {
+    struct Diagnostic: Equatable {
         let severity: Severity
         let subject: String
         let detail: String
@@ -60,10 +60,10 @@ struct Doctor: Equatable {
         var fix = ""
     }
 
-    private(set) var findings: [Finding] = []
+    private(set) var diagnostics: [Diagnostic] = []
 
     /// No fault; warnings may be.
-    var isWell: Bool { findings.allSatisfy { $0.severity != .fault } }
+    var isWell: Bool { diagnostics.allSatisfy { $0.severity != .fault } }
 
     /// Descriptors for listeners, loops, files and links, beside the clients'.
     private static let descriptorsOwn = 200
@@ -76,119 +76,121 @@ struct Doctor: Equatable {
     ]
 
     init(_ settings: NodeSettings, on host: HostFacts) {
-        findings = [
+        diagnostics = [
             Self.descriptors(settings, host), Self.memory(settings, host), Self.overcommit(host),
             Self.loops(settings, host), Self.clock(host),
         ]
-        findings += Self.ports(settings, host)
-        if let ownName = host.ownName { findings.append(Self.finding(of: ownName)) }
-        if !settings.roster.isEmpty { findings.append(Self.secret(settings, host)) }
-        findings += Self.jobs(settings, host)
-        findings += Self.jobFiles(host)
-        findings += host.peers.map(Self.peer)
-        findings += host.libraries.map(Self.library)
+        diagnostics += Self.ports(settings, host)
+        if let ownName = host.ownName { diagnostics.append(Self.diagnostic(of: ownName)) }
+        if !settings.roster.isEmpty { diagnostics.append(Self.secret(settings, host)) }
+        diagnostics += Self.jobs(settings, host)
+        diagnostics += Self.jobFiles(host)
+        diagnostics += host.peers.map(Self.peer)
+        diagnostics += host.libraries.map(Self.library)
     }
 
-    private static func descriptors(_ settings: NodeSettings, _ host: HostFacts) -> Finding {
+    private static func descriptors(_ settings: NodeSettings, _ host: HostFacts) -> Diagnostic {
         // The connection limit applies to each of the two protocols.
         let needed = 2 * settings.limits.connections + descriptorsOwn
         let detail = "the limit is \(host.descriptorMax); limits.connections needs \(needed)"
-        guard host.descriptorMax < needed else { return Finding(severity: .ok, subject: "open files", detail: detail) }
+        guard host.descriptorMax < needed else {
+            return Diagnostic(severity: .ok, subject: "open files", detail: detail)
+        }
         let severity = host.descriptorMax < needed / 2 ? Severity.fault : .warning
-        return Finding(
+        return Diagnostic(
             severity: severity, subject: "open files", detail: detail,
             fix:
                 "raise it (`ulimit -Hn \(needed)`, or LimitNOFILE=\(needed) in the unit) or lower limits.connections"
         )
     }
 
-    private static func memory(_ settings: NodeSettings, _ host: HostFacts) -> Finding {
+    private static func memory(_ settings: NodeSettings, _ host: HostFacts) -> Diagnostic {
         let detail = "\(ByteText.rounded(settings.memory)) for the cache, out of \(ByteText.rounded(host.memoryLimit))"
         guard settings.memory > host.memoryLimit / 100 * memoryShareMax else {
-            return Finding(severity: .ok, subject: "memory", detail: detail)
+            return Diagnostic(severity: .ok, subject: "memory", detail: detail)
         }
-        return Finding(
+        return Diagnostic(
             severity: settings.memory > host.memoryLimit ? .fault : .warning, subject: "memory", detail: detail,
             fix: "set cache.memory to at most \(memoryShareMax)%, or give the machine or container more memory")
     }
 
-    private static func overcommit(_ host: HostFacts) -> Finding {
+    private static func overcommit(_ host: HostFacts) -> Diagnostic {
         guard host.refusesOvercommit else {
-            return Finding(severity: .ok, subject: "addresses", detail: "reserving them takes no memory")
+            return Diagnostic(severity: .ok, subject: "addresses", detail: "reserving them takes no memory")
         }
-        return Finding(
+        return Diagnostic(
             severity: .warning, subject: "addresses",
             detail: "vm.overcommit_memory is 2, so reserved addresses count as memory",
             fix: "set vm.overcommit_memory to 0 or 1, or raise vm.overcommit_ratio")
     }
 
-    private static func loops(_ settings: NodeSettings, _ host: HostFacts) -> Finding {
+    private static func loops(_ settings: NodeSettings, _ host: HostFacts) -> Diagnostic {
         let detail = "\(settings.loops) loops on \(host.cores) cores"
-        guard settings.loops > host.cores else { return Finding(severity: .ok, subject: "loops", detail: detail) }
-        return Finding(
+        guard settings.loops > host.cores else { return Diagnostic(severity: .ok, subject: "loops", detail: detail) }
+        return Diagnostic(
             severity: .warning, subject: "loops", detail: detail,
             fix: "set loops to \(host.cores): more loops than cores slow each other down")
     }
 
-    private static func clock(_ host: HostFacts) -> Finding {
+    private static func clock(_ host: HostFacts) -> Diagnostic {
         guard host.wallMilliseconds >= wallMin else {
-            return Finding(
+            return Diagnostic(
                 severity: .fault, subject: "clock",
                 detail: "it shows \(Timestamp(milliseconds: host.wallMilliseconds))",
                 fix: "set the clock: expiry and the order of writes depend on it")
         }
         guard host.isClockSynchronised == false else {
-            return Finding(severity: .ok, subject: "clock", detail: "it is synchronised")
+            return Diagnostic(severity: .ok, subject: "clock", detail: "it is synchronised")
         }
-        return Finding(
+        return Diagnostic(
             severity: .warning, subject: "clock", detail: "it is not synchronised",
             fix: "run chrony or systemd-timesyncd: a node whose clock is off by 500 ms is excluded")
     }
 
-    private static func ports(_ settings: NodeSettings, _ host: HostFacts) -> [Finding] {
+    private static func ports(_ settings: NodeSettings, _ host: HostFacts) -> [Diagnostic] {
         settings.listeningAddresses.map { address in
-            guard let fault = host.portFaults.first(where: { $0.address == address }) else {
+            guard let fault = host.portErrors.first(where: { $0.address == address }) else {
                 let state = host.portHolders[address].map { "held by the running node \($0)" } ?? "free"
-                return Finding(severity: .ok, subject: "port", detail: "\(address) is \(state)")
+                return Diagnostic(severity: .ok, subject: "port", detail: "\(address) is \(state)")
             }
-            return Finding(
+            return Diagnostic(
                 severity: .fault, subject: "port", detail: "\(address): \(fault.reason)",
                 fix: "stop the program that uses it (`ss -ltnp`), or choose another port")
         }
     }
 
-    private static func finding(of ownName: (host: String, address: String)) -> Finding {
-        Finding(
+    private static func diagnostic(of ownName: (host: String, address: String)) -> Diagnostic {
+        Diagnostic(
             severity: .warning, subject: "own name",
             detail: "\(ownName.host) is \(ownName.address) on this machine: the node will listen on all addresses",
             fix: "to listen on a single address, put it into the roster, or map the name to it in /etc/hosts")
     }
 
-    private static func peer(_ peer: (id: NodeID, fault: String?)) -> Finding {
+    private static func peer(_ peer: (id: NodeID, fault: String?)) -> Diagnostic {
         guard let fault = peer.fault else {
-            return Finding(severity: .ok, subject: "peer", detail: "\(peer.id) can be reached")
+            return Diagnostic(severity: .ok, subject: "peer", detail: "\(peer.id) can be reached")
         }
-        return Finding(
+        return Diagnostic(
             severity: .warning, subject: "peer", detail: "\(peer.id): \(fault)",
             fix: "a node that cannot reach the others serves alone, and they do not see what it stores")
     }
 
-    private static func jobs(_ settings: NodeSettings, _ host: HostFacts) -> [Finding] {
+    private static func jobs(_ settings: NodeSettings, _ host: HostFacts) -> [Diagnostic] {
         let keys = settings.jobs.pushKeysFile.map { path in
-            Finding(
-                severity: host.pushKeysFault == nil ? .ok : .fault, subject: "push keys",
-                detail: host.pushKeysFault ?? "only its owner can read \(path)",
-                fix: host.pushKeysFault == nil ? "" : PushKeys.recipe)
+            Diagnostic(
+                severity: host.pushKeysError == nil ? .ok : .fault, subject: "push keys",
+                detail: host.pushKeysError ?? "only its owner can read \(path)",
+                fix: host.pushKeysError == nil ? "" : PushKeys.recipe)
         }
-        let zones = Finding(
+        let zones = Diagnostic(
             severity: .warning, subject: "time zones", detail: "there are none, so schedules can only use UTC",
             fix: "install the package tzdata")
         return [keys, host.hasTimeZones ? nil : zones].compactMap(\.self)
     }
 
-    private static func jobFiles(_ host: HostFacts) -> [Finding] {
+    private static func jobFiles(_ host: HostFacts) -> [Diagnostic] {
         let damaged = host.damagedJobFiles.map { path, isReplaced in
-            Finding(
+            Diagnostic(
                 severity: isReplaced ? .warning : .fault, subject: "job files",
                 detail: "\(path) was set aside, and its partition has \(isReplaced ? "a" : "no") new file",
                 fix: isReplaced
@@ -196,39 +198,39 @@ struct Doctor: Equatable {
                     : "check the disk. Another node sends a new copy; if none has one: tribe jobs salvage")
         }
         let missing = host.missingJobFiles.map { path in
-            Finding(
+            Diagnostic(
                 severity: .fault, subject: "job files", detail: "\(path) is missing, although its log is there",
                 fix: "put it back while the node is stopped, or see docs/job-store.md")
         }
         return damaged + missing
     }
 
-    private static func secret(_ settings: NodeSettings, _ host: HostFacts) -> Finding {
+    private static func secret(_ settings: NodeSettings, _ host: HostFacts) -> Diagnostic {
         guard let path = settings.secretFile else {
             let isLocal = settings.roster.allSatisfy(\.isLoopback)
-            return Finding(
+            return Diagnostic(
                 severity: isLocal ? .ok : .warning, subject: "secret",
                 detail: isLocal ? "not needed: all nodes are on this machine" : "none is set",
                 fix: isLocal
                     ? ""
                     : "name a file with a secret in secretFile; without it, anyone who connects can join the cluster")
         }
-        guard let fault = host.secretFault else {
-            return Finding(severity: .ok, subject: "secret", detail: "only its owner can read \(path)")
+        guard let fault = host.secretError else {
+            return Diagnostic(severity: .ok, subject: "secret", detail: "only its owner can read \(path)")
         }
-        return Finding(
+        return Diagnostic(
             severity: .fault, subject: "secret", detail: fault,
             fix: "chmod \(host.secretMode) \(path); one secret per line")
     }
 
-    private static func library(_ library: (name: String, version: String)) -> Finding {
+    private static func library(_ library: (name: String, version: String)) -> Diagnostic {
         let subject = library.name
         let numbers = library.version.split { !$0.isNumber }.compactMap { Int($0) }
         guard let least = versionsMin[library.name], numbers.lexicographicallyPrecedes(least) else {
-            return Finding(severity: .ok, subject: subject, detail: library.version)
+            return Diagnostic(severity: .ok, subject: subject, detail: library.version)
         }
         let wanted = least.map(String.init).joined(separator: ".")
-        return Finding(
+        return Diagnostic(
             severity: .fault, subject: subject, detail: "\(library.version) is too old",
             fix: "install \(wanted) or newer (scripts/install does)")
     }

@@ -71,10 +71,10 @@ extension HostFacts {
         do {
             _ = try settings.jobs.pushKeysFile.map(PushKeys.read)
         } catch {
-            pushKeysFault = "\(error)"
+            pushKeysError = "\(error)"
         }
         secretMode = settings.secretFile.flatMap(HostFile.status)?.privateMode ?? "600"
-        secretFault = settings.secretFile.flatMap { path in
+        secretError = settings.secretFile.flatMap { path in
             do {
                 _ = try PeerSecrets.read(path)
                 return nil
@@ -82,11 +82,11 @@ extension HostFacts {
                 return "\(error)"
             }
         }
-        portFaults = []
+        portErrors = []
         do {
             tryPorts(try ListeningAddresses(of: settings), settings)
         } catch {
-            portFaults = settings.listeningAddresses.map { ($0, "\(error)") }
+            portErrors = settings.listeningAddresses.map { ($0, "\(error)") }
         }
         guard let own = settings.ownNode else { return }
         peers = try Self.probe(Array(settings.roster.filter { $0.id != own.id }.prefix(Self.peersMax)), own, settings)
@@ -115,7 +115,7 @@ extension HostFacts {
                 if let holder, PortClaim.exists(on: address) {
                     portHolders[text] = holder.id
                 } else {
-                    portFaults.append((text, "\(error)"))
+                    portErrors.append((text, "\(error)"))
                 }
             }
         }
@@ -148,16 +148,16 @@ extension HostFacts {
 
 extension Doctor {
     var text: String {
-        findings.map { finding in
+        diagnostics.map { diagnostic in
             let mark =
-                switch finding.severity {
+                switch diagnostic.severity {
                 case .ok: Terminal.coloured("ok     ", .green)
                 case .warning: Terminal.coloured("warning", .yellow)
                 case .fault: Terminal.coloured("FAULT  ", .red)
                 }
-            let subject = finding.subject + String(repeating: " ", count: max(0, 12 - finding.subject.count))
-            let fix = finding.fix.isEmpty ? "" : "         \(finding.fix)\n"
-            return "\(mark)  \(subject) \(finding.detail)\n" + fix
+            let subject = diagnostic.subject + String(repeating: " ", count: max(0, 12 - diagnostic.subject.count))
+            let fix = diagnostic.fix.isEmpty ? "" : "         \(diagnostic.fix)\n"
+            return "\(mark)  \(subject) \(diagnostic.detail)\n" + fix
         }.joined()
     }
 
@@ -166,11 +166,11 @@ extension Doctor {
         json.bool(isWell)
         json.key("findings")
         json.array { json in
-            for finding in findings {
+            for diagnostic in diagnostics {
                 json.object { json in
                     let fields = [
-                        ("severity", finding.severity.rawValue), ("subject", finding.subject),
-                        ("detail", finding.detail), ("fix", finding.fix),
+                        ("severity", diagnostic.severity.rawValue), ("subject", diagnostic.subject),
+                        ("detail", diagnostic.detail), ("fix", diagnostic.fix),
                     ]
                     for (name, value) in fields where !value.isEmpty {
                         json.key(name)

@@ -30,16 +30,16 @@ struct HealthCommand: ParsableCommand {
             let all = RunningNode.all
             let nodes = all.filter { node == nil || $0.id == node }
             guard !nodes.isEmpty else {
-                let faults = all.compactMap(\.settingsFault).map { ". The settings of a process have a fault: \($0)" }
+                let errors = all.compactMap(\.settingsError).map { ". The settings of a process have a fault: \($0)" }
                 throw CommandFailure(
-                    kind: .unreachable, message: "no node is running on this machine" + faults.joined())
+                    kind: .unreachable, message: "no node is running on this machine" + errors.joined())
             }
             for node in nodes {
                 do {
                     try check(node)
                 } catch let failure as CommandFailure {
-                    guard let fault = node.settingsFault else { throw failure }
-                    let note = "Its settings have a fault, so that may not be its address: \(fault)"
+                    guard let mistake = node.settingsError else { throw failure }
+                    let note = "Its settings have a fault, so that may not be its address: \(mistake)"
                     throw CommandFailure(kind: failure.kind, message: "\(failure.message). \(note)")
                 }
             }
@@ -67,7 +67,7 @@ struct RunningNode: Equatable {
     /// The addresses of its HTTP, Redis and peer ports.
     let addresses: [String]
     /// The first fault in its settings as they are now. The node may be running on earlier ones.
-    let settingsFault: String?
+    let settingsError: String?
 
     static var all: [RunningNode] {
         HostProcess.commandLines.compactMap { RunningNode(process: $0.process, arguments: $0.arguments) }
@@ -83,7 +83,7 @@ struct RunningNode: Equatable {
         if let file = sources.file, !file.hasPrefix("/") { sources.file = "/proc/\(process)/cwd/\(file)" }
         let reading = SettingsReader(sources: sources).read()
         let settings = reading.settings
-        settingsFault = reading.faults.first?.description
+        settingsError = reading.errors.first?.description
         guard let address = try? ListeningAddresses(of: settings) else { return nil }
         // A name that is loopback here stands for all addresses, this one among them.
         let loopback = address.ownName?.address ?? ["0.0.0.0": "127.0.0.1", "::": "[::1]"][address.http.host]

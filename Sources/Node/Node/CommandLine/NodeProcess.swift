@@ -67,27 +67,27 @@ enum NodeProcess {
                 runtime.watchSettings(reading, reader)
             }
             return runtime
-        } catch let faults as SettingFaults {
-            throw refuse(faults.all)
-        } catch DataDirectory.Fault.changed(let changed) {
+        } catch let errors as SettingErrors {
+            throw refuse(errors.all)
+        } catch DataDirectory.Failure.changed(let changed) {
             throw refuse(
                 changed.map { setting, recorded in
-                    SettingFault(
+                    SettingError(
                         reading.place(of: setting, reader.sources),
                         "\(setting.key) was fixed at \(recorded) when the node first started",
                         hint: "Write \(recorded) again, or start with another dataDir")
                 })
-        } catch DataDirectory.Fault.registryLost {
+        } catch DataDirectory.Failure.registryLost {
             throw refuse([refusals.lostRegistry])
-        } catch DataDirectory.Fault.peersWithoutSecret {
+        } catch DataDirectory.Failure.peersWithoutSecret {
             throw refuse([refusals.peersWithoutSecret])
-        } catch DataDirectory.Fault.ofAnotherNode(let id) {
+        } catch DataDirectory.Failure.ofAnotherNode(let id) {
             let place = reading.place(of: reading.table["dataDir"], reader.sources)
-            throw refuse([SettingFault(place, "the folder belongs to node \(id)", hint: "Give each node its own: {id}")]
+            throw refuse([SettingError(place, "the folder belongs to node \(id)", hint: "Give each node its own: {id}")]
             )
-        } catch DataDirectory.Fault.moved(let address, let generation) {
+        } catch DataDirectory.Failure.moved(let address, let generation) {
             throw refuse([
-                SettingFault(
+                SettingError(
                     reading.place(of: reading.table["generation"], reader.sources),
                     "the data directory belongs to the node at \(address), and some of its peers are in this file",
                     hint:
@@ -100,8 +100,8 @@ enum NodeProcess {
         }
     }
 
-    private static func refuse(_ faults: [SettingFault]) -> ExitCode {
-        HostProcess.writeToStandardError(faults.map { "tribe: \($0)\n" }.joined())
+    private static func refuse(_ errors: [SettingError]) -> ExitCode {
+        HostProcess.writeToStandardError(errors.map { "tribe: \($0)\n" }.joined())
         return ExitCode(2)
     }
 
@@ -113,13 +113,13 @@ enum NodeProcess {
             "\(error.operation): another process listens there; stop it, or choose another port"
         case let error as UVError where error.isPermissionDenied:
             "\(error.operation): permission denied; choose a port above 1023"
-        case CacheFault.noAddressSpace(let bytes):
+        case CacheError.noAddressSpace(let bytes):
             "cannot reserve \(bytes >> 30) GiB of address space for the cache (ulimit -v, or vm.overcommit_memory=2)"
-        case DataDirectory.Fault.unusable(let fault):
-            "dataDir: \(fault)"
-        case DataDirectory.Fault.inUse(let path):
+        case DataDirectory.Failure.unusable(let failure):
+            "dataDir: \(failure)"
+        case DataDirectory.Failure.inUse(let path):
             "dataDir: another process uses \(path)"
-        case DataDirectory.Fault.unreadable(let path, let reason):
+        case DataDirectory.Failure.unreadable(let path, let reason):
             "dataDir: \(path) cannot be read and was left as it is: \(reason)"
         default:
             "\(error)"

@@ -79,9 +79,9 @@ struct ReloadCommand: ParsableCommand {
         if options.json { return ExitCode(CommandFailure.Kind.usage.rawValue) }
         let root = document.root
         var lines = ["\(root.member("title")?.string ?? "rejected"). \(root.member("detail")?.string ?? "")"]
-        if var faults = root.member("errors")?.elements {
-            while let fault = faults.next() {
-                lines.append("\(fault.member("pointer")?.string ?? "") \(fault.member("detail")?.string ?? "")")
+        if var errors = root.member("errors")?.elements {
+            while let failure = errors.next() {
+                lines.append("\(failure.member("pointer")?.string ?? "") \(failure.member("detail")?.string ?? "")")
             }
         }
         return CommandFailure(kind: .usage, message: lines.joined(separator: "\n"))

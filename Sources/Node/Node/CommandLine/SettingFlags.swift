@@ -58,14 +58,14 @@ struct SettingFlags: ParsableArguments {
 
 extension SettingsReading {
     /// One for each fault.
-    var faultLines: [String] {
-        faults.map(\.description) + (faultsOmitted > 0 ? ["and \(faultsOmitted) more"] : [])
+    var errorLines: [String] {
+        errors.map(\.description) + (errorsOmitted > 0 ? ["and \(errorsOmitted) more"] : [])
     }
 
     /// Writes every fault to standard error, and ends the command with 2 if there is one.
     func exitIfWrong() throws {
-        guard !faults.isEmpty else { return }
-        HostProcess.writeToStandardError(faultLines.map { "tribe: \($0)\n" }.joined())
+        guard !errors.isEmpty else { return }
+        HostProcess.writeToStandardError(errorLines.map { "tribe: \($0)\n" }.joined())
         throw ExitCode(2)
     }
 }

@@ -74,10 +74,10 @@ struct TokenOptions: ParsableArguments {
         var random = SystemRandom()
         let token = Self.makeToken(using: &random)
         let entry = try entry(for: token).line
-        do throws(TokenFaults) {
+        do throws(TokenErrors) {
             _ = try TokenTable.entries(in: "[\(entry)]".utf8.span)
         } catch {
-            throw ValidationError(error.faults.map(\.message).joined(separator: "\n"))
+            throw ValidationError(error.errors.map(\.message).joined(separator: "\n"))
         }
         return (token, entry)
     }

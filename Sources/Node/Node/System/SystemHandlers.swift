@@ -59,9 +59,9 @@ enum SystemHandlers {
 
     private static func answer(_ exchange: HTTPExchange, _ report: ReloadReport) {
         guard exchange.isAnswerable else { return }
-        guard report.faults.isEmpty else {
+        guard report.errors.isEmpty else {
             let detail = "No setting was applied; generation \(report.generation) stays in force."
-            return exchange.respond(Problem(.settingsRejected, detail, faults: report.faults.map(Problem.Fault.init)))
+            return exchange.respond(Problem(.settingsRejected, detail, errors: report.errors.map(Problem.Failure.init)))
         }
         var writer = JSONWriter()
         writer.object { writer in
@@ -92,11 +92,11 @@ enum SystemHandlers {
     }
 }
 
-extension Problem.Fault {
+extension Problem.Failure {
     /// A pointer into the settings file, or no place where a variable or flag is at fault.
-    fileprivate init(_ fault: SettingFault) {
-        let text = fault.hint.isEmpty ? fault.message : "\(fault.message). \(fault.hint)"
-        switch fault.place {
+    fileprivate init(_ failure: SettingError) {
+        let text = failure.hint.isEmpty ? failure.message : "\(failure.message). \(failure.hint)"
+        switch failure.place {
         case .file(_, let pointer, let line, let column):
             self.init(pointer: pointer, detail: "line \(line), column \(column): \(text)")
         case .variable(let name), .flag(let name):

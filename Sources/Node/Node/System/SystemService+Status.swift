@@ -11,16 +11,16 @@ extension SystemService {
     private var renewalTime: Int64 { min(Self.renewalTimeMax, (settingsKeeper?.tls.lifetime ?? .max) / 6) }
     private var certificateTime: Int64 { settingsKeeper?.tls.timeLeft ?? .max }
 
-    var findings: [Finding] {
-        var findings: [Finding] = []
-        if let reason = settingsKeeper?.rejection { findings.append(Finding(.settingsRejected, "\(reason)")) }
+    var diagnostics: [Diagnostic] {
+        var diagnostics: [Diagnostic] = []
+        if let reason = settingsKeeper?.rejection { diagnostics.append(Diagnostic(.settingsRejected, "\(reason)")) }
         let left = certificateTime
         if left < 0 {
-            findings.append(Finding(.certificateExpired))
+            diagnostics.append(Diagnostic(.certificateExpired))
         } else if left < renewalTime {
-            findings.append(Finding(.certificateEnding, DurationText.approximate(milliseconds: UInt64(left))))
+            diagnostics.append(Diagnostic(.certificateEnding, DurationText.approximate(milliseconds: UInt64(left))))
         }
-        return findings
+        return diagnostics
     }
 
     var comparedTexts: [NodeFigures.Compared: String] { settingsKeeper?.contents.map { [.settings: $0] } ?? [:] }

@@ -61,15 +61,15 @@ actor TokenService: NodeService {
 
     var comparedTexts: [NodeFigures.Compared: String] { [.tokens: book?.valid.map(\.line).sorted().joined() ?? "none"] }
 
-    var findings: [Finding] {
-        var findings = (book?.revokedInFile ?? []).map { Finding(.revokedTokenListed, $0) }
+    var diagnostics: [Diagnostic] {
+        var diagnostics = (book?.revokedInFile ?? []).map { Diagnostic(.revokedTokenListed, $0) }
         for name in revokedUses.persistent(now: loop.monotonicNow) {
-            var finding = Finding(.revokedTokenUsed, name)
-            finding.label = ("token", name)
-            findings.append(finding)
+            var diagnostic = Diagnostic(.revokedTokenUsed, name)
+            diagnostic.label = ("token", name)
+            diagnostics.append(diagnostic)
         }
-        if cluster?.registry.isLost == true { findings.append(Finding(.registryLost)) }
-        return findings
+        if cluster?.registry.isLost == true { diagnostics.append(Diagnostic(.registryLost)) }
+        return diagnostics
     }
 
     static let remedyForTokens = "Ask another node, or edit the tokens file on each node with `tribe token new`."

@@ -19,7 +19,7 @@ extension BreakerCore {
                     core.decide(&entry, at: moment, using: &random)
                     for member in entry.untold { verdicts[member, default: []].append((name, entry.held)) }
                     entry.untold = []
-                } else if entry.hasNews, !entry.isAsking {
+                } else if entry.hasActivity, !entry.isAsking {
                     reports[core.owner(of: entry), default: []].append((entry.report(), entry.change))
                     entry.isAsking = true
                 }
@@ -39,7 +39,7 @@ extension BreakerCore {
     private mutating func decide(
         _ entry: inout BreakerEntry, at moment: Moment, using random: inout some RandomNumberGenerator
     ) {
-        if entry.hasNews {
+        if entry.hasActivity {
             let change = entry.change
             let answer = serve(entry.report(), of: own, now: moment.monotonic, in: &entry, at: moment, using: &random)
             handleAnswer(answer, change: change, in: &entry, at: moment.monotonic)

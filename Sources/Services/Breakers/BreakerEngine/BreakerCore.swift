@@ -174,13 +174,15 @@ package struct BreakerCore: Sendable {
 
     // MARK: News from the loops
 
-    package mutating func handleNews(_ news: [(name: String, news: BreakerNews)], at moment: Moment) -> [Directive] {
-        for (name, news) in news {
+    package mutating func handleActivity(_ activity: [(name: String, activity: BreakerActivity)], at moment: Moment)
+        -> [Directive]
+    {
+        for (name, activity) in activity {
             guard ensureEntry(name, at: moment.monotonic) else {
                 directives.append(.forget([name]))
                 continue
             }
-            entries[name]?.handleNews(news, at: moment.monotonic)
+            entries[name]?.handleActivity(activity, at: moment.monotonic)
             busy.insert(name)
         }
         return takeDirectives()

@@ -80,34 +80,36 @@ struct BreakerEntry: Sendable {
         self.usedAt = usedAt
     }
 
-    var hasNews: Bool { change > confirmed || need != .none }
+    var hasActivity: Bool { change > confirmed || need != .none }
 
     /// Without an input, nothing changes but the calls in the window.
     var isQuiet: Bool {
-        guard !hasNews, !isAsking, taken.isEmpty else { return false }
+        guard !hasActivity, !isAsking, taken.isEmpty else { return false }
         return owned.map { $0.verdict.state != .open && untold.isEmpty && told == held } ?? true
     }
 
     /// Whether calls are left that the passing of time takes out of a window.
     var hasCalls: Bool { !window.seconds.isEmpty || owned?.isIdle == false }
 
-    mutating func handleNews(_ news: BreakerNews, at now: MonotonicTime) {
+    mutating func handleActivity(_ activity: BreakerActivity, at now: MonotonicTime) {
         usedAt = now
         calledAt = now
-        guard news.epoch == held.epoch else { return }
+        guard activity.epoch == held.epoch else { return }
         switch held.state {
         case .closed:
-            guard !news.calls.isEmpty else { return }
+            guard !activity.calls.isEmpty else { return }
             change += 1
-            for (caller, counts) in news.calls { window.add(counts, of: caller, in: now.wholeSeconds, change: change) }
-            retryAt = max(retryAt, news.retryAt)
-            if !news.errorClass.isEmpty { errorClass = news.errorClass }
+            for (caller, counts) in activity.calls {
+                window.add(counts, of: caller, in: now.wholeSeconds, change: change)
+            }
+            retryAt = max(retryAt, activity.retryAt)
+            if !activity.errorClass.isEmpty { errorClass = activity.errorClass }
         case .halfOpen:
-            for probe in news.taken where probes.contains(probe) { taken[probe] = now + Self.probeTime }
-            for probe in news.settled { settle(probe.number, probe.outcome) }
-            for outcome in news.unnamed { if let oldest = taken.keys.min() { settle(oldest, outcome) } }
-            retryAt = max(retryAt, news.retryAt)
-            if news.lacksProbes { need = .urgent }
+            for probe in activity.taken where probes.contains(probe) { taken[probe] = now + Self.probeTime }
+            for probe in activity.settled { settle(probe.number, probe.outcome) }
+            for outcome in activity.unnamed { if let oldest = taken.keys.min() { settle(oldest, outcome) } }
+            retryAt = max(retryAt, activity.retryAt)
+            if activity.lacksProbes { need = .urgent }
         case .open, .forcedOpen, .disabled, .observe: break
         }
     }

@@ -141,7 +141,7 @@ extension BreakerReport {
 
 extension BreakerMessage {
     /// `now`: this node's monotonic clock.
-    init(reading bytes: [UInt8], now: MonotonicTime) throws(WireFault) {
+    init(reading bytes: [UInt8], now: MonotonicTime) throws(WireError) {
         var reader = WireReader(bytes.span)
         let kind = try reader.word(Kind.self)
         switch kind {
@@ -158,7 +158,7 @@ extension BreakerMessage {
         }
     }
 
-    static func answers(_ bytes: [UInt8], now: MonotonicTime) throws(WireFault) -> [BreakerAnswer] {
+    static func answers(_ bytes: [UInt8], now: MonotonicTime) throws(WireError) -> [BreakerAnswer] {
         var reader = WireReader(bytes.span)
         var answers: [BreakerAnswer] = []
         while reader.remaining > 0 {
@@ -172,16 +172,16 @@ extension BreakerMessage {
 }
 
 extension WireReader {
-    fileprivate mutating func short() throws(WireFault) -> String {
+    fileprivate mutating func short() throws(WireError) -> String {
         let length = Int(try number(UInt8.self))
         return String(decoding: try raw(length), as: UTF8.self)
     }
 
-    private mutating func counts() throws(WireFault) -> CallCounts {
+    private mutating func counts() throws(WireError) -> CallCounts {
         CallCounts(calls: try number(), failures: try number(), slow: try number())
     }
 
-    fileprivate mutating func verdict(now: MonotonicTime) throws(WireFault) -> (name: String, verdict: BreakerVerdict) {
+    fileprivate mutating func verdict(now: MonotonicTime) throws(WireError) -> (name: String, verdict: BreakerVerdict) {
         let name = try short()
         var verdict = BreakerVerdict()
         verdict.state = try word()
@@ -198,7 +198,7 @@ extension WireReader {
         return (name, verdict)
     }
 
-    fileprivate mutating func report(now: MonotonicTime) throws(WireFault) -> BreakerReport {
+    fileprivate mutating func report(now: MonotonicTime) throws(WireError) -> BreakerReport {
         let (name, held) = try verdict(now: now)
         var report = BreakerReport(name: name, held: held, isWhole: try flag())
         for _ in 0..<(try number(UInt16.self)) {

@@ -28,7 +28,8 @@ enum BreakerHandlers {
         }
         guard let reports else { return }
         guard let refused = refusedCount(in: exchange.head) else {
-            return exchange.respond(invalid: [Problem.Fault(header: "X-Tribe-Refused", "Expected a number of calls.")])
+            return exchange.respond(invalid: [Problem.Failure(header: "X-Tribe-Refused", "Expected a number of calls.")]
+            )
         }
 
         let breaker = LoopBreakers.of(service.loop).recordCalls(

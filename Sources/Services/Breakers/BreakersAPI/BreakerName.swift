@@ -20,7 +20,7 @@ enum BreakerName {
         }
         if let name, isName(allowsPrefix && name.hasSuffix("*") ? String(name.dropLast()) + "-" : name) { return name }
         let detail = "Text of 1 to \(lengthMax) bytes without control characters or *; not \(reserved)."
-        exchange.respond(invalid: [Problem.Fault(parameter: "name", detail)])
+        exchange.respond(invalid: [Problem.Failure(parameter: "name", detail)])
         return nil
     }
 

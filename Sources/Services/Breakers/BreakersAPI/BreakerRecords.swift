@@ -34,10 +34,10 @@ enum BreakerRecords {
         var resetAt: UInt64 = 0
         for record in records {
             guard let value = record.value, let document = try? JSONDocument(value) else { continue }
-            let faults = JSONFaults()
+            let errors = JSONErrors()
             if record.key.hasPrefix(settingsPrefix) {
                 let name = String(record.key.dropFirst(settingsPrefix.count))
-                settings[name] = BreakerSettings.shape.read(document.root, faults)
+                settings[name] = BreakerSettings.shape.read(document.root, errors)
             } else if let word = document.root.member("state")?.string,
                 let state = BreakerState.allCases.first(where: { $0.word == word })
             {

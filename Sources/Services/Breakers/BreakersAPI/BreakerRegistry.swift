@@ -77,8 +77,8 @@ package actor BreakerRegistry: NodeService {
 
     // MARK: Inputs
 
-    func handleNews(_ news: [(name: String, news: BreakerNews)]) {
-        perform { core, moment, _ in core.handleNews(news, at: moment) }
+    func handleActivity(_ activity: [(name: String, activity: BreakerActivity)]) {
+        perform { core, moment, _ in core.handleActivity(activity, at: moment) }
     }
 
     private func tick() {

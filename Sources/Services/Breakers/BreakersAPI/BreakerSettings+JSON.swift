@@ -37,9 +37,9 @@ extension BreakerSettings {
         settings.ignoreStatus =
             fields.optional("ignoreStatus", .array(of: pattern, countMax: patternsMax)) ?? settings.ignoreStatus
         settings.fallback = fields.optional("fallback", .source)
-        if settings.openForMax < settings.openFor { fields.addFault("openForMax", "expected at least openFor") }
+        if settings.openForMax < settings.openFor { fields.addError("openForMax", "expected at least openFor") }
         if settings.successesToClose > settings.probes {
-            fields.addFault("successesToClose", "expected at most probes (\(settings.probes))")
+            fields.addError("successesToClose", "expected at most probes (\(settings.probes))")
         }
         return settings
     }

@@ -6,7 +6,7 @@ final class LoopBreaker {
     private(set) var status: BreakerStatus
     /// Nil: this node has no probes.
     private var probes: ProbeAllowance?
-    private(set) var news: BreakerNews
+    private(set) var activity: BreakerActivity
     private(set) var figures = BreakerFigures()
     /// The first loop will hear of it in a moment.
     var isChanged = false
@@ -20,14 +20,14 @@ final class LoopBreaker {
     init(_ status: BreakerStatus, now: MonotonicTime) {
         self.status = status
         heldSince = now
-        news = BreakerNews(epoch: status.verdict.epoch)
+        activity = BreakerActivity(epoch: status.verdict.epoch)
         permission = Self.permission(status, CallToken(epoch: status.verdict.epoch))
     }
 
     func adopt(_ status: BreakerStatus, now: MonotonicTime) {
         let epoch = status.verdict.epoch
         if epoch != self.status.verdict.epoch {
-            news = BreakerNews(epoch: epoch)
+            activity = BreakerActivity(epoch: epoch)
             heldSince = now
             hasEarlierEpoch = self.status.verdict.epoch != 0
         }
@@ -43,12 +43,12 @@ final class LoopBreaker {
     func adopt(_ probes: ProbeAllowance) { if probes.epoch == status.verdict.epoch { self.probes = probes } }
 
     /// Returns the news for the first loop, and resets it.
-    func takeNews() -> BreakerNews {
+    func takeActivity() -> BreakerActivity {
         defer {
-            news = BreakerNews(epoch: status.verdict.epoch)
+            activity = BreakerActivity(epoch: status.verdict.epoch)
             isChanged = false
         }
-        return news
+        return activity
     }
 
     // MARK: Callers
@@ -59,10 +59,10 @@ final class LoopBreaker {
         case .closed, .disabled, .observe: return permission
         case .halfOpen:
             if let probe = probes?.acquireProbe() {
-                news.taken.append(probe)
+                activity.taken.append(probe)
                 return Self.permission(status, CallToken(epoch: status.verdict.epoch, probe: probe))
             }
-            news.lacksProbes = true
+            activity.lacksProbes = true
         case .open, .forcedOpen: break
         }
         figures.refused += 1
@@ -113,19 +113,19 @@ final class LoopBreaker {
             // A success that is no call ends a streak, and stays out of the failure rate.
             let answer = isCallerError ? CallCounts(successes: 1) : nil
             guard let counts = Self.counts(of: report, outcome, isSlow: isSlow) ?? answer else { return }
-            news.count(counts, of: caller)
+            activity.count(counts, of: caller)
             guard outcome == .failure else { return }
-            news.note(retryAt: report.retryAfter.map { now + $0 } ?? .zero, errorClass: report.errorClass)
+            activity.note(retryAt: report.retryAfter.map { now + $0 } ?? .zero, errorClass: report.errorClass)
         case .halfOpen:
             guard !report.wasRunning else { return }
             let result = isCallerError ? .success : outcome
             let outcome = report.isRunning || (isSlow && result == .success) ? .failure : result
             if let probe = report.token?.probe {
-                news.settle(probe, outcome)
+                activity.settle(probe, outcome)
             } else if !report.isLocal, report.duration <= now.since(heldSince) {
-                news.settle(nil, outcome)
+                activity.settle(nil, outcome)
             }
-            if outcome == .failure, let wait = report.retryAfter { news.note(retryAt: now + wait, errorClass: nil) }
+            if outcome == .failure, let wait = report.retryAfter { activity.note(retryAt: now + wait, errorClass: nil) }
         case .open, .forcedOpen, .disabled, .observe: break
         }
     }

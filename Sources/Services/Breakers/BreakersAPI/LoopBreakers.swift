@@ -89,9 +89,9 @@ final class LoopBreakers: LoopPart {
     }
 
     private func reportChanges() {
-        let news = changed.compactMap { name in breakers[name].map { (name: name, news: $0.takeNews()) } }
+        let activity = changed.compactMap { name in breakers[name].map { (name: name, activity: $0.takeActivity()) } }
         changed.removeAll(keepingCapacity: true)
-        registry.tell { $0.handleNews(news) }
+        registry.tell { $0.handleActivity(activity) }
     }
 
     // MARK: The registry

@@ -48,7 +48,7 @@ extension CacheService {
                 account.owed.bytes),
             MetricFamily(
                 MetricName.cacheKeptMaxBytes, .gauge, "Memory that data which is never evicted may use on a node.",
-                account.limits.keptMax, merging: .highest),
+                account.limits.neverEvictedMax, merging: .highest),
             uses,
         ]
     }

@@ -44,9 +44,9 @@ extension CacheService {
     /// Adds the faults of the values, which only `CacheQuery` reads, so that one answer names them all.
     private static func refuse(_ exchange: HTTPExchange, _ problem: Problem, allowed: [CacheQuery.Name]) {
         let head = exchange.head
-        let named = problem.faults.map(\.place)
-        let more = CacheQuery(head.query, allowed: allowed).faults.filter { !named.contains($0.place) }
-        exchange.respond(more.isEmpty ? problem : Problem(invalid: problem.faults + more))
+        let named = problem.errors.map(\.place)
+        let more = CacheQuery(head.query, allowed: allowed).errors.filter { !named.contains($0.place) }
+        exchange.respond(more.isEmpty ? problem : Problem(invalid: problem.errors + more))
     }
 
     private static func longPoll(_ query: Span<UInt8>) -> Interval {

@@ -221,7 +221,7 @@ package struct JobSummary: Hashable, Sendable {
     package var tags: [String]
     /// Nil unless the job is cancelled, and version 11 of the tables has recorded why.
     package var cause: CancelCause?
-    @Boxed package var standing: SequenceStanding?
+    @Boxed package var sequencePosition: SequencePosition?
     @Boxed package var waitsFor: WaitCause?
 
     package init(

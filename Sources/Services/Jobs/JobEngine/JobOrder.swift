@@ -24,7 +24,7 @@ extension JobFilter {
         let rank =
             switch order {
             case .id: UInt64(0)
-            case .place: job.standing?.place ?? 0
+            case .place: job.sequencePosition?.place ?? 0
             case .rank, .fallingRank:
                 job.state == .ready ? JobRank.ready(job.priority, at: job.stateAt) : job.stateAt.milliseconds
             }

@@ -35,7 +35,7 @@ package struct LeaseWaiters: Sendable {
         }
     }
 
-    private struct Seat: Sendable {
+    private struct Slot: Sendable {
         let waiter: Waiter
         /// A lease request for this worker is in progress.
         var isBusy = true
@@ -52,7 +52,7 @@ package struct LeaseWaiters: Sendable {
         static func < (left: Ticket, right: Ticket) -> Bool { (left.since, left.id) < (right.since, right.id) }
     }
 
-    private var seats: [UInt64: Seat] = [:]
+    private var slots: [UInt64: Slot] = [:]
     /// The waiters of each queue, oldest first.
     private var lines: [String: Deque<Ticket>] = [:]
 
@@ -61,7 +61,7 @@ package struct LeaseWaiters: Sendable {
 
     package init() {}
 
-    package var isFull: Bool { seats.count >= Self.waitersMax }
+    package var isFull: Bool { slots.count >= Self.waitersMax }
 
     /// Workers that wait for jobs of a queue.
     package func count(of queue: String) -> Int { lines[queue]?.count ?? 0 }
@@ -74,8 +74,8 @@ extension LeaseWaiters {
     /// Adds a worker to the line. The caller then looks for jobs, and calls `wait` if there are none. This order
     /// ensures that a job which becomes ready during the search is not missed.
     package mutating func enter(_ id: UInt64, _ waiter: Waiter) {
-        precondition(seats[id] == nil, "waiter \(id) enters twice")
-        seats[id] = Seat(waiter: waiter)
+        precondition(slots[id] == nil, "waiter \(id) enters twice")
+        slots[id] = Slot(waiter: waiter)
         let ticket = Ticket(since: waiter.since, id: id)
         for queue in Set(waiter.queues) {
             let nodeIndex = Self.insertionIndex(of: ticket, in: lines[queue] ?? [])
@@ -85,26 +85,26 @@ extension LeaseWaiters {
 
     /// Notes that no jobs were found. Returns true if some became ready meanwhile, so the caller must look again.
     package mutating func wait(_ id: UInt64) -> Bool {
-        guard let seat = seats[id] else { return false }
-        seats[id]?.isBusy = seat.isCalled
-        seats[id]?.isCalled = false
-        seats[id]?.claim = nil
-        return seat.isCalled
+        guard let slot = slots[id] else { return false }
+        slots[id]?.isBusy = slot.isCalled
+        slots[id]?.isCalled = false
+        slots[id]?.claim = nil
+        return slot.isCalled
     }
 
     /// Returns the jobs that the worker was woken for. The caller must wake others for them, since `leave` will not.
     package mutating func takeClaim(of id: UInt64) -> ReadyJobs? {
-        defer { seats[id]?.claim = nil }
-        return seats[id]?.claim
+        defer { slots[id]?.claim = nil }
+        return slots[id]?.claim
     }
 
     /// Removes a worker that has received jobs or has gone. If it did not take all the jobs that it was woken for,
     /// returns the workers to wake instead.
     @discardableResult
     package mutating func leave(_ id: UInt64, with taken: [LeasedJob] = []) -> [UInt64] {
-        guard let seat = seats.removeValue(forKey: id) else { return [] }
-        let ticket = Ticket(since: seat.waiter.since, id: id)
-        for queue in Set(seat.waiter.queues) {
+        guard let slot = slots.removeValue(forKey: id) else { return [] }
+        let ticket = Ticket(since: slot.waiter.since, id: id)
+        for queue in Set(slot.waiter.queues) {
             guard var line = lines[queue] else { continue }
             lines[queue] = nil
             let nodeIndex = Self.insertionIndex(of: ticket, in: line)
@@ -112,7 +112,7 @@ extension LeaseWaiters {
             if !line.isEmpty { lines[queue] = line }
         }
 
-        guard var claim = seat.claim else { return [] }
+        guard var claim = slot.claim else { return [] }
         claim.count -= taken.count { $0.queue == claim.queue && $0.type == claim.type }
         return wake([claim])
     }
@@ -127,9 +127,9 @@ extension LeaseWaiters {
             }
             var left = jobs.count
             while left > 0, let id = next(for: jobs) {
-                let count = min(left, seats[id]?.waiter.max ?? left)
-                seats[id]?.isBusy = true
-                seats[id]?.claim = ReadyJobs(queue: jobs.queue, type: jobs.type, count: count)
+                let count = min(left, slots[id]?.waiter.max ?? left)
+                slots[id]?.isBusy = true
+                slots[id]?.claim = ReadyJobs(queue: jobs.queue, type: jobs.type, count: count)
                 left -= count
                 woken.append(id)
             }
@@ -143,23 +143,23 @@ extension LeaseWaiters {
     /// Tells these workers to look again. Returns those that were not already busy.
     package mutating func call(_ ids: [UInt64]) -> [UInt64] {
         ids.filter { id in
-            guard let wasBusy = seats[id]?.isBusy else { return false }
-            if wasBusy { seats[id]?.isCalled = true } else { seats[id]?.isBusy = true }
+            guard let wasBusy = slots[id]?.isBusy else { return false }
+            if wasBusy { slots[id]?.isCalled = true } else { slots[id]?.isBusy = true }
             return !wasBusy
         }
     }
 
     /// Returns the next idle worker that accepts these jobs. Busy ones on the way are told to look again.
     private mutating func next(for jobs: ReadyJobs) -> UInt64? {
-        guard let line = lines[jobs.queue], let first = seats[line[0].id]?.waiter else { return nil }
+        guard let line = lines[jobs.queue], let first = slots[line[0].id]?.waiter else { return nil }
         let start = first.nodes > 1 ? first.nodeIndex * line.count / first.nodes : 0
         for offset in line.indices {
             let id = line[(start + offset) % line.count].id
-            guard let seat = seats[id], seat.waiter.types.isEmpty || seat.waiter.types.contains(jobs.type) else {
+            guard let slot = slots[id], slot.waiter.types.isEmpty || slot.waiter.types.contains(jobs.type) else {
                 continue
             }
-            if !seat.isBusy { return id }
-            seats[id]?.isCalled = true
+            if !slot.isBusy { return id }
+            slots[id]?.isCalled = true
         }
         return nil
     }

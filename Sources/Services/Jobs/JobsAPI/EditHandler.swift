@@ -77,15 +77,15 @@ enum EditHandler {
 
     /// A JSON null is a value here. Read as absent, it would forget the step.
     private static func read(_ fields: inout JSONFields, _ id: JobID) -> JobEdit? {
-        let faults = fields.faults
+        let errors = fields.errors
         var payload: [UInt8]?
-        if let value = fields.value("payload") { payload = JSONShape.source.read(value, faults) }
+        if let value = fields.value("payload") { payload = JSONShape.source.read(value, errors) }
         let result = StepHandlers.readResult(&fields)
         let count: Int? = fields.optional("if", .integer(in: 0...Int(Int32.max)))
 
         if let payload {
             _ = fields.value("step")
-            for name in ["step", "result"] { fields.addFault(name, "give either payload or step") }
+            for name in ["step", "result"] { fields.addError(name, "give either payload or step") }
             return JobEdit(id: id, .payload(payload), if: count)
         }
         guard let step = fields.required("step", .jobName) else { return nil }

@@ -98,9 +98,9 @@ enum EnqueueHandlers {
             let names = fields.optional("keys", names)
             let traces = fields.optional("traces", texts)
             guard let jobs else { return nil }
-            if jobs.isEmpty { fields.addFault("jobs", "expected at least one job") }
+            if jobs.isEmpty { fields.addError("jobs", "expected at least one job") }
             for (name, list) in [("keys", names), ("traces", traces)] where list?.count ?? jobs.count != jobs.count {
-                fields.addFault(name, "expected one for each job: \(jobs.count)")
+                fields.addError(name, "expected one for each job: \(jobs.count)")
             }
 
             var batch = Batch(jobs: jobs, traces: traces)
@@ -232,14 +232,14 @@ extension JobExchange {
         let keptFor = exchange[EnqueueHandlers.keyFor]
         guard let text = head[.idempotencyKey] else {
             guard keptFor != nil, !hasKeys else { return Repetition(keptFor: keptFor) }
-            exchange.respond(invalid: [EnqueueHandlers.keyFor.fault("This needs an Idempotency-Key header.")])
+            exchange.respond(invalid: [EnqueueHandlers.keyFor.makeError("This needs an Idempotency-Key header.")])
             return nil
         }
 
         let key = String(copying: text)
         guard JobName.isValid(key), !hasKeys else {
             let detail = hasKeys ? "Give this or `keys`, not both." : "Text of 1 to \(JobLimits.nameBytesMax) bytes."
-            exchange.respond(invalid: [Problem.Fault(header: "Idempotency-Key", detail)])
+            exchange.respond(invalid: [Problem.Failure(header: "Idempotency-Key", detail)])
             return nil
         }
         var value = IdempotencyKey(key: key, body: XXH3.hash(body, seed: 0))

@@ -51,7 +51,7 @@ extension JobSummary {
         json.member(timeName, time: shownAt)
         if cause == .expired { json.member("expired", true) }
         if cause == .replaced { json.member("replaced", true) }
-        standing?.write(to: &json)
+        sequencePosition?.write(to: &json)
         if let waitsFor {
             json.object("waitsFor") { json in
                 json.member("kind", "\(waitsFor.kind)")
@@ -100,7 +100,9 @@ extension JobDetails {
         edits?.write(to: &json)
         plan?.write(to: &json)
         if let startBy { json.member("startBy", time: startBy) }
-        if plan?.limit?.isSerial == true || summary.standing?.isImplicit == true { json.member("oneAtATime", true) }
+        if plan?.limit?.isSerial == true || summary.sequencePosition?.isImplicit == true {
+            json.member("oneAtATime", true)
+        }
         if isExpired, summary.cause == nil { json.member("expired", true) }
         if let progress { json.member("progress", json: progress) }
         if let result { json.member("result", json: result) }

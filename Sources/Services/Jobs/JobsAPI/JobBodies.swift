@@ -53,22 +53,22 @@ struct JobBody: Sendable {
         job.plan = JobPlan.read(&fields, mayFollow: place != .followUp)
 
         if place == .child, job.unique != nil {
-            fields.addFault("unique", "a child is added once anyway: leave it out")
+            fields.addError("unique", "a child is added once anyway: leave it out")
         }
         if let debounce = fields.optional("debounce", debounce) {
             if place != .enqueued {
-                fields.addFault("debounce", "a child, a follow-up or the job of a schedule cannot be debounced")
+                fields.addError("debounce", "a child, a follow-up or the job of a schedule cannot be debounced")
             } else if start != nil || job.unique != nil {
-                fields.addFault("debounce", "give it without unique, delay and runAt")
+                fields.addError("debounce", "give it without unique, delay and runAt")
             }
             job.start = .after(debounce.delay)
             job.unique = debounce.key
         }
         if let key = fields.optional("replace", .jobName) {
             if place != .enqueued {
-                fields.addFault("replace", "a child, a follow-up or the job of a schedule cannot replace a job")
+                fields.addError("replace", "a child, a follow-up or the job of a schedule cannot replace a job")
             } else if job.unique != nil {
-                fields.addFault("replace", "give it without unique and debounce")
+                fields.addError("replace", "give it without unique and debounce")
             }
             job.unique = UniqueKey(key: key, until: .replaced)
         }
@@ -78,10 +78,10 @@ struct JobBody: Sendable {
         readDeadline(&fields, into: &job, as: place)
         if job.isDebounced, let key = job.unique?.key { job.limitByDefault(.serial(type: job.type, key: key)) }
         if place == .followUp || place == .scheduled, fields.optional("queue", .source) != nil {
-            fields.addFault("queue", "this job joins the queue of its parent or its schedule: leave it out")
+            fields.addError("queue", "this job joins the queue of its parent or its schedule: leave it out")
         }
         if place == .scheduled, case .at = job.start {
-            fields.addFault("runAt", "cron says when it runs: leave it out")
+            fields.addError("runAt", "cron says when it runs: leave it out")
         }
         return type == nil ? nil : job
     }
@@ -90,9 +90,9 @@ struct JobBody: Sendable {
     {
         guard let sequence = fields.optional("sequence", JobSequence.shape) else { return nil }
         if place != .enqueued {
-            fields.addFault("sequence", "a child, a follow-up or the job of a schedule cannot have a sequence")
+            fields.addError("sequence", "a child, a follow-up or the job of a schedule cannot have a sequence")
         } else if job.isDebounced {
-            fields.addFault("sequence", "give it without debounce and replace")
+            fields.addError("sequence", "give it without debounce and replace")
         }
         return sequence
     }
@@ -110,12 +110,12 @@ struct JobBody: Sendable {
             }
 
         if place != .enqueued {
-            fields.addFault("startBy", "a child, a follow-up or the job of a schedule takes expiresIn instead")
+            fields.addError("startBy", "a child, a follow-up or the job of a schedule takes expiresIn instead")
         } else if job.expiresIn != nil {
-            fields.addFault("startBy", "give expiresIn or startBy, not both")
+            fields.addError("startBy", "give expiresIn or startBy, not both")
         } else if deadline > due + JobLimits.waitMax {
             let days = JobLimits.waitMax.milliseconds / 86_400_000
-            fields.addFault("startBy", "expected a time within \(days) days after the job is due")
+            fields.addError("startBy", "expected a time within \(days) days after the job is due")
         }
         job.expiresIn = deadline.since(due)
     }
@@ -125,9 +125,9 @@ struct JobBody: Sendable {
         let delay = fields.optional("delay", .duration(in: JobRanges.delay))
         let time = fields.optional("runAt", .time)
         if delay != nil, time != nil {
-            fields.addFault("runAt", "give delay or runAt, not both")
+            fields.addError("runAt", "give delay or runAt, not both")
         } else if let time, time > WallClock.now + JobLimits.waitMax {
-            fields.addFault(
+            fields.addError(
                 "runAt", "expected a time within \(JobLimits.waitMax.milliseconds / 86_400_000) days from now")
         }
         if let time { return .at(time) }
@@ -141,7 +141,7 @@ struct JobBody: Sendable {
         let max = fields.optional("max", .duration(in: JobRanges.backoff))
         backoff.base = base ?? min(backoff.base, max ?? backoff.base)
         backoff.max = max ?? Swift.max(backoff.max, backoff.base)
-        if backoff.max < backoff.base { fields.addFault("max", "expected at least base") }
+        if backoff.max < backoff.base { fields.addError("max", "expected at least base") }
         if let jitter = fields.optional("jitter", .number(in: 0...1)) {
             backoff.jitter = UInt16((jitter * 1_000).rounded())
         }
@@ -168,7 +168,7 @@ struct JobBody: Sendable {
         let delay = fields.required("for", .duration(in: JobRanges.window))
         let max = fields.optional("max", .duration(in: JobRanges.delay))
         guard let key, let delay else { return nil }
-        if let max, max < delay { fields.addFault("max", "expected at least as long as \"for\"") }
+        if let max, max < delay { fields.addError("max", "expected at least as long as \"for\"") }
         return (UniqueKey(key: key, until: .debounced(max: max ?? debounceFactor * delay)), delay)
     }
 
@@ -183,7 +183,7 @@ struct JobBody: Sendable {
         guard let key else { return nil }
         switch until {
         case .started, .finished:
-            if window != nil { fields.addFault("window", "only with \"until\": \"window\"") }
+            if window != nil { fields.addError("window", "only with \"until\": \"window\"") }
             return UniqueKey(key: key, until: until == .started ? .started : .finished)
         case .window:
             if window == nil { _ = fields.required("window", .duration(in: JobRanges.window)) }
@@ -212,7 +212,7 @@ struct LeaseBody: Sendable {
         var queues = queue.map { [$0] }
         if queue == nil {
             queues = fields.required("queues", .array(of: .queueName, countMax: JobLimits.queuesPerLeaseMax))
-            if queues?.isEmpty ?? false { fields.addFault("queues", "expected at least one queue") }
+            if queues?.isEmpty ?? false { fields.addError("queues", "expected at least one queue") }
         }
         var request = LeaseRequest(queues: queues ?? [])
         request.worker = fields.optional("worker", .jobName) ?? ""

@@ -40,10 +40,10 @@ struct JobListing: Sendable {
         if let family { filter.tag = family.parent.parentTag }
         // Otherwise it would scan every finished job that is kept.
         guard !isUnfinishedOnly || filter.tag != nil || filter.sequence != nil else {
-            return exchange.respond(invalid: [JobListParameters.state.fault("unfinished needs parent or tag.")])
+            return exchange.respond(invalid: [JobListParameters.state.makeError("unfinished needs parent or tag.")])
         }
         guard filter.sequence == nil || filter.queue != nil else {
-            return exchange.respond(invalid: [JobListParameters.sequence.fault("This needs queue.")])
+            return exchange.respond(invalid: [JobListParameters.sequence.makeError("This needs queue.")])
         }
         let text = exchange[JobListParameters.search]
         var extras = exchange[JobListParameters.extras] ?? []

@@ -26,7 +26,7 @@ enum JobNotices {
     static func staleDiskSuspected(_ suspicion: StaleDiskSuspicion) -> String {
         let voter = suspicion.voter
         let opponents = suspicion.opponents.phrase
-        return switch suspicion.ground {
+        return switch suspicion.reason {
         case .undecided(let missing):
             "\(voter) has kept its jobs alone, and \(opponents) has shared them, so one of them runs on an old data "
                 + "directory. Start \(missing.phrase) with its files, which settles it. Or stop the node with the old "

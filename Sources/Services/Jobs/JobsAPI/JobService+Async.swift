@@ -70,6 +70,6 @@ extension Problem {
     init(member pointer: String, _ detail: String) {
         self.init(
             .invalidBody, "\(detail.prefix(1).uppercased())\(detail.dropFirst()).",
-            faults: [Fault(pointer: pointer, detail: detail)])
+            errors: [Failure(pointer: pointer, detail: detail)])
     }
 }

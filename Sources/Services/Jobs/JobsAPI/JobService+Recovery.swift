@@ -106,14 +106,14 @@ extension JobService.Parts {
         let files = damaged.compactMap { partition in partition.file.map { ($0, partition.id) } }
         for partition in damaged { partition.assumeIsolated { $0.state = .busy } }
         partitions.loop.offload { [count = partitions.all.count] in
-            files.map { file, id in Result { () throws(JobStoreFault) in try JobSalvage(file, id, of: count) } }
+            files.map { file, id in Result { () throws(JobStoreError) in try JobSalvage(file, id, of: count) } }
         } completion: { results in
             for partition in damaged { partition.assumeIsolated { $0.state = .absent } }
             let salvaged = results.compactMap { try? $0.get() }
             var recovery = JobRecovery(partitions: salvaged.count, empty: 0, salvaged: salvaged)
-            for case ((_, let id), .failure(let fault)) in zip(files, results) {
+            for case ((_, let id), .failure(let failure)) in zip(files, results) {
                 recovery.failures.append(
-                    "The salvage failed for job partition \(id.rawValue): \(fault). Restore a backup, or use tribe "
+                    "The salvage failed for job partition \(id.rawValue): \(failure). Restore a backup, or use tribe "
                         + "jobs recover.")
             }
             guard !salvaged.isEmpty else {

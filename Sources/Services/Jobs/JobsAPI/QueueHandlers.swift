@@ -64,9 +64,9 @@ enum QueueHandlers {
         guard let queue = call.queueInPath() else { return }
         let found = exchange.readJSON(body) { fields -> (RetentionBody?, isReset: Bool, RulesChange)? in
             let rules = RulesChange.read(&fields)
-            let faults = fields.faults
+            let errors = fields.errors
             guard let value = fields.value("retention") else { return (nil, false, rules) }
-            return value.isNull ? (nil, true, rules) : (RetentionBody.shape.read(value, faults), false, rules)
+            return value.isNull ? (nil, true, rules) : (RetentionBody.shape.read(value, errors), false, rules)
         }
         guard let (asked, isReset, rules) = found else { return }
         configure(queue, rules, call, mayCreate: true) { change, present, standard in
@@ -168,7 +168,7 @@ enum QueueHandlers {
         let states = exchange.readJSON(body, isOptional: true) { fields in
             let states: [PurgedState]? = fields.required(
                 "states", .array(of: .word, countMax: PurgedState.allCases.count))
-            if states == [] { fields.addFault("states", "expected at least one state") }
+            if states == [] { fields.addError("states", "expected at least one state") }
             return states
         }
         guard let states else { return }
@@ -249,11 +249,11 @@ extension JobRetention {
 extension JSONShape where Output == Int {
     /// A size in bytes, given as a number or as text with a unit.
     static func size(in range: ClosedRange<Int>) -> JSONShape {
-        JSONShape { value, faults in
+        JSONShape { value, errors in
             let size = value.string.flatMap { try? ByteSize.parse($0.utf8.span) } ?? value.integer(as: Int.self)
             if let size, range.contains(size) { return size }
             let bounds = "\(ByteSize.render(range.lowerBound)) to \(ByteSize.render(range.upperBound))"
-            faults.add(.invalidValue, at: value, "expected a size such as \"64MiB\", \(bounds), got \(value.excerpt)")
+            errors.add(.invalidValue, at: value, "expected a size such as \"64MiB\", \(bounds), got \(value.excerpt)")
             return nil
         }
     }

@@ -125,7 +125,7 @@ extension JobExchange {
             guard case .jobs(let found, let next) = try await ask(query, in: jobs.partition(of: queue)) else {
                 throw Problem.unexpectedAnswer
             }
-            page.jobs = asked.isForced ? found : found.filter { $0.standing?.isOvertaken != true }
+            page.jobs = asked.isForced ? found : found.filter { $0.sequencePosition?.isOvertaken != true }
             page.overtaken += found.count - page.jobs.count
             page.newestAt = page.newestAt ?? found.first?.stateAt
             page.next = next

@@ -17,7 +17,7 @@ enum RecoveryHandlers {
         let nodes = exchange.readJSON(body) { fields in
             let nodes = readNodes("nodes", &fields)
             if fields.required("acceptLoss", .boolean) == false {
-                fields.addFault(
+                fields.addError(
                     "acceptLoss", "expected true: jobs and database writes that only these nodes had are lost")
             }
             return nodes
@@ -53,7 +53,7 @@ enum RecoveryHandlers {
 
     private static func readNodes(_ name: String, _ fields: inout JSONFields) -> [NodeID]? {
         let nodes = fields.required(name, .array(of: .text("the id of a node") { NodeID($0) }, countMax: nodesMax))
-        if nodes?.isEmpty ?? false { fields.addFault(name, "expected at least one node") }
+        if nodes?.isEmpty ?? false { fields.addError(name, "expected at least one node") }
         return nodes
     }
 

@@ -20,7 +20,7 @@ struct RetryRequest: Sendable {
 
     static let handler: APIRoute.Handler = { service, exchange, body in
         if let isForced = exchange[force], isForced == exchange[safe] {
-            return exchange.respond(invalid: [force.fault("safe says the opposite: leave it out.")])
+            return exchange.respond(invalid: [force.makeError("safe says the opposite: leave it out.")])
         }
         let request = exchange.readJSON(body, isOptional: true) { fields in
             RetryRequest(
@@ -46,7 +46,7 @@ extension RetryRequest {
     private func perform(_ call: JobExchange, _ id: JobID) async throws -> JobAnswer {
         let job = try await read(id, call)
         if step != nil { try requireRerunnable(job.summary.state, call) }
-        if let first = job.summary.standing?.behind {
+        if let first = job.summary.sequencePosition?.behind {
             throw Problem(.conflict, "The job waits behind job \(first), and runs after that one.")
         }
         guard !isForced else { return try await retry(id, if: seen, call) }

@@ -30,7 +30,7 @@ extension JobPlan {
         let limit = JobLimit(
             concurrency: fields.optional("concurrency", JobLimit.concurrencyShape),
             rate: fields.optional("rate", JobLimit.rateShape))
-        if limit == JobLimit() { fields.addFault("key", "give concurrency, rate or both for this key") }
+        if limit == JobLimit() { fields.addError("key", "give concurrency, rate or both for this key") }
         return key.map { KeyLimit(key: $0, limit) }
     }
 
@@ -47,9 +47,9 @@ extension JobPlan {
             .compactMap(\.self)
         let name = completed == nil ? "onDead" : "onComplete"
         if !mayFollow {
-            fields.addFault(name, "a follow-up cannot have follow-ups: enqueue the next job in its handler")
+            fields.addError(name, "a follow-up cannot have follow-ups: enqueue the next job in its handler")
         } else if plan.bytes.count > JobLimits.planBytesMax {
-            fields.addFault(name, "follow-ups may take \(ByteSize.render(JobLimits.planBytesMax)) together")
+            fields.addError(name, "follow-ups may take \(ByteSize.render(JobLimits.planBytesMax)) together")
         }
         return plan
     }
@@ -127,26 +127,26 @@ extension RulesChange {
         let headers = fields.optional("headers", headers) ?? []
         guard let text else { return nil }
         guard let url = HTTPURL(text) else {
-            fields.addFault("url", #"expected a URL such as "https://example.com/api/jobs", without spaces"#)
+            fields.addError("url", #"expected a URL such as "https://example.com/api/jobs", without spaces"#)
             return nil
         }
         return PushTarget(url: text, origin: url.origin, headers: headers)
     }
 
-    private static let headers = JSONShape<[PushTarget.Header]> { value, faults in
+    private static let headers = JSONShape<[PushTarget.Header]> { value, errors in
         guard var members = value.members else {
-            faults.add(.wrongType, at: value, "expected an object of names and values, got \(value.kind.phrase)")
+            errors.add(.wrongType, at: value, "expected an object of names and values, got \(value.kind.phrase)")
             return nil
         }
         var headers: [PushTarget.Header] = []
         while let member = members.next() {
-            guard let text = JSONShape<String>.string.read(member.value, faults) else { continue }
+            guard let text = JSONShape<String>.string.read(member.value, errors) else { continue }
             headers.append(PushTarget.Header(member.name.string ?? "", text))
             if let reason = headers.last.flatMap(PushTarget.objection) {
-                faults.add(.invalidValue, at: member.value, reason)
+                errors.add(.invalidValue, at: member.value, reason)
             }
         }
-        if headers.count > JobLimits.headersMax { faults.add(.outOfRange, at: value, "expected at most 100 headers") }
+        if headers.count > JobLimits.headersMax { errors.add(.outOfRange, at: value, "expected at most 100 headers") }
         return headers
     }
 
@@ -165,10 +165,10 @@ extension RulesChange {
     private mutating func readMember<Value>(
         _ member: Member, _ name: String, _ shape: JSONShape<Value>, _ fields: inout JSONFields
     ) -> Value? {
-        let faults = fields.faults
+        let errors = fields.errors
         guard let value = fields.value(name) else { return nil }
         members.append(member)
-        return value.isNull ? nil : shape.read(value, faults)
+        return value.isNull ? nil : shape.read(value, errors)
     }
 }
 

@@ -24,8 +24,8 @@ extension JobSequence {
     }
 
     /// A key, or an object with one.
-    static let shape = JSONShape<Given> { value, faults in
-        value.kind == .object ? objectShape.read(value, faults) : keyShape.read(value, faults).map { ($0, nil) }
+    static let shape = JSONShape<Given> { value, errors in
+        value.kind == .object ? objectShape.read(value, errors) : keyShape.read(value, errors).map { ($0, nil) }
     }
 
     fileprivate func write(to json: inout JSONWriter) {
@@ -34,7 +34,7 @@ extension JobSequence {
     }
 }
 
-extension SequenceStanding {
+extension SequencePosition {
     func write(to json: inout JSONWriter) {
         if !isImplicit { json.object("sequence", sequence.write) }
         if let behind { json.member("behind", behind.description) }
@@ -50,7 +50,7 @@ extension SequenceOverview {
 
 extension WaitingSequence {
     fileprivate func write(to json: inout JSONWriter) {
-        json.member("key", first.summary.standing?.sequence.key ?? "")
+        json.member("key", first.summary.sequencePosition?.sequence.key ?? "")
         json.member("waiting", waiting)
         json.member("since", time: since)
         json.object("first") { json in

@@ -34,10 +34,10 @@ enum SettlementBody {
             let error = fields.optional("error", error) ?? JobError()
             let retryIn = fields.optional("retryIn", .duration(in: JobRanges.delay))
             let isFinal = fields.optional("retry", .boolean) == false
-            if isFinal, retryIn != nil { fields.addFault("retryIn", "cannot be combined with \"retry\": false") }
+            if isFinal, retryIn != nil { fields.addError("retryIn", "cannot be combined with \"retry\": false") }
             let retryAfter = fields.optional("retryAfter", .duration(in: JobRanges.delay))
             if retryAfter != nil, isFinal || retryIn != nil {
-                fields.addFault("retryAfter", "cannot be combined with retryIn or \"retry\": false")
+                fields.addError("retryAfter", "cannot be combined with retryIn or \"retry\": false")
             }
             outcome =
                 retryAfter.map { .postpone(error, atLeast: $0) } ?? .fail(error, retryIn: retryIn, isFinal: isFinal)
@@ -62,20 +62,20 @@ enum SettlementBody {
 extension JSONShape where Output == String {
     /// Truncates long text, so that a long stack trace does not get the report rejected.
     fileprivate static var errorText: JSONShape {
-        JSONShape { value, faults in JSONShape.string.read(value, faults).map(JobError.cut) }
+        JSONShape { value, errors in JSONShape.string.read(value, errors).map(JobError.cut) }
     }
 }
 
 extension JSONShape where Output == [UInt8] {
     /// Any JSON value, unchanged, within the size limit for results and progress.
     static var shortSource: JSONShape {
-        JSONShape { value, faults in
+        JSONShape { value, errors in
             guard value.span.count <= JobLimits.resultBytesMax else {
                 let most = ByteSize.render(JobLimits.resultBytesMax)
-                faults.add(.tooLong, at: value, "expected JSON of at most \(most), got \(value.span.count) bytes")
+                errors.add(.tooLong, at: value, "expected JSON of at most \(most), got \(value.span.count) bytes")
                 return nil
             }
-            return JSONShape.source.read(value, faults)
+            return JSONShape.source.read(value, errors)
         }
     }
 }

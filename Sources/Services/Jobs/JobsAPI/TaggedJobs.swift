@@ -30,12 +30,12 @@ struct TaggedJobs: Sendable {
         filter.tag = call.exchange[JobListParameters.tag]
         filter.queue = call.exchange[JobListParameters.queue]
         guard filter.tag != nil else {
-            call.exchange.respond(invalid: [JobListParameters.tag.fault("This is required.")])
+            call.exchange.respond(invalid: [JobListParameters.tag.makeError("This is required.")])
             return nil
         }
         let once = call.exchange[Self.once]
         guard once == nil || filter.queue != nil else {
-            call.exchange.respond(invalid: [Self.once.fault("This needs queue.")])
+            call.exchange.respond(invalid: [Self.once.makeError("This needs queue.")])
             return nil
         }
 
@@ -167,7 +167,7 @@ struct TaggedJobs: Sendable {
 
 extension JobSummary {
     /// A dead job has a place only while it blocks its sequence.
-    fileprivate var mayBeCancelled: Bool { !state.isSettled || standing?.place != nil }
+    fileprivate var mayBeCancelled: Bool { !state.isSettled || sequencePosition?.place != nil }
 }
 
 extension Operation {

@@ -30,7 +30,7 @@ struct ErrorReport: Sendable {
         return ErrorReport(groups: groups.all, missing: missing)
     }
 
-    private static func groups(reading bytes: [UInt8]) throws(WireFault) -> [ErrorGroup] {
+    private static func groups(reading bytes: [UInt8]) throws(WireError) -> [ErrorGroup] {
         var reader = WireReader(bytes.span)
         return try ErrorGroup.read(from: &reader)
     }

@@ -43,13 +43,13 @@ struct HistoryQuery {
         let first = from ?? .zero
         let last = exchange[Self.to] ?? .never
 
-        var faults: [Problem.Fault] = []
-        if series == nil { faults.append(Self.series.fault("Missing: \(Self.expectedSeries)")) }
+        var errors: [Problem.Failure] = []
+        if series == nil { errors.append(Self.series.makeError("Missing: \(Self.expectedSeries)")) }
         if case .line = series, let step, !step.isMultiple(of: 60_000) {
-            faults.append(Self.step.fault("A multiple of 1m: dashboard series have one value a minute."))
+            errors.append(Self.step.makeError("A multiple of 1m: dashboard series have one value a minute."))
         }
-        if last < first { faults.append(Self.to.fault("Must not be before from.")) }
-        guard let series, faults.isEmpty else { throw Problem(invalid: faults) }
+        if last < first { errors.append(Self.to.makeError("Must not be before from.")) }
+        guard let series, errors.isEmpty else { throw Problem(invalid: errors) }
 
         self.series = series
         self.step = step ?? HistoryPoint.step

@@ -36,7 +36,7 @@ struct HistoryReport: Sendable {
         }
     }
 
-    private static func points(reading bytes: [UInt8]) throws(WireFault) -> [HistoryPoint] {
+    private static func points(reading bytes: [UInt8]) throws(WireError) -> [HistoryPoint] {
         var reader = WireReader(bytes.span)
         return try HistoryPoint.read(from: &reader)
     }

@@ -97,7 +97,7 @@ extension JSONShape where Output == UInt64 {
     fileprivate static var elapsed: JSONShape {
         let phrase = "a duration such as \"45ms\", or a number of seconds such as 0.045"
         let secondsMax = 86_400.0
-        return JSONShape { value, faults in
+        return JSONShape { value, errors in
             let seconds: Double? =
                 if let text = value.string {
                     (try? DurationText.parse(text.utf8.span)).map { $0 / .seconds(1) }
@@ -105,11 +105,11 @@ extension JSONShape where Output == UInt64 {
                     value.double
                 }
             guard let seconds else {
-                faults.add(.invalidValue, at: value, "expected \(phrase), got \(value.excerpt)")
+                errors.add(.invalidValue, at: value, "expected \(phrase), got \(value.excerpt)")
                 return nil
             }
             guard (0...secondsMax).contains(seconds) else {
-                faults.add(.outOfRange, at: value, "expected 0s to 24h, got \(value.excerpt)")
+                errors.add(.outOfRange, at: value, "expected 0s to 24h, got \(value.excerpt)")
                 return nil
             }
             return UInt64((seconds * 1e6).rounded())
@@ -126,26 +126,26 @@ extension JSONShape where Output == String {
 
     /// A user id: a string or an integer, since databases use both.
     fileprivate static var identifier: JSONShape {
-        JSONShape { value, faults in
-            value.isInteger ? value.sourceText : name.read(value, faults)
+        JSONShape { value, errors in
+            value.isInteger ? value.sourceText : name.read(value, errors)
         }
     }
 }
 
 extension JSONShape where Output == [SeriesKey.Label] {
     fileprivate static var labels: JSONShape {
-        JSONShape { value, faults in
+        JSONShape { value, errors in
             guard var members = value.members else {
-                faults.add(.wrongType, at: value, "expected an object of labels, got \(value.kind.phrase)")
+                errors.add(.wrongType, at: value, "expected an object of labels, got \(value.kind.phrase)")
                 return nil
             }
             var labels: [SeriesKey.Label] = []
             var count = 0
             while let member = members.next() {
                 count += 1
-                let text = JSONShape<String>.name.read(member.value, faults)
+                let text = JSONShape<String>.name.read(member.value, errors)
                 guard let name = member.name.string, isLabelName(name) else {
-                    faults.add(
+                    errors.add(
                         .invalidValue, at: member.name,
                         "expected a label's name of letters, digits and _, other than \(ApplicationFamilies.nameLabel)")
                     continue
@@ -153,7 +153,7 @@ extension JSONShape where Output == [SeriesKey.Label] {
                 if let text { labels.append(SeriesKey.Label(name: name, value: text)) }
             }
             guard count <= MetricEvents.labelsMax else {
-                faults.add(.outOfRange, at: value, "expected at most \(MetricEvents.labelsMax) labels, got \(count)")
+                errors.add(.outOfRange, at: value, "expected at most \(MetricEvents.labelsMax) labels, got \(count)")
                 return nil
             }
             return labels.count == count ? labels : nil

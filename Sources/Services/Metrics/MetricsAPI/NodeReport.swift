@@ -83,7 +83,7 @@ extension NodeReport {
         return writer.bytes
     }
 
-    init(reading bytes: [UInt8]) throws(WireFault) {
+    init(reading bytes: [UInt8]) throws(WireError) {
         var reader = WireReader(bytes.span)
         while reader.remaining > 0 {
             let part = Part(rawValue: try reader.number())
@@ -113,7 +113,7 @@ extension NodeReport {
 
 extension WireReader {
     /// A number of which those of all nodes can be added up.
-    fileprivate mutating func addend() throws(WireFault) -> Int { Int(min(try number(UInt64.self), 1 << 50)) }
+    fileprivate mutating func addend() throws(WireError) -> Int { Int(min(try number(UInt64.self), 1 << 50)) }
 }
 
 extension MetricFamily {
@@ -138,7 +138,7 @@ extension MetricFamily {
         }
     }
 
-    fileprivate init(reading reader: inout WireReader) throws(WireFault) {
+    fileprivate init(reading reader: inout WireReader) throws(WireError) {
         let name = try reader.shortText()
         guard let kind = PrometheusText.Kind(rawValue: try reader.shortText()) else { throw .invalid }
         let help = try reader.shortText()
@@ -168,7 +168,7 @@ extension WireWriter {
 }
 
 extension WireReader {
-    fileprivate mutating func shortText() throws(WireFault) -> String {
+    fileprivate mutating func shortText() throws(WireError) -> String {
         String(decoding: try raw(Int(try number(UInt16.self))), as: UTF8.self)
     }
 }

@@ -19,7 +19,7 @@ extension ApplicationFigures {
         if withUsers { writer.append(users) }
     }
 
-    package init(reading reader: inout WireReader) throws(WireFault) {
+    package init(reading reader: inout WireReader) throws(WireError) {
         self.init()
         requests = try reader.tally()
         queries = try reader.tally()
@@ -45,8 +45,8 @@ extension SeriesFigures {
         }
     }
 
-    package static func read(from reader: inout WireReader) throws(WireFault) -> [SeriesFigures] {
-        try reader.list(max: countMax) { reader throws(WireFault) in
+    package static func read(from reader: inout WireReader) throws(WireError) -> [SeriesFigures] {
+        try reader.list(max: countMax) { reader throws(WireError) in
             SeriesFigures(
                 key: try reader.seriesKey(), total: try reader.tally(),
                 value: Double(bitPattern: try reader.number()), time: try reader.time())
@@ -66,8 +66,8 @@ extension ErrorGroup {
         }
     }
 
-    package static func read(from reader: inout WireReader) throws(WireFault) -> [ErrorGroup] {
-        try reader.list(max: ErrorGroups.groupsMax) { reader throws(WireFault) in
+    package static func read(from reader: inout WireReader) throws(WireError) -> [ErrorGroup] {
+        try reader.list(max: ErrorGroups.groupsMax) { reader throws(WireError) in
             let group = ErrorGroup(
                 kind: try reader.text(), route: try reader.text(), count: try reader.number(),
                 first: try reader.time(), last: try reader.time(), example: try reader.text())
@@ -115,20 +115,20 @@ extension WireWriter {
 }
 
 extension WireReader {
-    mutating func tally() throws(WireFault) -> Tally {
+    mutating func tally() throws(WireError) -> Tally {
         Tally(count: try number(), errors: try number(), sum: Double(bitPattern: try number()))
     }
 
-    mutating func seriesKey() throws(WireFault) -> SeriesKey {
+    mutating func seriesKey() throws(WireError) -> SeriesKey {
         let kind: SeriesKey.Kind = try word()
         let name = try text()
-        let labels = try list(max: SeriesFigures.countMax) { reader throws(WireFault) in
+        let labels = try list(max: SeriesFigures.countMax) { reader throws(WireError) in
             SeriesKey.Label(name: try reader.text(), value: try reader.text())
         }
         return SeriesKey(kind, name, labels: labels)
     }
 
-    mutating func histogram() throws(WireFault) -> DurationHistogram {
+    mutating func histogram() throws(WireError) -> DurationHistogram {
         var durations = DurationHistogram()
         for _ in 0..<(try number(UInt32.self)) {
             let index = Int(try number(UInt16.self))
@@ -138,7 +138,7 @@ extension WireReader {
         return durations
     }
 
-    fileprivate mutating func sketch() throws(WireFault) -> HyperLogLog {
+    fileprivate mutating func sketch() throws(WireError) -> HyperLogLog {
         var registers: [UInt8]
         if try flag() {
             registers = Array(repeating: 0, count: HyperLogLog.registerCount)

@@ -78,9 +78,9 @@ extension FailureRun {
         writer.append(list: failures) { $0.append($1) }
     }
 
-    package init(reading reader: inout WireReader) throws(WireFault) {
+    package init(reading reader: inout WireReader) throws(WireError) {
         succeededAt = try reader.time()
-        let times = try reader.list(max: Self.length) { reader throws(WireFault) in try reader.time() }
+        let times = try reader.list(max: Self.length) { reader throws(WireError) in try reader.time() }
         guard times.allSatisfy({ $0.milliseconds < 1 << 48 }) else { throw .invalid }
         for time in times { fail(at: time) }
     }

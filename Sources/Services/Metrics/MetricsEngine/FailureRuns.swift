@@ -68,8 +68,8 @@ extension FailureRuns {
         }
     }
 
-    package mutating func readMethods(from reader: inout WireReader) throws(WireFault) {
-        let runs = try reader.list(max: Method.allCases.count) { reader throws(WireFault) in
+    package mutating func readMethods(from reader: inout WireReader) throws(WireError) {
+        let runs = try reader.list(max: Method.allCases.count) { reader throws(WireError) in
             (Method(rawValue: try reader.text()), try FailureRun(reading: &reader))
         }
         for case (let method?, let run) in runs { byMethod[method] = run }

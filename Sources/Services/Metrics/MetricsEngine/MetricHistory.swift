@@ -66,8 +66,8 @@ extension HistoryPoint {
         }
     }
 
-    package static func read(from reader: inout WireReader) throws(WireFault) -> [HistoryPoint] {
-        try reader.list(max: MetricSeries.longSlotCount) { reader throws(WireFault) in
+    package static func read(from reader: inout WireReader) throws(WireError) -> [HistoryPoint] {
+        try reader.list(max: MetricSeries.longSlotCount) { reader throws(WireError) in
             HistoryPoint(time: try reader.time(), tally: try reader.tally())
         }
     }

@@ -73,9 +73,9 @@ extension RecentActivity {
         writer.append(list: series) { writer, one in one.write(to: &writer) }
     }
 
-    package init(reading reader: inout WireReader) throws(WireFault) {
+    package init(reading reader: inout WireReader) throws(WireError) {
         let queries = try RecentSeries(reading: &reader)
-        let series = try reader.list(max: SeriesFigures.countMax) { reader throws(WireFault) in
+        let series = try reader.list(max: SeriesFigures.countMax) { reader throws(WireError) in
             try RecentSeries(reading: &reader)
         }
         self.init(queries: queries, series: series)
@@ -93,7 +93,7 @@ extension RecentSeries {
         if let durations { writer.append(durations) }
     }
 
-    fileprivate init(reading reader: inout WireReader) throws(WireFault) {
+    fileprivate init(reading reader: inout WireReader) throws(WireError) {
         self.init(try reader.seriesKey())
         minute = try reader.tally()
         hour = try reader.tally()

@@ -35,7 +35,7 @@ package final class TimelineFile: Sendable {
     private let thread: WorkThread<Item>
 
     /// - Parameter failed: receives the first error, on the thread of the file.
-    package init(_ path: String, failed: @escaping @Sendable (DatabaseFault) -> Void) throws(UVError) {
+    package init(_ path: String, failed: @escaping @Sendable (DatabaseError) -> Void) throws(UVError) {
         let table = TimelineTable(path, failed: failed)
         thread = try WorkThread { items in
             for item in items {
@@ -76,7 +76,7 @@ private final class TimelineTable: @unchecked Sendable {
     // Used only on the thread of its `TimelineFile`.
 
     private let path: String
-    private let failed: @Sendable (DatabaseFault) -> Void
+    private let failed: @Sendable (DatabaseError) -> Void
     private var database: Database?
     private var hasFailed = false
 
@@ -85,15 +85,15 @@ private final class TimelineTable: @unchecked Sendable {
     /// Values are stored as integers, multiplied by this.
     private static let precision = 1e4
 
-    init(_ path: String, failed: @escaping @Sendable (DatabaseFault) -> Void) {
+    init(_ path: String, failed: @escaping @Sendable (DatabaseError) -> Void) {
         self.path = path
         self.failed = failed
     }
 
     func saveMinute(_ minute: Timeline.Minute) {
-        attempt { database throws(DatabaseFault) in
+        attempt { database throws(DatabaseError) in
             try database.execute("BEGIN")
-            do throws(DatabaseFault) {
+            do throws(DatabaseError) {
                 let name = try database.prepare("INSERT OR IGNORE INTO lines (name) VALUES (?)")
                 let value = try database.prepare(
                     "INSERT OR REPLACE INTO minutes SELECT ?, id, ? FROM lines WHERE name = ?")
@@ -116,7 +116,7 @@ private final class TimelineTable: @unchecked Sendable {
 
     func read(_ span: TimelineFile.Span) -> [Timeline.Minute] {
         var rows: [(minute: UInt64, value: Timeline.Minute.Value)] = []
-        attempt { database throws(DatabaseFault) in
+        attempt { database throws(DatabaseError) in
             // For breakers the worst state counts, for everything else the average.
             let statement = try database.prepare(
                 """
@@ -141,7 +141,7 @@ private final class TimelineTable: @unchecked Sendable {
     }
 
     func keepAlert(_ json: [UInt8], endedAt time: WallTime) {
-        attempt { database throws(DatabaseFault) in
+        attempt { database throws(DatabaseError) in
             let text = String(decoding: json, as: UTF8.self)
             try database.prepare("INSERT INTO alerts (ended, json) VALUES (?, ?)").bind(time).bind(text).run()
             let trim = try database.prepare(
@@ -152,20 +152,20 @@ private final class TimelineTable: @unchecked Sendable {
 
     func readAlerts() -> [[UInt8]] {
         var alerts: [[UInt8]] = []
-        attempt { database throws(DatabaseFault) in
+        attempt { database throws(DatabaseError) in
             alerts = try database.prepare("SELECT json FROM alerts ORDER BY id").all { Array($0.text(0).utf8) }
         }
         return alerts
     }
 
     func close() {
-        attempt { database throws(DatabaseFault) in try database.checkpointWAL() }
+        attempt { database throws(DatabaseError) in try database.checkpointWAL() }
         database?.close()
         database = nil
     }
 
-    private func attempt(_ work: (Database) throws(DatabaseFault) -> Void) {
-        do throws(DatabaseFault) {
+    private func attempt(_ work: (Database) throws(DatabaseError) -> Void) {
+        do throws(DatabaseError) {
             if database == nil { database = try open() }
             if let database { try work(database) }
         } catch {
@@ -180,7 +180,7 @@ private final class TimelineTable: @unchecked Sendable {
         }
     }
 
-    private func open() throws(DatabaseFault) -> Database {
+    private func open() throws(DatabaseError) -> Database {
         let database = try Database(path)
         try database.execute(
             """

@@ -101,12 +101,12 @@ package actor RedisService: NodeService {
         announceTimer.take()?.close()
     }
 
-    package var findings: [Finding] {
+    package var diagnostics: [Diagnostic] {
         let now = loop.monotonicNow
-        let scripts = endedScripts.summary(now: now).map { Finding(.scriptsEnded, $0) }
-        let missing = missingCommands.summary(now: now).map { Finding(.commandsMissing, $0) }
-        return [recentRefusals.finding(now: now), scripts, missing, singleNodeCalls.finding].compactMap(\.self)
-            + wrongDatabaseSubscriptions.findings(now: now)
+        let scripts = endedScripts.summary(now: now).map { Diagnostic(.scriptsEnded, $0) }
+        let missing = missingCommands.summary(now: now).map { Diagnostic(.commandsMissing, $0) }
+        return [recentRefusals.diagnostic(now: now), scripts, missing, singleNodeCalls.diagnostic].compactMap(\.self)
+            + wrongDatabaseSubscriptions.diagnostics(now: now)
     }
 
     package func gatherMetrics() -> [MetricFamily] { traffic.families(member: cluster.node.identity.id) }

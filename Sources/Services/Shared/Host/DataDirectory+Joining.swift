@@ -27,11 +27,11 @@ extension DataDirectory {
     }
 
     /// Renames the folder, and returns its new name. Throws while a node uses it.
-    package static func moveAside(_ path: String) throws(HostFile.Fault) -> String {
+    package static func moveAside(_ path: String) throws(HostFile.Failure) -> String {
         var folder = path
         while folder.count > 1, folder.hasSuffix("/") { folder.removeLast() }
         guard let lock = try FileLock(path: "\(folder)/lock") else {
-            throw HostFile.Fault(path: folder, reason: "a running node has other data here: stop it first")
+            throw HostFile.Failure(path: folder, reason: "a running node has other data here: stop it first")
         }
         defer { withExtendedLifetime(lock) {} }
 
@@ -41,12 +41,12 @@ extension DataDirectory {
             number += 1
             other = "\(folder).before-join-\(number)"
         }
-        do throws(HostFile.Fault) {
+        do throws(HostFile.Failure) {
             // With the slash, a symbolic link is refused as a mount point is. The node would start on another disk.
             try HostFile.move(folder + "/", to: other)
         } catch {
             let reason = "it has other data, and cannot be renamed (\(error.reason)): move its files out"
-            throw HostFile.Fault(path: folder, reason: reason)
+            throw HostFile.Failure(path: folder, reason: reason)
         }
         return other
     }

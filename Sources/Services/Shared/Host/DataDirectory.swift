@@ -20,8 +20,8 @@ package final class DataDirectory: Sendable {
     private let folder: String
     private let lock: FileLock
 
-    package enum Fault: Error {
-        case unusable(HostFile.Fault)
+    package enum Failure: Error {
+        case unusable(HostFile.Failure)
         case inUse(path: String)
         /// `node.json` cannot be read. It is left untouched, because the data that belongs to it may still be useful.
         case unreadable(path: String, reason: String)
@@ -40,14 +40,14 @@ package final class DataDirectory: Sendable {
     private static let sectorBytes = 512
 
     /// Creates the folder (mode 0700) and `node.json` on the first start, and reads the file on later ones.
-    package init(of settings: NodeSettings, _ table: SettingsTable, at path: String) throws(Fault) {
+    package init(of settings: NodeSettings, _ table: SettingsTable, at path: String) throws(Failure) {
         let file = "\(path)/node.json"
         folder = path
         self.settings = settings
         fixed = table.all.filter { $0.reload == .fixed }
 
         let held: FileLock?
-        do throws(HostFile.Fault) {
+        do throws(HostFile.Failure) {
             try HostFile.makeFolder(path)
             held = try FileLock(path: "\(path)/lock")
         } catch {
@@ -65,7 +65,7 @@ package final class DataDirectory: Sendable {
         guard HostFile.status(of: file) != nil else {
             identity = .random(id: settings.nodeID)
             formerBoot = nil
-            do throws(HostFile.Fault) {
+            do throws(HostFile.Failure) {
                 try HostFile.replace(file, with: Self.record(identity, joined: nil, settings, fixed))
             } catch {
                 throw .unusable(error)
@@ -77,7 +77,7 @@ package final class DataDirectory: Sendable {
         formerBoot = joined
         identity = NodeIdentity(id: former.id, uid: former.uid, boot: NodeIdentity.nextBoot(after: former.boot))
         // Store the boot id before any peer sees it, because the next start must choose a higher one.
-        do throws(HostFile.Fault) {
+        do throws(HostFile.Failure) {
             try Self.update(file, with: Self.record(identity, joined: joined, settings, fixed))
         } catch {
             throw .unusable(error)
@@ -86,9 +86,9 @@ package final class DataDirectory: Sendable {
 
     /// Records that other nodes may now rely on this run's data. A start that fails before this call has changed
     /// nothing, so the data that the previous run saved is still the newest.
-    package func noteJoining() throws(Fault) {
+    package func noteJoining() throws(Failure) {
         if !isCopy { acceptPlace() }
-        do throws(HostFile.Fault) {
+        do throws(HostFile.Failure) {
             try Self.update(
                 "\(folder)/node.json", with: Self.record(identity, joined: identity.boot, settings, fixed))
         } catch {
@@ -97,8 +97,8 @@ package final class DataDirectory: Sendable {
     }
 
     /// Replaces the file. If that fails, as on a full disk, overwrites it in place, provided that it fits one sector.
-    private static func update(_ file: String, with record: [UInt8]) throws(HostFile.Fault) {
-        do throws(HostFile.Fault) {
+    private static func update(_ file: String, with record: [UInt8]) throws(HostFile.Failure) {
+        do throws(HostFile.Failure) {
             try HostFile.replace(file, with: record)
         } catch {
             let length = max(record.count, try StoredFile(file).count)
@@ -177,7 +177,7 @@ package final class DataDirectory: Sendable {
 
     /// Returns the stored roster, if it is still valid given the one in the settings, and the nodes that this one was
     /// linked to when it stopped. `copied`: see `SavedRoster.copied`. Blocks, so call it only at startup.
-    package func savedMembers(file: Roster) throws(Fault)
+    package func savedMembers(file: Roster) throws(Failure)
         -> (roster: Roster?, formerPeers: [RosterNode], copied: AddressChange?)
     {
         guard let saved = try savedRoster() else { return (nil, [], nil) }
@@ -193,11 +193,11 @@ package final class DataDirectory: Sendable {
 
     /// Returns the newest roster that this node has adopted, if any. A roster that is unreadable or has another cluster
     /// name is set aside. Blocks, so call it only at startup.
-    func savedRoster() throws(Fault) -> Roster? {
+    func savedRoster() throws(Failure) -> Roster? {
         guard HostFile.status(of: rosterFile) != nil else { return nil }
         if let roster = Self.readRoster(in: folder) {
             if roster.cluster == settings.cluster { return roster }
-            do throws(HostFile.Fault) {
+            do throws(HostFile.Failure) {
                 try HostFile.replace(Self.renameMarker(in: folder), with: [])
             } catch {
                 throw .unusable(error)
@@ -222,7 +222,7 @@ package final class DataDirectory: Sendable {
     package func forgetRename() { HostFile.remove(Self.renameMarker(in: folder)) }
 
     /// Stores a roster so that it survives a power cut. Blocks, so never call it on a loop.
-    func save(_ roster: Roster, departing: [RosterNode]) throws(HostFile.Fault) {
+    func save(_ roster: Roster, departing: [RosterNode]) throws(HostFile.Failure) {
         if departing.isEmpty {
             forgetDepartures()
         } else {
@@ -240,7 +240,7 @@ package final class DataDirectory: Sendable {
 
     /// Reads the node's stage, or writes the first one. A node whose file is unreadable waits, and learns its stage
     /// from the registry. Blocks, so call it only at startup, before `noteJoining`.
-    package func openRecord(of move: DatabaseMove) throws(Fault) -> MoveRecord {
+    package func openRecord(of move: DatabaseMove) throws(Failure) -> MoveRecord {
         let file = "\(folder)/\(move.name)"
         guard HostFile.isMissing(file) else {
             let bytes = try? HostFile.contents(of: file, bytesMax: Self.sectorBytes)
@@ -251,7 +251,7 @@ package final class DataDirectory: Sendable {
         let isUsed = formerBoot != nil || !HostFile.isMissing(snapshotFile)
         guard !isUsed || (move == .oneToSeven && isRenamed) else { return MoveRecord(.cache) }
         let record = MoveRecord(.waiting)
-        do throws(HostFile.Fault) {
+        do throws(HostFile.Failure) {
             try save(record, of: move)
         } catch {
             throw .unusable(error)
@@ -260,14 +260,14 @@ package final class DataDirectory: Sendable {
     }
 
     /// Blocking.
-    package func save(_ record: MoveRecord, of move: DatabaseMove) throws(HostFile.Fault) {
+    package func save(_ record: MoveRecord, of move: DatabaseMove) throws(HostFile.Failure) {
         if move == .zero, record.stage != .cache { try noteDurableDatabases(areSwitched: record.stage.isGateOpen) }
         try HostFile.replace("\(folder)/\(move.name)", with: record.line)
     }
 
     /// Only the previous release reads this file, after a step back. Without it, that would serve databases 8 to 15
     /// from memory. With 3 it serves their logs, and with 1 it waits for its peers. Blocking.
-    package func noteDurableDatabases(areSwitched: Bool = true) throws(HostFile.Fault) {
+    package func noteDurableDatabases(areSwitched: Bool = true) throws(HostFile.Failure) {
         try HostFile.replace("\(folder)/groups", with: Array((areSwitched ? "3\n" : "1\n").utf8))
     }
 
@@ -297,7 +297,7 @@ package final class DataDirectory: Sendable {
 
     private static func read(
         _ file: String, _ settings: NodeSettings, _ fixed: [Setting]
-    ) throws(Fault) -> (identity: NodeIdentity, joined: BootID?) {
+    ) throws(Failure) -> (identity: NodeIdentity, joined: BootID?) {
         let document: JSONDocument
         do {
             document = try JSONDocument(HostFile.contents(of: file, bytesMax: recordBytesMax))

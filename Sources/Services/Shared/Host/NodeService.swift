@@ -42,7 +42,7 @@ package protocol NodeService: LoopActor {
     var holdsOnlyCopies: Bool { get }
 
     /// Its present problems, for `tribe status` and `tribe_condition`.
-    var findings: [Finding] { get }
+    var diagnostics: [Diagnostic] { get }
 
     /// Texts that should be the same on all nodes. Only a short hash of each leaves this one.
     var comparedTexts: [NodeFigures.Compared: String] { get }
@@ -98,7 +98,7 @@ extension NodeService {
     package var drainObstacles: [String] { [] }
     package var holders: Set<NodeID> { [] }
     package var holdsOnlyCopies: Bool { false }
-    package var findings: [Finding] { [] }
+    package var diagnostics: [Diagnostic] { [] }
     package var comparedTexts: [NodeFigures.Compared: String] { [:] }
     package func clusterChanged(_ view: ClusterView) {}
     package func registryChanged(_ view: RegistryView) {}
@@ -207,7 +207,7 @@ package struct NodeServices: Sendable {
         return all.map { enter($0) }
     }
 
-    package var findings: [Finding] { enterEach { $0.findings }.flatMap(\.self) }
+    package var diagnostics: [Diagnostic] { enterEach { $0.diagnostics }.flatMap(\.self) }
 
     var needing: Int { enterEach { $0.needing }.reduce(0, +) }
 
@@ -217,7 +217,7 @@ package struct NodeServices: Sendable {
     /// Asks the services for their figures on `loop`, all at once. The result is in the order of the services, and ends
     /// with their conditions.
     package func gather(on loop: EventLoop, except asker: (any NodeService)? = nil) async -> [MetricFamily] {
-        let parts = await loop.gather(all.filter { $0 !== asker }) { (await $0.gatherMetrics(), await $0.findings) }
+        let parts = await loop.gather(all.filter { $0 !== asker }) { (await $0.gatherMetrics(), await $0.diagnostics) }
         return parts.flatMap(\.0) + [parts.flatMap(\.1).gauges(hasDataDirectory: hasDataDirectory)]
     }
 }

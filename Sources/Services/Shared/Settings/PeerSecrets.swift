@@ -16,7 +16,7 @@ package struct PeerSecrets: Equatable, Sendable {
     /// The longest pre-shared key that TLS accepts.
     static let lengthMax = 256
 
-    package enum Fault: Error, Equatable, CustomStringConvertible {
+    package enum Failure: Error, Equatable, CustomStringConvertible {
         /// The file is unreadable, or users other than its owner may read it.
         case file(String)
         case none(path: String)
@@ -25,7 +25,7 @@ package struct PeerSecrets: Equatable, Sendable {
 
         package var description: String {
             switch self {
-            case .file(let fault): fault
+            case .file(let failure): failure
             case .none(let path): "'\(path)' has no secret"
             case .tooMany(let path): "'\(path)' has more than \(secretsMax) secrets"
             case .badLength(let path, let line):
@@ -36,9 +36,9 @@ package struct PeerSecrets: Equatable, Sendable {
 
     /// Reads the file, and blocks. Ignores a byte order mark, surrounding blanks, carriage returns and empty lines,
     /// which editors may add.
-    package static func read(_ path: String) throws(Fault) -> PeerSecrets {
+    package static func read(_ path: String) throws(Failure) -> PeerSecrets {
         let text: String
-        do throws(HostFile.Fault) {
+        do throws(HostFile.Failure) {
             text = try HostFile.text(of: path, bytesMax: bytesMax, [.regular, .ownerOnly])
         } catch {
             throw .file("\(error)")
@@ -57,7 +57,7 @@ package struct PeerSecrets: Equatable, Sendable {
 
     private init(secrets: [[UInt8]]) { self.secrets = secrets }
 
-    init(_ text: [UInt8], path: String) throws(Fault) {
+    init(_ text: [UInt8], path: String) throws(Failure) {
         var secrets: [[UInt8]] = []
         let lines = text.split(separator: UInt8(ascii: "\n"), omittingEmptySubsequences: false)
         for (index, line) in lines.enumerated() {

@@ -25,7 +25,7 @@ package struct Setting: Sendable {
     /// Parses and stores the text of a variable or flag. Returns the problem if the text is invalid.
     let parse: @Sendable (String, SettingContext, inout NodeSettings) -> SettingProblem?
     /// Reads and stores a value from the file, and records any faults. Returns false if it could not be read.
-    let read: @Sendable (JSONValue, SettingContext, JSONFaults, inout NodeSettings) -> Bool
+    let read: @Sendable (JSONValue, SettingContext, JSONErrors, inout NodeSettings) -> Bool
     package let value: @Sendable (NodeSettings) -> SettingValue
     /// Copies this setting's value from one `NodeSettings` to another.
     let copy: @Sendable (NodeSettings, inout NodeSettings) -> Void
@@ -86,8 +86,8 @@ package struct Setting: Sendable {
             }
             return nil
         }
-        read = { value, context, faults, settings in
-            guard let output = form.read(value, context, faults, isSecret: isSecret) else { return false }
+        read = { value, context, errors, settings in
+            guard let output = form.read(value, context, errors, isSecret: isSecret) else { return false }
             settings[keyPath: path] = output
             return true
         }

@@ -11,7 +11,7 @@ extension SettingForm where Value == [RosterNode] {
             bounds: "1 to \(Roster.nodesMax) nodes", kinds: [.array],
             parse: { _, _ in .failure(SettingProblem(.invalidValue, "nodes belong in the settings file")) },
             show: { .list($0.map(settingValue)) },
-            readJSON: { value, _, faults, _ in RosterReading(faults).read(value) })
+            readJSON: { value, _, errors, _ in RosterReading(errors).read(value) })
     }
 
     private static func settingValue(_ node: RosterNode) -> SettingValue {
@@ -33,15 +33,15 @@ extension SettingForm where Value == [String] {
             kinds: [.array],
             parse: { _, _ in .failure(SettingProblem(.invalidValue, "webhooks belong in the settings file")) },
             show: { .list($0.map { .record([.init(name: "url", value: .text($0))]) }) },
-            readJSON: { value, _, faults, _ in
+            readJSON: { value, _, errors, _ in
                 // The fault does not quote the value, because a webhook's URL is a secret.
-                let url = JSONShape<String> { value, faults in
+                let url = JSONShape<String> { value, errors in
                     if let text = value.string, SettingForm<String>.isURL(text) { return text }
-                    faults.add(.invalidValue, at: value, "expected a URL such as \"https://example.com/hook\"")
+                    errors.add(.invalidValue, at: value, "expected a URL such as \"https://example.com/hook\"")
                     return nil
                 }
                 let webhook = JSONShape<String>.object { fields in fields.required("url", url) }
-                return JSONShape.array(of: webhook, countMax: webhooksMax).read(value, faults)
+                return JSONShape.array(of: webhook, countMax: webhooksMax).read(value, errors)
             })
     }
 
@@ -50,12 +50,12 @@ extension SettingForm where Value == [String] {
 
 /// Reads `nodes`, and records the faults of each node and the conflicts between nodes.
 private struct RosterReading {
-    private let faults: JSONFaults
+    private let errors: JSONErrors
     /// The JSON pointer at which each id, and each address, first appeared.
     private var ids: [String: String] = [:]
     private var addresses: [String: String] = [:]
 
-    init(_ faults: JSONFaults) { self.faults = faults }
+    init(_ errors: JSONErrors) { self.errors = errors }
 
     private static let port = JSONShape<Int>.integer(in: RosterNode.ports)
     private static let id = JSONShape<String>.text("1 to 32 of the characters a to z, 0 to 9 and \"-\"") { text in
@@ -71,12 +71,12 @@ private struct RosterReading {
 
     consuming func read(_ value: JSONValue) -> [RosterNode]? {
         guard var elements = value.elements else {
-            faults.add(.wrongType, at: value, "expected a list of nodes, got \(value.kind.phrase)")
+            errors.add(.wrongType, at: value, "expected a list of nodes, got \(value.kind.phrase)")
             return nil
         }
         let count = elements.count
         guard (1...Roster.nodesMax).contains(count) else {
-            faults.add(.outOfRange, at: value, "expected 1 to \(Roster.nodesMax) nodes, got \(count)")
+            errors.add(.outOfRange, at: value, "expected 1 to \(Roster.nodesMax) nodes, got \(count)")
             return nil
         }
 
@@ -88,7 +88,7 @@ private struct RosterReading {
     }
 
     private mutating func node(_ value: JSONValue) -> RosterNode? {
-        var fields = JSONFields(of: value, faults)
+        var fields = JSONFields(of: value, errors)
         let id = fields.required("id", Self.id)
         let host = fields.required("host", Self.host)
         let peer = fields.required("peer", Self.port)
@@ -112,7 +112,7 @@ private struct RosterReading {
         guard let member = node.member("id") else { return }
         if let earlier = ids[id] {
             let hint = "Give each node a unique id"
-            faults.add(.invalidValue, at: member, hint: hint, "\(earlier) has the id \"\(id)\" too")
+            errors.add(.invalidValue, at: member, hint: hint, "\(earlier) has the id \"\(id)\" too")
         } else {
             ids[id] = member.pointer
         }
@@ -124,7 +124,7 @@ private struct RosterReading {
         let address = "\(SocketAddress.canonical(host: host)) \(port)"
         if let earlier = addresses[address] {
             let hint = "Choose another port: no two listeners share host and port"
-            faults.add(.invalidValue, at: member, hint: hint, "port \(port) of \(host) is already used by \(earlier)")
+            errors.add(.invalidValue, at: member, hint: hint, "port \(port) of \(host) is already used by \(earlier)")
         } else {
             addresses[address] = member.pointer
         }

@@ -14,7 +14,7 @@ package struct SettingForm<Value: Sendable>: Sendable {
     let parse: @Sendable (String, SettingContext) -> Result<Value, SettingProblem>
     let show: @Sendable (Value) -> SettingValue
     /// Reads structured values from the file, such as the list of nodes. If nil, only `parse` is used.
-    var readJSON: (@Sendable (JSONValue, SettingContext, JSONFaults, _ isSecret: Bool) -> Value?)?
+    var readJSON: (@Sendable (JSONValue, SettingContext, JSONErrors, _ isSecret: Bool) -> Value?)?
 }
 
 /// The context needed to parse a value.
@@ -27,10 +27,10 @@ struct SettingContext: Sendable {
 
 /// The reason why a text is not a valid value for a setting.
 struct SettingProblem: Error {
-    let code: JSONFault.Code
+    let code: JSONError.Code
     let message: String
 
-    init(_ code: JSONFault.Code, _ message: String) {
+    init(_ code: JSONError.Code, _ message: String) {
         self.code = code
         self.message = message
     }
@@ -38,10 +38,10 @@ struct SettingProblem: Error {
 
 extension SettingForm {
     /// Reads a value from the file. If it is invalid, records the fault and returns nil.
-    func read(_ value: JSONValue, _ context: SettingContext, _ faults: JSONFaults, isSecret: Bool) -> Value? {
-        if let readJSON { return readJSON(value, context, faults, isSecret) }
+    func read(_ value: JSONValue, _ context: SettingContext, _ errors: JSONErrors, isSecret: Bool) -> Value? {
+        if let readJSON { return readJSON(value, context, errors, isSecret) }
         guard kinds.contains(value.kind), let text = value.string ?? value.scalarText else {
-            faults.add(.wrongType, at: value, hint: hint, "expected \(noun), got \(value.kind.phrase)")
+            errors.add(.wrongType, at: value, hint: hint, "expected \(noun), got \(value.kind.phrase)")
             return nil
         }
         switch parse(text, context) {
@@ -49,7 +49,7 @@ extension SettingForm {
             return output
         case .failure(let problem):
             let got = isSecret ? "" : ", got \(value.excerpt)"
-            faults.add(problem.code, at: value, hint: hint, "\(problem.message)\(got)")
+            errors.add(problem.code, at: value, hint: hint, "\(problem.message)\(got)")
             return nil
         }
     }
@@ -63,8 +63,8 @@ extension SettingForm {
             noun: noun, phrase: phrase, bounds: bounds, kinds: kinds,
             parse: { text, context in text.isEmpty ? .success(nil) : parse(text, context).map { $0 } },
             show: { $0.map(show) ?? .none },
-            readJSON: { value, context, faults, isSecret in
-                value.isNull ? .some(nil) : read(value, context, faults, isSecret: isSecret)
+            readJSON: { value, context, errors, isSecret in
+                value.isNull ? .some(nil) : read(value, context, errors, isSecret: isSecret)
             })
     }
 
@@ -114,7 +114,7 @@ extension SettingForm where Value == Int {
             phrase: share ? #"a size such as "256MiB", or a share such as "25%""# : #"a size such as "64KiB""#,
             bounds: "\(render(range.lowerBound)) to \(render(range.upperBound))", kinds: [.string, .number],
             parse: { text, _ in
-                do throws(ByteSize.Fault) {
+                do throws(ByteSize.Failure) {
                     if share, let size = Self.share(text) { return .success(size) }
                     let size = try ByteSize.parse(text.utf8.span)
                     return Self.range(size, range, render).map { .failure($0) } ?? .success(size)
@@ -143,7 +143,7 @@ extension SettingForm where Value == Interval {
             noun: "a duration", phrase: #"a duration such as "500ms", "30s" or "5m""#,
             bounds: "\(render(range.lowerBound)) to \(render(range.upperBound))", kinds: [.string, .number],
             parse: { text, _ in
-                do throws(DurationText.Fault) {
+                do throws(DurationText.Failure) {
                     let time = Interval(try DurationText.parse(text.utf8.span))
                     return Self.range(time, range, render).map { .failure($0) } ?? .success(time)
                 } catch {
@@ -292,9 +292,9 @@ extension SettingForm where Value == [String] {
                     SettingProblem(.invalidValue, "expected \(phrase), got \"\(wrong)\""))
             },
             show: { .list($0.map { .text($0) }) },
-            readJSON: { value, _, faults, _ in
+            readJSON: { value, _, errors, _ in
                 let shape = JSONShape<String>.text(phrase) { isValid($0) ? $0 : nil }
-                return JSONShape.array(of: shape, countMax: listCountMax).read(value, faults)
+                return JSONShape.array(of: shape, countMax: listCountMax).read(value, errors)
             })
     }
 

@@ -8,13 +8,13 @@ package struct SettingsChange: Sendable {
     /// Changed settings that keep their old value until the node restarts.
     package private(set) var waiting: [Setting] = []
     /// The reasons for rejecting the whole reload.
-    package private(set) var faults: [SettingFault]
+    package private(set) var errors: [SettingError]
     /// The settings in force after the reload.
     package private(set) var settings: NodeSettings
     /// The contents of the file in force after the reload.
     package private(set) var contents: String?
 
-    package var isRejected: Bool { !faults.isEmpty }
+    package var isRejected: Bool { !errors.isEmpty }
 
     /// `current` has the settings in force, and `contents` is the file that they came from. `memoryMax` is the size to
     /// which the cache can grow without a restart. `clusterGeneration` is the generation of the roster in force, which
@@ -25,12 +25,12 @@ package struct SettingsChange: Sendable {
     ) {
         settings = current
         self.contents = contents
-        faults = reading.faults
-        guard faults.isEmpty else { return }
+        errors = reading.errors
+        guard errors.isEmpty else { return }
 
         let changed = reading.table.all.filter { $0.value(current) != $0.value(reading.settings) }
         check(changed, reading, current, sources, clusterGeneration)
-        guard faults.isEmpty else { return }
+        guard errors.isEmpty else { return }
 
         self.contents = reading.contents
         for setting in changed {
@@ -63,12 +63,12 @@ package struct SettingsChange: Sendable {
 
     /// Applies the cluster's ruling on the roster. Another node may have used its generation, or a higher one.
     package mutating func applyRuling(
-        _ ruling: RosterKeeper.Ruling?, _ reading: SettingsReading, _ sources: SettingsSources
+        _ ruling: RosterKeeper.Outcome?, _ reading: SettingsReading, _ sources: SettingsSources
     ) {
         guard case .refused(let generation) = ruling else { return }
         let message = "generation \(reading.settings.generation) is not higher than every one the cluster has seen"
-        faults.append(
-            SettingFault(
+        errors.append(
+            SettingError(
                 reading.place(of: reading.table["generation"], sources), message,
                 hint: "Write \"generation\": \(generation)"))
     }
@@ -79,8 +79,8 @@ package struct SettingsChange: Sendable {
     ) {
         for setting in changed where setting.reload == .fixed {
             let value = setting.value(current).text
-            faults.append(
-                SettingFault(
+            errors.append(
+                SettingError(
                     reading.place(of: setting, sources),
                     "\(setting.key) was fixed at \(value) when the node first started",
                     hint: "Write \(value) again"))
@@ -95,10 +95,10 @@ package struct SettingsChange: Sendable {
         {
             let latest = max(old, clusterGeneration)
             let message = "the roster has changed and generation \(new) has not risen: \(latest) is in force"
-            faults.append(SettingFault(place, message, hint: "Write \"generation\": \(latest + 1)"))
+            errors.append(SettingError(place, message, hint: "Write \"generation\": \(latest + 1)"))
         } else if new < old {
             let message = "generation \(new) is older than \(old), which is in force"
-            faults.append(SettingFault(place, message, hint: "Write \"generation\": \(old) or more"))
+            errors.append(SettingError(place, message, hint: "Write \"generation\": \(old) or more"))
         }
     }
 
@@ -112,8 +112,8 @@ package struct SettingsChange: Sendable {
         guard let open = current.openListenAddress ?? open, !current.insecure else { return }
         for (key, file) in [("tokensFile", \NodeSettings.tokensFile), ("secretFile", \NodeSettings.secretFile)]
         where current[keyPath: file] != nil && reading.settings[keyPath: file] == nil {
-            faults.append(
-                SettingFault(
+            errors.append(
+                SettingError(
                     reading.place(of: reading.table[key], sources),
                     "\(key) is required until the node is started again: it listens on \(open), which is not loopback",
                     hint: "Keep \(key), restart the node, then remove it"))
@@ -123,7 +123,7 @@ package struct SettingsChange: Sendable {
 
 extension SettingsReading {
     /// Where the setting was given, or where it would go if it was not.
-    package func place(of setting: Setting, _ sources: SettingsSources) -> SettingFault.Place {
+    package func place(of setting: Setting, _ sources: SettingsSources) -> SettingError.Place {
         switch origin(of: setting) {
         case .variable: .variable(setting.variable)
         case .flag(let name): .flag(name)

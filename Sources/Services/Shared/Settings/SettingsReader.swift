@@ -66,9 +66,9 @@ package struct SettingsReading: Sendable {
     package var settings: NodeSettings
     /// By key. A setting that is not listed has its default.
     package var origins: [String: SettingOrigin] = [:]
-    package var faults: [SettingFault] = []
-    /// The number of faults in the file that `faults` leaves out.
-    package var faultsOmitted = 0
+    package var errors: [SettingError] = []
+    /// The number of faults in the file that `errors` leaves out.
+    package var errorsOmitted = 0
     /// The file's contents, ignoring its generation and formatting. Nil if the file is missing or unreadable.
     package var contents: String?
     /// The settings file and the files that it names, each stamped before it is read.
@@ -114,15 +114,17 @@ package struct SettingsReader: Sendable {
             let document = try JSONDocument(
                 bytes, limits: JSONLimits(bytesMax: Self.fileBytesMax, repeatedNames: .leftToFields))
             return read(document.root, of: file, over: settings)
-        } catch let fault as JSONFault {
-            let place = SettingFault.Place.file(file, pointer: fault.pointer, line: fault.line, column: fault.column)
+        } catch let failure as JSONError {
+            let place = SettingError.Place.file(
+                file, pointer: failure.pointer, line: failure.line, column: failure.column)
             return SettingsReading(
-                table: table, settings: settings, faults: [SettingFault(place, fault.message, hint: fault.syntaxHint)])
+                table: table, settings: settings,
+                errors: [SettingError(place, failure.message, hint: failure.syntaxHint)])
         } catch {
-            let place = SettingFault.Place.file(file, pointer: "", line: 1, column: 1)
+            let place = SettingError.Place.file(file, pointer: "", line: 1, column: 1)
             let hint = "Name a settings file that this user may read, of at most \(ByteSize.render(Self.fileBytesMax))"
             return SettingsReading(
-                table: table, settings: settings, faults: [SettingFault(place, "\(error)", hint: hint)])
+                table: table, settings: settings, errors: [SettingError(place, "\(error)", hint: hint)])
         }
     }
 
@@ -131,19 +133,19 @@ package struct SettingsReader: Sendable {
         reading.settings.http = sources.http ?? settings.http
         reading.settings.resp = sources.resp ?? settings.resp
         apply(to: &reading)
-        var rules = SettingsRules(reading, sources, faults: nil)
+        var rules = SettingsRules(reading, sources, errors: nil)
         rules.check(nil)
-        reading.faults = rules.found
+        reading.errors = rules.found
         return reading
     }
 
     private func read(_ root: JSONValue, of file: String, over settings: NodeSettings) -> SettingsReading {
-        let faults = JSONFaults()
+        let errors = JSONErrors()
         let folder = HostFile.folder(of: file)
         var settings = settings
         settings.dataDir = "\(folder)/data/\(sources.nodeID ?? "{id}")"
         var reader = SettingsFileReading(
-            table, into: settings, context: SettingContext(folder: folder, nodeID: sources.nodeID), faults: faults)
+            table, into: settings, context: SettingContext(folder: folder, nodeID: sources.nodeID), errors: errors)
         reader.read(root)
 
         var reading = SettingsReading(
@@ -152,16 +154,17 @@ package struct SettingsReader: Sendable {
             contents: root.canonicalText(leavingOut: "generation"))
         apply(to: &reading)
 
-        var rules = SettingsRules(reading, sources, faults: faults)
+        var rules = SettingsRules(reading, sources, errors: errors)
         rules.check(root)
         reading.settings = rules.settings
 
-        let inFile = faults.report(in: root).map { fault in
-            let place = SettingFault.Place.file(file, pointer: fault.pointer, line: fault.line, column: fault.column)
-            return SettingFault(place, fault.message, hint: fault.hint ?? hint(for: fault.pointer))
+        let inFile = errors.report(in: root).map { failure in
+            let place = SettingError.Place.file(
+                file, pointer: failure.pointer, line: failure.line, column: failure.column)
+            return SettingError(place, failure.message, hint: failure.hint ?? hint(for: failure.pointer))
         }
-        reading.faults = inFile + rules.found
-        reading.faultsOmitted = faults.omitted
+        reading.errors = inFile + rules.found
+        reading.errorsOmitted = errors.omitted
         return reading
     }
 
@@ -189,26 +192,26 @@ package struct SettingsReader: Sendable {
     private func apply(
         _ variable: (name: String, value: String), _ context: SettingContext, to reading: inout SettingsReading
     ) {
-        let place = SettingFault.Place.variable(variable.name)
+        let place = SettingError.Place.variable(variable.name)
         guard let setting = table.all.first(where: { $0.variable == variable.name }) else {
-            reading.faults += fault(ofUnknown: variable.name).map { [$0] } ?? []
+            reading.errors += makeError(ofUnknown: variable.name).map { [$0] } ?? []
             return
         }
         guard setting.sources != .file else {
-            return reading.faults.append(
-                SettingFault(place, "this can only be set in the settings file", hint: setting.hint))
+            return reading.errors.append(
+                SettingError(place, "this can only be set in the settings file", hint: setting.hint))
         }
 
         if let problem = setting.parse(variable.value, context, &reading.settings) {
             let got = setting.isSecret ? "" : ", got \"\(variable.value.prefix(48))\""
-            return reading.faults.append(SettingFault(place, problem.message + got, hint: setting.hint))
+            return reading.errors.append(SettingError(place, problem.message + got, hint: setting.hint))
         }
         reading.origins[setting.key] = .variable
     }
 
     /// An unknown variable is a fault only if it looks like a misspelled setting. Others are ignored, because a cluster
     /// manager may derive one such as `TRIBE_PORT` from a service's name.
-    private func fault(ofUnknown name: String) -> SettingFault? {
+    private func makeError(ofUnknown name: String) -> SettingError? {
         guard !Self.foreignVariables.contains(name) else { return nil }
         let names = table.all.filter { $0.sources != .file }.map(\.variable)
         let families = Set(table.all.filter { $0.key.contains(".") }.map { family(of: $0.variable) })
@@ -218,7 +221,7 @@ package struct SettingsReader: Sendable {
         guard near != nil || families.contains(where: name.hasPrefix) else { return nil }
         let siblings = names.filter { $0.hasPrefix(family(of: name)) }
         let hint = near.map { "Did you mean \(prefix)\($0)?" } ?? "Known: " + siblings.joined(separator: ", ")
-        return SettingFault(.variable(name), "no setting has this name", hint: hint)
+        return SettingError(.variable(name), "no setting has this name", hint: hint)
     }
 
     /// Returns a variable's prefix, such as `TRIBE_CACHE_` for `TRIBE_CACHE_MEMORY`.
@@ -228,24 +231,24 @@ package struct SettingsReader: Sendable {
     }
 
     private func apply(_ flag: SettingsSources.Flag, _ context: SettingContext, to reading: inout SettingsReading) {
-        let place = SettingFault.Place.flag(flag.name)
+        let place = SettingError.Place.flag(flag.name)
         guard let setting = table.named(flag.key) else {
             let near = EditDistance.nearest(to: flag.key, among: table.all.map(\.key))
             let hint = near.map { "Did you mean \($0)?" } ?? "docs/settings.md lists them"
-            return reading.faults.append(SettingFault(place, "no setting is called \"\(flag.key)\"", hint: hint))
+            return reading.errors.append(SettingError(place, "no setting is called \"\(flag.key)\"", hint: hint))
         }
         guard !setting.isSecret else {
             let hint = "Others on this machine can read arguments. Set \(setting.variable), or use the file"
-            return reading.faults.append(SettingFault(place, "\(setting.key) is a secret", hint: hint))
+            return reading.errors.append(SettingError(place, "\(setting.key) is a secret", hint: hint))
         }
         guard setting.sources != .file else {
-            return reading.faults.append(
-                SettingFault(place, "this can only be set in the settings file", hint: setting.hint))
+            return reading.errors.append(
+                SettingError(place, "this can only be set in the settings file", hint: setting.hint))
         }
 
         if let problem = setting.parse(flag.text, context, &reading.settings) {
             let message = "\(problem.message), got \"\(flag.text.prefix(48))\""
-            return reading.faults.append(SettingFault(place, message, hint: setting.hint))
+            return reading.errors.append(SettingError(place, message, hint: setting.hint))
         }
         reading.origins[setting.key] = .flag(flag.name)
     }

@@ -5,20 +5,20 @@ import Reactor
 /// settings name.
 struct SettingsRules {
     private(set) var settings: NodeSettings
-    /// Faults in variables and flags, including those found while reading them. Faults in the file go to `faults`.
-    private(set) var found: [SettingFault]
+    /// Faults in variables and flags, including those found while reading them. Faults in the file go to `errors`.
+    private(set) var found: [SettingError]
     private let table: SettingsTable
     private let origins: [String: SettingOrigin]
     private let sources: SettingsSources
-    private let faults: JSONFaults?
+    private let errors: JSONErrors?
 
-    init(_ reading: SettingsReading, _ sources: SettingsSources, faults: JSONFaults?) {
+    init(_ reading: SettingsReading, _ sources: SettingsSources, errors: JSONErrors?) {
         settings = reading.settings
-        found = reading.faults
+        found = reading.errors
         table = reading.table
         origins = reading.origins
         self.sources = sources
-        self.faults = faults
+        self.errors = errors
     }
 
     /// `root` is the settings file's JSON, if there is a file.
@@ -37,29 +37,29 @@ struct SettingsRules {
 
     /// Records a fault for `key` at the source of its value.
     private mutating func add(
-        _ key: String, _ root: JSONValue?, _ message: String, hint: String, code: JSONFault.Code = .invalidValue
+        _ key: String, _ root: JSONValue?, _ message: String, hint: String, code: JSONError.Code = .invalidValue
     ) {
         let setting = table[key]
         switch origins[key] ?? .fallback {
-        case .variable: found.append(SettingFault(.variable(setting.variable), message, hint: hint))
-        case .flag(let name): found.append(SettingFault(.flag(name), message, hint: hint))
+        case .variable: found.append(SettingError(.variable(setting.variable), message, hint: hint))
+        case .flag(let name): found.append(SettingError(.flag(name), message, hint: hint))
         case .file, .fallback, .command:
-            guard let root, let faults else {
-                return found.append(SettingFault(.variable(setting.variable), message, hint: hint))
+            guard let root, let errors else {
+                return found.append(SettingError(.variable(setting.variable), message, hint: hint))
             }
-            Self.add(faults, code, key.split(separator: ".").map(String.init)[...], root, message, hint)
+            Self.add(errors, code, key.split(separator: ".").map(String.init)[...], root, message, hint)
         }
     }
 
     private static func add(
-        _ faults: JSONFaults, _ code: JSONFault.Code, _ names: ArraySlice<String>, _ value: JSONValue,
+        _ errors: JSONErrors, _ code: JSONError.Code, _ names: ArraySlice<String>, _ value: JSONValue,
         _ message: String, _ hint: String
     ) {
-        guard let name = names.first else { return faults.add(code, at: value, hint: hint, message) }
+        guard let name = names.first else { return errors.add(code, at: value, hint: hint, message) }
         if let member = value.member(name) {
-            return add(faults, code, names.dropFirst(), member, message, hint)
+            return add(errors, code, names.dropFirst(), member, message, hint)
         }
-        faults.add(.missingMember, at: value, missing: name, hint: hint, message)
+        errors.add(.missingMember, at: value, missing: name, hint: hint, message)
     }
 
     // MARK: Required settings
@@ -72,13 +72,13 @@ struct SettingsRules {
     }
 
     private mutating func findOwnNode() {
-        guard let id = sources.nodeID, origins["nodes"] != nil, faults?.isEmpty ?? true else { return }
+        guard let id = sources.nodeID, origins["nodes"] != nil, errors?.isEmpty ?? true else { return }
         guard let node = settings.ownNode else {
             let ids = settings.roster.map(\.id.text)
             let shown = ids.prefix(10).joined(separator: ", ") + (ids.count > 10 ? ", …" : "")
             // The nearest id is not suggested: it is probably that of a node on another server.
             let hint = "The file has \(shown). A new node has to be added to it first"
-            return found.append(SettingFault(.flag("--node"), "no node of the file is called \"\(id)\"", hint: hint))
+            return found.append(SettingError(.flag("--node"), "no node of the file is called \"\(id)\"", hint: hint))
         }
         settings.http = node.address(port: node.http)
         settings.resp = node.address(port: node.resp)
@@ -90,7 +90,7 @@ struct SettingsRules {
             do {
                 _ = try SocketAddress(parsing: text)
             } catch {
-                found.append(SettingFault(.flag(flag), "\(error)", hint: ""))
+                found.append(SettingError(.flag(flag), "\(error)", hint: ""))
             }
         }
     }
@@ -194,7 +194,7 @@ struct SettingsRules {
         for (flag, text) in [("--http", settings.http), ("--resp", settings.resp)] {
             guard let address = try? SocketAddress(parsing: text), !address.isLoopback else { continue }
             found.append(
-                SettingFault(
+                SettingError(
                     .flag(flag), "'\(text)' is not a loopback address, and there is no tokensFile",
                     hint: "Set TRIBE_TOKENSFILE, or TRIBE_INSECURE=true to let everybody in"))
         }

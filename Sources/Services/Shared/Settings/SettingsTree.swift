@@ -35,16 +35,16 @@ struct SettingsTree: Sendable {
 struct SettingsFileReading {
     let table: SettingsTable
     let context: SettingContext
-    let faults: JSONFaults
+    let errors: JSONErrors
     private(set) var settings: NodeSettings
     /// The keys that the file sets, and where.
     private(set) var places: [String: (line: Int, column: Int)] = [:]
 
-    init(_ table: SettingsTable, into settings: NodeSettings, context: SettingContext, faults: JSONFaults) {
+    init(_ table: SettingsTable, into settings: NodeSettings, context: SettingContext, errors: JSONErrors) {
         self.table = table
         self.settings = settings
         self.context = context
-        self.faults = faults
+        self.errors = errors
     }
 
     mutating func read(_ root: JSONValue) { read(root, SettingsTree(table), "the settings") }
@@ -52,7 +52,7 @@ struct SettingsFileReading {
     private mutating func read(_ value: JSONValue, _ tree: SettingsTree, _ phrase: String) {
         guard var members = value.members else {
             let names = tree.branches.map { "\"\($0.name)\"" }.joined(separator: ", ")
-            faults.add(
+            errors.add(
                 .wrongType, at: value, hint: "Write an object of \(names)",
                 "expected \(phrase) as an object, got \(value.kind.phrase)")
             return
@@ -65,7 +65,7 @@ struct SettingsFileReading {
                 continue
             }
             guard seen.insert(name).inserted else {
-                faults.add(
+                errors.add(
                     .duplicateMember, at: member.name, hint: "Merge the two into one",
                     "the object has an earlier member \"\(name)\"")
                 continue
@@ -81,10 +81,10 @@ struct SettingsFileReading {
     private mutating func readSetting(_ setting: Setting, _ value: JSONValue) {
         guard setting.sources != .variable else {
             let hint = "Set the variable \(setting.variable), or name a file of mode 0600"
-            return faults.add(.invalidValue, at: value, hint: hint, "secrets do not belong in the settings file")
+            return errors.add(.invalidValue, at: value, hint: hint, "secrets do not belong in the settings file")
         }
         places[setting.key] = value.position
-        _ = setting.read(value, context, faults, &settings)
+        _ = setting.read(value, context, errors, &settings)
     }
 
     /// Whether the member is a key of `SettingsTable.ignored`, or an object that has only those.
@@ -99,7 +99,7 @@ struct SettingsFileReading {
     }
 
     private func reportUnknown(_ name: JSONValue, in tree: SettingsTree) {
-        faults.add(
+        errors.add(
             .unknownMember, at: name, hint: hint(for: name.string ?? "", in: tree), "unknown key \(name.excerpt)")
     }
 

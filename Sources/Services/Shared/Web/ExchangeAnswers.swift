@@ -17,7 +17,7 @@ extension HTTPExchange {
     package func checkJSON(_ body: Span<UInt8>, limits: JSONLimits) -> Bool {
         guard admitsJSON() else { return false }
         var reader = JSONReader(limits: limits)
-        do throws(JSONFault) {
+        do throws(JSONError) {
             _ = try reader.read(body)
             return true
         } catch {
@@ -39,14 +39,14 @@ extension HTTPExchange {
         var limits = limits
         limits.loneSurrogates = .replaced
         var reader = JSONReader(limits: limits)
-        do throws(JSONFault) {
+        do throws(JSONError) {
             let value = try reader.read(text)
-            let faults = JSONFaults()
-            var fields = JSONFields(of: value, faults)
+            let errors = JSONErrors()
+            var fields = JSONFields(of: value, errors)
             let output = read(&fields)
             fields.reportExtraMembers()
-            guard faults.isEmpty, let output else {
-                respond(invalidBody: faults.report(in: value), omitted: faults.omitted)
+            guard errors.isEmpty, let output else {
+                respond(invalidBody: errors.report(in: value), omitted: errors.omitted)
                 return nil
             }
             return output
@@ -56,10 +56,10 @@ extension HTTPExchange {
         }
     }
 
-    private func respond(unreadable fault: JSONFault) {
+    private func respond(unreadable failure: JSONError) {
         let head = head
         let encoding = head.valueOrEmpty(of: .contentEncoding)
-        if encoding.isEmpty || encoding.isEqualIgnoringCase(to: "identity") { return respond(malformedBody: fault) }
+        if encoding.isEmpty || encoding.isEqualIgnoringCase(to: "identity") { return respond(malformedBody: failure) }
         // RFC 9110 §15.5.16: `Accept-Encoding` lists the supported encodings.
         respond(.unsupportedMediaType, "The body is compressed: send JSON as it is, without Content-Encoding.") {
             $0.headers("Accept-Encoding: identity\r\n")

@@ -16,7 +16,7 @@ extension HTTPExchange {
         }
 
         var decoded: [UInt8] = []
-        do throws(PercentFault) {
+        do throws(PercentError) {
             try PercentCoding.decode(segment: raw, appendingTo: &decoded)
         } catch {
             respond(.invalidKey, "In the path, % must be followed by two hexadecimal digits.")
@@ -37,7 +37,7 @@ extension HTTPExchange {
         guard let match else { return false }
         let head = head
         var key: [UInt8] = []
-        do throws(PercentFault) {
+        do throws(PercentError) {
             try PercentCoding.decode(segment: head.path.extracting(match.parameters[0]), appendingTo: &key)
         } catch {
             return false

@@ -20,7 +20,7 @@ package struct QueryParameter<Value>: Sendable {
     }
 
     /// For a rule that involves more than this parameter's value.
-    package func fault(_ detail: String) -> Problem.Fault { Problem.Fault(parameter: name, detail) }
+    package func makeError(_ detail: String) -> Problem.Failure { Problem.Failure(parameter: name, detail) }
 }
 
 extension HTTPExchange {
@@ -31,27 +31,27 @@ extension HTTPExchange {
         var pairs = QueryPairs(query)
         while let pair = pairs.nextPair() {
             guard PercentCoding.query(query.extracting(pair.name), spells: parameter.name.utf8.span) else { continue }
-            return try? parameter.shape.read(QueryFault.decode(query.extracting(pair.value ?? 0..<0)))
+            return try? parameter.shape.read(QueryError.decode(query.extracting(pair.value ?? 0..<0)))
         }
         return nil
     }
 }
 
 /// Why a parameter's value is invalid.
-package struct QueryFault: Error {
+package struct QueryError: Error {
     package let detail: String
 
     package init(_ detail: String) { self.detail = detail }
 
-    package static let repeated = QueryFault("Given twice.")
+    package static let repeated = QueryError("Given twice.")
 
     /// Removes the percent-coding of a name or value.
-    package static func decode(_ raw: Span<UInt8>) throws(QueryFault) -> [UInt8] {
+    package static func decode(_ raw: Span<UInt8>) throws(QueryError) -> [UInt8] {
         var bytes: [UInt8] = []
         do {
             try PercentCoding.decode(query: raw, appendingTo: &bytes)
         } catch {
-            throw QueryFault("A '%' must be followed by two hexadecimal digits.")
+            throw QueryError("A '%' must be followed by two hexadecimal digits.")
         }
         return bytes
     }

@@ -3,17 +3,17 @@ package import Reactor
 /// Reads a query parameter's decoded value, and describes it for the OpenAPI document.
 package struct QueryShape<Value>: Sendable {
     let schema: Schema
-    let read: @Sendable ([UInt8]) throws(QueryFault) -> Value
+    let read: @Sendable ([UInt8]) throws(QueryError) -> Value
 
-    package init(_ schema: Schema, read: @escaping @Sendable ([UInt8]) throws(QueryFault) -> Value) {
+    package init(_ schema: Schema, read: @escaping @Sendable ([UInt8]) throws(QueryError) -> Value) {
         self.schema = schema
         self.read = read
     }
 
     /// `expected` is the message for a value that `parse` does not accept.
     package init(_ schema: Schema, expected: String, parse: @escaping @Sendable ([UInt8]) -> Value?) {
-        self.init(schema) { bytes throws(QueryFault) in
-            guard let value = parse(bytes) else { throw QueryFault(expected) }
+        self.init(schema) { bytes throws(QueryError) in
+            guard let value = parse(bytes) else { throw QueryError(expected) }
             return value
         }
     }
@@ -83,15 +83,15 @@ extension QueryShape where Value == Interval {
 extension QueryShape where Value == WallTime {
     /// An RFC 3339 time.
     package static var time: QueryShape {
-        QueryShape(.formatted("date-time")) { bytes throws(QueryFault) in
+        QueryShape(.formatted("date-time")) { bytes throws(QueryError) in
             let time: Timestamp
-            do throws(Timestamp.Fault) {
+            do throws(Timestamp.Failure) {
                 time = try Timestamp(rfc3339: bytes.span)
             } catch {
-                throw QueryFault("\(error.detail).")
+                throw QueryError("\(error.detail).")
             }
             guard let milliseconds = UInt64(exactly: time.milliseconds) else {
-                throw QueryFault("Expected a time since 1970.")
+                throw QueryError("Expected a time since 1970.")
             }
             return WallTime(milliseconds: milliseconds)
         }

@@ -17,7 +17,7 @@ package final class RequestCheck {
     private let refusesBody: Bool
 
     /// Bounds the answer to a query of thousands of parameters.
-    private static let faultsMax = 64
+    private static let errorsMax = 64
 
     package init(_ route: Route<some Any>) {
         operation = route.operation
@@ -32,36 +32,36 @@ package final class RequestCheck {
     /// Returns nil if the route takes the whole request.
     package func problem(query: Span<UInt8>, body: Span<UInt8>) -> Problem? {
         if !query.isEmpty, !ignoresQuery {
-            let faults = faults(in: query)
-            guard faults.isEmpty else { return Problem(invalid: faults) }
+            let errors = errors(in: query)
+            guard errors.isEmpty else { return Problem(invalid: errors) }
         }
         return refusesBody && !body.isEmpty ? problem(ofUnwanted: body) : nil
     }
 
-    private func faults(in query: Span<UInt8>) -> [Problem.Fault] {
-        var faults: [Problem.Fault] = []
+    private func errors(in query: Span<UInt8>) -> [Problem.Failure] {
+        var errors: [Problem.Failure] = []
         var seen: UInt64 = 0
         var pairs = QueryPairs(query)
         while let pair = pairs.nextPair() {
-            guard faults.count < Self.faultsMax else {
-                return faults + [Problem.Fault(parameter: "?", "At most \(Self.faultsMax) parameters.")]
+            guard errors.count < Self.errorsMax else {
+                return errors + [Problem.Failure(parameter: "?", "At most \(Self.errorsMax) parameters.")]
             }
             let name = query.extracting(pair.name)
             guard let index = index(of: name) else {
-                faults.append(operation.fault(ofUnknownParameter: name))
+                errors.append(operation.makeError(ofUnknownParameter: name))
                 continue
             }
 
-            do throws(QueryFault) {
+            do throws(QueryError) {
                 guard seen & 1 &<< index == 0 else { throw .repeated }
                 seen |= 1 &<< index
-                try parameters[index].check?(QueryFault.decode(query.extracting(pair.value ?? 0..<0)))
+                try parameters[index].check?(QueryError.decode(query.extracting(pair.value ?? 0..<0)))
             } catch {
                 let name = String(decoding: parameters[index].name, as: UTF8.self)
-                faults.append(Problem.Fault(parameter: name, error.detail))
+                errors.append(Problem.Failure(parameter: name, error.detail))
             }
         }
-        return faults
+        return errors
     }
 
     private func index(of name: Span<UInt8>) -> Int? {
@@ -69,7 +69,7 @@ package final class RequestCheck {
             let known = parameter.name
             if name.isEqual(to: known.span) { return index }
         }
-        guard let decoded = try? QueryFault.decode(name) else { return nil }
+        guard let decoded = try? QueryError.decode(name) else { return nil }
         return parameters.firstIndex { $0.name == decoded }
     }
 
@@ -78,21 +78,21 @@ package final class RequestCheck {
         guard !body.isEqual(to: "{}") else { return nil }
         let detail = "This route takes no body."
         guard let document = try? JSONDocument(Array(span: body)) else { return Problem(.invalidBody, detail) }
-        let faults = JSONFaults()
-        JSONFields(of: document.root, faults).reportExtraMembers()
-        guard !faults.isEmpty else { return nil }
-        let report = faults.report(in: document.root)
-        return Problem(.invalidBody, detail, faults: report.map { Problem.Fault($0, of: operation) })
+        let errors = JSONErrors()
+        JSONFields(of: document.root, errors).reportExtraMembers()
+        guard !errors.isEmpty else { return nil }
+        let report = errors.report(in: document.root)
+        return Problem(.invalidBody, detail, errors: report.map { Problem.Failure($0, of: operation) })
     }
 }
 
 extension Operation {
-    fileprivate func fault(ofUnknownParameter raw: Span<UInt8>) -> Problem.Fault {
+    fileprivate func makeError(ofUnknownParameter raw: Span<UInt8>) -> Problem.Failure {
         let name: String
         do {
-            name = String(decoding: try QueryFault.decode(raw), as: UTF8.self)
+            name = String(decoding: try QueryError.decode(raw), as: UTF8.self)
         } catch {
-            return Problem.Fault(parameter: "?", error.detail)
+            return Problem.Failure(parameter: "?", error.detail)
         }
 
         let known = queryNames
@@ -101,7 +101,7 @@ extension Operation {
         if let meant = EditDistance.nearest(to: name, among: known + members), !known.contains(meant) {
             detail += " Send \"\(meant)\" as a member of the JSON body."
         }
-        return Problem.Fault(parameter: name, detail)
+        return Problem.Failure(parameter: name, detail)
     }
 
     fileprivate var queryNames: [String] { parameters.filter { $0.place == .query }.map(\.name) }
@@ -112,12 +112,12 @@ package protocol DescribedService: HTTPService {
     func operation(of match: RouteMatch) -> Operation
 }
 
-extension Problem.Fault {
+extension Problem.Failure {
     /// A fault in a request's body. An unknown member that `operation` has as a query parameter is pointed there.
-    init(_ fault: JSONFault, of operation: Operation?) {
-        let misplaced = operation?.queryNames.first { fault.code == .unknownMember && fault.pointer == "/" + $0 }
-        let hint = misplaced.map { "Send it in the URL, as the query parameter ?\($0)=" } ?? fault.hint
-        let stop = fault.message.hasSuffix("?") ? "" : "."
-        self.init(pointer: fault.pointer, detail: hint.map { "\(fault.message)\(stop) \($0)" } ?? fault.message)
+    init(_ failure: JSONError, of operation: Operation?) {
+        let misplaced = operation?.queryNames.first { failure.code == .unknownMember && failure.pointer == "/" + $0 }
+        let hint = misplaced.map { "Send it in the URL, as the query parameter ?\($0)=" } ?? failure.hint
+        let stop = failure.message.hasSuffix("?") ? "" : "."
+        self.init(pointer: failure.pointer, detail: hint.map { "\(failure.message)\(stop) \($0)" } ?? failure.message)
     }
 }

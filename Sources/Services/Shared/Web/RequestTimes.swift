@@ -33,15 +33,15 @@ enum RequestTimes {
 extension JSONShape where Output == Interval {
     /// A duration: text with a unit, or a number of seconds.
     package static func duration(in range: ClosedRange<Interval>) -> JSONShape {
-        JSONShape { value, faults in
+        JSONShape { value, errors in
             guard value.kind == .string || value.kind == .number else {
-                faults.add(.wrongType, at: value, "expected \(RequestTimes.phrase(range)), got \(value.kind.phrase)")
+                errors.add(.wrongType, at: value, "expected \(RequestTimes.phrase(range)), got \(value.kind.phrase)")
                 return nil
             }
             let time =
                 value.string.map { RequestTimes.duration($0.utf8.span) } ?? value.double.flatMap(RequestTimes.seconds)
             guard let time, range.contains(time) else {
-                faults.add(.invalidValue, at: value, "expected \(RequestTimes.phrase(range)), got \(value.excerpt)")
+                errors.add(.invalidValue, at: value, "expected \(RequestTimes.phrase(range)), got \(value.excerpt)")
                 return nil
             }
             return time

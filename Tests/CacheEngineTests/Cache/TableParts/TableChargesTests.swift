@@ -15,13 +15,13 @@ struct TableChargesTests {
         for count in [3, 2] { charges.notePages(count: count) }
         for bytes in [80, 40] { charges.noteGhosts(bytes: bytes) }
         var queues = EvictionQueues()
-        queues.kept.bytes = 900
-        charges.noteKept(in: queues)
+        queues.neverEvicted.bytes = 900
+        charges.noteNeverEvicted(in: queues)
         #expect(account.used == 5_200 + 2 * CacheArena.pageCost && account.used == charges.use.total)
-        #expect(account.kept == 900 && charges.evictableBytes == account.used - 900)
+        #expect(account.neverEvicted == 900 && charges.evictableBytes == account.used - 900)
 
         charges.refund()
-        #expect(account.used == 0 && account.kept == 0)
+        #expect(account.used == 0 && account.neverEvicted == 0)
     }
 
     @Test func onlyMuchFreedMemoryOfTreesIsReportedAndOnlyOnce() {

@@ -51,7 +51,7 @@ struct InitCommand: ParsableCommand {
 
     func validate() throws {
         let repeated = Dictionary(grouping: hosts) { $0.lowercased() }.first { $0.value.count > 1 }?.key
-        let faults = [
+        let errors = [
             (join == nil && hosts.isEmpty, "Name the cluster and its hosts, or give --join."),
             ((join == nil) != (node == nil), "Give --join and --node together."),
             (
@@ -64,7 +64,7 @@ struct InitCommand: ParsableCommand {
             (repeated != nil, "The host \(repeated ?? "") stands twice: name each server once."),
             (dir.isEmpty, "--dir is empty: name a folder."),
         ]
-        if let fault = faults.first(where: \.0) { throw ValidationError(fault.1) }
+        if let failure = errors.first(where: \.0) { throw ValidationError(failure.1) }
     }
 
     func run() throws {
@@ -86,8 +86,8 @@ struct InitCommand: ParsableCommand {
                 }
                 guard !json else { return printJSON(settings, files, layout, renamed: renamed) }
                 HostProcess.writeToStandardOutput(nextSteps(settings, layout) + (join == nil ? advice(files) : ""))
-            } catch let fault as HostFile.Fault {
-                throw CommandFailure(kind: .usage, message: "nothing was written: \(fault)")
+            } catch let failure as HostFile.Failure {
+                throw CommandFailure(kind: .usage, message: "nothing was written: \(failure)")
             }
         }
     }

@@ -83,18 +83,18 @@ struct ServerFiles {
 
     /// Files travel under their usual names. `ServerLayout` decides where they are written.
     init(join json: String) throws(CommandFailure) {
-        let fault = CommandFailure(
+        let failure = CommandFailure(
             kind: .usage, message: "this is not a whole join file: pass the output of `tribe join-file`")
         guard let document = try? JSONDocument(Array(json.utf8)), var members = document.root.members else {
-            throw fault
+            throw failure
         }
         while let member = members.next() {
             guard let name = member.name.string.flatMap(Name.init), name != .join, let text = member.value.string else {
-                throw fault
+                throw failure
             }
             texts[name] = text
         }
-        guard Name.allCases.allSatisfy({ !$0.isRequired || texts[$0] != nil }) else { throw fault }
+        guard Name.allCases.allSatisfy({ !$0.isRequired || texts[$0] != nil }) else { throw failure }
     }
 
     /// Commands ask the first node that is ready, and `tribe reload` is meant for the server where it is typed.

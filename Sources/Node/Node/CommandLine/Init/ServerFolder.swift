@@ -32,10 +32,10 @@ struct ServerFolder {
         }
         let sources = SettingsSources(file: scratch[.settings], nodeID: node, flags: flags)
         let reading = SettingsReader(sources: sources).read()
-        do throws(SettingFaults) {
+        do throws(SettingErrors) {
             // The flags have taken away the certificate that a public address needs.
-            let faults = reading.faults.filter { $0.hint != NodeSettings.publicAddressHint }
-            guard faults.isEmpty else { throw SettingFaults(all: faults) }
+            let errors = reading.errors.filter { $0.hint != NodeSettings.publicAddressHint }
+            guard errors.isEmpty else { throw SettingErrors(all: errors) }
             _ = try NamedFiles(of: reading, sources)
         } catch {
             let lines = error.all.map { "\($0)".replacing(scratch.path + "/", with: "") }
@@ -121,7 +121,7 @@ struct ServerFolder {
         try write(files, layout)
     }
 
-    private func write(_ files: ServerFiles, _ layout: ServerLayout) throws(HostFile.Fault) {
+    private func write(_ files: ServerFiles, _ layout: ServerLayout) throws(HostFile.Failure) {
         var written: [String] = []
         do {
             for name in ServerFiles.Name.allCases {

@@ -187,7 +187,7 @@ struct TagQuestion: Equatable {
     }
 
     /// Decodes a payload whose first byte, the `PeerQuestion` kind, has already been removed.
-    init(decoding bytes: Span<UInt8>) throws(WireFault) {
+    init(decoding bytes: Span<UInt8>) throws(WireError) {
         var reader = WireReader(bytes)
         time = try reader.number()
         var tags: [UInt64] = []

@@ -47,7 +47,7 @@ struct BatchWork: CoordinatedWork {
     }
 
     /// Splits an outcome into the results of its `count` operations.
-    static func results(_ outcome: [UInt8], count: Int) throws(WireFault) -> [[UInt8]] {
+    static func results(_ outcome: [UInt8], count: Int) throws(WireError) -> [[UInt8]] {
         var reader = WireReader(outcome.span)
         var results: [[UInt8]] = []
         for _ in 0..<count { results.append(try reader.raw(Int(try reader.number(UInt32.self)))) }
@@ -66,7 +66,7 @@ extension BatchWork {
         return ForwardedWork(kind: .batch, bytes: writer.bytes)
     }
 
-    init(_ reader: inout WireReader) throws(WireFault) {
+    init(_ reader: inout WireReader) throws(WireError) {
         requestID = String(decoding: try reader.raw(Int(try reader.number(UInt16.self))), as: UTF8.self)
         let count = Int(try reader.number(UInt16.self))
         guard count <= CacheBatch.operationsMax else { throw .tooLong }
@@ -152,7 +152,7 @@ extension BatchOperation {
         }
     }
 
-    fileprivate init(_ reader: inout WireReader) throws(WireFault) {
+    fileprivate init(_ reader: inout WireReader) throws(WireError) {
         let tag = try reader.word(Tag.self)
         key = try reader.bytes(max: HTTPExchange.keyMax)
         switch tag {
@@ -178,7 +178,7 @@ extension BatchOperation {
         }
     }
 
-    private static func condition(_ reader: inout WireReader) throws(WireFault) -> CacheCondition {
+    private static func condition(_ reader: inout WireReader) throws(WireError) -> CacheCondition {
         let condition = try reader.word(Condition.self)
         var versions: [Version] = []
         for _ in 0..<(try reader.count(max: EntityTags.countMax)) {
@@ -208,24 +208,24 @@ extension WireWriter {
 }
 
 extension WireReader {
-    package mutating func count(max: Int) throws(WireFault) -> Int {
+    package mutating func count(max: Int) throws(WireError) -> Int {
         let count = Int(try number(UInt32.self))
         guard count <= max else { throw .tooLong }
         return count
     }
 
-    package mutating func key() throws(WireFault) -> [UInt8] {
+    package mutating func key() throws(WireError) -> [UInt8] {
         let key = try raw(try count(max: CacheKey.storedLengthMax))
         guard CacheKey.fits(key.span) else { throw .tooLong }
         return key
     }
 
-    fileprivate mutating func bytes(max: Int) throws(WireFault) -> [UInt8] {
+    fileprivate mutating func bytes(max: Int) throws(WireError) -> [UInt8] {
         [UInt8](span: try span(try count(max: max)))
     }
 
     /// Reads an optional duration in milliseconds.
-    fileprivate mutating func optionalLifetime() throws(WireFault) -> UInt64? {
+    fileprivate mutating func optionalLifetime() throws(WireError) -> UInt64? {
         guard try flag() else { return nil }
         let time = try number(UInt64.self)
         guard time <= CacheQuery.ttlMax.milliseconds else { throw .invalid }

@@ -120,7 +120,7 @@ package final class Coordinator: @unchecked Sendable {
 package protocol CommandDecoder: AnyObject {
     /// Decodes one short command about one key of `partition`. Returns nil if the bytes are anything else.
     func keyCommand(_ bytes: Span<UInt8>, of partition: PartitionID) -> (any Work)?
-    func work(_ kind: ForwardedWork.Kind, _ reader: inout WireReader) throws(WireFault) -> any CoordinatedWork
+    func work(_ kind: ForwardedWork.Kind, _ reader: inout WireReader) throws(WireError) -> any CoordinatedWork
     /// If the bytes are one GET, returns the offset of its key, which runs to the end. Otherwise returns nil.
     func startOfKey(inGet bytes: Span<UInt8>) -> Int?
     /// Runs a GET and writes its outcome.
@@ -130,7 +130,7 @@ package protocol CommandDecoder: AnyObject {
 extension Coordinator: ForwarderHost {
     package var moment: Moment { Moment(monotonic: loop.monotonicNow, wall: loop.now) }
 
-    package func work(_ kind: ForwardedWork.Kind, _ bytes: Span<UInt8>, _ head: RequestHead) throws(WireFault)
+    package func work(_ kind: ForwardedWork.Kind, _ bytes: Span<UInt8>, _ head: RequestHead) throws(WireError)
         -> any Work
     {
         var reader = WireReader(bytes)

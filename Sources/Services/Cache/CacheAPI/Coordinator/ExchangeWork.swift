@@ -88,7 +88,7 @@ final class ExchangeWork: Work, AnswerReceiver {
 
     private func respond(plainPut outcome: WorkOutcome) {
         let bytes = outcome.bytes
-        do throws(WireFault) {
+        do throws(WireError) {
             try PlainPut.answer(exchange, bytes.span) { outcome.writeFields(to: $0) }
         } catch {
             exchange.respond(Problem(.answered(.refused(.unreadable))))
@@ -97,7 +97,7 @@ final class ExchangeWork: Work, AnswerReceiver {
 
     private func respond(entry bytes: [UInt8]) {
         guard exchange.isAnswerable else { return }
-        do throws(WireFault) {
+        do throws(WireError) {
             var reader = WireReader(bytes.span)
             if try reader.flag() {
                 CacheHandlers.answer(exchange, try ServedEntry(&reader), isShared: !request.isProbe, token: nil)
@@ -145,7 +145,7 @@ final class ForwardedExchange: Work, AnswerReceiver {
     /// For a request that comes from this node.
     var onAnswer: ((CapturedAnswer) -> Void)?
 
-    init(_ bytes: Span<UInt8>, of partition: PartitionID, on coordinator: Coordinator) throws(WireFault) {
+    init(_ bytes: Span<UInt8>, of partition: PartitionID, on coordinator: Coordinator) throws(WireError) {
         var reader = WireReader(bytes)
         let (waitLeft, headPlace, body) = try Self.parts(&reader)
         let head = bytes.extracting(headPlace)
@@ -173,7 +173,7 @@ final class ForwardedExchange: Work, AnswerReceiver {
 
     private static func parts(
         _ reader: inout WireReader
-    ) throws(WireFault) -> (waitLeft: UInt32, head: Range<Int>, body: Range<Int>) {
+    ) throws(WireError) -> (waitLeft: UInt32, head: Range<Int>, body: Range<Int>) {
         (try reader.number(), try reader.rangeOfData(), try reader.rangeOfData())
     }
 
@@ -186,7 +186,7 @@ final class ForwardedExchange: Work, AnswerReceiver {
     }
 
     /// Creates a request that comes from this node rather than from a client, such as giving back an unused lease.
-    convenience init(head: [UInt8], of partition: PartitionID, on coordinator: Coordinator) throws(WireFault) {
+    convenience init(head: [UInt8], of partition: PartitionID, on coordinator: Coordinator) throws(WireError) {
         var writer = WireWriter()
         writer.append(LongPoll.unsaid)
         writer.append(data: head)

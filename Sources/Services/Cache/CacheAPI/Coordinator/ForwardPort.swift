@@ -36,7 +36,7 @@ final class ForwardPort: @unchecked Sendable {
     func send(_ frames: [PeerMessage]) { first.executeHereOrThere { [self] in write(frames) } }
 
     /// Hands the messages of an `exchange` frame to their loops. Throws if the frame is malformed.
-    func handleFrame(_ payload: [UInt8], from peer: NodeID) throws(WireFault) {
+    func handleFrame(_ payload: [UInt8], from peer: NodeID) throws(WireError) {
         first.assertInLoop()
         late.recordContact(peer)
         let messages = try ForwardCodec.decode(payload.span)

@@ -25,7 +25,7 @@ struct PlainPut {
             contentType.count <= CacheMetadata.contentTypeMax, !CacheQuery.mayHave("tags", in: head.query)
         else { return false }
         let query = CacheQuery(head.query, allowed: [.ttl, .stale])
-        guard query.faults.isEmpty else { return false }
+        guard query.errors.isEmpty else { return false }
         exchange.withKey { ForwardedExchange.write(key: $0, to: &writer) }
         let typeCount = UInt32(contentType.count)
         writer.appendNumbers {
@@ -40,7 +40,7 @@ struct PlainPut {
     }
 
     /// Decodes the bytes after the key. `reader` must span the whole request.
-    init(_ reader: inout WireReader) throws(WireFault) {
+    init(_ reader: inout WireReader) throws(WireError) {
         let ttl = try reader.number(UInt64.self)
         let stale = try reader.number(UInt64.self)
         self.ttl = ttl > 0 ? ttl : nil
@@ -65,7 +65,7 @@ extension PlainPut {
     func run(_ key: Span<UInt8>, in bytes: Span<UInt8>, on shard: isolated CacheShard) -> [UInt8] {
         let metadata = CacheMetadata(
             deadlines: Deadlines(now: shard.now, ttl: ttl, stale: stale), contentType: bytes.extracting(contentType))
-        do throws(CacheFault) {
+        do throws(CacheError) {
             let outcome = try shard.put(key, .bytes(bytes.extracting(value)), metadata, condition: .always)
             guard case .stored(let version, let isNew) = outcome else { preconditionFailure("there was no condition") }
             return Self.bytes(isNew ? .created : .replaced, version)
@@ -87,16 +87,16 @@ extension PlainPut {
 
     /// Responds with the outcome in `bytes`. If that is malformed, throws without responding.
     static func answer(_ exchange: HTTPExchange, _ bytes: Span<UInt8>, extra: (borrowing HTTPResponse) -> Void)
-        throws(WireFault)
+        throws(WireError)
     {
         var reader = WireReader(bytes)
         guard try reader.number(UInt16.self) == 0 else { throw .invalid }
         let outcome = try reader.word(Outcome.self)
         let version = Version(time: try reader.number(), node: try reader.number())
         switch outcome {
-        case .tooLarge: exchange.respond(CacheFault.tooLarge)
-        case .full: exchange.respond(CacheFault.full)
-        case .hashTaken: exchange.respond(CacheFault.hashTaken)
+        case .tooLarge: exchange.respond(CacheError.tooLarge)
+        case .full: exchange.respond(CacheError.full)
+        case .hashTaken: exchange.respond(CacheError.hashTaken)
         case .created, .replaced:
             let response = exchange.respond(outcome == .created ? .created : .noContent)
             response.header("ETag") { CacheHandlers.writeTag(version, to: $0) }

@@ -7,18 +7,20 @@ import Web
 
 // Reports the durable databases in the node's status and metrics.
 extension CacheService {
-    var durableFindings: [Finding] {
-        var findings = troubleFindings(areDown: true) + troubleFindings(areDown: false)
+    var durableDiagnostics: [Diagnostic] {
+        var diagnostics = logDiagnostics(areDown: true) + logDiagnostics(areDown: false)
         let cold = served.filter { durableReports[$0].isCold }.map(\.shown.value)
-        if !cold.isEmpty { findings.append(Finding(.standbyLoading, Self.list(cold))) }
+        if !cold.isEmpty { diagnostics.append(Diagnostic(.standbyLoading, Self.list(cold))) }
         if let large = nearlyFullDatabase {
-            findings.append(
-                Finding(.databaseFull, "\(MemoryLimits.keptWarningPercent)", "\(large.shown)", large.crowdingAdvice))
+            diagnostics.append(
+                Diagnostic(
+                    .databaseFull, "\(MemoryLimits.neverEvictedWarningPercent)", "\(large.shown)", large.crowdingAdvice)
+            )
         }
         if !filledCaches.isEmpty, keepers.last?.record.stage == .cache {
-            findings.append(Finding(.databasesInMemory, Self.list(filledCaches.map(\.oldNumber.value))))
+            diagnostics.append(Diagnostic(.databasesInMemory, Self.list(filledCaches.map(\.oldNumber.value))))
         }
-        return findings + keepers.flatMap(\.findings)
+        return diagnostics + keepers.flatMap(\.diagnostics)
     }
 
     /// Until a new node knows its stage, no log answers it, and `databaseZeroWaits` says why.
@@ -29,7 +31,7 @@ extension CacheService {
 
     private var nearlyFullDatabase: DatabaseID? {
         let account = directory.account
-        guard account.kept > account.limits.keptWarningOfLarge else { return nil }
+        guard account.neverEvicted > account.limits.neverEvictedWarningOfLarge else { return nil }
         return account.hasMoved || durableReports[.durableZero].size.keys > 0
             ? account.largeDatabase(for: .durableZero) : nil
     }
@@ -73,9 +75,9 @@ extension CacheService {
     }
 
     /// Logs a database's problem only if it won't clear up by itself. Safe to call on any loop.
-    nonisolated func log(_ trouble: DurableReport.Trouble, of database: DatabaseID) {
+    nonisolated func log(_ trouble: DurableReport.DiagnosticKind, of database: DatabaseID) {
         guard trouble.isUnloadable else { return }
-        begin.logger.error("this node \(Self.finding(of: trouble, in: [database.shown.value]).text)")
+        begin.logger.error("this node \(Self.diagnostic(of: trouble, in: [database.shown.value]).text)")
     }
 
     private typealias Troubled = [(number: UInt8, report: DurableReport)]
@@ -91,30 +93,32 @@ extension CacheService {
     private var awaitsRestore: Bool { settings.jobs.awaitsRestore && lastRestore == nil }
 
     /// A database that is down makes the cluster degraded, whatever the cause.
-    private func troubleFindings(areDown: Bool) -> [Finding] {
+    private func logDiagnostics(areDown: Bool) -> [Diagnostic] {
         let troubled = troubled.filter { $0.report.isDown == areDown }
-        return DurableReport.Trouble.allCases.compactMap { trouble in
+        return DurableReport.DiagnosticKind.allCases.compactMap { trouble in
             let numbers = troubled.filter { $0.report.trouble == trouble }.map(\.number)
             guard !numbers.isEmpty else { return nil }
-            var finding = Self.finding(of: trouble, in: numbers, awaitsRestore: awaitsRestore)
-            if areDown { finding.effect = .degradesNode }
-            return finding
+            var diagnostic = Self.diagnostic(of: trouble, in: numbers, awaitsRestore: awaitsRestore)
+            if areDown { diagnostic.effect = .degradesNode }
+            return diagnostic
         }
     }
 
-    private static func finding(of trouble: DurableReport.Trouble, in numbers: [UInt8], awaitsRestore: Bool = false)
-        -> Finding
+    private static func diagnostic(
+        of trouble: DurableReport.DiagnosticKind, in numbers: [UInt8], awaitsRestore: Bool = false
+    )
+        -> Diagnostic
     {
         let databases = list(numbers)
         return switch trouble {
         case .noLog:
-            Finding(.databaseLogless, databases, awaitsRestore ? ", or waits for a restore (jobs.awaitRestore)" : "")
-        case .loading: Finding(.databaseLoading, databases)
-        case .cannotMoveIn: Finding(.databaseCannotMoveIn, databases)
-        case .tooLarge: Finding(.databaseTooLarge, databases)
-        case .memoryShort: Finding(.databaseMemoryShort, databases)
-        case .unreadable: Finding(.databaseUnreadable, databases)
-        case .diskShort: Finding(.databaseDiskShort, databases)
+            Diagnostic(.databaseLogless, databases, awaitsRestore ? ", or waits for a restore (jobs.awaitRestore)" : "")
+        case .loading: Diagnostic(.databaseLoading, databases)
+        case .cannotMoveIn: Diagnostic(.databaseCannotMoveIn, databases)
+        case .tooLarge: Diagnostic(.databaseTooLarge, databases)
+        case .memoryShort: Diagnostic(.databaseMemoryShort, databases)
+        case .unreadable: Diagnostic(.databaseUnreadable, databases)
+        case .diskShort: Diagnostic(.databaseDiskShort, databases)
         }
     }
 

@@ -75,7 +75,7 @@ struct BatchOperation: Sendable {
                 return (1...HTTPExchange.keyMax).contains(key.count) && !DatabaseID.isReserved(key.span) ? key : nil
             })
         if text == nil, binary == nil { _ = fields.required("key", .string) }
-        if text != nil, binary != nil { fields.addFault("key64", "Cannot be combined with key.") }
+        if text != nil, binary != nil { fields.addError("key64", "Cannot be combined with key.") }
         return text ?? binary
     }
 
@@ -85,7 +85,7 @@ struct BatchOperation: Sendable {
         let contentEncoding = fields.optional("contentEncoding", .fieldValue(max: CacheMetadata.contentEncodingMax))
         let ttl = fields.optional("ttl", .ttl)
         let stale = fields.optional("stale", .ttl)
-        if stale != nil, ttl == nil { fields.addFault("stale", "Without a ttl an entry never becomes stale: add ttl.") }
+        if stale != nil, ttl == nil { fields.addError("stale", "Without a ttl an entry never becomes stale: add ttl.") }
         let tags = fields.optional("tags", .array(of: .tag, countMax: CacheMetadata.tagsMax))
         let ifMatch = fields.optional(
             "ifMatch",
@@ -93,7 +93,7 @@ struct BatchOperation: Sendable {
                 try? EntityTags(text.utf8.span, comparison: .strong)
             })
         let ifNoneMatch = fields.optional("ifNoneMatch", .text("\"*\"") { $0 == "*" ? true : nil })
-        if ifMatch != nil, ifNoneMatch != nil { fields.addFault("ifMatch", "Cannot be combined with ifNoneMatch.") }
+        if ifMatch != nil, ifNoneMatch != nil { fields.addError("ifMatch", "Cannot be combined with ifNoneMatch.") }
         guard let value else { return nil }
         return Put(
             value: value, contentType: contentType ?? [], contentEncoding: contentEncoding ?? [], ttl: ttl,
@@ -154,7 +154,7 @@ extension BatchOperation {
     ) -> [UInt8] {
         var writer = JSONWriter()
         writer.object { writer in
-            do throws(CacheFault) {
+            do throws(CacheError) {
                 switch action {
                 case .get: get(on: shard, within: allowance, to: &writer, requestID)
                 case .put(let put): try store(put, on: shard, to: &writer, requestID)
@@ -180,7 +180,7 @@ extension BatchOperation {
     ) {
         let now = shard.now
         let isHit = shard.withEntry(key.span) { entry in
-            guard !entry.isStructure else { return Self.write(Problem(CacheFault.wrongKind), to: &writer, requestID) }
+            guard !entry.isStructure else { return Self.write(Problem(CacheError.wrongKind), to: &writer, requestID) }
             if let refusal = allowance.reserveBytes(Base64.encodedCount(entry.valueLength)) {
                 return Self.write(Problem(refusal), to: &writer, requestID)
             }
@@ -216,7 +216,7 @@ extension BatchOperation {
 
     private func store(
         _ put: Put, on shard: isolated CacheShard, to writer: inout JSONWriter, _ requestID: String
-    ) throws(CacheFault) {
+    ) throws(CacheError) {
         let valueMax = shard.valueMax
         guard put.value.count <= valueMax else {
             let problem = Problem(.payloadTooLarge, "The value must not exceed \(ByteSize.render(valueMax)).")

@@ -20,7 +20,7 @@ extension CacheHandlers {
         case (let tag?, nil, nil): service.invalidate(tag, exchange)
         case (nil, let prefix?, nil) where !prefix.isEmpty: sweep(.prefix(prefix), service, exchange)
         case (nil, nil, true): sweep(.database(.httpCache), service, exchange)
-        default: exchange.respond(invalid: [tag.fault("Exactly one of tag, prefix (not empty) and all=true.")])
+        default: exchange.respond(invalid: [tag.makeError("Exactly one of tag, prefix (not empty) and all=true.")])
         }
     }
 

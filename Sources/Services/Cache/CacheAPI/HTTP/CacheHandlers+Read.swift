@@ -12,7 +12,7 @@ extension CacheHandlers {
         let head = exchange.head
         guard !head.query.isEmpty else { return answerFresh(shard.keyspace, exchange, key) }
         let query = CacheQuery(head.query, allowed: [.consistency, .refresh, .wait])
-        guard query.faults.isEmpty else { return exchange.respond(invalid: query.faults) }
+        guard query.errors.isEmpty else { return exchange.respond(invalid: query.errors) }
         guard let lease = query.refresh else { return answerFresh(shard.keyspace, exchange, key) }
         guard BrowserRules.allowChange(exchange) else { return }
         let now = shard.loop.monotonicNow
@@ -41,7 +41,7 @@ extension CacheHandlers {
 
     /// Responds with the entry, or with 304 if the client already has it. `token` is a refresh lease to send along.
     static func answer(_ exchange: HTTPExchange, _ entry: borrowing ServedEntry, isShared: Bool, token: LeaseToken?) {
-        guard !entry.isStructure else { return exchange.respond(CacheFault.wrongKind) }
+        guard !entry.isStructure else { return exchange.respond(CacheError.wrongKind) }
         let head = exchange.head
         let version = entry.version
         let now = entry.now
@@ -104,10 +104,10 @@ extension CacheHandlers {
 
     /// Checks `If-Match`. If the header is malformed or does not match, responds with an error and returns false.
     private static func meetsIfMatch(_ exchange: HTTPExchange, _ version: Version) -> Bool {
-        var faults: [Problem.Fault] = []
-        let wanted = readIfMatch(exchange.head, &faults)
-        guard faults.isEmpty else {
-            exchange.respond(invalid: faults)
+        var errors: [Problem.Failure] = []
+        let wanted = readIfMatch(exchange.head, &errors)
+        guard errors.isEmpty else {
+            exchange.respond(invalid: errors)
             return false
         }
         guard let wanted, !wanted.matches(version) else { return true }

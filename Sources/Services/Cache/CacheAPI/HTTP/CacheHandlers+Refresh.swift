@@ -68,7 +68,7 @@ extension CacheHandlers {
         let head = exchange.head
         guard let text = head[.xTribeRefresh] else {
             return exchange.respond(
-                invalid: [Problem.Fault(header: "X-Tribe-Refresh", "Missing: the token of the lease to give up.")])
+                invalid: [Problem.Failure(header: "X-Tribe-Refresh", "Missing: the token of the lease to give up.")])
         }
         // Giving up a lease that has already ended is not an error.
         if let token = LeaseToken(text: text) {

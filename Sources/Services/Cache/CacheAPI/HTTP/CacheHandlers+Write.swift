@@ -12,26 +12,26 @@ extension CacheHandlers {
     ) {
         let head = exchange.head
         let query = CacheQuery(head.query, allowed: [.ttl, .stale, .tags, .acks])
-        var faults = query.faults
-        let condition = readCondition(head, &faults)
+        var errors = query.errors
+        let condition = readCondition(head, &errors)
         refuseRepeated(
-            [(.contentType, "Content-Type"), (.contentEncoding, "Content-Encoding")], head, &faults)
+            [(.contentType, "Content-Type"), (.contentEncoding, "Content-Encoding")], head, &errors)
         let contentType = head.valueOrEmpty(of: .contentType)
         if contentType.count > CacheMetadata.contentTypeMax {
-            faults.append(Problem.Fault(header: "Content-Type", "At most \(CacheMetadata.contentTypeMax) bytes."))
+            errors.append(Problem.Failure(header: "Content-Type", "At most \(CacheMetadata.contentTypeMax) bytes."))
         }
         let contentEncoding = head.valueOrEmpty(of: .contentEncoding)
         if contentEncoding.count > CacheMetadata.contentEncodingMax {
-            faults.append(
-                Problem.Fault(header: "Content-Encoding", "At most \(CacheMetadata.contentEncodingMax) bytes."))
+            errors.append(
+                Problem.Failure(header: "Content-Encoding", "At most \(CacheMetadata.contentEncodingMax) bytes."))
         }
-        guard faults.isEmpty else { return exchange.respond(invalid: faults) }
+        guard errors.isEmpty else { return exchange.respond(invalid: errors) }
         guard checkAcks(query.acks, node, exchange) else { return }
         let tagIDs = query.tags.map { shard.tagID(of: $0.span) }
         let metadata = CacheMetadata(
             deadlines: Deadlines(now: shard.now, ttl: query.ttl, stale: query.stale), contentType: contentType,
             contentEncoding: contentEncoding, tags: tagIDs.span)
-        do throws(CacheFault) {
+        do throws(CacheError) {
             if let blob = exchange.body {
                 answerPut(exchange, node, try store(shard, head, key, .blob(blob), metadata, condition))
             } else {
@@ -46,7 +46,7 @@ extension CacheHandlers {
     private static func store(
         _ shard: isolated CacheShard, _ head: HTTPRequestHead, _ key: Span<UInt8>, _ value: CacheValue,
         _ metadata: CacheMetadata, _ condition: CacheCondition
-    ) throws(CacheFault) -> ShardPutOutcome {
+    ) throws(CacheError) -> ShardPutOutcome {
         guard let text = head[.xTribeRefresh] else {
             return try shard.put(key, value, metadata, condition: condition)
         }
@@ -97,7 +97,9 @@ extension CacheHandlers {
         guard let acks, acks > 0 else { return true }
         guard acks < node.live.replicas else {
             let most = node.live.replicas - 1
-            exchange.respond(invalid: [Problem.Fault(parameter: "acks", "At most \(most): replicas minus the primary.")]
+            exchange.respond(invalid: [
+                Problem.Failure(parameter: "acks", "At most \(most): replicas minus the primary.")
+            ]
             )
             return false
         }
@@ -115,9 +117,9 @@ extension CacheHandlers {
     static func delete(
         _ shard: isolated CacheShard, _ node: NodeContext, _ exchange: HTTPExchange, _ key: Span<UInt8>
     ) {
-        var faults: [Problem.Fault] = []
-        let condition = readCondition(exchange.head, &faults)
-        guard faults.isEmpty else { return exchange.respond(invalid: faults) }
+        var errors: [Problem.Failure] = []
+        let condition = readCondition(exchange.head, &errors)
+        guard errors.isEmpty else { return exchange.respond(invalid: errors) }
         switch shard.remove(key, condition: condition) {
         case .removed, .absent:
             let response = exchange.respond(.noContent)
@@ -135,7 +137,7 @@ extension CacheHandlers {
     ) {
         let head = exchange.head
         let query = CacheQuery(head.query, allowed: [.ttl])
-        guard query.faults.isEmpty else { return exchange.respond(invalid: query.faults) }
+        guard query.errors.isEmpty else { return exchange.respond(invalid: query.errors) }
         let isInURL = query.ttl != nil
         let read = exchange.readJSON(body, isOptional: isInURL) { fields in
             let ttl = isInURL ? fields.optional("ttl", .ttl) : fields.required("ttl", .ttl)
@@ -143,7 +145,7 @@ extension CacheHandlers {
         }
         guard let (ttl, stale) = read else { return }
         guard checkCondition(shard, exchange, key) else { return }
-        do throws(CacheFault) {
+        do throws(CacheError) {
             let deadlines = Deadlines(now: shard.now, ttl: ttl ?? query.ttl, stale: stale)
             guard try shard.touch(key, deadlines) else { return answerMiss(exchange, token: nil) }
             let response = exchange.respond(.noContent)
@@ -165,9 +167,9 @@ extension CacheHandlers {
         guard let (by, ttl) = read else { return }
         let head = exchange.head
         let query = CacheQuery(head.query, allowed: [.ttl])
-        guard query.faults.isEmpty else { return exchange.respond(invalid: query.faults) }
+        guard query.errors.isEmpty else { return exchange.respond(invalid: query.errors) }
         guard checkCondition(shard, exchange, key) else { return }
-        do throws(CacheFault) {
+        do throws(CacheError) {
             let deadlines = Deadlines(now: shard.now, ttl: ttl ?? query.ttl, stale: nil)
             let value = try shard.increment(key, by: by, deadlines: deadlines)
             let response = exchange.respond(.ok)
@@ -184,10 +186,10 @@ extension CacheHandlers {
     private static func checkCondition(
         _ shard: isolated CacheShard, _ exchange: HTTPExchange, _ key: Span<UInt8>
     ) -> Bool {
-        var faults: [Problem.Fault] = []
-        let condition = readCondition(exchange.head, &faults)
-        guard faults.isEmpty else {
-            exchange.respond(invalid: faults)
+        var errors: [Problem.Failure] = []
+        let condition = readCondition(exchange.head, &errors)
+        guard errors.isEmpty else {
+            exchange.respond(invalid: errors)
             return false
         }
         guard case .fails(let current) = shard.check(condition, key) else { return true }
@@ -198,20 +200,21 @@ extension CacheHandlers {
     /// Adds a fault for each of these headers that the request repeats. Otherwise every occurrence but the first would
     /// be silently ignored.
     private static func refuseRepeated(
-        _ names: [(HTTPFieldName, String)], _ head: HTTPRequestHead, _ faults: inout [Problem.Fault]
+        _ names: [(HTTPFieldName, String)], _ head: HTTPRequestHead, _ errors: inout [Problem.Failure]
     ) {
         for (name, spelling) in names where head.count(of: name) > 1 {
-            faults.append(Problem.Fault(header: spelling, "Send this header once, not \(head.count(of: name)) times."))
+            errors.append(
+                Problem.Failure(header: spelling, "Send this header once, not \(head.count(of: name)) times."))
         }
     }
 
     /// The condition that `If-Match` and `If-None-Match` put on the current entry.
-    static func readCondition(_ head: HTTPRequestHead, _ faults: inout [Problem.Fault]) -> CacheCondition {
-        refuseRepeated([(.ifNoneMatch, "If-None-Match")], head, &faults)
-        let wanted = readIfMatch(head, &faults)
+    static func readCondition(_ head: HTTPRequestHead, _ errors: inout [Problem.Failure]) -> CacheCondition {
+        refuseRepeated([(.ifNoneMatch, "If-None-Match")], head, &errors)
+        let wanted = readIfMatch(head, &errors)
         if head[.ifMatch] != nil {
             guard head[.ifNoneMatch] == nil else {
-                faults.append(Problem.Fault(header: "If-Match", "Cannot be combined with If-None-Match."))
+                errors.append(Problem.Failure(header: "If-Match", "Cannot be combined with If-None-Match."))
                 return .always
             }
             switch wanted {
@@ -222,7 +225,7 @@ extension CacheHandlers {
             }
         }
         guard let list = head[.ifNoneMatch] else { return .always }
-        switch readEntityTags(list, "If-None-Match", .weak, &faults) {
+        switch readEntityTags(list, "If-None-Match", .weak, &errors) {
         case nil: return .always
         case .any: return .ifAbsent
         case .one(let version): return .ifNotVersion([version])
@@ -231,20 +234,20 @@ extension CacheHandlers {
     }
 
     /// Parses `If-Match`. Returns nil if the header is missing or malformed.
-    static func readIfMatch(_ head: HTTPRequestHead, _ faults: inout [Problem.Fault]) -> EntityTags? {
-        refuseRepeated([(.ifMatch, "If-Match")], head, &faults)
+    static func readIfMatch(_ head: HTTPRequestHead, _ errors: inout [Problem.Failure]) -> EntityTags? {
+        refuseRepeated([(.ifMatch, "If-Match")], head, &errors)
         guard let list = head[.ifMatch] else { return nil }
-        return readEntityTags(list, "If-Match", .strong, &faults)
+        return readEntityTags(list, "If-Match", .strong, &errors)
     }
 
     private static func readEntityTags(
         _ list: Span<UInt8>, _ header: String, _ comparison: EntityTags.Comparison,
-        _ faults: inout [Problem.Fault]
+        _ errors: inout [Problem.Failure]
     ) -> EntityTags? {
-        do throws(EntityTags.Fault) {
+        do throws(EntityTags.Failure) {
             return try EntityTags(list, comparison: comparison)
         } catch {
-            faults.append(Problem.Fault(header: header, error.detail))
+            errors.append(Problem.Failure(header: header, error.detail))
             return nil
         }
     }
@@ -264,12 +267,12 @@ extension Deadlines {
 
 extension JSONShape where Output == UInt64 {
     static var ttl: JSONShape {
-        JSONShape { value, faults in
+        JSONShape { value, errors in
             // A bare number means seconds.
             let text = value.kind == .number ? value.sourceText : value.string ?? ""
             let time = (try? DurationText.parse(text.utf8.span).milliseconds) ?? 0
             if time > 0, UInt64(time) <= CacheQuery.ttlMax.milliseconds { return UInt64(time) }
-            faults.add(
+            errors.add(
                 value.string == nil ? .wrongType : .invalidValue, at: value,
                 "expected a duration such as \"60s\", got \(value.excerpt)")
             return nil

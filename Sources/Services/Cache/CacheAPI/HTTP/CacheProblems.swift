@@ -3,14 +3,14 @@ import Reactor
 import Web
 
 extension HTTPExchange {
-    func respond(_ fault: CacheFault) {
-        respond(Problem(fault))
+    func respond(_ failure: CacheError) {
+        respond(Problem(failure))
     }
 }
 
 extension Problem {
-    init(_ fault: CacheFault) {
-        switch fault {
+    init(_ failure: CacheError) {
+        switch failure {
         case .tooLarge:
             self.init(.outOfMemory, "The entry is larger than the whole cache.")
         case .full, .crowded, .noAddressSpace:

@@ -20,7 +20,7 @@ struct CacheQuery {
     private(set) var acks: Int?
     /// True for `consistency=local`: the nearest copy may answer a read, even if it is not the primary.
     private(set) var isLocal = false
-    private(set) var faults: [Problem.Fault] = []
+    private(set) var errors: [Problem.Failure] = []
 
     static let waitMax = Interval.minutes(1)
     static let refreshMax = Interval.minutes(10)
@@ -35,29 +35,29 @@ struct CacheQuery {
         var hasWait = false
         var hasRefresh = false
         var pairs = QueryPairs(query)
-        while let pair = pairs.nextPair(), faults.count < allowed.count {
+        while let pair = pairs.nextPair(), errors.count < allowed.count {
             let raw = query.extracting(pair.name)
             guard let index = allowed.firstIndex(where: { PercentCoding.query(raw, spells: $0.rawValue.utf8.span) })
             else {
                 let known = allowed.map(\.rawValue).joined(separator: ", ")
-                faults.append(Problem.Fault(parameter: String(copying: raw), "Known: \(known)."))
+                errors.append(Problem.Failure(parameter: String(copying: raw), "Known: \(known)."))
                 continue
             }
 
             let name = allowed[index]
             hasWait = hasWait || name == .wait
             hasRefresh = hasRefresh || name == .refresh
-            do throws(QueryFault) {
+            do throws(QueryError) {
                 guard seen & 1 &<< index == 0 else { throw .repeated }
                 seen |= 1 &<< index
                 try read(name, raw: query.extracting(pair.value ?? 0..<0))
             } catch {
-                fault(name, error.detail)
+                makeError(name, error.detail)
             }
         }
 
-        if stale != nil, ttl == nil { fault(.stale, "Without a ttl an entry never becomes stale: add ttl=.") }
-        if hasWait, !hasRefresh { fault(.wait, "Without refresh= there is nothing to wait for: add refresh=.") }
+        if stale != nil, ttl == nil { makeError(.stale, "Without a ttl an entry never becomes stale: add ttl=.") }
+        if hasWait, !hasRefresh { makeError(.wait, "Without refresh= there is nothing to wait for: add refresh=.") }
     }
 
     /// Returns false if `query` certainly lacks the parameter `name`. Much cheaper than parsing the query.
@@ -79,13 +79,13 @@ struct CacheQuery {
         return time >= 1 && time <= refreshMax.milliseconds
     }
 
-    private mutating func read(_ name: Name, raw: Span<UInt8>) throws(QueryFault) {
+    private mutating func read(_ name: Name, raw: Span<UInt8>) throws(QueryError) {
         guard name != .tags, raw.contains(UInt8(ascii: "%")) else { return try read(name, raw) }
-        let value = try QueryFault.decode(raw)
+        let value = try QueryError.decode(raw)
         try read(name, value.span)
     }
 
-    private mutating func read(_ name: Name, _ value: Span<UInt8>) throws(QueryFault) {
+    private mutating func read(_ name: Name, _ value: Span<UInt8>) throws(QueryError) {
         switch name {
         case .ttl: ttl = try Self.duration(value, max: Self.ttlMax).milliseconds
         case .stale: stale = try Self.duration(value, max: Self.ttlMax).milliseconds
@@ -94,45 +94,45 @@ struct CacheQuery {
         case .tags: try readTags(value)
         case .acks:
             guard let count = UInt8(String(copying: value)), count <= 4 else {
-                throw QueryFault("A number from 0 to 4.")
+                throw QueryError("A number from 0 to 4.")
             }
             acks = Int(count)
         case .consistency:
             isLocal = value.isEqual(to: "local")
-            guard isLocal else { throw QueryFault("The only value is local: the nearest copy may answer.") }
+            guard isLocal else { throw QueryError("The only value is local: the nearest copy may answer.") }
         }
     }
 
     private static func duration(
         _ value: Span<UInt8>, min: Interval = .milliseconds(1), max: Interval
-    ) throws(QueryFault) -> Interval {
+    ) throws(QueryError) -> Interval {
         let time: Interval
-        do throws(DurationText.Fault) {
+        do throws(DurationText.Failure) {
             time = Interval(try DurationText.parse(value))
         } catch {
-            throw QueryFault(error.detail)
+            throw QueryError(error.detail)
         }
         guard time >= min, time <= max else {
-            throw QueryFault(min == .zero ? "At most \(max.text)." : "More than 0 and at most \(max.text).")
+            throw QueryError(min == .zero ? "At most \(max.text)." : "More than 0 and at most \(max.text).")
         }
         return time
     }
 
     /// Splits at commas before decoding, so that a tag can contain `%2C`.
-    private mutating func readTags(_ raw: Span<UInt8>) throws(QueryFault) {
+    private mutating func readTags(_ raw: Span<UInt8>) throws(QueryError) {
         var start = 0
         for end in 0...raw.count where end == raw.count || raw[end] == UInt8(ascii: ",") {
-            guard tags.count < CacheMetadata.tagsMax else { throw QueryFault("At most \(CacheMetadata.tagsMax) tags.") }
-            let tag = try QueryFault.decode(raw.extracting(start..<end))
+            guard tags.count < CacheMetadata.tagsMax else { throw QueryError("At most \(CacheMetadata.tagsMax) tags.") }
+            let tag = try QueryError.decode(raw.extracting(start..<end))
             guard (1...Self.tagLengthMax).contains(tag.count) else {
-                throw QueryFault("A tag must be 1 to \(Self.tagLengthMax) bytes long.")
+                throw QueryError("A tag must be 1 to \(Self.tagLengthMax) bytes long.")
             }
             tags.append(tag)
             start = end + 1
         }
     }
 
-    private mutating func fault(_ name: Name, _ detail: String) {
-        faults.append(Problem.Fault(parameter: name.rawValue, detail))
+    private mutating func makeError(_ name: Name, _ detail: String) {
+        errors.append(Problem.Failure(parameter: name.rawValue, detail))
     }
 }

@@ -30,7 +30,7 @@ struct ServedEntry: ~Escapable {
 
     /// Decodes the entry that a forwarded GET found. The caller has already read the flag that marks a hit.
     @_lifetime(copy reader)
-    init(_ reader: inout WireReader) throws(WireFault) {
+    init(_ reader: inout WireReader) throws(WireError) {
         version = Version(time: try reader.number(), node: try reader.number())
         expiresAt = try reader.number()
         now = try reader.number()

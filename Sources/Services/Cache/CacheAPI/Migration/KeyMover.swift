@@ -15,10 +15,10 @@ import Settings
 struct KeyMover {
     let node: NodeContext
     /// Called after each unanswered step. The step is tried again unless this throws.
-    var handleFailure: (WalkFault) async throws -> Void = { throw $0 }
+    var handleFailure: (WalkError) async throws -> Void = { throw $0 }
 
     /// The log has not answered, or another node has claimed it.
-    struct LogFault: Error {}
+    struct LogError: Error {}
 
     /// A cache, and those of its partitions that have keys.
     struct Source {
@@ -69,9 +69,9 @@ struct KeyMover {
     /// Throws once the log is sealed, which deletes the plan.
     func readPlan(in database: DatabaseID, _ log: any DurableLog) async throws -> MovePlan {
         let state = try await call(.figures, of: database, log).state
-        guard state.sealed == 0 else { throw LogFault() }
+        guard state.sealed == 0 else { throw LogError() }
         let page = try await call(.page(epoch: state.epoch, lane: .tail, from: 1), of: database, log)
-        guard let plan = page.chunks.first.flatMap({ MovePlan(json: $0.bytes) }) else { throw LogFault() }
+        guard let plan = page.chunks.first.flatMap({ MovePlan(json: $0.bytes) }) else { throw LogError() }
         return plan
     }
 
@@ -111,7 +111,7 @@ struct KeyMover {
     {
         let answer = await awaitCallback { log.call(database, request, on: node.loopSet.loops[0], completion: $0) }
             .answer
-        guard let answer else { throw LogFault() }
+        guard let answer else { throw LogError() }
         return answer
     }
 
@@ -168,7 +168,7 @@ struct KeyMover {
             work.needsWholeContents = true
             return work
         }
-        do throws(WalkFault) {
+        do throws(WalkError) {
             return try await node.askPrimaries(works)
         } catch {
             try await handleFailure(error)

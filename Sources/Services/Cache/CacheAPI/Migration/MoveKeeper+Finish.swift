@@ -55,7 +55,7 @@ extension MoveKeeper {
         let bytes = sizes.reduce(0, +)
         let wayOut = "or keep a database as a cache with --cache, which leaves the durable one of that number empty."
         let rooms = reports.mapValues {
-            max(0, MemoryLimits(budget: $0.budget).keptMax(ofDatabaseWith: sizes.max() ?? 0) - $0.kept)
+            max(0, MemoryLimits(budget: $0.budget).neverEvictedMax(ofDatabaseWith: sizes.max() ?? 0) - $0.neverEvicted)
         }
         if let shortage = shortage(of: bytes, in: rooms) {
             return "The keys that move \(shortage) in its memory. Raise cache.memory, \(wayOut)"

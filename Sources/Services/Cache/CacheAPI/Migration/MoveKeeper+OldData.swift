@@ -44,7 +44,7 @@ extension MoveKeeper {
         guard let id = manifestID, mayMigrate, !snapshots.lacksOldKeys else { return }
         if served.isEmpty {
             try await KeyMover(node: node).gatherOldKeys(of: Self.eightToFifteen)
-            try await write { directory throws(HostFile.Fault) in try directory.noteDurableDatabases() }
+            try await write { directory throws(HostFile.Failure) in try directory.noteDurableDatabases() }
             if mayMigrate { serve(Self.eightToFifteen) }
         }
 

@@ -12,7 +12,8 @@ extension MoveKeeper {
         let cache = node.cache
         let service = CacheService.of(node)
         let sources = move.sources.filter { !staying.contains($0) }
-        let moving = await node.loopSet.gather { await cache.shards[$0.index].keptBytes(of: sources) }.reduce(0, +)
+        let moving = await node.loopSet.gather { await cache.shards[$0.index].neverEvictedBytes(of: sources) }.reduce(
+            0, +)
         let free = await awaitCallback { [directory] done in
             loop.offload({ DiskSpace(at: directory.path)?.free ?? .max }, completion: done)
         }
@@ -22,13 +23,13 @@ extension MoveKeeper {
         let uses = await node.loopSet.gather { $0.databaseFronts.flatMap(\.oldNumberUses) }
         let isQuiet = await isQuiet()
 
-        let kept = max(0, cache.account.kept - moving)
+        let neverEvicted = max(0, cache.account.neverEvicted - moving)
         let newest = WallTime(milliseconds: cache.shards.map(\.newestVersionTime).max() ?? 0)
         return MoveReport(
             stage: record.stage, manifestID: record.manifestID, isPrepared: isLoaded && !snapshots.lacksOldKeys,
-            isQuiet: isQuiet, room: max(0, cache.account.limits.keptMaxOfLarge - kept),
+            isQuiet: isQuiet, room: max(0, cache.account.limits.neverEvictedMaxOfLarge - neverEvicted),
             diskRoom: max(0, diskRoom - node.durableBytes.load(ordering: .relaxed)), budget: cache.account.budget,
-            kept: kept, time: max(loop.now, newest),
+            neverEvicted: neverEvicted, time: max(loop.now, newest),
             oldNumberUses: Array(Set(uses.joined()).prefix(MoveReport.usesMax)))
     }
 

@@ -193,7 +193,7 @@ extension MoveKeeper: MoveKeeping {
                 try await takeStep()
                 obstacle = nil
             } catch {
-                obstacle = error as? Obstacle ?? (error is WalkFault ? .partitions : .log)
+                obstacle = error as? Obstacle ?? (error is WalkError ? .partitions : .log)
             }
             switch obstacle {
             case .unsaved, .objection: await loop.sleep(for: Self.restTime)
@@ -218,15 +218,15 @@ extension MoveKeeper: MoveKeeping {
 
     private func saveRecord() async throws {
         guard case let record = record, record != saved else { return }
-        try await write { [move] directory throws(HostFile.Fault) in try directory.save(record, of: move) }
+        try await write { [move] directory throws(HostFile.Failure) in try directory.save(record, of: move) }
         saved = record
     }
 
-    func write(_ change: @escaping @Sendable (DataDirectory) throws(HostFile.Fault) -> Void) async throws {
+    func write(_ change: @escaping @Sendable (DataDirectory) throws(HostFile.Failure) -> Void) async throws {
         let result = await awaitCallback { [directory] done in
-            loop.offload({ Result { () throws(HostFile.Fault) in try change(directory) } }, completion: done)
+            loop.offload({ Result { () throws(HostFile.Failure) in try change(directory) } }, completion: done)
         }
-        if case .failure(let fault) = result { throw Obstacle.unsaved("\(fault)") }
+        if case .failure(let failure) = result { throw Obstacle.unsaved("\(failure)") }
     }
 }
 
@@ -238,8 +238,8 @@ extension MoveKeeper {
     private func moveKeys() async throws {
         guard let log = replication.durableLog else { return }
         let id = record.manifestID
-        let mover = KeyMover(node: node) { [self] fault in
-            guard isMover, isClosed(id), !node.isDraining else { throw fault }
+        let mover = KeyMover(node: node) { [self] failure in
+            guard isMover, isClosed(id), !node.isDraining else { throw failure }
             obstacle = .partitions
             await loop.sleep(for: Self.pollInterval)
         }

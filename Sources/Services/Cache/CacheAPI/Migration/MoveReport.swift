@@ -18,7 +18,7 @@ struct MoveReport: Equatable, Sendable {
     var diskRoom = 0
     var budget = 0
     /// Its never-evicted entries, apart from those that move.
-    var kept = 0
+    var neverEvicted = 0
     /// No entry on this node is newer.
     var time = WallTime.zero
     var oldNumberUses: [OldNumberUse] = []
@@ -34,7 +34,7 @@ struct MoveReport: Equatable, Sendable {
         writer.append(stage.rawValue)
         writer.append(manifestID)
         for flag in [true, isPrepared, isQuiet] { writer.append(flag) }
-        for count in [room, diskRoom, budget, kept] { writer.append(count: count) }
+        for count in [room, diskRoom, budget, neverEvicted] { writer.append(count: count) }
         writer.append(time)
         writer.append(list: oldNumberUses) { writer, use in
             writer.append(use.cache.number)
@@ -48,7 +48,7 @@ struct MoveReport: Equatable, Sendable {
         return try? read(&reader)
     }
 
-    private static func read(_ reader: inout WireReader) throws(WireFault) -> MoveReport {
+    private static func read(_ reader: inout WireReader) throws(WireError) -> MoveReport {
         let stage = try reader.word(MoveStage.self)
         let manifestID = try reader.number(UInt64.self)
         _ = try reader.flag()
@@ -59,9 +59,9 @@ struct MoveReport: Equatable, Sendable {
 
         report.diskRoom = try reader.count()
         report.budget = try reader.count()
-        report.kept = try reader.count()
+        report.neverEvicted = try reader.count()
         report.time = try reader.time()
-        report.oldNumberUses = try reader.list(max: usesMax) { reader throws(WireFault) in
+        report.oldNumberUses = try reader.list(max: usesMax) { reader throws(WireError) in
             try OldNumberUse(of: DatabaseID(&reader), by: String(decoding: reader.data(), as: UTF8.self))
         }
         return report

@@ -82,7 +82,7 @@ extension SnapshotKeeper {
         var lacksOldKeys = false
         var isOfCleanStop = false
         /// The warning to show if some or all of the snapshot could not be loaded.
-        var loss: Finding?
+        var loss: Diagnostic?
     }
 
     /// Loads the last snapshot into a cache that has not served yet. A bad snapshot never keeps the node from starting.
@@ -92,7 +92,7 @@ extension SnapshotKeeper {
     ) -> Loaded {
         guard let dataDirectory else { return Loaded() }
         let path = dataDirectory.snapshotFile
-        DraftFile.removeLeftover(of: path)
+        AtomicFile.removeLeftover(of: path)
         guard HostFile.status(of: path) != nil else { return Loaded() }
         do {
             let began = EventLoop.nanoseconds
@@ -105,31 +105,31 @@ extension SnapshotKeeper {
                 lacksOldKeys: stage.hasOldKeys && loading.tally.durableUnfitting > 0,
                 isOfCleanStop: loading.isOfCleanStop,
                 loss: loss(in: loading))
-        } catch SnapshotLoading.Fault.ofAnotherCluster {
+        } catch SnapshotLoading.Failure.ofAnotherCluster {
             setAside(path, "foreign", logger)
             // Don't report a loss: this is normal when a newly installed node is given its cluster's name.
             return Loaded()
-        } catch SnapshotLoading.Fault.outdated {
+        } catch SnapshotLoading.Failure.outdated {
             logger.info("the cache starts empty, because the node did not stop cleanly")
             // A node whose stage is unreadable may have old data in that file.
             if stage == .moved { HostFile.remove(path) } else { setAside(path, "unused", logger) }
             return Loaded()
-        } catch SnapshotLoading.Fault.ahead {
+        } catch SnapshotLoading.Failure.ahead {
             logger.warning("the clock was set back: the snapshot has entries from the future, and was not loaded")
             HostFile.remove(path)
-        } catch SnapshotLoading.Fault.ofLaterVersion {
+        } catch SnapshotLoading.Failure.ofLaterVersion {
             setAside(path, "later", logger)
         } catch {
             logger.warning("the snapshot of the cache cannot be read", metadata: ["reason": "\(error)"])
             setAside(path, "damaged", logger)
         }
-        return Loaded(loss: Finding(.snapshotUnusable))
+        return Loaded(loss: Diagnostic(.snapshotUnusable))
     }
 
-    private static func loss(in loading: SnapshotLoading) -> Finding? {
-        guard loading.isWhole else { return Finding(.snapshotDamaged) }
-        let count = loading.tally.keptUnfitting
-        return count > 0 ? Finding(.snapshotTooLarge, "\(count)") : nil
+    private static func loss(in loading: SnapshotLoading) -> Diagnostic? {
+        guard loading.isWhole else { return Diagnostic(.snapshotDamaged) }
+        let count = loading.tally.neverEvictedUnfitting
+        return count > 0 ? Diagnostic(.snapshotTooLarge, "\(count)") : nil
     }
 
     private static func log(_ loading: SnapshotLoading, milliseconds: UInt64, _ logger: Logger) {

@@ -63,7 +63,7 @@ extension NodeContext {
         let first = loopSet.loops[0]
         let box = LoopBound(completion, on: first)
         first.run { [self] in
-            do throws(WalkFault) {
+            do throws(WalkError) {
                 let answers = try await askPrimaries(works)
                 box.value(.success(answers))
             } catch {

@@ -21,7 +21,7 @@ package final class CacheRestore: RestoreSink {
     private var lastKey: [UInt8]?
     private var stored = 0
     /// The number of entries in the backup that are exempt from eviction and have not been stored.
-    private var keptSkipped = 0
+    private var neverEvictedSkipped = 0
     /// Entries for durable databases, by `MoveRank`. They are stored last, because the end of the restore replaces the
     /// logs in which those databases keep their data.
     private var deferred = MoveRank.allCases.map { _ in Deferred() }
@@ -44,7 +44,7 @@ package final class CacheRestore: RestoreSink {
     private struct Share: Hashable {
         let partition: PartitionID
         let database: DatabaseID
-        let isKept: Bool
+        let isNeverEvicted: Bool
     }
 
     /// An entry that expires within this time may do so on its way to the primary, so it does not count as lost.
@@ -67,10 +67,12 @@ package final class CacheRestore: RestoreSink {
             if place == nil || place?.key != lastKey {
                 lastKey = place?.key
                 seen += 1
-                if place?.isKept == true { keptSkipped += 1 }
+                if place?.isNeverEvicted == true { neverEvictedSkipped += 1 }
             }
             guard let place, keepsTagged || !place.hasTags else { continue }
-            if place.database.hasOnePartition, !node.live.isSelectable(place.database), !place.isKept { continue }
+            if place.database.hasOnePartition, !node.live.isSelectable(place.database), !place.isNeverEvicted {
+                continue
+            }
             let entry = Entry(bytes: bytes, place: place)
             if let rank = rank(of: place) { later[rank, default: []].append(entry) } else { now.append(entry) }
         }
@@ -99,7 +101,7 @@ package final class CacheRestore: RestoreSink {
         var excess: [Entry] = []
         // The block that crosses the limit stays, because some of its entries may fit.
         while let last = deferred.lastIndex(where: { !$0.blocks.isEmpty }), let block = deferred[last].blocks.last,
-            deferred.reduce(0, { $0 + $1.bytes }) - block.bytes > node.cache.account.limits.keptMax
+            deferred.reduce(0, { $0 + $1.bytes }) - block.bytes > node.cache.account.limits.neverEvictedMax
         {
             deferred[last].blocks.removeLast()
             deferred[last].bytes -= block.bytes
@@ -114,7 +116,8 @@ package final class CacheRestore: RestoreSink {
         let shares = Dictionary(grouping: entries) { entry in
             let database = entry.place.database.durable
             return Share(
-                partition: database.partition ?? entry.place.partition, database: database, isKept: entry.place.isKept)
+                partition: database.partition ?? entry.place.partition, database: database,
+                isNeverEvicted: entry.place.isNeverEvicted)
         }
         load(shares.mapValues { $0.map { CacheShard.madeDurable($0.bytes) } }) { [self] result in
             guard case .success(let absent) = result else { return completion(result.problem) }
@@ -129,7 +132,7 @@ package final class CacheRestore: RestoreSink {
     /// Stores entries under the keys that they have in the backup.
     private func loadInPlace(_ entries: [Entry], completion: @escaping (Problem?) -> Void) {
         let shares = Dictionary(grouping: entries) {
-            Share(partition: $0.place.partition, database: $0.place.database, isKept: $0.place.isKept)
+            Share(partition: $0.place.partition, database: $0.place.database, isNeverEvicted: $0.place.isNeverEvicted)
         }
         load(shares.mapValues { $0.map(\.bytes) }) { completion($0.problem) }
     }
@@ -137,12 +140,12 @@ package final class CacheRestore: RestoreSink {
     /// `completion` gets the keys of databases 1 to 7 that have no value afterwards.
     private func load(_ shares: [Share: [[UInt8]]], completion: @escaping (Result<Set<[UInt8]>, Problem>) -> Void) {
         // Never-evicted entries go first, so that they get the room.
-        let sorted = shares.sorted { $0.key.isKept && !$1.key.isKept }
+        let sorted = shares.sorted { $0.key.isNeverEvicted && !$1.key.isNeverEvicted }
         let works = sorted.map { WalkWork(partition: $0.partition, task: .load($1), database: $0.database) }
         node.ask(works) { [self] result in
             for (share, answer) in zip(sorted.map(\.key), (try? result.get()) ?? []) {
                 stored += answer.count
-                if share.isKept { keptSkipped -= answer.count }
+                if share.isNeverEvicted { neverEvictedSkipped -= answer.count }
                 guard answer.count > 0, share.database.isCache, moving.contains(share.database) else { continue }
                 diverted[share.database, default: 0] += answer.count
             }
@@ -153,7 +156,7 @@ package final class CacheRestore: RestoreSink {
     package func write(to json: inout JSONWriter) {
         json.member("cacheEntries", stored)
         json.member("cacheEntriesSkipped", seen - stored)
-        json.member("keptEntriesSkipped", keptSkipped)
+        json.member("keptEntriesSkipped", neverEvictedSkipped)
         guard !diverted.isEmpty else { return }
         json.array("diverted") { json in
             for (cache, count) in diverted.sorted(by: { $0.key.index < $1.key.index }) {

@@ -38,7 +38,7 @@ package struct ClusterWalk: EntryWalk {
 
     package var position: KeyspacePosition? { plan.position.map { KeyspacePosition(loop: 0, cursor: $0) } }
 
-    package mutating func step(_ filter: KeyFilter, _ limits: WalkLimits) async throws(WalkFault) -> WalkFindings {
+    package mutating func step(_ filter: KeyFilter, _ limits: WalkLimits) async throws(WalkError) -> WalkFindings {
         if stepCount > 0 { await Task.yield() }
         stepCount += 1
         let forRows = Double(min(limits.rows, Self.stepEntries)) / max(yield, 1e-3)

@@ -12,7 +12,7 @@ package protocol EntryWalk: Sendable {
     var stepCount: Int { get }
 
     /// Examines the next entries, after yielding to the loop's other work. `position` must not be nil.
-    mutating func step(_ filter: KeyFilter, _ limits: WalkLimits) async throws(WalkFault) -> WalkFindings
+    mutating func step(_ filter: KeyFilter, _ limits: WalkLimits) async throws(WalkError) -> WalkFindings
 }
 
 /// The limits of one step. A step may slightly exceed them, because keys with the same hash stay together.
@@ -60,11 +60,11 @@ package struct WalkRow: Equatable, Sendable {
 }
 
 /// A walk failed because one partition gave no usable answer, so the result would be incomplete.
-package struct WalkFault: Error, Equatable {
+package struct WalkError: Error, Equatable {
     package let ending: Forwarder.Ending
 }
 
-extension WalkFault: ProblemCause {
+extension WalkError: ProblemCause {
     package var problem: Problem {
         switch ending {
         case .unanswered, .answered(.reroute), .answered(.early), .answered(.refused(.late)), .full, .stale:

@@ -56,7 +56,7 @@ struct KeyCount: Sendable {
 extension NodeContext {
     /// The sum of `countEntries`. A calm cluster asks each loop once. Only while a primary changes does each partition
     /// get a request of its own.
-    package func totalEntries(of database: DatabaseID, callerLoop: EventLoop) async throws(WalkFault) -> Int {
+    package func totalEntries(of database: DatabaseID, callerLoop: EventLoop) async throws(WalkError) -> Int {
         let parts = LoopParts.of(callerLoop)
         if !database.hasOnePartition, LoopCache.of(callerLoop).coordinator.needsForwarder(database),
             !parts.cluster.view.snapshot.members.contains(where: { $0.state == .suspect })

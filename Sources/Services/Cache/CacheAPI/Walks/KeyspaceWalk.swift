@@ -40,7 +40,7 @@ package struct KeyspaceWalk: EntryWalk {
         self.database = database
     }
 
-    package mutating func step(_ filter: KeyFilter, _ limits: WalkLimits) async throws(WalkFault) -> WalkFindings {
+    package mutating func step(_ filter: KeyFilter, _ limits: WalkLimits) async throws(WalkError) -> WalkFindings {
         if stepCount > 0 { await Task.yield() }
         guard let position else { preconditionFailure("a step behind the end") }
         stepCount += 1

@@ -19,7 +19,7 @@ extension NodeContext {
 
     /// Counts a database's entries. Returns one count per partition if the query goes through the forwarder, and
     /// otherwise one per loop. The counts include expired entries that have not been removed yet.
-    package func countEntries(of database: DatabaseID, callerLoop: EventLoop) async throws(WalkFault) -> [Int] {
+    package func countEntries(of database: DatabaseID, callerLoop: EventLoop) async throws(WalkError) -> [Int] {
         guard LoopCache.of(callerLoop).coordinator.needsForwarder(database) else {
             return await loopSet.gather { [self] in await cache.shards[$0.index].entries(of: database) }
         }

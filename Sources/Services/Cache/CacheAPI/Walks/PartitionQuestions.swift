@@ -8,7 +8,7 @@ extension NodeContext {
     /// order of `works`. Throws if any is missing.
     ///
     /// - Parameter isReserved: a transaction on a single node has reserved all partitions, so the work runs directly.
-    package func askPrimaries(_ works: [WalkWork], isReserved: Bool = false) async throws(WalkFault) -> [WalkAnswer] {
+    package func askPrimaries(_ works: [WalkWork], isReserved: Bool = false) async throws(WalkError) -> [WalkAnswer] {
         let cache = cache
         let time = live.requestTime
         let byLoop = Dictionary(grouping: works.indices) { cache.loopIndex(of: works[$0].partition) }
@@ -16,7 +16,7 @@ extension NodeContext {
             // Avoid a task per partition: there may be a thousand, and requests made in one turn share frames.
             await awaitCallback { done in
                 let share = byLoop[loop.index] ?? []
-                let results = Collected<(Int, Result<WalkAnswer, WalkFault>)>(from: share.count, completion: done)
+                let results = Collected<(Int, Result<WalkAnswer, WalkError>)>(from: share.count, completion: done)
                 let coordinator = LoopCache.of(loop).coordinator
                 for index in share {
                     Self.submit(works[index], to: coordinator, isReserved, time: time) { results.add([(index, $0)]) }
@@ -31,7 +31,7 @@ extension NodeContext {
     /// Runs `work` directly on this loop's shard if that is allowed, and otherwise submits it to the coordinator.
     private static func submit(
         _ work: WalkWork, to coordinator: Coordinator, _ isReserved: Bool, time: Interval,
-        completion: @escaping @Sendable (Result<WalkAnswer, WalkFault>) -> Void
+        completion: @escaping @Sendable (Result<WalkAnswer, WalkError>) -> Void
     ) {
         let shard = coordinator.shard
         let partition = work.partition
@@ -46,18 +46,18 @@ extension NodeContext {
         }
     }
 
-    private static func answer(of ending: Forwarder.Ending, to work: WalkWork) -> Result<WalkAnswer, WalkFault> {
-        guard case .answered(.done(let outcome)) = ending else { return .failure(WalkFault(ending: ending)) }
+    private static func answer(of ending: Forwarder.Ending, to work: WalkWork) -> Result<WalkAnswer, WalkError> {
+        guard case .answered(.done(let outcome)) = ending else { return .failure(WalkError(ending: ending)) }
         guard let answer = try? WalkAnswer.read(outcome.bytes) else {
-            return .failure(WalkFault(ending: .answered(.refused(.unreadable))))
+            return .failure(WalkError(ending: .answered(.refused(.unreadable))))
         }
         return result(of: answer, to: work)
     }
 
-    private static func result(of answer: WalkAnswer, to work: WalkWork) -> Result<WalkAnswer, WalkFault> {
+    private static func result(of answer: WalkAnswer, to work: WalkWork) -> Result<WalkAnswer, WalkError> {
         // For `exportPart`, `isCut` means that the primary has lost the copy of the structure that a backup was
         // reading. That is not an error: the backup reads the structure again.
         if case .exportPart = work.task { return .success(answer) }
-        return answer.isCut ? .failure(WalkFault(ending: .answered(.refused(.tooLong)))) : .success(answer)
+        return answer.isCut ? .failure(WalkError(ending: .answered(.refused(.tooLong)))) : .success(answer)
     }
 }

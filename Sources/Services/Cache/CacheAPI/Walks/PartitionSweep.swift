@@ -16,7 +16,7 @@ package enum PartitionSweep: Sendable {
 
     /// Runs the sweep. Call from a task on the loop `callerLoop`. If it throws, the entries not yet removed stay in
     /// place.
-    package func run(_ node: NodeContext, callerLoop: EventLoop) async throws(WalkFault) {
+    package func run(_ node: NodeContext, callerLoop: EventLoop) async throws(WalkError) {
         let database = if case .database(let database) = self { database } else { DatabaseID.httpCache }
         var plan = WalkPlan(in: database, isOrdered: false, entries: node.entriesAbout(asSeenFrom: callerLoop))
         while plan.position != nil {

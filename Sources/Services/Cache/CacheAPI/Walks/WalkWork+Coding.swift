@@ -77,7 +77,7 @@ extension WalkWork {
         }
     }
 
-    init(_ reader: inout WireReader, of partition: PartitionID) throws(WireFault) {
+    init(_ reader: inout WireReader, of partition: PartitionID) throws(WireError) {
         var tag = try reader.word(Tag.self)
         let needsWholeContents = tag == .wholeContents
         if needsWholeContents { tag = try reader.word() }
@@ -91,7 +91,7 @@ extension WalkWork {
         self.needsWholeContents = needsWholeContents
     }
 
-    private static func task(_ tag: Tag, _ reader: inout WireReader) throws(WireFault) -> Task {
+    private static func task(_ tag: Tag, _ reader: inout WireReader) throws(WireError) -> Task {
         switch tag {
         case .show:
             let hash = try reader.number(UInt32.self)
@@ -142,7 +142,7 @@ extension KeyFilter {
         writer.append(isOpen || (pattern != nil && !isShort))
     }
 
-    fileprivate static func read(_ reader: inout WireReader) throws(WireFault) -> KeyFilter {
+    fileprivate static func read(_ reader: inout WireReader) throws(WireError) -> KeyFilter {
         var filter = KeyFilter()
         filter.wantsFacts = try reader.flag()
         filter.prefix = try reader.key()
@@ -156,14 +156,14 @@ extension KeyFilter {
         return filter
     }
 
-    private static func texts(_ reader: inout WireReader) throws(WireFault) -> [[UInt8]] {
+    private static func texts(_ reader: inout WireReader) throws(WireError) -> [[UInt8]] {
         let count = try reader.count(max: NamePatterns.countMax)
         var texts: [[UInt8]] = []
         for _ in 0..<count { texts.append(try reader.key()) }
         return texts
     }
 
-    private static func kinds(_ reader: inout WireReader) throws(WireFault) -> [ValueKind] {
+    private static func kinds(_ reader: inout WireReader) throws(WireError) -> [ValueKind] {
         let count = try reader.count(max: Int(UInt8.max))
         var kinds: [ValueKind] = []
         for _ in 0..<count { kinds.append(try reader.word()) }
@@ -206,13 +206,13 @@ extension WalkAnswer {
         return writer.bytes
     }
 
-    private mutating func takeFootprints() throws(WireFault) {
+    private mutating func takeFootprints() throws(WireError) {
         guard rows.first?.facts != nil, let bytes = entries.popLast() else { return }
         var reader = WireReader(bytes.span)
         for index in rows.indices { rows[index].facts?.footprint = Int(try reader.number(UInt32.self)) }
     }
 
-    static func read(_ bytes: [UInt8]) throws(WireFault) -> WalkAnswer {
+    static func read(_ bytes: [UInt8]) throws(WireError) -> WalkAnswer {
         var reader = WireReader(bytes.span)
         var answer = WalkAnswer()
         answer.count = Int(clamping: try reader.number(UInt64.self))
@@ -227,7 +227,7 @@ extension WalkAnswer {
         return answer
     }
 
-    private static func row(_ reader: inout WireReader) throws(WireFault) -> WalkRow {
+    private static func row(_ reader: inout WireReader) throws(WireError) -> WalkRow {
         let key = try reader.key()
         let hash = try reader.number(UInt32.self)
         let isDecided = try reader.flag()
@@ -235,7 +235,7 @@ extension WalkAnswer {
         return WalkRow(key: key, hash: hash, isDecided: isDecided, facts: facts)
     }
 
-    private static func facts(_ reader: inout WireReader) throws(WireFault) -> WalkRow.Facts? {
+    private static func facts(_ reader: inout WireReader) throws(WireError) -> WalkRow.Facts? {
         let code = try reader.number(UInt8.self)
         guard code > 0 else { return nil }
         guard let kind = ValueKind(rawValue: code - 1) else { throw .invalid }
@@ -261,8 +261,8 @@ extension WireWriter {
 }
 
 extension WireReader {
-    fileprivate mutating func entries() throws(WireFault) -> [[UInt8]] {
+    fileprivate mutating func entries() throws(WireError) -> [[UInt8]] {
         let countMax = remaining
-        return try list(max: countMax) { reader throws(WireFault) in try reader.data() }
+        return try list(max: countMax) { reader throws(WireError) in try reader.data() }
     }
 }

@@ -45,7 +45,7 @@ struct CacheArena: ~Copyable {
     private var evacuationPosition = 0
 
     /// Reserves addresses, not memory. `bytes` is rounded down to pages.
-    init(reserving bytes: Int) throws(CacheFault) {
+    init(reserving bytes: Int) throws(CacheError) {
         let limit = min(bytes, Self.reservationMax) / Self.pageBytes
         precondition(limit >= 2, "an arena of \(bytes) bytes")
         guard let start = unsafe PageMapping.reserve(limit * Self.pageCost) else {

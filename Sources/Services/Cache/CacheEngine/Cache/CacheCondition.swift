@@ -43,7 +43,7 @@ package enum RemoveOutcome: Equatable, Sendable {
 }
 
 /// The reason why the table refused an operation. A refused operation changes nothing.
-package enum CacheFault: Error, Equatable, Sendable {
+package enum CacheError: Error, Equatable, Sendable {
     /// The kernel refused address space for the arena, perhaps because of `ulimit -v` or `vm.overcommit_memory` = 2.
     case noAddressSpace(bytes: Int)
     /// The entry by itself is larger than the cache's whole memory budget.

@@ -14,7 +14,7 @@ package struct CacheDirectory: Sendable {
     package init(
         loopSet: LoopSet, memory: Int, seed: PlacementSeed, node: UInt16, policy: CacheTable.Policy = .evict,
         valueMax: Int = 64 << 20
-    ) throws(CacheFault) {
+    ) throws(CacheError) {
         var random = SystemRandom()
         let secret = HashSecret(using: &random)
         account = MemoryAccount(budget: memory, shards: loopSet.loops.count, valueMax: valueMax)
@@ -32,7 +32,7 @@ package struct CacheDirectory: Sendable {
         }
         self.shards = shards
         for shard in shards {
-            shard.tellLater { $0.startUpkeep() }
+            shard.tellLater { $0.startMaintenance() }
         }
     }
 

@@ -14,7 +14,7 @@ struct CachePartition: ~Copyable {
     /// The number of tombstones. Like entries, they are included in `digest`. Only a replicated table has any.
     var tombstones = 0
     /// The number of entries that are never evicted.
-    var kept = 0
+    var neverEvicted = 0
     /// The number of entries in each database. Element 0 is an exception, and holds the sum of all other elements. The
     /// array is empty while only the HTTP cache is used.
     private var tallies: [Int32] = []

@@ -53,14 +53,14 @@ extension CacheShard {
         package let hasTags: Bool
         package let key: [UInt8]
         /// Whether the entry is exempt from eviction and has not expired.
-        package let isKept: Bool
+        package let isNeverEvicted: Bool
         package let database: DatabaseID
         /// Nil unless this is an entry of a cache that a Redis client may have written.
         package let moveRank: MoveRank?
     }
 
     /// Finds the partition and database of an encoded entry, or returns nil if the bytes are invalid. An entry that has
-    /// expired by `time`, in milliseconds since 1970, is not marked `isKept`.
+    /// expired by `time`, in milliseconds since 1970, is not marked `isNeverEvicted`.
     package nonisolated func locate(ofEntry entry: [UInt8], at time: UInt64) -> EntryPlace? {
         guard let parts = try? EntryCodec.Parts(entry.span) else { return nil }
         let expiresAt = parts.deadlines.expiresAt
@@ -68,7 +68,7 @@ extension CacheShard {
         return EntryPlace(
             partition: partition(of: parts.key), hasTags: !parts.tags.isEmpty,
             key: Array(span: parts.key),
-            isKept: parts.isKept && (expiresAt == 0 || expiresAt > time), database: database,
+            isNeverEvicted: parts.isNeverEvicted && (expiresAt == 0 || expiresAt > time), database: database,
             moveRank: database.hasOnePartition ? nil : MoveRank(parts, in: database))
     }
 

@@ -46,7 +46,7 @@ extension CacheShard {
             guard box.contents.table.isOwn(id) else { return completion(false) }
             left -= max(2, box.contents.table.entries(in: id))
             box.contents.table.clear(id, of: database, before: version)
-            reportUpkeepChanges()
+            reportMaintenanceChanges()
         }
         completion(true)
     }

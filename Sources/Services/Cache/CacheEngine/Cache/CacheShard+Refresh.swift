@@ -120,7 +120,7 @@ extension CacheShard {
     package func storeUnderLease(
         _ token: LeaseToken, _ key: Span<UInt8>, _ value: CacheValue, _ metadata: CacheMetadata,
         condition: CacheCondition
-    ) throws(CacheFault) -> ShardPutOutcome {
+    ) throws(CacheError) -> ShardPutOutcome {
         guard let grant = try? leases.validateLease(token, on: key, now: loop.monotonicNow) else { return .leaseVoid }
         if box.contents.tags.isInvalid(metadata.tags, grant.stamp)
             || box.contents.tags.isInvalid(grant.tags.span, grant.stamp)

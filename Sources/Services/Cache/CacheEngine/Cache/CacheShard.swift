@@ -25,7 +25,7 @@ package actor CacheShard: LoopActor {
     /// updated with each step of upkeep.
     package nonisolated var newestVersionTime: UInt64 { newestTime.load(ordering: .relaxed) }
 
-    private var upkeepTimer: LoopTimer?
+    private var maintenanceTimer: LoopTimer?
     var leaseTimer: LoopTimer?
     /// The callers waiting for another caller's load, by waiter id.
     var waiters: [UInt64: ParkedWaiter] = [:]
@@ -38,10 +38,10 @@ package actor CacheShard: LoopActor {
     var backupTrees = BackupTrees()
     var latestTicket: PartitionReservations.Ticket = 0
 
-    /// The time between bounded steps of upkeep (expiry, eviction and compaction). `upkeepSoonInterval` applies after a
-    /// step that suggests more work is waiting.
-    private static let upkeepInterval = Interval.milliseconds(100)
-    private static let upkeepSoonInterval = Interval.milliseconds(2)
+    /// The time between bounded steps of upkeep (expiry, eviction and compaction). `maintenanceSoonInterval` applies
+    /// after a step that suggests more work is waiting.
+    private static let maintenanceInterval = Interval.milliseconds(100)
+    private static let maintenanceSoonInterval = Interval.milliseconds(2)
     /// The number of entries that one step of upkeep checks for expiry. It checks as many again for invalidated tags.
     /// That takes well under a millisecond.
     private static let expiryVisits = 2_000
@@ -148,7 +148,7 @@ extension CacheShard {
     /// Stores a value, and ends any refresh lease on the key.
     package func put(
         _ key: Span<UInt8>, _ value: CacheValue, _ metadata: CacheMetadata, condition: CacheCondition
-    ) throws(CacheFault) -> ShardPutOutcome {
+    ) throws(CacheError) -> ShardPutOutcome {
         let outcome = try store(key, value, metadata, condition: condition)
         if case .stored = outcome { endRefreshLease(of: key) }
         return outcome
@@ -156,7 +156,7 @@ extension CacheShard {
 
     func store(
         _ key: Span<UInt8>, _ value: CacheValue, _ metadata: CacheMetadata, condition: CacheCondition
-    ) throws(CacheFault) -> ShardPutOutcome {
+    ) throws(CacheError) -> ShardPutOutcome {
         let outcome = try box.contents.put(key, value, metadata, condition: condition, now: now)
         let version = box.contents.latestVersion
         switch outcome {
@@ -174,7 +174,7 @@ extension CacheShard {
         return condition.holds(for: current) ? .holds : .fails(current: current)
     }
 
-    package func touch(_ key: Span<UInt8>, _ deadlines: Deadlines) throws(CacheFault) -> Bool {
+    package func touch(_ key: Span<UInt8>, _ deadlines: Deadlines) throws(CacheError) -> Bool {
         guard (box.contents.facts(of: key, now: now)?.kind ?? .bytes) == .bytes else { throw .wrongKind }
         let isThere = try box.contents.touch(key, deadlines, now: now)
         // The client takes the key for gone, so a hidden entry must not come back with its old deadline.
@@ -184,7 +184,7 @@ extension CacheShard {
 
     package func increment(
         _ key: Span<UInt8>, by amount: Int64, deadlines: Deadlines
-    ) throws(CacheFault) -> Int64 {
+    ) throws(CacheError) -> Int64 {
         let value = try box.contents.increment(key, by: amount, deadlines: deadlines, now: now)
         endRefreshLease(of: key)
         return value
@@ -231,22 +231,22 @@ extension CacheShard {
 
 extension CacheShard {
     /// Starts the timer for expiry, eviction and compaction.
-    func startUpkeep() {
-        let timer = LoopTimer(loop: loop) { [unowned self] in runUpkeep() }
-        timer.start(after: Self.upkeepInterval)
-        upkeepTimer = timer
+    func startMaintenance() {
+        let timer = LoopTimer(loop: loop) { [unowned self] in runMaintenance() }
+        timer.start(after: Self.maintenanceInterval)
+        maintenanceTimer = timer
     }
 
-    /// Calls `upkeepWatcher` if upkeep has changed entries, so that replication can pass the changes on.
-    func reportUpkeepChanges() {
-        if !box.contents.table.changes.isEmpty { box.upkeepWatcher?() }
+    /// Calls `maintenanceWatcher` if upkeep has changed entries, so that replication can pass the changes on.
+    func reportMaintenanceChanges() {
+        if !box.contents.table.changes.isEmpty { box.maintenanceWatcher?() }
     }
 
-    private func runUpkeep() {
+    private func runMaintenance() {
         let expired = box.contents.table.expireSome(now: now, visits: Self.expiryVisits)
         let invalid = box.contents.dropSomeInvalid(visits: Self.expiryVisits)
         let isUnfinished = box.contents.table.maintain(now: now)
-        reportUpkeepChanges()
+        reportMaintenanceChanges()
         newestTime.store(box.contents.newestTime >> 16, ordering: .relaxed)
         if loop.monotonicNow > backupTrees.usedAt + BackupTrees.idleMax { backupTrees = BackupTrees() }
         limitTags()
@@ -254,9 +254,9 @@ extension CacheShard {
         if hasFolded { updateCharge() }
         let isBusy = isUnfinished || hasFolded || max(expired, invalid) * Self.busyFraction > Self.expiryVisits
         if isBusy {
-            upkeepTimer?.start(after: Self.upkeepSoonInterval)
+            maintenanceTimer?.start(after: Self.maintenanceSoonInterval)
         } else {
-            upkeepTimer?.start(onGrid: Self.upkeepInterval)
+            maintenanceTimer?.start(onGrid: Self.maintenanceInterval)
         }
     }
 }

@@ -13,7 +13,7 @@ extension CacheTable {
     mutating func tally(_ record: CacheRecord, _ change: Int, at localPartition: Int) {
         let database = record.database
         databases.noteChange(in: database, entries: change, expiring: record.expiresAt == 0 ? 0 : change)
-        if record.flags.isKept { partitions.change(localPartition) { $0.kept += change } }
+        if record.flags.isNeverEvicted { partitions.change(localPartition) { $0.neverEvicted += change } }
         if database != .httpCache { partitions.change(localPartition) { $0.tally(database, change) } }
     }
 
@@ -21,41 +21,44 @@ extension CacheTable {
 
     /// The number of evictable entries in `localPartition`.
     func evictableEntries(at localPartition: Int) -> Int {
-        partitions[localPartition].index.count - partitions[localPartition].kept
+        partitions[localPartition].index.count - partitions[localPartition].neverEvicted
     }
 
     /// How many bytes of never-evicted memory are added if an entry of this shape replaces the one at `ref`. For a new
     /// entry, `ref` is zero.
-    func keptGrowth(_ shape: RecordShape, valueLength: Int, over ref: UInt32) -> Int {
+    func neverEvictedGrowth(_ shape: RecordShape, valueLength: Int, over ref: UInt32) -> Int {
         let isInline = !shape.hasBlob && shape.bytes == shape.prefixBytes + valueLength
         let bytes = shape.bytes + (isInline ? 0 : valueLength)
-        return ref != 0 && arena.record(ref).flags.isKept ? bytes - footprint(ref) : bytes + MemoryLimits.keptIndexBytes
+        return ref != 0 && arena.record(ref).flags.isNeverEvicted
+            ? bytes - footprint(ref) : bytes + MemoryLimits.neverEvictedIndexBytes
     }
 
     /// The memory limits that are already exceeded for a script or transaction that starts now in `database`.
     func exceededLimits(in database: DatabaseID) -> WriteBatch.Limits {
         var limits: WriteBatch.Limits = []
-        if !account.hasRoomToKeep(1, in: database) || databases[database].refusesGrowth { limits.insert(.keptShare) }
+        if !account.hasRoomToKeep(1, in: database) || databases[database].refusesGrowth {
+            limits.insert(.neverEvictedShare)
+        }
         if evictor.policy == .refuse, account.used > account.budget { limits.insert(.budget) }
         if account.enforcesCeiling(evicts: evictor.policy == .evict) { limits.insert(.ceiling) }
         return limits
     }
 
-    mutating func checkRoomToKeep(_ growth: Int, in database: DatabaseID) throws(CacheFault) {
+    mutating func checkRoomToKeep(_ growth: Int, in database: DatabaseID) throws(CacheError) {
         guard growth > 0, !hasReservedRoom else { return }
         try checkDisk(of: database)
         let fits = isRestoring ? account.hasRoomToRestore(growth) : account.hasRoomToKeep(growth, in: database)
         let isClosed = databases[database].refusesGrowth && !batch.isLifted
-        guard isClosed || (!fits && batch.enforces(.keptShare)) else { return }
+        guard isClosed || (!fits && batch.enforces(.neverEvictedShare)) else { return }
         counts.refused += 1
-        throw account.largeDatabase(for: database).map(CacheFault.crowded) ?? .full
+        throw account.largeDatabase(for: database).map(CacheError.crowded) ?? .full
     }
 
     /// Refuses a write if the database's log is short of disk space, unless the running script or transaction has
     /// already written. Every change is logged, so even a change that needs no memory takes disk space until the next
     /// compaction.
     @inline(__always)
-    mutating func checkDisk(of database: DatabaseID) throws(CacheFault) {
+    mutating func checkDisk(of database: DatabaseID) throws(CacheError) {
         guard databases[database].isDiskShort, !batch.hasWritten else { return }
         counts.refused += 1
         throw .diskShort
@@ -63,8 +66,8 @@ extension CacheTable {
 
     /// Reports the size and number of this table's never-evicted entries to the memory account.
     @inline(__always)
-    mutating func settleKept() {
-        charges.noteKept(in: queues)
+    mutating func settleNeverEvicted() {
+        charges.noteNeverEvicted(in: queues)
     }
 
     /// Whether this table must free memory before it takes `extra` more bytes. Never-evicted entries do not count

@@ -19,14 +19,14 @@ extension CacheTable {
     /// If room is still lacking after `roomUnits` of work, the put may exceed the budget, up to the account's limit.
     /// Later calls then evict the excess.
     @inline(__always)
-    mutating func makeRoom(for sizeClass: Int?, blobBytes: Int, now: UInt64) throws(CacheFault) -> Bool {
+    mutating func makeRoom(for sizeClass: Int?, blobBytes: Int, now: UInt64) throws(CacheError) -> Bool {
         guard account.isShort(of: blobBytes + pageCost(for: sizeClass)) else { return false }
         return try shedForRoom(for: sizeClass, blobBytes: blobBytes, now: now)
     }
 
     private mutating func shedForRoom(
         for sizeClass: Int?, blobBytes: Int, now: UInt64
-    ) throws(CacheFault) -> Bool {
+    ) throws(CacheError) -> Bool {
         guard !hasReservedRoom else { return false }
         let isOwn = account.used + blobBytes + pageCost(for: sizeClass) > account.budget
         var units = isOwn ? Self.roomUnits : Self.wantedUnits

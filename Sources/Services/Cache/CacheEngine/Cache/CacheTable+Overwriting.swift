@@ -12,7 +12,7 @@ extension CacheTable {
     package mutating func overwrite<Tags: TagLookup & ~Copyable>(
         _ key: borrowing CacheKey, from offset: Int, with bytes: Span<UInt8>,
         now: UInt64, version: Version, tags: borrowing Tags
-    ) throws(CacheFault) -> Int {
+    ) throws(CacheError) -> Int {
         let ref = find(key, now: now, tags: tags)
         guard ref != 0, !arena.record(ref).isExpired(now) else {
             let entry = StoredEntry(.bytes([]), .none)
@@ -29,7 +29,7 @@ extension CacheTable {
     mutating func overwrite(
         _ key: borrowing CacheKey, _ ref: UInt32, from offset: Int, with bytes: Span<UInt8>, now: UInt64,
         version: Version
-    ) throws(CacheFault) -> Int {
+    ) throws(CacheError) -> Int {
         let record = arena.record(ref)
         let length = max(record.valueLength, offset + bytes.count)
         if record.canHold(length, blockBytes: arena.blockBytes(of: ref)) {
@@ -55,7 +55,7 @@ extension CacheTable {
     private mutating func write(
         _ key: borrowing CacheKey, _ entry: StoredEntry, from offset: Int, with bytes: Span<UInt8>, slack: Int,
         now: UInt64, version: Version
-    ) throws(CacheFault) {
+    ) throws(CacheError) {
         var entry = entry
         let length = max(entry.length, offset + bytes.count)
         if length <= RecordShape.inlineMax / 2 {
@@ -67,13 +67,13 @@ extension CacheTable {
             room.overwrite(from: offset, with: bytes)
             entry.value = .blob(room)
         }
-        try entry.withParts { value, metadata throws(CacheFault) in
+        try entry.withParts { value, metadata throws(CacheError) in
             try write(key, value, metadata, over: locate(key), now: now, version: version)
         }
     }
 
     /// Makes room for a blob, then allocates it and charges the account.
-    private mutating func blob(capacity: Int, now: UInt64) throws(CacheFault) -> Blob {
+    private mutating func blob(capacity: Int, now: UInt64) throws(CacheError) -> Blob {
         let bytes = capacity + Blob.overhead
         _ = try makeRoom(for: nil, blobBytes: bytes, now: now)
         account.charge(bytes)

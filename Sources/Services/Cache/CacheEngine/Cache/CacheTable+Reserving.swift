@@ -40,24 +40,25 @@ struct RoomNeed {
 extension CacheTable {
     /// Reserves room for the key-value pairs that follow the command name in `words`, and returns the bytes charged.
     /// Throws if they do not all fit.
-    mutating func reserveRoom(forPairsOf words: Arguments, now: UInt64) throws(CacheFault) -> Int {
+    mutating func reserveRoom(forPairsOf words: Arguments, now: UInt64) throws(CacheError) -> Int {
         let need = try roomNeed(forPairsOf: words)
-        try checkRoomToKeep(keptGrowth(forPairsOf: words), in: words.count > 1 ? DatabaseID(of: words[1]) : .httpCache)
+        try checkRoomToKeep(
+            neverEvictedGrowth(forPairsOf: words), in: words.count > 1 ? DatabaseID(of: words[1]) : .httpCache)
         if account.reserveRoom(need, most: nil) { return need }
         return try shedForRoom(forPairsOf: words, now: now)
     }
 
-    private func keptGrowth(forPairsOf words: Arguments) -> Int {
+    private func neverEvictedGrowth(forPairsOf words: Arguments) -> Int {
         var growth = 0
         for index in stride(from: 1, to: words.count, by: 2) where DatabaseID(of: words[index]).hasOnePartition {
             let length = words[index + 1].count
             let shape = RecordShape(keyLength: words[index].count, valueLength: length, metadata: CacheMetadata())
-            growth += max(0, keptGrowth(shape, valueLength: length, over: locate(key(words[index]))))
+            growth += max(0, neverEvictedGrowth(shape, valueLength: length, over: locate(key(words[index]))))
         }
         return growth
     }
 
-    private func roomNeed(forPairsOf words: Arguments) throws(CacheFault) -> Int {
+    private func roomNeed(forPairsOf words: Arguments) throws(CacheError) -> Int {
         var need = RoomNeed()
         for index in stride(from: 1, to: words.count, by: 2) {
             let value = words.value(index + 1)
@@ -87,7 +88,7 @@ extension CacheTable {
         return bytes
     }
 
-    private mutating func shedForRoom(forPairsOf words: Arguments, now: UInt64) throws(CacheFault) -> Int {
+    private mutating func shedForRoom(forPairsOf words: Arguments, now: UInt64) throws(CacheError) -> Int {
         var units = Self.roomUnits * (words.count / 2)
         var need = exactNeed(forPairsOf: words)
         while units > 0, mustShed(extra: need) {

@@ -7,7 +7,7 @@ extension CacheTable {
     mutating func write(
         _ key: borrowing CacheKey, _ value: CacheValue, _ metadata: CacheMetadata,
         over ref: UInt32, now: UInt64, version: Version
-    ) throws(CacheFault) {
+    ) throws(CacheError) {
         if metadata.kind != .bytes || (ref != 0 && arena.record(ref).isStructure) {
             account.noteStructure()
             hasTouchedStructure = true
@@ -25,8 +25,8 @@ extension CacheTable {
             blobBytes = bytes.count + Blob.overhead
         }
         guard hasReservedRoom || fits(shape, value) else { throw .tooLarge }
-        if Self.isKept(metadata.kind.rawValue, expiresAt: metadata.deadlines.expiresAt, in: key.database) {
-            try checkRoomToKeep(keptGrowth(shape, valueLength: value.count, over: ref), in: key.database)
+        if Self.isNeverEvicted(metadata.kind.rawValue, expiresAt: metadata.deadlines.expiresAt, in: key.database) {
+            try checkRoomToKeep(neverEvictedGrowth(shape, valueLength: value.count, over: ref), in: key.database)
         }
         var ref = ref
         let isInPlace = ref != 0 && arena.sizeClass(of: ref) == sizeClass
@@ -73,7 +73,7 @@ extension CacheTable {
     /// making room, because making room might evict or move this very entry.
     mutating func rebuild(
         _ key: borrowing CacheKey, _ ref: UInt32, _ value: CacheValue, _ deadlines: Deadlines, version: Version
-    ) throws(CacheFault) {
+    ) throws(CacheError) {
         let record = arena.record(ref)
         let metadata = record.metadata.with(deadlines)
         let shape = RecordShape(
@@ -85,11 +85,11 @@ extension CacheTable {
     private mutating func insert(
         _ key: borrowing CacheKey, _ value: CacheValue, _ metadata: CacheMetadata,
         _ shape: RecordShape, _ sizeClass: Int, _ version: Version
-    ) throws(CacheFault) {
+    ) throws(CacheError) {
         guard let ref = arena.allocate(sizeClass) else { throw .full }
         updatePageCharge()
         fill(ref, key, value, metadata, shape, version, flags: .live)
-        arena.record(ref).flags.isKept = Self.isKept(
+        arena.record(ref).flags.isNeverEvicted = Self.isNeverEvicted(
             metadata.kind.rawValue, expiresAt: metadata.deadlines.expiresAt, in: key.database)
         let keyHash = key.sharedHash
         let localPartition = partitions.localPartition(of: key.partition)
@@ -104,7 +104,7 @@ extension CacheTable {
         let isMain = evictor.noteInsertion(of: key.hash) || !isOwn(localPartition)
         queues.append(ref, isMain: isMain, bytes: footprint(ref), arena)
         tally(arena.record(ref), 1, at: localPartition)
-        settleKept()
+        settleNeverEvicted()
         log(put: ref, keyHash, version, key.partition)
     }
 
@@ -120,14 +120,14 @@ extension CacheTable {
         fill(ref, key, value, metadata, shape, version, flags: record.flags)
         queues.resize(ref, growth: footprint(ref) - before, arena)
         settleKeeping(key, ref)
-        settleKept()
+        settleNeverEvicted()
     }
 
     /// Writes the entry to a new block, which replaces the old one in the indexes and queues.
     private mutating func exchange(
         _ key: borrowing CacheKey, _ ref: UInt32, _ value: CacheValue, _ metadata: CacheMetadata,
         _ shape: RecordShape, _ sizeClass: Int, _ version: Version
-    ) throws(CacheFault) {
+    ) throws(CacheError) {
         guard let new = arena.allocate(sizeClass) else { throw .full }
         updatePageCharge()
         fill(new, key, value, metadata, shape, version, flags: arena.record(ref).flags)

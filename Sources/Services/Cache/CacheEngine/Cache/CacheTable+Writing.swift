@@ -8,7 +8,7 @@ extension CacheTable {
         _ key: borrowing CacheKey, _ value: CacheValue, _ metadata: CacheMetadata,
         condition: CacheCondition = .always, keepsDeadlines: Bool = false,
         now: UInt64, version: Version, tags: borrowing Tags
-    ) throws(CacheFault) -> PutOutcome {
+    ) throws(CacheError) -> PutOutcome {
         let ref = find(key, now: now, tags: tags)
         let isFresh = ref != 0 && !arena.record(ref).isExpired(now)
         let current = isFresh ? arena.record(ref).version : nil
@@ -23,7 +23,7 @@ extension CacheTable {
     /// The fast path for the most frequent write: an unconditional `put` without metadata.
     package mutating func putPlain<Tags: TagLookup & ~Copyable>(
         _ key: borrowing CacheKey, _ value: CacheValue, now: UInt64, version: Version, tags: borrowing Tags
-    ) throws(CacheFault) {
+    ) throws(CacheError) {
         let ref = find(key, now: now, tags: tags)
         if ref != 0, !account.isShort(of: 0), rewrite(key, ref, value, version: version) { return }
         try write(key, value, CacheMetadata(), over: ref, now: now, version: version)
@@ -32,13 +32,15 @@ extension CacheTable {
     /// Gives a fresh entry new deadlines and a new version. Returns false if there is no fresh entry.
     package mutating func touch<Tags: TagLookup & ~Copyable>(
         _ key: borrowing CacheKey, _ deadlines: Deadlines, now: UInt64, version: Version, tags: borrowing Tags
-    ) throws(CacheFault) -> Bool {
+    ) throws(CacheError) -> Bool {
         let ref = find(key, now: now, tags: tags)
         guard ref != 0, !arena.record(ref).isExpired(now) else { return false }
         let record = arena.record(ref)
         if record.isStructure { hasTouchedStructure = true }
         if record.flags.hasTree { openJournal(key, record) } else { noteEdit(key, record, nil, version: version) }
-        if !record.flags.isKept, Self.isKept(record.flags.kind, expiresAt: deadlines.expiresAt, in: key.database) {
+        if !record.flags.isNeverEvicted,
+            Self.isNeverEvicted(record.flags.kind, expiresAt: deadlines.expiresAt, in: key.database)
+        {
             try checkRoomToKeep(footprint(ref), in: key.database)
         }
         guard record.flags.hasExtras || deadlines.staleUntil == 0 else {
@@ -77,7 +79,7 @@ extension CacheTable {
     package mutating func increment<Tags: TagLookup & ~Copyable>(
         _ key: borrowing CacheKey, by amount: Int64, deadlines: Deadlines = .none,
         now: UInt64, version: Version, tags: borrowing Tags
-    ) throws(CacheFault) -> Int64 {
+    ) throws(CacheError) -> Int64 {
         let ref = find(key, now: now, tags: tags)
         guard ref != 0, !arena.record(ref).isExpired(now) else {
             let text = DecimalText(amount)

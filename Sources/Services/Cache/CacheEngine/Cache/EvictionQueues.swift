@@ -72,14 +72,14 @@ struct EvictionQueues {
 
     var small = RecordQueue()
     var main = RecordQueue()
-    /// Entries that are never evicted: see `CacheTable.isKept`.
-    var kept = RecordQueue()
+    /// Entries that are never evicted: see `CacheTable.isNeverEvicted`.
+    var neverEvicted = RecordQueue()
     /// The bytes of the never-evicted entries in each database.
-    private(set) var keptBytes = [Int](repeating: 0, count: DatabaseID.storedCount)
+    private(set) var neverEvictedBytes = [Int](repeating: 0, count: DatabaseID.storedCount)
     /// The bytes of the never-evicted entries outside durable databases, with their index slots.
     private(set) var unloggedBytes = 0
 
-    var count: Int { evictableCount + kept.count }
+    var count: Int { evictableCount + neverEvicted.count }
     var evictableCount: Int { small.count + main.count }
     /// The total size of the evictable entries.
     var bytes: Int { small.bytes + main.bytes }
@@ -93,10 +93,10 @@ struct EvictionQueues {
     mutating func append(_ ref: UInt32, isMain: Bool, bytes: Int, _ arena: borrowing CacheArena) {
         let record = arena.record(ref)
         record.flags.isMain = isMain
-        if record.flags.isKept {
-            kept.append(ref, arena)
+        if record.flags.isNeverEvicted {
+            neverEvicted.append(ref, arena)
             resize(ref, growth: bytes, arena)
-            if !record.database.isDurable { unloggedBytes += MemoryLimits.keptIndexBytes }
+            if !record.database.isDurable { unloggedBytes += MemoryLimits.neverEvictedIndexBytes }
         } else if isMain {
             main.append(ref, arena)
             main.bytes += bytes
@@ -107,10 +107,10 @@ struct EvictionQueues {
     }
 
     mutating func remove(_ ref: UInt32, bytes: Int, _ arena: borrowing CacheArena) {
-        if arena.record(ref).flags.isKept {
-            kept.remove(ref, arena)
+        if arena.record(ref).flags.isNeverEvicted {
+            neverEvicted.remove(ref, arena)
             resize(ref, growth: -bytes, arena)
-            if !arena.record(ref).database.isDurable { unloggedBytes -= MemoryLimits.keptIndexBytes }
+            if !arena.record(ref).database.isDurable { unloggedBytes -= MemoryLimits.neverEvictedIndexBytes }
         } else if arena.record(ref).flags.isMain {
             main.remove(ref, arena)
             main.bytes -= bytes
@@ -123,8 +123,8 @@ struct EvictionQueues {
     /// Replaces `ref` in its queue with `new`, which is the same entry in another block and `growth` bytes larger. The
     /// flags of `new` must already be set.
     mutating func replace(_ ref: UInt32, with new: UInt32, growth: Int, _ arena: borrowing CacheArena) {
-        if arena.record(new).flags.isKept {
-            kept.replace(ref, with: new, arena)
+        if arena.record(new).flags.isNeverEvicted {
+            neverEvicted.replace(ref, with: new, arena)
         } else if arena.record(new).flags.isMain {
             main.replace(ref, with: new, arena)
         } else {
@@ -134,10 +134,10 @@ struct EvictionQueues {
     }
 
     mutating func resize(_ ref: UInt32, growth: Int, _ arena: borrowing CacheArena) {
-        if arena.record(ref).flags.isKept {
-            kept.bytes += growth
+        if arena.record(ref).flags.isNeverEvicted {
+            neverEvicted.bytes += growth
             let database = arena.record(ref).database
-            keptBytes[database.index] += growth
+            neverEvictedBytes[database.index] += growth
             if !database.isDurable { unloggedBytes += growth }
         } else if arena.record(ref).flags.isMain {
             main.bytes += growth

@@ -60,7 +60,7 @@ extension CacheTable {
     mutating func noteFieldTimes(of record: CacheRecord) {
         guard record.flags.kind == ValueKind.hash.rawValue else { return }
         if record.flags.hasTree { record.tree.fieldTimes = FieldTimes(record.tree.elements) }
-        if record.fieldTimes.first != 0 { upkeep.noteFieldDeadline() }
+        if record.fieldTimes.first != 0 { maintenance.noteFieldDeadline() }
     }
 }
 
@@ -69,7 +69,7 @@ extension ShardKeyspace {
     /// is replicated like any write.
     package func takeDueHashes(countMax: Int) -> [[UInt8]] {
         var keys: [[UInt8]] = []
-        while keys.count < countMax, let key = box.contents.table.upkeep.takeDueHash() { keys.append(key) }
+        while keys.count < countMax, let key = box.contents.table.maintenance.takeDueHash() { keys.append(key) }
         return keys
     }
 }

@@ -123,8 +123,8 @@ extension HotKeys.Item {
         }
     }
 
-    package static func read(from reader: inout WireReader) throws(WireFault) -> [Self] {
-        try reader.list(max: HotKeys.listMax) { reader throws(WireFault) in
+    package static func read(from reader: inout WireReader) throws(WireError) -> [Self] {
+        try reader.list(max: HotKeys.listMax) { reader throws(WireError) in
             let length = try reader.number(UInt16.self)
             return Self(key: try reader.raw(Int(length)), reads: try reader.number())
         }

@@ -23,16 +23,16 @@ package final class MemoryAccount: MemoryBudget {
     /// The part of `usedBytes` that is in tables. The rest belongs to request and reply bodies in flight.
     private let heldBytes = Atomic<Int>(0)
     /// The part of `heldBytes` that belongs to entries that are never evicted.
-    private let keptBytes = Atomic<Int>(0)
-    /// The part of `keptBytes` that is outside the durable databases.
+    private let neverEvictedBytes = Atomic<Int>(0)
+    /// The part of `neverEvictedBytes` that is outside the durable databases.
     private let unloggedBytes = Atomic<Int>(0)
     /// The size of the durable databases that other nodes serve. This node may have to take over all of them.
     private let elsewhereBytes = Atomic<Int>(0)
     /// The size of all durable databases according to their logs, whether they are loaded here or not.
     private let loggedBytes = Atomic<Int>(0)
-    /// The number of entries that `keptBytes` and `elsewhereBytes` cover. Both sizes include
-    /// `MemoryLimits.keptIndexBytes` per entry.
-    private let keptEntries = Atomic<Int>(0)
+    /// The number of entries that `neverEvictedBytes` and `elsewhereBytes` cover. Both sizes include
+    /// `MemoryLimits.neverEvictedIndexBytes` per entry.
+    private let neverEvictedEntries = Atomic<Int>(0)
     /// The part of `usedBytes` that clients are still sending.
     private let arrivingBytes = Atomic<Int>(0)
     /// The size of the largest request that was recently refused for lack of memory. Shards make room for it, so that a
@@ -45,7 +45,7 @@ package final class MemoryAccount: MemoryBudget {
     private let structuresSeen = Atomic(false)
     private let treesFreed = Atomic(false)
     /// By `DatabaseID.index`, the never-evicted entries of each durable database and each cache of Redis clients.
-    private let keptByDatabase = (0..<DatabaseID.storedCount).map { _ in ByteCount() }
+    private let neverEvictedByDatabase = (0..<DatabaseID.storedCount).map { _ in ByteCount() }
     private let hasMovedFlag = Atomic(false)
 
     private final class ByteCount: Sendable {
@@ -120,7 +120,7 @@ package final class MemoryAccount: MemoryBudget {
         if used + bytes > limits.ceiling { overrunBytes.wrappingAdd(bytes, ordering: .relaxed) }
     }
 
-    private var canEvictionHelp: Bool { keptBytes.load(ordering: .relaxed) + bodies <= limits.unevictableMax }
+    private var canEvictionHelp: Bool { neverEvictedBytes.load(ordering: .relaxed) + bodies <= limits.unevictableMax }
 
     private var bodies: Int { used - heldBytes.load(ordering: .relaxed) }
 
@@ -222,34 +222,38 @@ package final class MemoryAccount: MemoryBudget {
 
     /// Adjusts the size and number of never-evicted entries. `bytes` excludes their index slots. `unlogged` is the
     /// change outside durable databases, and includes them.
-    func adjustKept(_ bytes: Int, entries: Int, unlogged: Int) {
+    func adjustNeverEvicted(_ bytes: Int, entries: Int, unlogged: Int) {
         unloggedBytes.wrappingAdd(unlogged, ordering: .relaxed)
-        keptBytes.wrappingAdd(bytes + entries * MemoryLimits.keptIndexBytes, ordering: .relaxed)
-        if entries != 0 { keptEntries.wrappingAdd(entries, ordering: .relaxed) }
+        neverEvictedBytes.wrappingAdd(bytes + entries * MemoryLimits.neverEvictedIndexBytes, ordering: .relaxed)
+        if entries != 0 { neverEvictedEntries.wrappingAdd(entries, ordering: .relaxed) }
     }
 
     func keepElsewhere(_ bytes: Int, entries: Int) {
-        elsewhereBytes.wrappingAdd(bytes + entries * MemoryLimits.keptIndexBytes, ordering: .relaxed)
-        keptEntries.wrappingAdd(entries, ordering: .relaxed)
+        elsewhereBytes.wrappingAdd(bytes + entries * MemoryLimits.neverEvictedIndexBytes, ordering: .relaxed)
+        neverEvictedEntries.wrappingAdd(entries, ordering: .relaxed)
     }
 
     func keepLogged(_ bytes: Int, of database: DatabaseID) {
         loggedBytes.wrappingAdd(bytes, ordering: .relaxed)
-        adjustKept(bytes, of: database)
+        adjustNeverEvicted(bytes, of: database)
     }
 
-    func adjustKept(_ bytes: Int, of database: DatabaseID) {
-        keptByDatabase[database.index].value.wrappingAdd(bytes, ordering: .relaxed)
+    func adjustNeverEvicted(_ bytes: Int, of database: DatabaseID) {
+        neverEvictedByDatabase[database.index].value.wrappingAdd(bytes, ordering: .relaxed)
     }
 
-    /// What `kept` is once loads and drops of durable databases have ended. Unlike `kept`, it does not dip meanwhile.
-    var keptAtRest: Int { unloggedBytes.load(ordering: .relaxed) + loggedBytes.load(ordering: .relaxed) }
+    /// What `neverEvicted` is once loads and drops of durable databases have ended. Unlike `neverEvicted`, it does not
+    /// dip meanwhile.
+    var neverEvictedAtRest: Int { unloggedBytes.load(ordering: .relaxed) + loggedBytes.load(ordering: .relaxed) }
 
-    /// The size of all never-evicted entries, including durable databases on other nodes. `keptMax` limits it.
-    package var kept: Int { keptBytes.load(ordering: .relaxed) + elsewhereBytes.load(ordering: .relaxed) }
+    /// The size of all never-evicted entries, including durable databases on other nodes. `neverEvictedMax` limits it.
+    package var neverEvicted: Int {
+        neverEvictedBytes.load(ordering: .relaxed) + elsewhereBytes.load(ordering: .relaxed)
+    }
 
     func hasRoomToKeep(_ growth: Int, in database: DatabaseID) -> Bool {
-        growth <= 0 || kept + growth <= limits.keptMaxOfLarge || kept + growth <= keptMax(of: database)
+        growth <= 0 || neverEvicted + growth <= limits.neverEvictedMaxOfLarge
+            || neverEvicted + growth <= neverEvictedMax(of: database)
     }
 
     /// Whether databases 1 to 7 are durable. Until then, the limits are those of the previous release, whose nodes hold
@@ -259,32 +263,36 @@ package final class MemoryAccount: MemoryBudget {
         set { hasMovedFlag.store(newValue, ordering: .relaxed) }
     }
 
-    /// The value of `kept` up to which this database takes additions.
-    func keptMax(of database: DatabaseID) -> Int {
-        guard hasMoved else { return database == .durableZero ? limits.keptMaxOfLarge : limits.keptMax }
-        return database.volatileTwin == nil ? limits.keptMax(ofDatabaseWith: kept(of: database)) : limits.keptMax
+    /// The value of `neverEvicted` up to which this database takes additions.
+    func neverEvictedMax(of database: DatabaseID) -> Int {
+        guard hasMoved else { return database == .durableZero ? limits.neverEvictedMaxOfLarge : limits.neverEvictedMax }
+        return database.volatileTwin == nil
+            ? limits.neverEvictedMax(ofDatabaseWith: neverEvicted(of: database)) : limits.neverEvictedMax
     }
 
     /// The database to name when `refused` has no room: one that stops early because it is large, if possible itself.
     package func largeDatabase(for refused: DatabaseID) -> DatabaseID? {
         guard hasMoved else { return refused == .durableZero ? refused : nil }
-        let large = DatabaseID.allStored.filter { $0.volatileTwin == nil && kept(of: $0) > limits.largeAbove }
-        return large.contains(refused) ? refused : large.max { kept(of: $0) < kept(of: $1) }
+        let large = DatabaseID.allStored.filter { $0.volatileTwin == nil && neverEvicted(of: $0) > limits.largeAbove }
+        return large.contains(refused) ? refused : large.max { neverEvicted(of: $0) < neverEvicted(of: $1) }
     }
 
-    private func kept(of database: DatabaseID) -> Int { keptByDatabase[database.index].value.load(ordering: .relaxed) }
+    private func neverEvicted(of database: DatabaseID) -> Int {
+        neverEvictedByDatabase[database.index].value.load(ordering: .relaxed)
+    }
 
     /// Like `hasRoomToKeep`, for a new entry from a backup. It ignores index memory, because older releases did not
     /// count that and their backups must still fit.
     func hasRoomToRestore(_ growth: Int) -> Bool {
-        kept + growth - (keptEntries.load(ordering: .relaxed) + 1) * MemoryLimits.keptIndexBytes <= limits.keptMax
+        neverEvicted + growth - (neverEvictedEntries.load(ordering: .relaxed) + 1) * MemoryLimits.neverEvictedIndexBytes
+            <= limits.neverEvictedMax
     }
 
     /// Whether an entry of a snapshot fits. A full cache is saved slightly over its budget, and evictable entries may
     /// come first in the file, so never-evicted entries may load up to 125 % of the budget
     /// (cache rule: snapshot loading). Eviction later brings memory use back within the budget.
-    func hasRoomToLoad(_ bytes: Int, isKept: Bool) -> Bool {
-        isKept ? used + bytes <= limits.loadingMax : !isShort(of: bytes)
+    func hasRoomToLoad(_ bytes: Int, isNeverEvicted: Bool) -> Bool {
+        isNeverEvicted ? used + bytes <= limits.loadingMax : !isShort(of: bytes)
     }
 
     /// Whether `extra` more bytes would exceed the budget, or take room that is held for a refused request.
@@ -299,7 +307,7 @@ package final class MemoryAccount: MemoryBudget {
     func mustShed(held: Int, extra: Int) -> Bool {
         guard isShort(of: extra) else { return false }
         let wanted = wantedBytes.load(ordering: .relaxed)
-        let shared = budget - bodies - wanted - keptBytes.load(ordering: .relaxed)
+        let shared = budget - bodies - wanted - neverEvictedBytes.load(ordering: .relaxed)
         return (held + extra) * shards > shared || used + extra + wanted > limits.limit
     }
 }

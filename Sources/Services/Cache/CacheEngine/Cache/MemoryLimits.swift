@@ -2,11 +2,11 @@
 /// thresholds are in bytes.
 ///
 ///     of the budget   beyond it
-///      67 %           of never-evicted entries, a large database stops        `keptMaxOfLarge`
-///      70 %           of such entries, all but databases 8 to 15 stop          `keptMaxOfSmall`
-///      73 %           of never-evicted entries, a primary seeks a relief      `keptFull`
-///      75 %           never-evicted entries get no additions                   `keptMax`
-///      77 %           of such entries, a node declines durable databases      `keptExcess`
+///      67 %           of never-evicted entries, a large database stops        `neverEvictedMaxOfLarge`
+///      70 %           of such entries, all but databases 8 to 15 stop          `neverEvictedMaxOfSmall`
+///      73 %           of never-evicted entries, a primary seeks a relief      `neverEvictedFull`
+///      75 %           never-evicted entries get no additions                   `neverEvictedMax`
+///      77 %           of such entries, a node declines durable databases      `neverEvictedExcess`
 ///      90 %           copies forward some reads                                `samplingPressure`
 ///     100 %           entries are evicted, or writes refused                   `budget`
 ///     103 %           a node evicts without waiting for other primaries        `deferralMax`
@@ -25,12 +25,12 @@ package struct MemoryLimits: Sendable {
     /// A node that stays above this pressure for a second gives up its largest copies of other primaries' partitions
     /// (cache rule: eviction).
     static let pressureMax: UInt8 = 110
-    /// The node's status shows a warning once never-evicted entries exceed this percentage of `keptMax`.
-    package static let keptWarningPercent = 90
+    /// The node's status shows a warning once never-evicted entries exceed this percentage of `neverEvictedMax`.
+    package static let neverEvictedWarningPercent = 90
 
     /// The bytes charged per never-evicted entry for its two index slots. Without this charge, many tiny keys would
     /// crowd out the cache.
-    static let keptIndexBytes = 23
+    static let neverEvictedIndexBytes = 23
 
     private static let overdraftFraction = 20
     /// Even a small budget may be exceeded by this many bytes, so that a few more pages can be allocated.
@@ -46,26 +46,28 @@ package struct MemoryLimits: Sendable {
     var arrivingMax: Int { budget / 4 }
 
     /// The most bytes that never-evicted entries may use, so that the rest of the budget can still work as a cache.
-    package var keptMax: Int { percent(75) }
+    package var neverEvictedMax: Int { percent(75) }
 
     /// The same for additions to a database other than 8 to 15 that has this many bytes of such entries itself. People
     /// cache in any database, and one that does must not starve the queues and sessions in the others.
-    package func keptMax(ofDatabaseWith bytes: Int) -> Int { bytes > largeAbove ? keptMaxOfLarge : keptMaxOfSmall }
+    package func neverEvictedMax(ofDatabaseWith bytes: Int) -> Int {
+        bytes > largeAbove ? neverEvictedMaxOfLarge : neverEvictedMaxOfSmall
+    }
 
-    package var keptMaxOfLarge: Int { budget / 3 * 2 }
-    var keptMaxOfSmall: Int { percent(70) }
+    package var neverEvictedMaxOfLarge: Int { budget / 3 * 2 }
+    var neverEvictedMaxOfSmall: Int { percent(70) }
     /// A database with more never-evicted entries than this is *large*.
     var largeAbove: Int { budget / 4 }
 
     /// A primary with more never-evicted entries than this offers its durable databases to nodes with room.
-    var keptFull: Int { percent(73) }
+    var neverEvictedFull: Int { percent(73) }
 
     /// Only a node with less memory than its peers is likely to have more never-evicted entries than this. The margin
     /// keeps roles in place when equal nodes fill up together.
-    var keptExcess: Int { percent(77) }
+    var neverEvictedExcess: Int { percent(77) }
 
-    package var keptWarning: Int { keptMax / 100 * Self.keptWarningPercent }
-    package var keptWarningOfLarge: Int { keptMaxOfLarge / 100 * Self.keptWarningPercent }
+    package var neverEvictedWarning: Int { neverEvictedMax / 100 * Self.neverEvictedWarningPercent }
+    package var neverEvictedWarningOfLarge: Int { neverEvictedMaxOfLarge / 100 * Self.neverEvictedWarningPercent }
 
     /// If never-evicted entries and message bodies use more bytes than this, eviction cannot free enough memory.
     var unevictableMax: Int { percent(85) }

@@ -39,8 +39,8 @@ struct RecordFlags: BitwiseCopyable {
         set { set(1 << 12, newValue) }
     }
 
-    /// The record is in the queue that eviction never visits: see `CacheTable.isKept`.
-    var isKept: Bool {
+    /// The record is in the queue that eviction never visits: see `CacheTable.isNeverEvicted`.
+    var isNeverEvicted: Bool {
         get { rawValue & 1 << 13 != 0 }
         set { set(1 << 13, newValue) }
     }

@@ -7,7 +7,7 @@ extension CacheTable {
     }
 
     func size(of database: DatabaseID) -> DurableSize {
-        DurableSize(keys: entries(of: database), bytes: queues.keptBytes[database.index])
+        DurableSize(keys: entries(of: database), bytes: queues.neverEvictedBytes[database.index])
     }
 
     mutating func reserve(keys: Int, at localPartition: Int) {

@@ -75,7 +75,7 @@ extension CacheTable {
     }
 
     /// For each piece, its offset in the string, and the place of its bytes in `list`.
-    private static func pieces(of list: Span<UInt8>) throws(WireFault) -> [(offset: Int, bytes: Range<Int>)] {
+    private static func pieces(of list: Span<UInt8>) throws(WireError) -> [(offset: Int, bytes: Range<Int>)] {
         var reader = WireReader(list)
         var pieces: [(offset: Int, bytes: Range<Int>)] = []
         while reader.remaining > 0 {

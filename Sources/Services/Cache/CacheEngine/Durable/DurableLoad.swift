@@ -7,7 +7,7 @@ import Structures
 /// changes made since (durable rule: loading). A standby, which is a node that may take over as primary, keeps reading
 /// new pages to stay up to date (durable rule: standbys).
 package struct DurableLoad {
-    package enum Fault: Error {
+    package enum Failure: Error {
         /// The table has run out of address space.
         case tooLarge
         case unreadable
@@ -78,7 +78,7 @@ package struct DurableLoad {
     /// Replays a page that the log returned for `request`. If this throws, the caller must drop the loaded keys.
     mutating func replayPage(
         _ page: DurableLogAnswer, into table: inout CacheTable, now: UInt64, remember: (CachedReply) -> Void
-    ) throws(Fault) {
+    ) throws(Failure) {
         let isFirst = bytes.base == 0
         for chunk in try newChunks(of: page) {
             reader.add(chunk)
@@ -107,7 +107,7 @@ package struct DurableLoad {
         }
     }
 
-    private mutating func newChunks(of page: DurableLogAnswer) throws(Fault) -> ArraySlice<DurableChunk> {
+    private mutating func newChunks(of page: DurableLogAnswer) throws(Failure) -> ArraySlice<DurableChunk> {
         var chunks = page.chunks[...]
         var needed = from
         let hasSameBase = page.state.start == state.start && page.state.sealed == state.sealed
@@ -131,7 +131,7 @@ package struct DurableLoad {
         return chunks
     }
 
-    private mutating func nextRecord() throws(Fault) -> (entries: [ReplicaEntry], cachedReply: CachedReply?)? {
+    private mutating func nextRecord() throws(Failure) -> (entries: [ReplicaEntry], cachedReply: CachedReply?)? {
         do { return try reader.next() } catch { throw .unreadable }
     }
 

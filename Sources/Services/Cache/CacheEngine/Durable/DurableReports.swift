@@ -3,7 +3,7 @@ import Reactor
 
 /// The status of a durable database, as one node sees it.
 package struct DurableReport: Equatable, Sendable {
-    package enum Trouble: CaseIterable, Sendable {
+    package enum DiagnosticKind: CaseIterable, Sendable {
         /// The database's log has not answered yet, or this node has been unable to reach or claim it for several
         /// seconds.
         case noLog
@@ -34,7 +34,7 @@ package struct DurableReport: Equatable, Sendable {
     var hasRole = true
     /// The database's current problem, if any. A node without the role reports why it would decline it. The default
     /// applies until the first report.
-    package internal(set) var trouble: Trouble? = .noLog
+    package internal(set) var trouble: DiagnosticKind? = .noLog
     /// Whether the log has reported no keys, and the in-memory database has none to migrate either.
     package internal(set) var isKnownEmpty = false
     /// The number of loads since the node started. `appends` counts writes to the log over the same time.

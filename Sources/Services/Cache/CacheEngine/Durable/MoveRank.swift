@@ -38,20 +38,20 @@ package enum MoveRank: UInt8, CaseIterable, Sendable {
 extension CacheEntry {
     private static let sizes = SizeClasses()
 
-    /// How much this entry of a cache would add to `MemoryAccount.kept` in a durable database.
+    /// How much this entry of a cache would add to `MemoryAccount.neverEvicted` in a durable database.
     package var bytesOnceMoved: Int {
         let shape = RecordShape(
             keyLength: DatabaseID.prefixBytes + DatabaseID.name(of: key).count, valueLength: valueLength,
             isTree: hasTree,
             metadata: CacheMetadata())
         let outside = hasTree ? record.tree.elements.footprint : shape.hasBlob ? valueLength + Blob.overhead : 0
-        return Self.sizes.bytes(Self.sizes.index(for: shape.bytes)) + outside + MemoryLimits.keptIndexBytes
+        return Self.sizes.bytes(Self.sizes.index(for: shape.bytes)) + outside + MemoryLimits.neverEvictedIndexBytes
     }
 }
 
 extension CacheShard {
     /// The bytes of these caches' never-evicted entries, all of which would move.
-    package func keptBytes(of sources: [DatabaseID]) -> Int {
+    package func neverEvictedBytes(of sources: [DatabaseID]) -> Int {
         sources.reduce(0) { $0 + box.contents.table.size(of: $1).bytes }
     }
 }

@@ -46,7 +46,7 @@ package struct MovedBase {
         guard isLast else { return append }
         precondition(lane.untaken == 0, "\(lane.untaken) bytes are left")
         append.seals = start
-        append.size = DurableSize(keys: size.keys, bytes: size.bytes - size.keys * MemoryLimits.keptIndexBytes)
+        append.size = DurableSize(keys: size.keys, bytes: size.bytes - size.keys * MemoryLimits.neverEvictedIndexBytes)
         return append
     }
 }

@@ -27,7 +27,7 @@ package final class GatheredKeyspace: Keyspace {
     private let seed: PlacementSeed
     private var slots: [[UInt8]: Slot] = [:]
     private var charged = 0
-    private var keptBytesAtStart = 0
+    private var neverEvictedBytesAtStart = 0
     /// That of the latest batch, whose limit on never-evicted entries applies.
     private var database = DatabaseID.httpCache
     /// Tracks the running script or transaction. Only the ceiling counts as exceeded at its start, because
@@ -56,7 +56,7 @@ package final class GatheredKeyspace: Keyspace {
         account = cache.account
         seed = cache.seed
         for (key, entry) in entries { slots[key] = Slot(entry: entry) }
-        keptBytesAtStart = keptBytes
+        neverEvictedBytesAtStart = neverEvictedBytes
     }
 
     /// Creates a keyspace for a trial run, in which commands change copies of one loop's entries instead of the
@@ -76,7 +76,7 @@ package final class GatheredKeyspace: Keyspace {
     fileprivate var changes: [(key: [UInt8], change: Change)] { slots.map { ($0.key, $0.value.change) } }
 
     /// Why `reserveRoom` has returned nil.
-    package var refusal: CacheFault { hasEqualHashes ? .hashTaken : .full }
+    package var refusal: CacheError { hasEqualHashes ? .hashTaken : .full }
 
     private var hasEqualHashes: Bool {
         var hashes: Set<UInt64> = []
@@ -94,9 +94,9 @@ package final class GatheredKeyspace: Keyspace {
     package func reserveRoom(tables: Int, evicts: Bool) -> Int? {
         guard !isCut, !hasEqualHashes else { return nil }
         guard hasAdded else { return 0 }
-        let growth = keptGrowth
-        let keptMax = hasAddedUnderLimits ? account.keptMax(of: database) : account.limits.ceiling
-        guard growth <= 0 || account.kept + growth <= keptMax else { return nil }
+        let growth = neverEvictedGrowth
+        let neverEvictedMax = hasAddedUnderLimits ? account.neverEvictedMax(of: database) : account.limits.ceiling
+        guard growth <= 0 || account.neverEvicted + growth <= neverEvictedMax else { return nil }
         let room = evicts ? 0 : roomNeed(tables: tables)
         let most = hasAddedUnderLimits ? nil : account.limits.ceiling
         return room == 0 || account.reserveRoom(room, most: most) ? room : nil
@@ -118,19 +118,19 @@ package final class GatheredKeyspace: Keyspace {
     }
 
     /// Roughly how many bytes the changes add to the entries that are never evicted.
-    package var keptGrowth: Int { keptBytes - keptBytesAtStart }
+    package var neverEvictedGrowth: Int { neverEvictedBytes - neverEvictedBytesAtStart }
 
-    private var keptBytes: Int {
+    private var neverEvictedBytes: Int {
         var bytes = 0
         for (key, slot) in slots {
-            guard let entry = slot.entry, entry.isKept(under: key.span) else { continue }
-            bytes += Self.keptBytes(of: entry, keyLength: key.count)
+            guard let entry = slot.entry, entry.isNeverEvicted(under: key.span) else { continue }
+            bytes += Self.neverEvictedBytes(of: entry, keyLength: key.count)
         }
         return bytes
     }
 
-    private static func keptBytes(of entry: StoredEntry, keyLength: Int) -> Int {
-        CacheRecord.headerBytes + keyLength + entry.length + MemoryLimits.keptIndexBytes
+    private static func neverEvictedBytes(of entry: StoredEntry, keyLength: Int) -> Int {
+        CacheRecord.headerBytes + keyLength + entry.length + MemoryLimits.neverEvictedIndexBytes
     }
 
     /// Discards all pending changes.
@@ -144,8 +144,8 @@ package final class GatheredKeyspace: Keyspace {
         let entry = source.copy(of: key, isCounted: false)
         slots[[UInt8](span: key)] = Slot(entry: entry)
         if entry == nil, source.isHashTaken(key) { blockedKeys.append([UInt8](span: key)) }
-        if let entry, entry.isKept(under: key) {
-            keptBytesAtStart += Self.keptBytes(of: entry, keyLength: key.count)
+        if let entry, entry.isNeverEvicted(under: key) {
+            neverEvictedBytesAtStart += Self.neverEvictedBytes(of: entry, keyLength: key.count)
         }
         return entry
     }
@@ -160,7 +160,7 @@ package final class GatheredKeyspace: Keyspace {
     }
 
     /// Records that a change adds data, and charges the memory account for the `bytes` that the change copies.
-    private func charge(_ bytes: Int) throws(CacheFault) {
+    private func charge(_ bytes: Int) throws(CacheError) {
         guard account.reserveRoom(bytes, most: batch.usedMax(taking: bytes, account.limits, evicts: true)) else {
             account.requestRoom(bytes)
             throw .full
@@ -201,7 +201,7 @@ extension GatheredKeyspace {
 
     package func put(
         _ key: Span<UInt8>, _ value: CacheValue, _ deadlines: Deadlines, keepsDeadlines: Bool, condition: CacheCondition
-    ) throws(CacheFault) -> PutOutcome {
+    ) throws(CacheError) -> PutOutcome {
         let old = entry(key)
         guard condition.holds(for: old?.version) else { return .failed(current: old?.version) }
         let deadlines = keepsDeadlines ? old?.deadlines ?? deadlines : deadlines
@@ -217,7 +217,7 @@ extension GatheredKeyspace {
         return old == nil ? .created : .replaced
     }
 
-    package func putPairs(of words: Arguments) throws(CacheFault) {
+    package func putPairs(of words: Arguments) throws(CacheError) {
         var bytes = 0
         for index in stride(from: 1, to: words.count, by: 2) {
             if case .bytes(let value) = words.value(index + 1) { bytes += value.count }
@@ -232,7 +232,7 @@ extension GatheredKeyspace {
         }
     }
 
-    package func store(_ key: Span<UInt8>, _ entry: StoredEntry) throws(CacheFault) {
+    package func store(_ key: Span<UInt8>, _ entry: StoredEntry) throws(CacheError) {
         if case .bytes(let bytes) = entry.value { try charge(bytes.count) } else { try charge(0) }
         set(key, entry)
     }
@@ -253,16 +253,16 @@ extension GatheredKeyspace {
         return isThere
     }
 
-    package func setDeadlines(_ key: Span<UInt8>, _ deadlines: Deadlines) throws(CacheFault) -> Bool {
+    package func setDeadlines(_ key: Span<UInt8>, _ deadlines: Deadlines) throws(CacheError) -> Bool {
         guard var entry = entry(key) else { return false }
-        let wasKept = entry.isKept(under: key)
+        let wasNeverEvicted = entry.isNeverEvicted(under: key)
         entry.deadlines = deadlines
-        if !wasKept, entry.isKept(under: key) { try charge(0) }
+        if !wasNeverEvicted, entry.isNeverEvicted(under: key) { try charge(0) }
         set(key, entry)
         return true
     }
 
-    package func increment(_ key: Span<UInt8>, by amount: Int64) throws(CacheFault) -> Int64 {
+    package func increment(_ key: Span<UInt8>, by amount: Int64) throws(CacheError) -> Int64 {
         let old = entry(key)
         guard (old?.kind ?? .bytes) == .bytes else { throw .wrongKind }
         var number: Int64? = 0
@@ -279,7 +279,7 @@ extension GatheredKeyspace {
 
     package func overwrite(
         _ key: Span<UInt8>, from offset: Int, with bytes: Span<UInt8>
-    ) throws(CacheFault) -> Int {
+    ) throws(CacheError) -> Int {
         var entry = entry(key) ?? StoredEntry(.bytes([]), .none)
         guard entry.kind == .bytes else { throw .wrongKind }
         let length = entry.length
@@ -297,7 +297,7 @@ extension GatheredKeyspace {
         return value.count
     }
 
-    package func structure(_ key: Span<UInt8>, _ kind: ValueKind, isCounted: Bool) throws(CacheFault) -> Elements? {
+    package func structure(_ key: Span<UInt8>, _ kind: ValueKind, isCounted: Bool) throws(CacheError) -> Elements? {
         guard let entry = lookUp(key, isCounted: isCounted) else { return nil }
         guard entry.kind == kind else { throw .wrongKind }
         return entry.structure
@@ -305,7 +305,7 @@ extension GatheredKeyspace {
 
     package func edit(
         _ key: Span<UInt8>, _ kind: ValueKind, growth: Int, _ body: (inout Elements) -> Void
-    ) throws(CacheFault) {
+    ) throws(CacheError) {
         let old = entry(key)
         guard (old?.kind ?? kind) == kind else { throw .wrongKind }
         hasTouchedStructure = true
@@ -320,7 +320,7 @@ extension GatheredKeyspace {
     }
 
     // Checks only the disk. The limit on never-evicted entries is checked later, for all changes together.
-    package func checkDisk(for key: Span<UInt8>) throws(CacheFault) { try source?.checkDisk(for: key) }
+    package func checkDisk(for key: Span<UInt8>) throws(CacheError) { try source?.checkDisk(for: key) }
 
     package func beginBatch(in database: DatabaseID) {
         self.database = database
@@ -372,7 +372,7 @@ extension StoredEntry {
     }
 
     /// Whether the entry is exempt from eviction.
-    package func isKept(under key: Span<UInt8>) -> Bool {
-        CacheTable.isKept(kind.rawValue, expiresAt: deadlines.expiresAt, in: DatabaseID(of: key))
+    package func isNeverEvicted(under key: Span<UInt8>) -> Bool {
+        CacheTable.isNeverEvicted(kind.rawValue, expiresAt: deadlines.expiresAt, in: DatabaseID(of: key))
     }
 }

@@ -40,7 +40,7 @@ package final class NodeKeyspace: ForwardingKeyspace {
 
     package func keyspace(of key: Span<UInt8>) -> any Keyspace { parts[cache.loopIndex(of: key)] }
 
-    package func putPairs(of words: Arguments) throws(CacheFault) {
+    package func putPairs(of words: Arguments) throws(CacheError) {
         var shares = parts.map { _ in ArgumentList() }
         for loop in shares.indices { shares[loop].append(word: 0, of: words) }
         for index in stride(from: 1, to: words.count, by: 2) {
@@ -55,7 +55,7 @@ package final class NodeKeyspace: ForwardingKeyspace {
         }
         for index in stride(from: 1, to: words.count, by: 2) {
             let part = parts[cache.loopIndex(of: words[index])]
-            try part.withReservedRoom { () throws(CacheFault) in try part.put(words[index], words.value(index + 1)) }
+            try part.withReservedRoom { () throws(CacheError) in try part.put(words[index], words.value(index + 1)) }
         }
     }
 }

@@ -42,7 +42,7 @@ package final class ObservedKeyspace: ForwardingKeyspace {
 
     package func put(
         _ key: Span<UInt8>, _ value: CacheValue, _ deadlines: Deadlines, keepsDeadlines: Bool, condition: CacheCondition
-    ) throws(CacheFault) -> PutOutcome {
+    ) throws(CacheError) -> PutOutcome {
         let isNew = isAbsent(key)
         let outcome = try base.put(key, value, deadlines, keepsDeadlines: keepsDeadlines, condition: condition)
         if case .failed = outcome { return outcome }
@@ -50,7 +50,7 @@ package final class ObservedKeyspace: ForwardingKeyspace {
         return outcome
     }
 
-    package func putPairs(of words: Arguments) throws(CacheFault) {
+    package func putPairs(of words: Arguments) throws(CacheError) {
         let indexes = stride(from: 1, to: words.count, by: 2)
         var absent = Set(indexes.filter { isAbsent(words[$0]) }.map { [UInt8](span: words[$0]) })
         try base.putPairs(of: words)
@@ -59,20 +59,20 @@ package final class ObservedKeyspace: ForwardingKeyspace {
         }
     }
 
-    package func store(_ key: Span<UInt8>, _ entry: StoredEntry) throws(CacheFault) {
-        try write(key) { () throws(CacheFault) in try base.store(key, entry) }
+    package func store(_ key: Span<UInt8>, _ entry: StoredEntry) throws(CacheError) {
+        try write(key) { () throws(CacheError) in try base.store(key, entry) }
     }
 
-    package func store(_ key: Span<UInt8>, moved entry: StoredEntry) throws(CacheFault) {
-        try write(key) { () throws(CacheFault) in try base.store(key, moved: entry) }
+    package func store(_ key: Span<UInt8>, moved entry: StoredEntry) throws(CacheError) {
+        try write(key) { () throws(CacheError) in try base.store(key, moved: entry) }
     }
 
-    package func increment(_ key: Span<UInt8>, by amount: Int64) throws(CacheFault) -> Int64 {
-        try write(key) { () throws(CacheFault) in try base.increment(key, by: amount) }
+    package func increment(_ key: Span<UInt8>, by amount: Int64) throws(CacheError) -> Int64 {
+        try write(key) { () throws(CacheError) in try base.increment(key, by: amount) }
     }
 
-    package func overwrite(_ key: Span<UInt8>, from offset: Int, with bytes: Span<UInt8>) throws(CacheFault) -> Int {
-        try write(key) { () throws(CacheFault) in try base.overwrite(key, from: offset, with: bytes) }
+    package func overwrite(_ key: Span<UInt8>, from offset: Int, with bytes: Span<UInt8>) throws(CacheError) -> Int {
+        try write(key) { () throws(CacheError) in try base.overwrite(key, from: offset, with: bytes) }
     }
 
     package func remove(_ key: Span<UInt8>) -> Bool {
@@ -81,7 +81,7 @@ package final class ObservedKeyspace: ForwardingKeyspace {
         return true
     }
 
-    package func setDeadlines(_ key: Span<UInt8>, _ deadlines: Deadlines) throws(CacheFault) -> Bool {
+    package func setDeadlines(_ key: Span<UInt8>, _ deadlines: Deadlines) throws(CacheError) -> Bool {
         let hadDeadline = (base.facts(of: key)?.deadlines.expiresAt ?? 0) != 0
         guard try base.setDeadlines(key, deadlines) else { return false }
         if deadlines.expiresAt != 0 {
@@ -94,7 +94,7 @@ package final class ObservedKeyspace: ForwardingKeyspace {
 
     package func edit(
         _ key: Span<UInt8>, _ kind: ValueKind, growth: Int, _ body: (inout Elements) -> Void
-    ) throws(CacheFault) {
+    ) throws(CacheError) {
         var before = 0
         var after = 0
         var isChanged = false
@@ -108,7 +108,7 @@ package final class ObservedKeyspace: ForwardingKeyspace {
         if isChanged, before + after > 0 { note(key, .edited(before: before, after: after), isNew: before == 0) }
     }
 
-    private func write<Result>(_ key: Span<UInt8>, _ body: () throws(CacheFault) -> Result) throws(CacheFault) -> Result
+    private func write<Result>(_ key: Span<UInt8>, _ body: () throws(CacheError) -> Result) throws(CacheError) -> Result
     {
         let isNew = isAbsent(key)
         let result = try body()

@@ -18,8 +18,8 @@ package final class WriteBatch {
 
         package init(rawValue: UInt8) { self.rawValue = rawValue }
 
-        /// The limit on never-evicted entries, `MemoryLimits.keptMax`.
-        package static let keptShare = Limits(rawValue: 1 << 0)
+        /// The limit on never-evicted entries, `MemoryLimits.neverEvictedMax`.
+        package static let neverEvictedShare = Limits(rawValue: 1 << 0)
         /// The memory budget, plus the allowed excess (5 %) if eviction is on. A batch can start with this limit
         /// exceeded only if eviction is off.
         package static let budget = Limits(rawValue: 1 << 1)

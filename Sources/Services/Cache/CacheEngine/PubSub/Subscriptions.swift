@@ -39,7 +39,7 @@ package struct Subscriptions: Sendable {
         case shardChannel
     }
 
-    package enum Fault: Error, Equatable, Sendable {
+    package enum Failure: Error, Equatable, Sendable {
         case nameTooLong
         /// The limit on subscriptions or on pattern bytes is reached.
         case full
@@ -91,7 +91,7 @@ extension Subscriptions {
     /// Subscribes `id` to a channel or pattern. Returns false if it is already subscribed.
     package mutating func subscribe(
         _ id: SubscriberID, to name: [UInt8], as kind: Kind
-    ) throws(Fault) -> Bool {
+    ) throws(Failure) -> Bool {
         guard name.count <= lengthMax(kind) else { throw .nameTooLong }
         guard !contains(id, name, kind) else { return false }
         guard count < limits.subscriptionsMax else { throw .full }
@@ -117,7 +117,7 @@ extension Subscriptions {
         }
     }
 
-    private mutating func addPattern(_ name: [UInt8], _ id: SubscriberID) throws(Fault) {
+    private mutating func addPattern(_ name: [UInt8], _ id: SubscriberID) throws(Failure) {
         if !patterns.contains(name) {
             guard patternBytes + name.count <= limits.patternBytesMax else { throw .full }
             patternBytes += name.count
@@ -195,14 +195,14 @@ extension Subscriptions {
     }
 
     /// The recipients of a message to `channel`. A subscriber gets it once per matching subscription.
-    package func audiences(of channel: [UInt8], isSharded: Bool = false) throws(Fault) -> [Audience] {
+    package func audiences(of channel: [UInt8], isSharded: Bool = false) throws(Failure) -> [Audience] {
         if isSharded { return shardChannels[channel].map { [Audience(pattern: nil, subscribers: $0.keys)] } ?? [] }
         var found: [Audience] = []
         if let subscribers = channels[channel] {
             found.append(Audience(pattern: nil, subscribers: subscribers.keys))
         }
         var work = limits.matchWorkMax
-        try patterns.visit { name, pattern throws(Fault) in
+        try patterns.visit { name, pattern throws(Failure) in
             var attempt = GlobPattern.Attempt()
             guard let isMatch = pattern.matcher.matches(channel.span, &attempt, work: &work) else { throw .tooMuchWork }
             if isMatch { found.append(Audience(pattern: name, subscribers: pattern.subscribers.keys)) }

@@ -54,7 +54,7 @@ extension CacheTable {
             return false
         }
         unlog(key, parts.kind)
-        if !parts.tags.isEmpty, isOwn(localPartition) { upkeep.requestInvalidSweep() }
+        if !parts.tags.isEmpty, isOwn(localPartition) { maintenance.requestInvalidSweep() }
         return true
     }
 

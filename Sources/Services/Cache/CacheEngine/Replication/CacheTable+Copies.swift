@@ -39,7 +39,7 @@ extension CacheTable {
     /// - Parameter leavesTombstones: whether evicted, expired and invalidated entries leave tombstones from now on.
     mutating func setPrimaryEpoch(at localPartition: Int, isPrimary: Bool, leavesTombstones: Bool) {
         if copies[localPartition].isPrimary != isPrimary {
-            if isPrimary { upkeep.requestInvalidSweep() }
+            if isPrimary { maintenance.requestInvalidSweep() }
             let entries = evictableEntries(at: localPartition)
             roles.noteRoleChange(
                 isPrimary: isPrimary, entries: entries, isDurable: partitions.isDurable(localPartition))
@@ -79,7 +79,7 @@ extension CacheTable {
 
     /// Call it before inserting `key`. Throws if a live key has its hash: the seed is no secret, so a client could
     /// otherwise remove keys that its token may not touch.
-    mutating func claimHash(of key: borrowing CacheKey, now: UInt64) throws(CacheFault) {
+    mutating func claimHash(of key: borrowing CacheKey, now: UInt64) throws(CacheError) {
         let twin = ref(of: key.sharedHash, at: partitions.localPartition(of: key.partition))
         guard twin != 0 else { return }
         guard !isLive(twin, now) else { throw .hashTaken }
@@ -105,13 +105,13 @@ extension CacheTable {
     mutating func addToHashIndex(_ ref: UInt32, _ keyHash: UInt64, at localPartition: Int) {
         changeCopy(localPartition) { $0.byKeyHash.insert(PartitionCopy.indexHash(keyHash), ref) }
         removeTombstone(keyHash, at: localPartition)
-        if !copies[localPartition].isPrimary, !arena.record(ref).flags.isKept { roles.noteForeignEntries(1) }
+        if !copies[localPartition].isPrimary, !arena.record(ref).flags.isNeverEvicted { roles.noteForeignEntries(1) }
     }
 
     /// Removes an entry from the index that replication uses (`byKeyHash`), before the entry leaves the table.
     mutating func removeFromHashIndex(_ ref: UInt32, _ keyHash: UInt64, at localPartition: Int) {
         changeCopy(localPartition) { $0.byKeyHash.remove(PartitionCopy.indexHash(keyHash), ref) }
-        if !copies[localPartition].isPrimary, !arena.record(ref).flags.isKept { roles.noteForeignEntries(-1) }
+        if !copies[localPartition].isPrimary, !arena.record(ref).flags.isNeverEvicted { roles.noteForeignEntries(-1) }
     }
 
     /// Leaves a tombstone for a deleted key that is absent here, because another copy may hold it. Does nothing if

@@ -104,7 +104,7 @@ enum EntryCodec {
 
         /// Accepts arbitrary bytes, and throws if they are not a valid entry.
         @_lifetime(copy bytes)
-        init(_ bytes: Span<UInt8>) throws(WireFault) {
+        init(_ bytes: Span<UInt8>) throws(WireError) {
             var reader = WireReader(bytes)
             let presence = Presence(rawValue: try reader.number())
             guard presence.isSubset(of: .all) else { throw .invalid }
@@ -126,7 +126,7 @@ enum EntryCodec {
             value = try reader.span(reader.remaining)
         }
 
-        private static func part(_ reader: inout WireReader, of kind: ValueKind) throws(WireFault) -> Part {
+        private static func part(_ reader: inout WireReader, of kind: ValueKind) throws(WireError) -> Part {
             let start = try reader.number(UInt64.self)
             let total = try reader.number(UInt64.self)
             guard kind != .bytes, start < total, total < 1 << 48 else { throw .invalid }
@@ -135,7 +135,7 @@ enum EntryCodec {
 
         private static func deadlines(
             _ reader: inout WireReader, _ presence: Presence
-        ) throws(WireFault) -> Deadlines {
+        ) throws(WireError) -> Deadlines {
             let expiresAt = presence.contains(.deadline) ? try reader.number(UInt64.self) : 0
             let staleUntil = presence.contains(.staleDeadline) ? try reader.number(UInt64.self) : 0
             guard presence.contains(.deadline) == (expiresAt != 0),
@@ -146,14 +146,14 @@ enum EntryCodec {
         }
 
         @_lifetime(copy reader)
-        private static func text(_ reader: inout WireReader, max: Int) throws(WireFault) -> Span<UInt8> {
+        private static func text(_ reader: inout WireReader, max: Int) throws(WireError) -> Span<UInt8> {
             let length = Int(try reader.number(UInt8.self))
             guard length > 0 else { throw .invalid }
             guard length <= max else { throw .tooLong }
             return try reader.span(length)
         }
 
-        private static func tags(_ reader: inout WireReader) throws(WireFault) -> [UInt64] {
+        private static func tags(_ reader: inout WireReader) throws(WireError) -> [UInt64] {
             let count = Int(try reader.number(UInt8.self))
             guard count > 0 else { throw .invalid }
             guard count <= CacheMetadata.tagsMax else { throw .tooLong }
@@ -165,6 +165,8 @@ enum EntryCodec {
 }
 
 extension EntryCodec.Parts {
-    /// Whether the entry is exempt from eviction. See `CacheTable.isKept`.
-    var isKept: Bool { CacheTable.isKept(kind.rawValue, expiresAt: deadlines.expiresAt, in: DatabaseID(of: key)) }
+    /// Whether the entry is exempt from eviction. See `CacheTable.isNeverEvicted`.
+    var isNeverEvicted: Bool {
+        CacheTable.isNeverEvicted(kind.rawValue, expiresAt: deadlines.expiresAt, in: DatabaseID(of: key))
+    }
 }

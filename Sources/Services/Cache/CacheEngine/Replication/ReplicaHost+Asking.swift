@@ -4,10 +4,10 @@ package import Replication
 
 /// Queries about the replicas.
 extension ReplicaHost {
-    /// See `NodeStanding`.
-    package var isOutside: Bool { standing.isOutside }
-    package var isAlone: Bool { standing.isAlone }
-    package var copiesWanted: Int { standing.copiesWanted }
+    /// See `LoopClusterView`.
+    package var isOutside: Bool { clusterView.isOutside }
+    package var isAlone: Bool { clusterView.isAlone }
+    package var copiesWanted: Int { clusterView.copiesWanted }
 
     /// Queries the replica at `localPartition` without copying it. Reading it out of the array would copy it and retain
     /// each of its tables.

@@ -20,7 +20,7 @@ extension ReplicaHost {
     private var isSampled: Bool { (loop.inputCount &* 0x9E37_79B9_7F4A_7C15) >> 61 == 0 }
 
     func handleReadLease(_ message: ReadLeaseMessage, from sender: CopyID) {
-        guard let view = standing.view else { return }
+        guard let view = clusterView.view else { return }
         guard message.purpose == .copy else { return handleMajorityLease(message, from: sender, view) }
         if case .ask = message, MajorityLease.guardsGrants(in: view) { renewMajorityLease() }
         let mayGrant =
@@ -36,7 +36,7 @@ extension ReplicaHost {
             send(grant, to: sender.node)
         }
         guard case .grant = message, !awaitingLease.isEmpty else { return }
-        for partition in awaitingLease { news.noteRouteChange(of: partition) }
+        for partition in awaitingLease { notifications.noteRouteChange(of: partition) }
         awaitingLease.removeAll(keepingCapacity: true)
     }
 
@@ -59,7 +59,7 @@ extension ReplicaHost {
     }
 
     private func renewMajorityLease() {
-        guard majorityLease.isAskDue(at: ranAt), let view = standing.view else { return }
+        guard majorityLease.isAskDue(at: ranAt), let view = clusterView.view else { return }
         majorityLease.ask(into: &outbox, view, at: moment)
         endTurn()
     }

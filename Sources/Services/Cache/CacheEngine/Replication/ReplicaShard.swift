@@ -31,7 +31,7 @@ package protocol ReplicaShard: AnyObject {
     func merge(time: UInt64)
 
     /// Registers `run` to be called on the loop after changes that no request caused.
-    func whenUpkeepChanges(_ run: @escaping () -> Void)
+    func whenMaintenanceChanges(_ run: @escaping () -> Void)
 
     /// Counts a partition that this node has begun (1) or ceased (-1) to follow with a complete copy.
     func countFollowed(_ change: Int)

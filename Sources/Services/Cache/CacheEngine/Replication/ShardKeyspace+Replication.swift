@@ -55,9 +55,9 @@ extension ShardKeyspace: ReplicaShard {
     }
 
     /// Registers `run` to be called on the loop whenever upkeep or a bulk removal leaves changes to take.
-    package func whenUpkeepChanges(_ run: @escaping () -> Void) {
+    package func whenMaintenanceChanges(_ run: @escaping () -> Void) {
         loop.assertInLoop()
-        box.upkeepWatcher = run
+        box.maintenanceWatcher = run
     }
 
     /// Merges a time from another node's hybrid clock. A time that is too far ahead is refused

@@ -98,7 +98,7 @@ extension CacheTable {
         let ref = locate(key)
         guard ref == 0 || arena.record(ref).version < version else { return .outdone }
         let bytes = CacheArena.pageCost + (elements?.footprint ?? entry.count)
-        guard account.hasRoomToLoad(bytes, isKept: parts.isKept) else { return .full }
+        guard account.hasRoomToLoad(bytes, isNeverEvicted: parts.isNeverEvicted) else { return .full }
         if ref == 0 { removeTwin(of: key) }
         hasReservedRoom = true
         defer { hasReservedRoom = false }

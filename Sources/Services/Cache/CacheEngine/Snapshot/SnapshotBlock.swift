@@ -88,7 +88,7 @@ package struct SnapshotBlock: Hashable, Sendable {
         init?(_ bytes: Span<UInt8>, at offset: Int) {
             guard bytes.count == headBytes else { return nil }
             var reader = WireReader(bytes)
-            do throws(WireFault) {
+            do throws(WireError) {
                 guard try reader.number(UInt32.self) == magic else { return nil }
                 kind = try reader.word()
                 guard try reader.number(UInt8.self) == 0 else { return nil }
@@ -138,16 +138,16 @@ package struct SnapshotHeader: Hashable, Sendable {
         return SnapshotBlock(.begin, contents: writer.bytes)
     }
 
-    package enum Fault: Error {
+    package enum Failure: Error {
         case unreadable
         case ofLaterVersion
     }
 
-    package init(_ block: SnapshotBlock) throws(Fault) {
+    package init(_ block: SnapshotBlock) throws(Failure) {
         var reader = WireReader(block.contents.span)
         guard let format = try? reader.number(UInt32.self) else { throw .unreadable }
         guard (1...Self.format).contains(format) else { throw .ofLaterVersion }
-        do throws(WireFault) {
+        do throws(WireError) {
             seed = PlacementSeed(rawValue: try reader.number())
             boot = BootID(rawValue: try reader.number())
             time = try reader.number()

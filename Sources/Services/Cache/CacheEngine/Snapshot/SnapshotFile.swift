@@ -4,15 +4,15 @@ package import Reactor
 final class SnapshotFile: @unchecked Sendable {
     // Used by one thread at a time: each file operation finishes before the next one starts.
 
-    private let draft: DraftFile
+    private let draft: AtomicFile
     private var blocks: UInt64 = 0
 
-    init(_ path: String, _ header: SnapshotHeader) throws(HostFile.Fault) {
-        draft = try DraftFile(of: path)
+    init(_ path: String, _ header: SnapshotHeader) throws(HostFile.Failure) {
+        draft = try AtomicFile(of: path)
         try append([header.block])
     }
 
-    func append(_ blocks: [SnapshotBlock]) throws(HostFile.Fault) {
+    func append(_ blocks: [SnapshotBlock]) throws(HostFile.Failure) {
         for block in blocks {
             try draft.append(block.head(at: draft.count).span)
             try draft.append(block.contents.span)
@@ -21,7 +21,7 @@ final class SnapshotFile: @unchecked Sendable {
     }
 
     /// Finishes the file and returns its size in bytes.
-    func commit() throws(HostFile.Fault) -> Int {
+    func commit() throws(HostFile.Failure) -> Int {
         try append([.end(behind: blocks)])
         try draft.commit()
         return draft.count
@@ -32,7 +32,7 @@ final class SnapshotFile: @unchecked Sendable {
 
 extension SnapshotScanner {
     /// Opens a file that may be damaged. Throws if it is missing or cannot be opened.
-    package init(of path: String) throws(HostFile.Fault) {
+    package init(of path: String) throws(HostFile.Failure) {
         let file = try StoredFile(path)
         self.init(byteCount: file.count) { file.bytes(at: $0, $1) }
     }

@@ -10,7 +10,7 @@ package struct SnapshotTally: Hashable, Sendable {
     /// Entries that did not fit in memory.
     package internal(set) var unfitting = 0
     /// The number of never-evicted entries among `unfitting`.
-    package internal(set) var keptUnfitting = 0
+    package internal(set) var neverEvictedUnfitting = 0
     /// Those among `unfitting` that a migration has to keep: the never-evicted ones, and all with a `MoveRank`.
     package internal(set) var durableUnfitting = 0
     /// Entries and tombstones that were skipped because their versions are in the future by this machine's clock.
@@ -20,7 +20,7 @@ package struct SnapshotTally: Hashable, Sendable {
         entries += other.entries
         expired += other.expired
         unfitting += other.unfitting
-        keptUnfitting += other.keptUnfitting
+        neverEvictedUnfitting += other.neverEvictedUnfitting
         durableUnfitting += other.durableUnfitting
         ahead += other.ahead
     }
@@ -114,7 +114,7 @@ final class SnapshotIntake: @unchecked Sendable {
 
     private func loadItem(
         _ reader: inout WireReader, _ block: SnapshotBlock
-    ) throws(WireFault) -> (Version, Restored) {
+    ) throws(WireError) -> (Version, Restored) {
         let localPartition = keyspace.box.contents.table.partitions.localPartition(of: block.partition)
         let now = shard.loop.now.milliseconds
         guard block.kind == .entries else {
@@ -129,8 +129,8 @@ final class SnapshotIntake: @unchecked Sendable {
         let entry = try reader.span(length)
         let outcome = restoreEntry(entry, version, of: block.partition, at: localPartition)
         guard outcome == .full, let parts = try? EntryCodec.Parts(entry) else { return (version, outcome) }
-        if parts.isKept { tally.keptUnfitting += 1 }
-        if parts.isKept || MoveRank(parts, in: .httpCache) != nil { tally.durableUnfitting += 1 }
+        if parts.isNeverEvicted { tally.neverEvictedUnfitting += 1 }
+        if parts.isNeverEvicted || MoveRank(parts, in: .httpCache) != nil { tally.durableUnfitting += 1 }
         if version.time > 0, savedStates[block.partition]?.memory.termConfiguration?.voters.count ?? 1 > 1 {
             // Another node may have an older value, which must not take this one's place.
             let keyHash = keyspace.box.contents.table.keyHash(of: parts.key)
@@ -151,7 +151,7 @@ final class SnapshotIntake: @unchecked Sendable {
         // A structure that has lost a part to damage is left out.
         var tree = trees.removeValue(forKey: partition) ?? TreeEntry()
         guard tree.add(part: entry) else { return .foreign }
-        guard shard.account.hasRoomToLoad(tree.footprint, isKept: tree.isKept) else { return .full }
+        guard shard.account.hasRoomToLoad(tree.footprint, isNeverEvicted: tree.isNeverEvicted) else { return .full }
         guard tree.isWhole else {
             trees[partition] = tree
             return .unfinished

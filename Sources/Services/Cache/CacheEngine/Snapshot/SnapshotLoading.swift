@@ -14,7 +14,7 @@ package struct SnapshotLoading: Sendable {
     /// The node wrote the snapshot as it stopped, and has not run since.
     package let isOfCleanStop: Bool
 
-    package enum Fault: Error {
+    package enum Failure: Error {
         /// A later release wrote the snapshot, in an unknown format.
         case ofLaterVersion
         /// The snapshot is from another cluster, where keys belong to other partitions.
@@ -39,7 +39,7 @@ package struct SnapshotLoading: Sendable {
     package init(
         _ scanner: consuming SnapshotScanner, into cache: CacheDirectory, formerBoot: BootID?,
         isAllOrNothing: Bool = false
-    ) throws(Fault) {
+    ) throws(Failure) {
         var scanner = scanner
         var next = scanner.next()
         header = try Self.header(next, cache.seed)
@@ -82,10 +82,10 @@ package struct SnapshotLoading: Sendable {
     }
 
     /// Decodes and checks the header in the first block. Returns nil if that block is missing or damaged.
-    private static func header(_ first: SnapshotBlock?, _ seed: PlacementSeed) throws(Fault) -> SnapshotHeader? {
+    private static func header(_ first: SnapshotBlock?, _ seed: PlacementSeed) throws(Failure) -> SnapshotHeader? {
         guard let first, first.kind == .begin else { return nil }
         let header: SnapshotHeader
-        do throws(SnapshotHeader.Fault) {
+        do throws(SnapshotHeader.Failure) {
             header = try SnapshotHeader(first)
         } catch {
             throw .ofLaterVersion

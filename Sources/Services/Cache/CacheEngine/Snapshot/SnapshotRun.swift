@@ -43,7 +43,7 @@ package final class SnapshotRun: @unchecked Sendable {
     ) {
         self.loop = loop
         self.completion = completion
-        work { () throws(HostFile.Fault) in
+        work { () throws(HostFile.Failure) in
             try SnapshotFile(path, header)
         } then: { [self] file in
             self.file = file
@@ -65,13 +65,13 @@ package final class SnapshotRun: @unchecked Sendable {
         guard !isBusy, !hasEnded else { return }
         guard let file else { return }
         if let piece = waiting.popFirst() {
-            work { () throws(HostFile.Fault) in
+            work { () throws(HostFile.Failure) in
                 try file.append(piece.blocks)
             } then: { [self] in
                 if piece.isLast { open -= 1 } else { piece.part.resumeWalk() }
             }
         } else if open == 0 {
-            work { () throws(HostFile.Fault) in
+            work { () throws(HostFile.Failure) in
                 try file.commit()
             } then: { [self] in
                 finish(.written(bytes: $0))
@@ -81,12 +81,12 @@ package final class SnapshotRun: @unchecked Sendable {
 
     /// Runs `body` on libuv's thread pool, then passes its result to `next` on the loop. An error ends the run.
     private func work<Value: Sendable>(
-        _ body: @escaping @Sendable () throws(HostFile.Fault) -> Value, then next: @escaping (Value) -> Void
+        _ body: @escaping @Sendable () throws(HostFile.Failure) -> Value, then next: @escaping (Value) -> Void
     ) {
         isBusy = true
         loop.offload {
-            do throws(HostFile.Fault) {
-                return Result<Value, HostFile.Fault>.success(try body())
+            do throws(HostFile.Failure) {
+                return Result<Value, HostFile.Failure>.success(try body())
             } catch {
                 return .failure(error)
             }
@@ -96,7 +96,7 @@ package final class SnapshotRun: @unchecked Sendable {
             case .success(let value):
                 next(value)
                 writeNextPiece()
-            case .failure(let fault): end(.failed(reason: "\(fault)"))
+            case .failure(let failure): end(.failed(reason: "\(failure)"))
             }
         }
     }

@@ -169,7 +169,7 @@ extension SavedReplicaState {
     ///
     /// - Parameter mayBeStale: whether the node's data may have changed after the snapshot began. If so, the state is
     ///   marked as `mayBeStale` even if the block does not say so.
-    init(_ block: SnapshotBlock, mayBeStale: Bool) throws(WireFault) {
+    init(_ block: SnapshotBlock, mayBeStale: Bool) throws(WireError) {
         try self.init(reading: block.contents.span, mayBeStale: mayBeStale)
     }
 }

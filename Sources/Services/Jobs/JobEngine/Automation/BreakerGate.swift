@@ -3,7 +3,7 @@ package import Reactor
 /// Keeps the jobs of a queue back while its breaker is open (job rule: breakers). It stands outside the log, because a
 /// breaker that flaps would otherwise rewrite every job. A pure core.
 package struct BreakerGate: Sendable {
-    package enum Passage: Sendable {
+    package enum Decision: Sendable {
         case all
         /// Half open: one job a second, so that handlers can try the service.
         case trickle
@@ -36,12 +36,12 @@ package struct BreakerGate: Sendable {
     ///
     /// - Parameter waiter: nil if the worker does not wait for jobs.
     package mutating func admit(
-        _ request: LeaseRequest, of waiter: UInt64?, at now: MonotonicTime, _ passage: (String) -> Passage
+        _ request: LeaseRequest, of waiter: UInt64?, at now: MonotonicTime, _ decision: (String) -> Decision
     ) -> (request: LeaseRequest, turns: [String]) {
         var admitted = request
         var turns = [String]()
         admitted.queues = request.queues.filter { queue in
-            switch passage(queue) {
+            switch decision(queue) {
             case .all: return true
             case _ where waiter.flatMap { served[queue]?[$0] } != nil: return false
             case .trickle where (nextAt[queue] ?? .zero) <= now:
@@ -94,9 +94,9 @@ package struct BreakerGate: Sendable {
     }
 
     /// The barred queues whose workers should all look again.
-    package mutating func reopened(at now: MonotonicTime, _ passage: (String) -> Passage) -> [String] {
+    package mutating func reopened(at now: MonotonicTime, _ decision: (String) -> Decision) -> [String] {
         nextAt = nextAt.filter { $0.value > now }
-        let open = barred.keys.filter { passage($0) == .all || (passage($0) == .trickle && nextAt[$0] == nil) }
+        let open = barred.keys.filter { decision($0) == .all || (decision($0) == .trickle && nextAt[$0] == nil) }
         for queue in open { barred[queue] = nil }
         return open.sorted()
     }

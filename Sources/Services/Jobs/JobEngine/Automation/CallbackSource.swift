@@ -35,7 +35,7 @@ package struct CallbackSource: Hashable, Sendable {
         return writer.bytes
     }
 
-    init(suffix: [UInt8]) throws(WireFault) {
+    init(suffix: [UInt8]) throws(WireError) {
         var reader = WireReader(suffix.span)
         _ = try reader.number(UInt8.self)
         message = try PushMessage(reading: &reader)

@@ -28,7 +28,7 @@ package struct ChildCounts: Hashable, Sendable {
         for count in [unfinished, completed, dead, cancelled] { writer.append(count: count) }
     }
 
-    init(reading reader: inout WireReader) throws(WireFault) {
+    init(reading reader: inout WireReader) throws(WireError) {
         unfinished = try reader.count()
         completed = try reader.count()
         dead = try reader.count()

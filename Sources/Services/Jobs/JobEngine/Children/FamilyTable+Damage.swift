@@ -5,7 +5,7 @@ extension FamilyTable {
     private static let childIDs = "SELECT id FROM jobs WHERE extras & \(JobRow.Extras.child.rawValue)"
     private static let parentIDs = "SELECT id FROM jobs WHERE extras & \(JobRow.Extras.parent.rawValue)"
 
-    func isSound() throws(DatabaseFault) -> Bool {
+    func isSound() throws(DatabaseError) -> Bool {
         let strays = """
             \(Self.childIDs) AND id NOT IN (SELECT job FROM children)
             UNION ALL SELECT job FROM children WHERE job NOT IN (\(Self.childIDs))
@@ -16,7 +16,7 @@ extension FamilyTable {
     }
 
     /// Fills the empty table `children` from the jobs' tags, and corrects the counts. Returns whether any were wrong.
-    func repair(_ tables: JobTables) throws(DatabaseFault) -> Bool {
+    func repair(_ tables: JobTables) throws(DatabaseError) -> Bool {
         try database.execute("DELETE FROM families WHERE job NOT IN (\(Self.parentIDs))")
         for id in try database.prepare(Self.childIDs).all({ JobID(rawValue: $0.uint(0)) }) {
             guard var job = try tables.job(id) else { continue }
@@ -40,7 +40,7 @@ extension FamilyTable {
     }
 
     /// The right counts of each parent whose row disagrees with its children. A lost child counts as dead.
-    private func corrections() throws(DatabaseFault) -> [(parent: JobID, counts: ChildCounts)] {
+    private func corrections() throws(DatabaseError) -> [(parent: JobID, counts: ChildCounts)] {
         var present: [UInt64: ChildCounts] = [:]
         let groups = try database.prepare(
             "SELECT parent, state, count(*) FROM children JOIN jobs ON id = job GROUP BY parent, state")

@@ -4,7 +4,7 @@ extension JobMachine {
     /// Adds the children together with the step that names them, so no run of the parent adds them again.
     func spawn(
         _ children: [NewJob], in queue: String?, _ request: StepRequest, _ token: JobToken
-    ) throws(DatabaseFault) -> JobAnswer {
+    ) throws(DatabaseError) -> JobAnswer {
         guard machineVersion >= .families else { return .refused(.upgradePending) }
         if let answer = try beginStep(request.name, of: request.id, token) { return answer }
         var parent = try namedJob(request.id)
@@ -32,7 +32,7 @@ extension JobMachine {
 
     /// Wakes the parents whose children have all finished. It runs at the end of an entry, because the callers of
     /// `move` hold positions and rows that they have yet to write.
-    func endJoins() throws(DatabaseFault) {
+    func endJoins() throws(DatabaseError) {
         guard !families.finished.isEmpty else { return }
         let parents = families.finished
         families.finished = []

@@ -41,7 +41,7 @@ final class SparedChildren {
     private static let isDone = "IN (\(JobState.completed.rawValue), \(JobState.cancelled.rawValue))"
 
     /// Nil if the tables are older than version 11.
-    init?(_ database: Database) throws(DatabaseFault) {
+    init?(_ database: Database) throws(DatabaseError) {
         guard try JobSchema.machineVersion(of: database) >= .safeDefaults else { return nil }
         self.database = database
         insert = try database.prepare("INSERT OR REPLACE INTO spared VALUES (?, ?, ?, ?, ?, ?)")
@@ -62,7 +62,7 @@ final class SparedChildren {
         try readFamilies()
     }
 
-    private func readFamilies() throws(DatabaseFault) {
+    private func readFamilies() throws(DatabaseError) {
         let select = try database.prepare(
             """
             SELECT parent, queue, count(*), total(state \(Self.isDone)), total(iif(state \(Self.isDone), size, 0)),
@@ -85,30 +85,30 @@ final class SparedChildren {
     func share(of queue: QueueID) -> Share? { count == 0 ? nil : shares[queue] }
 
     /// The last spared job of a range. Nil if it has none.
-    func last(_ state: JobState, in queue: QueueID) throws(DatabaseFault) -> JobPosition? {
+    func last(_ state: JobState, in queue: QueueID) throws(DatabaseError) -> JobPosition? {
         count == 0 ? nil : try selectLast.bind(queue.rawValue).bind(Int(state.rawValue)).first { JobPosition($0) }
     }
 
-    func firstJob(_ state: JobState, in queue: QueueID, after last: JobPosition) throws(DatabaseFault) -> JobPosition? {
+    func firstJob(_ state: JobState, in queue: QueueID, after last: JobPosition) throws(DatabaseError) -> JobPosition? {
         selectNextJob.bind(last.rank).bind(last.id.rawValue).bind(queue.rawValue).bind(Int(state.rawValue))
         return try selectNextJob.first { JobPosition($0) }
     }
 
-    func nextReleased(in queue: QueueID) throws(DatabaseFault) -> JobID? {
+    func nextReleased(in queue: QueueID) throws(DatabaseError) -> JobID? {
         guard count > 0, let parent = released[queue]?.min() else { return nil }
         return try firstChild(of: parent)
     }
 
     /// Whether any child of the job still exists, in whatever state.
-    func hasChildren(_ id: JobID) throws(DatabaseFault) -> Bool {
+    func hasChildren(_ id: JobID) throws(DatabaseError) -> Bool {
         try selectAnyChild.bind(JobNotes.hash(of: id.parentTag)).bind(id.rawValue).first { _ in true } != nil
     }
 
-    private func listedParent(of id: JobID) throws(DatabaseFault) -> JobID? {
+    private func listedParent(of id: JobID) throws(DatabaseError) -> JobID? {
         count == 0 ? nil : try selectParent.bind(id.rawValue).first { JobID(rawValue: $0.uint(0)) }
     }
 
-    private func firstChild(of parent: JobID) throws(DatabaseFault) -> JobID? {
+    private func firstChild(of parent: JobID) throws(DatabaseError) -> JobID? {
         try selectChild.bind(parent.rawValue).first { JobID(rawValue: $0.uint(0)) }
     }
 }
@@ -116,7 +116,7 @@ final class SparedChildren {
 // MARK: - Changes
 
 extension SparedChildren {
-    func add(_ child: JobRow, of parent: JobID) throws(DatabaseFault) {
+    func add(_ child: JobRow, of parent: JobID) throws(DatabaseError) {
         try unlist(child)
         insert.bind(child.id.rawValue).bind(parent.rawValue).bind(child.queue.rawValue)
         try insert.bind(Int(child.state.rawValue)).bind(child.rank).bind(child.state == .dead ? 0 : child.size).run()
@@ -124,7 +124,7 @@ extension SparedChildren {
     }
 
     /// Call it before a job that may be listed changes its state, or is removed if `state` is nil.
-    func noteChange(of job: JobRow, to state: JobState?) throws(DatabaseFault) {
+    func noteChange(of job: JobRow, to state: JobState?) throws(DatabaseError) {
         guard count > 0 else { return }
         if job.extras.contains(.parent) {
             if state.map(Self.areNeeded) == true {
@@ -137,20 +137,20 @@ extension SparedChildren {
     }
 
     /// Call it when an edit changes the job's size.
-    func noteGrowth(of job: JobRow, by growth: Int) throws(DatabaseFault) {
+    func noteGrowth(of job: JobRow, by growth: Int) throws(DatabaseError) {
         guard job.state != .dead, try listedParent(of: job.id) != nil else { return }
         try database.prepare("UPDATE spared SET size = size + ? WHERE job = ?").bind(growth).bind(job.id.rawValue).run()
         shares[job.queue, default: Share()].bytes += growth
     }
 
     /// Call it after a child of this parent has been removed.
-    func noteRemovedChild(of parent: JobID, in queue: QueueID) throws(DatabaseFault) {
+    func noteRemovedChild(of parent: JobID, in queue: QueueID) throws(DatabaseError) {
         guard try listedParent(of: parent) == Self.ownChildren, try !hasChildren(parent) else { return }
         try updateParent.bind(Self.nobody(in: queue).rawValue).bind(parent.rawValue).run()
         released[queue, default: []].insert(Self.nobody(in: queue))
     }
 
-    private func unlist(_ job: JobRow) throws(DatabaseFault) {
+    private func unlist(_ job: JobRow) throws(DatabaseError) {
         guard let parent = try listedParent(of: job.id) else { return }
         try delete.bind(job.id.rawValue).run()
         adjustCounts(by: -1, for: job)
@@ -165,7 +165,7 @@ extension SparedChildren {
     }
 
     /// After a rewind, jobs may finish before those that are listed. Retention lists them anew.
-    func removeAll() throws(DatabaseFault) {
+    func removeAll() throws(DatabaseError) {
         try database.execute("DELETE FROM spared")
         count = 0
         shares = [:]
@@ -173,7 +173,7 @@ extension SparedChildren {
     }
 
     /// Whether every row agrees with its job.
-    func isSound() throws(DatabaseFault) -> Bool {
+    func isSound() throws(DatabaseError) -> Bool {
         let unfit = try database.prepare(
             """
             SELECT 1 FROM spared LEFT JOIN jobs ON id = job LEFT JOIN children USING (job)

@@ -47,7 +47,7 @@ package struct DurableLogCall: Hashable, Sendable {
     }
 
     /// - Parameter isChange: whether the call came as a command. A change in a query would reach only one copy.
-    init(reading reader: inout WireReader, isChange: Bool) throws(WireFault) {
+    init(reading reader: inout WireReader, isChange: Bool) throws(WireError) {
         database = try reader.number()
         switch try reader.word(Kind.self) {
         case .claim: request = .claim
@@ -83,7 +83,7 @@ extension DurableLogAnswer {
         }
     }
 
-    init(reading reader: inout WireReader) throws(WireFault) {
+    init(reading reader: inout WireReader) throws(WireError) {
         self.init(DurableLogState())
         state.epoch = try reader.number()
         state.last = try reader.number()
@@ -92,7 +92,7 @@ extension DurableLogAnswer {
         state.size = DurableSize(keys: try reader.count(), bytes: try reader.count())
         state.hasGarbage = try reader.flag()
         isDiskShort = try reader.flag()
-        chunks = try reader.list(max: Self.chunksMax) { reader throws(WireFault) in
+        chunks = try reader.list(max: Self.chunksMax) { reader throws(WireError) in
             DurableChunk(number: try reader.number(), epoch: try reader.number(), bytes: try reader.data())
         }
     }

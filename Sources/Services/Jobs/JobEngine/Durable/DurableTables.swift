@@ -60,7 +60,7 @@ final class DurableTables {
     /// See `removeStrays`.
     private static let mayHaveStrays: ClosedRange<UInt8> = 0...7
 
-    init(_ database: Database) throws(DatabaseFault) {
+    init(_ database: Database) throws(DatabaseError) {
         self.database = database
         selectRow = try database.prepare(
             "SELECT epoch, last, start, sealed, keys, bytes, garbage, chunks FROM groups WHERE id = ?")
@@ -75,7 +75,7 @@ final class DurableTables {
     }
 
     /// Returns nil if the call is refused.
-    func perform(_ call: DurableLogCall, at time: WallTime) throws(DatabaseFault) -> DurableLogAnswer? {
+    func perform(_ call: DurableLogCall, at time: WallTime) throws(DatabaseError) -> DurableLogAnswer? {
         var row = try row(of: call.database) ?? Row()
         guard row.isPossible else { throw Self.damaged(call.database) }
         switch call.request {
@@ -102,16 +102,16 @@ final class DurableTables {
 
     /// An old salvage may have left rows whose damaged ids fall among those of databases 0 to 7, which had no
     /// logs then. They go before a log begins.
-    private func removeStrays(of databaseNumber: UInt8) throws(DatabaseFault) {
+    private func removeStrays(of databaseNumber: UInt8) throws(DatabaseError) {
         guard Self.mayHaveStrays.contains(databaseNumber), try row(of: databaseNumber) == nil else { return }
         try deleteAllChunks(of: databaseNumber)
     }
 
-    private func deleteAllChunks(of databaseNumber: UInt8) throws(DatabaseFault) {
+    private func deleteAllChunks(of databaseNumber: UInt8) throws(DatabaseError) {
         try deleteChunks.bind(Self.id(databaseNumber, .base, 0)).bind(Self.id(databaseNumber, .tail, .max)).run()
     }
 
-    private func store(_ append: DurableAppend, in databaseNumber: UInt8, _ row: inout Row) throws(DatabaseFault) {
+    private func store(_ append: DurableAppend, in databaseNumber: UInt8, _ row: inout Row) throws(DatabaseError) {
         for (lane, bytes) in [(DurableLane.base, append.base), (.tail, append.tail)] where !bytes.isEmpty {
             let id = Self.id(databaseNumber, lane, append.number)
             try insertChunk.bind(id).bind(append.epoch).bind(Self.checksum(id, append.epoch, bytes)).run(blob: bytes)
@@ -138,20 +138,20 @@ final class DurableTables {
     }
 
     /// Roughly the pages that all logs take.
-    func storedBytes() throws(DatabaseFault) -> Int {
+    func storedBytes() throws(DatabaseError) -> Int {
         let sum = "SELECT coalesce(sum(length(bytes) * 9 / 8 + 64), 0) FROM chunks"
         return try database.prepare(sum).first { $0.int(0) } ?? 0
     }
 
     /// Call it before a commit, and before reading the table `groups`.
-    func saveRows() throws(DatabaseFault) {
+    func saveRows() throws(DatabaseError) {
         while let databaseNumber = unsaved.popFirst() {
             if let row = rows[databaseNumber] { try save(row, of: databaseNumber) }
         }
     }
 
     /// Returns how many chunks it has deleted.
-    private func trim(_ databaseNumber: UInt8, _ lane: DurableLane, before start: UInt64) throws(DatabaseFault) -> Int {
+    private func trim(_ databaseNumber: UInt8, _ lane: DurableLane, before start: UInt64) throws(DatabaseError) -> Int {
         let first = Self.id(databaseNumber, lane, 0)
         var bytes = 0
         let ids = try selectLengths.bind(first).bind(first + start - 1).bind(Self.trimMax.chunks).prefix { row in
@@ -166,7 +166,7 @@ final class DurableTables {
     /// the row before it and the row after it.
     private func page(
         of databaseNumber: UInt8, _ lane: DurableLane, from first: UInt64, through last: UInt64
-    ) throws(DatabaseFault) -> [DurableChunk] {
+    ) throws(DatabaseError) -> [DurableChunk] {
         let firstID = Self.id(databaseNumber, lane, first)
         let lastID = Self.id(databaseNumber, lane, last)
         var checks = try selectChunkBefore.bind(firstID).all { ChunkCheck($0, bytes: $0.blob(3)) }
@@ -199,11 +199,11 @@ final class DurableTables {
         return chunks
     }
 
-    static func damaged(_ databaseNumber: UInt8) -> DatabaseFault {
-        DatabaseFault(.corrupt, "the log of database \(databaseNumber) fails its checksum")
+    static func damaged(_ databaseNumber: UInt8) -> DatabaseError {
+        DatabaseError(.corrupt, "the log of database \(databaseNumber) fails its checksum")
     }
 
-    private func row(of databaseNumber: UInt8) throws(DatabaseFault) -> Row? {
+    private func row(of databaseNumber: UInt8) throws(DatabaseError) -> Row? {
         if let row = rows[databaseNumber] { return row }
         rows[databaseNumber] = try selectRow.bind(Int(databaseNumber)).first {
             var state = DurableLogState()
@@ -218,7 +218,7 @@ final class DurableTables {
         return rows[databaseNumber]
     }
 
-    private func save(_ row: Row, of databaseNumber: UInt8) throws(DatabaseFault) {
+    private func save(_ row: Row, of databaseNumber: UInt8) throws(DatabaseError) {
         let state = row.state
         try saveRow.bind(Int(databaseNumber)).bind(state.epoch).bind(state.last).bind(state.start).bind(state.sealed)
             .bind(state.size.keys).bind(state.size.bytes).bind(state.hasGarbage ? 1 : 0).bind(row.chunks).run()
@@ -239,14 +239,14 @@ final class DurableTables {
 extension DurableTables {
     /// Fences off the primaries from before the restore. Returns the number of keys, or nil if no durable database was
     /// ever claimed.
-    func restore(at time: WallTime) throws(DatabaseFault) -> Int? {
+    func restore(at time: WallTime) throws(DatabaseError) -> Int? {
         try database.prepare("UPDATE groups SET epoch = max(epoch + 1, ?)").bind(time).run()
         rows = [:]
         return try database.prepare("SELECT sum(keys) FROM groups").first { $0.isNull(0) ? nil : $0.int(0) } ?? nil
     }
 
     /// Returns the number of keys in each database, by the database number that clients use.
-    func keyCounts() throws(DatabaseFault) -> [UInt8: Int] {
+    func keyCounts() throws(DatabaseError) -> [UInt8: Int] {
         var counts: [UInt8: Int] = [:]
         for databaseNumber in DatabaseID.allDurable.map(\.shown.value) {
             counts[databaseNumber] = try row(of: databaseNumber)?.state.size.keys
@@ -256,7 +256,7 @@ extension DurableTables {
 
     /// Returns the durable databases that lack their row, or have a missing or damaged chunk. Replaying the rest of
     /// such a log would produce contents that never existed.
-    func damagedDatabases() throws(DatabaseFault) -> [UInt8] {
+    func damagedDatabases() throws(DatabaseError) -> [UInt8] {
         let databaseNumbers = DatabaseID.allDurable.map(\.shown.value)
         for databaseNumber in databaseNumbers { _ = try row(of: databaseNumber) }
         var damaged: Set<UInt8> = []
@@ -275,7 +275,7 @@ extension DurableTables {
     }
 
     /// Also deletes rows whose damaged ids belong to no database.
-    func empty(_ databaseNumbers: [UInt8]) throws(DatabaseFault) {
+    func empty(_ databaseNumbers: [UInt8]) throws(DatabaseError) {
         let known = DatabaseID.allDurable.map { "\($0.shown)" }.joined(separator: ", ")
         try database.execute(
             "DELETE FROM chunks WHERE id >> 53 NOT IN (\(known)); DELETE FROM groups WHERE id NOT IN (\(known));")

@@ -11,13 +11,13 @@ struct ForgottenSteps {
         self.job = job
     }
 
-    func add(_ row: StepRow) throws(DatabaseFault) {
+    func add(_ row: StepRow) throws(DatabaseError) {
         let insert = try database.prepare("INSERT OR REPLACE INTO forgotten VALUES (?, ?, ?, ?)")
         try insert.bind(job.rawValue).bind(row.step.name).bind(row.number).bind(row.step.at).run()
     }
 
     /// The step as it was, without its result.
-    func row(_ name: String) throws(DatabaseFault) -> StepRow? {
+    func row(_ name: String) throws(DatabaseError) -> StepRow? {
         let select = try database.prepare("SELECT number, at FROM forgotten WHERE job = ? AND name = ?")
         return try select.bind(job.rawValue).bind(name).first { row -> StepRow? in
             guard row.hasCount(0), row.hasTime(1) else { return nil }
@@ -25,11 +25,11 @@ struct ForgottenSteps {
         } ?? nil
     }
 
-    func delete(_ name: String) throws(DatabaseFault) {
+    func delete(_ name: String) throws(DatabaseError) {
         try database.prepare("DELETE FROM forgotten WHERE job = ? AND name = ?").bind(job.rawValue).bind(name).run()
     }
 
-    func delete(from number: UInt64) throws(DatabaseFault) {
+    func delete(from number: UInt64) throws(DatabaseError) {
         let delete = try database.prepare("DELETE FROM forgotten WHERE job = ? AND number >= ?")
         try delete.bind(job.rawValue).bind(number).run()
     }

@@ -61,9 +61,9 @@ extension JobEdit {
         change.write(to: &writer)
     }
 
-    init(reading reader: inout WireReader) throws(WireFault) {
+    init(reading reader: inout WireReader) throws(WireError) {
         id = try reader.jobID()
-        expectedCount = try reader.optional { reader throws(WireFault) in try reader.count() }
+        expectedCount = try reader.optional { reader throws(WireError) in try reader.count() }
         change = try Change(reading: &reader)
     }
 }
@@ -86,7 +86,7 @@ extension JobEdit.Change {
         }
     }
 
-    init(reading reader: inout WireReader) throws(WireFault) {
+    init(reading reader: inout WireReader) throws(WireError) {
         switch try reader.word(Word.self) {
         case .payload: self = .payload(try reader.data())
         case .result: self = .result(try reader.data(), step: try reader.text())
@@ -101,7 +101,7 @@ extension EditHistory {
         writer.append(lastAt)
     }
 
-    init(reading reader: inout WireReader) throws(WireFault) {
+    init(reading reader: inout WireReader) throws(WireError) {
         self.init(count: try reader.count(), lastAt: try reader.time())
     }
 }

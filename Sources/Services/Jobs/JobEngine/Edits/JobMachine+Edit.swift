@@ -9,7 +9,7 @@ extension JobMachine {
         case refused(JobRefusal)
     }
 
-    func perform(_ edit: JobEdit) throws(DatabaseFault) -> JobAnswer {
+    func perform(_ edit: JobEdit) throws(DatabaseError) -> JobAnswer {
         guard machineVersion >= .gates else { return .refused(.awaitsFinish) }
         guard var job = try findJob(edit.id) else { return .refused(.notFound) }
         guard job.state != .leased, job.state != .completed else { return .refused(.runsOrHasCompleted) }
@@ -33,13 +33,13 @@ extension JobMachine {
         }
     }
 
-    func editHistory(of job: JobRow) throws(DatabaseFault) -> EditHistory? {
+    func editHistory(of job: JobRow) throws(DatabaseError) -> EditHistory? {
         guard job.extras.contains(.edited) else { return nil }
         let select = try database.prepare("SELECT count, time FROM edits WHERE job = ?").bind(job.id.rawValue)
         return try select.first { $0.hasSize(0) ? EditHistory(count: $0.int(0), lastAt: $0.time(1)) : nil } ?? nil
     }
 
-    func deleteEditHistory(of id: JobID) throws(DatabaseFault) {
+    func deleteEditHistory(of id: JobID) throws(DatabaseError) {
         try database.prepare("DELETE FROM edits WHERE job = ?").bind(id.rawValue).run()
         try ForgottenSteps(database, of: id).delete(from: 0)
     }
@@ -51,7 +51,7 @@ extension JobMachine {
     }
 
     /// A cancelled job's size is part of its queue's `settledBytes`.
-    private func resize(_ job: inout JobRow, by growth: Int) throws(DatabaseFault) {
+    private func resize(_ job: inout JobRow, by growth: Int) throws(DatabaseError) {
         let queueIndex = queues.index(of: job.queue)
         try spared?.noteGrowth(of: job, by: growth)
         queues[queueIndex].remove(job)
@@ -60,7 +60,7 @@ extension JobMachine {
     }
 
     /// A refusal changes nothing.
-    private func rewrite(_ change: JobEdit.Change, of job: JobRow, _ payload: [UInt8]) throws(DatabaseFault)
+    private func rewrite(_ change: JobEdit.Change, of job: JobRow, _ payload: [UInt8]) throws(DatabaseError)
         -> EditOutcome
     {
         if let name = change.step { return try rewriteStep(name, change, of: job) }
@@ -70,7 +70,7 @@ extension JobMachine {
         return .done(undo: .payload(payload), growth: new.count - payload.count)
     }
 
-    private func rewriteStep(_ name: String, _ change: JobEdit.Change, of job: JobRow) throws(DatabaseFault)
+    private func rewriteStep(_ name: String, _ change: JobEdit.Change, of job: JobRow) throws(DatabaseError)
         -> EditOutcome
     {
         guard try !hasDamagedSteps(job.id) else { return .refused(.damagedSteps) }
@@ -103,7 +103,7 @@ extension JobMachine {
         return .done(undo: undo, growth: growth)
     }
 
-    private func hasRoom(in job: JobRow, forBytes growth: Int, isNewStep: Bool) throws(DatabaseFault) -> Bool {
+    private func hasRoom(in job: JobRow, forBytes growth: Int, isNewStep: Bool) throws(DatabaseError) -> Bool {
         let totals = try steps.totals(of: job.id)
         return (!isNewStep || totals.count < JobLimits.stepsMax)
             && (growth <= 0 || totals.bytes + growth <= JobLimits.stepBytesMax)

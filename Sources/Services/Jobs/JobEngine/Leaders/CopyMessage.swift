@@ -126,14 +126,14 @@ extension CopyMessage {
         }
     }
 
-    package static func all(in bytes: Span<UInt8>) throws(WireFault) -> [(JobPartitionID, CopyMessage)] {
+    package static func all(in bytes: Span<UInt8>) throws(WireError) -> [(JobPartitionID, CopyMessage)] {
         var reader = WireReader(bytes)
         var messages: [(JobPartitionID, CopyMessage)] = []
         while reader.remaining > 0 { messages.append((try reader.jobPartition(), try CopyMessage(reading: &reader))) }
         return messages
     }
 
-    private init(reading reader: inout WireReader) throws(WireFault) {
+    private init(reading reader: inout WireReader) throws(WireError) {
         let kind = try reader.word(Kind.self)
         switch kind {
         case .raft:
@@ -186,7 +186,7 @@ extension WireWriter {
 }
 
 extension WireReader {
-    fileprivate mutating func sparse(_ length: Int) throws(WireFault) -> [UInt8] {
+    fileprivate mutating func sparse(_ length: Int) throws(WireError) -> [UInt8] {
         var bytes: [UInt8] = []
         bytes.reserveCapacity(length)
         while bytes.count < length {
@@ -196,7 +196,7 @@ extension WireReader {
         return bytes
     }
 
-    fileprivate mutating func stateProbe() throws(WireFault) -> StateProbe {
+    fileprivate mutating func stateProbe() throws(WireError) -> StateProbe {
         StateProbe(position: try logPosition(), first: try jobID())
     }
 }

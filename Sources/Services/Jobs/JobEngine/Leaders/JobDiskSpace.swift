@@ -6,7 +6,7 @@ package struct JobDiskSpace: Hashable, Sendable {
     /// Free space and the file's free pages, above `jobs.diskReserve`. Zero during a shortage.
     package let headroom: Int
     /// The file or a snapshot has had a fault. A mere shortage is none.
-    package var hasFault = false
+    package var hasError = false
 
     package init(fileBytes: Int, headroom: Int) {
         self.fileBytes = fileBytes
@@ -15,28 +15,28 @@ package struct JobDiskSpace: Hashable, Sendable {
 
     /// Whether the two agree on all that decides who leads, and whether jobs are accepted.
     package func isLike(_ other: JobDiskSpace) -> Bool {
-        hasFault == other.hasFault && (headroom == 0) == (other.headroom == 0)
+        hasError == other.hasError && (headroom == 0) == (other.headroom == 0)
     }
 
-    /// Writes the body of a `room` message: for each copy, `partition 2 | fileBytes 8 | headroom 8 | hasFault 1`.
+    /// Writes the body of a `room` message: for each copy, `partition 2 | fileBytes 8 | headroom 8 | hasError 1`.
     package static func write(_ rooms: [JobPartitionID: JobDiskSpace], to writer: inout WireWriter) {
         for (id, room) in rooms.sorted(by: { $0.key < $1.key }) {
             writer.append(id.rawValue)
             writer.append(UInt64(room.fileBytes))
             writer.append(UInt64(room.headroom))
-            writer.append(room.hasFault)
+            writer.append(room.hasError)
         }
     }
 
-    package static func all(in bytes: Span<UInt8>) throws(WireFault) -> [JobPartitionID: JobDiskSpace] {
+    package static func all(in bytes: Span<UInt8>) throws(WireError) -> [JobPartitionID: JobDiskSpace] {
         var reader = WireReader(bytes)
         var rooms: [JobPartitionID: JobDiskSpace] = [:]
         while reader.remaining > 0 {
             let id = try reader.jobPartition()
             let fileBytes = Int(clamping: try reader.number(UInt64.self))
             rooms[id] = JobDiskSpace(fileBytes: fileBytes, headroom: Int(clamping: try reader.number(UInt64.self)))
-            let hasFault = try reader.flag()
-            rooms[id]?.hasFault = hasFault
+            let hasError = try reader.flag()
+            rooms[id]?.hasError = hasError
         }
         return rooms
     }

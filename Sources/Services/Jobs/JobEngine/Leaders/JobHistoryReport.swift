@@ -24,7 +24,7 @@ package struct JobHistoryReport: Hashable, Sendable {
         }
     }
 
-    package init(reading bytes: Span<UInt8>) throws(WireFault) {
+    package init(reading bytes: Span<UInt8>) throws(WireError) {
         var reader = WireReader(bytes)
         directory = try reader.word()
         while reader.remaining > 0 {

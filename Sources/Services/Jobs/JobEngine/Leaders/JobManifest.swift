@@ -43,7 +43,7 @@ extension WireWriter {
 }
 
 extension WireReader {
-    package mutating func jobManifest() throws(WireFault) -> JobManifest {
+    package mutating func jobManifest() throws(WireError) -> JobManifest {
         let id: UInt64 = try number()
         let revision: UInt32 = try number()
         let count = Int(try number(UInt16.self))
@@ -89,7 +89,7 @@ package enum JobManifestQuestion: Hashable, Sendable {
         return writer.bytes
     }
 
-    package init(reading bytes: Span<UInt8>) throws(WireFault) {
+    package init(reading bytes: Span<UInt8>) throws(WireError) {
         var reader = WireReader(bytes)
         switch try reader.word(Kind.self) {
         case .know: self = .know(above: try reader.number())
@@ -134,7 +134,7 @@ package enum JobManifestAnswer: Hashable, Sendable {
         return writer.bytes
     }
 
-    package init(reading bytes: Span<UInt8>) throws(WireFault) {
+    package init(reading bytes: Span<UInt8>) throws(WireError) {
         var reader = WireReader(bytes)
         switch try reader.word(Kind.self) {
         case .no: self = .no

@@ -77,7 +77,7 @@ package struct JobPartitionView: Sendable {
         var suspicions: [StaleDiskSuspicion] = []
         for (member, copy) in soleVoterCheck.copies where copy.members.hasSoleVoter(member) {
             let vote = soleVoterCheck.judge(soleVoter: member)
-            if case .staleDiskSuspected(let suspicion) = vote, suspicion.ground != .undecided(missing: []) {
+            if case .staleDiskSuspected(let suspicion) = vote, suspicion.reason != .undecided(missing: []) {
                 suspicions.append(suspicion)
             }
             guard vote != .stands, member != viewer || !copy.isLeader else { continue }
@@ -217,7 +217,7 @@ extension JobPartitionView {
     /// because its copy must first store the entries before the purge.
     package var outgrown: RaftMember? {
         let unsound = members.voters.filter { !isSound($0) }
-        guard unsound.count == 1, let member = unsound.first, let copy = copies[member], copy.room?.hasFault == true,
+        guard unsound.count == 1, let member = unsound.first, let copy = copies[member], copy.room?.hasError == true,
             !isOpen(member) || lags(member), let headroom = copy.room?.headroom,
             let lead = leader.flatMap({ copies[$0] })
         else { return nil }

@@ -101,12 +101,12 @@ extension JobReport {
         return writer.bytes
     }
 
-    package init(reading bytes: Span<UInt8>) throws(WireFault) {
+    package init(reading bytes: Span<UInt8>) throws(WireError) {
         var reader = WireReader(bytes)
         notes.use = try reader.word()
         notes.isRestoring = try reader.flag()
-        notes.unheard = try reader.list(max: Roster.nodesMax) { reader throws(WireFault) in try reader.nodeID() }
-        notes.notices = try reader.list(max: Self.noticesMax) { reader throws(WireFault) in try reader.text() }
+        notes.unheard = try reader.list(max: Roster.nodesMax) { reader throws(WireError) in try reader.nodeID() }
+        notes.notices = try reader.list(max: Self.noticesMax) { reader throws(WireError) in try reader.text() }
 
         revision = try reader.number()
         mayLead = try reader.flag()

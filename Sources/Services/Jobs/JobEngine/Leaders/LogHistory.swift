@@ -42,11 +42,11 @@ extension WireWriter {
 }
 
 extension WireReader {
-    mutating func logHistory() throws(WireFault) -> LogHistory {
+    mutating func logHistory() throws(WireError) -> LogHistory {
         let committed = try logPosition()
         let membersIndex = try logIndex()
         let base = try logPosition()
-        let terms = try list(max: Int(UInt8.max)) { reader throws(WireFault) in try reader.logPosition() }
+        let terms = try list(max: Int(UInt8.max)) { reader throws(WireError) in try reader.logPosition() }
         let last = try logIndex()
         guard terms.first.map({ $0.index == base.index.next && last > base.index }) ?? (last == base.index) else {
             throw .invalid

@@ -24,7 +24,7 @@ package enum SoleVote: Hashable, Sendable {
 
 /// `voter` may run on an old data directory, and no majority says so.
 package struct StaleDiskSuspicion: Hashable, Sendable {
-    package enum Ground: Hashable, Sendable {
+    package enum Reason: Hashable, Sendable {
         /// Either it or the opponents do, and only further voters can tell which. `missing` are those that are down, or
         /// cannot open their files. It is empty if all of them are about to report.
         case undecided(missing: [NodeID])
@@ -34,12 +34,12 @@ package struct StaleDiskSuspicion: Hashable, Sendable {
 
     package let voter: NodeID
     package let opponents: [NodeID]
-    package let ground: Ground
+    package let reason: Reason
 
-    package init(voter: NodeID, opponents: [NodeID], _ ground: Ground) {
+    package init(voter: NodeID, opponents: [NodeID], _ reason: Reason) {
         self.voter = voter
         self.opponents = opponents
-        self.ground = ground
+        self.reason = reason
     }
 }
 

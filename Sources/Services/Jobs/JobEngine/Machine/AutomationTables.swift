@@ -13,7 +13,7 @@ final class AutomationTables {
     private let selectPlan: Statement
     private let deletePlan: Statement
 
-    init(_ database: Database) throws(DatabaseFault) {
+    init(_ database: Database) throws(DatabaseError) {
         self.database = database
         rules = try RuleTable(database)
         keys = try KeyTable(database)
@@ -30,14 +30,14 @@ final class AutomationTables {
 
     /// When a rate lets the next job through.
     var nextWake: WallTime? {
-        get throws(DatabaseFault) { [rules.throttled.values.min(), try keys.nextWake].compactMap(\.self).min() }
+        get throws(DatabaseError) { [rules.throttled.values.min(), try keys.nextWake].compactMap(\.self).min() }
     }
 
-    func insert(_ plan: JobPlan, of id: JobID) throws(DatabaseFault) {
+    func insert(_ plan: JobPlan, of id: JobID) throws(DatabaseError) {
         try insertPlan.bind(id.rawValue).run(blob: plan.bytes)
     }
 
-    func plan(of job: JobRow) throws(DatabaseFault) -> JobPlan? {
+    func plan(of job: JobRow) throws(DatabaseError) -> JobPlan? {
         guard job.extras.contains(.plan) else { return nil }
         let bytes = try selectPlan.bind(job.id.rawValue).first { $0.blob(0) } ?? []
         guard let plan = Self.plan(in: bytes) else { throw JobTables.damaged(job.id) }
@@ -50,7 +50,7 @@ final class AutomationTables {
     }
 
     /// The jobs whose plans are missing, cannot be decoded, or disagree with the job about a limit.
-    static func unreadablePlans(in database: Database) throws(DatabaseFault) -> [JobID] {
+    static func unreadablePlans(in database: Database) throws(DatabaseError) -> [JobID] {
         let flags: JobRow.Extras = [.plan, .limit]
         // A job gets its limit key only when its sequence lets it in, which may never happen.
         let ungated: JobRow.Extras = [.behind, .overtaken, .gated]
@@ -66,17 +66,17 @@ final class AutomationTables {
         return ids.map(JobID.init(rawValue:))
     }
 
-    func deletePlan(of id: JobID) throws(DatabaseFault) { try deletePlan.bind(id.rawValue).run() }
+    func deletePlan(of id: JobID) throws(DatabaseError) { try deletePlan.bind(id.rawValue).run() }
 
     /// Stops pushes and schedules, if there are any: a restored copy must not call the application by itself.
-    func suspend() throws(DatabaseFault) {
+    func suspend() throws(DatabaseError) {
         let count = try schedules.count
         guard count > 0 || rules.byName.values.contains(where: \.isPushed) else { return }
         try database.execute("INSERT OR IGNORE INTO suspension VALUES (1)")
         isSuspended = true
     }
 
-    func resume() throws(DatabaseFault) {
+    func resume() throws(DatabaseError) {
         try database.execute("DELETE FROM suspension")
         isSuspended = false
     }
@@ -101,7 +101,7 @@ final class RuleTable {
     private let update: Statement
     private let delete: Statement
 
-    init(_ database: Database) throws(DatabaseFault) {
+    init(_ database: Database) throws(DatabaseError) {
         insert = try database.prepare("INSERT OR REPLACE INTO rules (id, recent, setup) VALUES (?, ?, ?)")
         update = try database.prepare("UPDATE rules SET recent = ? WHERE id = ?")
         delete = try database.prepare("DELETE FROM rules WHERE id = ?")
@@ -111,7 +111,7 @@ final class RuleTable {
         }
         for (queue, name, recent, bytes) in all {
             guard let setup = Self.setup(in: bytes) else {
-                throw DatabaseFault(.corrupt, "the rules of a queue can't be read")
+                throw DatabaseError(.corrupt, "the rules of a queue can't be read")
             }
             byName[name] = setup.rules
             remember(Row(name: name, setup: setup, window: RateWindow(recent)), queue)
@@ -124,14 +124,14 @@ final class RuleTable {
         return try? QueueSetup(reading: &reader)
     }
 
-    static func unreadable(in database: Database) throws(DatabaseFault) -> [QueueID] {
+    static func unreadable(in database: Database) throws(DatabaseError) -> [QueueID] {
         let ids = try database.ids(of: "SELECT id, setup FROM rules") { setup(in: $0.blob(1)) != nil }
         return ids.map { QueueID(rawValue: Int(truncatingIfNeeded: $0)) }
     }
 
     subscript(queue: QueueID) -> QueueRules? { rows.isEmpty ? nil : rows[queue]?.setup.rules }
 
-    func set(_ rules: QueueRules, of queue: QueueRow, at time: WallTime) throws(DatabaseFault) {
+    func set(_ rules: QueueRules, of queue: QueueRow, at time: WallTime) throws(DatabaseError) {
         guard rules != QueueRules() else {
             rows[queue.id] = nil
             byName[queue.name] = nil
@@ -151,12 +151,12 @@ final class RuleTable {
         remember(row, queue.id)
     }
 
-    func noteLeases(_ count: Int, in queue: QueueID, at time: WallTime) throws(DatabaseFault) {
+    func noteLeases(_ count: Int, in queue: QueueID, at time: WallTime) throws(DatabaseError) {
         guard count > 0, let rate = self[queue]?.limit.rate else { return }
         try changeWindow(of: queue) { $0.add(count, of: rate, at: time) }
     }
 
-    func changeWindow(of queue: QueueID, _ change: (inout RateWindow) -> Void) throws(DatabaseFault) {
+    func changeWindow(of queue: QueueID, _ change: (inout RateWindow) -> Void) throws(DatabaseError) {
         guard var row = rows[queue] else { return }
         change(&row.window)
         try update.bind(row.window.bytes).bind(queue.rawValue).run()

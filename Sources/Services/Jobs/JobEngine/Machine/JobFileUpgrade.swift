@@ -14,14 +14,14 @@ enum JobFileUpgrade {
     /// - Parameter newRules: the rules of a file that is still empty, at most those of version 9.
     static func open(
         _ database: Database, _ partition: JobPartitionID, newMachineVersion: MachineVersion = .families
-    ) throws(JobStoreFault) {
-        try JobStoreFault.catching {
+    ) throws(JobStoreError) {
+        try JobStoreError.catching {
             let version = try JobSchema.version(of: database).tables
             let foundID = try database.number(of: "application_id")
-            guard version <= JobSchema.migrations.count else { throw JobStoreFault.laterVersion(version) }
-            guard foundID == (version == 0 ? 0 : applicationID) else { throw JobStoreFault.foreign }
+            guard version <= JobSchema.migrations.count else { throw JobStoreError.laterVersion(version) }
+            guard foundID == (version == 0 ? 0 : applicationID) else { throw JobStoreError.foreign }
             try JobSchema.checkDefinitions(in: database, version: version)
-            if version > 0, try owner(of: database) != Int(partition.rawValue) { throw JobStoreFault.foreign }
+            if version > 0, try owner(of: database) != Int(partition.rawValue) { throw JobStoreError.foreign }
             guard version < JobSchema.openingVersion else { return }
 
             try addTables(to: database, after: version, partition, newMachineVersion)
@@ -30,15 +30,15 @@ enum JobFileUpgrade {
         }
     }
 
-    private static func owner(of database: Database) throws(DatabaseFault) -> Int {
+    private static func owner(of database: Database) throws(DatabaseError) -> Int {
         let owner = try database.prepare("SELECT partition FROM meta").first { $0.int(0) }
-        guard let owner else { throw DatabaseFault(.corrupt, "the table meta is empty") }
+        guard let owner else { throw DatabaseError(.corrupt, "the table meta is empty") }
         return owner
     }
 
     private static func addTables(
         to database: Database, after version: Int, _ partition: JobPartitionID, _ newMachineVersion: MachineVersion
-    ) throws(DatabaseFault) {
+    ) throws(DatabaseError) {
         try database.execute("BEGIN IMMEDIATE;")
         for next in version + 1...JobSchema.openingVersion where !JobSchema.waitsForEntry(next) {
             try database.execute(JobSchema.migrations[next - 1])

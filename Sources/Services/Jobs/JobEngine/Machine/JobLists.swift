@@ -14,7 +14,7 @@ final class JobLists {
     /// The most jobs of a queue that a page may sort by id. That takes a few milliseconds.
     static let sortedMax = 20_000
 
-    init(_ database: Database) throws(DatabaseFault) {
+    init(_ database: Database) throws(DatabaseError) {
         let newest = "id < ? AND id >= ? ORDER BY id DESC LIMIT ?"
         byID = try database.prepare("SELECT 0, id FROM jobs WHERE \(newest)")
         byIDInQueue = try database.prepare(
@@ -38,7 +38,7 @@ final class JobLists {
     /// Returns up to `max` jobs with ids in `lowest..<id`, newest first. With a queue, it reads all its ids.
     func latest(
         _ max: Int, before id: JobID, from lowest: JobID, in queue: QueueID? = nil
-    ) throws(DatabaseFault) -> [JobPosition] {
+    ) throws(DatabaseError) -> [JobPosition] {
         let statement = queue.map { byIDInQueue.bind($0.rawValue) } ?? byID
         return try statement.bind(id.rawValue).bind(lowest.rawValue).bind(max).all { JobPosition($0) }
     }
@@ -46,14 +46,14 @@ final class JobLists {
     /// Returns the dead jobs that have none of these flags, in the order of their deaths.
     func firstDead(
         _ max: Int, in queue: QueueID, type: String?, without flags: JobRow.Extras
-    ) throws(DatabaseFault) -> [JobPosition] {
+    ) throws(DatabaseError) -> [JobPosition] {
         let statement = (type == nil ? dead : deadOfType).bind(queue.rawValue).bind(Int(JobState.dead.rawValue))
         if let type { statement.bind(type) }
         return try statement.bind(Int(flags.rawValue)).bind(max).all { JobPosition($0) }
     }
 
     /// Returns the jobs of a state with the highest ranks, from the last on.
-    func last(_ max: Int, _ state: JobState, in queue: QueueID) throws(DatabaseFault) -> [JobPosition] {
+    func last(_ max: Int, _ state: JobState, in queue: QueueID) throws(DatabaseError) -> [JobPosition] {
         falling.bind(queue.rawValue).bind(Int(state.rawValue)).bind(UInt64(Int64.max)).bind(0)
         return try falling.bind(max).all { JobPosition($0) }
     }
@@ -61,7 +61,7 @@ final class JobLists {
     /// Returns a queue's jobs in one state, in that state's order. `type` works only for ready and dead jobs.
     func next(
         _ max: Int, _ state: JobState, in queue: QueueID, type: String?, after position: JobPosition?
-    ) throws(DatabaseFault) -> [JobPosition] {
+    ) throws(DatabaseError) -> [JobPosition] {
         let isFalling = state.isSettled
         let first = JobPosition(rank: isFalling ? UInt64(Int64.max) : 0, id: JobID(rawValue: 0))
         let start = position ?? first

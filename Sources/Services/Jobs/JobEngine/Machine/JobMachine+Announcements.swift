@@ -4,7 +4,7 @@ import Reactor
 
 extension JobMachine {
     /// Announces the ready jobs of queues that have gained room.
-    func noteFreedQueues() throws(DatabaseFault) {
+    func noteFreedQueues() throws(DatabaseError) {
         let rules = automation.rules
         if ready.all.count > 1, !rules.rows.isEmpty { try arrangeReadyTypes() }
         guard !rules.freed.isEmpty else { return }
@@ -16,7 +16,7 @@ extension JobMachine {
     }
 
     /// Announces the ready jobs of a queue that was paused or full: for each type, as many as the queue has room for.
-    func noteReadyJobs(of queueIndex: Int) throws(DatabaseFault) {
+    func noteReadyJobs(of queueIndex: Int) throws(DatabaseError) {
         let row = queues.rows[queueIndex]
         let room = min(turns(of: row.id).room, JobLimits.jobsPerEntryMax)
         guard room > 0 else { return }
@@ -46,7 +46,7 @@ extension JobMachine {
     private static let countedMin = 8
 
     /// Orders the announced types of each queue in which they compete for room.
-    private func arrangeReadyTypes() throws(DatabaseFault) {
+    private func arrangeReadyTypes() throws(DatabaseError) {
         for (name, announced) in Dictionary(grouping: ready.all, by: \.queue) where announced.count > 1 {
             guard automation.rules.byName[name] != nil, let queueIndex = queues.index(of: name) else { continue }
             var firsts: [Turns.First] = []
@@ -58,7 +58,7 @@ extension JobMachine {
         }
     }
 
-    private func arrange(_ firsts: [Turns.First], in queue: QueueRow) throws(DatabaseFault) {
+    private func arrange(_ firsts: [Turns.First], in queue: QueueRow) throws(DatabaseError) {
         guard firsts.count > 1 else { return }
         var firsts = firsts
         if let turns = automation.keys.turns, !isOrdered(queue.id) {

@@ -8,7 +8,7 @@ extension JobMachine {
     /// Hashes the counters of the partition and its queues, and a range of jobs starting at `first`. The counters
     /// differ permanently once two copies have applied different entries. `next` is where the next checksum should
     /// begin.
-    func checksum(from first: JobID) throws(DatabaseFault) -> (value: UInt64, next: JobID) {
+    func checksum(from first: JobID) throws(DatabaseError) -> (value: UInt64, next: JobID) {
         var writer = WireWriter(capacity: 64 + 120 * queues.rows.count)
         writer.append(last.number)
         writer.append(last.job.rawValue)

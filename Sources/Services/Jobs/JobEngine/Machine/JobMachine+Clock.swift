@@ -7,7 +7,7 @@ extension JobMachine {
     ///
     /// - Parameter leasesMayEnd: false in a leader's first seconds, or all running jobs would go to a second worker
     ///   after an outage (job rule: grace period).
-    func advance(to time: WallTime, leasesMayEnd: Bool) throws(DatabaseFault) -> Bool {
+    func advance(to time: WallTime, leasesMayEnd: Bool) throws(DatabaseError) -> Bool {
         advanceTime(time)
         var left = JobLimits.jobsPerEntryMax
         for state in [JobState.retrying, .scheduled, .leased] where state != .leased || leasesMayEnd {
@@ -35,7 +35,7 @@ extension JobMachine {
 
     /// An expired lease does not count as an attempt: the leader may have died before any worker received the job. The
     /// job dies at the third expiry in a row (job rule: lost leases).
-    private func lose(_ job: inout JobRow) throws(DatabaseFault) {
+    private func lose(_ job: inout JobRow) throws(DatabaseError) {
         try endAttempt(&job, .lost, nil)
         job.attempt -= 1
         job.lostCount += 1

@@ -18,7 +18,7 @@ extension QueueLeftovers {
         writer.append(optional: keysUntil) { $0.append($1) }
     }
 
-    init(reading reader: inout WireReader) throws(WireFault) {
+    init(reading reader: inout WireReader) throws(WireError) {
         for state in jobs.indices { jobs[state] = try reader.count() }
         schedules = try reader.count()
         keysUntil = try reader.optionalTime()
@@ -27,7 +27,7 @@ extension QueueLeftovers {
 
 extension JobMachine {
     /// Leaves no row with the queue's id, because the next new queue may get that id.
-    func deleteQueue(_ name: String) throws(DatabaseFault) -> JobAnswer {
+    func deleteQueue(_ name: String) throws(DatabaseError) -> JobAnswer {
         guard let queueIndex = queues.index(of: name) else { return .refused(.notFound) }
         let queue = queues.rows[queueIndex]
         let leftovers = try leftovers(of: queue)
@@ -53,7 +53,7 @@ extension JobMachine {
         return .leftovers(leftovers)
     }
 
-    private func leftovers(of queue: QueueRow) throws(DatabaseFault) -> QueueLeftovers {
+    private func leftovers(of queue: QueueRow) throws(DatabaseError) -> QueueLeftovers {
         var leftovers = QueueLeftovers(jobs: queue.counts.map(\.self))
         let schedules = try database.prepare("SELECT count(*) FROM schedules WHERE queue = ?").bind(queue.name)
         leftovers.schedules = try schedules.first { $0.int(0) } ?? 0

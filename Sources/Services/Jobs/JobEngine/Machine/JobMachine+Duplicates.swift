@@ -5,7 +5,7 @@ import Reactor
 
 extension JobMachine {
     /// Nil unless the job is a duplicate.
-    func giveToHolder(_ new: NewJob, in queue: QueueID) throws(DatabaseFault) -> Enqueued? {
+    func giveToHolder(_ new: NewJob, in queue: QueueID) throws(DatabaseError) -> Enqueued? {
         guard let unique = new.unique, let holder = try keys.holder(of: unique, type: new.type, in: queue, at: time),
             unique.isDebounce ? try debounce(holder, by: new) : try absorb(new, into: holder)
         else { return nil }
@@ -14,7 +14,7 @@ extension JobMachine {
 
     /// Returns false if the holder of a unique key has expired: a job that will never run must not keep a fresh one
     /// out. A window outlasts its job anyway.
-    private func absorb(_ new: NewJob, into holder: JobID) throws(DatabaseFault) -> Bool {
+    private func absorb(_ new: NewJob, into holder: JobID) throws(DatabaseError) -> Bool {
         guard machineVersion >= .fairTurns, var job = try findJob(holder), let startBy = job.startBy,
             job.head.unique?.until == .started || job.head.unique?.until == .finished
         else { return true }
@@ -33,7 +33,7 @@ extension JobMachine {
 
     /// Gives the newest payload to a job that has never been leased, and moves it to its new time.
     /// Returns false if the job has started or ended. The new job then takes its key.
-    private func debounce(_ id: JobID, by new: NewJob) throws(DatabaseFault) -> Bool {
+    private func debounce(_ id: JobID, by new: NewJob) throws(DatabaseError) -> Bool {
         var job = try namedJob(id)
         // With a limit of its own it had no serial key, and so was not handed over.
         if machineVersion >= .gates, !job.extras.contains(.gated), !job.state.isSettled { try adopt(&job) }
@@ -49,7 +49,7 @@ extension JobMachine {
     }
 
     /// Also replaces the deadline, and writes the row.
-    func replacePayload(of job: inout JobRow, with new: NewJob, due: WallTime) throws(DatabaseFault) {
+    func replacePayload(of job: inout JobRow, with new: NewJob, due: WallTime) throws(DatabaseError) {
         try tables.setDeadline(deadline(of: new, due: due), of: &job)
         job.size = new.payload.count
         // Notifications may come before the first run.
@@ -59,7 +59,7 @@ extension JobMachine {
     }
 
     /// Tags and follow-ups describe the payload, so they must not outlive it.
-    func replaceOptions(of job: inout JobRow, with new: NewJob) throws(DatabaseFault) {
+    func replaceOptions(of job: inout JobRow, with new: NewJob) throws(DatabaseError) {
         let head = JobHead(new, startBy: job.head.startBy)
         let hasNewPlan = try automation.plan(of: job) != new.plan
         // A job that is due leaves the line while its priority or its key changes, and returns with its old time.
@@ -83,11 +83,11 @@ extension JobMachine {
     }
 
     /// Returns when the job is due now. Only a replacement puts off a job that is due already.
-    private func reschedule(_ job: inout JobRow, for new: NewJob) throws(DatabaseFault) -> WallTime {
+    private func reschedule(_ job: inout JobRow, for new: NewJob) throws(DatabaseError) -> WallTime {
         let due = dueTime(of: new.start)
         let isBehind = job.extras.contains(.behind)
         let isDelayed = job.state == .scheduled || (isBehind && job.stateAt > time)
-        func delay(until due: WallTime) throws(DatabaseFault) {
+        func delay(until due: WallTime) throws(DatabaseError) {
             if isBehind { try putBehindGate(&job, due: due) } else { try move(&job, to: .scheduled, at: due) }
         }
 
@@ -105,14 +105,14 @@ extension JobMachine {
     }
 
     /// Whether a newer job has taken this one's debounce key. Jobs that started before version 10 lack the flag.
-    func isSuperseded(_ job: JobRow) throws(DatabaseFault) -> Bool {
+    func isSuperseded(_ job: JobRow) throws(DatabaseError) -> Bool {
         guard job.extras.contains(.key), let key = job.head.unique, key.isDebounce else { return false }
         return try keys.holder(of: key, type: job.type, in: job.queue, at: time) != job.id
     }
 
     /// Whether a retry would run an old payload after a newer one, or two jobs with one key. An unfinished job that has
     /// saved steps runs to its end in any case, and one that is still in its own sequence keeps its place.
-    func isTakenOver(_ job: JobRow) throws(DatabaseFault) -> Bool {
+    func isTakenOver(_ job: JobRow) throws(DatabaseError) -> Bool {
         guard let key = job.head.unique, !job.extras.contains(.sequence) || job.extras.contains(.gated) else {
             return false
         }
@@ -123,7 +123,7 @@ extension JobMachine {
 
     /// The job that a redrive cancels: this dead one, or an older one with its key that the redrive has just restarted.
     /// If that one has had a lease since, both run, because the newer payload must not be lost.
-    func loser(against job: JobRow) throws(DatabaseFault) -> JobRow? {
+    func loser(against job: JobRow) throws(DatabaseError) -> JobRow? {
         guard try isTakenOver(job) else { return nil }
         guard let key = job.head.unique, let id = try keys.holder(of: key, type: job.type, in: job.queue, at: time),
             id < job.id, try !isSuperseded(job), let holder = try findJob(id)
@@ -132,7 +132,7 @@ extension JobMachine {
     }
 
     /// A forced retry has let go of the job's debounce key. With that key, the job gives way to later ones again.
-    func retakeDebounceKey(of job: inout JobRow) throws(DatabaseFault) {
+    func retakeDebounceKey(of job: inout JobRow) throws(DatabaseError) {
         guard let key = job.head.unique, key.isDebounce, machineVersion >= .safeDefaults, !job.extras.contains(.key),
             try keys.holder(of: key, type: job.type, in: job.queue, at: time) == nil
         else { return }

@@ -11,7 +11,7 @@ extension JobMachine {
     /// A scheduled job counts by itself after this many failed attempts, since the next one may be a day away.
     private static let scheduledAttemptsMin: UInt32 = 3
 
-    func noteFailure(of job: JobRow, _ error: JobError) throws(DatabaseFault) {
+    func noteFailure(of job: JobRow, _ error: JobError) throws(DatabaseError) {
         let queue = queues.name(of: job.queue)
         failures.noteFailure(
             of: job.id, try kind(of: job), in: queue, error, isFirstAttempt: job.attempt == 1,
@@ -24,7 +24,7 @@ extension JobMachine {
 
     /// Notes that the job has completed or reached a new step. Call it before storing the step, which can change the
     /// job's `QueueFailures.Kind`.
-    func noteSuccess(of job: JobRow) throws(DatabaseFault) {
+    func noteSuccess(of job: JobRow) throws(DatabaseError) {
         guard !failures.isEmpty else { return }
         let queue = queues.name(of: job.queue)
         if failures.watches(type: job.type, in: queue) { failures.noteSuccess(try kind(of: job), in: queue) }
@@ -35,11 +35,11 @@ extension JobMachine {
     }
 
     /// Rebuilds the streaks from a newly opened file, so that a restart does not make a failing queue look healthy.
-    func rebuildFailures() throws(DatabaseFault) {
-        let poisonSuspects = queues.rows.filter { $0.failed > 1 }.sorted { $0[.retrying] > $1[.retrying] }
-        guard !poisonSuspects.isEmpty else { return }
+    func rebuildFailures() throws(DatabaseError) {
+        let failing = queues.rows.filter { $0.failed > 1 }.sorted { $0[.retrying] > $1[.retrying] }
+        guard !failing.isEmpty else { return }
         let progress = try steps.latestProgress(max: Self.sampledStepsMax)
-        for queue in poisonSuspects.prefix(Self.sampledQueuesMax) {
+        for queue in failing.prefix(Self.sampledQueuesMax) {
             let failed = try sampleFailedJobs(in: queue.id)
             guard !failed.isEmpty else { continue }
             let completedAt = try latestCompletions(in: queue.id)
@@ -55,7 +55,7 @@ extension JobMachine {
     /// Returns unfinished jobs whose last attempt failed, the latest last. `since` is the end of the first attempt.
     private func sampleFailedJobs(
         in queue: QueueID
-    ) throws(DatabaseFault) -> [(job: JobRow, since: WallTime, error: JobError)] {
+    ) throws(DatabaseError) -> [(job: JobRow, since: WallTime, error: JobError)] {
         var failed: [(job: JobRow, since: WallTime, error: JobError)] = []
         for state in [JobState.retrying, .ready, .held, .leased] {
             for position in try tables.first(Self.sampledJobsMax, state, in: queue) {
@@ -71,7 +71,7 @@ extension JobMachine {
     }
 
     /// Returns the time of the latest sampled completion of each job type.
-    private func latestCompletions(in queue: QueueID) throws(DatabaseFault) -> [String: WallTime] {
+    private func latestCompletions(in queue: QueueID) throws(DatabaseError) -> [String: WallTime] {
         let select = try database.prepare(
             """
             SELECT type, rank FROM jobs INDEXED BY jobs_by_state
@@ -81,7 +81,7 @@ extension JobMachine {
         return Dictionary(try select.all { ($0.text(0), $0.time(1)) }, uniquingKeysWith: max)
     }
 
-    private func kind(of job: JobRow) throws(DatabaseFault) -> QueueFailures.Kind {
+    private func kind(of job: JobRow) throws(DatabaseError) -> QueueFailures.Kind {
         let count = job.extras.contains(.steps) ? try steps.finishedCount(of: job.id) : nil
         return QueueFailures.Kind(type: job.type, finishedSteps: count ?? 0)
     }

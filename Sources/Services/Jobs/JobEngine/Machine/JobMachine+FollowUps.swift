@@ -3,7 +3,7 @@ import Reactor
 extension JobMachine {
     /// Enqueues the follow-ups of a job that has just completed, failed or died. They are part of the transaction that
     /// settles it, so each is enqueued exactly once.
-    func followUp(_ job: JobRow, result: [UInt8]? = nil, error: JobError? = nil) throws(DatabaseFault) {
+    func followUp(_ job: JobRow, result: [UInt8]? = nil, error: JobError? = nil) throws(DatabaseError) {
         guard let plan = try automation.plan(of: job) else { return }
         for followUp in plan.followUps {
             let isDue =
@@ -27,7 +27,7 @@ extension JobMachine {
     }
 
     /// All follow-ups of a QStash message are its callbacks.
-    private func callbackSource(of job: JobRow, _ plan: JobPlan) throws(DatabaseFault) -> CallbackSource? {
+    private func callbackSource(of job: JobRow, _ plan: JobPlan) throws(DatabaseError) -> CallbackSource? {
         guard machineVersion >= .gates, plan.message != nil else { return nil }
         let summary = job.summary(queue: queues.name(of: job.queue))
         var details = JobDetails(summary: summary, payload: try tables.payload(of: job.id) ?? [])

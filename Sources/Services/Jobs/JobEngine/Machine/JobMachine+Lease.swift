@@ -3,7 +3,7 @@ import Reactor
 
 extension JobMachine {
     /// Hands out jobs of the first queue that has any, then of the next. An empty answer changes nothing.
-    func lease(_ request: LeaseRequest) throws(DatabaseFault) -> JobAnswer {
+    func lease(_ request: LeaseRequest) throws(DatabaseError) -> JobAnswer {
         var grant = Grant(request)
         for name in request.queues {
             guard let queueIndex = queues.index(of: name), !queues.rows[queueIndex].isPaused else { continue }
@@ -20,7 +20,7 @@ extension JobMachine {
     }
 
     /// Returns false if `lease` would hand out nothing, and the request has no stored outcome to repeat.
-    func mayGrant(_ request: LeaseRequest, id: WriteID?) throws(DatabaseFault) -> Bool {
+    func mayGrant(_ request: LeaseRequest, id: WriteID?) throws(DatabaseError) -> Bool {
         if let id, try requests.outcome(of: id, at: time) != nil { return true }
         var grant = Grant(request)
         for queueIndex in request.queues.compactMap(queues.index) where turns(of: queues.rows[queueIndex].id).room > 0 {
@@ -70,7 +70,7 @@ extension JobMachine {
     }
 
     /// Each type costs a query, so a long list is cut to the types that have ready jobs. Nil if none is left.
-    private func narrow(_ types: [String], to queue: QueueID) throws(DatabaseFault) -> [String]? {
+    private func narrow(_ types: [String], to queue: QueueID) throws(DatabaseError) -> [String]? {
         guard types.count > JobLimits.typesQueriedMax else { return types }
         var present: Set<String> = []
         var last = ""
@@ -85,7 +85,7 @@ extension JobMachine {
         return types
     }
 
-    private func lease(from queueIndex: Int, _ types: [String], _ grant: inout Grant) throws(DatabaseFault) {
+    private func lease(from queueIndex: Int, _ types: [String], _ grant: inout Grant) throws(DatabaseError) {
         // Loop, so that further jobs make up for any that are set aside or skipped.
         while grant.hasRoom, queues.rows[queueIndex][.ready] > 0 {
             let found = try candidates(queueIndex, types, grant.countLeft, grant)
@@ -105,10 +105,10 @@ extension JobMachine {
     /// The ready jobs that come first and may start, of these types or of all.
     private func candidates(
         _ queueIndex: Int, _ types: [String], _ max: Int, _ grant: borrowing Grant
-    ) throws(DatabaseFault) -> [JobPosition] {
+    ) throws(DatabaseError) -> [JobPosition] {
         let queue = queues.rows[queueIndex].id
         let skipsPoisonSuspects = grant.skipsPoisonSuspects
-        func first(of type: String?) throws(DatabaseFault) -> [JobPosition] {
+        func first(of type: String?) throws(DatabaseError) -> [JobPosition] {
             if skipsPoisonSuspects { return try poisonSuspects.firstSound(max, of: type, in: queues.rows[queueIndex]) }
             guard let type else { return try tables.first(max, .ready, in: queue) }
             return try tables.first(max, .ready, in: queue, type: type)
@@ -122,7 +122,7 @@ extension JobMachine {
         return line.eligible(Array(found.prefix(max)))
     }
 
-    private func leaseInTurn(_ id: JobID, _ types: [String], _ grant: inout Grant) throws(DatabaseFault) {
+    private func leaseInTurn(_ id: JobID, _ types: [String], _ grant: inout Grant) throws(DatabaseError) {
         var job = try namedJob(id)
         // It has passed an earlier candidate, or the request lists its type twice.
         guard job.state == .ready, try !mustWait(job, &grant) else { return }
@@ -135,20 +135,20 @@ extension JobMachine {
     }
 
     /// Whether the job is a suspect, and the worker runs another (job rule: poison jobs).
-    private func mustWait(_ job: JobRow, _ grant: inout Grant) throws(DatabaseFault) -> Bool {
+    private func mustWait(_ job: JobRow, _ grant: inout Grant) throws(DatabaseError) -> Bool {
         guard job.isPoisonSuspect, machineVersion >= .safeDefaults else { return false }
         if !grant.skipsPoisonSuspects { grant.skipsPoisonSuspects = try suspectSince(&grant) != nil }
         return grant.skipsPoisonSuspects
     }
 
-    private func suspectSince(_ grant: inout Grant) throws(DatabaseFault) -> WallTime? {
+    private func suspectSince(_ grant: inout Grant) throws(DatabaseError) -> WallTime? {
         if let known = grant.suspectSince { return known }
         let since = try poisonSuspects.runningSince(at: grant.request.worker)
         grant.suspectSince = .some(since)
         return since
     }
 
-    private func lease(_ job: inout JobRow, _ grant: inout Grant) throws(DatabaseFault) {
+    private func lease(_ job: inout JobRow, _ grant: inout Grant) throws(DatabaseError) {
         let id = job.id
         let token = grant.token ?? JobToken(rawValue: beginChange())
         grant.token = token
@@ -181,7 +181,7 @@ extension JobMachine {
 
     /// Cancels a job that must not run any more (job rules: debounce, expiry). Version 10 also puts off a suspect for
     /// as long as its worker has run another (job rule: poison jobs). Returns false if the job may start.
-    private func setAside(_ job: inout JobRow, _ grant: inout Grant) throws(DatabaseFault) -> Bool {
+    private func setAside(_ job: inout JobRow, _ grant: inout Grant) throws(DatabaseError) -> Bool {
         let isOutdated = job.extras.contains(.steps) || !job.hasStarted ? false : try isSuperseded(job)
         if isOutdated || job.isExpired(at: time) {
             try discard(&job, as: isOutdated ? .replaced : .expired)
@@ -199,7 +199,7 @@ extension JobMachine {
 
     /// Cancels a job that no worker has, and leaves it to the next tick to drop old ones. `makeRoom` would take an
     /// entry number, which a lease uses as its token, and could delete a candidate.
-    func discard(_ job: inout JobRow, as cause: CancelCause) throws(DatabaseFault) {
+    func discard(_ job: inout JobRow, as cause: CancelCause) throws(DatabaseError) {
         if machineVersion >= .safeDefaults { job.extras.insert(cause == .expired ? .expired : .replaced) }
         if cause == .expired { noteDropped(job, .expired(isOfSchedule: job.isOfSchedule)) }
         try releaseUniqueKey(of: &job)
@@ -207,7 +207,7 @@ extension JobMachine {
         try tables.update(job)
     }
 
-    func leased(_ job: JobRow, _ stored: [UInt8]) throws(DatabaseFault) -> LeasedJob {
+    func leased(_ job: JobRow, _ stored: [UInt8]) throws(DatabaseError) -> LeasedJob {
         let payload = job.json(of: stored)
         var leased = LeasedJob(
             id: job.id, queue: queues.name(of: job.queue), type: job.type, payload: payload, attempt: job.attempt,
@@ -234,7 +234,7 @@ extension JobMachine {
     }
 
     /// A job whose payload or step has changed on the disk is never handed out (job rule: checksums).
-    private func buryDamaged(_ job: inout JobRow, part: String) throws(DatabaseFault) {
+    private func buryDamaged(_ job: inout JobRow, part: String) throws(DatabaseError) {
         let error = JobError(kind: "corrupt", message: "\(part) was damaged on the disk.")
         let attempt = JobAttempt(
             number: job.attempt + 1, worker: "", startedAt: time, endedAt: time, ending: .failed, error: error)
@@ -246,7 +246,7 @@ extension JobMachine {
     }
 
     /// Makes a job dead that has used up its attempts or was given up. The caller writes the row.
-    func bury(_ job: inout JobRow, _ error: JobError) throws(DatabaseFault) {
+    func bury(_ job: inout JobRow, _ error: JobError) throws(DatabaseError) {
         // A duplicate of a job that blocks its sequence would run after the later ones.
         if job.head.sequence?.blocksOnDeath != true { try releaseUniqueKey(of: &job) }
         try move(&job, to: .dead, at: time)

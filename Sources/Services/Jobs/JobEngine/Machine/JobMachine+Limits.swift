@@ -7,7 +7,7 @@ import Reactor
 // does not stand in the way of others, and there is a single place where a wake-up could be missed.
 
 extension JobMachine {
-    func setRules(_ name: String, _ change: RulesChange) throws(DatabaseFault) -> JobAnswer {
+    func setRules(_ name: String, _ change: RulesChange) throws(DatabaseError) -> JobAnswer {
         guard let queueIndex = try findOrAddQueue(name) else { return .refused(.tooManyQueues) }
         beginChange()
         let queue = queues.rows[queueIndex]
@@ -16,7 +16,7 @@ extension JobMachine {
     }
 
     /// Gives a queue the rules that come with its first message or schedule.
-    func adopt(_ rules: QueueRules?, for queueIndex: Int) throws(DatabaseFault) {
+    func adopt(_ rules: QueueRules?, for queueIndex: Int) throws(DatabaseError) {
         let queue = queues.rows[queueIndex]
         let table = automation.rules
         guard let rules, table[queue.id]?.takesMessages != true else { return }
@@ -34,7 +34,7 @@ extension JobMachine {
     }
 
     /// Reads which of a queue's ready jobs may start. The answer holds until one of its jobs changes.
-    func line(of queue: QueueID) throws(DatabaseFault) -> Turns.Line {
+    func line(of queue: QueueID) throws(DatabaseError) -> Turns.Line {
         let turns = turns(of: queue)
         let frontCount = try tables.countAtFront(of: queue, max: turns.frontCountMax)
         guard machineVersion >= .strictOrder, let length = turns.lineLength else {
@@ -45,7 +45,7 @@ extension JobMachine {
 
     /// Whether the concurrencies of its queue and its key let a ready or held job run out of turn. Jobs at the front
     /// count as running, also in a queue that is not ordered, since they may be between two steps.
-    func hasSlot(for job: JobRow) throws(DatabaseFault) -> Bool {
+    func hasSlot(for job: JobRow) throws(DatabaseError) -> Bool {
         let turns = turns(of: job.queue)
         let frontCount = try tables.countAtFront(of: job.queue, max: turns.freeSlots ?? 0)
         guard turns.hasSlot(rank: job.rank, frontCount: frontCount) else { return false }
@@ -64,7 +64,7 @@ extension JobMachine {
     }
 
     /// Counts a lease against the job's key. Returns false if the key has lost its room since the job became ready.
-    func takeSlot(for job: JobRow) throws(DatabaseFault) -> Bool {
+    func takeSlot(for job: JobRow) throws(DatabaseError) -> Bool {
         guard job.extras.contains(.limit) else { return true }
         let keys = automation.keys
         let key = try keys.key(of: job)
@@ -76,7 +76,7 @@ extension JobMachine {
     }
 
     /// For a lease that no worker has seen: it counts against neither the queue's rate nor the key's.
-    func refundLease(of job: JobRow) throws(DatabaseFault) {
+    func refundLease(of job: JobRow) throws(DatabaseError) {
         if let rate = automation.rules[job.queue]?.limit.rate {
             try automation.rules.changeWindow(of: job.queue) { $0.refund(leaseAt: job.startedAt, of: rate) }
         }
@@ -88,7 +88,7 @@ extension JobMachine {
     }
 
     /// Reopens the queues and keys whose rate limits have room again. Returns whether there may be more.
-    func reopenRates() throws(DatabaseFault) -> Bool {
+    func reopenRates() throws(DatabaseError) -> Bool {
         let open = automation.rules.throttled.filter { $0.value <= time }.keys
         let keys = try automation.keys.due(JobLimits.jobsPerEntryMax, at: time)
         if !open.isEmpty || !keys.isEmpty { beginChange() }
@@ -98,13 +98,13 @@ extension JobMachine {
     }
 
     /// Clears all rate windows after a rewind. Otherwise recent leases would count until the time had caught up.
-    func resetRates() throws(DatabaseFault) {
+    func resetRates() throws(DatabaseError) {
         for queue in automation.rules.rows.keys { try automation.rules.changeWindow(of: queue) { $0 = RateWindow() } }
         try automation.keys.reset(in: database)
     }
 
     /// Makes held jobs ready for each sequence and key whose jobs have changed.
-    func admitHeld() throws(DatabaseFault) {
+    func admitHeld() throws(DatabaseError) {
         var budget = JobLimits.jobsPerEntryMax
         // A job that expires in either step lets in the next of its sequence. Each expiry spends some of the budget.
         repeat {
@@ -119,7 +119,7 @@ extension JobMachine {
         try admitHeld()
     }
 
-    private func admitHeld(of key: KeyTable.Key, _ budget: inout Int) throws(DatabaseFault) {
+    private func admitHeld(of key: KeyTable.Key, _ budget: inout Int) throws(DatabaseError) {
         let keys = automation.keys
         var found = try keys.row(of: key)
         if found == nil { found = try formerRow(of: key) }
@@ -153,7 +153,7 @@ extension JobMachine {
     /// Returns how many held jobs it has made ready, and whether any are left.
     private func admit(
         _ wanted: Int, of key: KeyTable.Key, _ budget: inout Int, _ keys: KeyTable
-    ) throws(DatabaseFault) -> (count: Int, hasMore: Bool) {
+    ) throws(DatabaseError) -> (count: Int, hasMore: Bool) {
         var count = 0
         // Loop, so that further jobs make up for expired ones.
         while true {
@@ -166,7 +166,7 @@ extension JobMachine {
     }
 
     /// Returns false if the job has expired, and is cancelled instead.
-    private func admit(_ id: JobID) throws(DatabaseFault) -> Bool {
+    private func admit(_ id: JobID) throws(DatabaseError) -> Bool {
         var job = try namedJob(id)
         // The worker of a lost lease may still report, until the job's next lease.
         guard !job.isExpired(at: time) || job.ending == .lost else {
@@ -180,7 +180,7 @@ extension JobMachine {
 
     /// Has held jobs change places with ready ones of a lower priority (job rule: admission). Returns false if the
     /// budget did not suffice.
-    private func putUrgentFirst(of key: KeyTable.Key, _ budget: inout Int) throws(DatabaseFault) -> Bool {
+    private func putUrgentFirst(of key: KeyTable.Key, _ budget: inout Int) throws(DatabaseError) -> Bool {
         while let pair = try automation.keys.turns?.misplacedPair(of: key) {
             guard budget > 0 else { return false }
             budget -= 1
@@ -194,7 +194,7 @@ extension JobMachine {
 
     /// Returns the job of another key that goes before this one: that with the earliest turn (job rule: fair turns).
     /// The caller then gives this job the first turn, so it is passed only once.
-    func passer(of job: JobRow, types: [String]) throws(DatabaseFault) -> JobRow? {
+    func passer(of job: JobRow, types: [String]) throws(DatabaseError) -> JobRow? {
         let keys = automation.keys
         guard job.extras.contains(.limit), job.rank != JobRank.front.milliseconds,
             let turns = keys.turns, automation.rules[job.queue]?.isOrdered != true,
@@ -206,12 +206,12 @@ extension JobMachine {
     }
 
     /// Rebuilds the row of a key that was deleted as idle before one of its settled jobs was restarted.
-    private func formerRow(of key: KeyTable.Key) throws(DatabaseFault) -> KeyTable.Row? {
+    private func formerRow(of key: KeyTable.Key) throws(DatabaseError) -> KeyTable.Row? {
         guard let id = try automation.keys.firstHeld(1, of: key).first else { return nil }
         return KeyTable.Row(limit: try automation.plan(of: try namedJob(id))?.limit?.limit ?? JobLimit())
     }
 
-    func figures(of name: String, in queue: String) throws(DatabaseFault) -> JobAnswer {
+    func figures(of name: String, in queue: String) throws(DatabaseError) -> JobAnswer {
         let keys = automation.keys
         guard let queueIndex = queues.index(of: queue) else { return .refused(.notFound) }
         let key = KeyTable.Key(queue: queues.rows[queueIndex].id, name: name)

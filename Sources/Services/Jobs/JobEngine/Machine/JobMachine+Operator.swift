@@ -3,7 +3,7 @@ import Reactor
 // Management commands from operators and applications.
 
 extension JobMachine {
-    func cancel(_ id: JobID, isForced: Bool) throws(DatabaseFault) -> JobAnswer {
+    func cancel(_ id: JobID, isForced: Bool) throws(DatabaseError) -> JobAnswer {
         if isForced { try endHolds(of: id) }
         guard var job = try findJob(id) else { return .refused(.notFound) }
         switch job.state {
@@ -24,7 +24,7 @@ extension JobMachine {
         return answer
     }
 
-    func retry(_ id: JobID, if seen: SeenState?, spares: Bool, from step: String?) throws(DatabaseFault) -> JobAnswer {
+    func retry(_ id: JobID, if seen: SeenState?, spares: Bool, from step: String?) throws(DatabaseError) -> JobAnswer {
         guard step == nil || machineVersion >= .safeDefaults else { return .refused(.awaitsFinish) }
         guard seen == nil || machineVersion >= .strictTurns else { return .refused(.upgradePending) }
         guard var job = try findJob(id) else { return .refused(.notFound) }
@@ -72,7 +72,7 @@ extension JobMachine {
 
     /// A retry by hand runs even a job that its next lease would cancel. Returns whether that has changed the job.
     @discardableResult
-    private func reprieve(_ job: inout JobRow) throws(DatabaseFault) -> Bool {
+    private func reprieve(_ job: inout JobRow) throws(DatabaseError) -> Bool {
         let hadDeadline = job.head.startBy != nil
         try tables.setDeadline(nil, of: &job)
         guard try isSuperseded(job) else { return hadDeadline }
@@ -81,7 +81,7 @@ extension JobMachine {
     }
 
     /// Restarts a settled job with all its attempts. It takes its unique key again, unless another job now holds it.
-    private func restart(_ job: inout JobRow) throws(DatabaseFault) {
+    private func restart(_ job: inout JobRow) throws(DatabaseError) {
         if let attempt = latestAttempt(of: job) {
             try notes.add(attempt, job.token, of: job.id)
             job.extras.insert(.attempts)
@@ -111,7 +111,7 @@ extension JobMachine {
         try tables.update(job)
     }
 
-    func configure(_ name: String, _ change: QueueChange) throws(DatabaseFault) -> JobAnswer {
+    func configure(_ name: String, _ change: QueueChange) throws(DatabaseError) -> JobAnswer {
         guard let queueIndex = try findOrAddQueue(name) else { return .refused(.tooManyQueues) }
         beginChange()
         let wasPaused = queues.rows[queueIndex].isPaused
@@ -124,7 +124,7 @@ extension JobMachine {
         return .queues([try figures(queueIndex)])
     }
 
-    func redrive(_ name: String, _ type: String?, _ max: Int, spares: Bool) throws(DatabaseFault) -> JobAnswer {
+    func redrive(_ name: String, _ type: String?, _ max: Int, spares: Bool) throws(DatabaseError) -> JobAnswer {
         guard let queueIndex = queues.index(of: name) else { return .refused(.notFound) }
         let queue = queues.rows[queueIndex].id
         let max = min(max, JobLimits.jobsPerEntryMax)
@@ -150,7 +150,7 @@ extension JobMachine {
         return .redriven(count: dead.count - superseded, superseded: superseded, hasMore: hasMore)
     }
 
-    func removeDead(_ ids: [JobID]) throws(DatabaseFault) -> JobAnswer {
+    func removeDead(_ ids: [JobID]) throws(DatabaseError) -> JobAnswer {
         var count = 0
         for id in ids where try findJob(id)?.state == .dead {
             try drop(id)
@@ -159,7 +159,7 @@ extension JobMachine {
         return .changed(count: count, hasMore: false)
     }
 
-    func fence(_ key: String, closes: Bool) throws(DatabaseFault) -> JobAnswer {
+    func fence(_ key: String, closes: Bool) throws(DatabaseError) -> JobAnswer {
         if !closes, let known = try keys.fence(key, at: time) { return .fence(known) }
         let fence = closes ? .lowest : last.job
         beginChange()
@@ -167,7 +167,7 @@ extension JobMachine {
         return .fence(fence)
     }
 
-    func resume() throws(DatabaseFault) -> JobAnswer {
+    func resume() throws(DatabaseError) -> JobAnswer {
         guard automation.isSuspended else { return .changed(count: 0, hasMore: false) }
         beginChange()
         try automation.resume()
@@ -176,7 +176,7 @@ extension JobMachine {
 
     private func firstDead(
         _ max: Int, _ type: String?, in queue: QueueID, spares: Bool
-    ) throws(DatabaseFault) -> [JobPosition] {
+    ) throws(DatabaseError) -> [JobPosition] {
         try lists.firstDead(max, in: queue, type: type, without: spares ? .overtaken : [])
     }
 }

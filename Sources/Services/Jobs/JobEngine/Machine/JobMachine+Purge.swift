@@ -3,7 +3,7 @@ import Reactor
 // A purge deletes the jobs that were in its states when it began, in entries of a bounded size (job rule: purges).
 
 extension JobMachine {
-    func purge(_ name: String, _ states: [JobState]) throws(DatabaseFault) -> JobAnswer {
+    func purge(_ name: String, _ states: [JobState]) throws(DatabaseError) -> JobAnswer {
         guard let queueIndex = queues.index(of: name) else { return .refused(.notFound) }
         // Leased jobs stay, because workers are running them.
         var states = states.filter { $0 != .leased }
@@ -24,12 +24,12 @@ extension JobMachine {
             count += found.count
         }
         let hasMore = states.contains { queues.rows[queueIndex][$0] > 0 }
-        guard count > 0 || !hasMore else { throw DatabaseFault(.corrupt, "a queue counts jobs that it does not have") }
+        guard count > 0 || !hasMore else { throw DatabaseError(.corrupt, "a queue counts jobs that it does not have") }
         return .changed(count: count, hasMore: hasMore)
     }
 
     /// Nil unless an earlier step of the purge could let in held jobs, which a later step would then delete.
-    private func purgeList(of queue: QueueRow, _ states: [JobState]) throws(DatabaseFault) -> PurgeList? {
+    private func purgeList(of queue: QueueRow, _ states: [JobState]) throws(DatabaseError) -> PurgeList? {
         if let list = try PurgeList(continuing: states, of: queue.id, in: database, at: time) { return list }
         guard !states.contains(.held), queue[.held] > 0,
             Set(states).reduce(0, { $0 + queue[$1] }) > JobLimits.jobsPerEntryMax
@@ -37,7 +37,7 @@ extension JobMachine {
         return try PurgeList(beginning: states, of: queue.id, in: database, at: time)
     }
 
-    private func advance(_ list: PurgeList) throws(DatabaseFault) -> JobAnswer {
+    private func advance(_ list: PurgeList) throws(DatabaseError) -> JobAnswer {
         beginChange()
         guard try list.extend(from: lists, at: time) else { return .changed(count: 0, hasMore: true) }
         let (ids, hasMore) = try list.take(JobLimits.jobsPerEntryMax)

@@ -2,7 +2,7 @@ import Reactor
 
 extension JobMachine {
     /// Answers a query from the current tables, including changes that are staged but not yet committed.
-    func answer(_ query: JobQuery) throws(DatabaseFault) -> JobAnswer {
+    func answer(_ query: JobQuery) throws(DatabaseError) -> JobAnswer {
         switch query {
         case .job(let id): return try details(of: id)
         case .list(let filter, let position, let limit):
@@ -31,15 +31,17 @@ extension JobMachine {
         }
     }
 
-    func summary(of job: JobRow) throws(DatabaseFault) -> JobSummary {
+    func summary(of job: JobRow) throws(DatabaseError) -> JobSummary {
         var summary = job.summary(queue: queues.name(of: job.queue))
-        if job.head.$sequence || job.extras.contains(.gated) { summary.standing = try standing(of: job) }
+        if job.head.$sequence || job.extras.contains(.gated) {
+            summary.sequencePosition = try sequencePosition(of: job)
+        }
         if let cause = try waitCause(of: job) { summary.waitsFor = cause }
         return summary
     }
 
     /// Only for queries. The answers to commands are stored, and must be equal on the copies of all releases.
-    private func figuresWithHeld(_ queueIndex: Int) throws(DatabaseFault) -> QueueFigures {
+    private func figuresWithHeld(_ queueIndex: Int) throws(DatabaseError) -> QueueFigures {
         var figures = try figures(queueIndex)
         let row = queues.rows[queueIndex]
         if row[.held] > 0, let since = try automation.keys.oldestSerial(in: row.id) {
@@ -49,7 +51,7 @@ extension JobMachine {
         return figures
     }
 
-    func figures(_ queueIndex: Int) throws(DatabaseFault) -> QueueFigures {
+    func figures(_ queueIndex: Int) throws(DatabaseError) -> QueueFigures {
         let row = queues.rows[queueIndex]
         // A copy, because the figures go to another thread and ThreadSanitizer cannot see copy-on-write at work.
         let counts = row.counts.map(\.self)
@@ -68,7 +70,7 @@ extension JobMachine {
         return figures
     }
 
-    func details(of id: JobID) throws(DatabaseFault) -> JobAnswer {
+    func details(of id: JobID) throws(DatabaseError) -> JobAnswer {
         guard let job = try findJob(id) else { return .refused(.notFound) }
         let (progress, result) = job.extras.contains(.notes) ? try notes.notes(of: id) : (nil, nil)
         var attempts = job.extras.contains(.attempts) ? try notes.attempts(of: id) : []
@@ -103,7 +105,7 @@ extension JobMachine {
     /// A page scans at most 1,000 rows, so a filtered page may be short even though more jobs follow.
     private func list(
         _ filter: JobFilter, after position: JobPosition?, limit: Int
-    ) throws(DatabaseFault) -> JobAnswer {
+    ) throws(DatabaseError) -> JobAnswer {
         let rowsMax = filter.isOneRange ? limit : JobLimits.rowsPerPageMax
         let positions = try positions(filter, after: position, max: rowsMax)
         var jobs: [JobSummary] = []
@@ -117,7 +119,7 @@ extension JobMachine {
 
     func positions(
         _ filter: JobFilter, after position: JobPosition?, max: Int
-    ) throws(DatabaseFault) -> [JobPosition] {
+    ) throws(DatabaseError) -> [JobPosition] {
         if let name = filter.sequence {
             guard let queueIndex = filter.queue.flatMap(queues.index) else { return [] }
             let key = SequenceTable.Key(queue: queues.rows[queueIndex].id, name: name)
@@ -151,7 +153,7 @@ extension JobMachine {
     /// The jobs of a state in all queues, in that state's order.
     private func mergedPositions(
         _ filter: JobFilter, _ state: JobState, after position: JobPosition?, max: Int
-    ) throws(DatabaseFault) -> [JobPosition] {
+    ) throws(DatabaseError) -> [JobPosition] {
         var found: [JobPosition] = []
         for row in queues.rows where row[state] > 0 {
             let more = try lists.next(max, state, in: row.id, type: filter.indexedType, after: position)

@@ -10,7 +10,7 @@ extension JobMachine {
 
     /// Returns the index of a queue that has jobs to drop. Looks at a bounded number of queues and moves `cursor` past
     /// them.
-    func findOld(from cursor: inout Int, at time: WallTime) throws(DatabaseFault) -> Int? {
+    func findOld(from cursor: inout Int, at time: WallTime) throws(DatabaseError) -> Int? {
         for _ in 0..<min(queues.rows.count, Self.queuesPerStep) {
             cursor = (cursor + 1) % queues.rows.count
             if try nextToDrop(cursor, at: time) != nil { return cursor }
@@ -19,7 +19,7 @@ extension JobMachine {
     }
 
     /// Deletes a bounded number of jobs that are over their queue's limits, beginning with the queue at `start`.
-    func dropOld(from start: Int = 0, at time: WallTime) throws(DatabaseFault) {
+    func dropOld(from start: Int = 0, at time: WallTime) throws(DatabaseError) {
         advanceTime(time)
         var left = Self.dropsPerStep
         for step in 0..<min(queues.rows.count, Self.queuesPerStep) {
@@ -30,12 +30,12 @@ extension JobMachine {
     }
 
     /// Deletes rows of keys and requests that no longer count. That changes no answer, so it needs no entry.
-    func forgetExpired() throws(DatabaseFault) {
+    func forgetExpired() throws(DatabaseError) {
         try keys.forget(Self.dropsPerStep, at: time)
         try requests.forget(Self.dropsPerStep, at: time)
     }
 
-    private func nextToDrop(_ queueIndex: Int, at time: WallTime) throws(DatabaseFault) -> JobID? {
+    private func nextToDrop(_ queueIndex: Int, at time: WallTime) throws(DatabaseError) -> JobID? {
         let row = queues.rows[queueIndex]
         if let id = try spared?.nextReleased(in: row.id) { return id }
         let age = min((row.retention ?? defaultRetention).age, JobLimits.waitMax)
@@ -49,7 +49,7 @@ extension JobMachine {
     }
 
     /// Called when a job settles. Drops up to two old jobs, so that an overfull queue shrinks back to its limit.
-    func makeRoom(_ queueIndex: Int) throws(DatabaseFault) {
+    func makeRoom(_ queueIndex: Int) throws(DatabaseError) {
         for _ in 0..<2 where isOverfull(queueIndex) {
             if let oldest = try oldestSettled(queueIndex) { try retire(oldest.id) }
         }
@@ -64,7 +64,7 @@ extension JobMachine {
         return row.settledCount - share.count > limit.count || row.settledBytes - share.bytes > limit.bytes
     }
 
-    private func oldestSettled(_ queueIndex: Int) throws(DatabaseFault) -> JobPosition? {
+    private func oldestSettled(_ queueIndex: Int) throws(DatabaseError) -> JobPosition? {
         let row = queues.rows[queueIndex]
         var oldest: JobPosition?
         for state in [JobState.completed, .cancelled] where row[state] > 0 {
@@ -74,7 +74,7 @@ extension JobMachine {
         return oldest
     }
 
-    private func oldest(_ state: JobState, in queue: QueueID) throws(DatabaseFault) -> JobPosition? {
+    private func oldest(_ state: JobState, in queue: QueueID) throws(DatabaseError) -> JobPosition? {
         guard let spared, let floor = try spared.last(state, in: queue) else {
             return try tables.first(1, state, in: queue).first
         }
@@ -83,7 +83,7 @@ extension JobMachine {
 
     /// Drops a job, or spares it for its family. Returns false if it can do neither yet.
     @discardableResult
-    private func retire(_ id: JobID) throws(DatabaseFault) -> Bool {
+    private func retire(_ id: JobID) throws(DatabaseError) -> Bool {
         let job = try namedJob(id)
         if let spared, let keeper = try keeper(of: job, spared) {
             // A job that finishes later in this millisecond could sort before it, where retention no longer looks.
@@ -100,7 +100,7 @@ extension JobMachine {
     }
 
     /// For whom the job has to stay. A dead job never stays for its children, because they stay for it.
-    private func keeper(of job: JobRow, _ spared: SparedChildren) throws(DatabaseFault) -> JobID? {
+    private func keeper(of job: JobRow, _ spared: SparedChildren) throws(DatabaseError) -> JobID? {
         // It blocks its sequence. Like a job that stays for its children, it has no parent to release it.
         if job.extras.contains(.sequence) { return SparedChildren.ownChildren }
         if job.extras.contains(.child), let parent = try findJob(try families.parent(of: job.id)),
@@ -112,7 +112,7 @@ extension JobMachine {
         return try spared.hasChildren(job.id) ? SparedChildren.ownChildren : nil
     }
 
-    func drop(_ id: JobID) throws(DatabaseFault) {
+    func drop(_ id: JobID) throws(DatabaseError) {
         let job = try namedJob(id)
         beginChange()
         try remove(job)

@@ -3,7 +3,7 @@ import Reactor
 extension JobMachine {
     private static let tickPrefix = "tick:"
 
-    func change(_ request: ScheduleRequest, _ table: ScheduleTable) throws(DatabaseFault) -> JobAnswer {
+    func change(_ request: ScheduleRequest, _ table: ScheduleTable) throws(DatabaseError) -> JobAnswer {
         let row = try table.row(request.name)
         switch (request.change, row) {
         case (.put(let schedule, let isPaused, let queueRules), _):
@@ -35,7 +35,7 @@ extension JobMachine {
     /// ticks themselves change or the schedule was paused.
     private func replace(
         _ row: ScheduleTable.Row?, with details: ScheduleDetails, at now: WallTime, _ table: ScheduleTable
-    ) throws(DatabaseFault) -> JobAnswer {
+    ) throws(DatabaseError) -> JobAnswer {
         guard details != row?.details else { return .schedules([details]) }
         let revision = beginChange()
         if let row, (row.details.schedule, row.details.isPaused) == (details.schedule, details.isPaused) {
@@ -52,7 +52,7 @@ extension JobMachine {
     }
 
     /// Answers with the schedules as they are afterwards.
-    func fire(_ firings: [Firing], _ table: ScheduleTable) throws(DatabaseFault) -> JobAnswer {
+    func fire(_ firings: [Firing], _ table: ScheduleTable) throws(DatabaseError) -> JobAnswer {
         var timings: [ScheduleTiming] = []
         for firing in firings {
             guard var row = try table.row(firing.number) else { continue }
@@ -68,7 +68,7 @@ extension JobMachine {
     }
 
     /// Tags the job with its schedule and tick. Those tags serve as the schedule's history.
-    private func enqueueJob(of row: ScheduleTable.Row, tick: WallTime?) throws(DatabaseFault) -> Enqueued? {
+    private func enqueueJob(of row: ScheduleTable.Row, tick: WallTime?) throws(DatabaseError) -> Enqueued? {
         var details = row.details
         guard let queueIndex = try findOrAddQueue(details.name.queue) else { return nil }
         var job = details.schedule.job
@@ -98,7 +98,7 @@ extension JobMachine {
 
     /// A tick that is due, and waits behind a job that has started (job rule: coalesced ticks). It is the last in line,
     /// or else the first, because with a delay beyond the schedule's period the last is never due.
-    private func joinableTick(of key: SequenceTable.Key) throws(DatabaseFault) -> JobRow? {
+    private func joinableTick(of key: SequenceTable.Key) throws(DatabaseError) -> JobRow? {
         guard let front = try sequences?.jobs(2, of: key), front.count == 2, let last = try sequences?.lastJob(of: key),
             try namedJob(front[0].id).token.rawValue != 0
         else { return nil }
@@ -108,7 +108,7 @@ extension JobMachine {
         }
     }
 
-    private func join(_ tick: NewJob, to job: inout JobRow) throws(DatabaseFault) {
+    private func join(_ tick: NewJob, to job: inout JobRow) throws(DatabaseError) {
         var tick = tick
         tick.tags = tick.tags.dropLast() + job.head.tags.suffix(1)
         try releaseKey(of: &job)

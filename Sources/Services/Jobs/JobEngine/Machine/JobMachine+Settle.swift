@@ -1,14 +1,14 @@
 import Reactor
 
 extension JobMachine {
-    func settle(_ settlements: [Settlement]) throws(DatabaseFault) -> JobAnswer {
+    func settle(_ settlements: [Settlement]) throws(DatabaseError) -> JobAnswer {
         var outcomes: [Settled] = []
         outcomes.reserveCapacity(settlements.count)
         for settlement in settlements { outcomes.append(try settle(settlement)) }
         return .settled(outcomes)
     }
 
-    func settle(_ settlement: Settlement) throws(DatabaseFault) -> Settled {
+    func settle(_ settlement: Settlement) throws(DatabaseError) -> Settled {
         if try adjustHold(to: settlement) { return .cancelled }
         guard var job = try findJob(settlement.id) else { return .notFound }
         guard job.token == settlement.token, settlement.token.rawValue != 0 else { return .leaseLost }
@@ -49,7 +49,7 @@ extension JobMachine {
 
     /// Settles a job whose lease has expired, but which has not been leased again
     /// (job rules: late settlement, lost leases).
-    private func settleLate(_ job: inout JobRow, _ outcome: Settlement.Outcome) throws(DatabaseFault) -> Settled {
+    private func settleLate(_ job: inout JobRow, _ outcome: Settlement.Outcome) throws(DatabaseError) -> Settled {
         beginChange()
         switch outcome {
         case .complete(let result):
@@ -80,19 +80,19 @@ extension JobMachine {
         }
     }
 
-    private func hasFollowUpForDeath(_ job: JobRow) throws(DatabaseFault) -> Bool {
+    private func hasFollowUpForDeath(_ job: JobRow) throws(DatabaseError) -> Bool {
         try automation.plan(of: job)?.followUps.contains { $0.trigger == .dead } ?? false
     }
 
     /// Undoes a lease's expiry when its worker reports after all, so the lease counts as an attempt again.
-    private func undoLeaseExpiry(_ job: inout JobRow) throws(DatabaseFault) {
+    private func undoLeaseExpiry(_ job: inout JobRow) throws(DatabaseError) {
         try notes.deleteAttempt(of: job.id, job.token)
         job.attempt += 1
         job.lostCount -= min(job.lostCount, 1)
         job.ending = .running
     }
 
-    private func complete(_ job: inout JobRow, _ result: [UInt8]?) throws(DatabaseFault) -> Settled {
+    private func complete(_ job: inout JobRow, _ result: [UInt8]?) throws(DatabaseError) -> Settled {
         if let result {
             try notes.set(result: result, of: job.id)
             job.extras.insert(.notes)
@@ -113,7 +113,7 @@ extension JobMachine {
 
     private func fail(
         _ job: inout JobRow, _ error: JobError, _ retryIn: Interval?, _ isFinal: Bool
-    ) throws(DatabaseFault) -> Settled {
+    ) throws(DatabaseError) -> Settled {
         try endAttempt(&job, .failed, error)
         clearSuspicion(of: &job)
         queues[queues.index(of: job.queue)].failed += 1
@@ -135,7 +135,7 @@ extension JobMachine {
         return .done(job.state, expiresAt: nil)
     }
 
-    private func extend(_ job: inout JobRow, _ lease: Interval?, _ progress: [UInt8]?) throws(DatabaseFault) -> Settled
+    private func extend(_ job: inout JobRow, _ lease: Interval?, _ progress: [UInt8]?) throws(DatabaseError) -> Settled
     {
         if let progress {
             try notes.set(progress: progress, of: job.id)
@@ -146,7 +146,7 @@ extension JobMachine {
         return .done(.leased, expiresAt: WallTime(milliseconds: job.rank))
     }
 
-    private func release(_ job: inout JobRow, _ delay: Interval?, _ reason: String?) throws(DatabaseFault) -> Settled {
+    private func release(_ job: inout JobRow, _ delay: Interval?, _ reason: String?) throws(DatabaseError) -> Settled {
         // A job that is released again and again would push its errors out of its history.
         if machineVersion >= .gates, job.extras.contains(.attempts) { try notes.deleteIdleRelease(of: job.id) }
         try endAttempt(&job, .released, reason.map { JobError(message: $0) })
@@ -164,7 +164,7 @@ extension JobMachine {
     }
 
     /// It adds no attempt to the history, where it would push out the lost leases.
-    private func giveBack(_ job: inout JobRow) throws(DatabaseFault) -> Settled {
+    private func giveBack(_ job: inout JobRow) throws(DatabaseError) -> Settled {
         job.ending = .released
         job.attempt -= 1
         try refundLease(of: job)
@@ -175,7 +175,7 @@ extension JobMachine {
 
     /// A job that can never start again must not keep its key, its place in an ordered queue or its parent waiting
     /// (job rule: expiry). Returns whether it has cancelled the job.
-    private func expire(_ job: inout JobRow, ifLateAt start: WallTime) throws(DatabaseFault) -> Bool {
+    private func expire(_ job: inout JobRow, ifLateAt start: WallTime) throws(DatabaseError) -> Bool {
         guard machineVersion >= .safeDefaults, job.isExpired(at: start) else { return false }
         try discard(&job, as: .expired)
         return true
@@ -188,7 +188,7 @@ extension JobMachine {
     }
 
     /// Records how the current attempt ended. The caller writes the job's row.
-    func endAttempt(_ job: inout JobRow, _ ending: JobAttempt.Ending, _ error: JobError?) throws(DatabaseFault) {
+    func endAttempt(_ job: inout JobRow, _ ending: JobAttempt.Ending, _ error: JobError?) throws(DatabaseError) {
         job.ending = ending
         job.extras.insert(.attempts)
         let attempt = JobAttempt(

@@ -20,7 +20,7 @@ final class JobNotes {
     private let deleteTag: Statement
     private let selectTagged: Statement
 
-    init(_ database: Database) throws(DatabaseFault) {
+    init(_ database: Database) throws(DatabaseError) {
         selectNotes = try database.prepare("SELECT progress, result FROM notes WHERE id = ?")
         setProgress = try database.prepare(
             "INSERT INTO notes (id, progress) VALUES (?, ?) ON CONFLICT DO UPDATE SET progress = excluded.progress")
@@ -65,58 +65,58 @@ final class JobNotes {
 // MARK: - Progress and results
 
 extension JobNotes {
-    func set(progress: [UInt8], of id: JobID) throws(DatabaseFault) {
+    func set(progress: [UInt8], of id: JobID) throws(DatabaseError) {
         try setProgress.bind(id.rawValue).run(blob: progress)
     }
 
-    func set(result: [UInt8], of id: JobID) throws(DatabaseFault) {
+    func set(result: [UInt8], of id: JobID) throws(DatabaseError) {
         try setResult.bind(id.rawValue).run(blob: result)
     }
 
-    func notes(of id: JobID) throws(DatabaseFault) -> (progress: [UInt8]?, result: [UInt8]?) {
+    func notes(of id: JobID) throws(DatabaseError) -> (progress: [UInt8]?, result: [UInt8]?) {
         try selectNotes.bind(id.rawValue).first { row in
             (row.isNull(0) ? nil : row.blob(0), row.isNull(1) ? nil : row.blob(1))
         } ?? (nil, nil)
     }
 
-    func deleteNotes(of id: JobID) throws(DatabaseFault) { try deleteNotes.bind(id.rawValue).run() }
+    func deleteNotes(of id: JobID) throws(DatabaseError) { try deleteNotes.bind(id.rawValue).run() }
 }
 
 // MARK: - Attempts
 
 extension JobNotes {
     /// Stores an attempt, and trims the job's history to the latest `JobLimits.attemptsKeptMax`.
-    func add(_ attempt: JobAttempt, _ token: JobToken, of id: JobID) throws(DatabaseFault) {
+    func add(_ attempt: JobAttempt, _ token: JobToken, of id: JobID) throws(DatabaseError) {
         insertAttempt.bind(id.rawValue).bind(token.rawValue).bind(Int(attempt.number)).bind(attempt.worker)
         insertAttempt.bind(attempt.startedAt).bind(attempt.endedAt ?? attempt.startedAt)
         try insertAttempt.bind(Int(attempt.ending.rawValue)).bind(attempt.error.map(Self.bytes)).run()
         try trimAttempts.bind(id.rawValue).bind(JobLimits.attemptsKeptMax).run()
     }
 
-    func set(_ error: JobError, of id: JobID, _ token: JobToken) throws(DatabaseFault) {
+    func set(_ error: JobError, of id: JobID, _ token: JobToken) throws(DatabaseError) {
         try setError.bind(Self.bytes(of: error)).bind(id.rawValue).bind(token.rawValue).run()
     }
 
-    func deleteAttempt(of id: JobID, _ token: JobToken) throws(DatabaseFault) {
+    func deleteAttempt(of id: JobID, _ token: JobToken) throws(DatabaseError) {
         try deleteAttempt.bind(id.rawValue).bind(token.rawValue).run()
     }
 
     /// Deletes the latest attempt if it was released, and the job has reached no new step since that began.
-    func deleteIdleRelease(of id: JobID) throws(DatabaseFault) { try deleteIdleRelease.bind(id.rawValue).run() }
+    func deleteIdleRelease(of id: JobID) throws(DatabaseError) { try deleteIdleRelease.bind(id.rawValue).run() }
 
     /// The reason that the worker gave when it released this lease.
-    func reason(of id: JobID, _ token: JobToken) throws(DatabaseFault) -> String? {
+    func reason(of id: JobID, _ token: JobToken) throws(DatabaseError) -> String? {
         try selectReason.bind(id.rawValue).bind(token.rawValue).first { Self.error($0.blob(0))?.message } ?? nil
     }
 
-    func deleteAttempts(of id: JobID) throws(DatabaseFault) { try deleteAttempts.bind(id.rawValue).run() }
+    func deleteAttempts(of id: JobID) throws(DatabaseError) { try deleteAttempts.bind(id.rawValue).run() }
 
-    func attempts(of id: JobID) throws(DatabaseFault) -> [JobAttempt] {
+    func attempts(of id: JobID) throws(DatabaseError) -> [JobAttempt] {
         try selectAttempts.bind(id.rawValue).all { Self.attempt($0) }
     }
 
     /// The latest attempt that failed or lost its lease.
-    func lastFailure(of id: JobID) throws(DatabaseFault) -> JobAttempt? {
+    func lastFailure(of id: JobID) throws(DatabaseError) -> JobAttempt? {
         try selectLastFailure.bind(id.rawValue).first { Self.attempt($0) }
     }
 
@@ -144,16 +144,16 @@ extension JobNotes {
 extension JobNotes {
     static func hash(of tag: String) -> UInt64 { XXH3.hash(tag.utf8.span, seed: 0) }
 
-    func add(_ tags: [String], of id: JobID) throws(DatabaseFault) {
+    func add(_ tags: [String], of id: JobID) throws(DatabaseError) {
         for tag in tags { try insertTag.bind(Self.hash(of: tag)).bind(id.rawValue).run() }
     }
 
-    func delete(_ tags: [String], of id: JobID) throws(DatabaseFault) {
+    func delete(_ tags: [String], of id: JobID) throws(DatabaseError) {
         for tag in tags { try deleteTag.bind(Self.hash(of: tag)).bind(id.rawValue).run() }
     }
 
     /// Returns the jobs with this tag, newest first. A hash collision can add jobs with another tag.
-    func tagged(_ tag: String, before id: JobID, max: Int) throws(DatabaseFault) -> [JobID] {
+    func tagged(_ tag: String, before id: JobID, max: Int) throws(DatabaseError) -> [JobID] {
         try selectTagged.bind(Self.hash(of: tag)).bind(id.rawValue).bind(max).all { JobID(rawValue: $0.uint(0)) }
     }
 }

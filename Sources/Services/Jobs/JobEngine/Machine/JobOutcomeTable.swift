@@ -34,7 +34,7 @@ final class JobOutcomeTable {
     /// The most that outcomes age from one entry to the next.
     static let stepMax = Interval.seconds(10)
 
-    init(_ database: Database) throws(DatabaseFault) {
+    init(_ database: Database) throws(DatabaseError) {
         select = try database.prepare("SELECT time, answer FROM requests WHERE high = ? AND low = ?")
         selectHighest = try database.prepare("SELECT low FROM requests WHERE high = ? ORDER BY low DESC LIMIT 1")
         insert = try database.prepare("INSERT OR REPLACE INTO requests (high, low, time, answer) VALUES (?, ?, ?, ?)")
@@ -43,17 +43,17 @@ final class JobOutcomeTable {
         delete = try database.prepare("DELETE FROM requests WHERE high = ? AND low <= ?")
     }
 
-    func outcome(of id: WriteID, at time: WallTime) throws(DatabaseFault) -> Outcome? {
+    func outcome(of id: WriteID, at time: WallTime) throws(DatabaseError) -> Outcome? {
         guard Int(truncatingIfNeeded: id.low) <= (try highest(of: id.high)) else { return nil }
         let found = try select.bind(id.high).bind(id.low).first { ($0.time(0), $0.blob(1)) }
         guard let (noted, bytes) = found, noted + JobLimits.requestMemory > ownTime(time) else { return nil }
         guard let outcome = try? Self.read(bytes.span) else {
-            throw DatabaseFault(.corrupt, "the outcome of a request can't be read")
+            throw DatabaseError(.corrupt, "the outcome of a request can't be read")
         }
         return outcome
     }
 
-    func note(_ id: WriteID, _ outcome: Outcome, at time: WallTime) throws(DatabaseFault) {
+    func note(_ id: WriteID, _ outcome: Outcome, at time: WallTime) throws(DatabaseError) {
         noted += 1
         highest[id.high] = max(try highest(of: id.high), Int(truncatingIfNeeded: id.low))
         try insert.bind(id.high).bind(id.low).bind(ownTime(time)).run(blob: Self.bytes(of: outcome))
@@ -61,7 +61,7 @@ final class JobOutcomeTable {
 
     /// Deletes the expired outcomes of one sender, taking senders in turn. The limit is `max` or twice the number added
     /// since the last call, whichever is more, so that the table does not grow for ever.
-    func forget(_ max: Int = 0, at time: WallTime) throws(DatabaseFault) {
+    func forget(_ max: Int = 0, at time: WallTime) throws(DatabaseError) {
         let max = Swift.max(max, 2 * noted)
         noted = 0
         guard max > 0, let next = try nextSender() else { return }
@@ -72,7 +72,7 @@ final class JobOutcomeTable {
         if let last = old.last { try delete.bind(next).bind(last).run() }
     }
 
-    private func highest(of sender: UInt64) throws(DatabaseFault) -> Int {
+    private func highest(of sender: UInt64) throws(DatabaseError) -> Int {
         if let known = highest[sender] { return known }
         if highest.count == Self.sendersMax { highest = [:] }
         let found = try selectHighest.bind(sender).first { $0.int(0) } ?? .min
@@ -83,7 +83,7 @@ final class JobOutcomeTable {
     private func ownTime(_ time: WallTime) -> WallTime { time - skipped }
 
     /// Wraps around at the end. SQLite treats numbers from 2^63 up as negative, so 2^63 is the lowest.
-    private func nextSender() throws(DatabaseFault) -> UInt64? {
+    private func nextSender() throws(DatabaseError) -> UInt64? {
         if let sender, let next = try selectSender.bind(sender).first({ $0.uint(0) }) { return next }
         return try selectSender.bind(1 << 63 as UInt64).first { $0.uint(0) }
     }
@@ -105,13 +105,13 @@ final class JobOutcomeTable {
         return writer.bytes
     }
 
-    private static func read(_ bytes: Span<UInt8>) throws(WireFault) -> Outcome {
+    private static func read(_ bytes: Span<UInt8>) throws(WireError) -> Outcome {
         var reader = WireReader(bytes)
         switch try reader.word(Kind.self) {
         case .answered: return .answered(try JobAnswer(reading: try reader.span(reader.remaining)))
         case .leased:
             let token = JobToken(rawValue: try reader.number())
-            let ids = try reader.list(max: JobLimits.jobsPerEntryMax) { reader throws(WireFault) in
+            let ids = try reader.list(max: JobLimits.jobsPerEntryMax) { reader throws(WireError) in
                 try reader.jobID()
             }
             return .leased(ids, token)

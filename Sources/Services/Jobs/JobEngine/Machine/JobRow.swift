@@ -171,7 +171,7 @@ struct JobHead: Sendable {
         return writer.bytes
     }
 
-    init(reading bytes: Span<UInt8>) throws(WireFault) {
+    init(reading bytes: Span<UInt8>) throws(WireError) {
         var reader = WireReader(bytes)
         let first: UInt8 = try reader.number()
         let sequence = first == Self.sequenceMark ? try JobSequence(reading: &reader) : nil
@@ -180,8 +180,8 @@ struct JobHead: Sendable {
         attemptsMax = try reader.number()
         timeout = try reader.interval()
         backoff = try Backoff(reading: &reader)
-        unique = try reader.optional { reader throws(WireFault) in try UniqueKey(reading: &reader) }
-        tags = try reader.list(max: JobLimits.tagsMax) { reader throws(WireFault) in try reader.text() }
+        unique = try reader.optional { reader throws(WireError) in try UniqueKey(reading: &reader) }
+        tags = try reader.list(max: JobLimits.tagsMax) { reader throws(WireError) in try reader.text() }
         if reader.remaining > 0 { startBy = try reader.time() }
         try reader.finish()
     }

@@ -164,7 +164,7 @@ extension JobSchema {
     /// Added to the number of rules that are older than the file's tables.
     private static let oldRulesOffset = 50
 
-    static func version(of database: Database) throws(DatabaseFault) -> Version {
+    static func version(of database: Database) throws(DatabaseError) -> Version {
         let stored = try database.number(of: "user_version")
         let hasCheckpoint = stored > checkpointOffset
         let number = hasCheckpoint ? stored - checkpointOffset : stored
@@ -174,7 +174,7 @@ extension JobSchema {
         return Version(tables: openingVersion, machineVersion: number - oldRulesOffset, hasCheckpoint: hasCheckpoint)
     }
 
-    static func changeVersion(of database: Database, _ change: (inout Version) -> Void) throws(DatabaseFault) {
+    static func changeVersion(of database: Database, _ change: (inout Version) -> Void) throws(DatabaseError) {
         let old = try version(of: database)
         var new = old
         change(&new)
@@ -184,7 +184,7 @@ extension JobSchema {
         try database.execute("PRAGMA user_version = \(new.machineVersion + offsets);")
     }
 
-    static func machineVersion(of database: Database) throws(DatabaseFault) -> MachineVersion {
+    static func machineVersion(of database: Database) throws(DatabaseError) -> MachineVersion {
         nearestMachineVersion(to: try version(of: database).machineVersion)
     }
 
@@ -192,7 +192,7 @@ extension JobSchema {
         MachineVersion.allCases.last { $0.rawValue <= version } ?? .basic
     }
 
-    static func store(_ machineVersion: MachineVersion, in database: Database) throws(DatabaseFault) {
+    static func store(_ machineVersion: MachineVersion, in database: Database) throws(DatabaseError) {
         try changeVersion(of: database) {
             $0.tables = max(machineVersion.rawValue, openingVersion)
             $0.machineVersion = machineVersion.rawValue
@@ -201,7 +201,7 @@ extension JobSchema {
 
     /// Takes the steps that have waited for this entry, within the caller's transaction.
     static func upgradeMachine(_ database: Database, from old: MachineVersion, to new: MachineVersion)
-        throws(DatabaseFault)
+        throws(DatabaseError)
     {
         for version in old.rawValue + 1...new.rawValue where waitsForEntry(version) {
             try database.execute(migrations[version - 1])
@@ -224,18 +224,18 @@ extension JobSchema {
     }()
 
     /// A statement that fails on a damaged name would look like a bug, and the file would never be replaced.
-    static func checkDefinitions(in database: Database, version: Int) throws(DatabaseFault) {
+    static func checkDefinitions(in database: Database, version: Int) throws(DatabaseError) {
         guard version >= 0 else { throw StoredNumber.impossible(in: "the header") }
         guard expectedDefinitions.indices.contains(version - 1) else { return }
         guard try evidentVersion(of: database) == version else { throw StoredNumber.impossible(in: "the header") }
         let found = try definitions(in: database)
         if let name = expectedDefinitions[version - 1].filter({ found[$0] != $1 }).keys.min() {
-            throw DatabaseFault(.corrupt, "the definition of \(name) is damaged")
+            throw DatabaseError(.corrupt, "the definition of \(name) is damaged")
         }
     }
 
     /// The header's version, or a higher one if the file has that version's tables.
-    static func evidentVersion(of database: Database) throws(DatabaseFault) -> Int {
+    static func evidentVersion(of database: Database) throws(DatabaseError) -> Int {
         let introductions = try definitions(in: database).compactMap { name, definition in
             expectedDefinitions.firstIndex { $0[name] == definition }.map { $0 + 1 }
         }
@@ -243,7 +243,7 @@ extension JobSchema {
     }
 
     /// The header's rules, unless the tables show that the header is damaged.
-    static func evidentMachineVersion(of database: Database) throws(DatabaseFault) -> MachineVersion {
+    static func evidentMachineVersion(of database: Database) throws(DatabaseError) -> MachineVersion {
         let header = try version(of: database)
         let tables = try evidentVersion(of: database)
         return nearestMachineVersion(to: tables > header.tables ? tables : header.machineVersion)
@@ -251,7 +251,7 @@ extension JobSchema {
 
     /// A sum of each definition's bytes, which any flipped bit changes. It ignores order and white space, since SQLite
     /// rewrites the text of an altered table.
-    private static func definitions(in database: Database) throws(DatabaseFault) -> [String: Int] {
+    private static func definitions(in database: Database) throws(DatabaseError) -> [String: Int] {
         let rows = try database.prepare("SELECT name, sql FROM sqlite_schema").all { row in
             var sum = 0
             for byte in row.blob(1) where byte != UInt8(ascii: " ") && byte != UInt8(ascii: "\n") {

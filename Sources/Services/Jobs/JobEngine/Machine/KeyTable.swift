@@ -42,7 +42,7 @@ final class KeyTable {
     private let selectHeld: Statement
     private let selectOldestSerial: Statement
 
-    init(_ database: Database) throws(DatabaseFault) {
+    init(_ database: Database) throws(DatabaseError) {
         let ofKey = "WHERE queue = ? AND key = ?"
         selectRow = try database.prepare("SELECT bounds, recent, wake FROM limits \(ofKey)")
         insertRow = try database.prepare(
@@ -78,7 +78,7 @@ final class KeyTable {
         try prepareTurns(database)
     }
 
-    func prepareTurns(_ database: Database) throws(DatabaseFault) { turns = try TurnTable(database) }
+    func prepareTurns(_ database: Database) throws(DatabaseError) { turns = try TurnTable(database) }
 
     func touch(_ key: Key) { touched.add(key) }
 
@@ -88,17 +88,17 @@ final class KeyTable {
 // MARK: - Limits
 
 extension KeyTable {
-    func row(of key: Key) throws(DatabaseFault) -> Row? {
+    func row(of key: Key) throws(DatabaseError) -> Row? {
         let found = try selectRow.bind(key).first { ($0.blob(0), $0.blob(1), $0.isNull(2) ? nil : $0.time(2)) }
         guard let (bounds, recent, wake) = found else { return nil }
         var reader = WireReader(bounds.span)
         guard let limit = try? JobLimit(reading: &reader) else {
-            throw DatabaseFault(.corrupt, "the limit of a key can't be read")
+            throw DatabaseError(.corrupt, "the limit of a key can't be read")
         }
         return Row(limit: limit, window: RateWindow(recent), wake: wake)
     }
 
-    func set(_ row: Row?, of key: Key) throws(DatabaseFault) {
+    func set(_ row: Row?, of key: Key) throws(DatabaseError) {
         knownWake = .none
         guard let row else { return try deleteRow.bind(key).run() }
         var writer = WireWriter(capacity: 32)
@@ -106,12 +106,12 @@ extension KeyTable {
         try insertRow.bind(key).bind(writer.bytes).bind(row.window.bytes).bind(row.wake).run()
     }
 
-    func due(_ max: Int, at time: WallTime) throws(DatabaseFault) -> [Key] {
+    func due(_ max: Int, at time: WallTime) throws(DatabaseError) -> [Key] {
         try selectDue.bind(time).bind(max).all { Key(queue: QueueID(rawValue: $0.int(0)), name: $0.text(1)) }
     }
 
     var nextWake: WallTime? {
-        get throws(DatabaseFault) {
+        get throws(DatabaseError) {
             if let knownWake { return knownWake }
             let wake = try StoredNumber.checked(rank: try selectWake.first { $0.uint(0) }).map(
                 WallTime.init(milliseconds:))
@@ -121,7 +121,7 @@ extension KeyTable {
     }
 
     /// Whether every limit can be decoded, and `keyed` has the queue and state of each job with a limit.
-    static func isSound(in database: Database) throws(DatabaseFault) -> Bool {
+    static func isSound(in database: Database) throws(DatabaseError) -> Bool {
         let unreadable = try database.ids(of: "SELECT queue, bounds FROM limits") { row in
             let bounds = row.blob(1)
             var reader = WireReader(bounds.span)
@@ -140,7 +140,7 @@ extension KeyTable {
     func forgetWake() { knownWake = .none }
 
     /// Forgets all recent leases, and makes every key due for a check.
-    func reset(in database: Database) throws(DatabaseFault) {
+    func reset(in database: Database) throws(DatabaseError) {
         knownWake = .none
         try database.execute("UPDATE limits SET recent = x'', wake = 0")
     }
@@ -150,7 +150,7 @@ extension KeyTable {
 
 extension KeyTable {
     /// The job's limit replaces the key's.
-    func add(_ job: JobRow, _ limit: KeyLimit) throws(DatabaseFault) {
+    func add(_ job: JobRow, _ limit: KeyLimit) throws(DatabaseError) {
         let key = Key(queue: job.queue, name: limit.key)
         try bindState(of: job, to: insertJob.bind(key)).run()
         // Only a salvage adds ready jobs.
@@ -162,13 +162,13 @@ extension KeyTable {
         try set(Row(limit: limit.limit, window: (isSameRate ? before?.window : nil) ?? RateWindow()), of: key)
     }
 
-    func update(_ job: JobRow, entry: UInt64) throws(DatabaseFault) {
+    func update(_ job: JobRow, entry: UInt64) throws(DatabaseError) {
         touch(try key(of: job))
         if let turns { return try turns.update(job, entry: entry) }
         try bindState(of: job, to: updateJob).run()
     }
 
-    func remove(_ job: JobRow) throws(DatabaseFault) {
+    func remove(_ job: JobRow) throws(DatabaseError) {
         if !job.state.isSettled { touch(try key(of: job)) }
         try deleteJob.bind(job.id.rawValue).run()
     }
@@ -177,7 +177,7 @@ extension KeyTable {
         statement.bind(Int(job.state.rawValue)).bind(job.heldRank).bind(job.id.rawValue)
     }
 
-    func key(of job: JobRow) throws(DatabaseFault) -> Key {
+    func key(of job: JobRow) throws(DatabaseError) -> Key {
         guard let name = try selectKey.bind(job.id.rawValue).first({ $0.text(0) }) else {
             throw JobTables.damaged(job.id)
         }
@@ -187,26 +187,26 @@ extension KeyTable {
     /// Counts the jobs in the states from `first` to `last`, up to `max`.
     func count(
         _ first: JobState, through last: JobState? = nil, of key: Key, max: Int = JobLimits.concurrencyMax
-    ) throws(DatabaseFault) -> Int {
+    ) throws(DatabaseError) -> Int {
         countJobs.bind(key).bind(Int(first.rawValue)).bind(Int((last ?? first).rawValue))
         return try countJobs.bind(max).first { $0.int(0) } ?? 0
     }
 
-    func countHeldAtFront(of key: Key, max: Int) throws(DatabaseFault) -> Int {
+    func countHeldAtFront(of key: Key, max: Int) throws(DatabaseError) -> Int {
         try countHeldFront.bind(key).bind(max).first { $0.int(0) } ?? 0
     }
 
     /// Looks up each ready job, because `keyed` has their ranks only since version 10.
-    func countReadyAtFront(of key: Key, max: Int) throws(DatabaseFault) -> Int {
+    func countReadyAtFront(of key: Key, max: Int) throws(DatabaseError) -> Int {
         try countReadyFront.bind(key).bind(max).first { $0.int(0) } ?? 0
     }
 
-    func firstHeld(_ max: Int, of key: Key) throws(DatabaseFault) -> [JobID] {
+    func firstHeld(_ max: Int, of key: Key) throws(DatabaseError) -> [JobID] {
         try selectHeld.bind(key).bind(max).all { JobID(rawValue: $0.uint(0)) }
     }
 
     /// The key's unfinished jobs that are in no implicit sequence: started ones, and then the others by their ids.
-    func ungated(_ max: Int, of key: Key, in database: Database) throws(DatabaseFault) -> [JobID] {
+    func ungated(_ max: Int, of key: Key, in database: Database) throws(DatabaseError) -> [JobID] {
         let select = try database.prepare(
             """
             SELECT id FROM keyed INDEXED BY keyed_by_state CROSS JOIN jobs USING (id)
@@ -218,13 +218,13 @@ extension KeyTable {
     }
 
     /// Since when the oldest job has waited for an earlier run of the same work. Looks at a bounded number of keys.
-    func oldestSerial(in queue: QueueID) throws(DatabaseFault) -> WallTime? {
+    func oldestSerial(in queue: QueueID) throws(DatabaseError) -> WallTime? {
         selectOldestSerial.bind(queue.rawValue).bind(KeyLimit.serialPrefix).bind(JobLimits.rowsPerPageMax)
         return try selectOldestSerial.first { $0.isNull(0) ? nil : $0.time(0) } ?? nil
     }
 
     /// How many more leases the key may have now.
-    func room(of key: Key, _ row: Row, at time: WallTime) throws(DatabaseFault) -> Int {
+    func room(of key: Key, _ row: Row, at time: WallTime) throws(DatabaseError) -> Int {
         let running = row.limit.concurrency == nil ? 0 : try count(.leased, of: key)
         return row.limit.room(running: running, row.window, at: time)
     }

@@ -24,7 +24,7 @@ final class PoisonSuspects {
     /// The lines of one queue that have floors. Beyond it, they are read anew.
     private static let linesMax = 10_000
 
-    init(_ database: Database) throws(DatabaseFault) {
+    init(_ database: Database) throws(DatabaseError) {
         let isPoisonSuspect = "lost >= \(JobLimits.lostLeasesMax - 1)"
         selectRunning = try database.prepare(
             """
@@ -41,7 +41,7 @@ final class PoisonSuspects {
     }
 
     /// If the worker runs a suspect, returns since when. It reads all leased jobs, since suspects are rare.
-    func runningSince(at worker: String) throws(DatabaseFault) -> WallTime? {
+    func runningSince(at worker: String) throws(DatabaseError) -> WallTime? {
         try selectRunning.bind(Int(JobState.leased.rawValue)).bind(worker).first { $0.time(0) }
     }
 }
@@ -50,7 +50,7 @@ final class PoisonSuspects {
 
 extension PoisonSuspects {
     /// Returns the first ready jobs that are no suspects, of one type or of all.
-    func firstSound(_ max: Int, of type: String?, in queue: QueueRow) throws(DatabaseFault) -> [JobPosition] {
+    func firstSound(_ max: Int, of type: String?, in queue: QueueRow) throws(DatabaseError) -> [JobPosition] {
         let line: Line = type.map { Array($0.utf8) }
         var walk = Walk(floors: floors[queue.id]?[line] ?? [:], max: max)
         while let start = walk.restart.take() {

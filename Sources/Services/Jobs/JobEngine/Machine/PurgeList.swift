@@ -18,7 +18,7 @@ final class PurgeList {
     private static func bits(_ states: some Sequence<JobState>) -> Int { states.reduce(0) { $0 | 1 << $1.rawValue } }
 
     init(beginning states: [JobState], of queue: QueueID, in database: Database, at time: WallTime)
-        throws(DatabaseFault)
+        throws(DatabaseError)
     {
         try Self.remove(of: queue, idleSince: time - Self.pauseMax, in: database)
         self.database = database
@@ -28,7 +28,7 @@ final class PurgeList {
     }
 
     init?(continuing states: [JobState], of queue: QueueID, in database: Database, at time: WallTime)
-        throws(DatabaseFault)
+        throws(DatabaseError)
     {
         let select = try database.prepare(
             "SELECT rank, job, unlisted FROM purges WHERE queue = ? AND states = ? AND time > ?")
@@ -42,14 +42,14 @@ final class PurgeList {
     }
 
     /// Removes the queue's lists, or those whose last step was no later than `idleSince`.
-    static func remove(of queue: QueueID, idleSince: WallTime? = nil, in database: Database) throws(DatabaseFault) {
+    static func remove(of queue: QueueID, idleSince: WallTime? = nil, in database: Database) throws(DatabaseError) {
         let select = try database.prepare("SELECT states FROM purges WHERE queue = ? AND time <= ifnull(?, time)")
         for states in try select.bind(queue.rawValue).bind(idleSince).all({ $0.int(0) }) {
             try remove(of: queue, states: states, in: database)
         }
     }
 
-    private static func remove(of queue: QueueID, states: Int, in database: Database) throws(DatabaseFault) {
+    private static func remove(of queue: QueueID, states: Int, in database: Database) throws(DatabaseError) {
         for table in ["purges", "purged"] {
             let delete = try database.prepare("DELETE FROM \(table) WHERE queue = ? AND states = ?")
             try delete.bind(queue.rawValue).bind(states).run()
@@ -59,7 +59,7 @@ final class PurgeList {
     func covers(_ state: JobState) -> Bool { states & Self.bits([state]) != 0 }
 
     /// Lists further jobs, and returns whether the list is complete.
-    func extend(from lists: JobLists, at time: WallTime) throws(DatabaseFault) -> Bool {
+    func extend(from lists: JobLists, at time: WallTime) throws(DatabaseError) -> Bool {
         let insert = try database.prepare("INSERT OR IGNORE INTO purged VALUES (?, ?, ?)")
         var room = Self.listedPerEntryMax
         for state in JobState.allCases where unlisted & Self.bits([state]) != 0 && room > 0 {
@@ -78,7 +78,7 @@ final class PurgeList {
     }
 
     /// The list is gone once it has no more.
-    func take(_ max: Int) throws(DatabaseFault) -> (ids: [JobID], hasMore: Bool) {
+    func take(_ max: Int) throws(DatabaseError) -> (ids: [JobID], hasMore: Bool) {
         let select = try database.prepare("SELECT job FROM purged WHERE queue = ? AND states = ? ORDER BY job LIMIT ?")
         let ids = try select.bind(queue.rawValue).bind(states).bind(max + 1).all { JobID(rawValue: $0.uint(0)) }
         guard ids.count > max else {

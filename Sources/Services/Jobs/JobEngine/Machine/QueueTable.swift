@@ -41,7 +41,7 @@ struct QueueTable {
     private let insert: Statement
     private let update: Statement
 
-    init(_ database: Database) throws(DatabaseFault) {
+    init(_ database: Database) throws(DatabaseError) {
         insert = try database.prepare("INSERT INTO queues (id, name) VALUES (?, ?)")
         update = try database.prepare(
             """
@@ -61,12 +61,12 @@ struct QueueTable {
         FROM queues ORDER BY id
         """
 
-    static func unreadable(in database: Database) throws(DatabaseFault) -> [QueueID] {
+    static func unreadable(in database: Database) throws(DatabaseError) -> [QueueID] {
         try database.ids(of: selectAll) { QueueRow($0) != nil }.map { QueueID(rawValue: Int(truncatingIfNeeded: $0)) }
     }
 
     /// Whether each queue counts exactly the jobs that it has.
-    static func countsAgree(in database: Database) throws(DatabaseFault) -> Bool {
+    static func countsAgree(in database: Database) throws(DatabaseError) -> Bool {
         let differences = JobState.allCases.map { "\($0) != \(countOfJobs(in: $0))" }.joined(separator: " OR ")
         return try database.prepare("SELECT 1 FROM queues WHERE \(differences)").first { _ in true } == nil
     }
@@ -89,7 +89,7 @@ struct QueueTable {
     }
 
     /// Makes a queue. Its name must be new.
-    mutating func add(_ name: String) throws(DatabaseFault) -> Int {
+    mutating func add(_ name: String) throws(DatabaseError) -> Int {
         let id = QueueID(rawValue: (rows.last?.id.rawValue ?? 0) + 1)
         try insert.bind(id.rawValue).bind(name).run()
         append(QueueRow(id: id, name: name))
@@ -108,7 +108,7 @@ struct QueueTable {
         }
     }
 
-    mutating func save() throws(DatabaseFault) {
+    mutating func save() throws(DatabaseError) {
         for index in changed {
             let row = rows[index]
             update.bind(row.isPaused ? 1 : 0)

@@ -24,12 +24,12 @@ final class ScheduleTable {
 
     private static let timing = "number, revision, last, cron, zone, skips, paused, length(job)"
 
-    private static func columns(in database: Database) throws(DatabaseFault) -> String {
+    private static func columns(in database: Database) throws(DatabaseError) -> String {
         let later = try JobSchema.machineVersion(of: database) >= .gates ? "gated, joined, stored" : "0, 0, NULL"
         return "\(timing), name, queue, created, tick, job, \(later)"
     }
 
-    init(_ database: Database) throws(DatabaseFault) {
+    init(_ database: Database) throws(DatabaseError) {
         updateCounts =
             try JobSchema.machineVersion(of: database) < .gates
             ? nil : try database.prepare("UPDATE schedules SET gated = ?, joined = ?, stored = ? WHERE number = ?")
@@ -55,16 +55,16 @@ final class ScheduleTable {
     }
 
     var count: Int {
-        get throws(DatabaseFault) { try selectCount.first { $0.int(0) } ?? 0 }
+        get throws(DatabaseError) { try selectCount.first { $0.int(0) } ?? 0 }
     }
 
-    func row(_ number: UInt64) throws(DatabaseFault) -> Row? { try read(selectByNumber.bind(number)).first }
+    func row(_ number: UInt64) throws(DatabaseError) -> Row? { try read(selectByNumber.bind(number)).first }
 
-    func row(_ name: ScheduleName) throws(DatabaseFault) -> Row? {
+    func row(_ name: ScheduleName) throws(DatabaseError) -> Row? {
         try read(selectByName.bind(name.id).bind(name.queue)).first
     }
 
-    func page(_ filter: ScheduleFilter) throws(DatabaseFault) -> [ScheduleDetails] {
+    func page(_ filter: ScheduleFilter) throws(DatabaseError) -> [ScheduleDetails] {
         let first = ScheduleName(queue: "", id: filter.id ?? "")
         let after = max(filter.after ?? first, first)
         // SQLite sorts a blob above all text, so `x''` is no bound.
@@ -72,12 +72,12 @@ final class ScheduleTable {
         return try read(selectPage.bind(min(filter.limit, JobLimits.schedulesPerPageMax))).map(\.details)
     }
 
-    func timings(after revision: UInt64) throws(DatabaseFault) -> [ScheduleTiming] {
+    func timings(after revision: UInt64) throws(DatabaseError) -> [ScheduleTiming] {
         try Self.requireReadable(
             try selectChanged.bind(revision).bind(JobLimits.rowsPerPageMax).all { ScheduleTiming($0) })
     }
 
-    func save(_ details: ScheduleDetails, number: UInt64, revision: UInt64, last: WallTime) throws(DatabaseFault) {
+    func save(_ details: ScheduleDetails, number: UInt64, revision: UInt64, last: WallTime) throws(DatabaseError) {
         self.revision = revision
         let schedule = details.schedule
         var writer = WireWriter(capacity: 256)
@@ -89,22 +89,22 @@ final class ScheduleTable {
     }
 
     /// Writes the columns of version 12, which need no new revision.
-    func saveCounts(of details: ScheduleDetails, number: UInt64) throws(DatabaseFault) {
+    func saveCounts(of details: ScheduleDetails, number: UInt64) throws(DatabaseError) {
         updateCounts?.bind(details.schedule.isGatedBesideLimit ? 1 : 0).bind(details.joinedTicks)
         try updateCounts?.bind(details.storedAt).bind(number).run()
     }
 
-    func note(_ firing: Firing) throws(DatabaseFault) {
+    func note(_ firing: Firing) throws(DatabaseError) {
         try update.bind(firing.through).bind(firing.tick).bind(firing.number).run()
     }
 
-    func delete(_ number: UInt64) throws(DatabaseFault) { try delete.bind(number).run() }
+    func delete(_ number: UInt64) throws(DatabaseError) { try delete.bind(number).run() }
 
-    static func unreadable(in database: Database) throws(DatabaseFault) -> [UInt64] {
+    static func unreadable(in database: Database) throws(DatabaseError) -> [UInt64] {
         try database.ids(of: "SELECT \(try columns(in: database)) FROM schedules") { decode($0) != nil }
     }
 
-    private func read(_ select: Statement) throws(DatabaseFault) -> [Row] {
+    private func read(_ select: Statement) throws(DatabaseError) -> [Row] {
         try Self.requireReadable(try select.all { Self.decode($0) })
     }
 
@@ -123,8 +123,8 @@ final class ScheduleTable {
         return Row(timing: timing, details: details)
     }
 
-    private static func requireReadable<Value>(_ rows: [Value?]) throws(DatabaseFault) -> [Value] {
-        guard rows.allSatisfy({ $0 != nil }) else { throw DatabaseFault(.corrupt, "a schedule can't be read") }
+    private static func requireReadable<Value>(_ rows: [Value?]) throws(DatabaseError) -> [Value] {
+        guard rows.allSatisfy({ $0 != nil }) else { throw DatabaseError(.corrupt, "a schedule can't be read") }
         return rows.compactMap(\.self)
     }
 }

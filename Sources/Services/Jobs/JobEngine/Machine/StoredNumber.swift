@@ -8,13 +8,13 @@ enum StoredNumber {
     /// Milliseconds, up to the year 10889.
     static var times: Range<Int> { 0..<1 << 48 }
 
-    static func checked(rank: UInt64?) throws(DatabaseFault) -> UInt64? {
+    static func checked(rank: UInt64?) throws(DatabaseError) -> UInt64? {
         guard rank ?? 0 < counts.upperBound else { throw impossible(in: "an index") }
         return rank
     }
 
-    static func impossible(in place: String) -> DatabaseFault {
-        DatabaseFault(.corrupt, "\(place) has an impossible number")
+    static func impossible(in place: String) -> DatabaseError {
+        DatabaseError(.corrupt, "\(place) has an impossible number")
     }
 }
 
@@ -29,7 +29,7 @@ extension DatabaseRow {
 
 extension Database {
     /// The first column of each row of `select` that fails the test.
-    func ids(of select: String, failing isSound: (borrowing DatabaseRow) -> Bool) throws(DatabaseFault) -> [UInt64] {
+    func ids(of select: String, failing isSound: (borrowing DatabaseRow) -> Bool) throws(DatabaseError) -> [UInt64] {
         var ids: [UInt64] = []
         let _: [Void] = try prepare(select).all { if !isSound($0) { ids.append($0.uint(0)) } }
         return ids

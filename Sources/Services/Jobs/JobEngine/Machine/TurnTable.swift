@@ -18,7 +18,7 @@ final class TurnTable {
     private let selectRange: Statement
 
     /// Nil if the tables are older.
-    init?(_ database: Database) throws(DatabaseFault) {
+    init?(_ database: Database) throws(DatabaseError) {
         guard try JobSchema.machineVersion(of: database) >= .fairTurns else { return nil }
         updateJob = try database.prepare("UPDATE keyed SET state = ?, rank = ?, type = ?, turn = ? WHERE id = ?")
         updateTurn = try database.prepare("UPDATE keyed SET turn = ? WHERE id = ?")
@@ -44,7 +44,7 @@ final class TurnTable {
     }
 
     /// Writes the job's state. If it is ready, `entry` has admitted it.
-    func update(_ job: JobRow, entry: UInt64) throws(DatabaseFault) {
+    func update(_ job: JobRow, entry: UInt64) throws(DatabaseError) {
         updateJob.bind(Int(job.state.rawValue))
         if job.state == .ready {
             updateJob.bind(job.rank).bind(job.type).bind(Self.turn(of: job.rank, entry: entry))
@@ -55,7 +55,7 @@ final class TurnTable {
     }
 
     /// The job with the earliest turn among these types, or among all if there are none.
-    func next(in queue: QueueID, types: [String]) throws(DatabaseFault) -> JobID? {
+    func next(in queue: QueueID, types: [String]) throws(DatabaseError) -> JobID? {
         guard !types.isEmpty else { return try selectNext.bind(queue.rawValue).first { JobID(rawValue: $0.uint(2)) } }
         var best: (turn: UInt64, rank: UInt64, id: UInt64)?
         for type in types {
@@ -68,16 +68,16 @@ final class TurnTable {
     }
 
     /// The earliest turn of a type. Nil unless the job `keyed` has a key.
-    func earliest(of type: String, in queue: QueueID, if keyed: JobID) throws(DatabaseFault) -> UInt64? {
+    func earliest(of type: String, in queue: QueueID, if keyed: JobID) throws(DatabaseError) -> UInt64? {
         try selectEarliest.bind(queue.rawValue).bind(type).bind(keyed.rawValue).first { $0.uint(0) }
     }
 
-    func giveFirstTurn(to job: JobRow) throws(DatabaseFault) {
+    func giveFirstTurn(to job: JobRow) throws(DatabaseError) {
         try updateTurn.bind(Self.turn(of: job.rank, entry: 0)).bind(job.id.rawValue).run()
     }
 
     /// The key's best held job and its worst ready one, if the held one has a higher priority.
-    func misplacedPair(of key: KeyTable.Key) throws(DatabaseFault) -> (held: JobID, ready: JobID)? {
+    func misplacedPair(of key: KeyTable.Key) throws(DatabaseError) -> (held: JobID, ready: JobID)? {
         guard let held = try selectBest.bind(key).first({ JobPosition($0) }),
             let ready = try selectWorst.bind(key).first({ JobPosition($0) }),
             JobRank.level(of: held.rank) < JobRank.level(of: ready.rank)
@@ -86,7 +86,7 @@ final class TurnTable {
     }
 
     /// Writes the turns of a range of jobs, for the checksum.
-    func writeRows(from first: UInt64, through last: UInt64, to writer: inout WireWriter) throws(DatabaseFault) {
+    func writeRows(from first: UInt64, through last: UInt64, to writer: inout WireWriter) throws(DatabaseError) {
         _ = try selectRange.bind(first).bind(last).all { row in
             writer.append(row.uint(0))
             writer.append(row.uint(1))
@@ -94,7 +94,7 @@ final class TurnTable {
     }
 
     /// Whether the ready jobs, and no others, have a turn, and whether that fits their type and rank.
-    static func isSound(in database: Database) throws(DatabaseFault) -> Bool {
+    static func isSound(in database: Database) throws(DatabaseError) -> Bool {
         guard try JobSchema.machineVersion(of: database) >= .fairTurns else { return true }
         let unfit = try database.prepare(
             """

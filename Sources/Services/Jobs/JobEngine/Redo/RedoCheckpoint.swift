@@ -7,7 +7,7 @@ package struct RedoCheckpoint: Hashable, Sendable {
     package let generation: UInt64
     package let write: UInt64
 
-    static func stored(in database: Database) throws(DatabaseFault) -> RedoCheckpoint? {
+    static func stored(in database: Database) throws(DatabaseError) -> RedoCheckpoint? {
         let row = try database.prepare("SELECT checksum, state FROM vote WHERE id = 2").first {
             ($0.uint(0), $0.blob(1))
         }
@@ -16,12 +16,12 @@ package struct RedoCheckpoint: Hashable, Sendable {
         var reader = WireReader(bytes.span)
         guard checksum == XXH3.hash(bytes.span, seed: 0), let generation = try? reader.number(UInt64.self),
             let write = try? reader.number(UInt64.self)
-        else { throw DatabaseFault(.corrupt, "the mark of its redo file can't be read") }
+        else { throw DatabaseError(.corrupt, "the mark of its redo file can't be read") }
         return RedoCheckpoint(generation: generation, write: write)
     }
 
     /// Stores the redo checkpoint within the caller's transaction. Nil removes it.
-    static func store(_ checkpoint: RedoCheckpoint?, in database: Database) throws(DatabaseFault) {
+    static func store(_ checkpoint: RedoCheckpoint?, in database: Database) throws(DatabaseError) {
         try JobSchema.changeVersion(of: database) { $0.hasCheckpoint = checkpoint != nil }
         guard let checkpoint else { return try database.execute("DELETE FROM vote WHERE id = 2") }
         var writer = WireWriter(capacity: 16)

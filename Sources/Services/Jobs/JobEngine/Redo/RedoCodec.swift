@@ -74,7 +74,7 @@ enum RedoCodec {
         return XXH3.hash(body.span, seed: generation) == checksum ? body : nil
     }
 
-    private static func readWrites(_ body: [UInt8]) throws(WireFault) -> [RaftWrite] {
+    private static func readWrites(_ body: [UInt8]) throws(WireError) -> [RaftWrite] {
         var reader = WireReader(body.span)
         var writes: [RaftWrite] = []
         while reader.remaining > 0 {

@@ -11,7 +11,8 @@ import Raft
 /// names its last write, and opening the file replays the ring from there.
 ///
 /// A commit covers all earlier writes. That frees their room in the ring, and is the way out of every difficulty: a
-/// full ring, a large write, a failed batch, a snapshot. The replica's `runUpkeep`, once a second, is the only clock.
+/// full ring, a large write, a failed batch, a snapshot. The replica's `runMaintenance`, once a second, is the only
+/// clock.
 package struct RedoCore: Sendable {
     /// For the database's thread, which follows them in order.
     package enum Order: Sendable {

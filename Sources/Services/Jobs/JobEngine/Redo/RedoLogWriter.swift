@@ -6,10 +6,10 @@ final class RedoLogWriter {
 
     /// `ended` is called on that thread, once for each batch, with its fault if it has one. Returns nil if the thread
     /// cannot be started.
-    init?(_ file: SyncedFile, ended: @escaping @Sendable (HostFile.Fault?) -> Void) {
+    init?(_ file: SyncedFile, ended: @escaping @Sendable (HostFile.Failure?) -> Void) {
         let thread = try? WorkThread<RedoBatch> { batches in
             for batch in batches {
-                do throws(HostFile.Fault) {
+                do throws(HostFile.Failure) {
                     try file.write(batch.bytes, at: batch.offset)
                     ended(nil)
                 } catch {

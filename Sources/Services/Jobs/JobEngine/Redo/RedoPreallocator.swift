@@ -8,7 +8,7 @@ package final class RedoPreallocator {
     private struct Request {
         let task: RedoCore.DraftTask
         let file: JobFile
-        let completion: (Result<Void, HostFile.Fault>) -> Void
+        let completion: (Result<Void, HostFile.Failure>) -> Void
     }
 
     private let loop: EventLoop
@@ -20,7 +20,7 @@ package final class RedoPreallocator {
 
     func perform(
         _ task: RedoCore.DraftTask, for file: JobFile,
-        completion: @escaping (Result<Void, HostFile.Fault>) -> Void = { _ in }
+        completion: @escaping (Result<Void, HostFile.Failure>) -> Void = { _ in }
     ) {
         waiting.append(Request(task: task, file: file, completion: completion))
         runNext()
@@ -36,7 +36,7 @@ package final class RedoPreallocator {
         guard running == nil, let request = waiting.popFirst() else { return }
         running = request
         loop.offload { [task = request.task, file = request.file] in
-            Result { () throws(HostFile.Fault) in
+            Result { () throws(HostFile.Failure) in
                 switch task {
                 case .make: try file.makeRedoLogDraft()
                 case .remove: file.removeRedoLogDraft()

@@ -33,9 +33,9 @@ package final class JobDatabase {
         case nothing
     }
 
-    package init(_ database: Database, _ partition: JobPartitionID) throws(JobStoreFault) {
+    package init(_ database: Database, _ partition: JobPartitionID) throws(JobStoreError) {
         machine = try JobMachine(database, partition)
-        do throws(DatabaseFault) {
+        do throws(DatabaseError) {
             log = try JobLog(database, try JobLogState(in: database))
             storedCheckpoint = try RedoCheckpoint.stored(in: database)
         } catch {
@@ -46,10 +46,10 @@ package final class JobDatabase {
 
     package var database: Database { machine.database }
 
-    package func storedRaftState() throws(DatabaseFault) -> RaftInitialState { try log.stored() }
+    package func storedRaftState() throws(DatabaseError) -> RaftInitialState { try log.stored() }
 
     /// Reads the logs of all durable databases, and throws if one is not whole. A page would not notice a lost chunk.
-    package func checkDurableLogs() throws(DatabaseFault) {
+    package func checkDurableLogs() throws(DatabaseError) {
         if let number = try machine.durableTables.damagedDatabases().first { throw DurableTables.damaged(number) }
     }
 
@@ -63,7 +63,7 @@ package final class JobDatabase {
 
     /// Makes this copy the only voter of a new log. Its jobs stay, and so do those of entries that it had not applied:
     /// they may have been acknowledged.
-    package func found(_ id: UInt64, as own: RaftMember) throws(DatabaseFault) {
+    package func found(_ id: UInt64, as own: RaftMember) throws(DatabaseError) {
         try machine.begin()
         machine.tables.hasOtherCopies = false
         var results = JobResults()
@@ -76,12 +76,12 @@ package final class JobDatabase {
     }
 
     /// Makes a leader's snapshot this node's own copy (job rule: snapshots).
-    package func adoptSnapshot(hardState: RaftHardState) throws(DatabaseFault) {
+    package func adoptSnapshot(hardState: RaftHardState) throws(DatabaseError) {
         try machine.begin()
         try restart(hardState)
     }
 
-    private func restart(_ hardState: RaftHardState) throws(DatabaseFault) {
+    private func restart(_ hardState: RaftHardState) throws(DatabaseError) {
         try log.clear()
         log.state.hardState = hardState
         needsSave = true
@@ -94,7 +94,7 @@ package final class JobDatabase {
 
 extension JobDatabase {
     /// Does the tasks in a transaction that stays open until `commit`.
-    package func stage(_ tasks: [JobTask], admitting admission: Admission = .all) throws(DatabaseFault) -> JobResults {
+    package func stage(_ tasks: [JobTask], admitting admission: Admission = .all) throws(DatabaseError) -> JobResults {
         if !database.isInTransaction { try machine.begin() }
         var results = JobResults()
         let before = log.state
@@ -113,7 +113,7 @@ extension JobDatabase {
             case .checksum(let probe):
                 self.probe = probe
                 try answerProbe(&results)
-            case .tidy(let time): if admission != .nothing { try runUpkeep(at: time, &results) }
+            case .tidy(let time): if admission != .nothing { try runMaintenance(at: time, &results) }
             }
         }
 
@@ -128,7 +128,7 @@ extension JobDatabase {
     }
 
     /// Returns when all that was staged is on the disk.
-    package func commit() throws(DatabaseFault) {
+    package func commit() throws(DatabaseError) {
         guard database.isInTransaction else { return }
         try log.saveEntries()
         if needsSave || (redoCheckpoint != nil && redoCheckpoint != storedCheckpoint) { machine.noteChange() }
@@ -142,14 +142,14 @@ extension JobDatabase {
     }
 
     /// Commits, including the state that a sole member keeps only in memory, so that the file can be reopened.
-    func saveAll() throws(DatabaseFault) {
+    func saveAll() throws(DatabaseError) {
         if !database.isInTransaction { try machine.begin() }
         needsSave = true
         try commit()
     }
 
     /// Deletes the oldest entries up to `index`, and commits. Returns false if there were none.
-    func dropEntries(through index: LogIndex) throws(DatabaseFault) -> Bool {
+    func dropEntries(through index: LogIndex) throws(DatabaseError) -> Bool {
         guard log.state.base.index < min(index, log.state.applied.index) else { return false }
         if !database.isInTransaction { try machine.begin() }
         try log.drop(through: index)
@@ -165,14 +165,14 @@ extension JobDatabase {
     }
 
     /// Rolls back the transaction. Only for a copy without other members.
-    func undo(to state: JobLogState) throws(DatabaseFault) {
+    func undo(to state: JobLogState) throws(DatabaseError) {
         try machine.undo()
         log.state = state
         try log.clear()
         adoptState()
     }
 
-    package func status() throws(DatabaseFault) -> JobDatabaseStatus {
+    package func status() throws(DatabaseError) -> JobDatabaseStatus {
         let due = try machine.tables.deadlines()
         var wake = try machine.automation.nextWake
         var leaseEnd = due.leaseEnd
@@ -189,7 +189,7 @@ extension JobDatabase {
     }
 
     private func storeWrite(_ write: RaftWrite, _ admission: Admission, _ results: inout JobResults)
-        throws(DatabaseFault)
+        throws(DatabaseError)
     {
         results.write = write.number
         if let old = redoCheckpoint { redoCheckpoint = RedoCheckpoint(generation: old.generation, write: write.number) }
@@ -202,7 +202,7 @@ extension JobDatabase {
     }
 
     /// Compares all entries that the follower lacks with the rest of the file.
-    private func isSnapshotSmaller(than fetch: RaftFetch) throws(DatabaseFault) -> Bool {
+    private func isSnapshotSmaller(than fetch: RaftFetch) throws(DatabaseError) -> Bool {
         guard log.bytes > Self.snapshotSavingMin else { return false }
         let snapshotBytes = try database.usedBytes - log.bytes
         let limit = snapshotBytes + snapshotBytes / 8 + Self.snapshotSavingMin
@@ -210,7 +210,7 @@ extension JobDatabase {
         return try log.bytes(from: fetch.first) > limit
     }
 
-    private func runUpkeep(at time: WallTime?, _ results: inout JobResults) throws(DatabaseFault) {
+    private func runMaintenance(at time: WallTime?, _ results: inout JobResults) throws(DatabaseError) {
         results.needsCommit = true
         try machine.forgetExpired()
         if let time { results.retentionCursor = try machine.findOld(from: &retentionCursor, at: time) }
@@ -219,14 +219,14 @@ extension JobDatabase {
         while log.bytes > limit, log.state.base != log.state.applied { try log.drop(through: log.state.applied.index) }
     }
 
-    private func answerProbe(_ results: inout JobResults) throws(DatabaseFault) {
+    private func answerProbe(_ results: inout JobResults) throws(DatabaseError) {
         guard let probe, probe.position == log.state.applied else { return }
         self.probe = nil
         let (value, next) = try machine.checksum(from: probe.first)
         results.checksum = (StateChecksum(probe, value: value), next)
     }
 
-    private func answer(_ read: JobRead) throws(DatabaseFault) -> JobAnswer? {
+    private func answer(_ read: JobRead) throws(DatabaseError) -> JobAnswer? {
         switch read {
         case .query(let query): try machine.answer(query)
         case .probe(let request, let id): try machine.mayGrant(request, id: id) ? nil : .leased([])
@@ -239,7 +239,7 @@ extension JobDatabase {
 
 extension JobDatabase {
     /// Makes the next commit store this redo checkpoint. Nil removes the stored one.
-    package func stage(redoCheckpoint: RedoCheckpoint?) throws(DatabaseFault) {
+    package func stage(redoCheckpoint: RedoCheckpoint?) throws(DatabaseError) {
         if !database.isInTransaction { try machine.begin() }
         self.redoCheckpoint = redoCheckpoint
         needsSave = true
@@ -248,18 +248,18 @@ extension JobDatabase {
     /// Commits the writes that only the ring has. If there are none it writes nothing, so it works on a full disk.
     ///
     /// - Parameter ring: empty if the file is missing.
-    package func replay(_ redoLog: [UInt8], _ limits: RedoLimits = RedoLimits()) throws(DatabaseFault) {
+    package func replay(_ redoLog: [UInt8], _ limits: RedoLimits = RedoLimits()) throws(DatabaseError) {
         guard let storedCheckpoint else { return }
         let (writes, damage) = RedoCodec.writes(in: redoLog, of: limits.redoLogBytes, after: storedCheckpoint)
-        if let damage { throw DatabaseFault(.corrupt, "its redo file \(damage)") }
+        if let damage { throw DatabaseError(.corrupt, "its redo file \(damage)") }
         guard !writes.isEmpty else { return }
-        let fits = try stage(replaying: writes) { task throws(DatabaseFault) in _ = try stage([task]) }
-        guard fits else { throw DatabaseFault(.corrupt, "its redo file does not fit its log") }
+        let fits = try stage(replaying: writes) { task throws(DatabaseError) in _ = try stage([task]) }
+        guard fits else { throw DatabaseError(.corrupt, "its redo file does not fit its log") }
         try saveAll()
     }
 
     /// Stops and returns false at the first write whose entries do not continue the log.
-    func stage(replaying writes: [RaftWrite], by run: (JobTask) throws(DatabaseFault) -> Void) throws(DatabaseFault)
+    func stage(replaying writes: [RaftWrite], by run: (JobTask) throws(DatabaseError) -> Void) throws(DatabaseError)
         -> Bool
     {
         for write in writes {
@@ -277,7 +277,7 @@ extension JobDatabase {
 extension JobDatabase {
     private func apply(
         through index: LogIndex, _ admission: Admission, _ results: inout JobResults
-    ) throws(DatabaseFault) {
+    ) throws(DatabaseError) {
         while let entry = log.takeNext(through: index) {
             switch entry.content {
             case .none: break
@@ -288,9 +288,9 @@ extension JobDatabase {
         }
     }
 
-    private func apply(_ bytes: [UInt8], _ admission: Admission) throws(DatabaseFault) -> JobAnswer {
+    private func apply(_ bytes: [UInt8], _ admission: Admission) throws(DatabaseError) -> JobAnswer {
         guard bytes.count >= 2, bytes[0] == JobEntry.format, bytes[1] <= JobEntry.kindMax else {
-            throw DatabaseFault(.tooNew, "a later release of Tribe wrote an entry of the log")
+            throw DatabaseError(.tooNew, "a later release of Tribe wrote an entry of the log")
         }
         guard admission != .nothing else { return .refused(.storageFull) }
 

@@ -28,7 +28,7 @@ final class JobLog {
     private static let dropsMax: UInt64 = 10_000
     private static let end = LogIndex(rawValue: 1 << 62)
 
-    init(_ database: Database, _ state: JobLogState) throws(DatabaseFault) {
+    init(_ database: Database, _ state: JobLogState) throws(DatabaseError) {
         self.database = database
         self.state = state
         insert = try database.prepare("INSERT INTO entries VALUES (?, ?, ?, ?, ?)")
@@ -43,7 +43,7 @@ final class JobLog {
     }
 
     /// Loads the persistent state that Raft starts from.
-    func stored() throws(DatabaseFault) -> RaftInitialState {
+    func stored() throws(DatabaseError) -> RaftInitialState {
         try saveEntries()
         var outline = LogOutline(base: state.base)
         let positions = try database.prepare("SELECT number, term FROM entries ORDER BY number").all {
@@ -65,7 +65,7 @@ final class JobLog {
             hardState: state.hardState, log: outline, applied: state.applied.index, members: members)
     }
 
-    func save() throws(DatabaseFault) {
+    func save() throws(DatabaseError) {
         let bytes = state.bytes
         try update.bind(XXH3.hash(bytes.span, seed: 0)).run(blob: bytes)
     }
@@ -74,7 +74,7 @@ final class JobLog {
 
     /// Appends entries, replacing any from the first one's index on. Pass false for `isStored` if they are applied at
     /// once and no other member will ask for them (job rule: log compaction).
-    func append(_ entries: [RaftEntry], isStored: Bool) throws(DatabaseFault) {
+    func append(_ entries: [RaftEntry], isStored: Bool) throws(DatabaseError) {
         guard let first = entries.first?.index else { return }
         if let last = unapplied.last, last.index >= first {
             unapplied.removeAll { $0.index >= first }
@@ -88,7 +88,7 @@ final class JobLog {
     }
 
     /// Call it before a commit, and before reading the table.
-    func saveEntries() throws(DatabaseFault) {
+    func saveEntries() throws(DatabaseError) {
         while let entry = unsaved.popFirst() {
             isEmpty = false
             let kind = entry.content.kind
@@ -109,7 +109,7 @@ final class JobLog {
     }
 
     /// Returns at least one entry even if it exceeds `bytesMax`, unless `first` is not in the log.
-    func read(_ first: LogIndex, through last: LogIndex, bytesMax: Int) throws(DatabaseFault) -> [RaftEntry] {
+    func read(_ first: LogIndex, through last: LogIndex, bytesMax: Int) throws(DatabaseError) -> [RaftEntry] {
         guard first > state.base.index else { return [] }
         try saveEntries()
 
@@ -130,12 +130,12 @@ final class JobLog {
     }
 
     /// The total size of the entries in the table from `first` on.
-    func bytes(from first: LogIndex) throws(DatabaseFault) -> Int {
+    func bytes(from first: LogIndex) throws(DatabaseError) -> Int {
         try measure.bind(first.rawValue).bind(Self.end.rawValue).first { $0.int(0) } ?? 0
     }
 
     /// Deletes applied entries up to `index`, or the oldest of them if there are many.
-    func drop(through index: LogIndex) throws(DatabaseFault) {
+    func drop(through index: LogIndex) throws(DatabaseError) {
         let end = min(index, state.applied.index, LogIndex(rawValue: state.base.index.rawValue + Self.dropsMax))
         guard end > state.base.index else { return }
         if let first = unsaved.first?.index, first <= end {
@@ -150,7 +150,7 @@ final class JobLog {
     }
 
     /// Deletes all entries, also those that are not applied.
-    func clear() throws(DatabaseFault) {
+    func clear() throws(DatabaseError) {
         if !isEmpty { try remove(.zero, through: Self.end) }
         unapplied = []
         unsaved = []
@@ -158,7 +158,7 @@ final class JobLog {
         isEmpty = true
     }
 
-    private func remove(_ first: LogIndex, through last: LogIndex) throws(DatabaseFault) {
+    private func remove(_ first: LogIndex, through last: LogIndex) throws(DatabaseError) {
         bytes -= try measure.bind(first.rawValue).bind(last.rawValue).first { $0.int(0) } ?? 0
         try delete.bind(first.rawValue).bind(last.rawValue).run()
     }
@@ -177,7 +177,7 @@ final class JobLog {
         XXH3.hash(bytes.span, seed: 0) ^ (term.rawValue << 8 | UInt64(kind.rawValue))
     }
 
-    private static func damaged(_ index: LogIndex) -> DatabaseFault {
-        DatabaseFault(.corrupt, "entry \(index) of the log can't be read")
+    private static func damaged(_ index: LogIndex) -> DatabaseError {
+        DatabaseError(.corrupt, "entry \(index) of the log can't be read")
     }
 }

@@ -33,18 +33,18 @@ struct JobLogState: Hashable, Sendable {
 }
 
 extension JobLogState {
-    init(in database: Database) throws(DatabaseFault) {
+    init(in database: Database) throws(DatabaseError) {
         self.init()
         let row = try database.prepare("SELECT checksum, state FROM vote WHERE id = 1").first {
             ($0.uint(0), $0.blob(1))
         }
         guard let (checksum, bytes) = row else { return }
         guard checksum == XXH3.hash(bytes.span, seed: 0), (try? read(bytes.span)) != nil else {
-            throw DatabaseFault(.corrupt, "the table vote can't be read")
+            throw DatabaseError(.corrupt, "the table vote can't be read")
         }
     }
 
-    private mutating func read(_ bytes: Span<UInt8>) throws(WireFault) {
+    private mutating func read(_ bytes: Span<UInt8>) throws(WireError) {
         var reader = WireReader(bytes)
         logID = try reader.optionalNumber()
         hardState = RaftHardState(term: try reader.term(), vote: try reader.flag() ? try reader.raftMember() : nil)

@@ -2,7 +2,7 @@ package import Reactor
 
 /// A cron expression: five fields, a name like `@daily`, or `@every 90s` (docs/schedules.md).
 package struct Cron: Hashable, Sendable {
-    package struct Fault: Error, Hashable, CustomStringConvertible {
+    package struct Failure: Error, Hashable, CustomStringConvertible {
         /// The 1-based position of the character where the fault begins.
         package let position: Int
         let message: String
@@ -24,9 +24,10 @@ package struct Cron: Hashable, Sendable {
         "@daily": "0 0 * * *", "@midnight": "0 0 * * *", "@hourly": "0 * * * *",
     ]
 
-    package init(_ text: String) throws(Fault) {
+    package init(_ text: String) throws(Failure) {
         guard text.utf8.count <= Self.lengthMax else {
-            throw Fault(position: Self.lengthMax + 1, message: "an expression has at most \(Self.lengthMax) characters")
+            throw Failure(
+                position: Self.lengthMax + 1, message: "an expression has at most \(Self.lengthMax) characters")
         }
         let words = CronWord(text).split { $0.isWhitespace }.filter { !$0.text.isEmpty }
         guard let first = words.first, first.text.hasPrefix("@") else {
@@ -37,16 +38,17 @@ package struct Cron: Hashable, Sendable {
         if first.text.lowercased() == "@every" {
             let duration = words.dropFirst().map(\.text).joined()
             guard let interval = try? DurationText.parse(duration.utf8.span).milliseconds, interval >= 1_000 else {
-                throw (words.dropFirst().first ?? first).fault("expected a duration of at least 1s, as in @every 90s")
+                throw (words.dropFirst().first ?? first).makeError(
+                    "expected a duration of at least 1s, as in @every 90s")
             }
             form = .interval(.milliseconds(UInt64(interval)))
             return
         }
 
         guard let fields = Self.names[first.text.lowercased()] else {
-            throw first.fault("expected @hourly, @daily, @weekly, @monthly, @yearly or @every")
+            throw first.makeError("expected @hourly, @daily, @weekly, @monthly, @yearly or @every")
         }
-        guard words.count == 1 else { throw words[1].fault("nothing may follow \(first.text)") }
+        guard words.count == 1 else { throw words[1].makeError("nothing may follow \(first.text)") }
         self = try Cron(fields)
     }
 

@@ -29,10 +29,10 @@ struct CronFields: Hashable, Sendable {
     private static let searchDays = 41 * 366
 
     /// `end` is the position just past the expression.
-    init(_ words: [CronWord], end: Int) throws(Cron.Fault) {
+    init(_ words: [CronWord], end: Int) throws(Cron.Failure) {
         guard words.count == 5 else {
             let hint = words.count > 5 ? ". Leave out the seconds, the year or the command" : ""
-            throw Cron.Fault(
+            throw Cron.Failure(
                 position: words.count > 5 ? words[5].position : end,
                 message: "expected 5 fields (minute, hour, day, month, weekday), got \(words.count)\(hint)")
         }
@@ -51,14 +51,16 @@ struct CronFields: Hashable, Sendable {
         // Sunday is both 0 and 7.
         weekdays = sets[4] | sets[4] >> 7
         takesEitherDay = [words[2], words[4]].allSatisfy { $0.text.first != "*" && $0.text != "?" }
-        guard first(from: 0) != nil else { throw words[2].fault("none of these months has such a day") }
+        guard first(from: 0) != nil else { throw words[2].makeError("none of these months has such a day") }
     }
 
     /// `*`, `a` or `a-b`, with or without `/step`.
-    private static func values(of item: CronWord, _ field: Field) throws(Cron.Fault) -> UInt64 {
+    private static func values(of item: CronWord, _ field: Field) throws(Cron.Failure) -> UInt64 {
         let parts = item.split { $0 == "/" }
         let ends = parts[0].split { $0 == "-" }
-        guard parts.count <= 2, ends.count <= 2 else { throw item.fault("expected a form like 5, 1-5, */15 or 1-30/2") }
+        guard parts.count <= 2, ends.count <= 2 else {
+            throw item.makeError("expected a form like 5, 1-5, */15 or 1-30/2")
+        }
 
         var low = field.range.lowerBound
         var high = field.range.upperBound
@@ -67,18 +69,18 @@ struct CronFields: Hashable, Sendable {
             low = try value(ends[0], field)
             high = ends.count == 2 ? try value(ends[1], field) : parts.count == 2 ? high : low
             if high == 0, low > 0, field.words.count == 7 { high = 7 }
-            guard low <= high else { throw item.fault("a range cannot wrap around: write two, as in 22-23,0-2") }
+            guard low <= high else { throw item.makeError("a range cannot wrap around: write two, as in 22-23,0-2") }
         }
         if parts.count == 2 {
             guard let number = parts[1].number, 1...field.range.upperBound ~= number else {
-                throw parts[1].fault("expected a step from 1 to \(field.range.upperBound); for more, use @every")
+                throw parts[1].makeError("expected a step from 1 to \(field.range.upperBound); for more, use @every")
             }
             step = number
         }
         return stride(from: low, through: high, by: step).reduce(0) { $0 | 1 << $1 }
     }
 
-    private static func value(_ word: CronWord, _ field: Field) throws(Cron.Fault) -> Int {
+    private static func value(_ word: CronWord, _ field: Field) throws(Cron.Failure) -> Int {
         if let number = word.number, field.range.contains(number) { return number }
         let name = word.text.lowercased()
         if let index = field.words.firstIndex(where: { $0 == name || $0.prefix(3) == name }) {
@@ -86,7 +88,8 @@ struct CronFields: Hashable, Sendable {
         }
         let names = field.words.first.map { " or a name like \($0.prefix(3))" } ?? ""
         let last = name.drop(while: \.isNumber) == "l" ? "; L for the last day is not supported" : ""
-        throw word.fault("the \(field.name) is \(field.range.lowerBound) to \(field.range.upperBound)\(names)\(last)")
+        throw word.makeError(
+            "the \(field.name) is \(field.range.lowerBound) to \(field.range.upperBound)\(names)\(last)")
     }
 
     var hasAllHours: Bool { hours.nonzeroBitCount == 24 }
@@ -148,5 +151,5 @@ struct CronWord {
         }
     }
 
-    func fault(_ message: String) -> Cron.Fault { Cron.Fault(position: position, message: message) }
+    func makeError(_ message: String) -> Cron.Failure { Cron.Failure(position: position, message: message) }
 }

@@ -3,14 +3,14 @@ import Reactor
 /// An expression as people copy it from other schedulers, rewritten into the one form that job files store.
 /// The scheduler reads no other.
 package struct CronSpelling: Sendable {
-    package struct Fault: Error, CustomStringConvertible { package let description: String }
+    package struct Failure: Error, CustomStringConvertible { package let description: String }
 
     package let text: String
     package let zone: String
     package let cron: Cron
 
     /// `zone` is the time zone that was given separately from the expression.
-    package init(_ typed: String, zone: String?) throws(Fault) {
+    package init(_ typed: String, zone: String?) throws(Failure) {
         let original = typed.split(whereSeparator: \.isWhitespace).map(String.init)
         var words = Self.unquoted(original)
         var zones = zone.map { [$0] } ?? []
@@ -19,17 +19,17 @@ package struct CronSpelling: Sendable {
         }
         zones = zones.map { $0.uppercased() == ZoneRules.utcName ? ZoneRules.utcName : $0 }
         guard zones.first == zones.last else {
-            throw Fault(description: "at its start: it names another time zone than the schedule. Give only one")
+            throw Failure(description: "at its start: it names another time zone than the schedule. Give only one")
         }
         self.zone = zones.first ?? ZoneRules.utcName
 
         words = Self.rewritten(words)
         // A changed text would make a stored schedule start anew.
         text = words == original || typed.utf8.count > Cron.lengthMax ? typed : words.joined(separator: " ")
-        do throws(Cron.Fault) {
+        do throws(Cron.Failure) {
             cron = try Cron(text)
         } catch {
-            throw Fault(description: text == typed ? "\(error)" : "in '\(text)' \(error)")
+            throw Failure(description: text == typed ? "\(error)" : "in '\(text)' \(error)")
         }
     }
 

@@ -2,7 +2,7 @@ import Reactor
 
 extension JobMachine {
     /// A page ends early once it has read `JobLimits.searchBytesMax`, so that writes never wait long behind it.
-    func search(_ search: JobSearch) throws(DatabaseFault) -> JobAnswer {
+    func search(_ search: JobSearch) throws(DatabaseError) -> JobAnswer {
         let filter = search.filter
         let text = search.text.map(SearchText.init)
         let limit = min(max(search.limit, 1), JobLimits.rowsPerPageMax)
@@ -23,7 +23,7 @@ extension JobMachine {
         return .found(found, next: positions.count == rowsMax ? positions.last : nil)
     }
 
-    private func contains(_ job: JobRow, _ text: SearchText?, _ bytesRead: inout Int) throws(DatabaseFault) -> Bool {
+    private func contains(_ job: JobRow, _ text: SearchText?, _ bytesRead: inout Int) throws(DatabaseError) -> Bool {
         guard let text else { return true }
         let payload = try tables.payload(of: job.id) ?? []
         bytesRead += payload.count
@@ -39,7 +39,7 @@ extension JobMachine {
         return errors.contains { text.occurs(in: $0.kind) || text.occurs(in: $0.message) || text.occurs(in: $0.detail) }
     }
 
-    func lastError(of job: JobRow, _ bytesRead: inout Int) throws(DatabaseFault) -> JobError? {
+    func lastError(of job: JobRow, _ bytesRead: inout Int) throws(DatabaseError) -> JobError? {
         guard job.state == .dead || job.state == .retrying, let attempt = try notes.lastFailure(of: job.id) else {
             return nil
         }
@@ -55,7 +55,7 @@ extension JobMachine {
 
     /// The run times of the most recently completed jobs, by type. They are read from the table, so the figures survive
     /// a failover.
-    func runTimes(in queue: String) throws(DatabaseFault) -> JobAnswer {
+    func runTimes(in queue: String) throws(DatabaseError) -> JobAnswer {
         guard let queueIndex = queues.index(of: queue) else { return .refused(.notFound) }
         let latest = try lists.next(
             JobLimits.rowsPerPageMax, .completed, in: queues.rows[queueIndex].id, type: nil, after: nil)

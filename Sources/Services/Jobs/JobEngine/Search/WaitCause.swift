@@ -30,12 +30,12 @@ extension WaitCause {
         writer.append(text: name)
     }
 
-    init(reading reader: inout WireReader) throws(WireFault) { self.init(try reader.word(), try reader.text()) }
+    init(reading reader: inout WireReader) throws(WireError) { self.init(try reader.word(), try reader.text()) }
 }
 
 extension JobMachine {
     /// Nil before version 12, when the node that asks may be unable to read it.
-    func waitCause(of job: JobRow) throws(DatabaseFault) -> WaitCause? {
+    func waitCause(of job: JobRow) throws(DatabaseError) -> WaitCause? {
         guard machineVersion >= .gates else { return nil }
         if job.extras.contains(.behind) { return WaitCause(.sequence, job.head.sequence?.key ?? "") }
         if job.state == .held {

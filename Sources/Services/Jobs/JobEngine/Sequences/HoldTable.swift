@@ -32,7 +32,7 @@ final class HoldTable {
     private let selectAny: Statement
 
     /// Nil if the tables are older than version 12.
-    init?(_ database: Database) throws(DatabaseFault) {
+    init?(_ database: Database) throws(DatabaseError) {
         guard try JobSchema.machineVersion(of: database) >= .gates else { return nil }
         self.database = database
         let select = "SELECT job, token, queue, key, since, lease, until FROM holds"
@@ -48,47 +48,47 @@ final class HoldTable {
     }
 
     /// Call it after changing the table with a statement from outside this class.
-    func reconcile() throws(DatabaseFault) { isEmpty = try selectAny.first { _ in true } == nil }
+    func reconcile() throws(DatabaseError) { isEmpty = try selectAny.first { _ in true } == nil }
 
     /// The hold ends at `row.until`, or at the nearest time that its limits allow.
-    func save(_ row: Row) throws(DatabaseFault) {
+    func save(_ row: Row) throws(DatabaseError) {
         isEmpty = false
         let until = min(max(row.until, row.since + Self.timeMin), row.since + Self.timeMax)
         insert.bind(row.job.rawValue).bind(row.token.rawValue).bind(row.key).bind(row.since).bind(row.lease)
         try insert.bind(until).bind(row.lease > .zero ? 1 : 0).run()
     }
 
-    func remove(_ row: Row) throws(DatabaseFault) {
+    func remove(_ row: Row) throws(DatabaseError) {
         try delete.bind(row.job.rawValue).bind(row.token.rawValue).run()
         try reconcile()
     }
 
-    func all(of id: JobID) throws(DatabaseFault) -> [Row] {
+    func all(of id: JobID) throws(DatabaseError) -> [Row] {
         isEmpty ? [] : try selectByJob.bind(id.rawValue).all { Row($0) }
     }
 
     /// A cancelled job that keeps this sequence shut.
-    func job(holding key: SequenceTable.Key) throws(DatabaseFault) -> JobID? {
+    func job(holding key: SequenceTable.Key) throws(DatabaseError) -> JobID? {
         isEmpty ? nil : try selectByKey.bind(key).first { JobID(rawValue: $0.uint(0)) }
     }
 
     /// - Parameter areRunning: asks for the holds that end like a lease, or else for the others.
-    func due(_ max: Int, at time: WallTime, areRunning: Bool) throws(DatabaseFault) -> [Row] {
+    func due(_ max: Int, at time: WallTime, areRunning: Bool) throws(DatabaseError) -> [Row] {
         isEmpty ? [] : try selectDue.bind(areRunning ? 1 : 0).bind(time).bind(max).all { Row($0) }
     }
 
-    func nextEnd(areRunning: Bool) throws(DatabaseFault) -> WallTime? {
+    func nextEnd(areRunning: Bool) throws(DatabaseError) -> WallTime? {
         try due(1, at: WallTime(milliseconds: UInt64(Int64.max)), areRunning: areRunning).first?.until
     }
 
-    func rewind(to time: WallTime) throws(DatabaseFault) {
+    func rewind(to time: WallTime) throws(DatabaseError) {
         let update = try database.prepare(
             "UPDATE holds SET since = min(since, ?1), until = min(until, ?1 + min(max(lease, ?2), ?3))")
         try update.bind(time).bind(Self.timeMin).bind(Self.timeMax).run()
     }
 
     /// For the comparison of copies.
-    func writeSums(to writer: inout WireWriter) throws(DatabaseFault) {
+    func writeSums(to writer: inout WireWriter) throws(DatabaseError) {
         let sums = try database.prepare("SELECT count(*), sum(until % 1000003) FROM holds")
         _ = try sums.first { row in for column: Int32 in 0...1 { writer.append(row.uint(column)) } }
     }
@@ -104,11 +104,11 @@ extension HoldTable {
             OR since NOT BETWEEN 0 AND (SELECT time FROM meta) OR queue NOT IN (SELECT id FROM queues)
         """
 
-    func isSound() throws(DatabaseFault) -> Bool {
+    func isSound() throws(DatabaseError) -> Bool {
         try database.prepare("SELECT 1 FROM \(Self.impossible)").first { _ in true } == nil
     }
 
-    func repair() throws(DatabaseFault) {
+    func repair() throws(DatabaseError) {
         try database.execute("DELETE FROM \(Self.impossible)")
         try reconcile()
     }

@@ -4,7 +4,7 @@ import Reactor
 
 extension JobMachine {
     /// Call it before the job is cancelled. A job that is behind counts only while its sequence is held already.
-    func holdSequence(of job: JobRow) throws(DatabaseFault) {
+    func holdSequence(of job: JobRow) throws(DatabaseError) {
         guard job.extras.contains(.sequence), let sequences, let holds = sequences.holds, let key = job.sequenceKey,
             try job.extras.contains(.behind) ? holds.job(holding: key) != nil : true
         else { return }
@@ -17,7 +17,7 @@ extension JobMachine {
     }
 
     /// Returns whether the settlement is that of a cancelled handler which holds its sequence.
-    func adjustHold(to settlement: Settlement) throws(DatabaseFault) -> Bool {
+    func adjustHold(to settlement: Settlement) throws(DatabaseError) -> Bool {
         guard let holds = sequences?.holds, !holds.isEmpty,
             var hold = try holds.all(of: settlement.id).first(where: { $0.token == settlement.token }),
             hold.lease > .zero
@@ -33,7 +33,7 @@ extension JobMachine {
         return true
     }
 
-    func endHolds(of id: JobID) throws(DatabaseFault) {
+    func endHolds(of id: JobID) throws(DatabaseError) {
         for hold in try sequences?.holds?.all(of: id) ?? [] {
             beginChange()
             try end(hold)
@@ -41,7 +41,7 @@ extension JobMachine {
     }
 
     /// Returns how many it has ended.
-    func endDueHolds(_ max: Int, leasesMayEnd: Bool) throws(DatabaseFault) -> Int {
+    func endDueHolds(_ max: Int, leasesMayEnd: Bool) throws(DatabaseError) -> Int {
         guard let holds = sequences?.holds, !holds.isEmpty else { return 0 }
         var due = try holds.due(max, at: time, areRunning: false)
         if leasesMayEnd { due += try holds.due(max - due.count, at: time, areRunning: true) }
@@ -50,7 +50,7 @@ extension JobMachine {
         return due.count
     }
 
-    private func end(_ hold: HoldTable.Row) throws(DatabaseFault) {
+    private func end(_ hold: HoldTable.Row) throws(DatabaseError) {
         try sequences?.holds?.remove(hold)
         sequences?.touched.add(hold.key)
     }

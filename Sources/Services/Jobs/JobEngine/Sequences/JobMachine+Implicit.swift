@@ -7,7 +7,7 @@ import Reactor
 
 extension JobMachine {
     /// For a new job, before its plan is attached. If the gate is open, it keeps its state.
-    func joinImplicitSequence(new job: inout JobRow, due: WallTime) throws(DatabaseFault) {
+    func joinImplicitSequence(new job: inout JobRow, due: WallTime) throws(DatabaseError) {
         job.extras.formUnion([.gated, .sequence])
         guard let sequences, let key = job.sequenceKey else { throw JobTables.damaged(job.id) }
         let holder = try sequences.holds?.job(holding: key)
@@ -21,7 +21,7 @@ extension JobMachine {
     }
 
     /// Has a job wait for its turn, whether or not it is in its sequence now. The caller writes the row.
-    func putBehindGate(_ job: inout JobRow, due: WallTime) throws(DatabaseFault) {
+    func putBehindGate(_ job: inout JobRow, due: WallTime) throws(DatabaseError) {
         guard let sequences, let key = job.sequenceKey else { throw JobTables.damaged(job.id) }
         try dropLimitKey(of: &job)
         if let plan = try automation.plan(of: job), plan.limit?.isSerial == true {
@@ -40,7 +40,7 @@ extension JobMachine {
     }
 
     /// For a first job that has been let in, while another is in line. The caller has read both from the table.
-    func reconcileFirst(_ job: inout JobRow, before next: JobID) throws(DatabaseFault) {
+    func reconcileFirst(_ job: inout JobRow, before next: JobID) throws(DatabaseError) {
         if job.token.rawValue == 0 {
             guard next < job.id else { return }
             try putBehindGate(&job, due: job.stateAt)
@@ -51,7 +51,7 @@ extension JobMachine {
     }
 
     /// Whether a newer job with its debounce key is in line.
-    func isOutdated(_ job: JobRow) throws(DatabaseFault) -> Bool {
+    func isOutdated(_ job: JobRow) throws(DatabaseError) -> Bool {
         guard job.extras.isSuperset(of: [.gated, .sequence]), job.isDebounced, let key = job.sequenceKey else {
             return false
         }
@@ -59,7 +59,7 @@ extension JobMachine {
     }
 
     /// A sleep or a wait for a notification could hold the newer job for days, and then act on the old payload.
-    private func mustFinish(_ job: JobRow) throws(DatabaseFault) -> Bool {
+    private func mustFinish(_ job: JobRow) throws(DatabaseError) -> Bool {
         guard job.extras.contains(.steps) else { return false }
         guard job.isParked else { return true }
         let waits = try soundWaits(of: job.id)?.map(\.step).filter { $0.state == .waiting } ?? []
@@ -73,7 +73,7 @@ extension JobMachine {
     /// Moves the unfinished jobs of a serial key into their sequence, started ones first. Returns whether the budget
     /// did not suffice.
     @discardableResult
-    func handOver(_ key: KeyTable.Key, _ budget: inout Int) throws(DatabaseFault) -> Bool {
+    func handOver(_ key: KeyTable.Key, _ budget: inout Int) throws(DatabaseError) -> Bool {
         let ids = try automation.keys.ungated(budget + 1, of: key, in: database)
         let share = ids.prefix(budget)
         var count = 0
@@ -87,7 +87,7 @@ extension JobMachine {
     }
 
     /// Call it before a job joins the sequence that replaces this serial key.
-    func handOver(_ limit: KeyLimit, in queue: QueueID) throws(DatabaseFault) {
+    func handOver(_ limit: KeyLimit, in queue: QueueID) throws(DatabaseError) {
         let key = KeyTable.Key(queue: queue, name: limit.key)
         var budget = JobLimits.jobsPerEntryMax
         if try automation.keys.row(of: key) != nil { try handOver(key, &budget) }
@@ -96,7 +96,7 @@ extension JobMachine {
     /// Started jobs keep their states and their serial key, under which they go on taking turns among themselves.
     /// Writes the row, or returns false if the job has no implicit sequence.
     @discardableResult
-    func adopt(_ job: inout JobRow) throws(DatabaseFault) -> Bool {
+    func adopt(_ job: inout JobRow) throws(DatabaseError) -> Bool {
         guard job.implicitSequenceName != nil else { return false }
         job.extras.insert(.gated)
         if job.token.rawValue == 0 {
@@ -111,7 +111,7 @@ extension JobMachine {
     }
 
     /// Has `makeReady` put a restarted job behind its gate.
-    func noteRestart(of job: inout JobRow) throws(DatabaseFault) {
+    func noteRestart(of job: inout JobRow) throws(DatabaseError) {
         guard machineVersion >= .gates, job.implicitSequenceName != nil else { return }
         if let limit = try automation.plan(of: job)?.limit, limit.isSerial {
             try handOver(limit, in: job.queue)

@@ -9,27 +9,27 @@ import Reactor
 extension JobMachine {
     /// Puts a new or restarted job at the end of its sequence. Its state must be `held`, with the time at which it is
     /// due as its rank. The caller writes the row.
-    func joinSequence(_ job: inout JobRow) throws(DatabaseFault) {
+    func joinSequence(_ job: inout JobRow) throws(DatabaseError) {
         guard let sequences, let key = job.sequenceKey else { throw JobTables.damaged(job.id) }
         job.putBehind(at: time)
         try sequences.append(job.id, to: key)
     }
 
     /// For a job that its sequence has gone on without.
-    func rejoinSequence(_ job: inout JobRow) throws(DatabaseFault) {
+    func rejoinSequence(_ job: inout JobRow) throws(DatabaseError) {
         try dropLimitKey(of: &job)
         try move(&job, to: .held, at: time)
         try joinSequence(&job)
     }
 
     /// The job gets it back when it is let in.
-    func dropLimitKey(of job: inout JobRow) throws(DatabaseFault) {
+    func dropLimitKey(of job: inout JobRow) throws(DatabaseError) {
         if job.extras.contains(.limit) { try automation.keys.remove(job) }
         job.extras.remove(.limit)
     }
 
     /// Call it before a job with a row changes its state, or is removed if `state` is nil.
-    func noteSequenceChange(of job: inout JobRow, to state: JobState?) throws(DatabaseFault) {
+    func noteSequenceChange(of job: inout JobRow, to state: JobState?) throws(DatabaseError) {
         guard let sequences, let key = job.sequenceKey else { throw JobTables.damaged(job.id) }
         let blocks = state == .dead && job.head.sequence?.blocksOnDeath == true
         let isImplicit = job.extras.contains(.gated)
@@ -48,7 +48,7 @@ extension JobMachine {
     }
 
     /// - Parameter budget: how many more jobs this entry may expire. Beyond it, they are let in for a lease to cancel.
-    func admitFirstOfSequences(_ budget: inout Int) throws(DatabaseFault) {
+    func admitFirstOfSequences(_ budget: inout Int) throws(DatabaseError) {
         guard let sequences else { return }
         for key in sequences.touched.take() {
             let front = try sequences.jobs(2, of: key)
@@ -72,7 +72,7 @@ extension JobMachine {
     }
 
     /// The job keeps the place of its enqueue, or of its delay's end. Version 11 treats it as enqueued now.
-    private func letIn(_ job: inout JobRow) throws(DatabaseFault) {
+    private func letIn(_ job: inout JobRow) throws(DatabaseError) {
         let isDue = !job.extras.contains(.delayed) || job.stateAt <= time
         job.extras.subtract([.behind, .delayed])
         if let limit = try automation.plan(of: job)?.limit {
@@ -88,7 +88,7 @@ extension JobMachine {
     }
 
     /// Moves back the delays that began while the clock was wrong, as a rewind does for scheduled jobs.
-    func rewindSequences(by lead: Interval, to time: WallTime, from first: JobID) throws(DatabaseFault) {
+    func rewindSequences(by lead: Interval, to time: WallTime, from first: JobID) throws(DatabaseError) {
         guard let sequences else { return }
         let update = try database.prepare(
             "UPDATE jobs SET rank = max(rank - ?, ?) WHERE id >= ? AND extras & \(JobRow.Extras.behind.rawValue)")
@@ -101,20 +101,20 @@ extension JobMachine {
 // MARK: - Queries
 
 extension JobMachine {
-    func standing(of job: JobRow) throws(DatabaseFault) -> SequenceStanding? {
+    func sequencePosition(of job: JobRow) throws(DatabaseError) -> SequencePosition? {
         guard let sequence = job.extras.contains(.gated) ? .implicit : job.head.sequence else { return nil }
         guard job.extras.contains(.sequence), let sequences, let key = job.sequenceKey else {
-            return SequenceStanding(sequence)
+            return SequencePosition(sequence)
         }
         var first: JobID?
         if job.extras.contains(.behind) { first = try sequences.holds?.job(holding: key) }
         if job.extras.contains(.behind), first == nil { first = try sequences.jobs(1, of: key).first?.id }
-        return SequenceStanding(sequence, place: try sequences.place(of: job.id), behind: first)
+        return SequencePosition(sequence, place: try sequences.place(of: job.id), behind: first)
     }
 
-    func addSequenceFigures(of queue: QueueRow, to figures: inout QueueFigures) throws(DatabaseFault) {
+    func addSequenceFigures(of queue: QueueRow, to figures: inout QueueFigures) throws(DatabaseError) {
         guard let sequences, queue[.held] > 0 || queue[.dead] > 0 else { return }
-        func since(_ cause: SequenceTable.Cause) throws(DatabaseFault) -> WallTime? {
+        func since(_ cause: SequenceTable.Cause) throws(DatabaseError) -> WallTime? {
             try sequences.oldest(1, in: queue.id, for: cause).first.map { WallTime(milliseconds: $0.rank) }
         }
         // A first job could not run during a pause.
@@ -124,7 +124,7 @@ extension JobMachine {
         figures.blockedSequences = try sequences.blockedCount(in: queue.id, max: JobLimits.rowsPerPageMax)
     }
 
-    func sequenceOverview(of name: String) throws(DatabaseFault) -> JobAnswer {
+    func sequenceOverview(of name: String) throws(DatabaseError) -> JobAnswer {
         guard let queue = queues.index(of: name).map({ queues.rows[$0].id }) else { return .refused(.notFound) }
         var overview = SequenceOverview(waiting: 0, oldest: [])
         guard let sequences else { return .sequences(overview) }

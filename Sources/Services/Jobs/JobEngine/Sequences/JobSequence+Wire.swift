@@ -6,23 +6,23 @@ extension JobSequence {
         writer.append(blocksOnDeath)
     }
 
-    init(reading reader: inout WireReader) throws(WireFault) {
+    init(reading reader: inout WireReader) throws(WireError) {
         key = try reader.text()
         blocksOnDeath = try reader.flag()
     }
 }
 
-extension SequenceStanding {
+extension SequencePosition {
     func write(to writer: inout WireWriter) {
         sequence.write(to: &writer)
         writer.append(optional: place) { $0.append($1) }
         writer.append(optional: behind) { $0.append($1.rawValue) }
     }
 
-    init(reading reader: inout WireReader) throws(WireFault) {
+    init(reading reader: inout WireReader) throws(WireError) {
         sequence = try JobSequence(reading: &reader)
-        place = try reader.optional { reader throws(WireFault) in try reader.number(UInt64.self) }
-        behind = try reader.optional { reader throws(WireFault) in try reader.jobID() }
+        place = try reader.optional { reader throws(WireError) in try reader.number(UInt64.self) }
+        behind = try reader.optional { reader throws(WireError) in try reader.jobID() }
     }
 }
 
@@ -36,9 +36,9 @@ extension SequenceOverview {
         }
     }
 
-    init(reading reader: inout WireReader) throws(WireFault) {
+    init(reading reader: inout WireReader) throws(WireError) {
         waiting = try reader.count()
-        oldest = try reader.list(max: Self.oldestMax) { reader throws(WireFault) in
+        oldest = try reader.list(max: Self.oldestMax) { reader throws(WireError) in
             WaitingSequence(
                 first: try FoundJob(reading: &reader), waiting: try reader.count(), since: try reader.time())
         }

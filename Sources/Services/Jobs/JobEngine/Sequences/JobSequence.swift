@@ -20,7 +20,7 @@ package struct JobSequence: Hashable, Sendable {
 }
 
 /// Where a job stands in its sequence.
-package struct SequenceStanding: Hashable, Sendable {
+package struct SequencePosition: Hashable, Sendable {
     package var sequence: JobSequence
     /// It sorts the jobs of a sequence. Nil once the sequence has gone on without this job.
     package var place: UInt64?

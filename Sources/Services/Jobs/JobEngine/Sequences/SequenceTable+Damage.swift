@@ -6,10 +6,10 @@ extension SequenceTable {
     private static let isBehind = "extras & \(JobRow.Extras.behind.rawValue)"
 
     /// Whether just the listed jobs have rows, and no sequence begins with a job that nothing would let in.
-    func isSound() throws(DatabaseFault) -> Bool {
+    func isSound() throws(DatabaseError) -> Bool {
         guard try holds?.isSound() != false else { return false }
         let held = holds == nil ? "" : "UNION ALL SELECT 1 FROM holds WHERE queue = own.queue AND key = own.key"
-        let faults = try database.prepare(
+        let errors = try database.prepare(
             """
             SELECT 1 FROM jobs WHERE \(Self.isListed) AND id NOT IN (SELECT job FROM sequences)
             UNION ALL SELECT 1 FROM jobs WHERE \(Self.isBehind) AND NOT \(Self.isListed)
@@ -17,11 +17,11 @@ extension SequenceTable {
             WHERE id IS NULL OR NOT \(Self.isListed) OR (\(Self.isBehind) AND NOT EXISTS (
                 SELECT 1 FROM sequences WHERE queue = own.queue AND key = own.key AND place < own.place \(held)))
             """)
-        return try faults.first { _ in true } == nil
+        return try errors.first { _ in true } == nil
     }
 
     /// Fills the empty table from the jobs, in the order of their ids. Call it before the table `keyed` is filled.
-    func repair(_ tables: JobTables, _ automation: AutomationTables) throws(DatabaseFault) {
+    func repair(_ tables: JobTables, _ automation: AutomationTables) throws(DatabaseError) {
         try holds?.repair()
         let select = try database.prepare(
             "SELECT id FROM jobs WHERE \(Self.isListed) OR \(Self.isBehind) ORDER BY \(Self.isBehind), id")
@@ -30,7 +30,7 @@ extension SequenceTable {
         for id in try select.all({ JobID(rawValue: $0.uint(0)) }) {
             guard var job = try tables.job(id) else { continue }
             let key = job.sequenceKey
-            let isHeld = try key.flatMap { key throws(DatabaseFault) in try holds?.job(holding: key) } != nil
+            let isHeld = try key.flatMap { key throws(DatabaseError) in try holds?.job(holding: key) } != nil
             if key.flatMap({ firsts[$0] }) == nil, !isHeld { Self.letIn(&job, automation) }
             if key == nil { job.extras.subtract([.sequence, .gated]) } else { job.extras.insert(.sequence) }
             try tables.update(job)

@@ -42,7 +42,7 @@ final class SequenceTable {
     private static let admittedPlace: UInt64 = 1
 
     /// Nil if the tables are older than version 11.
-    init?(_ database: Database) throws(DatabaseFault) {
+    init?(_ database: Database) throws(DatabaseError) {
         guard try JobSchema.machineVersion(of: database) >= .safeDefaults else { return nil }
         self.database = database
         holds = try HoldTable(database)
@@ -76,7 +76,7 @@ final class SequenceTable {
 
     // MARK: Changes
 
-    func append(_ id: JobID, to key: Key) throws(DatabaseFault) {
+    func append(_ id: JobID, to key: Key) throws(DatabaseError) {
         let last = try selectLastPlace.bind(key).first { $0.uint(0) } ?? 0
         guard last < StoredNumber.counts.upperBound else { throw StoredNumber.impossible(in: "the table sequences") }
         try insert.bind(id.rawValue).bind(key).bind(last + 1).run()
@@ -84,14 +84,14 @@ final class SequenceTable {
     }
 
     /// Writes the row of a job in an implicit sequence, which follows from the job's own.
-    func place(implicit job: JobRow, in key: Key) throws(DatabaseFault) {
+    func place(implicit job: JobRow, in key: Key) throws(DatabaseError) {
         let isBehind = job.extras.contains(.behind)
         replace.bind(job.id.rawValue).bind(key).bind(isBehind ? job.id.rawValue : Self.admittedPlace)
         try replace.bind(isBehind ? job.stateAt : nil).run()
     }
 
     /// Call it after a rewind has changed the ranks of jobs.
-    func renewImplicitWaits() throws(DatabaseFault) {
+    func renewImplicitWaits() throws(DatabaseError) {
         try database.execute(
             """
             UPDATE sequences SET since = (SELECT rank FROM jobs WHERE id = job)
@@ -99,7 +99,7 @@ final class SequenceTable {
             """)
     }
 
-    func remove(_ id: JobID, from key: Key) throws(DatabaseFault) {
+    func remove(_ id: JobID, from key: Key) throws(DatabaseError) {
         try delete.bind(id.rawValue).run()
         touched.add(key)
     }
@@ -107,49 +107,49 @@ final class SequenceTable {
     /// A wait that goes on for the same cause keeps its beginning.
     ///
     /// - Parameter second: the job behind `first`, if there is one.
-    func noteWait(behind first: JobRow, of second: JobRow?, at time: WallTime) throws(DatabaseFault) {
+    func noteWait(behind first: JobRow, of second: JobRow?, at time: WallTime) throws(DatabaseError) {
         let since = first.state == .dead ? first.stateAt : second.map { max($0.stateAt, time) }
         try updateWait.bind(Cause(first.state).rawValue).bind(since).bind(first.id.rawValue).run()
     }
 
-    func noteCause(_ cause: Cause, of first: JobID, at time: WallTime) throws(DatabaseFault) {
+    func noteCause(_ cause: Cause, of first: JobID, at time: WallTime) throws(DatabaseError) {
         try updateCause.bind(cause.rawValue).bind(time).bind(first.rawValue).run()
     }
 
     // MARK: Reading
 
-    func place(of id: JobID) throws(DatabaseFault) -> UInt64 {
+    func place(of id: JobID) throws(DatabaseError) -> UInt64 {
         guard let place = try selectPlace.bind(id.rawValue).first({ $0.uint(0) }) else { throw JobTables.damaged(id) }
         return place
     }
 
     /// In order. The rank of each position is the job's place.
-    func jobs(_ max: Int, of key: Key, after place: UInt64 = 0) throws(DatabaseFault) -> [JobPosition] {
+    func jobs(_ max: Int, of key: Key, after place: UInt64 = 0) throws(DatabaseError) -> [JobPosition] {
         try selectJobs.bind(key).bind(place).bind(max).all { JobPosition($0) }
     }
 
-    func lastJob(of key: Key) throws(DatabaseFault) -> JobID? {
+    func lastJob(of key: Key) throws(DatabaseError) -> JobID? {
         try selectLastPlace.bind(key).first { JobID(rawValue: $0.uint(1)) }
     }
 
-    func count(of key: Key) throws(DatabaseFault) -> Int { try countJobs.bind(key).first { $0.int(0) } ?? 0 }
+    func count(of key: Key) throws(DatabaseError) -> Int { try countJobs.bind(key).first { $0.int(0) } ?? 0 }
 
     /// The first jobs of the sequences that have waited longest. The rank of each position is since when.
-    func oldest(_ max: Int, in queue: QueueID, for cause: Cause) throws(DatabaseFault) -> [JobPosition] {
+    func oldest(_ max: Int, in queue: QueueID, for cause: Cause) throws(DatabaseError) -> [JobPosition] {
         try selectOldest.bind(queue.rawValue).bind(cause.rawValue).bind(max).all { JobPosition($0) }
     }
 
-    func blockedCount(in queue: QueueID, max: Int) throws(DatabaseFault) -> Int {
+    func blockedCount(in queue: QueueID, max: Int) throws(DatabaseError) -> Int {
         try countBlocked.bind(queue.rawValue).bind(max).first { $0.int(0) } ?? 0
     }
 
     /// The jobs that wait behind another, in implicit sequences too.
-    func waitingCount(in queue: QueueID) throws(DatabaseFault) -> Int {
+    func waitingCount(in queue: QueueID) throws(DatabaseError) -> Int {
         try countWaiting.bind(queue.rawValue).bind(queue.rawValue).first { $0.int(0) } ?? 0
     }
 
     /// Writes the rows of a range of jobs, for the comparison of copies.
-    func writeRows(from first: UInt64, through last: UInt64, to writer: inout WireWriter) throws(DatabaseFault) {
+    func writeRows(from first: UInt64, through last: UInt64, to writer: inout WireWriter) throws(DatabaseError) {
         let select = try database.prepare("SELECT job, place FROM sequences WHERE job BETWEEN ? AND ? ORDER BY job")
         _ = try select.bind(first).bind(last).all { row in
             for column: Int32 in 0...1 { writer.append(row.uint(column)) }

@@ -11,7 +11,7 @@ extension JobMachine {
 
     /// Finds the step with this name and all later ones. Notifications stay, because nobody would send them again. Nor
     /// can a rerun begin at one: it may have come before steps that its wait follows.
-    func planRerun(of job: JobRow, from name: String) throws(DatabaseFault) -> RerunPlan {
+    func planRerun(of job: JobRow, from name: String) throws(DatabaseError) -> RerunPlan {
         guard job.state != .leased, job.state != .completed, job.state.isSettled || machineVersion >= .gates else {
             return .refuse(.conflict)
         }
@@ -31,7 +31,7 @@ extension JobMachine {
     }
 
     /// Whether one of these steps may have added some of the job's children.
-    func includesSpawn(_ rows: [StepRow], of job: JobRow) throws(DatabaseFault) -> Bool {
+    func includesSpawn(_ rows: [StepRow], of job: JobRow) throws(DatabaseError) -> Bool {
         guard job.extras.contains(.parent), let time = rows.filter(\.step.mayBeSpawn).map(\.step.at).min() else {
             return false
         }
@@ -39,7 +39,7 @@ extension JobMachine {
     }
 
     /// The job must not be settled, because then its size would be part of its queue's `settledBytes`.
-    func forget(_ rows: [StepRow], from number: UInt64, of job: inout JobRow) throws(DatabaseFault) {
+    func forget(_ rows: [StepRow], from number: UInt64, of job: inout JobRow) throws(DatabaseError) {
         if job.extras.contains(.edited) { try ForgottenSteps(database, of: job.id).delete(from: number) }
         for row in rows {
             try steps.delete(row)

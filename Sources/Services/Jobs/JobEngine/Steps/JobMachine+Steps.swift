@@ -4,7 +4,7 @@ import Reactor
 // step, or with `settled` if its lease is refused.
 
 extension JobMachine {
-    func perform(_ request: StepRequest) throws(DatabaseFault) -> JobAnswer {
+    func perform(_ request: StepRequest) throws(DatabaseError) -> JobAnswer {
         switch request.action {
         case .save(let token, let result): try save(request.name, result, of: request.id, token)
         case .wait(let token, let start): try beginWait(request, until: dueTime(of: start), token)
@@ -13,7 +13,7 @@ extension JobMachine {
         }
     }
 
-    func listSteps(of id: JobID) throws(DatabaseFault) -> JobAnswer {
+    func listSteps(of id: JobID) throws(DatabaseError) -> JobAnswer {
         guard try findJob(id) != nil else { return .refused(.notFound) }
         let rows = try steps.all(of: id)
         guard try !hasDamagedSteps(id), rows.allSatisfy(\.isSound) else { return .refused(.damagedSteps) }
@@ -22,7 +22,7 @@ extension JobMachine {
     }
 
     /// Throws if there are other copies: giving the job up here alone would make them differ.
-    func hasDamagedSteps(_ id: JobID) throws(DatabaseFault) -> Bool {
+    func hasDamagedSteps(_ id: JobID) throws(DatabaseError) -> Bool {
         guard machineVersion >= .summedSteps, try steps.hasNewDamage(id) else { return false }
         guard !tables.hasOtherCopies else { throw JobTables.damaged(id) }
         return true
@@ -30,12 +30,12 @@ extension JobMachine {
 
     /// Whether a job that is released without delay stays at the front of its queue. It must have saved a step in this
     /// run, or a job that is always released would block the queue.
-    func keepsPlace(_ job: JobRow) throws(DatabaseFault) -> Bool {
+    func keepsPlace(_ job: JobRow) throws(DatabaseError) -> Bool {
         guard job.extras.contains(.steps), machineVersion >= .summedSteps else { return false }
         return try steps.hasResult(of: job.id, since: job.token)
     }
 
-    private func save(_ name: String, _ result: [UInt8]?, of id: JobID, _ token: JobToken) throws(DatabaseFault)
+    private func save(_ name: String, _ result: [UInt8]?, of id: JobID, _ token: JobToken) throws(DatabaseError)
         -> JobAnswer
     {
         if let answer = try beginStep(name, of: id, token) { return answer }
@@ -43,14 +43,14 @@ extension JobMachine {
     }
 
     /// Renews the lease. Returns the refusal or the step that stands, or nil if the step is new.
-    func beginStep(_ name: String, of id: JobID, _ token: JobToken) throws(DatabaseFault) -> JobAnswer? {
+    func beginStep(_ name: String, of id: JobID, _ token: JobToken) throws(DatabaseError) -> JobAnswer? {
         if let refusal = try renewLease(of: id, token) { return refusal }
         guard let saved = try steps.result(name, of: id) else { return nil }
         if !saved.isSound, try hasDamagedSteps(id) { return .refused(.damagedSteps) }
         return .steps([saved.step])
     }
 
-    func finishStep(_ name: String, _ result: [UInt8]?, of job: JobRow) throws(DatabaseFault) -> JobAnswer {
+    func finishStep(_ name: String, _ result: [UInt8]?, of job: JobRow) throws(DatabaseError) -> JobAnswer {
         var job = job
         // Reset these after the renewal, which adjusts both counts if the lease had expired.
         job.attempt = 1
@@ -58,7 +58,7 @@ extension JobMachine {
         return try store(JobStep(name: name, state: .done, at: time, result: result), in: job, isProgress: true)
     }
 
-    private func beginWait(_ request: StepRequest, until: WallTime, _ token: JobToken) throws(DatabaseFault)
+    private func beginWait(_ request: StepRequest, until: WallTime, _ token: JobToken) throws(DatabaseError)
         -> JobAnswer
     {
         let id = request.id
@@ -120,7 +120,7 @@ extension JobMachine {
         waits.filter { $0.event != nil }.reduce(0) { $0 + ($1.withResultOfEvent(among: waits).result?.count ?? 0) }
     }
 
-    private func deliverEvent(_ name: String, _ result: [UInt8]?, of id: JobID) throws(DatabaseFault) -> JobAnswer {
+    private func deliverEvent(_ name: String, _ result: [UInt8]?, of id: JobID) throws(DatabaseError) -> JobAnswer {
         guard let job = try findJob(id) else { return .settled([.notFound]) }
         guard let rows = try soundWaits(of: id) else { return .refused(.damagedSteps) }
         let known = rows.first { $0.step.isNamed(name) }
@@ -144,14 +144,14 @@ extension JobMachine {
     }
 
     /// Returns the job's waits, or nil if one of them is damaged.
-    func soundWaits(of id: JobID) throws(DatabaseFault) -> [StepRow]? {
+    func soundWaits(of id: JobID) throws(DatabaseError) -> [StepRow]? {
         let rows = try steps.waits(of: id)
         if !rows.allSatisfy(\.isSound), try hasDamagedSteps(id) { return nil }
         return rows
     }
 
     /// Returns the refusal, if the token is not that of the job's lease.
-    private func renewLease(of id: JobID, _ token: JobToken) throws(DatabaseFault) -> JobAnswer? {
+    private func renewLease(of id: JobID, _ token: JobToken) throws(DatabaseError) -> JobAnswer? {
         let outcome = try settle(Settlement(id: id, token: token, outcome: .extend(lease: nil, progress: nil)))
         return if case .done = outcome { nil } else { .settled([outcome]) }
     }
@@ -161,7 +161,7 @@ extension JobMachine {
     /// - Parameter isProgress: the job's handler has reached this step for the first time.
     func store(
         _ step: JobStep, over old: StepRow? = nil, in job: JobRow, isProgress: Bool = false
-    ) throws(DatabaseFault) -> JobAnswer {
+    ) throws(DatabaseError) -> JobAnswer {
         let growth = step.size - (old?.step.size ?? 0)
         let totals = try steps.totals(of: job.id)
         // A join that has begun always gets its counts, since nobody could be told of a refusal.

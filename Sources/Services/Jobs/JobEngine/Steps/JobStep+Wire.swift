@@ -38,7 +38,7 @@ extension StepRequest {
         }
     }
 
-    init(reading reader: inout WireReader, hasEvents: Bool) throws(WireFault) {
+    init(reading reader: inout WireReader, hasEvents: Bool) throws(WireError) {
         let id = try reader.jobID()
         let name = try reader.text()
         let action: Action =
@@ -67,7 +67,7 @@ extension JobStep {
         writer.append(optional: result) { $0.append(data: $1) }
     }
 
-    init(reading reader: inout WireReader) throws(WireFault) {
+    init(reading reader: inout WireReader) throws(WireError) {
         self.init(
             name: try reader.text(), state: try reader.word(), at: try reader.time(),
             until: try reader.optionalTime(), result: try reader.optionalData())
@@ -78,7 +78,7 @@ extension JobStep {
         writer.append(optional: event) { $0.append(text: $1) }
     }
 
-    mutating func readEvents(_ reader: inout WireReader) throws(WireFault) {
+    mutating func readEvents(_ reader: inout WireReader) throws(WireError) {
         events = try reader.events()
         event = try reader.optionalText()
     }
@@ -86,15 +86,15 @@ extension JobStep {
 
 extension WireReader {
     /// A child needs room for its parent's tag, and must not turn out to be a duplicate.
-    fileprivate mutating func children() throws(WireFault) -> [NewJob] {
-        try list(max: JobLimits.jobsPerEntryMax) { reader throws(WireFault) in
+    fileprivate mutating func children() throws(WireError) -> [NewJob] {
+        try list(max: JobLimits.jobsPerEntryMax) { reader throws(WireError) in
             let job = try NewJob(readingWithPlan: &reader)
             guard job.tags.count < JobLimits.tagsMax, job.unique == nil else { throw .invalid }
             return job
         }
     }
 
-    fileprivate mutating func events() throws(WireFault) -> [String] {
-        try list(max: JobLimits.eventsMax) { reader throws(WireFault) in try reader.text() }
+    fileprivate mutating func events() throws(WireError) -> [String] {
+        try list(max: JobLimits.eventsMax) { reader throws(WireError) in try reader.text() }
     }
 }

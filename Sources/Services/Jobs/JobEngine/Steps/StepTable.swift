@@ -23,7 +23,7 @@ final class StepTable {
     /// Rows that `sumAllRows` holds in memory.
     private static let rowsPerPage = 1_000
 
-    init(_ database: Database) throws(DatabaseFault) {
+    init(_ database: Database) throws(DatabaseError) {
         self.database = database
         areRowsSummed = try JobSchema.machineVersion(of: database) >= .summedSteps
         upsert = try database.prepare(
@@ -53,32 +53,32 @@ final class StepTable {
         deleteOne = try database.prepare("DELETE FROM steps WHERE job = ? AND is_wait = ? AND name = ?")
     }
 
-    func result(_ name: String, of id: JobID) throws(DatabaseFault) -> StepRow? {
+    func result(_ name: String, of id: JobID) throws(DatabaseError) -> StepRow? {
         try read(selectResult.bind(id.rawValue).bind(name)).first
     }
 
     /// The waits and notifications, in the order of their creation.
-    func waits(of id: JobID) throws(DatabaseFault) -> [StepRow] { try read(selectWaits.bind(id.rawValue)) }
+    func waits(of id: JobID) throws(DatabaseError) -> [StepRow] { try read(selectWaits.bind(id.rawValue)) }
 
     /// The wait on which a job with this due time is parked.
-    func openWait(of id: JobID, until: WallTime) throws(DatabaseFault) -> JobStep? {
+    func openWait(of id: JobID, until: WallTime) throws(DatabaseError) -> JobStep? {
         try read(selectOpenWait.bind(id.rawValue).bind(until)).last?.step
     }
 
     /// In the order of their creation.
-    func all(of id: JobID) throws(DatabaseFault) -> [StepRow] { try read(selectAll.bind(id.rawValue)) }
+    func all(of id: JobID) throws(DatabaseError) -> [StepRow] { try read(selectAll.bind(id.rawValue)) }
 
-    func hasResult(of id: JobID, since token: JobToken) throws(DatabaseFault) -> Bool {
+    func hasResult(of id: JobID, since token: JobToken) throws(DatabaseError) -> Bool {
         try selectLaterResult.bind(id.rawValue).bind(token.rawValue).first { _ in true } ?? false
     }
 
     /// Counts results and ended waits. A notification that came before its wait says nothing of the job's progress.
-    func finishedCount(of id: JobID) throws(DatabaseFault) -> Int {
+    func finishedCount(of id: JobID) throws(DatabaseError) -> Int {
         try countFinished.bind(id.rawValue).first { $0.int(0) } ?? 0
     }
 
     /// Returns the work that ended with each result and open wait among the latest `max` rows.
-    func latestProgress(max: Int) throws(DatabaseFault) -> [(queue: QueueID, kind: QueueFailures.Kind, at: WallTime)] {
+    func latestProgress(max: Int) throws(DatabaseError) -> [(queue: QueueID, kind: QueueFailures.Kind, at: WallTime)] {
         let select = try database.prepare(
             """
             SELECT queue, type, latest.at,
@@ -93,12 +93,12 @@ final class StepTable {
     }
 
     /// `bytes`: the sum of `JobStep.size`.
-    func totals(of id: JobID) throws(DatabaseFault) -> (count: Int, bytes: Int) {
+    func totals(of id: JobID) throws(DatabaseError) -> (count: Int, bytes: Int) {
         try measure.bind(id.rawValue).first { ($0.int(0), $0.int(1)) } ?? (0, 0)
     }
 
     /// To update a step, pass its original events. A damaged row stays damaged.
-    func save(_ row: StepRow) throws(DatabaseFault) {
+    func save(_ row: StepRow) throws(DatabaseError) {
         let step = row.step
         upsert.bind(row.job.rawValue).bind(step.state == .done ? 0 : 1).bind(step.name).bind(row.number)
         upsert.bind(Int(step.state.rawValue)).bind(step.at).bind(step.until).bind(step.result)
@@ -106,22 +106,22 @@ final class StepTable {
         try upsert.run()
     }
 
-    func elapseWaits(of id: JobID, at time: WallTime) throws(DatabaseFault) {
+    func elapseWaits(of id: JobID, at time: WallTime) throws(DatabaseError) {
         for var row in try waits(of: id) where row.step.state == .waiting {
             row.step.end(by: nil, at: time)
             try save(row)
         }
     }
 
-    func delete(of id: JobID) throws(DatabaseFault) { try deleteAll.bind(id.rawValue).run() }
+    func delete(of id: JobID) throws(DatabaseError) { try deleteAll.bind(id.rawValue).run() }
 
-    func delete(_ row: StepRow) throws(DatabaseFault) {
+    func delete(_ row: StepRow) throws(DatabaseError) {
         try deleteOne.bind(row.job.rawValue).bind(row.step.state == .done ? 0 : 1).bind(row.step.name).run()
     }
 
     /// Moves back the open waits that began while the clock was wrong. Returns the jobs that are parked on them, with
     /// their new deadlines, so call it before those jobs' ranks change.
-    func rewind(_ rewind: JobRewind, by lead: Interval) throws(DatabaseFault) -> [JobPosition] {
+    func rewind(_ rewind: JobRewind, by lead: Interval) throws(DatabaseError) -> [JobPosition] {
         let deadline = "max(until - ?1, ?2)"
         let isMoved = "\(Self.isWaiting) AND at >= ?3"
         let select = try database.prepare(
@@ -132,7 +132,7 @@ final class StepTable {
         return parked
     }
 
-    private func read(_ select: Statement) throws(DatabaseFault) -> [StepRow] {
+    private func read(_ select: Statement) throws(DatabaseError) -> [StepRow] {
         let rows = try select.all { StepRow($0, isSummed: areRowsSummed) }
         if !areRowsSummed, let row = rows.first(where: { !$0.isSound }) { throw JobTables.damaged(row.job) }
         return rows
@@ -143,7 +143,7 @@ final class StepTable {
 
 extension StepTable {
     /// Gives the rows of version 5 their checksums.
-    func sumAllRows() throws(DatabaseFault) {
+    func sumAllRows() throws(DatabaseError) {
         let select = try database.prepare("SELECT *, rowid FROM steps WHERE rowid > ? ORDER BY rowid LIMIT ?")
         let update = try database.prepare("UPDATE steps SET checksum = ? WHERE rowid = ?")
         var last: Int? = 0
@@ -158,13 +158,13 @@ extension StepTable {
 
     /// Whether a step fails its checksum, or the job's size shows that one is missing. False for a job whose payload is
     /// marked as lost: it never runs again, and its damage is known.
-    func hasNewDamage(_ id: JobID) throws(DatabaseFault) -> Bool {
+    func hasNewDamage(_ id: JobID) throws(DatabaseError) -> Bool {
         guard let expected = try selectExpectedBytes.bind(id.rawValue).first({ $0.int(0) }) else { return false }
         let rows = try all(of: id)
         return !rows.allSatisfy(\.isSound) || rows.reduce(0) { $0 + $1.step.size } != expected
     }
 
-    func damagedJobs() throws(DatabaseFault) -> [JobID] {
+    func damagedJobs() throws(DatabaseError) -> [JobID] {
         let select = try database.prepare("SELECT id FROM jobs WHERE extras & ?")
         let ids = try select.bind(Int(JobRow.Extras.steps.rawValue)).all { JobID(rawValue: $0.uint(0)) }
         var damaged: [JobID] = []

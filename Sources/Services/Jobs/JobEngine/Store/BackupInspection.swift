@@ -8,13 +8,13 @@ package final class BackupInspection {
     /// By database number. Databases that were never used are missing.
     package private(set) var keys: [UInt8: Int] = [:]
     /// Why some file could not be verified, such as a full disk. It says nothing about the backup.
-    package private(set) var obstacle: JobStoreFault?
+    package private(set) var obstacle: JobStoreError?
 
     private var damage: [JobPartitionID: String] = [:]
     private var finishedDamage: [JobPartitionID: JobDamage] = [:]
     private var folder: String?
     /// Nil between files, and for the rest of a file after an error.
-    private var draft: DraftFile?
+    private var draft: AtomicFile?
 
     package init() {}
 
@@ -35,11 +35,11 @@ package final class BackupInspection {
     /// A piece at offset 0 begins the file anew. `size` is that of the whole file.
     package func appendPiece(_ bytes: [UInt8], of partition: JobPartitionID, at offset: UInt64, size: UInt64) {
         guard size > 0 else { return }
-        do throws(JobStoreFault) {
-            try JobStoreFault.catching {
+        do throws(JobStoreError) {
+            try JobStoreError.catching {
                 if offset == 0 {
                     draft?.discard()
-                    draft = try DraftFile(of: try scratchFile().path)
+                    draft = try AtomicFile(of: try scratchFile().path)
                 }
                 try draft?.append(bytes.span)
                 guard offset + UInt64(bytes.count) == size, let whole = draft.take() else { return }
@@ -48,7 +48,7 @@ package final class BackupInspection {
             }
         } catch {
             draft = nil
-            if Self.isFaultOfContents(error) { damage[partition] = "\(error)" } else { obstacle = error }
+            if Self.isErrorOfContents(error) { damage[partition] = "\(error)" } else { obstacle = error }
         }
     }
 
@@ -69,8 +69,8 @@ package final class BackupInspection {
     }
 
     /// A statement fails with `other` if the file's header names an unknown format.
-    private static func isFaultOfContents(_ fault: JobStoreFault) -> Bool {
-        if case .database(let cause) = fault, cause.kind == .other { return true }
-        return fault.isDamage || fault == .foreign
+    private static func isErrorOfContents(_ failure: JobStoreError) -> Bool {
+        if case .database(let cause) = failure, cause.kind == .other { return true }
+        return failure.isDamage || failure == .foreign
     }
 }

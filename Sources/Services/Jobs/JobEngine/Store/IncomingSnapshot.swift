@@ -8,7 +8,7 @@ package final class IncomingSnapshot: @unchecked Sendable {
 
     private let file: JobFile
     private let partition: JobPartitionID
-    private var draft: DraftFile?
+    private var draft: AtomicFile?
 
     package init(of file: JobFile, _ partition: JobPartitionID) {
         self.file = file
@@ -16,11 +16,11 @@ package final class IncomingSnapshot: @unchecked Sendable {
     }
 
     /// After the last part the whole file is checked, or damage would spread to all copies.
-    package func append(_ part: SnapshotPart) throws(JobStoreFault) {
-        try JobStoreFault.catching {
+    package func append(_ part: SnapshotPart) throws(JobStoreError) {
+        try JobStoreError.catching {
             if part.offset == 0 {
                 discard()
-                draft = try DraftFile(of: file.incoming.path)
+                draft = try AtomicFile(of: file.incoming.path)
             }
             // Most of a file can be free pages, for which this disk may have no room.
             try draft?.appendSparsely(part.bytes)
@@ -29,22 +29,22 @@ package final class IncomingSnapshot: @unchecked Sendable {
             try draft?.commit()
             let copy = try JobDatabase(try Database(file.incoming.path), partition)
             guard copy.log.state.logID == part.logID, copy.log.state.applied == part.last else {
-                throw JobStoreFault.foreign
+                throw JobStoreError.foreign
             }
             let damage = try JobDamage(in: copy.database)
-            guard damage.isEmpty else { throw JobStoreFault.damaged("checksums fail for \(damage)") }
+            guard damage.isEmpty else { throw JobStoreError.damaged("checksums fail for \(damage)") }
         }
     }
 
     /// Stores this node's hard state in the snapshot, then replaces the job file, which must be closed
     /// (job rule: snapshots).
-    package func install(hardState: RaftHardState) throws(JobStoreFault) {
-        try JobStoreFault.catching {
+    package func install(hardState: RaftHardState) throws(JobStoreError) {
+        try JobStoreError.catching {
             let copy = try JobDatabase(try Database(file.incoming.path), partition)
             try copy.adoptSnapshot(hardState: hardState)
             try copy.database.checkpointWAL(emptiesWAL: true)
         }
-        try JobStoreFault.catching { try file.replace(with: file.incoming) }
+        try JobStoreError.catching { try file.replace(with: file.incoming) }
     }
 
     package func discard() {

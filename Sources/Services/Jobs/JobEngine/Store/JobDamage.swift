@@ -20,21 +20,21 @@ package struct JobDamage: Sendable, CustomStringConvertible {
     package init() {}
 
     /// Reads the whole file, and throws if a page, an index or a row is unreadable. Blocking.
-    init(in database: Database) throws(DatabaseFault) {
+    init(in database: Database) throws(DatabaseError) {
         try database.verify()
         if let table = try UnreadableRows(in: database).tables.first {
-            throw DatabaseFault(.corrupt, "a row of the table \(table) can't be read")
+            throw DatabaseError(.corrupt, "a row of the table \(table) can't be read")
         }
         guard try QueueTable.countsAgree(in: database),
             try KeyTable.isSound(in: database)
         else {
-            throw DatabaseFault(.corrupt, "the counts of queues or the limits of keys disagree with the jobs")
+            throw DatabaseError(.corrupt, "the counts of queues or the limits of keys disagree with the jobs")
         }
         guard try FamilyTable(database).isSound(), try SparedChildren(database)?.isSound() != false else {
-            throw DatabaseFault(.corrupt, "the counts of children disagree with the jobs")
+            throw DatabaseError(.corrupt, "the counts of children disagree with the jobs")
         }
         guard try SequenceTable(database)?.isSound() != false else {
-            throw DatabaseFault(.corrupt, "the order of sequences disagrees with the jobs")
+            throw DatabaseError(.corrupt, "the order of sequences disagrees with the jobs")
         }
 
         let tables = try JobTables(database)
@@ -75,7 +75,7 @@ package struct JobDamage: Sendable, CustomStringConvertible {
     }
 
     /// Marks the jobs' payloads as lost and empties the databases, within the caller's transaction.
-    func remove(from database: Database) throws(DatabaseFault) {
+    func remove(from database: Database) throws(DatabaseError) {
         let tables = try JobTables(database)
         for id in payloads + steps + finished { try tables.markPayloadLost(of: id) }
         try DurableTables(database).empty(databases)
@@ -92,7 +92,7 @@ struct UnreadableRows {
     private(set) var schedules: [UInt64] = []
     private(set) var plans: [JobID] = []
 
-    init(in database: Database) throws(DatabaseFault) {
+    init(in database: Database) throws(DatabaseError) {
         hasMeta = try JobMachine.LastEntry(in: database) == nil
         queues = try QueueTable.unreadable(in: database)
         jobs = try JobTables.unreadable(in: database)

@@ -19,7 +19,7 @@ struct OpenFiles {
 // closed.
 extension JobFile {
     /// The database alone would look sound, and lack acknowledged writes.
-    static let lostWAL = JobStoreFault.damaged("its -wal file was deleted")
+    static let lostWAL = JobStoreError.damaged("its -wal file was deleted")
 
     func hasLostWAL(_ open: OpenFiles = OpenFiles()) -> Bool { exists && open.hasVanished(walPath) }
 
@@ -28,13 +28,13 @@ extension JobFile {
     }
 
     /// Moves the log into the database before it is closed. A failure matters only if a file has vanished.
-    func finishWriting(_ database: Database, _ open: OpenFiles) throws(JobStoreFault) {
+    func finishWriting(_ database: Database, _ open: OpenFiles) throws(JobStoreError) {
         let isWhole = (try? database.checkpointWAL(emptiesWAL: true)) != nil
         if !isWhole, hasLostWAL(open) { throw Self.lostWAL }
         guard open.hasVanished(path) else {
             if isWhole { HostFile.remove(openMarker) }
             // SQLite would apply an outdated copy of the log to the newer database.
-            if open.hasVanished(walPath) { try JobStoreFault.catching { try removeEmptyWAL() } }
+            if open.hasVanished(walPath) { try JobStoreError.catching { try removeEmptyWAL() } }
             return
         }
         if exists { _ = setAside(as: .givenUp) }
@@ -46,7 +46,7 @@ extension JobFile {
 
     private func writeBack(_ database: Database) throws {
         let count = try database.fileBytes
-        let draft = try DraftFile(of: path)
+        let draft = try AtomicFile(of: path)
         for offset in stride(from: 0, to: count, by: Self.copyStep) {
             let piece = try database.readFile(at: offset, min(Self.copyStep, count - offset))
             try draft.append(piece.span)

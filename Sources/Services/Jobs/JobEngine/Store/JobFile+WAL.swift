@@ -12,10 +12,10 @@ extension JobFile {
         }
         try checkLength()
         if HostFile.isMissing(walPath), HostFile.status(of: openMarker) != nil {
-            throw JobStoreFault.damaged("\(HostFile.name(of: walPath)) is missing; if you have it, put it back first")
+            throw JobStoreError.damaged("\(HostFile.name(of: walPath)) is missing; if you have it, put it back first")
         }
         guard let scan = try scanWAL() else { return }
-        guard !scan.isDamaged else { throw JobStoreFault.damaged("its -wal file fails a checksum") }
+        guard !scan.isDamaged else { throw JobStoreError.damaged("its -wal file fails a checksum") }
         try rewriteWAL(keeping: scan.validBytes)
     }
 
@@ -26,11 +26,11 @@ extension JobFile {
     func checkLength() throws {
         let redoLogBytes = (try? StoredFile(redoLog).count) ?? 0
         guard walBytes + redoLogBytes > 0, try StoredFile(path).count < WALScanner.usualPageBytes else { return }
-        throw JobStoreFault.damaged("the database was emptied, and only its logs are left")
+        throw JobStoreError.damaged("the database was emptied, and only its logs are left")
     }
 
     /// Nil if there is no log, or not even its header.
-    func scanWAL() throws(HostFile.Fault) -> WALScanner? {
+    func scanWAL() throws(HostFile.Failure) -> WALScanner? {
         guard !HostFile.isMissing(walPath) else { return nil }
         let stored = try StoredFile(walPath)
         guard stored.count >= WALScanner.headerBytes else { return nil }
@@ -49,9 +49,9 @@ extension JobFile {
     /// overwritten in place.
     ///
     /// A torn end is cut off, so that its frames cannot mix with those of the next crash.
-    private func rewriteWAL(keeping count: Int) throws(HostFile.Fault) {
+    private func rewriteWAL(keeping count: Int) throws(HostFile.Failure) {
         let old = try StoredFile(walPath)
-        let copy = (DiskSpace.free(at: path) ?? .max) > count + Self.copyStep ? try DraftFile(of: walPath) : nil
+        let copy = (DiskSpace.free(at: path) ?? .max) > count + Self.copyStep ? try AtomicFile(of: walPath) : nil
         for offset in stride(from: 0, to: count, by: Self.copyStep) {
             let piece = try readWAL(old, at: offset, count: min(Self.copyStep, count - offset))
             if let copy {
@@ -63,9 +63,9 @@ extension JobFile {
         if let copy { try copy.commit() } else { try HostFile.truncate(walPath, to: count) }
     }
 
-    private func readWAL(_ stored: StoredFile, at offset: Int, count: Int) throws(HostFile.Fault) -> [UInt8] {
+    private func readWAL(_ stored: StoredFile, at offset: Int, count: Int) throws(HostFile.Failure) -> [UInt8] {
         let bytes = stored.bytes(at: offset, count)
-        guard bytes.count == count else { throw HostFile.Fault(path: walPath, reason: "it can't be read to its end") }
+        guard bytes.count == count else { throw HostFile.Failure(path: walPath, reason: "it can't be read to its end") }
         return bytes
     }
 }

@@ -64,18 +64,20 @@ package struct JobFile: Sendable {
     /// A missing ring is damage. Any other error is worth another try.
     func readRedoLog() throws -> [UInt8] {
         guard !HostFile.isMissing(redoLog) else {
-            throw JobStoreFault.damaged("\(HostFile.name(of: redoLog)) is missing; if you have it, put it back first")
+            throw JobStoreError.damaged("\(HostFile.name(of: redoLog)) is missing; if you have it, put it back first")
         }
         return try HostFile.contents(of: redoLog, bytesMax: RedoLimits().redoLogBytes)
     }
 
     /// Takes long, but does not touch the database or its present ring.
-    func makeRedoLogDraft() throws(HostFile.Fault) { try SyncedFile.prepare(redoLog, bytes: RedoLimits().redoLogBytes) }
+    func makeRedoLogDraft() throws(HostFile.Failure) {
+        try SyncedFile.prepare(redoLog, bytes: RedoLimits().redoLogBytes)
+    }
 
-    func removeRedoLogDraft() { DraftFile.removeLeftover(of: redoLog) }
+    func removeRedoLogDraft() { AtomicFile.removeLeftover(of: redoLog) }
 
     /// Turns the draft into the ring. The database must have no redo checkpoint.
-    func makeRedoLog(of generation: UInt64) throws(HostFile.Fault) -> SyncedFile {
+    func makeRedoLog(of generation: UInt64) throws(HostFile.Failure) -> SyncedFile {
         defer { removeRedoLogDraft() }
         let file = try SyncedFile(prepared: redoLog)
         let header = RedoBatch.header(of: generation)
@@ -84,7 +86,7 @@ package struct JobFile: Sendable {
     }
 
     private var hasWAL: Bool {
-        get throws(HostFile.Fault) { HostFile.status(of: walPath) == nil ? false : try StoredFile(walPath).count > 0 }
+        get throws(HostFile.Failure) { HostFile.status(of: walPath) == nil ? false : try StoredFile(walPath).count > 0 }
     }
 
     // The database is always removed before its WAL and its ring. After a crash in between the node finds no file, and
@@ -98,7 +100,7 @@ package struct JobFile: Sendable {
     }
 
     /// Puts `incoming`, whose write-ahead log is empty, in this file's place. SQLite must not find the old log there.
-    func replace(with incoming: JobFile) throws(HostFile.Fault) {
+    func replace(with incoming: JobFile) throws(HostFile.Failure) {
         if try hasWAL { remove() } else { try removeEmptyWAL() }
         try HostFile.sync(folder: HostFile.folder(of: path))
         try HostFile.move(incoming.path, to: path)
@@ -107,7 +109,7 @@ package struct JobFile: Sendable {
     }
 
     /// The marker goes first, or a power cut could leave it without the log.
-    func removeEmptyWAL() throws(HostFile.Fault) {
+    func removeEmptyWAL() throws(HostFile.Failure) {
         HostFile.remove(openMarker)
         try HostFile.sync(folder: HostFile.folder(of: path))
         HostFile.remove(walPath)
@@ -137,9 +139,9 @@ package struct JobFile: Sendable {
         if HostFile.isMissing(other.redoLog) { HostFile.rename(redoLog, to: other.redoLog) }
     }
 
-    func setAsideIfDamaged(_ fault: JobStoreFault) -> JobStoreFault {
-        if case .damaged(let cause) = fault { return .setAside(setAside(as: .damaged), cause: cause) }
-        return fault.isDamage ? .setAside(setAside(as: .damaged)) : fault
+    func setAsideIfDamaged(_ failure: JobStoreError) -> JobStoreError {
+        if case .damaged(let cause) = failure { return .setAside(setAside(as: .damaged), cause: cause) }
+        return failure.isDamage ? .setAside(setAside(as: .damaged)) : failure
     }
 
     private func lastAsidePath(_ reason: Aside) -> String? {

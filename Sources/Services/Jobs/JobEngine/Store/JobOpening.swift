@@ -29,7 +29,7 @@ package struct JobOpening: Sendable {
     }
 
     /// Blocking.
-    func open(_ settings: JobStoreSettings) throws(JobStoreFault) -> JobDatabase {
+    func open(_ settings: JobStoreSettings) throws(JobStoreError) -> JobDatabase {
         guard purpose == .found || file?.exists == true else { throw file?.damaged.map { .setAside($0) } ?? .missing }
         if purpose == .found, let file, file.restored.exists { try adoptRestored(file) }
         var wasUsed = true
@@ -43,8 +43,8 @@ package struct JobOpening: Sendable {
     }
 
     /// A restored file of another log is left over from a restore that was cut short.
-    private func adoptRestored(_ file: JobFile) throws(JobStoreFault) {
-        do throws(DatabaseFault) {
+    private func adoptRestored(_ file: JobFile) throws(JobStoreError) {
+        do throws(DatabaseError) {
             guard try JobLogState(in: try Database(file.restored.path)).logID == logID else { return }
         } catch {
             // Going on would found an empty log in place of the restored one.
@@ -54,13 +54,13 @@ package struct JobOpening: Sendable {
             let wasUsed = (try? JobDatabase(try Database(file.path), partition))?.isUsed ?? true
             _ = file.retire(as: .givenUp, wasUsed: wasUsed)
         }
-        try JobStoreFault.catching { try file.replace(with: file.restored) }
+        try JobStoreError.catching { try file.replace(with: file.restored) }
     }
 
-    private func openIfFitting(_ settings: JobStoreSettings, _ wasUsed: inout Bool) throws(JobStoreFault)
+    private func openIfFitting(_ settings: JobStoreSettings, _ wasUsed: inout Bool) throws(JobStoreError)
         -> JobDatabase?
     {
-        try JobStoreFault.catching {
+        try JobStoreError.catching {
             try file?.prepare()
             let copy = try JobDatabase(
                 try Database(file?.path, settings.databaseSettings), partition)

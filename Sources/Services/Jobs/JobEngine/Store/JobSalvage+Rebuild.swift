@@ -48,11 +48,11 @@ extension JobSalvage {
         try new.execute("COMMIT")
     }
 
-    private static func number(_ select: String, in database: Database) throws(DatabaseFault) -> Int {
+    private static func number(_ select: String, in database: Database) throws(DatabaseError) -> Int {
         try database.prepare("SELECT " + select).first { $0.int(0) } ?? 0
     }
 
-    private mutating func copyTables(from old: Database, to machine: JobMachine) throws(DatabaseFault) {
+    private mutating func copyTables(from old: Database, to machine: JobMachine) throws(DatabaseError) {
         let introduced: [(MachineVersion, [String])] = [
             (.automation, ["rules", "plans", "suspension", "schedules"]), (.durableDatabases, ["groups", "chunks"]),
             (.steps, ["steps"]), (.families, ["families"]), (.gates, ["holds", "edits", "forgotten"]),
@@ -72,7 +72,7 @@ extension JobSalvage {
     }
 
     /// Workers find a queue by the hash of its name, so a new name must lead to this partition.
-    private mutating func addRescueQueues(to new: Database) throws(DatabaseFault) {
+    private mutating func addRescueQueues(to new: Database) throws(DatabaseError) {
         try new.execute("DELETE FROM queues WHERE id NOT BETWEEN 0 AND \(Int32.max)")
         let taken = Set(try new.prepare("SELECT name FROM queues").all { $0.text(0) })
         let select = try new.prepare(
@@ -92,7 +92,7 @@ extension JobSalvage {
         }
     }
 
-    private func remove(_ rows: UnreadableRows, from machine: JobMachine) throws(DatabaseFault) {
+    private func remove(_ rows: UnreadableRows, from machine: JobMachine) throws(DatabaseError) {
         let new = machine.database
         try new.execute("DELETE FROM meta WHERE id != 1")
         if rows.hasMeta { try new.execute("UPDATE meta SET entry = 1, time = 0, last_job = 0") }
@@ -116,7 +116,7 @@ extension JobSalvage {
     /// A queue without its rules would ignore its limits and its order.
     ///
     /// - Parameter lost: the queues whose rules were left out, or nil if they may be any that have none now.
-    private mutating func pauseQueues(_ lost: [QueueID]?, in new: Database) throws(DatabaseFault) {
+    private mutating func pauseQueues(_ lost: [QueueID]?, in new: Database) throws(DatabaseError) {
         let select = try new.prepare("SELECT id, name FROM queues WHERE id NOT IN (SELECT id FROM rules) ORDER BY id")
         for (id, name) in try select.all({ ($0.int(0), $0.text(1)) })
         where lost?.contains(QueueID(rawValue: id)) ?? true {
@@ -126,7 +126,7 @@ extension JobSalvage {
     }
 
     /// A job whose debounce key is lost would look superseded, and be cancelled.
-    private static func spareJobsWithoutKeys(in machine: JobMachine) throws(DatabaseFault) {
+    private static func spareJobsWithoutKeys(in machine: JobMachine) throws(DatabaseError) {
         guard machine.machineVersion >= .fairTurns else { return }
         let select = try machine.database.prepare("SELECT id FROM jobs WHERE extras & ? ORDER BY id")
         for id in try select.bind(Int(JobRow.Extras.key.rawValue)).all({ JobID(rawValue: $0.uint(0)) }) {
@@ -139,7 +139,7 @@ extension JobSalvage {
     }
 
     /// A job that has lost a step loses its payload too: it must die rather than repeat that step.
-    private mutating func repairSteps(of machine: JobMachine) throws(DatabaseFault) {
+    private mutating func repairSteps(of machine: JobMachine) throws(DatabaseError) {
         let steps = machine.steps
         try machine.database.execute(
             """
@@ -156,7 +156,7 @@ extension JobSalvage {
     }
 
     /// Fills the tables of keys anew from the plans. A job whose plan is lost goes on as a plain one.
-    private static func repairPlans(without lost: [JobID], in new: Database, _ tables: JobTables) throws(DatabaseFault)
+    private static func repairPlans(without lost: [JobID], in new: Database, _ tables: JobTables) throws(DatabaseError)
     {
         try new.execute(
             """

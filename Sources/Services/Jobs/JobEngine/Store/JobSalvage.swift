@@ -29,7 +29,7 @@ package struct JobSalvage: Sendable {
     private static let namedJobsMax = 200
 
     /// Salvages the newest damaged file, which stays as it is.
-    package init(_ file: JobFile, _ partition: JobPartitionID, of partitionCount: Int) throws(JobStoreFault) {
+    package init(_ file: JobFile, _ partition: JobPartitionID, of partitionCount: Int) throws(JobStoreError) {
         self.partition = partition
         self.partitionCount = partitionCount
         guard let damaged = file.damaged.map(JobFile.init(path:)) else { throw .missing }
@@ -51,7 +51,7 @@ package struct JobSalvage: Sendable {
     }
 
     /// Replaces a file from a backup. Its log is not replayed: the backup ends at the last entry that was applied.
-    init(rebuilding file: JobFile, _ partition: JobPartitionID, of partitionCount: Int) throws(JobStoreFault) {
+    init(rebuilding file: JobFile, _ partition: JobPartitionID, of partitionCount: Int) throws(JobStoreError) {
         self.partition = partition
         self.partitionCount = partitionCount
         try Self.replace(file) { try rebuild($0, from: try Self.openDamaged(file)) }
@@ -83,22 +83,22 @@ package struct JobSalvage: Sendable {
             + partialTables.sorted().map { "rows of the table \($0)" }
     }
 
-    private static func openDamaged(_ file: JobFile) throws(DatabaseFault) -> Database {
+    private static func openDamaged(_ file: JobFile) throws(DatabaseError) -> Database {
         var settings = Database.Settings()
         settings.mendsFlippedBits = true
         return try Database(file.path, settings)
     }
 
-    private static func replace(_ file: JobFile, filling fill: (Database) throws -> Void) throws(JobStoreFault) {
+    private static func replace(_ file: JobFile, filling fill: (Database) throws -> Void) throws(JobStoreError) {
         file.incoming.remove()
         defer { file.incoming.remove() }
-        try JobStoreFault.catching {
+        try JobStoreError.catching {
             try file.incoming.prepare()
             let new = try Database(file.incoming.path)
             try fill(new)
             try new.checkpointWAL(emptiesWAL: true)
         }
-        try JobStoreFault.catching { try file.replace(with: file.incoming) }
+        try JobStoreError.catching { try file.replace(with: file.incoming) }
     }
 
     /// Applies the entries and the ring's writes that the damaged file had not applied, as far as they follow without a
@@ -117,7 +117,7 @@ package struct JobSalvage: Sendable {
         let count = { copy.machine.queues.rows.flatMap(\.counts).reduce(0, +) }
         let before = count()
         let found = checkpoint.map { RedoCodec.writes(in: redoLog, of: RedoLimits().redoLogBytes, after: $0) }
-        let fits = try copy.stage(replaying: found?.writes ?? []) { task throws(DatabaseFault) in try run(task, copy) }
+        let fits = try copy.stage(replaying: found?.writes ?? []) { task throws(DatabaseError) in try run(task, copy) }
         if !fits || found?.damage != nil { lacksLatest = true }
         if let last = copy.log.unapplied.last { try run(.apply(last.index), copy) }
 
@@ -129,7 +129,7 @@ package struct JobSalvage: Sendable {
 
     /// Tokens count changes, so a lost row shifts those of all later leases. Their workers' reports are then refused,
     /// although they were acknowledged, and a job whose step is among them must not run again.
-    private mutating func run(_ task: JobTask, _ copy: JobDatabase) throws(DatabaseFault) {
+    private mutating func run(_ task: JobTask, _ copy: JobDatabase) throws(DatabaseError) {
         // `Array(_:)` of an empty deque writes to the shared empty array, which is a data race.
         var entries = copy.log.unapplied.map(\.self)
         if case .write(let write) = task { entries += write.entries }

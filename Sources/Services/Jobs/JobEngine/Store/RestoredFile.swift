@@ -10,7 +10,7 @@ package final class RestoredFile: @unchecked Sendable {
     private let file: JobFile
     private let partition: JobPartitionID
     private let partitionCount: Int
-    private var draft: DraftFile?
+    private var draft: AtomicFile?
     /// The number of keys in durable databases, after `finish`. Nil if the file has no durable database.
     package private(set) var durableKeys: Int?
     /// The rules of the backup, after `finish`.
@@ -27,11 +27,11 @@ package final class RestoredFile: @unchecked Sendable {
     }
 
     /// A piece at offset 0 begins the file anew.
-    package func append(_ bytes: [UInt8], at offset: UInt64) throws(JobStoreFault) {
-        try JobStoreFault.catching {
+    package func append(_ bytes: [UInt8], at offset: UInt64) throws(JobStoreError) {
+        try JobStoreError.catching {
             if offset == 0 {
                 discard()
-                draft = try DraftFile(of: file.path)
+                draft = try AtomicFile(of: file.path)
             }
             try draft?.append(bytes.span)
         }
@@ -42,8 +42,8 @@ package final class RestoredFile: @unchecked Sendable {
     ///
     /// Lease tokens continue from `now` in microseconds, which is higher than any token that the old cluster
     /// issued, even after the backup.
-    package func finish(logID: UInt64, as own: RaftMember, pausesQueues: Bool, now: WallTime) throws(JobStoreFault) {
-        try JobStoreFault.catching {
+    package func finish(logID: UInt64, as own: RaftMember, pausesQueues: Bool, now: WallTime) throws(JobStoreError) {
+        try JobStoreError.catching {
             try draft?.commit()
             try findLosses()
 
@@ -62,9 +62,9 @@ package final class RestoredFile: @unchecked Sendable {
         }
     }
 
-    private func findLosses() throws(JobStoreFault) {
-        do throws(JobStoreFault) {
-            losses = try JobStoreFault.catching {
+    private func findLosses() throws(JobStoreError) {
+        do throws(JobStoreError) {
+            losses = try JobStoreError.catching {
                 try JobDamage(in: try JobDatabase(try Database(file.path), partition).database)
             }
         } catch {

@@ -11,7 +11,7 @@ struct SalvagedRows {
     /// Other tables show whether these lack rows. SQLite's check would also blame them for their indexes.
     private static let countedElsewhere = ["jobs", "steps"]
 
-    init(_ table: String, key: String, from old: Database, to new: Database) throws(DatabaseFault) {
+    init(_ table: String, key: String, from old: Database, to new: Database) throws(DatabaseError) {
         let select = "SELECT * FROM \(table) WHERE \(key) BETWEEN ? AND ? ORDER BY \(key)"
         upward = try old.prepare(select)
         downward = try old.prepare(select + " DESC")
@@ -19,8 +19,8 @@ struct SalvagedRows {
     }
 
     /// Returns whether every row was copied. The first pass needs neither an index nor the name of a column.
-    static func copy(_ table: String, key: String, from old: Database, to new: Database) throws(DatabaseFault) -> Bool {
-        do throws(DatabaseFault) {
+    static func copy(_ table: String, key: String, from old: Database, to new: Database) throws(DatabaseError) -> Bool {
+        do throws(DatabaseError) {
             let select = try old.prepare("SELECT * FROM \(table) NOT INDEXED")
             var last = 0
             if let count = try scan(select, into: try insert(into: table, of: new, like: select), reached: &last) {
@@ -38,7 +38,7 @@ struct SalvagedRows {
     }
 
     /// Reads from both ends up to the damage, then does the same with each half of what is left.
-    func copy(_ low: Int, _ high: Int = .max, splits: Int = splitsMax) throws(DatabaseFault) {
+    func copy(_ low: Int, _ high: Int = .max, splits: Int = splitsMax) throws(DatabaseError) {
         var left = low
         var right = high
         guard try Self.scan(upward.bind(low).bind(high), into: insert, reached: &left) == nil,
@@ -49,7 +49,7 @@ struct SalvagedRows {
         try copy(middle + 1, right, splits: splits - 1)
     }
 
-    private static func insert(into table: String, of new: Database, like select: Statement) throws(DatabaseFault)
+    private static func insert(into table: String, of new: Database, like select: Statement) throws(DatabaseError)
         -> Statement
     {
         // A table of an older version lacks the last columns.
@@ -59,15 +59,15 @@ struct SalvagedRows {
     }
 
     /// Returns the number of rows that it has read, or nil if it ran into damage.
-    private static func scan(_ select: Statement, into insert: Statement, reached key: inout Int) throws(DatabaseFault)
+    private static func scan(_ select: Statement, into insert: Statement, reached key: inout Int) throws(DatabaseError)
         -> Int?
     {
-        var failure: DatabaseFault?
+        var failure: DatabaseError?
         var rows: [Void]?
-        do throws(DatabaseFault) {
+        do throws(DatabaseError) {
             rows = try select.prefix { row in
                 key = row.int(0)
-                do throws(DatabaseFault) {
+                do throws(DatabaseError) {
                     try insert.bind(row: row).run()
                 } catch {
                     // A row that breaks a constraint is damaged, and left out.

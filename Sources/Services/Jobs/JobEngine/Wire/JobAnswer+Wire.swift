@@ -140,7 +140,7 @@ extension JobAnswer {
         for job in jobs where hasTerms { job.terms.write(to: &writer) }
     }
 
-    private static func readJobsWithTerms(_ reader: inout WireReader) throws(WireFault) -> [LeasedJob] {
+    private static func readJobsWithTerms(_ reader: inout WireReader) throws(WireError) -> [LeasedJob] {
         var jobs = try reader.list(max: JobLimits.jobsPerEntryMax, LeasedJob.init(reading:))
         for index in jobs.indices { jobs[index].terms = try LeasedJob.Terms(reading: &reader) }
         guard jobs.contains(where: { $0.terms != LeasedJob.Terms() }) else { throw .invalid }
@@ -157,7 +157,7 @@ extension JobAnswer {
         }
     }
 
-    private static func readSchedules(_ kind: Kind, _ reader: inout WireReader) throws(WireFault) -> [ScheduleDetails] {
+    private static func readSchedules(_ kind: Kind, _ reader: inout WireReader) throws(WireError) -> [ScheduleDetails] {
         var schedules = try reader.list(max: JobLimits.schedulesPerPageMax, ScheduleDetails.init(reading:))
         guard kind == .schedules || !schedules.isEmpty else { throw .invalid }
         for index in schedules.indices where kind == .schedulesWithCounts {
@@ -198,7 +198,7 @@ extension JobAnswer {
         details.plan?.write(to: &writer)
     }
 
-    private static func readDetails(_ kind: Kind, _ reader: inout WireReader) throws(WireFault) -> JobDetails {
+    private static func readDetails(_ kind: Kind, _ reader: inout WireReader) throws(WireError) -> JobDetails {
         var kind = kind
         let edits = kind == .editedJob ? try EditHistory(reading: &reader) : nil
         if edits != nil { kind = try reader.word() }
@@ -222,13 +222,13 @@ extension JobAnswer {
         for step in steps where hasEvents { step.writeEvents(to: &writer) }
     }
 
-    package init(reading bytes: Span<UInt8>) throws(WireFault) {
+    package init(reading bytes: Span<UInt8>) throws(WireError) {
         var reader = WireReader(bytes)
         try self.init(reading: &reader, isPart: false)
         try reader.finish()
     }
 
-    private init(reading reader: inout WireReader, isPart: Bool) throws(WireFault) {
+    private init(reading reader: inout WireReader, isPart: Bool) throws(WireError) {
         guard try reader.number(UInt8.self) == Self.format else { throw .invalid }
         let kind = try reader.word(Kind.self)
         let jobsMax = JobLimits.jobsPerEntryMax
@@ -236,7 +236,7 @@ extension JobAnswer {
         switch kind {
         case .enqueued:
             self = .enqueued(
-                try reader.list(max: jobsMax) { reader throws(WireFault) in
+                try reader.list(max: jobsMax) { reader throws(WireError) in
                     Enqueued(id: try reader.jobID(), isDuplicate: try reader.flag())
                 })
         case .leased: self = .leased(try reader.list(max: jobsMax, LeasedJob.init(reading:)))
@@ -288,7 +288,7 @@ extension JobAnswer {
             self = .steps(steps)
         case .many:
             self = .many(
-                try reader.list(max: jobsMax) { reader throws(WireFault) in try Self(reading: &reader, isPart: true) })
+                try reader.list(max: jobsMax) { reader throws(WireError) in try Self(reading: &reader, isPart: true) })
         }
     }
 }

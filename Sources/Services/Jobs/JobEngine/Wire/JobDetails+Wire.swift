@@ -17,7 +17,7 @@ extension LeasedJob {
         writer.append(list: tags) { $0.append(text: $1) }
     }
 
-    init(reading reader: inout WireReader) throws(WireFault) {
+    init(reading reader: inout WireReader) throws(WireError) {
         id = try reader.jobID()
         queue = try reader.text()
         type = try reader.text()
@@ -39,7 +39,7 @@ extension LeasedJob.Terms {
         writer.append(optional: timeout) { $0.append($1) }
     }
 
-    init(reading reader: inout WireReader) throws(WireFault) {
+    init(reading reader: inout WireReader) throws(WireError) {
         isPoisonSuspect = try reader.flag()
         limitKey = try reader.optionalText()
         timeout = try reader.optionalInterval()
@@ -61,7 +61,7 @@ extension Settled {
         }
     }
 
-    init(reading reader: inout WireReader) throws(WireFault) {
+    init(reading reader: inout WireReader) throws(WireError) {
         switch try reader.word(Word.self) {
         case .done: self = .done(try reader.state(), expiresAt: try reader.optionalTime())
         case .leaseLost: self = .leaseLost
@@ -83,9 +83,9 @@ extension JobSummary {
         writer.append(id.rawValue)
         writer.append(text: queue)
         writer.append(text: type)
-        let marks = ($standing ? Self.standingBit : 0) | ($waitsFor ? Self.waitBit : 0)
+        let marks = ($sequencePosition ? Self.standingBit : 0) | ($waitsFor ? Self.waitBit : 0)
         writer.append((cause?.rawValue ?? 0) << Self.stateBits | state.rawValue | marks)
-        standing?.write(to: &writer)
+        sequencePosition?.write(to: &writer)
         waitsFor?.write(to: &writer)
         writer.append(priority)
         writer.append(attempt)
@@ -95,13 +95,13 @@ extension JobSummary {
         writer.append(list: tags) { $0.append(text: $1) }
     }
 
-    init(reading reader: inout WireReader) throws(WireFault) {
+    init(reading reader: inout WireReader) throws(WireError) {
         id = try reader.jobID()
         queue = try reader.text()
         type = try reader.text()
         let marked: UInt8 = try reader.number()
         let byte = marked & ~(Self.standingBit | Self.waitBit)
-        let standing = marked & Self.standingBit == 0 ? nil : try SequenceStanding(reading: &reader)
+        let sequencePosition = marked & Self.standingBit == 0 ? nil : try SequencePosition(reading: &reader)
         let waitsFor = marked & Self.waitBit == 0 ? nil : try WaitCause(reading: &reader)
         cause = CancelCause(rawValue: byte >> Self.stateBits)
         guard let state = JobState(rawValue: byte ^ ((cause?.rawValue ?? 0) << Self.stateBits)) else { throw .invalid }
@@ -112,7 +112,7 @@ extension JobSummary {
         enqueuedAt = try reader.time()
         stateAt = try reader.time()
         tags = try reader.tags()
-        self.standing = standing
+        self.sequencePosition = sequencePosition
         self.waitsFor = waitsFor
     }
 }
@@ -126,12 +126,12 @@ extension JobDetails {
         writer.append(list: attempts) { $1.write(to: &$0) }
     }
 
-    init(reading reader: inout WireReader) throws(WireFault) {
+    init(reading reader: inout WireReader) throws(WireError) {
         summary = try JobSummary(reading: &reader)
         payload = try reader.data()
         progress = try reader.optionalData()
         result = try reader.optionalData()
-        attempts = try reader.list(max: JobLimits.attemptsKeptMax) { reader throws(WireFault) in
+        attempts = try reader.list(max: JobLimits.attemptsKeptMax) { reader throws(WireError) in
             try JobAttempt(reading: &reader)
         }
     }
@@ -147,13 +147,13 @@ extension JobAttempt {
         writer.append(optional: error) { $1.write(to: &$0) }
     }
 
-    init(reading reader: inout WireReader) throws(WireFault) {
+    init(reading reader: inout WireReader) throws(WireError) {
         number = try reader.number()
         worker = try reader.text()
         startedAt = try reader.time()
         endedAt = try reader.optionalTime()
         ending = try reader.word()
-        error = try reader.optional { reader throws(WireFault) in try JobError(reading: &reader) }
+        error = try reader.optional { reader throws(WireError) in try JobError(reading: &reader) }
     }
 }
 
@@ -168,11 +168,11 @@ extension QueueFigures {
         for total in [enqueued, completed, failed] { writer.append(total) }
     }
 
-    init(reading reader: inout WireReader) throws(WireFault) {
+    init(reading reader: inout WireReader) throws(WireError) {
         name = try reader.text()
         isPaused = try reader.flag()
         retention = try JobRetention(reading: &reader)
-        counts = try reader.list(max: JobState.allCases.count) { reader throws(WireFault) in try reader.count() }
+        counts = try reader.list(max: JobState.allCases.count) { reader throws(WireError) in try reader.count() }
         guard counts.count == JobState.allCases.count else { throw .invalid }
         oldestReadyAt = try reader.optionalTime()
         deadRecently = try reader.count()
@@ -183,11 +183,11 @@ extension QueueFigures {
 }
 
 extension WireReader {
-    mutating func jobID() throws(WireFault) -> JobID { JobID(rawValue: try number()) }
+    mutating func jobID() throws(WireError) -> JobID { JobID(rawValue: try number()) }
 
-    mutating func state() throws(WireFault) -> JobState { try word() }
+    mutating func state() throws(WireError) -> JobState { try word() }
 
-    mutating func tags() throws(WireFault) -> [String] {
-        try list(max: JobLimits.tagsMax) { reader throws(WireFault) in try reader.text() }
+    mutating func tags() throws(WireError) -> [String] {
+        try list(max: JobLimits.tagsMax) { reader throws(WireError) in try reader.text() }
     }
 }

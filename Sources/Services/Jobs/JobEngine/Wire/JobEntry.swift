@@ -86,7 +86,7 @@ package struct JobEntry: Hashable, Sendable {
         writer.append(sized: command.write)
     }
 
-    package init(reading bytes: Span<UInt8>) throws(WireFault) {
+    package init(reading bytes: Span<UInt8>) throws(WireError) {
         var reader = WireReader(bytes)
         guard try reader.number(UInt8.self) == Self.format else { throw .invalid }
         let kind = try reader.word(Kind.self)
@@ -175,13 +175,13 @@ extension JobCommand {
         }
     }
 
-    fileprivate init(_ kind: JobEntry.Kind, reading reader: inout WireReader) throws(WireFault) {
+    fileprivate init(_ kind: JobEntry.Kind, reading reader: inout WireReader) throws(WireError) {
         switch kind {
         case .enqueue: self = .enqueue(try EnqueueRequest(reading: &reader))
         case .lease: self = .lease(try LeaseRequest(reading: &reader))
         case .settle:
             self = .settle(
-                try reader.list(max: JobLimits.jobsPerEntryMax) { reader throws(WireFault) in
+                try reader.list(max: JobLimits.jobsPerEntryMax) { reader throws(WireError) in
                     try Settlement(reading: &reader)
                 })
         case .cancel, .cancelForced: self = .cancel(try reader.jobID(), isForced: kind == .cancelForced)
@@ -196,12 +196,12 @@ extension JobCommand {
         case .configure:
             let queue = try reader.text()
             var change = QueueChange()
-            change.isPaused = try reader.optional { reader throws(WireFault) in try reader.flag() }
-            change.retention = try reader.optional { reader throws(WireFault) in try JobRetention(reading: &reader) }
+            change.isPaused = try reader.optional { reader throws(WireError) in try reader.flag() }
+            change.retention = try reader.optional { reader throws(WireError) in try JobRetention(reading: &reader) }
             self = .configure(queue: queue, change)
         case .purge:
             let queue = try reader.text()
-            let states = try reader.list(max: JobState.allCases.count) { reader throws(WireFault) in
+            let states = try reader.list(max: JobState.allCases.count) { reader throws(WireError) in
                 try reader.state()
             }
             self = .purge(queue: queue, states: states)
@@ -216,7 +216,7 @@ extension JobCommand {
         case .setRules:
             let queue = try reader.text()
             let values = try QueueRules(reading: &reader)
-            let members = try reader.list(max: RulesChange.Member.allCases.count) { reader throws(WireFault) in
+            let members = try reader.list(max: RulesChange.Member.allCases.count) { reader throws(WireError) in
                 try reader.word(RulesChange.Member.self)
             }
             self = .setRules(queue: queue, RulesChange(values, members))
@@ -224,7 +224,7 @@ extension JobCommand {
         case .fire: self = .fire(try reader.list(max: JobLimits.jobsPerEntryMax, Firing.init(reading:)))
         case .removeDead:
             self = .removeDead(
-                try reader.list(max: JobLimits.jobsPerEntryMax) { reader throws(WireFault) in try reader.jobID() })
+                try reader.list(max: JobLimits.jobsPerEntryMax) { reader throws(WireError) in try reader.jobID() })
         case .resume: self = .resume
         case .durable: self = .durable(try DurableLogCall(reading: &reader, isChange: true))
         case .step, .spawn: self = .step(try StepRequest(reading: &reader, hasEvents: false))

@@ -22,12 +22,12 @@ extension JobPlan {
         }
     }
 
-    init(reading reader: inout WireReader, isOfFollowUp: Bool = false) throws(WireFault) {
-        limit = try reader.optional { reader throws(WireFault) in
+    init(reading reader: inout WireReader, isOfFollowUp: Bool = false) throws(WireError) {
+        limit = try reader.optional { reader throws(WireError) in
             KeyLimit(key: try reader.text(), try JobLimit(reading: &reader))
         }
-        message = try reader.optional { reader throws(WireFault) in try PushMessage(reading: &reader) }
-        followUps = try reader.list(max: isOfFollowUp ? 0 : JobLimits.followUpsMax) { reader throws(WireFault) in
+        message = try reader.optional { reader throws(WireError) in try PushMessage(reading: &reader) }
+        followUps = try reader.list(max: isOfFollowUp ? 0 : JobLimits.followUpsMax) { reader throws(WireError) in
             FollowUp(on: try reader.word(), try NewJob(readingWithPlan: &reader, isFollowUp: true))
         }
         guard followUps.allSatisfy({ $0.job.tags.count < JobLimits.tagsMax }) else { throw .invalid }
@@ -40,11 +40,11 @@ extension NewJob {
         writer.append(optional: plan) { $1.write(to: &$0) }
     }
 
-    init(readingWithPlan reader: inout WireReader, isFollowUp: Bool = false) throws(WireFault) {
+    init(readingWithPlan reader: inout WireReader, isFollowUp: Bool = false) throws(WireError) {
         try self.init(reading: &reader)
         // Children, follow-ups and the jobs of schedules have no sequence.
         guard !$sequence else { throw .invalid }
-        plan = try reader.optional { reader throws(WireFault) in
+        plan = try reader.optional { reader throws(WireError) in
             try JobPlan(reading: &reader, isOfFollowUp: isFollowUp)
         }
     }
@@ -59,9 +59,9 @@ extension JobLimit {
         }
     }
 
-    init(reading reader: inout WireReader) throws(WireFault) {
-        concurrency = try reader.optional { reader throws(WireFault) in try reader.count() }
-        rate = try reader.optional { reader throws(WireFault) in
+    init(reading reader: inout WireReader) throws(WireError) {
+        concurrency = try reader.optional { reader throws(WireError) in try reader.count() }
+        rate = try reader.optional { reader throws(WireError) in
             JobRate(count: try reader.count(), per: try reader.interval())
         }
         guard 1...JobLimits.concurrencyMax ~= concurrency ?? 1, 1...JobLimits.rateMax ~= rate?.count ?? 1,
@@ -80,10 +80,10 @@ extension PushTarget {
         }
     }
 
-    init(reading reader: inout WireReader) throws(WireFault) {
+    init(reading reader: inout WireReader) throws(WireError) {
         url = try reader.text()
         origin = try reader.text()
-        headers = try reader.list(max: JobLimits.headersMax) { reader throws(WireFault) in
+        headers = try reader.list(max: JobLimits.headersMax) { reader throws(WireError) in
             Header(try reader.text(), try reader.text())
         }
     }
@@ -98,7 +98,7 @@ extension PushMessage {
         writer.append(isRedacted)
     }
 
-    init(reading reader: inout WireReader) throws(WireFault) {
+    init(reading reader: inout WireReader) throws(WireError) {
         self.init(try reader.word(), method: try reader.text(), try PushTarget(reading: &reader))
         retryDelay = try reader.optionalText()
         isRedacted = try reader.flag()
@@ -114,10 +114,10 @@ extension QueueRules {
         writer.append(optional: breaker) { $0.append(text: $1) }
     }
 
-    init(reading reader: inout WireReader) throws(WireFault) {
+    init(reading reader: inout WireReader) throws(WireError) {
         limit = try JobLimit(reading: &reader)
         isOrdered = try reader.flag()
-        target = try reader.optional { reader throws(WireFault) in try PushTarget(reading: &reader) }
+        target = try reader.optional { reader throws(WireError) in try PushTarget(reading: &reader) }
         takesMessages = try reader.flag()
         breaker = try reader.optionalText()
     }
@@ -130,7 +130,7 @@ extension QueueSetup {
         writer.append(updatedAt)
     }
 
-    init(reading reader: inout WireReader) throws(WireFault) {
+    init(reading reader: inout WireReader) throws(WireError) {
         rules = try QueueRules(reading: &reader)
         createdAt = try reader.time()
         updatedAt = try reader.time()
@@ -138,7 +138,7 @@ extension QueueSetup {
 }
 
 extension WireReader {
-    mutating func optionalRules() throws(WireFault) -> QueueRules? {
+    mutating func optionalRules() throws(WireError) -> QueueRules? {
         try flag() ? try QueueRules(reading: &self) : nil
     }
 }

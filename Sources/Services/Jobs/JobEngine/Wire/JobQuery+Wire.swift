@@ -79,14 +79,14 @@ extension JobQuery {
         return writer.bytes
     }
 
-    package init(reading bytes: Span<UInt8>) throws(WireFault) {
+    package init(reading bytes: Span<UInt8>) throws(WireError) {
         var reader = WireReader(bytes)
         guard try reader.number(UInt8.self) == Self.format else { throw .invalid }
         switch try reader.word(Kind.self) {
         case .job: self = .job(try reader.jobID())
         case .list:
             let filter = try JobFilter(reading: &reader)
-            let position = try reader.optional { reader throws(WireFault) in try JobPosition(reading: &reader) }
+            let position = try reader.optional { reader throws(WireError) in try JobPosition(reading: &reader) }
             self = .list(filter, after: position, limit: try reader.count())
         case .queues: self = .queues
         case .queue: self = .queue(try reader.text())
@@ -120,7 +120,7 @@ extension JobFilter {
         for time in [from, to] { writer.append(optional: time) { $0.append($1) } }
     }
 
-    init(reading reader: inout WireReader) throws(WireFault) {
+    init(reading reader: inout WireReader) throws(WireError) {
         self.init()
         switch try reader.number(UInt8.self) {
         case 0: break
@@ -132,7 +132,7 @@ extension JobFilter {
         }
         type = try reader.optionalText()
         tag = try reader.optionalText()
-        state = try reader.optional { reader throws(WireFault) in try reader.state() }
+        state = try reader.optional { reader throws(WireError) in try reader.state() }
         from = try reader.optionalTime()
         to = try reader.optionalTime()
     }
@@ -144,7 +144,7 @@ extension JobPosition {
         writer.append(id.rawValue)
     }
 
-    init(reading reader: inout WireReader) throws(WireFault) {
+    init(reading reader: inout WireReader) throws(WireError) {
         rank = try reader.number()
         id = try reader.jobID()
     }

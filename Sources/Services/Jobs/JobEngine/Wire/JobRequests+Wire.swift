@@ -13,12 +13,12 @@ extension EnqueueRequest {
         writer.append(list: jobs) { $1.write(to: &$0) }
     }
 
-    init(reading reader: inout WireReader) throws(WireFault) {
+    init(reading reader: inout WireReader) throws(WireError) {
         queue = try reader.text()
-        idempotency = try reader.optional { reader throws(WireFault) in
+        idempotency = try reader.optional { reader throws(WireError) in
             IdempotencyKey(key: try reader.text(), body: try reader.number(), keptFor: try reader.interval())
         }
-        jobs = try reader.list(max: JobLimits.jobsPerEntryMax) { reader throws(WireFault) in
+        jobs = try reader.list(max: JobLimits.jobsPerEntryMax) { reader throws(WireError) in
             try NewJob(reading: &reader)
         }
     }
@@ -29,7 +29,7 @@ extension EnqueueRequest {
         for job in jobs { writer.append(optional: job.plan) { $1.write(to: &$0) } }
     }
 
-    mutating func readPlans(_ reader: inout WireReader) throws(WireFault) {
+    mutating func readPlans(_ reader: inout WireReader) throws(WireError) {
         rules = try reader.optionalRules()
         for index in jobs.indices where try reader.flag() { jobs[index].plan = try JobPlan(reading: &reader) }
     }
@@ -64,7 +64,7 @@ extension NewJob {
         writer.append(list: tags) { $0.append(text: $1) }
     }
 
-    init(reading reader: inout WireReader) throws(WireFault) {
+    init(reading reader: inout WireReader) throws(WireError) {
         type = try reader.text()
         payload = try reader.data()
         var word: UInt8 = try reader.number()
@@ -86,8 +86,8 @@ extension NewJob {
         attemptsMax = try reader.number()
         backoff = try Backoff(reading: &reader)
         timeout = try reader.interval()
-        unique = try reader.optional { reader throws(WireFault) in try UniqueKey(reading: &reader) }
-        tags = try reader.list(max: JobLimits.tagsMax) { reader throws(WireFault) in try reader.text() }
+        unique = try reader.optional { reader throws(WireError) in try UniqueKey(reading: &reader) }
+        tags = try reader.list(max: JobLimits.tagsMax) { reader throws(WireError) in try reader.text() }
         guard priority <= JobLimits.priorityMax, attemptsMax > 0, sequence == nil || !isDebounced else {
             throw .invalid
         }
@@ -110,11 +110,11 @@ extension NewJob.Start {
         }
     }
 
-    init(reading reader: inout WireReader) throws(WireFault) {
+    init(reading reader: inout WireReader) throws(WireError) {
         try self.init(word: try reader.number(), reading: &reader)
     }
 
-    fileprivate init(word: UInt8, reading reader: inout WireReader) throws(WireFault) {
+    fileprivate init(word: UInt8, reading reader: inout WireReader) throws(WireError) {
         switch Word(rawValue: word) {
         case nil: throw .invalid
         case .now: self = .now
@@ -134,7 +134,7 @@ extension Backoff {
         }
     }
 
-    init(reading reader: inout WireReader) throws(WireFault) {
+    init(reading reader: inout WireReader) throws(WireError) {
         self.init()
         kind = try reader.word()
         base = try reader.interval()
@@ -162,7 +162,7 @@ extension UniqueKey {
         }
     }
 
-    init(reading reader: inout WireReader) throws(WireFault) {
+    init(reading reader: inout WireReader) throws(WireError) {
         key = try reader.text()
         switch try reader.word(Word.self) {
         case .started: until = .started
@@ -180,7 +180,7 @@ extension SeenState {
         writer.append(optional: at) { $0.append($1) }
     }
 
-    init(reading reader: inout WireReader) throws(WireFault) {
+    init(reading reader: inout WireReader) throws(WireError) {
         self.init(try reader.state(), at: try reader.optionalTime())
     }
 }
@@ -198,9 +198,9 @@ extension LeaseRequest {
         writer.append(text: worker)
     }
 
-    init(reading reader: inout WireReader) throws(WireFault) {
-        queues = try reader.list(max: JobLimits.queuesPerLeaseMax) { reader throws(WireFault) in try reader.text() }
-        types = try reader.list(max: JobLimits.typesPerLeaseMax) { reader throws(WireFault) in try reader.text() }
+    init(reading reader: inout WireReader) throws(WireError) {
+        queues = try reader.list(max: JobLimits.queuesPerLeaseMax) { reader throws(WireError) in try reader.text() }
+        types = try reader.list(max: JobLimits.typesPerLeaseMax) { reader throws(WireError) in try reader.text() }
         max = try reader.count()
         if max == Self.skipMark {
             skipsPoisonSuspects = true
@@ -218,7 +218,7 @@ extension JobRetention {
         writer.append(count: bytes)
     }
 
-    init(reading reader: inout WireReader) throws(WireFault) {
+    init(reading reader: inout WireReader) throws(WireError) {
         count = try reader.count()
         age = try reader.interval()
         bytes = try reader.count()
@@ -256,7 +256,7 @@ extension Settlement {
         }
     }
 
-    init(reading reader: inout WireReader) throws(WireFault) {
+    init(reading reader: inout WireReader) throws(WireError) {
         id = try reader.jobID()
         token = JobToken(rawValue: try reader.number())
         switch try reader.word(Word.self) {
@@ -281,7 +281,7 @@ extension JobError {
         writer.append(text: detail)
     }
 
-    init(reading reader: inout WireReader) throws(WireFault) {
+    init(reading reader: inout WireReader) throws(WireError) {
         kind = try reader.text()
         message = try reader.text()
         detail = try reader.text()

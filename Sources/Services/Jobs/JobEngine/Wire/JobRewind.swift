@@ -24,7 +24,7 @@ package struct JobRewind: Hashable, Sendable {
 }
 
 extension JobRewind {
-    package init(reading bytes: Span<UInt8>) throws(WireFault) {
+    package init(reading bytes: Span<UInt8>) throws(WireError) {
         var reader = WireReader(bytes)
         guard try reader.raw(2) == [JobEntry.format, Self.kind] else { throw .invalid }
         time = try reader.time()

@@ -11,7 +11,7 @@ extension JobSearch {
         writer.append(count: limit)
     }
 
-    init(reading reader: inout WireReader) throws(WireFault) {
+    init(reading reader: inout WireReader) throws(WireError) {
         filter = try JobFilter(reading: &reader)
         text = try reader.optionalText()
         if let text, !(1...JobLimits.nameBytesMax).contains(text.utf8.count) { throw .invalid }
@@ -26,7 +26,7 @@ extension FoundJob {
         writer.append(optional: lastError) { $1.write(to: &$0) }
     }
 
-    init(reading reader: inout WireReader) throws(WireFault) {
+    init(reading reader: inout WireReader) throws(WireError) {
         summary = try JobSummary(reading: &reader)
         lastError = try reader.optional(JobError.init(reading:))
     }
@@ -39,7 +39,7 @@ extension RunTimes {
         for time in [median, p95, longest] { writer.append(time) }
     }
 
-    init(reading reader: inout WireReader) throws(WireFault) {
+    init(reading reader: inout WireReader) throws(WireError) {
         type = try reader.text()
         count = try reader.count()
         median = try reader.interval()

@@ -29,7 +29,7 @@ package struct JobTick: Hashable, Sendable {
 }
 
 extension JobTick {
-    package init(reading bytes: Span<UInt8>) throws(WireFault) {
+    package init(reading bytes: Span<UInt8>) throws(WireError) {
         var reader = WireReader(bytes)
         guard try reader.raw(2) == [JobEntry.format, Self.kind] else { throw .invalid }
         time = try reader.time()

@@ -54,14 +54,14 @@ package struct LeaseCall: Hashable, Sendable {
         return writer.bytes
     }
 
-    package init(reading bytes: Span<UInt8>) throws(WireFault) {
+    package init(reading bytes: Span<UInt8>) throws(WireError) {
         var reader = WireReader(bytes)
         id = WriteID(high: try reader.number(), low: try reader.number())
         waits = try reader.flag()
         waited = try reader.number()
         nodeIndex = try reader.number()
         nodes = try reader.number()
-        parts = try reader.list(max: JobLimits.queuesPerLeaseMax) { reader throws(WireFault) in
+        parts = try reader.list(max: JobLimits.queuesPerLeaseMax) { reader throws(WireError) in
             try Part(reading: &reader)
         }
         guard nodes > 0, nodeIndex < nodes, !parts.isEmpty else { throw .invalid }
@@ -75,7 +75,7 @@ extension JobAnswer {
 }
 
 extension LeaseCall.Part {
-    fileprivate init(reading reader: inout WireReader) throws(WireFault) {
+    fileprivate init(reading reader: inout WireReader) throws(WireError) {
         partition = try reader.jobPartition()
         request = try LeaseRequest(reading: &reader)
     }

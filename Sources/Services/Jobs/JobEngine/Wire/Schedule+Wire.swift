@@ -14,7 +14,7 @@ extension Schedule {
         job.writeWithPlan(to: &writer)
     }
 
-    init(reading reader: inout WireReader) throws(WireFault) {
+    init(reading reader: inout WireReader) throws(WireError) {
         cron = try reader.text()
         zone = try reader.text()
         let flags: UInt8 = try reader.number()
@@ -31,7 +31,7 @@ extension ScheduleName {
         writer.append(text: id)
     }
 
-    init(reading reader: inout WireReader) throws(WireFault) {
+    init(reading reader: inout WireReader) throws(WireError) {
         queue = try reader.text()
         id = try reader.text()
     }
@@ -57,7 +57,7 @@ extension ScheduleRequest {
         }
     }
 
-    init(reading reader: inout WireReader) throws(WireFault) {
+    init(reading reader: inout WireReader) throws(WireError) {
         name = try ScheduleName(reading: &reader)
         now = try reader.time()
         switch try reader.word(Word.self) {
@@ -78,7 +78,7 @@ extension Firing {
         writer.append(optional: tick) { $0.append($1) }
     }
 
-    init(reading reader: inout WireReader) throws(WireFault) {
+    init(reading reader: inout WireReader) throws(WireError) {
         number = try reader.number()
         revision = try reader.number()
         last = try reader.time()
@@ -94,7 +94,7 @@ extension ScheduleFilter {
         writer.append(count: limit)
     }
 
-    init(reading reader: inout WireReader) throws(WireFault) {
+    init(reading reader: inout WireReader) throws(WireError) {
         queue = try reader.optionalText()
         id = try reader.optionalText()
         after = try reader.flag() ? try ScheduleName(reading: &reader) : nil
@@ -111,7 +111,7 @@ extension ScheduleDetails {
         writer.append(optional: lastTick) { $0.append($1) }
     }
 
-    init(reading reader: inout WireReader) throws(WireFault) {
+    init(reading reader: inout WireReader) throws(WireError) {
         name = try ScheduleName(reading: &reader)
         schedule = try Schedule(reading: &reader)
         isPaused = try reader.flag()
@@ -128,7 +128,7 @@ extension ScheduleTiming {
         writer.append(count: size)
     }
 
-    init(reading reader: inout WireReader) throws(WireFault) {
+    init(reading reader: inout WireReader) throws(WireError) {
         number = try reader.number()
         revision = try reader.number()
         last = try reader.time()

@@ -131,16 +131,16 @@ package final class JobRestore: RestoreSink {
         jobs[piece.partition] = piece.jobs.values.reduce(0, +)
 
         held.loop.offload { [own = held.own, now = held.loop.now, pausesQueues] in
-            Result { () throws(JobStoreFault) in
+            Result { () throws(JobStoreError) in
                 guard piece.size > 0 else { return file.discard() }
                 try file.append(piece.bytes, at: piece.offset)
                 if let logID { try file.finish(logID: logID, as: own, pausesQueues: pausesQueues, now: now) }
             }
         } completion: { [self] result in
             durableKeys[piece.partition] = file.durableKeys
-            guard case .failure(let fault) = result else { return completion(objection(to: file)) }
-            let cause = fault.isDamage ? "was damaged when the backup was made" : "cannot be restored"
-            completion(Problem(.storageFailed, "Job partition \(id.rawValue) \(cause): \(fault)."))
+            guard case .failure(let failure) = result else { return completion(objection(to: file)) }
+            let cause = failure.isDamage ? "was damaged when the backup was made" : "cannot be restored"
+            completion(Problem(.storageFailed, "Job partition \(id.rawValue) \(cause): \(failure)."))
         }
     }
 

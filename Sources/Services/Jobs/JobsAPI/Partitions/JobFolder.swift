@@ -20,13 +20,13 @@ final class JobFolder {
     /// The current manifest, once it has been saved to disk.
     private(set) var keptManifest: JobManifest?
     private var isWriting = false
-    private var waiting: [(HostFile.Fault?) -> Void] = []
+    private var waiting: [(HostFile.Failure?) -> Void] = []
 
     private static let format: UInt8 = 2
     private static let bytesMax = 1 << 20
 
     /// Reads the metadata file, blocking the thread. If `folder` is nil, nothing is read or saved.
-    init(_ folder: String?, own: RaftMember, loop: EventLoop) throws(HostFile.Fault) {
+    init(_ folder: String?, own: RaftMember, loop: EventLoop) throws(HostFile.Failure) {
         self.folder = folder
         self.own = own
         self.loop = loop
@@ -34,7 +34,7 @@ final class JobFolder {
 
         guard let file, HostFile.status(of: file) != nil else { return }
         let bytes = try HostFile.contents(of: file, bytesMax: Self.bytesMax)
-        do throws(WireFault) {
+        do throws(WireError) {
             contents = try Self.read(bytes.span)
             keptManifest = contents.record.manifest
         } catch {
@@ -43,7 +43,7 @@ final class JobFolder {
                 (bytes.first ?? 0) > Self.format
                 ? "a later release of Tribe wrote it: run that release or a newer one"
                 : "it is damaged: move it away, and the node learns it again from the others"
-            throw HostFile.Fault(path: file, reason: reason)
+            throw HostFile.Failure(path: file, reason: reason)
         }
     }
 
@@ -61,7 +61,7 @@ final class JobFolder {
     }
 
     /// Records that this node has founded the log. Calls `completion` once that is on disk, or with the failure.
-    func noteFounded(_ id: JobPartitionID, logID: UInt64, completion: @escaping (HostFile.Fault?) -> Void) {
+    func noteFounded(_ id: JobPartitionID, logID: UInt64, completion: @escaping (HostFile.Failure?) -> Void) {
         contents.founded[id.rawValue] = logID
         save { [self] failure in
             if failure != nil { contents.founded[id.rawValue] = nil }
@@ -71,7 +71,7 @@ final class JobFolder {
 
     // MARK: The manifest
 
-    func saveRecord(_ record: JobBootstrap.Record, completion: @escaping (HostFile.Fault?) -> Void) {
+    func saveRecord(_ record: JobBootstrap.Record, completion: @escaping (HostFile.Failure?) -> Void) {
         if let manifest = record.manifest {
             for id in contents.record.forgotten(in: manifest, by: own) {
                 contents.founded[id.rawValue] = manifest[id].logID
@@ -84,7 +84,7 @@ final class JobFolder {
         }
     }
 
-    private func save(completion: @escaping (HostFile.Fault?) -> Void) {
+    private func save(completion: @escaping (HostFile.Failure?) -> Void) {
         guard file != nil else { return completion(nil) }
         waiting.append(completion)
         if !isWriting { write() }
@@ -98,9 +98,9 @@ final class JobFolder {
         waiting = []
 
         loop.offload {
-            do throws(HostFile.Fault) {
+            do throws(HostFile.Failure) {
                 try HostFile.replace(file, with: bytes)
-                return HostFile.Fault?.none
+                return HostFile.Failure?.none
             } catch {
                 return error
             }
@@ -133,7 +133,7 @@ final class JobFolder {
         return writer.bytes
     }
 
-    private static func read(_ bytes: Span<UInt8>) throws(WireFault) -> Contents {
+    private static func read(_ bytes: Span<UInt8>) throws(WireError) -> Contents {
         var reader = WireReader(bytes)
         guard try reader.number(UInt8.self) == format else { throw .invalid }
         let checksum: UInt64 = try reader.number()

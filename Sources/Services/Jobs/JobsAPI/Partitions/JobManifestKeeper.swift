@@ -150,7 +150,7 @@ final class JobManifestKeeper {
         }
     }
 
-    private func saveRecord(completion: @escaping (HostFile.Fault?) -> Void) {
+    private func saveRecord(completion: @escaping (HostFile.Failure?) -> Void) {
         let record = core.record
         folder.saveRecord(record) { [self] failure in
             if let failure, !needsSave {

@@ -25,7 +25,7 @@ extension QueuePartition {
         // transfer would last until its timeout.
         let isAck = if case .ack = message { true } else { false }
         guard !isHeldBack || isAck else { return }
-        if case .raft(let raft) = message, case .append = raft.body {
+        if case .raft(let raft) = message, case .appendEntries = raft.body {
             guard raft.logID == origin?.logID, admitLeader(member, in: raft.term) else { return }
             if case .absent = state { return host.send(.noCopy(logID: raft.logID), of: id, to: member) }
         }
@@ -60,17 +60,17 @@ extension QueuePartition {
 
         self.download?.deadline = nil
         loop.offload { [snapshot = download.snapshot] in
-            Result { () throws(JobStoreFault) in try snapshot.append(part) }
+            Result { () throws(JobStoreError) in try snapshot.append(part) }
         } completion: { [self] result in
-            if case .failure(let fault) = result {
-                if fault.isDamage {
-                    log(.warning, "a damaged copy was refused", ["from": "\(sender)", "reason": "\(fault)"])
+            if case .failure(let failure) = result {
+                if failure.isDamage {
+                    log(.warning, "a damaged copy was refused", ["from": "\(sender)", "reason": "\(failure)"])
                 } else {
-                    reportTrouble(fault)
+                    reportTrouble(failure)
                     lacksSnapshot = true
                 }
                 discardDownload()
-                return answer(fault.isDamage ? .damaged : .declined)
+                return answer(failure.isDamage ? .damaged : .declined)
             }
             guard !part.isLast else { return install(download, part, answer) }
             self.download?.offset += UInt64(part.bytes.count)
@@ -98,11 +98,11 @@ extension QueuePartition {
         let hardState = part.hardState(from: download.sender, store?.raft)
         close { [self] in
             loop.offload { [snapshot = download.snapshot] in
-                Result { () throws(JobStoreFault) in try snapshot.install(hardState: hardState) }
+                Result { () throws(JobStoreError) in try snapshot.install(hardState: hardState) }
             } completion: { [self] result in
                 discardDownload()
-                if case .failure(let fault) = result {
-                    fail(fault)
+                if case .failure(let failure) = result {
+                    fail(failure)
                     return answer(.declined)
                 }
                 log(.debug, "job partition was copied to this node", ["from": "\(download.sender)"])

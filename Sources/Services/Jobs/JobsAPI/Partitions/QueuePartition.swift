@@ -133,7 +133,7 @@ actor QueuePartition: LoopActor {
         var copy = JobReport.Copy(logID: origin.logID, failures > 0 ? .failed : .opening)
         copy.trouble = (trouble ?? hindrance).map { "\($0.reason): \($0.remedy)" }
         copy.room = store?.statistics.room(above: host.settings.jobs.diskReserve) ?? closedRoom
-        copy.room?.hasFault = trouble != nil
+        copy.room?.hasError = trouble != nil
         switch state {
         case .closed, .busy, .closing: break
         case .absent:
@@ -311,7 +311,7 @@ extension QueuePartition {
         JobStore.open(opening, host.storeSettings, drafts: host.redoPreallocator, loop: loop) { [self] result in
             defer { completion() }
             switch result {
-            case .failure(let fault): fail(fault)
+            case .failure(let failure): fail(failure)
             case .success(let store) where purpose == .resume: start(store)
             case .success(let store):
                 // Record the founding before accepting any job, because a log must never be founded twice.
@@ -354,9 +354,9 @@ extension QueuePartition {
             case .vanished(let path):
                 log(.warning, "a job file was deleted while it was in use", ["file": "\(path)"])
                 close { [self] in state = .closed(until: .zero) }
-            case .ended(let fault):
-                guard case .closing(let next) = state else { return fail(fault ?? .missing) }
-                if let fault { log(.warning, "a job file was not closed cleanly", ["reason": "\(fault)"]) }
+            case .ended(let failure):
+                guard case .closing(let next) = state else { return fail(failure ?? .missing) }
+                if let failure { log(.warning, "a job file was not closed cleanly", ["reason": "\(failure)"]) }
                 state = .busy
                 next()
             }
@@ -367,13 +367,13 @@ extension QueuePartition {
 // MARK: - Trouble
 
 extension QueuePartition {
-    func fail(_ fault: JobStoreFault) {
+    func fail(_ failure: JobStoreError) {
         hindrance = nil
-        switch fault {
+        switch failure {
         case .missing:
             state = .absent
             failures = 0
-            if host.isAlone { reportTrouble(fault) }
+            if host.isAlone { reportTrouble(failure) }
         case .givenUp(let path):
             state = .absent
             failures = 0
@@ -382,15 +382,15 @@ extension QueuePartition {
             state = .absent
             failures = 0
             divergedFile = file?.diverged
-            reportTrouble(fault)
+            reportTrouble(failure)
         case .database, .damaged, .file, .laterVersion, .foreign, .thread:
             failures += 1
             state = .closed(until: loop.monotonicNow + min(failures * Self.retryTime, Self.retryTimeMax))
-            reportTrouble(fault)
+            reportTrouble(failure)
         }
     }
 
-    func reportTrouble(_ fault: JobStoreFault) { reportTrouble("\(fault)", fault.remedy) }
+    func reportTrouble(_ failure: JobStoreError) { reportTrouble("\(failure)", failure.remedy) }
 
     /// Records a problem, and logs it only the first time.
     private func reportTrouble(_ reason: String, _ remedy: String) {

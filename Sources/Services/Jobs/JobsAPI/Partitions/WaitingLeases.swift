@@ -145,7 +145,7 @@ extension WaitingLeases {
         let rules = partitions.rules(in: part.partition)
         guard !rules.isEmpty else { return run(call, part) { [self] in handleLeaseAnswer(id, call.id, index, $0) } }
         let waiter = call.waits ? id : nil
-        let (request, turns) = gate.admit(part.request, of: waiter, at: loop.monotonicNow) { passage(rules[$0]) }
+        let (request, turns) = gate.admit(part.request, of: waiter, at: loop.monotonicNow) { decision(rules[$0]) }
         watchGate()
         // A turn at a half-open breaker is used at once, or watching workers would pass it round and none would get it.
         var admitted = call
@@ -199,11 +199,11 @@ extension WaitingLeases {
 // MARK: - Breakers
 
 extension WaitingLeases {
-    func passage(of queue: String) -> BreakerGate.Passage {
-        passage(partitions.rules(in: partitions.jobPartition(of: queue))[queue])
+    func decision(of queue: String) -> BreakerGate.Decision {
+        decision(partitions.rules(in: partitions.jobPartition(of: queue))[queue])
     }
 
-    private func passage(_ rules: QueueRules?) -> BreakerGate.Passage {
+    private func decision(_ rules: QueueRules?) -> BreakerGate.Decision {
         switch rules?.breaker.flatMap({ breakers?.position(ofBreaker: $0) }) {
         case .closed, nil: .all
         case .halfOpen: .trickle
@@ -219,7 +219,7 @@ extension WaitingLeases {
 
     private func wakeReopenedQueues() {
         isWatchingGate = false
-        for queue in gate.reopened(at: loop.monotonicNow, passage(of:)) {
+        for queue in gate.reopened(at: loop.monotonicNow, decision(of:)) {
             for id in waiters.wakeAll(of: queue) { checkPartsForJobs(id, in: 0) }
         }
         watchGate()

@@ -50,7 +50,7 @@ struct PushCall: Sendable {
     func outcome(of result: HTTPClient.Outcome, at now: WallTime) -> Settlement.Outcome {
         if case .message(let message) = order.destination { return outcome(of: message, result, at: now) }
         switch result {
-        case .failure(let fault): return .fail(JobError(fault), retryIn: nil, isFinal: false)
+        case .failure(let failure): return .fail(JobError(failure), retryIn: nil, isFinal: false)
         case .success(let response) where response.isSuccess && response.isWebPage:
             return .fail(.webPage, retryIn: nil, isFinal: false)
         case .success(let response) where response.isSuccess:
@@ -125,9 +125,9 @@ extension JobError {
     fileprivate static let webPage = JobError(
         kind: "web_page", message: "The target answered with a web page, so its URL is probably not a job route.")
 
-    init(_ fault: HTTPTransfer.Fault) {
-        let kind = if case .forbidden = fault { "forbidden_address" } else { "no_answer" }
-        self.init(kind: kind, message: "\(fault)")
+    init(_ failure: HTTPTransfer.Failure) {
+        let kind = if case .forbidden = failure { "forbidden_address" } else { "no_answer" }
+        self.init(kind: kind, message: "\(failure)")
     }
 
     init(_ response: HTTPTransfer.Response, detail: String, redirects: String = "redirects are not followed") {
@@ -172,10 +172,10 @@ extension PushTarget {
         guard !isReserved(header), !webhookHeaders.contains(header.name.lowercased()) else {
             return "\(header.name) is set by Tribe: leave it out"
         }
-        return syntaxFault(in: header)
+        return syntaxError(in: header)
     }
 
-    static func syntaxFault(in header: Header) -> String? {
+    static func syntaxError(in header: Header) -> String? {
         let isToken = header.name.allSatisfy {
             $0.isASCII && ($0.isLetter || $0.isNumber || "!#$%&'*+-.^_`|~".contains($0))
         }

@@ -12,24 +12,24 @@ package struct PushKeys: Equatable, Sendable {
     package static let recipe = #"echo "whsec_$(openssl rand -base64 32)" > FILE; chmod 600 FILE"#
 
     /// Blocking.
-    package static func read(_ path: String) throws(HostFile.Fault) -> PushKeys {
+    package static func read(_ path: String) throws(HostFile.Failure) -> PushKeys {
         try PushKeys(try HostFile.text(of: path, bytesMax: 4 << 10, [.regular, .ownerOnly]), path: path)
     }
 
     /// Whitespace and empty lines are ignored. Error messages never quote a key.
-    init(_ text: String, path: String) throws(HostFile.Fault) {
+    init(_ text: String, path: String) throws(HostFile.Failure) {
         texts = text.split(whereSeparator: \.isWhitespace).map(String.init)
         guard (1...2).contains(texts.count) else {
-            throw HostFile.Fault(path: path, reason: "expected one key, or two during a rotation, got \(texts.count)")
+            throw HostFile.Failure(path: path, reason: "expected one key, or two during a rotation, got \(texts.count)")
         }
-        secrets = try texts.enumerated().map { index, text throws(HostFile.Fault) in
+        secrets = try texts.enumerated().map { index, text throws(HostFile.Failure) in
             let encoded = Array(text.utf8.dropFirst(Self.prefix.count))
             if text.hasPrefix(Self.prefix), let secret = try? Base64.decode(encoded.span),
                 Self.lengths.contains(secret.count)
             {
                 return secret
             }
-            throw HostFile.Fault(path: path, reason: "key \(index + 1) is not whsec_ and 24 to 64 bytes in base64")
+            throw HostFile.Failure(path: path, reason: "key \(index + 1) is not whsec_ and 24 to 64 bytes in base64")
         }
     }
 

@@ -166,7 +166,7 @@ extension Pusher {
         if let outcome { failures.note(outcome, of: job) }
         var outcome = outcome
         // The queue's breaker says that the service is down, so the failure does not count against the job.
-        if case .fail(let error, let retryIn, isFinal: false) = outcome, leases.passage(of: job.queue) != .all {
+        if case .fail(let error, let retryIn, isFinal: false) = outcome, leases.decision(of: job.queue) != .all {
             let reason = JobError.cut("the breaker of its queue is not closed: \(error.message)")
             outcome = .release(after: retryIn ?? job.push?.backoff, reason: reason)
         }
@@ -188,7 +188,7 @@ extension Pusher {
     }
 
     func forgetIdleFailures(among queues: [QueueFigures]) {
-        failures.forgetIdle(among: queues) { [leases] in leases.passage(of: $0) != .all }
+        failures.forgetIdle(among: queues) { [leases] in leases.decision(of: $0) != .all }
     }
 
     private func abort(_ number: UInt64, _ outcome: Settlement.Outcome? = nil) {

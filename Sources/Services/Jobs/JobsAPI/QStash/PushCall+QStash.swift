@@ -43,7 +43,7 @@ extension PushCall {
         let delay = RetryDelay.milliseconds(message.retryDelay ?? Self.defaultDelay, retried: Int(job.attempt) - 1).map(
             Interval.init(milliseconds:))
         switch result {
-        case .failure(let fault): return .fail(JobError(fault), retryIn: delay, isFinal: false)
+        case .failure(let failure): return .fail(JobError(failure), retryIn: delay, isFinal: false)
         case .success(let response) where response.isSuccess:
             // The request has limited the body already.
             let bytesMax = isAnswerReported ? .max : JobLimits.resultBytesMax

@@ -50,11 +50,11 @@ struct QStashFilter: Sendable {
     }
 
     private static func ids(in document: JSONDocument, _ name: String) throws -> [String]? {
-        let faults = JSONFaults()
-        var fields = JSONFields(of: document.root, faults)
+        let errors = JSONErrors()
+        var fields = JSONFields(of: document.root, errors)
         let ids = fields.optional(name, .array(of: .string, countMax: idsMax))
         fields.reportExtraMembers()
-        guard faults.isEmpty else { throw Problem.invalid("The body may only have \(name), a list of ids.") }
+        guard errors.isEmpty else { throw Problem.invalid("The body may only have \(name), a list of ids.") }
         return ids
     }
 

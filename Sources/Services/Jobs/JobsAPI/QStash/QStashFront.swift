@@ -85,7 +85,7 @@ extension Problem {
 extension HTTPExchange {
     fileprivate func respond(qstash problem: Problem) {
         var json = JSONWriter()
-        json.object { $0.member("error", problem.faults.first?.detail ?? problem.detail) }
+        json.object { $0.member("error", problem.errors.first?.detail ?? problem.detail) }
         respond(HTTPStatus(problem.entry.status == 422 ? 400 : problem.entry.status), json: json.bytes)
     }
 

@@ -75,13 +75,13 @@ struct QStashOptions {
             throw Problem.invalid("\(name) must be a URL that begins with https:// or http://.")
         }
         let method = self[prefix + "Method"]?.uppercased() ?? "POST"
-        guard Self.methods.contains(method) else { throw fault(prefix + "Method", "an HTTP method") }
+        guard Self.methods.contains(method) else { throw makeError(prefix + "Method", "an HTTP method") }
 
         var message = PushMessage(
             kind, method: method, PushTarget(url: text, origin: url.origin, headers: try forwarded(prefix)))
         message.retryDelay = self[prefix + "Retry-Delay"]
         guard message.retryDelay.map({ RetryDelay.milliseconds($0, retried: 0) != nil }) ?? true else {
-            throw fault(prefix + "Retry-Delay", "an expression such as 1000 * pow(2, retried)")
+            throw makeError(prefix + "Retry-Delay", "an expression such as 1000 * pow(2, retried)")
         }
         let redacted = self[prefix + "Redact-Fields"].map(Self.items) ?? []
         message.isRedacted = redacted.contains("body")
@@ -110,7 +110,7 @@ struct QStashOptions {
         if !hasType, let type = prefix.isEmpty ? value(of: "Content-Type") : "application/json" {
             found.append(PushTarget.Header("Content-Type", type))
         }
-        if let reason = found.compactMap(PushTarget.syntaxFault).first {
+        if let reason = found.compactMap(PushTarget.syntaxError).first {
             throw Problem.invalid("Cannot forward: \(reason).")
         }
         guard found.count <= JobLimits.headersMax else { throw Problem.invalid("At most 100 headers are forwarded.") }
@@ -128,7 +128,7 @@ struct QStashOptions {
     private func labels() throws -> [String] {
         let tags = (self["Label"].map(Self.items) ?? []).map { QStashName.label + $0 }
         guard tags.count <= JobLimits.scheduleTagsMax, tags.allSatisfy(JobName.isValid) else {
-            throw fault("Label", "up to \(JobLimits.scheduleTagsMax) short labels with commas between")
+            throw makeError("Label", "up to \(JobLimits.scheduleTagsMax) short labels with commas between")
         }
         return tags
     }
@@ -142,13 +142,13 @@ struct QStashOptions {
             let content = Array(lines.joined(separator: "\n").utf8) + body
             key = SHA256Digest(of: content.span).hex
         }
-        guard key.map(JobName.isValid) ?? true else { throw fault("Deduplication-Id", "text of 1 to 512 bytes") }
+        guard key.map(JobName.isValid) ?? true else { throw makeError("Deduplication-Id", "text of 1 to 512 bytes") }
         return key.map { UniqueKey(key: $0, until: .window(Self.dedupeWindow)) }
     }
 
     private func flowControl() throws -> KeyLimit? {
         guard let key = self["Flow-Control-Key"] else { return nil }
-        guard JobName.isValid(key) else { throw fault("Flow-Control-Key", "text of 1 to 512 bytes") }
+        guard JobName.isValid(key) else { throw makeError("Flow-Control-Key", "text of 1 to 512 bytes") }
         var limit: JobLimit = JobLimit(concurrency: Self.defaultParallelism)
         var count: Int?
         var period = Interval.seconds(1)
@@ -162,7 +162,7 @@ struct QStashOptions {
                 limit.concurrency = number
             case ("rate", let number?, _) where 1...JobLimits.rateMax ~= number: count = number
             case ("period", _, let time?) where JobRanges.ratePeriod ~= time: period = time
-            default: throw fault("Flow-Control-Value", "a list like parallelism=3, rate=4, period=2s")
+            default: throw makeError("Flow-Control-Value", "a list like parallelism=3, rate=4, period=2s")
             }
         }
         limit.rate = count.map { JobRate(count: $0, per: period) }
@@ -174,7 +174,7 @@ struct QStashOptions {
     private func number(_ name: String, in range: ClosedRange<Int>) throws -> Int? {
         try self[name].map { text in
             if let number = Int(text), range.contains(number) { return number }
-            throw fault(name, "a number from \(range.lowerBound) to \(range.upperBound)")
+            throw makeError(name, "a number from \(range.lowerBound) to \(range.upperBound)")
         }
     }
 
@@ -184,7 +184,7 @@ struct QStashOptions {
                 return .milliseconds(time)
             }
             let longest = range.upperBound.text
-            throw fault(name, "a duration like 90s or 1h30m, up to \(longest)")
+            throw makeError(name, "a duration like 90s or 1h30m, up to \(longest)")
         }
     }
 
@@ -192,7 +192,7 @@ struct QStashOptions {
         list.split(separator: ",").map { $0.split(separator: " ").joined(separator: " ") }.filter { !$0.isEmpty }
     }
 
-    private func fault(_ name: String, _ expected: String) -> Problem {
+    private func makeError(_ name: String, _ expected: String) -> Problem {
         .invalid("Upstash-\(name) must be \(expected).")
     }
 }

@@ -30,7 +30,7 @@ extension QStashRequest {
     private static let zonePrefix = "CRON_TZ="
 
     private static func schedule(_ text: String, _ job: NewJob) throws -> Schedule {
-        do throws(CronSpelling.Fault) {
+        do throws(CronSpelling.Failure) {
             let spelling = try CronSpelling(text, zone: nil)
             return Schedule(cron: spelling.text, zone: spelling.zone, job: job)
         } catch {

@@ -106,7 +106,7 @@ struct QStashRequest: Sendable {
     static let done = object { _ in }
 
     func json() throws -> JSONDocument {
-        do throws(JSONFault) {
+        do throws(JSONError) {
             return try JSONDocument(body, limits: JSONLimits(bytesMax: body.count + 1))
         } catch {
             throw Problem.invalid("The body is not valid JSON: \(error)")

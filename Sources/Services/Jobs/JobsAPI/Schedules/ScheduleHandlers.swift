@@ -106,15 +106,15 @@ enum ScheduleHandlers {
     static let next: APIRoute.Handler = { service, exchange, _ in
         let call = JobExchange(service, exchange)
         let spelling: CronSpelling
-        do throws(CronSpelling.Fault) {
+        do throws(CronSpelling.Failure) {
             spelling = try CronSpelling(exchange[cron] ?? "", zone: exchange[timeZone])
         } catch {
-            return exchange.respond(invalid: [cron.fault("\(error)")])
+            return exchange.respond(invalid: [cron.makeError("\(error)")])
         }
 
         call.perform {
             guard let zone = await call.jobs.zones([spelling.zone])[spelling.zone] else {
-                throw Problem(invalid: [timeZone.fault(ZoneRules.unknown)])
+                throw Problem(invalid: [timeZone.makeError(ZoneRules.unknown)])
             }
             call.answer { json in
                 json.member("timeZone", spelling.zone)
@@ -133,7 +133,7 @@ enum ScheduleHandlers {
     private static let job = JSONShape<NewJob>.object { fields in
         let job = JobBody.readJob(&fields, as: .scheduled)
         if (job?.payload.count ?? 0) > JobLimits.planBytesMax {
-            fields.addFault("payload", "a schedule's payload has at most \(ByteSize.render(JobLimits.planBytesMax))")
+            fields.addError("payload", "a schedule's payload has at most \(ByteSize.render(JobLimits.planBytesMax))")
         }
         return job
     }
@@ -148,10 +148,10 @@ enum ScheduleHandlers {
         guard let cron else { return nil }
 
         var spelling: CronSpelling?
-        do throws(CronSpelling.Fault) {
+        do throws(CronSpelling.Failure) {
             spelling = try CronSpelling(cron, zone: zone)
         } catch {
-            fields.addFault("cron", "\(error)")
+            fields.addError("cron", "\(error)")
         }
         guard let job, let spelling else { return nil }
         var schedule = Schedule(cron: spelling.text, zone: spelling.zone, job: job)

@@ -30,7 +30,7 @@ enum StepHandlers {
             let token = fields.required("token", .jobToken)
             guard let start = JobBody.readStart(&fields) else {
                 // Reports the missing deadline, unless an invalid one has been reported.
-                if fields.faults.isEmpty { _ = fields.required("delay", .duration(in: JobRanges.delay)) }
+                if fields.errors.isEmpty { _ = fields.required("delay", .duration(in: JobRanges.delay)) }
                 return nil
             }
             return token.map { .wait($0, until: start) }
@@ -72,21 +72,21 @@ enum StepHandlers {
         guard let events = fields.optional("on", .array(of: .jobName, countMax: JobLimits.eventsMax)) else {
             return isJoin ? JobStep.joinEvents : []
         }
-        if isJoin { fields.addFault("on", "give on or children, not both") }
+        if isJoin { fields.addError("on", "give on or children, not both") }
         let distinct = Set(events.map { Array($0.utf8) })
         if events.isEmpty || distinct.count < events.count {
-            fields.addFault("on", "list 1 to \(JobLimits.eventsMax) names, each of them once")
+            fields.addError("on", "list 1 to \(JobLimits.eventsMax) names, each of them once")
         } else if let name, distinct.contains(Array(name.utf8)) {
-            fields.addFault("on", "the wait needs a name that is not among its events")
+            fields.addError("on", "the wait needs a name that is not among its events")
         }
         return events
     }
 
     /// Keeps an explicit JSON null, which is a valid result.
     static func readResult(_ fields: inout JSONFields) -> [UInt8]? {
-        let faults = fields.faults
+        let errors = fields.errors
         guard let value = fields.value("result") else { return nil }
-        return JSONShape.shortSource.read(value, faults)
+        return JSONShape.shortSource.read(value, errors)
     }
 
     private static func handleStepRequest(

@@ -105,8 +105,8 @@ extension Alert {
     /// Nil: a later version wrote it in another way.
     init?(json: [UInt8]) {
         guard let document = try? JSONDocument(json) else { return nil }
-        let faults = JSONFaults()
-        var fields = JSONFields(of: document.root, faults)
+        let errors = JSONErrors()
+        var fields = JSONFields(of: document.root, errors)
         let rule = fields.required("rule", .string)
         let labels = fields.required("labels", .alertLabels)
         let node = fields.required("node", .string).flatMap(NodeID.init)
@@ -120,7 +120,7 @@ extension Alert {
         announcedAt = fields.optional("announcedAt", .wallTime).map(WallTime.init(milliseconds:))
         told = fields.optional("told", .array(of: .string, countMax: Self.targetsMax))
         let notices = fields.required("notices", .array(of: Notice.shape, countMax: Self.noticesMax))
-        guard faults.isEmpty, let rule, let labels, let node, let summary, let severity, let since, let notices else {
+        guard errors.isEmpty, let rule, let labels, let node, let summary, let severity, let since, let notices else {
             return nil
         }
         key = Key(rule: rule, labels: labels, node: node)

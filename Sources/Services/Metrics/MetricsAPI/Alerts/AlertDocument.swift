@@ -23,10 +23,10 @@ enum AlertDocument {
     /// Nil: a later version wrote it in another way.
     private static func read(_ record: RegistryRecord, id: String) -> AlertRule? {
         guard let value = record.value, let document = try? JSONDocument(value) else { return nil }
-        let faults = JSONFaults()
-        var fields = JSONFields(of: document.root, faults)
+        let errors = JSONErrors()
+        var fields = JSONFields(of: document.root, errors)
         let rule = AlertRule.read(&fields, id: id, changing: nil)
-        return faults.isEmpty ? rule : nil
+        return errors.isEmpty ? rule : nil
     }
 
     static func silences(in view: RegistryView) -> [AlertSilence] {

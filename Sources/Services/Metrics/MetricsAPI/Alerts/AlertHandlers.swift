@@ -72,7 +72,7 @@ enum AlertHandlers {
         let head = exchange.head
         let id = String(copying: head.path.extracting(match.parameters[0]))
         guard AlertRule.isID(id) else {
-            exchange.respond(invalid: [Problem.Fault(parameter: "id", "Expected \(AlertRule.idPhrase).")])
+            exchange.respond(invalid: [Problem.Failure(parameter: "id", "Expected \(AlertRule.idPhrase).")])
             return nil
         }
         return id
@@ -129,7 +129,7 @@ enum AlertHandlers {
     static let deleteSilence: Handler = { service, exchange, _ in
         guard let id = exchange[silenceID] else {
             let detail = "Missing: the id of a silence. GET /api/admin/alerts/silences lists them."
-            return exchange.respond(invalid: [silenceID.fault(detail)])
+            return exchange.respond(invalid: [silenceID.makeError(detail)])
         }
         let key = AlertSilence.prefix + id
         guard LoopParts.of(service.loop).registry.view[key] != nil else {

@@ -24,7 +24,7 @@ extension AlertRule {
         let over =
             if let value = fields.value("over") {
                 value.isNull
-                    ? nil : JSONShape.duration(in: .minutes(1)...CounterIncreases.timeMax).read(value, fields.faults)
+                    ? nil : JSONShape.duration(in: .minutes(1)...CounterIncreases.timeMax).read(value, fields.errors)
             } else {
                 former?.over
             }
@@ -43,7 +43,7 @@ extension AlertRule {
             threshold: limit, for: hold,
             endLevel: endLevel ?? (isSameLimit ? former?.endLevel : nil), missing: missing, isEnabled: isEnabled)
         if rule.begins(at: rule.endLevel) {
-            fields.addFault("endsAt", "the alert would end at a value \(comparison) the threshold, where it begins")
+            fields.addError("endsAt", "the alert would end at a value \(comparison) the threshold, where it begins")
         }
         return rule
     }
@@ -106,21 +106,21 @@ extension JSONShape where Output == Interval {
 extension JSONShape where Output == [AlertLabel] {
     /// `{"queue": "mail"}`
     static var alertLabels: JSONShape {
-        JSONShape { value, faults in
+        JSONShape { value, errors in
             guard var members = value.members else {
-                faults.add(.wrongType, at: value, "expected an object of labels, got \(value.kind.phrase)")
+                errors.add(.wrongType, at: value, "expected an object of labels, got \(value.kind.phrase)")
                 return nil
             }
             var labels: [AlertLabel] = []
             while let member = members.next() {
                 guard let name = member.name.string, let text = member.value.string, text.utf8.count <= 512 else {
-                    faults.add(.invalidValue, at: member.value, "expected a text of at most 512 bytes")
+                    errors.add(.invalidValue, at: member.value, "expected a text of at most 512 bytes")
                     continue
                 }
                 labels.append(AlertLabel(name: name, value: text))
             }
             guard labels.count <= AlertLabel.countMax else {
-                faults.add(.outOfRange, at: value, "expected at most \(AlertLabel.countMax) labels")
+                errors.add(.outOfRange, at: value, "expected at most \(AlertLabel.countMax) labels")
                 return nil
             }
             return labels.sorted()

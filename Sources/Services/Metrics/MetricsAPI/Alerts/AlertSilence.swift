@@ -33,11 +33,11 @@ struct AlertSilence: Equatable, Sendable {
     /// Nil: a later version wrote it in another way.
     init?(_ record: RegistryRecord) {
         guard let value = record.value, let document = try? JSONDocument(value) else { return nil }
-        let faults = JSONFaults()
-        var fields = JSONFields(of: document.root, faults)
+        let errors = JSONErrors()
+        var fields = JSONFields(of: document.root, errors)
         rule = fields.optional("rule", .string)
         labels = fields.optional("labels", .alertLabels) ?? []
-        guard faults.isEmpty else { return nil }
+        guard errors.isEmpty else { return nil }
         id = String(record.key.dropFirst(Self.prefix.count))
     }
 }

@@ -37,7 +37,7 @@ package struct AlertTarget: Equatable, Sendable {
     }
 
     /// The first line that has text, without blanks. Nil if it is no URL.
-    package static func slackURL(inFile path: String) throws(HostFile.Fault) -> String? {
+    package static func slackURL(inFile path: String) throws(HostFile.Failure) -> String? {
         let text = try HostFile.text(of: path, bytesMax: fileBytesMax).drop(while: \.isWhitespace)
         let line = text.prefix { !$0.isNewline }.split(whereSeparator: \.isWhitespace).joined(separator: " ")
         return SettingForm<String>.isURL(line) ? line : nil
@@ -104,7 +104,7 @@ extension HTTPClient.Outcome {
             }
             let line = words.split(whereSeparator: \.isWhitespace).joined(separator: " ").prefix(Self.reasonMax)
             return "status \(response.status)" + (line.isEmpty ? "" : ": \(line)")
-        case .failure(let fault): return "\(fault)"
+        case .failure(let failure): return "\(failure)"
         }
     }
 }

@@ -39,7 +39,7 @@ extension Metrics {
         let (documents, missing) = await documents(.init(kind: .endedAlerts, argument: argument.bytes))
         let stored = documents.flatMap { document -> [[UInt8]] in
             var reader = WireReader(document.span)
-            return (try? reader.list(max: TimelineFile.alertsMax) { reader throws(WireFault) in try reader.data() })
+            return (try? reader.list(max: TimelineFile.alertsMax) { reader throws(WireError) in try reader.data() })
                 ?? []
         }
         // Most nodes have the same text for an alert.

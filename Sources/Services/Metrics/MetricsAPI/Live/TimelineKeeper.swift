@@ -22,9 +22,9 @@ final class TimelineKeeper {
         loop = start.loopSet.loops[0]
         let logger = start.logger
         file = start.dataDirectory.flatMap { directory in
-            try? TimelineFile("\(directory.path)/timeline.sqlite") { fault in
-                let trouble = fault.kind == .full ? "saved: the disk is full" : "saved or read"
-                logger.warning("the history of metrics could not be \(trouble)", metadata: ["reason": "\(fault)"])
+            try? TimelineFile("\(directory.path)/timeline.sqlite") { failure in
+                let consequence = failure.kind == .full ? "saved: the disk is full" : "saved or read"
+                logger.warning("the history of metrics could not be \(consequence)", metadata: ["reason": "\(failure)"])
             }
         }
     }

@@ -93,7 +93,7 @@ final class PeerCommands: CommandDecoder {
         pool.keyCommand(bytes, of: partition) ?? waits.work(bytes, of: partition)
     }
 
-    func work(_ kind: ForwardedWork.Kind, _ reader: inout WireReader) throws(WireFault) -> any CoordinatedWork {
+    func work(_ kind: ForwardedWork.Kind, _ reader: inout WireReader) throws(WireError) -> any CoordinatedWork {
         try pool.work(kind, &reader)
     }
 

@@ -28,7 +28,7 @@ enum ChannelHandlers {
         let head = exchange.head
         let key: [UInt8]? = if let text = head[.idempotencyKey] { Array(span: text) } else { nil }
         if let key, !(1...keyBytesMax).contains(key.count) {
-            return exchange.respond(invalid: [Problem.Fault(header: "Idempotency-Key", "1 to \(keyBytesMax) bytes.")])
+            return exchange.respond(invalid: [Problem.Failure(header: "Idempotency-Key", "1 to \(keyBytesMax) bytes.")])
         }
 
         guard exchange.checkJSON(body, limits: ChannelEntry.dataLimits) else { return }
@@ -88,7 +88,7 @@ enum ChannelHandlers {
         let name = JSONShape<ChannelName>.text("a name of \(ChannelName.phrase)") { ChannelName(Array($0.utf8)) }
         let channels = fields.required("channels", .array(of: name, countMax: ChannelGrant.channelsMax))
         let time = fields.optional("ttl", .duration(in: grantTimes)) ?? grantTimeDefault
-        if channels?.isEmpty == true { fields.addFault("channels", "list 1 to \(ChannelGrant.channelsMax) channels") }
+        if channels?.isEmpty == true { fields.addError("channels", "list 1 to \(ChannelGrant.channelsMax) channels") }
         return channels.map { ($0, time) }
     }
 
@@ -100,7 +100,9 @@ enum ChannelHandlers {
             return true
         }
         guard let channel = found else {
-            exchange.respond(invalid: [Problem.Fault(parameter: "name", "A channel's name has \(ChannelName.phrase).")])
+            exchange.respond(invalid: [
+                Problem.Failure(parameter: "name", "A channel's name has \(ChannelName.phrase).")
+            ])
             return nil
         }
         return admits([channel], service, exchange) ? channel : nil

@@ -186,9 +186,9 @@ extension ChannelService {
 extension ChannelService {
     func noteFull() { fullAt = loop.monotonicNow }
 
-    package var findings: [Finding] {
+    package var diagnostics: [Diagnostic] {
         guard let fullAt, loop.monotonicNow < fullAt + Self.fullWarningTime else { return [] }
-        return [Finding(.listenersFull, "\(policy.listenersMax)")]
+        return [Diagnostic(.listenersFull, "\(policy.listenersMax)")]
     }
 
     package func gatherMetrics() async -> [MetricFamily] {

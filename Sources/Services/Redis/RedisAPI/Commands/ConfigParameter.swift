@@ -133,44 +133,44 @@ extension ConfigParameter {
         guard text.lowercased() != durableValue(node, in: database) else { return nil }
         switch setting {
         case .immutable:
-            throw fault("can't set immutable config")
+            throw makeError("can't set immutable config")
         case .fixed:
-            guard text == value(node, in: database) else { throw fault("can't set immutable config") }
+            guard text == value(node, in: database) else { throw makeError("can't set immutable config") }
             return nil
         case .integer(let range, let set):
             guard let number = DecimalText.parse(text.utf8.span) else {
-                throw fault("argument couldn't be parsed into an integer")
+                throw makeError("argument couldn't be parsed into an integer")
             }
             try check(number, range(node))
             return { set($0, number) }
         case .memory(let range, let set):
-            guard let bytes = Self.memory(text) else { throw fault("argument must be a memory value") }
+            guard let bytes = Self.memory(text) else { throw makeError("argument must be a memory value") }
             try check(bytes, range(node))
             return { set($0, bytes) }
         case .budget(let range):
-            guard let bytes = Self.memory(text) else { throw fault("argument must be a memory value") }
+            guard let bytes = Self.memory(text) else { throw makeError("argument must be a memory value") }
             guard bytes > 0 else { return { $0.cache.account.budget = $0.settings.memory } }
             try check(bytes, range(node))
             return { $0.cache.account.budget = Int(bytes) }
         case .word(let words, let set):
             guard words.contains(text) else {
-                throw fault("argument must be one of the following: \(words.joined(separator: ", "))")
+                throw makeError("argument must be one of the following: \(words.joined(separator: ", "))")
             }
             return { set($0, text) }
         case .keyEvents:
             guard KeyEventTypes(text) != nil else {
-                throw fault("Invalid event class character. Use '\(KeyEventTypes.alphabet)'.")
+                throw makeError("Invalid event class character. Use '\(KeyEventTypes.alphabet)'.")
             }
             return nil
         case .clients:
             guard let number = DecimalText.parse(text.utf8.span) else {
-                throw fault("argument couldn't be parsed into an integer")
+                throw makeError("argument couldn't be parsed into an integer")
             }
             try check(number, 1...Int64(UInt32.max))
             let max = node.descriptors.connections
             guard number <= max else {
                 let reason = "The operating system is not able to handle the specified number of clients"
-                throw fault("\(reason), try with \(max)")
+                throw makeError("\(reason), try with \(max)")
             }
             return { $0.live.clientsMax = Int(number) }
         }
@@ -178,11 +178,11 @@ extension ConfigParameter {
 
     private func check(_ number: Int64, _ range: ClosedRange<Int64>) throws(CommandError) {
         guard range.contains(number) else {
-            throw fault("argument must be between \(range.lowerBound) and \(range.upperBound) inclusive")
+            throw makeError("argument must be between \(range.lowerBound) and \(range.upperBound) inclusive")
         }
     }
 
-    func fault(_ reason: String) -> CommandError {
+    func makeError(_ reason: String) -> CommandError {
         CommandError("ERR CONFIG SET failed (possibly related to argument '\(name)') - \(reason)")
     }
 

@@ -16,7 +16,7 @@ enum Flush {
         return .ok
     }
 
-    private static func remove(_ database: DatabaseID?, _ context: CommandContext) async throws(WalkFault) {
+    private static func remove(_ database: DatabaseID?, _ context: CommandContext) async throws(WalkError) {
         let node = context.node
         let isAtOnce = context.coordinator.mayRunAtOnce(database ?? DatabaseID.httpCache)
         let isDone = isAtOnce || context.isInTransaction ? await removeAtOnce(database, context) : false

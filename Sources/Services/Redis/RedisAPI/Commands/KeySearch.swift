@@ -21,7 +21,7 @@ struct KeySearch {
     /// Where to resume, or nil if the search is complete.
     let position: KeyspacePosition?
 
-    init(_ walk: any EntryWalk, _ filter: KeyFilter, _ limits: Limits) async throws(WalkFault) {
+    init(_ walk: any EntryWalk, _ filter: KeyFilter, _ limits: Limits) async throws(WalkError) {
         var walk = walk
         var shown = 0
         while walk.position != nil, shown < limits.entries, walk.stepCount < limits.steps, byteCount < limits.bytes {

@@ -17,7 +17,7 @@ struct RandomKey {
         isForwarded = context.coordinator.needsForwarder(context.database)
     }
 
-    func find() async throws(WalkFault) -> [UInt8]? {
+    func find() async throws(WalkError) -> [UInt8]? {
         let loop = context.loop
         let database = context.database
         let askedAt = context.loop.now.milliseconds
@@ -40,7 +40,7 @@ struct RandomKey {
         return nil
     }
 
-    private func drawKey(_ counts: [Int]) async throws(WalkFault) -> [UInt8]? {
+    private func drawKey(_ counts: [Int]) async throws(WalkError) -> [UInt8]? {
         var random = LoopRandom()
         guard var rest = (0..<counts.reduce(0, +)).randomElement(using: &random) else { return nil }
         var part = 0

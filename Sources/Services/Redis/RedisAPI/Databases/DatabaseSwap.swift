@@ -26,14 +26,14 @@ struct DatabaseSwap {
             pending = pending.dropFirst(batch.count)
             let outcomes = await context.loop.gather(batch) { await swap($0) }
             swapped += zip(batch, outcomes).filter { $1 == nil }.map(\.0)
-            guard let fault = CommandError.ofAll(outcomes.compactMap(\.self)) else { continue }
-            guard !fault.leavesOutcomeOpen else { throw CommandError.doneInPart(fault) }
+            guard let failure = CommandError.ofAll(outcomes.compactMap(\.self)) else { continue }
+            guard !failure.leavesOutcomeOpen else { throw CommandError.doneInPart(failure) }
             // Undo one by one in reverse order, so that each name finds the room it had before.
             for name in swapped.reversed() {
-                if let fault = await swap(name) { throw CommandError.doneInPart(fault) }
+                if let failure = await swap(name) { throw CommandError.doneInPart(failure) }
                 await Task.yield()
             }
-            throw fault
+            throw failure
         }
         return .ok
     }

@@ -52,17 +52,17 @@ struct TransferRun {
         guard let first = writes.first else { return true }
         guard let version = try await replace(first.key, first.old?.version, by: first.new) else { return false }
         guard let second = writes.dropFirst().first else { return true }
-        var fault: CommandError?
+        var failure: CommandError?
         do {
             if try await replace(second.key, second.old?.version, by: second.new) != nil { return true }
         } catch {
             // If the second write did happen, undoing the first would lose the entry.
             if error.leavesOutcomeOpen { throw error }
-            fault = error
+            failure = error
         }
 
         guard (try? await replace(first.key, version, by: first.old)) != nil else { throw .transferHalfDone }
-        if let fault { throw fault }
+        if let failure { throw failure }
         return false
     }
 

@@ -51,7 +51,7 @@ extension CommandError {
     }
 
     /// The cluster has failed the command, through no fault of its client.
-    var isClusterFault: Bool { kind == .unavailable || leavesOutcomeOpen }
+    var isClusterError: Bool { kind == .unavailable || leavesOutcomeOpen }
 
     /// The same node may succeed soon, for instance after a takeover.
     var isTransient: Bool { self != .outside && kind == .unavailable }
@@ -64,7 +64,7 @@ extension Reply {
     init(_ ending: Forwarder.Ending, packsItems: Bool = false) {
         switch ending {
         case .answered(.done(let outcome)):
-            do throws(WireFault) { self = try ReplyCodec.decode(outcome.bytes, packsItems: packsItems) } catch {
+            do throws(WireError) { self = try ReplyCodec.decode(outcome.bytes, packsItems: packsItems) } catch {
                 self = .error(.peerUnreadable)
             }
             if outcome.wasTriedBefore, case .error(let error) = self, error.saysNothingWasDone {
@@ -98,12 +98,12 @@ extension CommandError {
 
 extension CommandError {
     /// For a walk that only reads.
-    init(_ fault: WalkFault) {
-        switch fault.ending {
+    init(_ failure: WalkError) {
+        switch failure.ending {
         case .unanswered, .answered(.reroute), .answered(.early), .answered(.refused(.late)), .full, .stale:
             self.init("CLUSTERDOWN No node could answer for some of the keys in time")
         case .answered, .outside, .copiesMissing:
-            guard case .error(let error) = Reply(fault.ending) else {
+            guard case .error(let error) = Reply(failure.ending) else {
                 self = .peerUnreadable
                 return
             }

@@ -30,7 +30,7 @@ final class PartedTransaction: @unchecked Sendable {
     /// Something was done, or may have been.
     private var hasBegun = false
     /// The errors of the parts that failed.
-    private var faults: [CommandError] = []
+    private var errors: [CommandError] = []
     private var hasWatchedKeyChanged = false
 
     init(
@@ -46,11 +46,11 @@ final class PartedTransaction: @unchecked Sendable {
         charge = ReplyCharge(executor.cache.account)
         progress = TransactionProgress(weightMax: requester.weightMax)
         mayWrite = commands.contains(where: \.command.mayWrite)
-        replies = commands.indices.map { index in plan.faults[index].map { .error($0) } }
+        replies = commands.indices.map { index in plan.errors[index].map { .error($0) } }
         shares = plan.splits.mapValues { Array(repeating: nil, count: $0.shares.count) }
     }
 
-    private var goesOn: Bool { faults.isEmpty && progress.stop == nil }
+    private var goesOn: Bool { errors.isEmpty && progress.stop == nil }
 
     /// The reply of a command that has not run.
     private var skipped: Reply { .error(progress.stop ?? .notBegun) }
@@ -142,7 +142,7 @@ final class PartedTransaction: @unchecked Sendable {
     }
 
     private func fail(_ part: TransactionPlan.Part, _ error: CommandError) {
-        faults.append(error)
+        errors.append(error)
         for place in part.places { put(.error(error), at: place) }
     }
 
@@ -164,7 +164,7 @@ final class PartedTransaction: @unchecked Sendable {
         handler(executor.context(requester, in: queued.database), queued.list) { [self] reply in
             noteRun(of: queued, reply)
             replies[number] = chargeReply(reply)
-            if case .error(let error) = reply, error.isClusterFault { faults.append(error) }
+            if case .error(let error) = reply, error.isClusterError { errors.append(error) }
             // Deferred, so that synchronous replies do not grow the stack.
             executor.loop.execute(next)
         }
@@ -176,7 +176,7 @@ final class PartedTransaction: @unchecked Sendable {
 extension PartedTransaction {
     private func endRounds() {
         guard !hasWatchedKeyChanged else { return finish(.watchedKeyChanged) }
-        if let fault = CommandError.ofAll(faults), !hasBegun { return finish(.refused(fault)) }
+        if let failure = CommandError.ofAll(errors), !hasBegun { return finish(.refused(failure)) }
         joinShares()
         runOthers(from: 0)
     }

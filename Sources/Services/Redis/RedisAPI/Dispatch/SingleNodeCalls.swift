@@ -25,13 +25,13 @@ final class SingleNodeCalls: Sendable {
     }
 
     /// Nil if no such command was counted.
-    var finding: Finding? {
+    var diagnostic: Diagnostic? {
         let calls = zip(CommandTable.shared.rows, counts).compactMap { command, count -> String? in
             let number = count.value.load(ordering: .relaxed)
             return number == 0 ? nil : "\(command.name.uppercased()) (\(number))"
         }
         guard !calls.isEmpty else { return nil }
-        return Finding(.singleNodeCalls, calls.joined(separator: ", "), CommandError.databaseAdvice)
+        return Diagnostic(.singleNodeCalls, calls.joined(separator: ", "), CommandError.databaseAdvice)
     }
 }
 

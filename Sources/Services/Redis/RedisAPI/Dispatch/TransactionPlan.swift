@@ -48,7 +48,7 @@ struct TransactionPlan: Sendable {
     /// Commands over several partitions, by number.
     private(set) var splits: [Int: CommandSplit] = [:]
     /// Commands that cannot be done whatever the keys hold, by number.
-    private(set) var faults: [Int: CommandError] = [:]
+    private(set) var errors: [Int: CommandError] = [:]
 
     /// The part of each partition since the last command about all keys.
     private var open: [PartitionID: Int] = [:]
@@ -122,7 +122,7 @@ struct TransactionPlan: Sendable {
                 add([(part, Place(command: number, share: index))], to: share.partition)
             }
         } catch {
-            faults[number] = error
+            errors[number] = error
         }
     }
 

@@ -70,7 +70,7 @@ extension QueuedCommand {
     /// a full durable database must not stop work on evictable keys.
     fileprivate func couldMeet(_ limits: WriteBatch.Limits, in keys: any Keyspace) -> Bool {
         let arguments = list.arguments
-        if command.name == "persist", limits.contains(.keptShare), databaseOfKeys?.hasOnePartition == false {
+        if command.name == "persist", limits.contains(.neverEvictedShare), databaseOfKeys?.hasOnePartition == false {
             return keys.facts(of: arguments[1]).map { $0.kind != .bytes && $0.deadlines.expiresAt != 0 } ?? false
         }
         if limits.contains(.ceiling), Self.fieldDeadlineSetters.contains(command.name) { return true }

@@ -98,7 +98,7 @@ enum WholeDatabase {
     private static func patterns(in word: Span<UInt8>) throws(CommandError) -> NamePatterns? {
         guard !word.isEmpty else { return nil }
         var reader = WireReader(word)
-        let texts = try? reader.list(max: NamePatterns.countMax) { reader throws(WireFault) in try reader.data() }
+        let texts = try? reader.list(max: NamePatterns.countMax) { reader throws(WireError) in try reader.data() }
         guard let texts else { throw .syntax }
         return NamePatterns(texts)
     }

@@ -77,7 +77,8 @@ extension PubSubHub {
         var isNew = false
         defer { if !isNew { node.cache.account.release(cost) } }
         let result = subscriptions.withLock { table in
-            Result { () throws(Subscriptions.Fault) in try table.subscribe(subscriber.subscriberID, to: name, as: kind)
+            Result { () throws(Subscriptions.Failure) in
+                try table.subscribe(subscriber.subscriberID, to: name, as: kind)
             }
         }
         isNew = try result.mapError { CommandError($0, Subscriptions.Limits()) }.get()
@@ -221,7 +222,7 @@ extension PubSubHub {
     /// Delivers to this loop's subscribers.
     private func deliver(_ message: PublishedMessage) -> Receipt {
         loop.assertInLoop()
-        do throws(Subscriptions.Fault) {
+        do throws(Subscriptions.Failure) {
             var count = 0
             let audiences = try subscriptions.audiences(of: message.channel, isSharded: message.isSharded)
             deliver(message, to: audiences, count: &count)
@@ -251,8 +252,8 @@ extension PubSubHub {
 }
 
 extension CommandError {
-    init(_ fault: Subscriptions.Fault, _ limits: Subscriptions.Limits) {
-        switch fault {
+    init(_ failure: Subscriptions.Failure, _ limits: Subscriptions.Limits) {
+        switch failure {
         case .nameTooLong:
             self.init(
                 "ERR a channel has at most \(limits.channelLengthMax) bytes, a pattern \(limits.patternLengthMax)")

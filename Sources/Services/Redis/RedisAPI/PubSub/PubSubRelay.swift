@@ -107,7 +107,7 @@ struct PublishedFrame {
     /// Messages that there is no room for are left out.
     static func decode(
         _ bytes: Span<UInt8>, budget: any MemoryBudget
-    ) throws(WireFault) -> (number: UInt64, messages: [PublishedMessage]) {
+    ) throws(WireError) -> (number: UInt64, messages: [PublishedMessage]) {
         var reader = WireReader(bytes)
         let number = try reader.number(UInt64.self)
         var messages: [PublishedMessage] = []

@@ -47,7 +47,7 @@ final class PubSubState: Sendable {
 
         var count = 0
         for loop in tables.indices where subscriptions[loop].value > 0 {
-            do throws(Subscriptions.Fault) {
+            do throws(Subscriptions.Failure) {
                 let audiences = try tables[loop].audiences(of: [UInt8](span: channel), isSharded: isSharded)
                 count += audiences.reduce(0) { $0 + $1.subscribers.count }
             } catch {
@@ -98,9 +98,9 @@ final class PubSubState: Sendable {
 }
 
 extension Locked<Subscriptions> {
-    func audiences(of channel: [UInt8], isSharded: Bool) throws(Subscriptions.Fault) -> [Subscriptions.Audience] {
+    func audiences(of channel: [UInt8], isSharded: Bool) throws(Subscriptions.Failure) -> [Subscriptions.Audience] {
         try withLock { table in
-            Result { () throws(Subscriptions.Fault) in try table.audiences(of: channel, isSharded: isSharded) }
+            Result { () throws(Subscriptions.Failure) in try table.audiences(of: channel, isSharded: isSharded) }
         }.get()
     }
 }

@@ -45,15 +45,15 @@ struct SubscriberQuestion: Sendable {
     /// Returns nil for an answer that is empty or malformed.
     static func counts(in answer: [UInt8]) -> [Int]? {
         var reader = WireReader(answer.span)
-        return try? reader.list(max: bytesMax) { reader throws(WireFault) in Int(try reader.number(UInt32.self)) }
+        return try? reader.list(max: bytesMax) { reader throws(WireError) in Int(try reader.number(UInt32.self)) }
     }
 }
 
 extension SubscriberQuestion {
-    fileprivate init(_ bytes: [UInt8]) throws(WireFault) {
+    fileprivate init(_ bytes: [UInt8]) throws(WireError) {
         var reader = WireReader(bytes.span)
         isSharded = try reader.flag()
-        channels = try reader.list(max: Self.bytesMax) { reader throws(WireFault) in try reader.data() }
+        channels = try reader.list(max: Self.bytesMax) { reader throws(WireError) in try reader.data() }
     }
 }
 

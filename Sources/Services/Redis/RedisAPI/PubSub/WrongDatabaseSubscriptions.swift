@@ -34,10 +34,10 @@ struct WrongDatabaseSubscriptions {
         entries[name]?.endedAt = now
     }
 
-    func findings(now: MonotonicTime) -> [Finding] {
+    func diagnostics(now: MonotonicTime) -> [Diagnostic] {
         recent(now: now).map { name, entry in
             let shown = ForeignText.line(String(decoding: name.prefix(Self.shownBytesMax), as: UTF8.self))
-            return Finding(.subscriberDeaf, shown, "\(entry.database)", "\(entry.database)")
+            return Diagnostic(.subscriberDeaf, shown, "\(entry.database)", "\(entry.database)")
         }.sorted { $0.text < $1.text }
     }
 

@@ -41,7 +41,7 @@ final class ClientSession: @unchecked Sendable {
     var hasSelected = false
     /// The error of the last SELECT, if it failed. A client that ignores the reply would work in the wrong database, so
     /// its commands are refused until a SELECT succeeds.
-    var databaseFault: CommandError?
+    var databaseError: CommandError?
     var transaction: OpenTransaction?
     var watched = WatchedKeys()
     var replyMode = ReplyMode.on
@@ -130,7 +130,7 @@ final class ClientSession: @unchecked Sendable {
         number = .zero
         database = .durableZero
         hasSelected = false
-        databaseFault = nil
+        databaseError = nil
     }
 }
 

@@ -35,7 +35,7 @@ extension RESPConnection {
         if let wait = session.caller.acquirePermit(now: EventLoop.nanoseconds) {
             if command.name == "watch" { session.watched.isIncomplete = true }
             if command.name == "select" {
-                session.databaseFault = .selectRateLimited
+                session.databaseError = .selectRateLimited
                 updateMode()
             }
             reject(.rateLimited(wait), row)

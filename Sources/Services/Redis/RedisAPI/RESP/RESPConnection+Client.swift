@@ -75,10 +75,10 @@ extension RESPConnection {
         defer { updateMode() }
         do throws(CommandError) {
             session.select(try arguments.database(1), executor.node.live)
-            session.databaseFault = nil
+            session.databaseError = nil
             session.hasSelected = true
         } catch {
-            session.databaseFault = error
+            session.databaseError = error
             throw error
         }
     }

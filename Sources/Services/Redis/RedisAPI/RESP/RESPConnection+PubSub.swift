@@ -116,7 +116,7 @@ extension RESPConnection: Subscriber {
 
     /// Returns an error if the connection's current state does not allow `command`.
     func refusal(of command: Command) -> CommandError? {
-        if let fault = session.databaseFault, !mayFollowRefusedSelect(command) { return fault }
+        if let failure = session.databaseError, !mayFollowRefusedSelect(command) { return failure }
         if session.isConfinedToSubscriptions, !command.flags.contains(.whileSubscribed) {
             let reason =
                 "Can't execute '\(command.name)': only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / RESET are "

@@ -169,7 +169,7 @@ extension RESPConnection {
     /// A transaction that was sent without awaiting this reply must not run unguarded. A client that reads the error
     /// and repeats WATCH starts afresh.
     private func refuseWatch(_ error: CommandError) {
-        if error.isClusterFault, hasInputWaiting { session.watched.isIncomplete = true }
+        if error.isClusterError, hasInputWaiting { session.watched.isIncomplete = true }
         executor.noteRefusal(error, afterWatchIn: session.database)
         leaveIfOutage(error)
         answerAwaited(with: .error(error), hasEffects: false)

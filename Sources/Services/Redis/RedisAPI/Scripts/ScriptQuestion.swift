@@ -50,7 +50,7 @@ enum ScriptQuestion {
         return writer.bytes
     }
 
-    init(_ bytes: [UInt8]) throws(WireFault) {
+    init(_ bytes: [UInt8]) throws(WireError) {
         var reader = WireReader(bytes.span)
         switch try reader.word(Tag.self) {
         case .flush: self = .order(.flush, unlinked: try Self.unlinked(&reader))
@@ -63,8 +63,8 @@ enum ScriptQuestion {
         }
     }
 
-    private static func unlinked(_ reader: inout WireReader) throws(WireFault) -> [NodeID] {
+    private static func unlinked(_ reader: inout WireReader) throws(WireError) -> [NodeID] {
         guard reader.remaining > 0 else { return [] }
-        return try reader.list(max: Roster.nodesMax) { reader throws(WireFault) in try reader.nodeID() }
+        return try reader.list(max: Roster.nodesMax) { reader throws(WireError) in try reader.nodeID() }
     }
 }

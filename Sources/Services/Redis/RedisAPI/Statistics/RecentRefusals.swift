@@ -33,11 +33,11 @@ struct RecentRefusals {
     }
 
     /// The warning about calls that a durable database would have run, if there were any.
-    func finding(now: MonotonicTime) -> Finding? {
+    func diagnostic(now: MonotonicTime) -> Diagnostic? {
         guard let calls = summary(now: now) else { return nil }
-        var finding = Finding(.callsRefused, calls, CommandError.databaseAdvice)
-        if !areRepeated(now: now) { finding.conditions = [] }
-        return finding
+        var diagnostic = Diagnostic(.callsRefused, calls, CommandError.databaseAdvice)
+        if !areRepeated(now: now) { diagnostic.conditions = [] }
+        return diagnostic
     }
 
     /// The most frequent calls and their counts, if there were any.

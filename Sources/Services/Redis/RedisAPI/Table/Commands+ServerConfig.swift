@@ -111,7 +111,7 @@ enum ConfigCommands {
                 throw CommandError("ERR Unknown option or number of arguments for CONFIG SET - '\(name)'")
             }
             guard !pairs.contains(where: { $0.parameter.name == parameter.name }) else {
-                throw parameter.fault("duplicate parameter")
+                throw parameter.makeError("duplicate parameter")
             }
             pairs.append((parameter, arguments.text(index + 1)))
         }

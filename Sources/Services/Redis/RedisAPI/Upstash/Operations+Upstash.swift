@@ -43,7 +43,7 @@ extension Operation {
             body: .json(.array(words), "Commands with their arguments."),
             answers: [
                 Answer(
-                    200, "The replies, in order.", [.json(.array(.oneOf([result, fault]))), raw],
+                    200, "The replies, in order.", [.json(.array(.oneOf([result, failure]))), raw],
                     headers: [syncToken])
             ] + errors,
             hasProblems: false)
@@ -57,7 +57,7 @@ extension Operation {
             body: .json(.array(words), "Commands with their arguments."),
             answers: [
                 Answer(
-                    200, "The replies, in order.", [.json(.array(.oneOf([result, fault])))],
+                    200, "The replies, in order.", [.json(.array(.oneOf([result, failure])))],
                     headers: [syncToken])
             ] + errors,
             hasProblems: false)
@@ -69,7 +69,7 @@ extension Operation {
             "result", .component(.commandResult),
             "As in RESP2: floating-point numbers are strings, and maps are arrays.")
     ])
-    private static let fault = Schema.object([.required("error", .string, "The Redis error message.")])
+    private static let failure = Schema.object([.required("error", .string, "The Redis error message.")])
     private static let raw = Content(type: "application/octet-stream", schema: .bytes)
     private static let syncToken = Header("Upstash-Sync-Token", "Changes with each write.")
 
@@ -81,16 +81,16 @@ extension Operation {
     ]
 
     private static let errors: [Answer] = [
-        Answer(400, "The command cannot be run, or failed.", [.json(fault)], headers: [syncToken]),
-        Answer(401, "No token, or a wrong one.", [.json(fault)]),
-        Answer(403, "A cross-origin request.", [.json(fault)]),
-        Answer(408, "The body arrived too slowly.", [.json(fault)]),
-        Answer(422, "A field cannot be read.", [.json(fault)]),
+        Answer(400, "The command cannot be run, or failed.", [.json(failure)], headers: [syncToken]),
+        Answer(401, "No token, or a wrong one.", [.json(failure)]),
+        Answer(403, "A cross-origin request.", [.json(failure)]),
+        Answer(408, "The body arrived too slowly.", [.json(failure)]),
+        Answer(422, "A field cannot be read.", [.json(failure)]),
         Answer(
-            429, "The token's rate limit is used up, or too many logins have failed.", [.json(fault)],
+            429, "The token's rate limit is used up, or too many logins have failed.", [.json(failure)],
             headers: [Header("Retry-After", "Seconds to wait before another attempt.", .integer)]),
         Answer(
-            503, "Out of memory, or timed out.", [.json(fault)],
+            503, "Out of memory, or timed out.", [.json(failure)],
             headers: [Header("Retry-After", "Seconds to wait before another attempt.", .integer)]),
     ]
 }

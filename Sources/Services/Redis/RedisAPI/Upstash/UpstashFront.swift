@@ -311,8 +311,8 @@ extension UpstashFront {
             answerError(exchange, HTTPStatus(400), "ERR " + HTTPRefusal.publicAddressText)
         case .headerTooSlow, .bodyTooSlow:
             answerError(exchange, HTTPStatus(408), "ERR the request arrived too slowly")
-        case .fault(let fault):
-            answerError(exchange, HTTPStatus(UInt16(fault.status)), "ERR \(fault.detail)")
+        case .fault(let failure):
+            answerError(exchange, HTTPStatus(UInt16(failure.status)), "ERR \(failure.detail)")
         }
     }
 }

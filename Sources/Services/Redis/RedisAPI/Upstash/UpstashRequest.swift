@@ -27,8 +27,8 @@ extension UpstashReader {
         words.removeAll()
         guard !body.isEmpty else { throw .emptyCommand }
         defer { trim() }
-        if let fault = Self.readCommand(body, &json, &words, &scratch, budget) {
-            throw fault == .badArgument ? .unreadableCommand : fault
+        if let failure = Self.readCommand(body, &json, &words, &scratch, budget) {
+            throw failure == .badArgument ? .unreadableCommand : failure
         }
     }
 
@@ -36,7 +36,7 @@ extension UpstashReader {
         _ body: Span<UInt8>, _ json: inout JSONReader, _ words: inout ArgumentList, _ scratch: inout [UInt8],
         _ budget: any MemoryBudget
     ) -> CommandError? {
-        do throws(JSONFault) {
+        do throws(JSONError) {
             let value = try json.read(body)
             return appendWords(value, into: &words, &scratch, budget)
         } catch {
@@ -57,7 +57,7 @@ extension UpstashReader {
         guard !body.isEmpty else { throw .emptyPipeline }
         defer { trim() }
         var batch = ArgumentBatch()
-        if let fault = Self.readBatch(body, into: &batch, &json, &words, &scratch, budget) { throw fault }
+        if let failure = Self.readBatch(body, into: &batch, &json, &words, &scratch, budget) { throw failure }
         return batch
     }
 
@@ -65,7 +65,7 @@ extension UpstashReader {
         _ body: Span<UInt8>, into batch: inout ArgumentBatch, _ json: inout JSONReader, _ words: inout ArgumentList,
         _ scratch: inout [UInt8], _ budget: any MemoryBudget
     ) -> CommandError? {
-        do throws(JSONFault) {
+        do throws(JSONError) {
             let value = try json.read(body)
             return appendCommands(value, into: &batch, &words, &scratch, budget)
         } catch {
@@ -85,8 +85,10 @@ extension UpstashReader {
         while let command = commands.next() {
             guard batch.count < UpstashLimits.commandsMax else { return .tooManyCommands }
             words.removeAll()
-            if let fault = appendWords(command, into: &words, &scratch, budget) {
-                guard fault == .badArgument else { return fault == .unreadableCommand ? .unreadablePipeline : fault }
+            if let failure = appendWords(command, into: &words, &scratch, budget) {
+                guard failure == .badArgument else {
+                    return failure == .unreadableCommand ? .unreadablePipeline : failure
+                }
                 words.removeAll()
             }
             batch.append(words.arguments)
@@ -139,7 +141,7 @@ extension UpstashReader {
         while start <= path.count {
             let end = path.firstIndex(of: UInt8(ascii: "/"), from: start) ?? path.count
             scratch.removeAll(keepingCapacity: true)
-            do throws(PercentFault) {
+            do throws(PercentError) {
                 try PercentCoding.decode(segment: path.extracting(start..<end), appendingTo: &scratch)
             } catch {
                 throw .unreadableCommand
@@ -171,7 +173,7 @@ extension UpstashReader {
 
     private mutating func decode(_ text: Span<UInt8>) throws(CommandError) {
         scratch.removeAll(keepingCapacity: true)
-        do throws(PercentFault) {
+        do throws(PercentError) {
             try PercentCoding.decode(query: text, appendingTo: &scratch)
         } catch {
             throw .unreadableCommand

@@ -62,7 +62,7 @@ package struct WaitRequest: Sendable {
 
 extension WaitRequest {
     /// Throws if the bytes are any other command.
-    package init(decoding bytes: Span<UInt8>) throws(WireFault) {
+    package init(decoding bytes: Span<UInt8>) throws(WireError) {
         var reader = WireReader(bytes)
         guard try !reader.flag(), try reader.number(UInt32.self) == 0, try reader.number(UInt32.self) == 1,
             try reader.number(UInt32.self) == 2, try reader.number(UInt32.self) == Self.name.count,

@@ -49,7 +49,7 @@ package enum HyperLogLogCommands {
 
     private static func write(_ log: HyperLogLog, to key: Span<UInt8>, in keys: any Keyspace) throws(CommandError) {
         let string = log.string
-        do throws(CacheFault) {
+        do throws(CacheError) {
             _ = try keys.put(key, .bytes(string.span), .none, keepsDeadlines: true, condition: .always)
         } catch {
             throw CommandError(error)

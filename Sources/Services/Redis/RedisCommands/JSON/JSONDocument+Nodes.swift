@@ -7,7 +7,7 @@ typealias Node = Int
 extension JSONDocument {
     /// Also the way to check the depth of a changed document.
     init(text: [UInt8]) throws(CommandError) {
-        do throws(JSONFault) {
+        do throws(JSONError) {
             try self.init(text, limits: DocumentLimits.reader)
         } catch {
             guard error.code != .tooDeep else { throw .documentTooDeep }

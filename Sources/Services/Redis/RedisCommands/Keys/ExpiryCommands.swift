@@ -69,7 +69,7 @@ package enum ExpiryCommands {
     private static func set(
         _ deadlines: Deadlines, of key: Span<UInt8>, _ keys: any Keyspace
     ) throws(CommandError) -> Bool {
-        do throws(CacheFault) {
+        do throws(CacheError) {
             return try keys.setDeadlines(key, deadlines)
         } catch {
             throw CommandError(error)

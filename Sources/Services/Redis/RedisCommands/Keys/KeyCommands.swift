@@ -35,7 +35,7 @@ package enum KeyCommands {
         guard !isSame(old, new) else { return overwrites }
         guard overwrites || keys.facts(of: new) == nil else { return false }
         // The new key comes first, because a tree's journal names the old one.
-        do throws(CacheFault) {
+        do throws(CacheError) {
             try keys.checkDisk(for: new)
             try keys.store(new, moved: entry)
         } catch {
@@ -85,7 +85,7 @@ package enum KeyCommands {
 extension Keyspace {
     /// Stores an entry with all that it has.
     package func storeWhole(_ key: Span<UInt8>, _ entry: StoredEntry) throws(CommandError) {
-        do throws(CacheFault) {
+        do throws(CacheError) {
             try store(key, entry)
         } catch {
             throw CommandError(error)

@@ -87,8 +87,8 @@ package struct CommandError: Error, Equatable, Sendable {
 
     package static let namedMax = 128
 
-    package init(_ fault: CacheFault) {
-        switch fault {
+    package init(_ failure: CacheError) {
+        switch failure {
         case .notAnInteger: self = .notAnInteger
         case .overflow: self = .overflow
         case .wrongKind: self = .wrongType

@@ -30,7 +30,7 @@ extension Keyspace {
 
     /// Stores a plain value that never expires.
     package func putPlain(_ key: Span<UInt8>, _ value: CacheValue) throws(CommandError) {
-        do throws(CacheFault) {
+        do throws(CacheError) {
             try put(key, value)
         } catch {
             throw CommandError(error)
@@ -40,7 +40,7 @@ extension Keyspace {
     /// Writes `bytes` into the string under `key`, whose length then fits.
     @discardableResult
     package func write(_ bytes: Span<UInt8>, into key: Span<UInt8>, at offset: Int) throws(CommandError) -> Int {
-        do throws(CacheFault) {
+        do throws(CacheError) {
             return try overwrite(key, from: offset, with: bytes)
         } catch {
             throw CommandError(error)
@@ -49,7 +49,7 @@ extension Keyspace {
 
     /// Gives the entry under `key` new deadlines.
     package func renew(_ key: Span<UInt8>, _ deadlines: Deadlines) throws(CommandError) {
-        do throws(CacheFault) {
+        do throws(CacheError) {
             _ = try setDeadlines(key, deadlines)
         } catch {
             throw CommandError(error)

@@ -21,7 +21,7 @@ extension StringCommands {
     private static func add(
         _ amount: Int64, _ keys: any Keyspace, _ key: Span<UInt8>
     ) throws(CommandError) -> Reply {
-        do throws(CacheFault) {
+        do throws(CacheError) {
             return .integer(try keys.increment(key, by: amount))
         } catch {
             throw CommandError(error)
@@ -37,7 +37,7 @@ extension StringCommands {
         let sum = old + amount
         guard sum.isFinite else { throw CommandError("ERR increment would produce NaN or Infinity") }
         let text = sum.text
-        do throws(CacheFault) {
+        do throws(CacheError) {
             if var entry = keys.copy(of: key, isCounted: false) {
                 entry.value = .bytes(text)
                 try keys.store(key, entry)

@@ -43,7 +43,7 @@ extension StringCommands {
             keys.remove(key)
             return true
         }
-        do throws(CacheFault) {
+        do throws(CacheError) {
             let outcome = try keys.put(
                 key, arguments.value(index), Deadlines(expiresAt: expiresAt ?? 0),
                 keepsDeadlines: options.keepsDeadlines, condition: options.condition)
@@ -78,7 +78,7 @@ extension StringCommands {
     }
 
     private static func putPairs(_ keys: any Keyspace, _ arguments: Arguments) throws(CommandError) {
-        do throws(CacheFault) {
+        do throws(CacheError) {
             try keys.putPairs(of: arguments)
         } catch {
             throw CommandError(error)

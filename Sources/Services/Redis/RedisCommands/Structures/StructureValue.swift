@@ -16,7 +16,7 @@ extension StructureValue {
     ) throws(CommandError) -> Outcome {
         var outcome: Outcome?
         var failure: CommandError?
-        do throws(CacheFault) {
+        do throws(CacheError) {
             try keys.edit(key, kind, growth: growth) { elements in
                 // The elements are moved out and back. A second reference would make each splice copy a path.
                 var taken = Elements()
@@ -40,7 +40,7 @@ extension Keyspace {
     func read<Value: StructureValue>(
         _ type: Value.Type, _ key: Span<UInt8>, isCounted: Bool = true
     ) throws(CommandError) -> Value {
-        do throws(CacheFault) {
+        do throws(CacheError) {
             return Value(try structure(key, Value.kind, isCounted: isCounted) ?? Elements())
         } catch {
             throw CommandError(error)
@@ -61,7 +61,7 @@ extension Keyspace {
             _ = remove(key)
             return
         }
-        do throws(CacheFault) {
+        do throws(CacheError) {
             try store(key, StoredEntry(value.elements, Value.kind))
         } catch {
             throw CommandError(error)

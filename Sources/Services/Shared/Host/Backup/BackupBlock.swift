@@ -159,7 +159,7 @@ extension BackupBlock {
         }
     }
 
-    init(_ kind: Kind, reading contents: Span<UInt8>) throws(WireFault) {
+    init(_ kind: Kind, reading contents: Span<UInt8>) throws(WireError) {
         var reader = WireReader(contents)
         switch kind {
         case .header:
@@ -181,13 +181,13 @@ extension BackupBlock {
             self = .jobs(piece)
         case .settings:
             self = .settings(
-                try reader.list(max: contents.count) { reader throws(WireFault) in
+                try reader.list(max: contents.count) { reader throws(WireError) in
                     Setting(
                         key: try reader.text(), value: try reader.data(), author: try reader.text(),
                         reason: try reader.text(), until: try reader.optionalTime())
                 })
         case .cache:
-            self = .cache(try reader.list(max: contents.count) { reader throws(WireFault) in try reader.data() })
+            self = .cache(try reader.list(max: contents.count) { reader throws(WireError) in try reader.data() })
         case .end: self = .end
         case .failure: self = .failure(try reader.text())
         }
@@ -195,7 +195,7 @@ extension BackupBlock {
     }
 
     /// Reads a count, limited to 32 bits so that sums of counts cannot overflow.
-    private static func count(_ reader: inout WireReader) throws(WireFault) -> Int {
+    private static func count(_ reader: inout WireReader) throws(WireError) -> Int {
         let count = try reader.count()
         guard count <= UInt32.max else { throw .invalid }
         return count

@@ -2,7 +2,7 @@ import Cluster
 import Reactor
 
 /// The reason why a file is not a valid backup.
-package enum BackupFault: Error, Hashable, CustomStringConvertible {
+package enum BackupError: Error, Hashable, CustomStringConvertible {
     case foreign
     case dump(RedisDump)
     case laterFormat(UInt32)
@@ -53,7 +53,7 @@ package struct BackupReader: Sendable {
     package var completePartitions: Int { partitions.values.count { $0.offset == $0.size } }
 
     /// Takes more bytes, and returns the blocks that they complete.
-    package mutating func read(_ bytes: Span<UInt8>) throws(BackupFault) -> [BackupBlock] {
+    package mutating func read(_ bytes: Span<UInt8>) throws(BackupError) -> [BackupBlock] {
         buffer.append(span: bytes)
         var blocks: [BackupBlock] = []
         var index = 0
@@ -76,15 +76,15 @@ package struct BackupReader: Sendable {
     }
 
     /// To be called at the end of the file.
-    package func finish() throws(BackupFault) {
+    package func finish() throws(BackupError) {
         guard hasEnded else { throw count == 0 ? .foreign : .truncated }
     }
 
     /// Nil until it has arrived.
     private var formatAtStart: BackupFormat? {
-        get throws(BackupFault) {
+        get throws(BackupError) {
             guard zip(buffer, BackupWriter.magic).allSatisfy(==) else {
-                throw RedisDump(start: buffer).map(BackupFault.dump) ?? .foreign
+                throw RedisDump(start: buffer).map(BackupError.dump) ?? .foreign
             }
             guard buffer.count >= Self.startBytes else { return nil }
             let found = UInt32(number(at: BackupWriter.magic.count, size: 4))
@@ -98,8 +98,8 @@ package struct BackupReader: Sendable {
     }
 
     /// Returns nil if the block has not fully arrived yet.
-    private mutating func block(at index: Int) throws(BackupFault) -> (BackupBlock, length: Int)? {
-        let damage = BackupFault.damaged(at: passed + index)
+    private mutating func block(at index: Int) throws(BackupError) -> (BackupBlock, length: Int)? {
+        let damage = BackupError.damaged(at: passed + index)
         guard !hasEnded || index == buffer.count else { throw damage }
         guard buffer.count >= index + Self.headBytes else { return nil }
         let length = Int(number(at: index + 1, size: 4))
@@ -120,7 +120,7 @@ package struct BackupReader: Sendable {
     }
 
     /// Adds the block to the totals. Returns false if it is not valid at this point in the file.
-    private mutating func tallyBlock(_ block: BackupBlock) throws(BackupFault) -> Bool {
+    private mutating func tallyBlock(_ block: BackupBlock) throws(BackupError) -> Bool {
         guard let header else {
             if case .header(let first) = block, first.time < WallTime(milliseconds: 1 << 47) { header = first }
             return header != nil

@@ -9,7 +9,7 @@ package struct ClusterStatus: Sendable {
     /// The figures of the nodes that answered.
     package let figures: [NodeID: NodeFigures]
     /// Those of the node that was asked.
-    var findings: [Finding] = []
+    var diagnostics: [Diagnostic] = []
     /// See `NodeService.holders`.
     var holders: Set<NodeID> = []
     var exposedZones: [ZoneExposure] = []
@@ -35,7 +35,7 @@ package struct ClusterStatus: Sendable {
     var moving: Int {
         guard let partitionCounts = view.partitions.partitionCounts else { return 0 }
         let declined = partitionCounts.homesOffered.filter {
-            figures[$0.key]?.warnings.contains { $0.name == Trouble.keptMemoryFull.name } == true
+            figures[$0.key]?.warnings.contains { $0.name == DiagnosticKind.keptMemoryFull.name } == true
         }
         return partitionCounts.moving - declined.values.reduce(0, +)
     }
@@ -48,7 +48,7 @@ package struct ClusterStatus: Sendable {
             json.member("status", issues.isEmpty ? "ok" : "degraded")
             json.array("issues") { json in for issue in issues { json.string(issue) } }
             if !warnings.isEmpty { json.array("warnings") { json in for text in warnings { json.string(text) } } }
-            if case let notes = findings.texts(.informs), !notes.isEmpty { json.member("notes", texts: notes) }
+            if case let notes = diagnostics.texts(.informs), !notes.isEmpty { json.member("notes", texts: notes) }
             list.write(to: &json)
             json.array("nodes") { json in for member in snapshot.members { write(member, to: &json) } }
             json.array("missing") { json in for id in missing { json.string(id.text) } }

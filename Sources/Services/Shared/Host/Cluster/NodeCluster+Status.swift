@@ -49,7 +49,7 @@ extension NodeCluster {
             in: view.snapshot.placement.order, jobReplicas: node.settings.jobReplicas,
             jobPartitions: node.settings.jobPartitions, seed: node.settings.placementSeed)
         return ClusterStatus(
-            view: view, figures: figures, findings: node.services.findings,
+            view: view, figures: figures, diagnostics: node.services.diagnostics,
             holders: Set(node.services.enterEach { $0.holders }.joined()), exposedZones: exposedZones,
             lastBackup: registry.view.lastBackup.map { ($0, loop.now.since($0)) })
     }

@@ -91,7 +91,7 @@ package final class NodeCluster: @unchecked Sendable {
     /// Applies reloaded secrets.
     package func adopt(_ secrets: PeerSecrets?) {
         guard let links, let secrets else { return }
-        do throws(TLSFault) {
+        do throws(TLSError) {
             try links.replaceSecrets(secrets.texts)
         } catch {
             logger.warning(
@@ -125,7 +125,7 @@ package final class NodeCluster: @unchecked Sendable {
     package func adopt(_ settings: MembershipSettings) { shell?.adopt(settings) }
 
     /// Decides on the roster of a reloaded settings file. Returns nil if it takes effect without a ruling.
-    package func read(_ roster: Roster) -> RosterKeeper.Ruling? { shell?.read(roster) }
+    package func read(_ roster: Roster) -> RosterKeeper.Outcome? { shell?.read(roster) }
 
     /// Calls `completion` when `roster`, or a newer one, is in force, or with the reason why it is not.
     package func whenInForce(_ roster: Roster, completion: @escaping (_ failure: String?) -> Void) {
@@ -256,7 +256,7 @@ extension NodeCluster: ClusterObserver {
     ) {
         guard let dataDirectory else { return completion(nil) }
         loop.offload {
-            do throws(HostFile.Fault) {
+            do throws(HostFile.Failure) {
                 try dataDirectory.save(roster, departing: departing)
                 return String?.none
             } catch {

@@ -15,10 +15,10 @@ package struct NodeFigures: Equatable, Sendable {
     var isReady = true
     /// Why it is not ready.
     var reasons: [String] = []
-    /// See `Trouble.Effect.warns`.
-    var warnings: [SentFinding] = []
-    /// See `Trouble.Effect.degradesNode`.
-    var issues: [SentFinding] = []
+    /// See `DiagnosticKind.Effect.warns`.
+    var warnings: [SentDiagnostic] = []
+    /// See `DiagnosticKind.Effect.degradesNode`.
+    var issues: [SentDiagnostic] = []
     /// Optional on the wire.
     var hashes: [Compared: String] = [:]
     /// A hash of each setting in its file, by key. Optional on the wire.
@@ -84,8 +84,8 @@ extension NodeFigures {
             while let element = elements.next() { all.append(element.string ?? "") }
             return all
         }
-        func findings(_ member: String, namedIn namesMember: String) -> [SentFinding] {
-            zip(texts(namesMember), texts(member)).map(SentFinding.init)
+        func diagnostics(_ member: String, namedIn namesMember: String) -> [SentDiagnostic] {
+            zip(texts(namesMember), texts(member)).map(SentDiagnostic.init)
         }
 
         guard let version = value.member("version")?.string, let isReady = value.member("ready")?.boolean,
@@ -98,8 +98,8 @@ extension NodeFigures {
         self.version = version
         self.isReady = isReady
         reasons = texts("reasons")
-        warnings = findings("warnings", namedIn: "warningNames")
-        issues = findings("issues", namedIn: "issueNames")
+        warnings = diagnostics("warnings", namedIn: "warningNames")
+        issues = diagnostics("issues", namedIn: "issueNames")
         for kind in Compared.allCases { hashes[kind] = value.member(kind.rawValue + "Hash")?.string }
         var settings = value.member("settingHashes")?.members
         while let setting = settings?.next() { settingHashes[setting.name.string ?? ""] = setting.value.string }
@@ -132,12 +132,12 @@ extension NodeFigures {
         var figures = NodeFigures()
         figures.isReady = readiness.isReady
         figures.reasons = readiness.reasons
-        let findings = node.services.findings
-        figures.warnings = findings.sent(.warns)
-        figures.issues = findings.sent(.degradesNode)
+        let diagnostics = node.services.diagnostics
+        figures.warnings = diagnostics.sent(.warns)
+        figures.issues = diagnostics.sent(.degradesNode)
         for case (.unlinked, let text) in view.snapshot.conditions {
             let text = String(text.trimmingPrefix("\(view.snapshot.own.id) "))
-            figures.issues.append(SentFinding(name: ClusterCondition.unlinked.rawValue, text: text))
+            figures.issues.append(SentDiagnostic(name: ClusterCondition.unlinked.rawValue, text: text))
         }
         for (kind, text) in node.services.enterEach({ $0.comparedTexts }).joined() {
             figures.hashes[kind] = shortHash(of: text)

@@ -46,7 +46,7 @@ package struct API: Sendable {
     /// Sent by reference, from every loop.
     package let document: Blob
 
-    package init(routes: [APIRoute]) throws(RouterFault) {
+    package init(routes: [APIRoute]) throws(RouterError) {
         self.routes = routes
         router = try Router(
             routes.enumerated().map { ($0.element.route.method, $0.element.route.pattern, $0.offset) })

@@ -17,7 +17,7 @@ package final class APIService: DescribedService {
     private let handlers: [RouteHandler]
 
     /// The handler chosen for a request.
-    private enum Way {
+    private enum Mode {
         case route(Int)
         case fallback
     }
@@ -103,7 +103,7 @@ package final class APIService: DescribedService {
     // MARK: Finding the way
 
     /// Finds the handler for a request. If there is none, or the request is not allowed, responds and returns nil.
-    private func findHandler(of exchange: HTTPExchange) -> Way? {
+    private func findHandler(of exchange: HTTPExchange) -> Mode? {
         let head = exchange.head
         let answer = router.match(head.method, head.path)
         if case .found(let match) = answer, case .fallback = handlers[match.route] {
@@ -137,7 +137,7 @@ package final class APIService: DescribedService {
 
     private static let partOfABody = Problem(
         .badRequest, "A PUT replaces the whole value; partial updates are not supported.",
-        faults: [Problem.Fault(header: "Content-Range", "Omit this header and send the whole value.")])
+        errors: [Problem.Failure(header: "Content-Range", "Omit this header and send the whole value.")])
 
     /// Whether a request that matches no route may be answered without a token. True for OPTIONS, and for unsupported
     /// methods on open paths.
@@ -166,7 +166,7 @@ package final class APIService: DescribedService {
         }
     }
 
-    private func handlerKind(of match: RouteMatch) -> Way {
+    private func handlerKind(of match: RouteMatch) -> Mode {
         if case .fallback = handlers[match.route] { .fallback } else { .route(match.route) }
     }
 
@@ -210,7 +210,7 @@ package final class APIService: DescribedService {
         guard wait != nil || head[.xRequestTimeout] != nil else { return true }
         guard var time = requestTime(of: head) else {
             let expected = "A duration such as 2s or 500ms."
-            exchange.respond(invalid: [Problem.Fault(header: "X-Request-Timeout", expected)])
+            exchange.respond(invalid: [Problem.Failure(header: "X-Request-Timeout", expected)])
             return false
         }
         if let wait { time += wait(head.query) }

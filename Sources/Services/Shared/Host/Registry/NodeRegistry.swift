@@ -56,10 +56,10 @@ package final class NodeRegistry: @unchecked Sendable {
             RegistryView.copiedKey, to: Array("true".utf8), by: "start", reason: change.text,
             at: node.identity.peer.id, now: .zero)
         view = registry.view
-        do throws(HostFile.Fault) {
+        do throws(HostFile.Failure) {
             try file?.saveNow(registry, changes)
         } catch {
-            throw DataDirectory.Fault.unusable(error)
+            throw DataDirectory.Failure.unusable(error)
         }
     }
 
@@ -88,7 +88,7 @@ package final class NodeRegistry: @unchecked Sendable {
     /// Whether the file was damaged or deleted, and this node has not caught up from its peers since.
     package var isLost: Bool { file?.isLost == true }
 
-    var standing: RegistryStanding { isLost ? .lost : isNew ? .new : .sound }
+    var health: RegistryHealth { isLost ? .lost : isNew ? .new : .sound }
 
     func noteCaughtUp() {
         isNew = false
@@ -183,8 +183,8 @@ package final class NodeRegistry: @unchecked Sendable {
 
     /// Merges records from another node.
     func mergeRecords(_ records: [RegistryRecord]) {
-        let news = registry.merge(records, now: loop.now)
-        if !news.isEmpty { commitRecords(news) { _ in } }
+        let delta = registry.merge(records, now: loop.now)
+        if !delta.isEmpty { commitRecords(delta) { _ in } }
     }
 
     /// Logs, publishes and saves new records. If saving fails, `completion` gets the reason.
@@ -242,8 +242,8 @@ package final class NodeRegistry: @unchecked Sendable {
             let newer = records.compactMap { record in
                 registry[record.key].flatMap { $0.version > record.version ? $0 : nil }
             }
-            return RegistryNews(records: RegistryMessage.pages(of: newer).first ?? []).bytes
-        case .digest: return RegistryMessage.encode(digest: registry.digest, standing)
+            return RegistryDelta(records: RegistryMessage.pages(of: newer).first ?? []).bytes
+        case .digest: return RegistryMessage.encode(digest: registry.digest, health)
         case .compare(let range): return registry.missingRecords(for: range).bytes
         case .changes(let place, let limit): return changes.page(before: place, limit: limit).bytes
         case nil: return []

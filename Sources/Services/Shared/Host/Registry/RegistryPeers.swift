@@ -53,7 +53,7 @@ package final class RegistryPeers {
     /// Sends changes to all members, and calls `completion` with those that have not confirmed them.
     func broadcast(_ records: [RegistryRecord], completion: @escaping (_ pending: [NodeID]) -> Void) {
         let question = RegistryMessage.take(records)
-        askAll(question, RegistryNews.init(answer:)) { [registry] answers, missing in
+        askAll(question, RegistryDelta.init(answer:)) { [registry] answers, missing in
             registry.mergeRecords(answers.flatMap(\.records))
             completion(missing)
         }
@@ -101,19 +101,19 @@ package final class RegistryPeers {
 
     private func compare(with id: NodeID) {
         guard let link = cluster.view.snapshot.links[id], comparing.insert(id).inserted else { return }
-        let end = { [self] (standing: RegistryStanding?) in
+        let end = { [self] (health: RegistryHealth?) in
             comparing.remove(id)
-            if let standing { finished.finish(with: id, standing, over: link) }
+            if let health { finished.finish(with: id, health, over: link) }
             noteCatchingUp()
             if cluster.view.snapshot.links[id] != link { compare(with: id) }
         }
 
         ask(id, .digest) { [self] answer in
-            guard let (digest, standing) = answer.flatMap(RegistryMessage.decode(digest:)) else { return end(nil) }
+            guard let (digest, health) = answer.flatMap(RegistryMessage.decode(digest:)) else { return end(nil) }
             if digest == registry.digest {
-                end(standing)
+                end(health)
             } else {
-                pull(from: id, after: nil) { end($0 ? standing : nil) }
+                pull(from: id, after: nil) { end($0 ? health : nil) }
             }
         }
     }
@@ -121,9 +121,9 @@ package final class RegistryPeers {
     /// Fetches the records after `key` that this node lacks.
     private func pull(from id: NodeID, after key: String?, _ end: @escaping (_ isWhole: Bool) -> Void) {
         ask(id, .compare(registry.range(after: key))) { [self] answer in
-            guard let news = answer.flatMap(RegistryNews.init(answer:)) else { return end(false) }
-            registry.mergeRecords(news.records)
-            guard let next = news.next else { return end(true) }
+            guard let delta = answer.flatMap(RegistryDelta.init(answer:)) else { return end(false) }
+            registry.mergeRecords(delta.records)
+            guard let next = delta.next else { return end(true) }
             // Each page must advance the key, or the pull would never end.
             guard key.map({ $0.utf8.lexicographicallyPrecedes(next.utf8) }) ?? true else { return end(false) }
             pull(from: id, after: next, end)
@@ -131,7 +131,7 @@ package final class RegistryPeers {
     }
 
     private func noteCatchingUp() {
-        switch registry.standing {
+        switch registry.health {
         case .lost: if holds(finished.replacesLostRegistry) { registry.noteCaughtUp() }
         case .new: if holds(finished.informsNewNode) { registry.noteCaughtUp() }
         case .sound: break
@@ -140,10 +140,10 @@ package final class RegistryPeers {
     }
 }
 
-extension RegistryNews {
+extension RegistryDelta {
     fileprivate init?(answer: [UInt8]) {
-        guard let news = try? RegistryNews(decoding: answer.span) else { return nil }
-        self = news
+        guard let delta = try? RegistryDelta(decoding: answer.span) else { return nil }
+        self = delta
     }
 }
 

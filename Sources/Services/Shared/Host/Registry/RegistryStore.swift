@@ -73,7 +73,7 @@ final class RegistryStore {
     }
 
     /// Blocks, so call it only at startup.
-    func saveNow(_ registry: Registry, _ changes: ChangeLog) throws(HostFile.Fault) {
+    func saveNow(_ registry: Registry, _ changes: ChangeLog) throws(HostFile.Failure) {
         try HostFile.replace(path, with: RegistryFile.write(registry, changes))
     }
 
@@ -90,7 +90,7 @@ final class RegistryStore {
         let path = path
 
         loop.offload { [marker] in
-            do throws(HostFile.Fault) {
+            do throws(HostFile.Failure) {
                 try HostFile.replace(path, with: RegistryFile.write(registry, changes))
                 Self.create(marker)
                 return String?.none

@@ -11,8 +11,8 @@ extension ClusterStatus {
     /// Unlike issues, these do not make the cluster degraded.
     var warnings: [String] { warningConcerns.map(\.text) }
 
-    private func concerns(_ effect: Trouble.Effect) -> [Concern] {
-        findings.filter { $0.effect == effect }.map { Concern($0.text, of: $0.trouble, effect) }
+    private func concerns(_ effect: DiagnosticKind.Effect) -> [Concern] {
+        diagnostics.filter { $0.effect == effect }.map { Concern($0.text, of: $0.kind, effect) }
     }
 
     private var unknowns: [Concern] {
@@ -49,7 +49,7 @@ extension ClusterStatus {
         issues += figures.issues.map { issue in
             let text = "\(id) \(issue.text)"
             let condition = ClusterCondition(rawValue: issue.name)
-            return condition.map { Concern($0, text) } ?? Concern(text, of: issue.trouble, .degradesNode)
+            return condition.map { Concern($0, text) } ?? Concern(text, of: issue.kind, .degradesNode)
         }
         if figures.rosterHash != view.snapshot.roster.hashText {
             let text = "\(id) has another roster, of generation \(figures.generation)"
@@ -120,7 +120,7 @@ extension Concern {
 extension ClusterStatus {
     private var warningConcerns: [Concern] {
         let ofNodes = figures.sorted { $0.key < $1.key }.flatMap { id, figures in
-            figures.warnings.map { Concern("\(id) \($0.text)", of: $0.trouble, .warns) }
+            figures.warnings.map { Concern("\(id) \($0.text)", of: $0.kind, .warns) }
         }
         return ofNodes + (view.snapshot.members.count == 1 ? concerns(.hindersGrowth) : []) + differences + zoneWarnings
     }

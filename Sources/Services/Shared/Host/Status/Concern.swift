@@ -43,15 +43,15 @@ package struct Concern: Equatable, Sendable {
     }
 
     /// The text of a finding, with the remedy and topics of its trouble, if that is known.
-    init(_ text: String, of trouble: Trouble?, _ effect: Trouble.Effect) {
+    init(_ text: String, of kind: DiagnosticKind?, _ effect: DiagnosticKind.Effect) {
         switch effect {
         case .degradesNode, .degradesCluster: self.init(.warning, text, degrades: true)
         case .warns: self.init(.warning, text)
         case .hindersGrowth, .informs: self.init(.note, text)
         }
-        guard let trouble else { return }
-        remedy = trouble.plainRemedy
-        topics = Set(trouble.conditions.map { .condition($0.rawValue) } + [trouble.topic].compactMap(\.self))
+        guard let kind else { return }
+        remedy = kind.plainRemedy
+        topics = Set(kind.conditions.map { .condition($0.rawValue) } + [kind.topic].compactMap(\.self))
     }
 }
 

@@ -73,7 +73,7 @@ package struct ChannelGrant: Equatable, Sendable {
         return writer.bytes
     }
 
-    init(content: [UInt8]) throws(WireFault) {
+    init(content: [UInt8]) throws(WireError) {
         var reader = WireReader(content.span)
         guard try reader.number() == Self.format else { throw .invalid }
         deadline = try reader.time()
@@ -103,7 +103,7 @@ extension WireWriter {
 }
 
 extension WireReader {
-    fileprivate mutating func field() throws(WireFault) -> [UInt8] {
+    fileprivate mutating func field() throws(WireError) -> [UInt8] {
         let count = try number(UInt16.self)
         return try raw(Int(count))
     }

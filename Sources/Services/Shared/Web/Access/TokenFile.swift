@@ -3,26 +3,26 @@ import Reactor
 /// Reading the tokens file (`tokensFile`).
 package enum TokenFile {
     /// Returns the file's entries, or throws all its faults at once.
-    package static func read(_ path: String) throws(Faults) -> [TokenEntry] {
+    package static func read(_ path: String) throws(Failures) -> [TokenEntry] {
         let contents: [UInt8]
-        do throws(HostFile.Fault) {
+        do throws(HostFile.Failure) {
             contents = Array(try HostFile.text(of: path, bytesMax: TokenTable.fileMax, [.regular, .ownerOnly]).utf8)
         } catch {
-            throw Faults(lines: ["\(error)"])
+            throw Failures(lines: ["\(error)"])
         }
-        do throws(TokenFaults) {
+        do throws(TokenErrors) {
             return try TokenTable.entries(in: contents.span)
         } catch {
-            throw Faults(
-                lines: error.faults.map { fault in
-                    let hint = fault.syntaxHint
-                    return "\(path): \(fault)" + (hint.isEmpty ? "" : ". \(hint)")
+            throw Failures(
+                lines: error.errors.map { failure in
+                    let hint = failure.syntaxHint
+                    return "\(path): \(failure)" + (hint.isEmpty ? "" : ". \(hint)")
                 })
         }
     }
 
     /// For people, one line each.
-    package struct Faults: Error, CustomStringConvertible {
+    package struct Failures: Error, CustomStringConvertible {
         package let lines: [String]
 
         package var description: String { lines.joined(separator: "; ") }

@@ -42,30 +42,30 @@ extension TokenTable {
     static let fileMax = 4 << 20
 
     /// Parses a tokens file, or throws all its faults at once.
-    package static func entries(in text: Span<UInt8>) throws(TokenFaults) -> [TokenEntry] {
+    package static func entries(in text: Span<UInt8>) throws(TokenErrors) -> [TokenEntry] {
         switch read(text) {
         case .success(let entries): return entries
-        case .failure(let faults): throw faults
+        case .failure(let errors): throw errors
         }
     }
 
-    private static func read(_ text: Span<UInt8>) -> Result<[TokenEntry], TokenFaults> {
+    private static func read(_ text: Span<UInt8>) -> Result<[TokenEntry], TokenErrors> {
         var reader = JSONReader(limits: JSONLimits(bytesMax: fileMax))
-        do throws(JSONFault) {
+        do throws(JSONError) {
             let value = try reader.read(text)
-            let faults = JSONFaults()
-            let entries = TokenShapes.file.read(value, faults)
-            if faults.isEmpty, let entries { return .success(entries) }
-            return .failure(TokenFaults(faults: faults.report(in: value)))
+            let errors = JSONErrors()
+            let entries = TokenShapes.file.read(value, errors)
+            if errors.isEmpty, let entries { return .success(entries) }
+            return .failure(TokenErrors(errors: errors.report(in: value)))
         } catch {
-            return .failure(TokenFaults(faults: [error]))
+            return .failure(TokenErrors(errors: [error]))
         }
     }
 }
 
 /// All faults of a tokens file, each with its position.
-package struct TokenFaults: Error {
-    package let faults: [JSONFault]
+package struct TokenErrors: Error {
+    package let errors: [JSONError]
 }
 
 extension TokenEntry {
@@ -98,22 +98,22 @@ extension TokenEntry {
 }
 
 private enum TokenShapes {
-    static let file = JSONShape<[TokenEntry]> { value, faults in
-        let entries = JSONShape.array(of: entry, countMax: TokenTable.countMax).read(value, faults)
-        if var elements = value.elements { checkOnce(&elements, faults) }
+    static let file = JSONShape<[TokenEntry]> { value, errors in
+        let entries = JSONShape.array(of: entry, countMax: TokenTable.countMax).read(value, errors)
+        if var elements = value.elements { checkOnce(&elements, errors) }
         return entries
     }
 
     /// Rejects duplicate names and digests, which would make it ambiguous which entry applies.
-    private static func checkOnce(_ elements: inout JSONElements, _ faults: JSONFaults) {
+    private static func checkOnce(_ elements: inout JSONElements, _ errors: JSONErrors) {
         var names: Set<String> = []
         var digests: Set<String> = []
         while let element = elements.next() {
             if let member = element.member("name"), let name = member.string, !names.insert(name).inserted {
-                faults.add(.invalidValue, at: member, "an earlier token has the name \"\(name)\"")
+                errors.add(.invalidValue, at: member, "an earlier token has the name \"\(name)\"")
             }
             if let member = element.member("sha256"), let digest = member.string, !digests.insert(digest).inserted {
-                faults.add(.invalidValue, at: member, "an earlier token has this digest")
+                errors.add(.invalidValue, at: member, "an earlier token has this digest")
             }
         }
     }
@@ -128,7 +128,7 @@ private enum TokenShapes {
         let queues = fields.optional("queues", patterns)
         let rate = fields.optional("rate", rate)
         let database = fields.optional("database", .integer(in: 0...DatabaseNumber.count - 1)) as Int?
-        if roles?.isEmpty ?? false { fields.addFault("roles", "a token needs at least one role") }
+        if roles?.isEmpty ?? false { fields.addError("roles", "a token needs at least one role") }
         guard let name, let digest, let roles else { return nil }
         return TokenEntry(
             name: name, digest: digest, roles: roles, keys: keys, queues: queues, rate: rate,
@@ -140,9 +140,9 @@ private enum TokenShapes {
     }
 
     /// The fault does not quote the value, because the user may have written the token itself.
-    private static let digest = JSONShape<SHA256Digest> { value, faults in
+    private static let digest = JSONShape<SHA256Digest> { value, errors in
         if let text = value.string, let digest = SHA256Digest(hex: text.utf8.span) { return digest }
-        faults.add(
+        errors.add(
             .invalidValue, at: value, "expected the SHA-256 of the token: 64 digits 0-9 and a-f in lower case")
         return nil
     }

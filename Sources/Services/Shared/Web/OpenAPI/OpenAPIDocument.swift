@@ -16,7 +16,7 @@ package struct OpenAPIDocument: Sendable {
         var operations: [(method: HTTPMethod, operation: Operation)]
     }
 
-    package init<Handler>(title: String, version: String, routes: [Route<Handler>]) throws(RouterFault) {
+    package init<Handler>(title: String, version: String, routes: [Route<Handler>]) throws(RouterError) {
         self.title = title
         self.version = version
         var paths: [Path] = []

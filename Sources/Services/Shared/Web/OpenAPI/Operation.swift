@@ -71,7 +71,7 @@ extension Operation {
         /// Checks a query parameter's decoded value. Nil if the handler does that.
         private(set) var check: Check?
 
-        typealias Check = @Sendable ([UInt8]) throws(QueryFault) -> Void
+        typealias Check = @Sendable ([UInt8]) throws(QueryError) -> Void
 
         package enum Place: String, Sendable {
             case path, query, header
@@ -84,7 +84,7 @@ extension Operation {
         package static func query(_ parameter: QueryParameter<some Any>, isRequired: Bool = false) -> Parameter {
             var query = query(parameter.name, parameter.shape.schema, parameter.detail, role: parameter.role)
             query.isRequired = isRequired
-            query.check = { bytes throws(QueryFault) in _ = try parameter.shape.read(bytes) }
+            query.check = { bytes throws(QueryError) in _ = try parameter.shape.read(bytes) }
             return query
         }
 

@@ -26,22 +26,22 @@ extension HTTPExchange {
     }
 
     /// Reports invalid parameters or header fields.
-    package func respond(invalid faults: [Problem.Fault]) { respond(Problem(invalid: faults)) }
+    package func respond(invalid errors: [Problem.Failure]) { respond(Problem(invalid: errors)) }
 
-    func respond(invalidBody faults: [JSONFault], omitted: Int) {
+    func respond(invalidBody errors: [JSONError], omitted: Int) {
         let more = omitted == 0 ? "" : " \(omitted) more are not listed."
         let operation = match.flatMap { (service as? any DescribedService)?.operation(of: $0) }
         respond(
             Problem(
                 .invalidBody, "The body is valid JSON, but not what this route expects.\(more)",
-                faults: faults.map { Problem.Fault($0, of: operation) }))
+                errors: errors.map { Problem.Failure($0, of: operation) }))
     }
 
-    func respond(malformedBody fault: JSONFault) {
+    func respond(malformedBody failure: JSONError) {
         respond(
             Problem(
-                .malformedBody, "The body is not valid JSON: \(fault)",
-                faults: [Problem.Fault(pointer: fault.pointer, detail: fault.message)]))
+                .malformedBody, "The body is not valid JSON: \(failure)",
+                errors: [Problem.Failure(pointer: failure.pointer, detail: failure.message)]))
     }
 
     package func respondNotAllowed(_ allowed: HTTPMethodSet) {
@@ -52,8 +52,8 @@ extension HTTPExchange {
 }
 
 extension Problem {
-    package init(invalid faults: [Fault]) {
-        self.init(.invalidParameter, "The request has invalid parameters or headers.", faults: faults)
+    package init(invalid errors: [Failure]) {
+        self.init(.invalidParameter, "The request has invalid parameters or headers.", errors: errors)
     }
 
     /// Refuses an order for a name that does not exist. Obeying it would create that name, and leave the one that the
@@ -66,8 +66,8 @@ extension Problem {
 
     package init(_ refusal: HTTPRefusal) {
         switch refusal {
-        case .fault(let fault):
-            self.init(status: UInt16(fault.status), code: fault.code, detail: fault.detail)
+        case .fault(let failure):
+            self.init(status: UInt16(failure.status), code: failure.code, detail: failure.detail)
         case .bodyTooLarge(let max):
             self.init(.payloadTooLarge, "The body may have at most \(ByteSize.render(max)).")
         case .beyondMemory:

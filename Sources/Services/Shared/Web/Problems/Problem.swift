@@ -8,14 +8,14 @@ package struct Problem: Error, Hashable, Sendable {
     package let entry: ProblemEntry
     package let detail: String
     /// Everything that is wrong with the body, not only what was found first.
-    package let faults: [Fault]
+    package let errors: [Failure]
     /// For 405: what `Allow` lists.
     let allow: HTTPMethodSet
     /// Seconds. Set for every 429 and 503, and for no other status.
     let retryAfter: Int?
 
     /// One thing that is wrong with a request.
-    package struct Fault: Hashable, Sendable {
+    package struct Failure: Hashable, Sendable {
         /// Where: an RFC 6901 pointer into the body, or the name of a query parameter or header field.
         package enum Place: Hashable, Sendable {
             case pointer(String)
@@ -44,9 +44,9 @@ package struct Problem: Error, Hashable, Sendable {
 
     /// `detail` is a sentence about this particular request. `retryAfter`, in seconds, overrides the catalogue's value.
     package init(
-        _ code: ProblemCode, _ detail: String, faults: [Fault] = [], allow: HTTPMethodSet = [], retryAfter: Int? = nil
+        _ code: ProblemCode, _ detail: String, errors: [Failure] = [], allow: HTTPMethodSet = [], retryAfter: Int? = nil
     ) {
-        self.init(code.entry, detail, faults: faults, allow: allow, retryAfter: retryAfter)
+        self.init(code.entry, detail, errors: errors, allow: allow, retryAfter: retryAfter)
     }
 
     /// Wraps a refusal from another layer, keeping its status and code.
@@ -57,18 +57,19 @@ package struct Problem: Error, Hashable, Sendable {
     }
 
     private init(
-        _ entry: ProblemEntry, _ detail: String, faults: [Fault] = [], allow: HTTPMethodSet = [], retryAfter: Int? = nil
+        _ entry: ProblemEntry, _ detail: String, errors: [Failure] = [], allow: HTTPMethodSet = [],
+        retryAfter: Int? = nil
     ) {
         self.entry = entry
         self.detail = detail
-        self.faults = faults
+        self.errors = errors
         self.allow = allow
         self.retryAfter = entry.retryAfter.map { retryAfter ?? $0 }
     }
 
     /// The same problem, with a further sentence in its detail.
     package func adding(_ sentence: String) -> Problem {
-        Problem(entry, "\(detail) \(sentence)", faults: faults, allow: allow, retryAfter: retryAfter)
+        Problem(entry, "\(detail) \(sentence)", errors: errors, allow: allow, retryAfter: retryAfter)
     }
 
     /// The path of the page that explains the code, or of the status's general page if the code has none.
@@ -108,16 +109,16 @@ package struct Problem: Error, Hashable, Sendable {
             writer.member("instance", Self.instance(requestID))
             writer.member("code", entry.code)
             members(&writer)
-            guard !faults.isEmpty else { return }
+            guard !errors.isEmpty else { return }
             writer.array("errors") { writer in
-                for fault in faults {
+                for failure in errors {
                     writer.object { writer in
-                        switch fault.place {
+                        switch failure.place {
                         case .pointer(let pointer): writer.member("pointer", pointer)
                         case .parameter(let name): writer.member("parameter", name)
                         case .header(let name): writer.member("header", name)
                         }
-                        writer.member("detail", fault.detail)
+                        writer.member("detail", failure.detail)
                     }
                 }
             }

@@ -90,14 +90,14 @@ package struct ProblemEntry: Hashable, Sendable {
 
     /// Every code that has a page.
     static var allCodes: [String] {
-        ProblemCode.allCases.map(\.rawValue) + HTTPFault.allCases.map(\.code)
+        ProblemCode.allCases.map(\.rawValue) + HTTPError.allCases.map(\.code)
     }
 
     /// The entry whose page is at `/v1/errors/{code}`.
     static func named(_ code: String) -> ProblemEntry? {
         if let code = ProblemCode(rawValue: code) { return code.entry }
-        return HTTPFault(rawValue: code).map { fault in
-            ProblemEntry(refusal: fault.code, status: UInt16(fault.status), meaning: fault.detail)
+        return HTTPError(rawValue: code).map { failure in
+            ProblemEntry(refusal: failure.code, status: UInt16(failure.status), meaning: failure.detail)
         }
     }
 }
@@ -134,11 +134,11 @@ extension ProblemCode {
 }
 
 extension ProblemEntry {
-    static let all = requestFaults + accessFaults + stateFaults + sizeFaults + capacityFaults + serverFaults
+    static let all = requestErrors + accessErrors + stateErrors + sizeErrors + capacityErrors + serverErrors
 
     fileprivate static let byCode = Dictionary(uniqueKeysWithValues: all.map { ($0.code, $0) })
 
-    private static let requestFaults = [
+    private static let requestErrors = [
         ProblemEntry(
             .badRequest, 400, "Malformed request",
             meaning: """
@@ -195,7 +195,7 @@ extension ProblemEntry {
             remedy: "Use https:// instead of http://. A node needs tls.cert before it serves a public address."),
     ]
 
-    private static let accessFaults = [
+    private static let accessErrors = [
         ProblemEntry(
             .unauthorized, 401, "No valid token",
             meaning: """
@@ -238,7 +238,7 @@ extension ProblemEntry {
             remedy: "Use one of the methods in the Allow header."),
     ]
 
-    private static let stateFaults = [
+    private static let stateErrors = [
         ProblemEntry(
             .conflict, 409, "Conflict",
             meaning: "The request is valid, but does not fit the current state of its target.",
@@ -294,7 +294,7 @@ extension ProblemEntry {
             remedy: "Read the value again, apply your change to it, and retry with its ETag."),
     ]
 
-    private static let sizeFaults = [
+    private static let sizeErrors = [
         ProblemEntry(
             .requestTimeout, 408, "Request too slow",
             meaning: "The head or body of the request did not arrive in time.",
@@ -327,7 +327,7 @@ extension ProblemEntry {
             remedy: "Wait for the time in Retry-After, and spread requests out.", retryAfter: 1),
     ]
 
-    private static let capacityFaults = [
+    private static let capacityErrors = [
         ProblemEntry(
             .overloaded, 503, "Overloaded",
             meaning: "The node cannot hold any more work. The request was not carried out.",
@@ -395,7 +395,7 @@ extension ProblemEntry {
                 """, retryAfter: 30),
     ]
 
-    private static let serverFaults = [
+    private static let serverErrors = [
         ProblemEntry(
             .internalError, 500, "Internal error",
             meaning: "The node ran into an unexpected error.",

@@ -7,9 +7,9 @@ import Cluster
 struct TableCharges {
     private(set) var use = MemoryUse()
     /// The never-evicted entries as last reported. `unloggedBytes` are those outside durable databases.
-    private(set) var kept = (bytes: 0, entries: 0, unloggedBytes: 0)
+    private(set) var neverEvicted = (bytes: 0, entries: 0, unloggedBytes: 0)
     /// The same for each of `DatabaseID.caches`, and by how much they have changed since.
-    private var keptOfCaches = DatabaseID.caches.map { (cache: $0, bytes: 0) }
+    private var neverEvictedOfCaches = DatabaseID.caches.map { (cache: $0, bytes: 0) }
     private var unreportedBytes = 0
     /// The peak of `use.trees` since the account was last told of freed trees.
     private var treeBytesPeak = 0
@@ -27,7 +27,9 @@ struct TableCharges {
     }
 
     /// The bytes that count against the table's share of the budget. All tables make room for the rest together.
-    var evictableBytes: Int { use.total - kept.bytes - kept.entries * MemoryLimits.keptIndexBytes }
+    var evictableBytes: Int {
+        use.total - neverEvicted.bytes - neverEvicted.entries * MemoryLimits.neverEvictedIndexBytes
+    }
 
     @inline(__always)
     mutating func noteGrowth(indexes: Int, digests: Int = 0, tombstones: Int = 0) {
@@ -71,23 +73,24 @@ struct TableCharges {
     }
 
     @inline(__always)
-    mutating func noteKept(in queues: borrowing EvictionQueues) {
-        let bytes = queues.kept.bytes
-        let entries = queues.kept.count
+    mutating func noteNeverEvicted(in queues: borrowing EvictionQueues) {
+        let bytes = queues.neverEvicted.bytes
+        let entries = queues.neverEvicted.count
         let unloggedBytes = queues.unloggedBytes
-        guard bytes != kept.bytes || entries != kept.entries else { return }
-        unreportedBytes += abs(unloggedBytes - kept.unloggedBytes)
-        if unreportedBytes > Self.unreportedBytesMax { reportCaches(queues.keptBytes) }
-        account.adjustKept(
-            bytes - kept.bytes, entries: entries - kept.entries, unlogged: unloggedBytes - kept.unloggedBytes)
-        kept = (bytes, entries, unloggedBytes)
+        guard bytes != neverEvicted.bytes || entries != neverEvicted.entries else { return }
+        unreportedBytes += abs(unloggedBytes - neverEvicted.unloggedBytes)
+        if unreportedBytes > Self.unreportedBytesMax { reportCaches(queues.neverEvictedBytes) }
+        account.adjustNeverEvicted(
+            bytes - neverEvicted.bytes, entries: entries - neverEvicted.entries,
+            unlogged: unloggedBytes - neverEvicted.unloggedBytes)
+        neverEvicted = (bytes, entries, unloggedBytes)
     }
 
-    private mutating func reportCaches(_ keptBytes: [Int]) {
+    private mutating func reportCaches(_ neverEvictedBytes: [Int]) {
         unreportedBytes = 0
-        for (index, (cache, bytes)) in keptOfCaches.enumerated() where keptBytes[cache.index] != bytes {
-            account.adjustKept(keptBytes[cache.index] - bytes, of: cache)
-            keptOfCaches[index].bytes = keptBytes[cache.index]
+        for (index, (cache, bytes)) in neverEvictedOfCaches.enumerated() where neverEvictedBytes[cache.index] != bytes {
+            account.adjustNeverEvicted(neverEvictedBytes[cache.index] - bytes, of: cache)
+            neverEvictedOfCaches[index].bytes = neverEvictedBytes[cache.index]
         }
     }
 
@@ -95,7 +98,8 @@ struct TableCharges {
     func refund() {
         account.charge(use.blobs - use.total)
         account.adjustHeld(-use.blobs)
-        account.adjustKept(-kept.bytes, entries: -kept.entries, unlogged: -kept.unloggedBytes)
-        for (cache, bytes) in keptOfCaches { account.adjustKept(-bytes, of: cache) }
+        account.adjustNeverEvicted(
+            -neverEvicted.bytes, entries: -neverEvicted.entries, unlogged: -neverEvicted.unloggedBytes)
+        for (cache, bytes) in neverEvictedOfCaches { account.adjustNeverEvicted(-bytes, of: cache) }
     }
 }

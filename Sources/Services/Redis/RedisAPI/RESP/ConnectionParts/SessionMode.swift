@@ -14,7 +14,7 @@ struct SessionMode {
     init(of session: ClientSession, concernsMove: Bool = false) {
         isPlainApartFromTransaction =
             !concernsMove && !session.isConfinedToSubscriptions && !session.isMonitor && session.replyMode == .on
-            && session.databaseFault == nil
+            && session.databaseError == nil
         isPlain = isPlainApartFromTransaction && session.transaction == nil
         version = session.version
         database = session.database

@@ -1,5 +1,5 @@
 /// An error in a document, described for its author: the value, its position in the text, and the reason.
-package struct JSONFault: Error, Hashable, Sendable {
+package struct JSONError: Error, Hashable, Sendable {
     /// A stable, machine-readable identifier.
     package enum Code: String, Sendable {
         case syntax
@@ -33,7 +33,7 @@ package struct JSONFault: Error, Hashable, Sendable {
     package let column: Int
 }
 
-extension JSONFault: CustomStringConvertible {
+extension JSONError: CustomStringConvertible {
     /// Safe to print on a terminal: control characters in names and excerpts are escaped.
     package var description: String {
         let place = pointer.isEmpty ? "" : " (\(pointer))"
@@ -46,7 +46,7 @@ extension JSONFault: CustomStringConvertible {
     }
 }
 
-/// Why and where the reader stopped. It is converted to a `JSONFault` once, off the fast path.
+/// Why and where the reader stopped. It is converted to a `JSONError` once, off the fast path.
 struct JSONStop: Error {
     let reason: Reason
     let offset: Int
@@ -63,7 +63,7 @@ struct JSONStop: Error {
 }
 
 extension JSONStop.Reason {
-    var code: JSONFault.Code {
+    var code: JSONError.Code {
         switch self {
         case .tooLong: .tooLong
         case .tooDeep: .tooDeep

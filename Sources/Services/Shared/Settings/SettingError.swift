@@ -1,7 +1,7 @@
 package import Reactor
 
 /// One setting that is wrong: where, why, and what to write instead.
-package struct SettingFault: Error, Equatable {
+package struct SettingError: Error, Equatable {
     package let place: Place
     package let message: String
     package let hint: String
@@ -21,7 +21,7 @@ package struct SettingFault: Error, Equatable {
     }
 }
 
-extension SettingFault: CustomStringConvertible {
+extension SettingError: CustomStringConvertible {
     /// `cluster.json:4:16: /cache/memory: what is wrong. What to write.` Without control characters.
     package var description: String {
         let end = hint.isEmpty ? "" : message.hasSuffix("?") ? " \(hint)" : ". \(hint)"
@@ -49,7 +49,7 @@ extension SettingFault: CustomStringConvertible {
     }
 }
 
-extension SettingFault.Place: CustomStringConvertible {
+extension SettingError.Place: CustomStringConvertible {
     package var description: String {
         switch self {
         case .file(let file, let pointer, let line, let column):
@@ -60,10 +60,10 @@ extension SettingFault.Place: CustomStringConvertible {
 }
 
 /// All faults together, so that the user can fix them in one go.
-package struct SettingFaults: Error {
-    package let all: [SettingFault]
+package struct SettingErrors: Error {
+    package let all: [SettingError]
 
-    package init(all: [SettingFault]) {
+    package init(all: [SettingError]) {
         self.all = all
     }
 }

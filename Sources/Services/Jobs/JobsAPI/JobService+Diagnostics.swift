@@ -5,50 +5,55 @@ import Raft
 
 // The job partitions in `tribe status`.
 extension JobService {
-    package var findings: [Finding] {
+    package var diagnostics: [Diagnostic] {
         guard let held = parts?.partitions else { return [] }
-        var findings = Self.findings(in: held.views)
+        var diagnostics = Self.diagnostics(in: held.views)
         if let suspicion = held.suspicion {
-            findings.append(Finding(.soleVoterDoubted, JobNotices.staleDiskSuspected(suspicion)))
+            diagnostics.append(Diagnostic(.soleVoterDoubted, JobNotices.staleDiskSuspected(suspicion)))
         }
         if case let peers = held.awaitedPeers, !peers.isEmpty {
-            findings.append(Finding(.jobsAwaitPeer, JobNotices.awaiting(peers)))
+            diagnostics.append(Diagnostic(.jobsAwaitPeer, JobNotices.awaiting(peers)))
         }
         let unlisted = held.views.flatMap { view -> [NodeID] in
             if case .blocked(let outage) = view.route { held.unlisted(in: outage) } else { [] }
         }
-        if !unlisted.isEmpty { findings.append(Finding(.jobsAwaitUnlisted, Set(unlisted).sorted().phrase)) }
+        if !unlisted.isEmpty { diagnostics.append(Diagnostic(.jobsAwaitUnlisted, Set(unlisted).sorted().phrase)) }
         for (node, report) in held.reports.sorted(by: { $0.key < $1.key }) {
-            findings += Self.notices(in: report).map { Finding(.jobNotice, node.text, $0) }
+            diagnostics += Self.notices(in: report).map { Diagnostic(.jobNotice, node.text, $0) }
         }
         for node in Set(held.views.compactMap(\.outgrown?.id)).sorted() {
-            findings.append(Finding(.jobNotice, node.text, JobNotices.outgrown))
+            diagnostics.append(Diagnostic(.jobNotice, node.text, JobNotices.outgrown))
         }
 
-        if held.awaitsRestore { findings.append(Finding(.restoreAwaited)) }
-        if held.isUpgradeFinished == false, held.zeroStage == .moved { findings.append(Finding(.upgradeUnfinished)) }
+        if held.awaitsRestore { diagnostics.append(Diagnostic(.restoreAwaited)) }
+        if held.isUpgradeFinished == false, held.zeroStage == .moved {
+            diagnostics.append(Diagnostic(.upgradeUnfinished))
+        }
         let redoLogs = held.statuses.compactMap { $0.copy?.redoLogWarning }
-        if let example = redoLogs.first { findings.append(Finding(.redoFilesFailing, "\(redoLogs.count)", example)) }
-        return findings
+        if let example = redoLogs.first {
+            diagnostics.append(Diagnostic(.redoFilesFailing, "\(redoLogs.count)", example))
+        }
+        return diagnostics
     }
 
-    private static func findings(in views: [JobPartitionView]) -> [Finding] {
+    private static func diagnostics(in views: [JobPartitionView]) -> [Diagnostic] {
         func subject(_ count: Int, _ one: String, _ many: String) -> String {
             count == 1 ? "1 job partition \(one)" : "\(count) job partitions \(many)"
         }
 
-        var findings: [Finding] = []
+        var diagnostics: [Diagnostic] = []
         if case let count = views.count(where: { $0.state == .noQuorum }), count > 0 {
-            findings.append(Finding(.jobsWithoutMajority, subject(count, "has", "have"), count == 1 ? "its" : "their"))
+            diagnostics.append(
+                Diagnostic(.jobsWithoutMajority, subject(count, "has", "have"), count == 1 ? "its" : "their"))
         }
         if case let count = views.count(where: { $0.state == .atRisk }), count > 0 {
-            findings.append(Finding(.jobsAtRisk, subject(count, "has", "have")))
+            diagnostics.append(Diagnostic(.jobsAtRisk, subject(count, "has", "have")))
         }
         if case let count = views.count(where: { $0.state == .ok && $0.isMoving }), count > 0 {
-            findings.append(
-                Finding(.jobsMoving, subject(count, "is", "are"), count == 1 ? "it belongs" : "they belong"))
+            diagnostics.append(
+                Diagnostic(.jobsMoving, subject(count, "is", "are"), count == 1 ? "it belongs" : "they belong"))
         }
-        return findings
+        return diagnostics
     }
 
     /// Lists one node's problems. Its copies usually share the same problem, so only the first copy's is shown.

@@ -2,7 +2,7 @@ import COpenSSL
 import Glibc
 
 /// A problem with a certificate, a key or the peer's data.
-package enum TLSFault: Error, Equatable, CustomStringConvertible {
+package enum TLSError: Error, Equatable, CustomStringConvertible {
     /// A file is unreadable or has invalid contents.
     case file(String, reason: String)
     /// The key is not the one that the certificate was made for.

@@ -1,8 +1,8 @@
 package import Reactor
 
 /// Why a partition's file can't be used.
-package enum JobStoreFault: Error, Hashable, CustomStringConvertible {
-    case database(DatabaseFault)
+package enum JobStoreError: Error, Hashable, CustomStringConvertible {
+    case database(DatabaseError)
     case file(path: String, reason: String)
     /// A later release wrote it. It is left alone.
     case laterVersion(Int)
@@ -22,7 +22,7 @@ package enum JobStoreFault: Error, Hashable, CustomStringConvertible {
 
     package var description: String {
         switch self {
-        case .database(let fault): fault.description
+        case .database(let failure): failure.description
         case .file(let path, let reason): "\(path): \(reason)"
         case .laterVersion(let version): "a later release of Tribe wrote it (version \(version) of its tables)"
         case .foreign: "it isn't the job file of this partition"
@@ -39,8 +39,8 @@ package enum JobStoreFault: Error, Hashable, CustomStringConvertible {
     package var remedy: String {
         switch self {
         case .laterVersion: Self.upgrade
-        case .database(let fault) where fault.kind == .tooNew: Self.upgrade
-        case .database(let fault) where fault.kind == .busy: "stop the other program that has the file open"
+        case .database(let failure) where failure.kind == .tooNew: Self.upgrade
+        case .database(let failure) where failure.kind == .busy: "stop the other program that has the file open"
         case .database, .file: "free disk space or repair the disk; the node keeps trying"
         case .foreign: "move the file out of the data directory"
         case .thread: "raise the limit of processes (ulimit -u, TasksMax)"
@@ -54,22 +54,22 @@ package enum JobStoreFault: Error, Hashable, CustomStringConvertible {
 
     package var isDamage: Bool {
         switch self {
-        case .database(let fault): fault.kind == .corrupt
+        case .database(let failure): failure.kind == .corrupt
         case .damaged: true
         case .file, .laterVersion, .foreign, .setAside, .givenUp, .diverged, .missing, .thread: false
         }
     }
 
-    /// Runs `body`, and converts database and file faults to `JobStoreFault`.
-    static func catching<Value>(_ body: () throws -> Value) throws(JobStoreFault) -> Value {
+    /// Runs `body`, and converts database and file faults to `JobStoreError`.
+    static func catching<Value>(_ body: () throws -> Value) throws(JobStoreError) -> Value {
         do {
             return try body()
-        } catch let fault as DatabaseFault {
-            throw .database(fault)
-        } catch let fault as HostFile.Fault {
-            throw .file(path: fault.path, reason: fault.reason)
-        } catch let fault as JobStoreFault {
-            throw fault
+        } catch let failure as DatabaseError {
+            throw .database(failure)
+        } catch let failure as HostFile.Failure {
+            throw .file(path: failure.path, reason: failure.reason)
+        } catch let failure as JobStoreError {
+            throw failure
         } catch {
             preconditionFailure("\(error)")
         }

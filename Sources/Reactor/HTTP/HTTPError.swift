@@ -1,6 +1,6 @@
 /// Why the validator refuses a request. Each is answered with `status` and a problem of `code` and `detail`, and the
 /// connection is closed, because the start of the next request is unknown after a framing fault.
-package enum HTTPFault: String, Error, CaseIterable, Sendable {
+package enum HTTPError: String, Error, CaseIterable, Sendable {
     // The client speaks another protocol.
     case tlsOnPlainPort = "tls_on_plain_port"
     case respOnHTTPPort = "resp_on_http_port"

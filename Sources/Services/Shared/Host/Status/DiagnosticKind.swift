@@ -1,6 +1,6 @@
-/// A kind of problem that a service can report. `TroubleCatalogue.swift` states each one once. Its `Concern` in every
-/// view, the gauge `tribe_condition` and the tables of docs/troubleshooting.md all come from there.
-package struct Trouble: Sendable {
+/// A kind of problem that a service can report. `DiagnosticCatalogue.swift` states each one once. Its `Concern` in
+/// every view, the gauge `tribe_condition` and the tables of docs/troubleshooting.md all come from there.
+package struct DiagnosticKind: Sendable {
     package enum Effect: Sendable {
         /// Data of this node is missing or at risk. The text follows the node's id.
         case warns
@@ -32,7 +32,7 @@ package struct Trouble: Sendable {
     /// Nodes know each other's findings by it, so it never changes.
     let name: String
     let effect: Effect
-    /// The text in `tribe status`. Each `…` stands for one detail of a `Finding`.
+    /// The text in `tribe status`. Each `…` stands for one detail of a `Diagnostic`.
     let text: String
     let conditions: [Condition]
     /// Replaces `text` in the manual, where that is little but gaps.

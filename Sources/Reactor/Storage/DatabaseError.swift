@@ -2,7 +2,7 @@ import CSQLite
 import Glibc
 
 /// A failed SQLite call: the operation and the reason.
-package struct DatabaseFault: Error, Hashable, CustomStringConvertible {
+package struct DatabaseError: Error, Hashable, CustomStringConvertible {
     package enum Kind: Hashable, Sendable {
         /// The disk is full, or the database has reached its size limit. The transaction must be rolled back.
         case full

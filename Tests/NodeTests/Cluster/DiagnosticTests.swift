@@ -5,34 +5,34 @@ import Web
 
 @testable import Host
 
-struct FindingTests {
+struct DiagnosticTests {
     private static let root = URL(fileURLWithPath: #filePath).deletingLastPathComponent()
         .appending(path: "../../..").standardized
 
-    private static func lines(_ findings: [Finding], hasDataDirectory: Bool = true) -> [String] {
-        findings.gauges(hasDataDirectory: hasDataDirectory).samples.map { sample in
+    private static func lines(_ diagnostics: [Diagnostic], hasDataDirectory: Bool = true) -> [String] {
+        diagnostics.gauges(hasDataDirectory: hasDataDirectory).samples.map { sample in
             sample.labels.map(\.1).joined(separator: " ") + " \(Int(sample.value.number))"
         }
     }
 
     /// Leaves out the advice after a text's colon, which `tribe status` prints.
-    private static func table(of effects: [Trouble.Effect]) -> String {
-        let rows = Trouble.all.filter { effects.contains($0.effect) }.map { trouble in
-            let start = trouble.example ?? String(trouble.text.prefix { $0 != ":" })
-            let conditions = trouble.conditions.map { "`\($0.rawValue)`" }.joined(separator: ", ")
-            return "| \(start) | \(conditions) | \(trouble.remedy) |\n"
+    private static func table(of effects: [DiagnosticKind.Effect]) -> String {
+        let rows = DiagnosticKind.all.filter { effects.contains($0.effect) }.map { kind in
+            let start = kind.example ?? String(kind.text.prefix { $0 != ":" })
+            let conditions = kind.conditions.map { "`\($0.rawValue)`" }.joined(separator: ", ")
+            return "| \(start) | \(conditions) | \(kind.remedy) |\n"
         }
         return "| it says | condition | what to do |\n|---|---|---|\n" + rows.joined()
     }
 
     @Test func aDetailStaysTextEvenIfItLooksLikeAGap() {
-        #expect(Finding(.jobNotice, "n…", "a … b").text == "n…: a … b")
+        #expect(Diagnostic(.jobNotice, "n…", "a … b").text == "n…: a … b")
     }
 
-    @Test func onlyOtherNodesGetTheNamesOfFindings() throws {
+    @Test func onlyOtherNodesGetTheNamesOfDiagnostics() throws {
         var figures = NodeFigures()
-        figures.warnings = [Finding(.cacheFull, "90"), Finding(.keptUnsaved)].sent(.warns)
-        figures.issues = [SentFinding(name: "unlinked", text: "has no link to n2")]
+        figures.warnings = [Diagnostic(.cacheFull, "90"), Diagnostic(.keptUnsaved)].sent(.warns)
+        figures.issues = [SentDiagnostic(name: "unlinked", text: "has no link to n2")]
         #expect(NodeFigures(bytes: figures.bytes) == figures)
 
         var status = JSONWriter()
@@ -41,26 +41,29 @@ struct FindingTests {
         #expect(text.contains("has no link to n2") && !text.contains("unlinked"))
     }
 
-    @Test func aConditionIsOneHoweverManyFindingsSetIt() {
-        let findings = [Finding(.databaseTooLarge, "8"), Finding(.databaseZeroWaits, "0"), Finding(.keptUnsaved)]
-        #expect(Self.lines(findings).filter { !$0.hasSuffix(" 0") } == ["group_refuses 1"])
-        #expect(findings.texts(.degradesCluster) == [findings[1].text])
+    @Test func aConditionIsOneHoweverManyDiagnosticsSetIt() {
+        let diagnostics = [
+            Diagnostic(.databaseTooLarge, "8"), Diagnostic(.databaseZeroWaits, "0"), Diagnostic(.keptUnsaved),
+        ]
+        #expect(Self.lines(diagnostics).filter { !$0.hasSuffix(" 0") } == ["group_refuses 1"])
+        #expect(diagnostics.texts(.degradesCluster) == [diagnostics[1].text])
     }
 
     @Test func onlyConditionsThatCanOccurWithoutLabelsAreShownAsZero() {
         #expect(Self.lines([]).contains("snapshot_incomplete 0"))
         #expect(
             !Self.lines([], hasDataDirectory: false).contains { $0.hasPrefix("snapshot") || $0.hasPrefix("revoked") })
-        var used = Finding(.revokedTokenUsed, "shop")
+        var used = Diagnostic(.revokedTokenUsed, "shop")
         used.label = ("token", "shop")
         #expect(Self.lines([used]).contains("revoked_token_used shop 1"))
     }
 
-    @Test func theListHasEveryTroubleAndEveryCondition() throws {
+    @Test func theListHasEveryDiagnosticKindAndEveryCondition() throws {
         let file = Self.root.appending(path: "Sources/Services/Shared/Host/Status/TroubleCatalogue.swift")
         let count = try String(contentsOf: file, encoding: .utf8).ranges(of: "= Trouble(").count
-        #expect(Set(Trouble.all.map(\.text)).count == count && Set(Trouble.all.map(\.name)).count == count)
-        #expect(Set(Trouble.all.flatMap(\.conditions)) == Set(Trouble.Condition.allCases))
+        #expect(
+            Set(DiagnosticKind.all.map(\.text)).count == count && Set(DiagnosticKind.all.map(\.name)).count == count)
+        #expect(Set(DiagnosticKind.all.flatMap(\.conditions)) == Set(DiagnosticKind.Condition.allCases))
     }
 
     @Test func theManualsTablesAreThoseOfTheCatalogue() throws {

@@ -5,7 +5,7 @@ import Testing
 
 @testable import CacheEngine
 
-struct NodeStandingTests {
+struct LoopClusterViewTests {
     private static func view(nodes count: Int, isRefused: Bool = false) -> ReplicationView {
         let ids = (1...count).map { NodeID("n\($0)")! }
         let nodes = ids.map { RosterNode(id: $0, host: "127.0.0.1", peer: 7_000, http: 0, resp: 0) }
@@ -18,11 +18,12 @@ struct NodeStandingTests {
     }
 
     @Test func itsAnswersFollowEachNewView() {
-        var standing = NodeStanding()
-        let areNew = (0..<2).map { _ in standing.adopt(Self.view(nodes: 1)) }
-        #expect(areNew == [true, false] && standing.isAlone && standing.copiesWanted == 1 && !standing.isOutside)
+        var clusterView = LoopClusterView()
+        let areNew = (0..<2).map { _ in clusterView.adopt(Self.view(nodes: 1)) }
+        #expect(
+            areNew == [true, false] && clusterView.isAlone && clusterView.copiesWanted == 1 && !clusterView.isOutside)
 
-        _ = standing.adopt(Self.view(nodes: 3, isRefused: true))
-        #expect(!standing.isAlone && standing.copiesWanted == 2 && standing.isOutside)
+        _ = clusterView.adopt(Self.view(nodes: 3, isRefused: true))
+        #expect(!clusterView.isAlone && clusterView.copiesWanted == 2 && clusterView.isOutside)
     }
 }

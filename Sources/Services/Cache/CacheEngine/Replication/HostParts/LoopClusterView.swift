@@ -4,7 +4,7 @@ import Replication
 /// This node's place in the cluster, as a loop last heard of it.
 ///
 /// Invariant: the three answers are those of `view`. They are stored, because every request reads them.
-struct NodeStanding {
+struct LoopClusterView {
     /// Nil until the first one arrives.
     private(set) var view: ReplicationView?
     /// Whether the other nodes exclude this one, because it is not in their roster or its clock is too far off.

@@ -1,10 +1,10 @@
 import Reactor
 
-/// Where a table's background work resumes. Each call does a bounded part of it; see `CacheTable+Upkeep`.
+/// Where a table's background work resumes. Each call does a bounded part of it; see `CacheTable+Maintenance`.
 ///
 /// Invariant: a sweep for invalid entries runs to its end, and a request during a sweep causes one more. So an entry
 /// that is invalidated behind the cursor is still found.
-struct TableUpkeep {
+struct TableMaintenance {
     private(set) var expiryCursor = ScanCursor.start
     private(set) var invalidCursor = ScanCursor.start
     /// Whether the table has ever held a hash with expiring fields. If so, expiry has to look at every partition.

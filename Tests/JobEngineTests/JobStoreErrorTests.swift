@@ -5,7 +5,7 @@ import Testing
 
 @testable import JobEngine
 
-@Suite(.serialized) struct JobStoreFaultTests {
+@Suite(.serialized) struct JobStoreErrorTests {
     // MARK: The disk refuses
 
     @Test func nothingIsAcknowledgedThatWasNotSynced() throws {
@@ -113,7 +113,7 @@ import Testing
             log[log.count / 2] ^= 1
             try log.write(to: URL(filePath: path + "-wal"))
 
-            #expect(throws: JobStoreFault.setAside(path + ".damaged", cause: "its -wal file fails a checksum")) {
+            #expect(throws: JobStoreError.setAside(path + ".damaged", cause: "its -wal file fails a checksum")) {
                 try TestJobStore(path, JobStoreSettings(), .resume)
             }
             let salvage = try JobSalvage(JobFile(path: path), TestJobStore.partition, of: 16)
@@ -164,7 +164,7 @@ import Testing
                 #expect(again.submit(.lease(LeaseRequest(queues: ["mail"]))) == nil)
                 #expect(again.end.wait { $0 == .setAside(path + ".damaged") })
             }
-            #expect(throws: JobStoreFault.setAside(path + ".damaged")) {
+            #expect(throws: JobStoreError.setAside(path + ".damaged")) {
                 try TestJobStore(path, JobStoreSettings(), .resume)
             }
             #expect(try Data(contentsOf: URL(filePath: path + ".damaged")) == file)
@@ -176,7 +176,7 @@ import Testing
             let path = folder + "/jobs"
             try TestJobStore(path).close()
             try Database(path).execute("PRAGMA user_version = 99")
-            #expect(throws: JobStoreFault.laterVersion(99)) { try TestJobStore(path) }
+            #expect(throws: JobStoreError.laterVersion(99)) { try TestJobStore(path) }
             #expect(try Database(path).number(of: "user_version") == 99)
         }
     }

@@ -1,5 +1,5 @@
 /// A protocol error. The connection closes after the reply, because the start of the next command is unknown.
-package enum RESPFault: Error, Equatable, Sendable {
+package enum RESPError: Error, Equatable, Sendable {
     case multibulkLengthInvalid
     case multibulkLengthTooLong
     case bulkLengthInvalid

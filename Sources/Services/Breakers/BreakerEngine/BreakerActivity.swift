@@ -1,7 +1,7 @@
 package import Reactor
 
 /// A breaker's activity on one loop since that loop last reported to the first loop.
-package struct BreakerNews: Hashable, Sendable {
+package struct BreakerActivity: Hashable, Sendable {
     /// The epoch of the verdict that the loop held. News from another epoch no longer counts.
     package let epoch: UInt64
     package private(set) var calls: [CallerID: CallCounts] = [:]

@@ -13,18 +13,22 @@ extension CacheService {
     /// With eviction off, the node warns beyond this share of its budget.
     private static let fullWarningPercent = 90
 
-    package var findings: [Finding] {
-        var findings: [Finding] = []
-        if directory.account.kept > 0, begin.dataDirectory == nil, !settings.isDevelopment {
-            findings.append(Finding(.keptUnsaved))
+    package var diagnostics: [Diagnostic] {
+        var diagnostics: [Diagnostic] = []
+        if directory.account.neverEvicted > 0, begin.dataDirectory == nil, !settings.isDevelopment {
+            diagnostics.append(Diagnostic(.keptUnsaved))
         }
-        if let recentLoss { findings.append(recentLoss) }
-        if case let count = replication.orphanCount, count > 0 { findings.append(Finding(.copiesAway, "\(count)")) }
-        if replication.refusingCount > 0 { findings.append(Finding(.cacheInMinority)) }
-        if isKeptNearlyFull { findings.append(Finding(.keptMemoryFull, "\(MemoryLimits.keptWarningPercent)")) }
-        if isFullWithoutEviction { findings.append(Finding(.cacheFull, "\(Self.fullWarningPercent)")) }
-        if let versionsAheadUntil { findings.append(Finding(.versionsAhead, versionsAheadUntil.rfc3339.text)) }
-        return findings + durableFindings
+        if let recentLoss { diagnostics.append(recentLoss) }
+        if case let count = replication.orphanCount, count > 0 {
+            diagnostics.append(Diagnostic(.copiesAway, "\(count)"))
+        }
+        if replication.refusingCount > 0 { diagnostics.append(Diagnostic(.cacheInMinority)) }
+        if isNeverEvictedNearlyFull {
+            diagnostics.append(Diagnostic(.keptMemoryFull, "\(MemoryLimits.neverEvictedWarningPercent)"))
+        }
+        if isFullWithoutEviction { diagnostics.append(Diagnostic(.cacheFull, "\(Self.fullWarningPercent)")) }
+        if let versionsAheadUntil { diagnostics.append(Diagnostic(.versionsAhead, versionsAheadUntil.rfc3339.text)) }
+        return diagnostics + durableDiagnostics
     }
 
     /// `CONFIG SET` changes the policy too, so the settings do not tell.
@@ -34,8 +38,8 @@ extension CacheService {
             && account.used > account.budget / 100 * Self.fullWarningPercent
     }
 
-    private var isKeptNearlyFull: Bool {
-        directory.account.kept > directory.account.limits.keptWarning
+    private var isNeverEvictedNearlyFull: Bool {
+        directory.account.neverEvicted > directory.account.limits.neverEvictedWarning
     }
 
     /// The time of the newest version, if it is far ahead. A snapshot with such versions is not loaded.
@@ -48,7 +52,7 @@ extension CacheService {
         return Timestamp(milliseconds: min(Int64(newest), Timestamp.range.upperBound))
     }
 
-    private var recentLoss: Finding? {
+    private var recentLoss: Diagnostic? {
         Int(LoopParts.of(loop).node.uptimeSeconds) < Self.lossNoticeTime ? loaded.loss : nil
     }
 }

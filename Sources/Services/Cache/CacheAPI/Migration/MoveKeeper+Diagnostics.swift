@@ -4,28 +4,28 @@ import Settings
 
 // A move in `tribe status`.
 extension MoveKeeper {
-    var findings: [Finding] {
-        var findings: [Finding] = []
+    var diagnostics: [Diagnostic] {
+        var diagnostics: [Diagnostic] = []
         switch (move, record.stage) {
-        case (.zero, .waiting): findings.append(Finding(.databaseZeroWaits, "0 to 15"))
+        case (.zero, .waiting): diagnostics.append(Diagnostic(.databaseZeroWaits, "0 to 15"))
         case (.oneToSeven, .waiting), (.oneToSeven, .cache):
             if node.live.zeroStage == .moved, record.stage == .waiting || doubtsStage {
-                findings.append(Finding(.databaseZeroWaits, "1 to 7"))
+                diagnostics.append(Diagnostic(.databaseZeroWaits, "1 to 7"))
             }
         case (.zero, .cache), (.zero, .closed):
             let older = cluster.incompatiblePeers
-            findings.append(
+            diagnostics.append(
                 older.isEmpty
-                    ? Finding(.oldDataMigrating, obstacleText)
-                    : Finding(.oldDataBesideOlderNodes, older.phrase, TribeVersion.previous))
-        case (.oneToSeven, .closed): findings.append(Finding(.databasesMoving, obstacleText))
+                    ? Diagnostic(.oldDataMigrating, obstacleText)
+                    : Diagnostic(.oldDataBesideOlderNodes, older.phrase, TribeVersion.previous))
+        case (.oneToSeven, .closed): diagnostics.append(Diagnostic(.databasesMoving, obstacleText))
         case (_, .moved): break
         }
-        if case .unsaved(let reason) = obstacle { findings.append(Finding(.moveUnsaved, move.phrase, reason)) }
+        if case .unsaved(let reason) = obstacle { diagnostics.append(Diagnostic(.moveUnsaved, move.phrase, reason)) }
         if !lost.isEmpty, Int(node.uptimeSeconds) < CacheService.lossNoticeTime {
-            findings.append(Finding(.databasesLostInMove, lost.map { "\($0.oldNumber)" }.joined(separator: ", ")))
+            diagnostics.append(Diagnostic(.databasesLostInMove, lost.map { "\($0.oldNumber)" }.joined(separator: ", ")))
         }
-        return findings
+        return diagnostics
     }
 
     private var obstacleText: String {

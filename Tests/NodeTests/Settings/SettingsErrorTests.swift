@@ -5,7 +5,7 @@ import Testing
 @testable import Node
 
 /// Everything that can be wrong is told, with its place and what to write.
-@Suite struct SettingsFaultTests {
+@Suite struct SettingsErrorTests {
     struct Wrong: CustomTestStringConvertible, Sendable {
         let key: String
         let value: String
@@ -51,15 +51,16 @@ import Testing
         Wrong("cahce", "{}"), Wrong("cache.memroy", "\"1GiB\""), Wrong("memory", "\"1GiB\""),
         Wrong("limits.keepAlive", "\"1s\""),
     ])
-    func aWrongValueIsOneFaultAtItsPlace(wrong: Wrong) throws {
+    func aWrongValueIsOneErrorAtItsPlace(wrong: Wrong) throws {
         let reading = try SettingsFixture().read(SettingsFixture.text(wrong.key, wrong.value))
-        #expect(reading.faults.count == 1)
-        guard let fault = reading.faults.first, case .file(_, let pointer, let line, let column) = fault.place else {
-            Issue.record("no fault of the file: \(reading.faults)")
+        #expect(reading.errors.count == 1)
+        guard let failure = reading.errors.first, case .file(_, let pointer, let line, let column) = failure.place
+        else {
+            Issue.record("no fault of the file: \(reading.errors)")
             return
         }
         #expect(pointer == wrong.pointer && line >= 1 && column >= 1)
-        #expect(!fault.hint.isEmpty)
+        #expect(!failure.hint.isEmpty)
     }
 
     @Test(arguments: [
@@ -79,18 +80,18 @@ import Testing
     ])
     func aWrongNodeIsAFaultOfItsMember(member: String, node: String) throws {
         let reading = try SettingsFixture().read(SettingsFixture.text(node: "{\(node)}"))
-        #expect(reading.faults.count == 1)
-        #expect(reading.faults.first?.description.contains("/nodes/0/\(member): ") == true, "\(reading.faults)")
-        #expect(reading.faults.first?.hint.isEmpty == false)
+        #expect(reading.errors.count == 1)
+        #expect(reading.errors.first?.description.contains("/nodes/0/\(member): ") == true, "\(reading.errors)")
+        #expect(reading.errors.first?.hint.isEmpty == false)
     }
 
     @Test(arguments: [("cache.snapshot.every", "\"15m\""), ("groups.durable", "true")])
     func aSettingOfAnEarlierReleaseIsIgnored(key: String, value: String) throws {
-        #expect(try SettingsFixture().read(SettingsFixture.text(key, value)).faults.isEmpty)
+        #expect(try SettingsFixture().read(SettingsFixture.text(key, value)).errors.isEmpty)
         let sources = SettingsSources(
             variables: [("TRIBE_" + key.uppercased().replacing(".", with: "_"), "1")],
             flags: [SettingsSources.Flag(name: "--set", key: key, text: "1")])
-        #expect(SettingsReader(sources: sources).read().faults.isEmpty)
+        #expect(SettingsReader(sources: sources).read().errors.isEmpty)
     }
 
     @Test func nodesShareNeitherIDsNorPorts() throws {
@@ -98,10 +99,10 @@ import Testing
         let second = #"{"id": "n1", "host": "localhost", "peer": 4, "http": 2, "resp": 5}"#
         let third = #"{"id": "n3", "host": "127.0.0.2", "peer": 1, "http": 2, "resp": 3}"#
         let reading = try SettingsFixture().read(SettingsFixture.text(node: "\(first), \(second), \(third)"))
-        #expect(reading.faults.count == 2)
-        #expect(reading.faults.first?.description.contains("/nodes/1/id: /nodes/0/id has") == true)
+        #expect(reading.errors.count == 2)
+        #expect(reading.errors.first?.description.contains("/nodes/1/id: /nodes/0/id has") == true)
         #expect(
-            reading.faults.last?.description.contains(
+            reading.errors.last?.description.contains(
                 "/nodes/1/http: port 2 of localhost is already used by /nodes/0/http")
                 == true)
     }
@@ -112,22 +113,22 @@ import Testing
             "{\"id\": \"\(id)\", \"host\": \"\(host)\", \"peer\": 1, \"http\": 2, \"resp\": 3}"
         }
         let text = SettingsFixture.text("\"insecure\": true", node: nodes.joined(separator: ", "))
-        let faults = try SettingsFixture().read(text).faults
-        #expect(faults.count == 3 && faults.allSatisfy { $0.hint.hasPrefix("Choose another port") })
+        let errors = try SettingsFixture().read(text).errors
+        #expect(errors.count == 3 && errors.allSatisfy { $0.hint.hasPrefix("Choose another port") })
     }
 
     /// A node must not accept values that are too large to replicate.
     @Test func aNodeWithPeersTakesNoLongerValuesThanTheyDo() throws {
-        let faults = try SettingsFixture().read(SettingsFixture.text(#""cache": {"valueMax": "65MiB"}"#)).faults
-        #expect(faults.count == 1 && faults.first?.description.contains("/cache/valueMax: ") == true)
+        let errors = try SettingsFixture().read(SettingsFixture.text(#""cache": {"valueMax": "65MiB"}"#)).errors
+        #expect(errors.count == 1 && errors.first?.description.contains("/cache/valueMax: ") == true)
     }
 
     @Test func aPipeIsNoSettingsFile() throws {
         let fixture = try SettingsFixture()
         let made = unsafe mkfifo(fixture.file, 0o600)
         #expect(made == 0)
-        let faults = SettingsReader(sources: SettingsSources(file: fixture.file)).read().faults
-        #expect(faults.map(\.message) == ["\(fixture.file): it is a pipe, socket or device, not a file"])
+        let errors = SettingsReader(sources: SettingsSources(file: fixture.file)).read().errors
+        #expect(errors.map(\.message) == ["\(fixture.file): it is a pipe, socket or device, not a file"])
     }
 
     @Test(arguments: ["cluster", "generation", "nodes"])
@@ -135,7 +136,7 @@ import Testing
         let text = SettingsFixture.text(key, "0").replacing("\"\(key)\": 0", with: "\"replicas\": 2")
         let reading = try SettingsFixture().read(text)
         #expect(
-            reading.faults.map(\.description).filter { $0.contains("/\(key): the key \"\(key)\" is missing") }.count
+            reading.errors.map(\.description).filter { $0.contains("/\(key): the key \"\(key)\" is missing") }.count
                 == 1)
     }
 
@@ -143,11 +144,11 @@ import Testing
         ("{", 1, 2), ("{\"cluster\": \"a\",}", 1, 17), ("// no\n{}", 1, 1), ("{}\n{}", 2, 1), ("", 1, 1),
         ("{\"cluster\": \"a\",\n \"nodes\" []}", 2, 10),
     ])
-    func invalidJSONGivesOneFaultWithItsPosition(text: String, line: Int, column: Int) throws {
+    func invalidJSONGivesOneErrorWithItsPosition(text: String, line: Int, column: Int) throws {
         let reading = try SettingsFixture().read(text)
-        #expect(reading.faults.count == 1)
-        guard case .file(_, _, let foundLine, let foundColumn) = reading.faults.first?.place else {
-            Issue.record("\(reading.faults)")
+        #expect(reading.errors.count == 1)
+        guard case .file(_, _, let foundLine, let foundColumn) = reading.errors.first?.place else {
+            Issue.record("\(reading.errors)")
             return
         }
         #expect(foundLine == line && foundColumn == column)
@@ -157,7 +158,7 @@ import Testing
         let reading = try SettingsFixture().read(
             SettingsFixture.text(#""cahce": {}, "memory": 1, "limits": {"idleTimout": "1s", "qqq": 1}"#))
         #expect(
-            reading.faults.map(\.hint) == [
+            reading.errors.map(\.hint) == [
                 "Did you mean \"cache\"?", "Did you mean /cache/memory?", "Did you mean \"idleTimeout\"?",
                 "Known here: connections, headerMax, fieldsMax, uriMax, headerTimeout, bodyRateMin, idleTimeout, "
                     + "requestTimeout, pipelineMax, outputMax, drainDelay, drainTimeout, upstashBodyMax",
@@ -166,7 +167,7 @@ import Testing
 
     @Test func aRepeatedKeyIsAFault() throws {
         let reading = try SettingsFixture().read(SettingsFixture.text(#""replicas": 1, "replicas": 2"#))
-        #expect(reading.faults.map(\.message) == ["the object has an earlier member \"replicas\""])
+        #expect(reading.errors.map(\.message) == ["the object has an earlier member \"replicas\""])
     }
 
     @Test(arguments: [
@@ -177,14 +178,14 @@ import Testing
     ])
     func aWrongVariableIsNamed(name: String, value: String) {
         let reading = SettingsFixture.reading(variables: [(name: name, value: value)])
-        #expect(reading.faults.count == 1)
-        let isNamed = reading.faults.first?.place == .variable(name)
-        #expect(isNamed || name == "TRIBE_TLS_CERT" && reading.faults.first?.place == .variable("TRIBE_TLS_KEY"))
+        #expect(reading.errors.count == 1)
+        let isNamed = reading.errors.first?.place == .variable(name)
+        #expect(isNamed || name == "TRIBE_TLS_CERT" && reading.errors.first?.place == .variable("TRIBE_TLS_KEY"))
     }
 
     @Test(arguments: ["TRIBE_URL", "TRIBE_TOKEN", "TRIBE_PORT", "TRIBE_SERVICE_HOST", "TRIBE_PORT_8080_TCP"])
     func variablesOfOthersAreLeftAlone(name: String) {
-        #expect(SettingsFixture.reading(variables: [(name: name, value: "tcp://10.0.0.1:80")]).faults == [])
+        #expect(SettingsFixture.reading(variables: [(name: name, value: "tcp://10.0.0.1:80")]).errors == [])
     }
 
     /// Kubernetes sets them for a Service of this name.
@@ -195,15 +196,15 @@ import Testing
             "PORT_8080_TCP_PORT", "PORT_8080_TCP_ADDR",
         ]
         let variables = names.map { (name: "\(service)_\($0)", value: "tcp://10.96.0.12:8080") }
-        #expect(SettingsFixture.reading(variables: variables).faults == [])
+        #expect(SettingsFixture.reading(variables: variables).errors == [])
         let wrong = SettingsFixture.reading(variables: variables + [(name: "TRIBE_CACHE_MEMROY", value: "1GiB")])
-        #expect(wrong.faults.map(\.place) == [.variable("TRIBE_CACHE_MEMROY")])
+        #expect(wrong.errors.map(\.place) == [.variable("TRIBE_CACHE_MEMROY")])
     }
 
     @Test func aNodeThatIsNotInTheFileIsAFault() throws {
         let reading = try SettingsFixture().read(SettingsFixture.text(), node: "n2")
-        #expect(reading.faults.map(\.place) == [.flag("--node")])
-        #expect(reading.faults.first?.hint == "The file has n1. A new node has to be added to it first")
+        #expect(reading.errors.map(\.place) == [.flag("--node")])
+        #expect(reading.errors.first?.hint == "The file has n1. A new node has to be added to it first")
     }
 
     @Test(arguments: ["secretFile", "tokensFile", "alerts.slackWebhookFile", "tls.key"], [0o640, 0o604, 0o600, 0o400])
@@ -215,16 +216,16 @@ import Testing
             key == "tls.key"
             ? SettingsFixture.text(#""tls": {"cert": "cert", "key": "private"}"#)
             : SettingsFixture.text(key, "\"private\"")
-        let faults = try fixture.read(text).faults
+        let errors = try fixture.read(text).errors
         let isOpen = mode & 0o077 != 0
-        #expect(faults.count == (isOpen ? 1 : 0))
-        #expect(!isOpen || faults[0].hint == "chmod 600 " + fixture.path("private"))
+        #expect(errors.count == (isOpen ? 1 : 0))
+        #expect(!isOpen || errors[0].hint == "chmod 600 " + fixture.path("private"))
     }
 
-    @Test func thereIsAnEndOfFaults() throws {
+    @Test func thereIsAnEndOfErrors() throws {
         let members = (0..<200).map { "\"k\($0)\": 1" }.joined(separator: ", ")
         let reading = try SettingsFixture().read(SettingsFixture.text(members))
-        #expect(reading.faults.count == 100 && reading.faultsOmitted == 100)
+        #expect(reading.errors.count == 100 && reading.errorsOmitted == 100)
     }
 }
 
@@ -245,10 +246,10 @@ import Testing
                 isInsecure ? #""insecure": true"# : "",
             ].filter { !$0.isEmpty }.joined(separator: ", ")
             let node = SettingsFixture.loopbackNode.replacing("127.0.0.1", with: host)
-            let faults = try fixture.read(SettingsFixture.text(members, node: node), node: "n1").faults
+            let errors = try fixture.read(SettingsFixture.text(members, node: node), node: "n1").errors
             let isClosed = isLoopback || isInsecure
             let missing = isClosed ? [] : (hasSecret ? [] : ["secretFile"]) + (hasTokens ? [] : ["tokensFile"])
-            #expect(Set(faults.map { $0.message.prefix { $0 != " " } }) == Set(missing.map { $0[...] }))
+            #expect(Set(errors.map { $0.message.prefix { $0 != " " } }) == Set(missing.map { $0[...] }))
         }
     }
 
@@ -263,7 +264,7 @@ import Testing
         let node = SettingsFixture.loopbackNode.replacing("127.0.0.1", with: host)
         let text = SettingsFixture.text(#""tokensFile": "file", "secretFile": "file""# + more, node: node)
         #expect(
-            try fixture.read(text).faults.map { $0.message.prefix(20) } == (isRefused ? ["tls.cert is required"] : []))
+            try fixture.read(text).errors.map { $0.message.prefix(20) } == (isRefused ? ["tls.cert is required"] : []))
     }
 
     @Test(arguments: [("", true), (#", "secretFile": "file""#, false), (#", "insecure": true"#, false)])
@@ -273,7 +274,7 @@ import Testing
         let second = #"{"id": "n2", "host": "127.0.0.1", "peer": 7401, "http": 8081, "resp": 6381}"#
         let text = SettingsFixture.text(
             #""tokensFile": "file""# + more, node: SettingsFixture.loopbackNode + "," + second)
-        #expect(try fixture.read(text).faults.map { $0.message.prefix(10) } == (isRefused ? ["secretFile"] : []))
+        #expect(try fixture.read(text).errors.map { $0.message.prefix(10) } == (isRefused ? ["secretFile"] : []))
     }
 
     @Test(arguments: ["127.0.0.1:0", "[::1]:0", "localhost:0", "0.0.0.0:0", "[::]:0", "10.0.0.1:80"], [false, true])
@@ -286,9 +287,9 @@ import Testing
                 (hasTokens ? [(name: "TRIBE_TOKENSFILE", value: tokens)] : [])
                 + (isInsecure ? [(name: "TRIBE_INSECURE", value: "true")] : [])
             let isRefused = !isLoopback && !hasTokens && !isInsecure
-            let faults = SettingsFixture.reading(variables: variables, http: address, resp: address).faults
-            #expect(faults.map(\.place) == (isRefused ? [.flag("--http"), .flag("--resp")] : []))
-            for fault in faults { #expect(fault.message.contains("tokensFile")) }
+            let errors = SettingsFixture.reading(variables: variables, http: address, resp: address).errors
+            #expect(errors.map(\.place) == (isRefused ? [.flag("--http"), .flag("--resp")] : []))
+            for failure in errors { #expect(failure.message.contains("tokensFile")) }
         }
     }
 }

@@ -15,14 +15,14 @@ extension JobDiskWorker {
     var space: JobSpace { JobSpace(free: statistics.freeBytes, settings) }
 
     /// The free pages that can be filled without taking disk space. A snapshot's free pages arrive as holes.
-    func spareBytes(_ copy: JobDatabase) throws(DatabaseFault) -> Int {
+    func spareBytes(_ copy: JobDatabase) throws(DatabaseError) -> Int {
         let holes = file.flatMap { HostFile.status(of: $0.path) }?.holeBytes ?? 0
         return max(0, try copy.database.fileBytes - copy.database.usedBytes - holes)
     }
 
-    func checkpointWAL(_ copy: JobDatabase, emptiesWAL: Bool) throws(DatabaseFault) {
+    func checkpointWAL(_ copy: JobDatabase, emptiesWAL: Bool) throws(DatabaseError) {
         guard file != nil, frozen == nil else { return }
-        try unlessFull(copy) { () throws(DatabaseFault) in
+        try unlessFull(copy) { () throws(DatabaseError) in
             try copy.database.checkpointWAL(emptiesWAL: emptiesWAL)
             if emptiesWAL { walFileBytes = 0 }
             isWALCheckpointDue = false
@@ -31,8 +31,8 @@ extension JobDiskWorker {
     }
 
     /// Ignores a full disk. The file and its WAL then stay as they are, and their contents are safe.
-    func unlessFull(_ copy: JobDatabase, _ body: () throws(DatabaseFault) -> Void) throws(DatabaseFault) {
-        do throws(DatabaseFault) {
+    func unlessFull(_ copy: JobDatabase, _ body: () throws(DatabaseError) -> Void) throws(DatabaseError) {
+        do throws(DatabaseError) {
             try body()
         } catch {
             guard error.kind == .full else { throw error }
@@ -41,7 +41,7 @@ extension JobDiskWorker {
     }
 
     /// Once a second, between transactions. Returns whether the file should be compacted.
-    func reclaimSpace(_ copy: JobDatabase) throws(DatabaseFault) -> Bool {
+    func reclaimSpace(_ copy: JobDatabase) throws(DatabaseError) -> Bool {
         idle += 1
         guard file != nil, frozen == nil else { return false }
         let database = copy.database
@@ -49,7 +49,7 @@ extension JobDiskWorker {
             fileBytes: try database.fileBytes, usedBytes: try database.usedBytes, canShrink: try database.canShrink,
             idle: idle)
         if case .shrink(let bytes) = step {
-            try unlessFull(copy) { () throws(DatabaseFault) in try shrink(database, by: bytes) }
+            try unlessFull(copy) { () throws(DatabaseError) in try shrink(database, by: bytes) }
             try checkpointWAL(copy, emptiesWAL: true)
         } else if space.emptiesWAL(ofBytes: walFileBytes, idle: idle) {
             try checkpointWAL(copy, emptiesWAL: true)
@@ -64,23 +64,23 @@ extension JobDiskWorker {
     }
 
     /// Whether the file has to be compacted to make room for checksums. It gets no ring meanwhile.
-    func awaitsRewrite(_ copy: JobDatabase) throws(DatabaseFault) -> Bool {
+    func awaitsRewrite(_ copy: JobDatabase) throws(DatabaseError) -> Bool {
         guard mayCompact, wantsChecksums(copy), !copy.database.canSeal else { return false }
         return space.mayRewrite(usedBytes: try copy.database.usedBytes)
     }
 
     /// Once a second. Pages of a transaction reach the file only later, so one may be open.
-    func sealSomePages(_ copy: JobDatabase) throws(DatabaseFault) {
+    func sealSomePages(_ copy: JobDatabase) throws(DatabaseError) {
         let database = copy.database
         guard wantsChecksums(copy), database.canSeal, !database.isSealed, frozen == nil else { return }
-        do throws(DatabaseFault) {
+        do throws(DatabaseError) {
             try database.seal(bytes: Self.sealBytes)
         } catch {
             guard error.kind == .full else { throw error }
         }
     }
 
-    private func shrink(_ database: Database, by bytes: Int) throws(DatabaseFault) {
+    private func shrink(_ database: Database, by bytes: Int) throws(DatabaseError) {
         let end = EventLoop.nanoseconds + Self.shrinkTime
         try database.execute("BEGIN IMMEDIATE")
         for _ in 0...bytes / database.pageBytes / Self.shrinkPages {
@@ -108,7 +108,7 @@ extension JobDiskWorker {
             try copy?.database.writeCompactCopy(to: file.compacted.path)
             // Opening the copy changes its journal mode, which syncs it.
             try Database(file.compacted.path).checkpointWAL(emptiesWAL: true)
-        } catch let fault as DatabaseFault where fault.kind == .full && copy?.database.isInTransaction == false {
+        } catch let failure as DatabaseError where failure.kind == .full && copy?.database.isInTransaction == false {
             return
         }
 

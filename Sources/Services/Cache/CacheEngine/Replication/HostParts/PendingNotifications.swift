@@ -5,7 +5,7 @@ import Replication
 /// observer may call back into the host.
 ///
 /// Invariant: only the outermost call reports, so news arrives in order however deep the calls go.
-struct ObserverNews {
+struct PendingNotifications {
     typealias Ended = [(token: WriteToken, end: WriteEnd)]
 
     private var ended: Ended = []

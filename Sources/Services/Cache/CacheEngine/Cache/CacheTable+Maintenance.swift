@@ -2,10 +2,10 @@ package import Cluster
 import Reactor
 
 extension CacheTable {
-    private static let upkeepPartitions = 16
-    private static let upkeepMoves = 512
-    private static let upkeepUnits = 2048
-    private static let upkeepEvacuations = 256
+    private static let maintenancePartitions = 16
+    private static let maintenanceMoves = 512
+    private static let maintenanceUnits = 2048
+    private static let maintenanceEvacuations = 256
     /// Upkeep compacts pages when more than an eighth of their space is free.
     private static let slackFraction = 8
     /// Compaction lets a size class keep some free space: this many 64ths of the space in its non-full pages.
@@ -17,15 +17,15 @@ extension CacheTable {
         var left = visits
         var removed = 0
         while left > 0 {
-            let next = sweep(from: upkeep.expiryCursor, visits: &left) { $0.mayExpire(at: $1) }
-            upkeep.noteExpiryStep(to: next)
+            let next = sweep(from: maintenance.expiryCursor, visits: &left) { $0.mayExpire(at: $1) }
+            maintenance.noteExpiryStep(to: next)
             for ref in collected {
                 let record = arena.record(ref)
                 if record.isGone(now) {
                     drop(ref, key(record.key), .expired, record.version)
                     removed += 1
                 } else if case let first = record.fieldTimes.first, first != 0, first <= now {
-                    upkeep.noteDueHash(record.key)
+                    maintenance.noteDueHash(record.key)
                 }
             }
         }
@@ -35,20 +35,20 @@ extension CacheTable {
     /// Like `expireSome`, but removes entries with an invalidated tag. This sweep has its own cursor, because it has to
     /// visit every partition, which would delay expiry.
     mutating func dropSomeInvalid<Tags: TagLookup & ~Copyable>(tags: borrowing Tags, visits: Int) -> Int {
-        guard upkeep.resumeInvalidSweep() else { return 0 }
+        guard maintenance.resumeInvalidSweep() else { return 0 }
         var left = visits
         var removed = 0
         repeat {
-            let next = sweep(from: upkeep.invalidCursor, visits: &left) { table, localPartition in
+            let next = sweep(from: maintenance.invalidCursor, visits: &left) { table, localPartition in
                 table.partitions[localPartition].index.count > 0 && table.isOwn(localPartition)
             }
-            upkeep.noteInvalidStep(to: next)
+            maintenance.noteInvalidStep(to: next)
             for ref in collected where arena.record(ref).isInvalid(tags) {
                 let record = arena.record(ref)
                 drop(ref, key(record.key), .invalidated, record.version)
                 removed += 1
             }
-        } while left > 0 && upkeep.invalidCursor != .start
+        } while left > 0 && maintenance.invalidCursor != .start
         return removed
     }
 
@@ -80,7 +80,7 @@ extension CacheTable {
 
     private func mayExpire(at localPartition: Int) -> Bool {
         (partitions[localPartition].deadlines > 0
-            || (upkeep.hasFieldDeadlines && partitions[localPartition].index.count > 0))
+            || (maintenance.hasFieldDeadlines && partitions[localPartition].index.count > 0))
             && isOwn(localPartition)
     }
 
@@ -106,18 +106,18 @@ extension CacheTable {
     /// Does the background work that no request triggers: continues resizing indexes, evicts while memory is over the
     /// budget, and compacts pages. Call it every few milliseconds when there is time. Returns true if work remains.
     package mutating func maintain(now: UInt64) -> Bool {
-        for _ in 0..<min(Self.upkeepPartitions, partitions.count) {
-            let localPartition = upkeep.takeNextPartition(of: partitions.count)
+        for _ in 0..<min(Self.maintenancePartitions, partitions.count) {
+            let localPartition = maintenance.takeNextPartition(of: partitions.count)
             if partitions[localPartition].index.isMoving {
-                changePartition(localPartition) { $0.index.move(visits: Self.upkeepMoves) }
+                changePartition(localPartition) { $0.index.move(visits: Self.maintenanceMoves) }
             }
-            maintainCopy(localPartition, visits: Self.upkeepMoves)
+            maintainCopy(localPartition, visits: Self.maintenanceMoves)
         }
         evictor.maintain()
         charges.maybeReportFreedTrees()
         charges.noteGhosts(bytes: evictor.ghostBytes)
         account.forgetWanted(now: now)
-        var units = Self.upkeepUnits
+        var units = Self.maintenanceUnits
         while units > 0, mustShed(extra: 0) {
             let spent = shed(units: units, for: 0, now: now)
             guard spent > 0 else { break }
@@ -129,13 +129,13 @@ extension CacheTable {
     /// Compacts pages when much of their space is free. Returns true if work remains.
     private mutating func closeUp() -> Bool {
         if arena.evacuating != CacheArena.noPage {
-            _ = evacuate(units: Self.upkeepEvacuations)
+            _ = evacuate(units: Self.maintenanceEvacuations)
             return true
         }
         guard arena.freeBytes * Self.slackFraction > arena.pageCount * CacheArena.pageBytes,
             let sizeClass = arena.roomiestClass(slack: Self.slackAllowed)
         else { return false }
-        _ = beginEvacuation(of: sizeClass, units: Self.upkeepEvacuations)
+        _ = beginEvacuation(of: sizeClass, units: Self.maintenanceEvacuations)
         return true
     }
 
