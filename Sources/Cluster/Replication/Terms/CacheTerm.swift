@@ -9,7 +9,7 @@ package enum CacheAccess: Hashable, Sendable {
     case noMajority
 }
 
-/// `CacheAccess` as of a replica's last review. If it is open, a request still needs the lease of `MajorityLease`.
+/// `CacheAccess` as of the last time a replica reconciled. If it is open, a request still needs a `MajorityLease`.
 package struct CacheGrant: Hashable, Sendable {
     package internal(set) var access = CacheAccess.open
     /// The peers whose leases count, as indexes into the view's peers.
@@ -22,22 +22,24 @@ package struct CacheGrant: Hashable, Sendable {
     package init() {}
 }
 
-/// The time for which a majority has accepted a primary and its contents. It lasts until the next ballot succeeds.
+/// The time for which a majority has accepted a primary and its contents, like a term in Raft. It lasts until the next
+/// election succeeds.
 struct CacheTerm: Sendable {
     /// A peer that has voted for this term. It counts until its link changes, or it sends a rival's record.
     struct Backer: Sendable {
         let copy: CopyID
         let link: UInt64
+        /// The latest `TermConfiguration.edit` that it was sent, and the latest that it has acknowledged.
         var sentEdit: UInt32 = 0
-        var heldEdit: UInt32 = 0
+        var acknowledgedEdit: UInt32 = 0
     }
 
-    var termConfiguration: TermConfiguration
+    var configuration: TermConfiguration
     var backers: [Backer]
-    /// The latest edit that a majority has.
-    var knownEdit: UInt32 = 0
+    /// The latest edit that a majority has: `committedEdit <= configuration.edit`.
+    var committedEdit: UInt32 = 0
     /// No request runs before this time.
     let opensAt: MonotonicTime
-    /// When this primary began to hide entries.
+    /// When this primary began to hide entries. It counts only while `configuration.hiddenThrough` is set.
     let hiddenSince: MonotonicTime
 }

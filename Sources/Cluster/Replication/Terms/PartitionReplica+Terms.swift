@@ -1,16 +1,26 @@
 import Cluster
 import Reactor
 
-/// The primary's side of a term (cache rules: terms, majority lease, minorities). The record says who should serve, and
-/// nodes may disagree on it for a while. The term makes sure that only one of them does, and that it lacks no confirmed
-/// write.
+/// The primary's side of a term (cache rules: terms, majority lease, minorities). Start here to follow a failover.
 ///
-///     canvass(epoch)       →  testimony: a vote, and the node's last attestation
-///     attest(attestation)  →  attested
+/// Each partition has a *primary* that runs its writes, and *copies* on other nodes. A gossiped `PartitionRecord` names
+/// the primary. When gossip loses that node, another one takes over and publishes a new record. But nodes may disagree
+/// on the record for a while, so the new primary must win a term before it serves:
 ///
-/// A primary holds a new ballot whenever a link comes up or a backer leaves it, and serves under the old term
-/// meanwhile. `+Proof` decides how a ballot ends.
+///     primary                            each linked node (`+Voting`)
+///     1. voteRequest(termNumber)     →
+///                                    ←   voteResponse: its vote, and the last configuration that it knows
+///     2. works out from the responses whether it has every confirmed write (`Election+Result`),
+///        and serves, hides or clears its entries (`+Proof`)
+///     3. configuration: the complete copies  →
+///                                    ←   configurationAck
+///     4. answers writes once a majority has the configuration
+///     5. runs each request under a `MajorityLease`, which a primary that is cut off cannot renew
+///
+/// A primary holds a new election whenever a link comes up or a backer leaves it, and serves under the old term
+/// meanwhile.
 extension PartitionReplica {
+    /// Takes whichever of the steps above is due. It runs after each input that may matter, and at `termTimes`.
     mutating func reconcileTerm(_ store: inout some ReplicaStore & ~Copyable) {
         cacheGrant = CacheGrant()
         isConfigurationCommitted = true
@@ -29,11 +39,12 @@ extension PartitionReplica {
         grantCache()
     }
 
+    /// A node that has just taken over first fetches newer entries from its peers (cache rule: catch-up).
     private var isFetching: Bool { if case .fetching = primaryState?.phase { true } else { false } }
 
-    /// Whether the term is that of the latest ballot.
+    /// Whether the term is that of the latest election.
     var isElected: Bool {
-        primaryState?.term.map { $0.termConfiguration.termNumber == primaryState?.election?.termNumber } ?? false
+        primaryState?.term.map { $0.configuration.termNumber == primaryState?.election?.termNumber } ?? false
     }
 
     /// Whether the primary may take its contents for the cluster's, and so forget tombstones.
@@ -43,14 +54,14 @@ extension PartitionReplica {
     }
 
     /// The nodes of which the majority is counted.
-    var voters: [NodeID] { primaryState?.term?.termConfiguration.voters ?? view.order }
+    var voters: [NodeID] { primaryState?.term?.configuration.voters ?? view.order }
 
-    /// Two nodes cannot tell a cut from a death, so each is enough by itself.
+    /// The primary counts itself.
     func isQuorum(of voters: [NodeID], _ counts: (NodeID) -> Bool) -> Bool {
-        voters.count <= 2 || voters.count { $0 == own.node || counts($0) } * 2 > voters.count
+        voters.hasQuorum { $0 == own.node || counts($0) }
     }
 
-    // MARK: Ballots
+    // MARK: Elections
 
     private var isElectionDue: Bool {
         guard let election = primaryState?.election else { return true }
@@ -66,10 +77,10 @@ extension PartitionReplica {
         savedState.memory.promised = termNumber
     }
 
-    /// A node ignores the question while it follows another record.
+    /// Asks the silent nodes, with backoff. The record goes first: a node ignores the request while it follows another.
     private mutating func requestVotes() {
         guard let election = primaryState?.election, let record, now >= election.repetition.at else { return }
-        let silent = election.voters.filter { $0.voteResponse == nil && view.peer($0.copy.node)?.link == $0.link }
+        let silent = election.voters.filter { $0.response == nil && view.peer($0.copy.node)?.link == $0.link }
         for voter in silent {
             send(.record(record), to: voter.copy.node)
             send(.voteRequest(termNumber: election.termNumber), to: voter.copy.node)
@@ -80,34 +91,35 @@ extension PartitionReplica {
     }
 
     mutating func handleVoteResponse(
-        _ voteResponse: VoteResponse, by copy: CopyID, _ store: inout some ReplicaStore & ~Copyable
+        _ response: VoteResponse, by copy: CopyID, _ store: inout some ReplicaStore & ~Copyable
     ) {
-        guard let election = primaryState?.election, election.termNumber == voteResponse.termNumber,
+        guard let election = primaryState?.election, election.termNumber == response.termNumber,
             let index = election.index(of: copy.node),
-            election.voters[index].copy == copy, election.voters[index].voteResponse == nil,
+            election.voters[index].copy == copy, election.voters[index].response == nil,
             let link = election.voters[index].link, view.peer(copy.node)?.link == link
         else { return }
-        guard voteResponse.isVote else {
-            savedState.memory.promised = max(savedState.memory.promised, voteResponse.memory.promised)
+        guard response.isGranted else {
+            savedState.memory.promised = max(savedState.memory.promised, response.memory.promised)
             primaryState?.election = nil
             return
         }
         let readAfter = lastNumber
         let now = now
-        primaryState?.election?.note(voteResponse, at: index, readAfter: readAfter, now: now)
+        primaryState?.election?.note(response, at: index, readAfter: readAfter, now: now)
         if isElected { primaryState?.term?.backers.append(CacheTerm.Backer(copy: copy, link: link)) }
-        clearIfForgotten(through: voteResponse.floor, &store)
+        clearIfForgotten(through: response.floor, &store)
     }
 
     /// The node has sent a rival's record, so its leases no longer count.
     mutating func noteDefection(of id: NodeID) {
         primaryState?.term?.backers.removeAll { $0.copy.node == id }
-        if primaryState?.election?.hasAnswered(id) == true { primaryState?.election = nil }
+        if primaryState?.election?.hasVoted(id) == true { primaryState?.election = nil }
     }
 
-    // MARK: Attestations
+    // MARK: The configuration
 
-    /// Tells the backers of any change in the complete copies. Writes are answered only once a majority knows.
+    /// Tells the backers of any change in the complete copies. Writes are answered only once a majority knows, or the
+    /// next primary could trust a copy that lacks them.
     private mutating func replicateConfiguration() {
         guard var term = primaryState?.term, let record else {
             isConfigurationCommitted = false
@@ -115,45 +127,48 @@ extension PartitionReplica {
         }
         let complete = record.complete.map(\.node)
         if isElected, let election = primaryState?.election {
-            var next = term.termConfiguration
+            var next = term.configuration
             next.complete = complete
             let joined = term.backers.map(\.copy.node).filter { !next.voters.contains($0) && view.order.contains($0) }
             if !joined.isEmpty { next.voters = (next.voters + joined).sorted() }
+            // Among five, the primary and a copy may be cut off together, while a node that has not voted backs a rival.
             next.allowsCopyReads =
-                next.voters.count < 5 || view.peers.allSatisfy { $0.link == nil || election.hasAnswered($0.id) }
+                next.voters.count < 5 || view.peers.allSatisfy { $0.link == nil || election.hasVoted($0.id) }
             if next != savedState.memory.termConfiguration {
                 next.edit += 1
-                term.termConfiguration = next
+                term.configuration = next
                 remember(next)
             }
             for (index, backer) in term.backers.enumerated() where backer.sentEdit < next.edit {
+                // The writes go first, so that a copy which is listed as complete has them.
                 flush()
                 send(.configuration(next), to: backer.copy.node)
                 term.backers[index].sentEdit = next.edit
             }
         }
-        let edit = term.termConfiguration.edit
-        let holders = term.backers.filter { $0.heldEdit == edit }.map(\.copy.node)
-        if isQuorum(of: term.termConfiguration.voters, holders.contains) { term.knownEdit = edit }
-        isConfigurationCommitted = term.knownEdit == edit && term.termConfiguration.complete == complete
+        let edit = term.configuration.edit
+        let holders = term.backers.filter { $0.acknowledgedEdit == edit }.map(\.copy.node)
+        if isQuorum(of: term.configuration.voters, holders.contains) { term.committedEdit = edit }
+        isConfigurationCommitted = term.committedEdit == edit && term.configuration.complete == complete
         primaryState?.term = term
     }
 
     mutating func handleConfigurationAck(termNumber: UInt64, edit: UInt32, by copy: CopyID) {
-        guard primaryState?.term?.termConfiguration.termNumber == termNumber,
+        guard primaryState?.term?.configuration.termNumber == termNumber,
             let index = primaryState?.term?.backers.firstIndex(where: { $0.copy == copy })
         else { return }
-        primaryState?.term?.backers[index].heldEdit = edit
+        primaryState?.term?.backers[index].acknowledgedEdit = edit
     }
 
     // MARK: Requests
 
+    /// Decides whether requests may run, and whose leases they need.
     private mutating func grantCache() {
         let voters = voters
         let hearsQuorum = isQuorum(of: voters) { view.peer($0).map { $0.isLinked && $0.suspectSince == nil } ?? false }
         let since = hearsQuorum ? nil : primaryState?.minoritySince ?? now
         primaryState?.minoritySince = since
-        cacheGrant.hiddenThrough = primaryState?.term?.termConfiguration.hiddenThrough
+        cacheGrant.hiddenThrough = primaryState?.term?.configuration.hiddenThrough
         if let since, now >= since + settings.minorityPatience {
             cacheGrant.access = .noMajority
         } else if let term = primaryState?.term, now >= term.opensAt {
@@ -167,14 +182,14 @@ extension PartitionReplica {
         }
     }
 
-    /// When the term needs another review.
+    /// When the term must be reconciled again.
     var termTimes: [MonotonicTime?] {
         guard let election = primaryState?.election else { return [] }
         let term = primaryState?.term
         var times = [
             election.repetition.at, term?.opensAt, primaryState?.minoritySince.map { $0 + settings.minorityPatience },
         ]
-        if let term, term.termConfiguration.hiddenThrough != nil {
+        if let term, term.configuration.hiddenThrough != nil {
             times.append(term.hiddenSince + settings.hiddenTimeMax)
         }
         if !isElected {

@@ -1,8 +1,9 @@
 import Cluster
 import Reactor
 
-/// A node's part as a voter and witness (cache rules: terms, elections, majority lease).
+/// A node's part as a voter, and as a keeper of the primary's configuration (cache rules: terms, elections, majority lease).
 extension PartitionReplica {
+    /// False only in a cluster whose upgrade has yet to move its queues out of the cache. See `TermRules`.
     var followsTermRules: Bool {
         view.termRules == .on || (view.termRules == .undecided && savedState.memory.promised > 0)
     }
@@ -11,71 +12,74 @@ extension PartitionReplica {
     var mayReadUnderTerm: Bool {
         guard followsTermRules else { return true }
         let memory = savedState.memory
-        guard let termConfiguration = memory.termConfiguration, vote.primary != nil else { return false }
-        return memory.holdsAll && termConfiguration.termNumber == memory.promised
-            && termConfiguration.hiddenThrough == nil
-            && termConfiguration.allowsCopyReads
+        guard let configuration = memory.termConfiguration, vote.primary != nil else { return false }
+        return memory.holdsAll && configuration.termNumber == memory.promised
+            && configuration.hiddenThrough == nil
+            && configuration.allowsCopyReads
     }
 
     func makeVoteResponse(for termNumber: UInt64, _ store: borrowing some ReplicaStore & ~Copyable) -> VoteResponse {
-        var voteResponse = VoteResponse(termNumber: termNumber, memory: savedState.memory)
-        voteResponse.isLive = vote.isLive
-        voteResponse.isVacant = store.isVacant
-        voteResponse.floor = savedState.floor
-        voteResponse.newestTime = store.newestTime
+        var response = VoteResponse(termNumber: termNumber, memory: savedState.memory)
+        response.isLive = vote.isLive
+        response.isVacant = store.isVacant
+        response.floor = savedState.floor
+        response.newestTime = store.newestTime
         let end = known.ruledSince + settings.rivalTime
-        guard now < end else { return voteResponse }
-        voteResponse.leasesEndIn = UInt16(clamping: end.since(now).milliseconds)
+        guard now < end else { return response }
+        response.leasesEndIn = UInt16(clamping: end.since(now).milliseconds)
         // The last process may have granted a lease to any node.
         let isNew = now < startedAt + settings.rivalTime
-        voteResponse.leaseHolders = view.peers.map(\.id).filter { id in
+        response.leaseHolders = view.peers.map(\.id).filter { id in
             isNew || now < (readLeasesGranted[id] ?? .zero)
                 || majorityLeasesGranted[id].map { now < $0 + settings.readLeaseWait } ?? false
         }
-        return voteResponse
+        return response
     }
 
     mutating func handleVoteRequest(
         _ termNumber: UInt64, from primary: CopyID, in primaryEpoch: PrimaryEpoch,
         _ store: borrowing some ReplicaStore & ~Copyable
     ) {
-        var voteResponse = makeVoteResponse(for: termNumber, store)
+        var response = makeVoteResponse(for: termNumber, store)
         let promised = savedState.memory.promised
-        voteResponse.isVote = termNumber > promised || (termNumber == promised && vote.primary == primary)
-        if voteResponse.isVote {
+        response.isGranted = termNumber > promised || (termNumber == promised && vote.primary == primary)
+        if response.isGranted {
             savedState.memory.promised = termNumber
             vote.primary = primary
         }
-        send(.voteResponse(voteResponse), to: primary.node, in: primaryEpoch)
+        send(.voteResponse(response), to: primary.node, in: primaryEpoch)
     }
 
     mutating func handleConfiguration(
-        _ termConfiguration: TermConfiguration, from primary: CopyID, in primaryEpoch: PrimaryEpoch
+        _ configuration: TermConfiguration, from primary: CopyID, in primaryEpoch: PrimaryEpoch
     ) {
-        guard vote.primary == primary, termConfiguration.termNumber == savedState.memory.promised else { return }
+        guard vote.primary == primary, configuration.termNumber == savedState.memory.promised else { return }
         let before = savedState.memory
-        remember(termConfiguration)
+        remember(configuration)
         let isUnchanged =
-            before.termConfiguration?.termNumber == termConfiguration.termNumber
-            && before.termConfiguration?.hiddenThrough == termConfiguration.hiddenThrough
+            before.termConfiguration?.termNumber == configuration.termNumber
+            && before.termConfiguration?.hiddenThrough == configuration.hiddenThrough
         if savedState.memory.holdsAll, !(before.holdsAll && isUnchanged) {
             // The entries that the primary has just read may wait in a backlog.
             savedState.memory.holdsAll = false
             vote.awaitsStream = true
         }
         send(
-            .configurationAck(termNumber: termConfiguration.termNumber, edit: termConfiguration.edit), to: primary.node,
+            .configurationAck(termNumber: configuration.termNumber, edit: configuration.edit), to: primary.node,
             in: primaryEpoch)
     }
 
-    mutating func remember(_ termConfiguration: TermConfiguration) {
-        savedState.memory.termConfiguration = termConfiguration
-        savedState.memory.holdsAll = termConfiguration.complete.contains(own.node) && record?.isComplete(own) == true
-        if termConfiguration.hiddenThrough == nil { savedState.memory.past = .kept }
+    mutating func remember(_ configuration: TermConfiguration) {
+        precondition(
+            configuration.termNumber <= savedState.memory.promised, "term \(configuration.termNumber) got no vote here")
+        savedState.memory.termConfiguration = configuration
+        savedState.memory.holdsAll = configuration.complete.contains(own.node) && record?.isComplete(own) == true
+        if configuration.hiddenThrough == nil { savedState.memory.past = .kept }
         vote.isLive = true
         vote.awaitsStream = false
     }
 
+    /// A listed copy claims to be complete only once it has applied its backlog.
     mutating func reconcileVote() {
         if !followsTermRules, savedState.memory.termConfiguration == nil { savedState.memory.past = .presumed }
         guard vote.awaitsStream, source == nil || trees.backlogs.isEmpty else { return }
@@ -97,6 +101,6 @@ struct RunningVote: Sendable {
     var primary: CopyID?
     /// See `VoteResponse.isLive`.
     var isLive = false
-    /// The attestation lists this copy, which has yet to apply the stream before it.
+    /// The configuration lists this copy, which has yet to apply the stream before it.
     var awaitsStream = false
 }

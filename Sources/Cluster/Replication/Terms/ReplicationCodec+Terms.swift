@@ -2,39 +2,38 @@ package import Cluster
 
 /// The messages of terms. Each list of nodes is sorted.
 ///
-///     canvass      epoch 8
-///     testimony    epoch 8 | is vote 1 | memory | is live 1 | is vacant 1 | floor 8 | newest time 8
-///                  | lease holders | leases end in 2
-///     attest       attestation
-///     attested     epoch 8 | edit 4
-///     memory       past 1 | promised 8 | holds all 1 | has attestation 1 | attestation
-///     attestation  epoch 8 | edit 4 | complete | voters | allows copy reads 1 | has veil 1 | veil 10
-///     nodes        count 2 | ids
+///     voteRequest       term number 8
+///     voteResponse      term number 8 | is granted 1 | memory | is live 1 | is vacant 1 | floor 8 | newest time 8
+///                       | lease holders | leases end in 2
+///     configuration     term number 8 | edit 4 | complete | voters | allows copy reads 1 | hides 1 | hidden through 10
+///     configurationAck  term number 8 | edit 4
+///     memory            past 1 | promised 8 | holds all 1 | has configuration 1 | configuration
+///     nodes             count 2 | ids
 extension ReplicationCodec {
-    static func write(_ voteResponse: VoteResponse, to writer: inout WireWriter) {
-        writer.append(voteResponse.termNumber)
-        writer.append(voteResponse.isVote)
-        write(voteResponse.memory, to: &writer)
-        writer.append(voteResponse.isLive)
-        writer.append(voteResponse.isVacant)
-        writer.append(voteResponse.floor)
-        writer.append(voteResponse.newestTime)
-        write(nodes: voteResponse.leaseHolders, to: &writer)
-        writer.append(voteResponse.leasesEndIn)
+    static func write(_ response: VoteResponse, to writer: inout WireWriter) {
+        writer.append(response.termNumber)
+        writer.append(response.isGranted)
+        write(response.memory, to: &writer)
+        writer.append(response.isLive)
+        writer.append(response.isVacant)
+        writer.append(response.floor)
+        writer.append(response.newestTime)
+        write(nodes: response.leaseHolders, to: &writer)
+        writer.append(response.leasesEndIn)
     }
 
     static func voteResponse(_ reader: inout WireReader) throws(WireError) -> VoteResponse {
         let termNumber = try termNumber(&reader)
-        let isVote = try reader.flag()
-        var voteResponse = VoteResponse(termNumber: termNumber, memory: try memory(&reader))
-        voteResponse.isVote = isVote
-        voteResponse.isLive = try reader.flag()
-        voteResponse.isVacant = try reader.flag()
-        voteResponse.floor = try reader.number()
-        voteResponse.newestTime = try reader.number()
-        voteResponse.leaseHolders = try nodes(&reader)
-        voteResponse.leasesEndIn = try reader.number()
-        return voteResponse
+        let isGranted = try reader.flag()
+        var response = VoteResponse(termNumber: termNumber, memory: try memory(&reader))
+        response.isGranted = isGranted
+        response.isLive = try reader.flag()
+        response.isVacant = try reader.flag()
+        response.floor = try reader.number()
+        response.newestTime = try reader.number()
+        response.leaseHolders = try nodes(&reader)
+        response.leasesEndIn = try reader.number()
+        return response
     }
 
     package static func write(_ memory: TermMemory, to writer: inout WireWriter) {
@@ -42,7 +41,7 @@ extension ReplicationCodec {
         writer.append(memory.promised)
         writer.append(memory.holdsAll)
         writer.append(memory.termConfiguration != nil)
-        if let termConfiguration = memory.termConfiguration { write(termConfiguration, to: &writer) }
+        if let configuration = memory.termConfiguration { write(configuration, to: &writer) }
     }
 
     package static func memory(_ reader: inout WireReader) throws(WireError) -> TermMemory {
@@ -53,29 +52,29 @@ extension ReplicationCodec {
         return memory
     }
 
-    static func write(_ termConfiguration: TermConfiguration, to writer: inout WireWriter) {
-        writer.append(termConfiguration.termNumber)
-        writer.append(termConfiguration.edit)
-        write(nodes: termConfiguration.complete, to: &writer)
-        write(nodes: termConfiguration.voters, to: &writer)
-        writer.append(termConfiguration.allowsCopyReads)
-        writer.append(termConfiguration.hiddenThrough != nil)
-        guard let hiddenThrough = termConfiguration.hiddenThrough else { return }
+    static func write(_ configuration: TermConfiguration, to writer: inout WireWriter) {
+        writer.append(configuration.termNumber)
+        writer.append(configuration.edit)
+        write(nodes: configuration.complete, to: &writer)
+        write(nodes: configuration.voters, to: &writer)
+        writer.append(configuration.allowsCopyReads)
+        writer.append(configuration.hiddenThrough != nil)
+        guard let hiddenThrough = configuration.hiddenThrough else { return }
         writer.append(hiddenThrough.time)
         writer.append(hiddenThrough.node)
     }
 
     static func termConfiguration(_ reader: inout WireReader) throws(WireError) -> TermConfiguration {
-        var termConfiguration = TermConfiguration(
+        var configuration = TermConfiguration(
             termNumber: try termNumber(&reader), edit: try reader.number(), complete: try nodes(&reader),
             voters: try nodes(&reader), allowsCopyReads: try reader.flag())
         if try reader.flag() {
-            termConfiguration.hiddenThrough = Version(time: try reader.number(), node: try reader.number())
+            configuration.hiddenThrough = Version(time: try reader.number(), node: try reader.number())
         }
-        return termConfiguration
+        return configuration
     }
 
-    /// Refuses an epoch that leaves no room for successors.
+    /// Refuses a number that leaves no room for later terms.
     static func termNumber(_ reader: inout WireReader) throws(WireError) -> UInt64 {
         let termNumber = try reader.number(UInt64.self)
         guard termNumber <= UInt64.max / 2 else { throw .invalid }

@@ -1,14 +1,15 @@
 package import Cluster
 
-/// A primary's statement of which nodes have every confirmed write (cache rule: terms). Unlike the record, it counts
-/// only once a majority has it, so the next primary is sure to hear of it.
+/// A primary's list of the nodes that have every confirmed write, like Kafka's in-sync replica set (cache rule: terms).
+/// The gossiped `PartitionRecord` has such a list too, but this one counts only once a majority has it. So the next
+/// primary, which needs a majority's votes, is sure to hear of it.
 package struct TermConfiguration: Hashable, Sendable {
-    /// The number of the term. It is at least the time at which the term began, on the hybrid clock, so that a term of
-    /// nodes that have forgotten all earlier ones is still the latest.
+    /// At least the time at which the term began, on the hybrid clock. So even nodes that have forgotten all earlier
+    /// terms begin a later one.
     package var termNumber: UInt64
-    /// Increases within a term, from 1.
+    /// Counts the changes within a term, from 1.
     package var edit: UInt32
-    /// Sorted.
+    /// The nodes whose copies are in sync. Sorted.
     package var complete: [NodeID]
     /// The roster's nodes that have joined, of which the majority is counted. Sorted.
     package var voters: [NodeID]
@@ -32,23 +33,26 @@ package struct TermConfiguration: Hashable, Sendable {
     func isBefore(_ other: TermConfiguration) -> Bool { (termNumber, edit) < (other.termNumber, other.edit) }
 }
 
-/// What a node knows of a partition's terms. A clean stop saves it, and a crash loses it.
+/// A node's knowledge of a partition's terms, like Raft's hard state. But the cache syncs nothing to disk: a clean stop
+/// saves this, and a crash loses it.
 package struct TermMemory: Hashable, Sendable {
     package enum Past: UInt8, CaseIterable, Sendable {
         /// The node has crashed, so it may have lost the only copy of a write or a delete.
         case lost
         /// The node has run, or saved its copy, before the rules for terms applied.
         case presumed
-        /// The node has lost nothing since a term without a veil.
+        /// The node has lost nothing since a term that hid no entries.
         case kept
     }
 
     package var past: Past
-    /// The highest epoch that the node has voted for.
-    package var promised: UInt64 = 0
-    /// The latest that the node has. Only a node that has one is a *witness*.
+    /// The highest term number that the node has voted for. It never falls, or an outdated primary could get a vote.
+    package var promised: UInt64 = 0 {
+        didSet { precondition(promised >= oldValue, "a promise fell from \(oldValue) to \(promised)") }
+    }
+    /// The latest that the node has: `termNumber <= promised`. Nil after a crash, until a primary sends one.
     package var termConfiguration: TermConfiguration?
-    /// The attestation lists this copy, and the copy has had everything that was streamed before it.
+    /// The configuration lists this copy as complete, and the copy has applied everything that was streamed before it.
     package var holdsAll = false
 
     package init(past: Past) {
@@ -56,17 +60,19 @@ package struct TermMemory: Hashable, Sendable {
     }
 }
 
-/// A node's answer to a primary that asks for its vote.
+/// A node's response to a primary that asks for its vote. Unlike in Raft, a voter does not compare logs. It tells what
+/// it knows, and the primary works out whether its own contents are current.
 package struct VoteResponse: Hashable, Sendable {
-    /// The epoch that was asked for.
+    /// The term that was asked for.
     package var termNumber: UInt64
-    /// False if the node has voted for another term with this epoch or a higher one.
-    package var isVote = true
+    /// False if the node has voted for another primary in this term, or for a later term.
+    package var isGranted = true
     package var memory: TermMemory
-    /// The attestation is from this run of the process, and not from a snapshot.
+    /// The configuration is from this run of the process, and not from a snapshot.
     package var isLive = false
+    /// The copy has no entries and no tombstones.
     package var isVacant = false
-    /// See `SavedReplicaState.floor`.
+    /// The node has forgotten its tombstones up to this time. See `SavedReplicaState.floor`.
     package var floor: UInt64 = 0
     /// No version in this copy is later.
     package var newestTime: UInt64 = 0
