@@ -19,6 +19,7 @@ from waiting import wait_until  # noqa: E402
 raise_descriptor_limit()
 # Opening the default of 16 job files on every node would take more processor time than most tests do.
 Tribe.file_defaults = {"jobPartitions": 4}
+Tribe.checks_invariants = True
 
 THREE_NODES = "3-nodes"
 # For tests in database 0: so many nodes, and loops in each.

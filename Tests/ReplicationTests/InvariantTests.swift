@@ -16,7 +16,7 @@ struct InvariantTests {
 
     @Test func anAcknowledgementOfAnUnsentRecordIsFound() throws {
         var replica = try Self.primary()
-        replica.writes.followers[0].acknowledge(replica.writes.sequence + 1)
+        replica.writes.followers[0].acknowledged = replica.writes.sequence + 1
         #expect(throws: BrokenInvariant("a follower acknowledges only records that were sent")) {
             try replica.checkInvariants()
         }
@@ -26,6 +26,41 @@ struct InvariantTests {
         var replica = try Self.primary()
         replica.primaryState = nil
         #expect(throws: BrokenInvariant("only a primary has a stream of writes")) { try replica.checkInvariants() }
+    }
+
+    @Test func aPeerThatAcknowledgesAnUnsentRecordIsIgnored() throws {
+        var replica = try Self.primary()
+        let follower = replica.writes.followers[0]
+        replica.acknowledged(.max, of: follower.stream, by: follower.copy)
+        #expect(replica.writes.followers[0] == follower)
+    }
+
+    @Test func aPromiseThatFallsEndsTheProcess() async {
+        await #expect(processExitsWith: .failure) {
+            var memory = TermMemory(past: .kept)
+            memory.promised = 2
+            memory.promised = 1
+        }
+    }
+
+    @Test func aConfigurationWithoutAVoteIsFound() throws {
+        var replica = try Self.primary()
+        replica.savedState.memory.termConfiguration?.termNumber += 1
+        #expect(throws: BrokenInvariant("a configuration follows a vote")) { try replica.checkInvariants() }
+    }
+
+    @Test func answersUnderAnUncommittedConfigurationAreFound() throws {
+        var replica = try Self.primary()
+        replica.primaryState?.term?.configuration.edit += 1
+        #expect(throws: BrokenInvariant("writes wait until their configuration is committed")) {
+            try replica.checkInvariants()
+        }
+    }
+
+    @Test func unprovenEntriesThatAreShownAreFound() throws {
+        var replica = try Self.primary()
+        replica.primaryState?.term?.configuration.hiddenThrough = Version(time: 1, node: 0)
+        #expect(throws: BrokenInvariant("the table hides the unproven entries")) { try replica.checkInvariants() }
     }
 
     @Test func aForgottenRetryIsFound() throws {

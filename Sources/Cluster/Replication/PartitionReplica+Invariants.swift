@@ -9,6 +9,7 @@ extension PartitionReplica {
         try invariant(!isMistrusted || trust.informedAt == .never, "a node that mistrusts its state is not informed")
         try invariant(!trees.isReplaying, "a backlog is applied within one step")
         try writes.checkInvariants()
+        try checkTerm()
 
         guard let primaryState else {
             return try invariant(writes.isQuiet && writes.followers.isEmpty, "only a primary has a stream of writes")
@@ -21,6 +22,22 @@ extension PartitionReplica {
             primaryState.sessions.isSorted { $0.peer < $1.peer }, "each peer has at most one session, in order")
         try invariant(
             primaryState.sessions.allSatisfy { $0.number <= lastNumber }, "sessions have numbers already given")
+    }
+
+    private func checkTerm() throws(BrokenInvariant) {
+        let memory = savedState.memory
+        try invariant(memory.termConfiguration?.termNumber ?? 0 <= memory.promised, "a configuration follows a vote")
+        guard followsTermRules else { return }
+        try invariant(
+            leaseGiver == nil || memory.termConfiguration?.hiddenThrough == nil, "no copy reads while entries are hidden")
+
+        // The rest holds once the primary has reconciled. Until then it answers nothing.
+        guard let term = primaryState?.term, !isMistrusted, !reconcileSchedule.isRequested else { return }
+        let configuration = term.configuration
+        try invariant(configuration.termNumber <= memory.promised, "a primary has voted for its own term")
+        try invariant(cacheGrant.hiddenThrough == configuration.hiddenThrough, "the table hides the unproven entries")
+        let isCommitted = term.committedEdit == configuration.edit && configuration.complete == record?.complete.map(\.node)
+        try invariant(isCommitted || !isConfigurationCommitted, "writes wait until their configuration is committed")
     }
 }
 

@@ -40,7 +40,7 @@ extension PartitionReplica {
         )
         let encoded = ReplicationCodec.encode(steady: record)
         for index in writes.followers.indices {
-            writes.followers[index].sent = sequence
+            writes.noteSent(through: sequence, to: index)
             ReplicationCodec.append(
                 record: encoded,
                 at: .init(
@@ -76,6 +76,7 @@ extension PartitionReplica {
             writes.followers[index].stream == position.stream, position.sequence <= writes.followers[index].sent
         else { return nil }
         writes.followers[index].acknowledge(position.sequence)
+        precondition(isConfigurationCommitted, "a write is answered before its configuration is committed")
         writes.releaseHeld(into: &ended)
         return max(now + .milliseconds(1), min(reconcileSchedule.dueAt, writes.pending.first?.patientUntil ?? .never))
     }

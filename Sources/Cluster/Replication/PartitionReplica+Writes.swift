@@ -100,13 +100,12 @@ extension PartitionReplica {
     mutating func stream(
         _ records: [ReplicaRecord], first: UInt64, _ maintenance: ReplicationMessage.Maintenance? = nil, to index: Int
     ) {
-        var follower = writes.followers[index]
+        let follower = writes.followers[index]
         let batch = ReplicationMessage.Batch(
             stream: follower.stream, first: first, isStart: !follower.hasStarted, records: records,
             maintenance: maintenance)
-        follower.hasStarted = true
-        follower.sent = batch.last
-        writes.followers[index] = follower
+        writes.followers[index].hasStarted = true
+        writes.noteSent(through: batch.last, to: index)
         send(.replicate(batch), to: follower.copy.node)
     }
 

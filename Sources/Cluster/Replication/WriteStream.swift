@@ -55,6 +55,11 @@ struct WriteStream: Sendable {
         pending.append(write)
     }
 
+    mutating func noteSent(through last: UInt64, to index: Int) {
+        precondition(followers[index].acknowledged <= last && last <= sequence, "record \(last) of \(sequence) is sent")
+        followers[index].sent = last
+    }
+
     /// The next records to send to a follower, as many as fit in one message. Nil if it has been sent everything.
     func unsentRecords(to index: Int) -> (records: [ReplicaRecord], first: UInt64)? {
         let sent = max(followers[index].sent, logStart)
@@ -193,9 +198,15 @@ struct Follower: Hashable, Sendable {
 
     func hasPulled(since time: MonotonicTime) -> Bool { pulledAt > time }
 
+    /// The caller must have checked a `sequence` that a peer supplied, so that no message can stop this node.
     mutating func acknowledge(_ sequence: UInt64) {
-        acknowledged = max(acknowledged, sequence)
+        noteHeld(through: sequence)
         pullingSince = nil
+    }
+
+    mutating func noteHeld(through sequence: UInt64) {
+        precondition(sequence <= sent, "record \(sequence) is acknowledged, but only \(sent) were sent")
+        acknowledged = max(acknowledged, sequence)
     }
 
     /// Whether the follower was late and has not caught up yet. Another node stands in for it meanwhile.

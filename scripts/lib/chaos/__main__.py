@@ -12,7 +12,7 @@ import traceback
 import report
 from chaos.results import Failed, told
 from chaos.stage import REPLICAS, say
-from servers import raise_descriptor_limit
+from servers import Tribe, raise_descriptor_limit
 
 # The name of a scenario, its module and its function.
 SCENARIOS = {
@@ -70,6 +70,7 @@ def play(name: str, is_short: bool, replicas: int) -> tuple[str, bool]:
 def main() -> int:
     arguments = parse_arguments()
     raise_descriptor_limit()
+    Tribe.checks_invariants = True
     verdicts = {}
     options = " --short" if arguments.short else ""
     if arguments.replicas != REPLICAS:

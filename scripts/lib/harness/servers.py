@@ -181,6 +181,8 @@ class Tribe(Server):
     name = "tribe"
     # Settings that every settings file has, unless its author gives others. Benchmarks keep the program's defaults.
     file_defaults: dict = {}
+    # Whether nodes check their cores' invariants. Benchmarks leave that off.
+    checks_invariants = False
 
     def __init__(self, cores: str | None = None, loops: int = 1, memory: str | None = None,
                  settings: dict[str, str] | None = None, tokens: Path | None = None,
@@ -203,7 +205,8 @@ class Tribe(Server):
 
     def environment(self) -> dict[str, str]:
         inherited = {name: value for name, value in os.environ.items() if not name.startswith("TRIBE_")}
-        return inherited | self.settings
+        checks = {"TRIBE_CHECK_INVARIANTS": "1"} if self.checks_invariants else {}
+        return inherited | checks | self.settings
 
     def log(self) -> list[dict]:
         """The complete log lines so far; a line that is not JSON raises ValueError."""

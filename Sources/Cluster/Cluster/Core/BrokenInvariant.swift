@@ -1,7 +1,7 @@
 /// A core's state contradicts itself, which is always a bug.
 ///
-/// The larger cores have a method `checkInvariants()`. It walks their whole state, so only the simulator and tests call
-/// it. It throws instead of trapping, so that the simulator can name the seed and shrink its faults.
+/// The larger cores have a method `checkInvariants()`. The simulator calls it after each step, and real nodes by an
+/// `InvariantSchedule`. It throws instead of trapping, so that the simulator can name the seed and shrink its faults.
 package struct BrokenInvariant: Error, Equatable {
     /// The rule that does not hold.
     package let rule: String
