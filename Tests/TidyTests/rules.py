@@ -30,6 +30,8 @@ PLAIN_TASK = re.compile(r"(?<![\w.])(?<!-> )Task(?:\.detached)? \{")
 TUPLE_ASSIGNMENT = re.compile(
     r"(?:^|[{;]|\b(?:let|var|in)|\b(?:case\b.*|default):) *\([^=\n]*,[^=\n]*\) =\s+(?:(?:try|await|unsafe) )*\(",
     re.MULTILINE)
+JOB_MACHINE = re.compile(r"^Sources/.*/JobEngine/(?:Machine/|.*/JobMachine\+)")
+TRAP = re.compile(r"\b(?:precondition|preconditionFailure|fatalError)\(|\btry!")
 POLLING_HELPER = "waitUntil"
 IMPORT = re.compile(
     r"^\s*(?:@\w+(?:\(\w+\))?\s+)*(?:(?:package|public|internal|private|fileprivate)\s+)?"
@@ -124,6 +126,12 @@ def tasks_prefer_a_loop(files: list[File]) -> list[str]:
     return [f"{file.path}:{number}: a plain task starts Swift's thread pool; use loop.run"
             for file in swift_files(files) if file.path.startswith("Sources/")
             for number, line in numbered(file.text) if PLAIN_TASK.search(line)]
+
+
+def the_job_machine_never_traps(files: list[File]) -> list[str]:
+    """A trap would stop every copy at the same entry of the log, and again at each restart."""
+    return [f"{file.path}:{number}: throw a DatabaseError instead" for file in swift_files(files)
+            if JOB_MACHINE.search(file.path) for number, line in numbered(file.text) if TRAP.search(line)]
 
 
 def each_line_has_one_assignment(files: list[File]) -> list[str]:
@@ -256,7 +264,7 @@ def scripts_are_executable(files: list[File]) -> list[str]:
 RULES: list[Rule] = [
     files_have_at_most_500_lines, functions_have_at_most_70_lines, lines_have_at_most_120_columns,
     nothing_is_left_for_later, checks_are_never_switched_off,
-    unchecked_sendable_states_its_reason, tasks_prefer_a_loop,
+    unchecked_sendable_states_its_reason, tasks_prefer_a_loop, the_job_machine_never_traps,
     only_the_reactor_imports_c, layers_import_only_earlier_ones, lower_layers_do_without_foundation,
     tests_never_sleep, nothing_built_is_tracked, links_lead_somewhere,
     scripts_are_executable, each_line_has_one_assignment, old_releases_are_not_named,

@@ -8,7 +8,7 @@ extension JobMachine {
         guard machineVersion >= .families else { return .refused(.upgradePending) }
         if let answer = try beginStep(request.name, of: request.id, token) { return answer }
         var parent = try namedJob(request.id)
-        guard queue == nil || queue == queues.name(of: parent.queue) else { return .refused(.otherQueue) }
+        guard try queue == nil || queue == queues.name(of: parent.queue) else { return .refused(.otherQueue) }
         guard !isOrdered(parent.queue) else { return .refused(.orderedParent) }
 
         var counts = try families.counts(of: parent)
@@ -16,7 +16,7 @@ extension JobMachine {
         let answer = try finishStep(request.name, JobStep.spawnResult(count: children.count), of: parent)
         guard case .steps = answer else { return answer }
 
-        let queueIndex = queues.index(of: parent.queue)
+        let queueIndex = try queues.index(of: parent.queue)
         let tag = parent.id.parentTag
         for var child in children {
             child.tags.append(tag)

@@ -52,7 +52,7 @@ extension JobMachine {
 
     /// A cancelled job's size is part of its queue's `settledBytes`.
     private func resize(_ job: inout JobRow, by growth: Int) throws(DatabaseError) {
-        let queueIndex = queues.index(of: job.queue)
+        let queueIndex = try queues.index(of: job.queue)
         try spared?.noteGrowth(of: job, by: growth)
         queues[queueIndex].remove(job)
         job.size += growth

@@ -18,7 +18,7 @@ extension JobMachine {
     /// Announces the ready jobs of a queue that was paused or full: for each type, as many as the queue has room for.
     func noteReadyJobs(of queueIndex: Int) throws(DatabaseError) {
         let row = queues.rows[queueIndex]
-        let room = min(turns(of: row.id).room, JobLimits.jobsPerEntryMax)
+        let room = min(try turns(of: row.id).room, JobLimits.jobsPerEntryMax)
         guard room > 0 else { return }
         let line = try line(of: row.id)
         var firsts: [Turns.First] = []

@@ -12,7 +12,7 @@ extension JobMachine {
     private static let scheduledAttemptsMin: UInt32 = 3
 
     func noteFailure(of job: JobRow, _ error: JobError) throws(DatabaseError) {
-        let queue = queues.name(of: job.queue)
+        let queue = try queues.name(of: job.queue)
         failures.noteFailure(
             of: job.id, try kind(of: job), in: queue, error, isFirstAttempt: job.attempt == 1,
             suffices: Self.suffices(job, failedAttempts: job.attempt))
@@ -26,12 +26,12 @@ extension JobMachine {
     /// job's `QueueFailures.Kind`.
     func noteSuccess(of job: JobRow) throws(DatabaseError) {
         guard !failures.isEmpty else { return }
-        let queue = queues.name(of: job.queue)
+        let queue = try queues.name(of: job.queue)
         if failures.watches(type: job.type, in: queue) { failures.noteSuccess(try kind(of: job), in: queue) }
     }
 
-    func forgetFailures(of job: JobRow) {
-        if !failures.isEmpty { failures.forget(job.id, in: queues.name(of: job.queue)) }
+    func forgetFailures(of job: JobRow) throws(DatabaseError) {
+        if !failures.isEmpty { failures.forget(job.id, in: try queues.name(of: job.queue)) }
     }
 
     /// Rebuilds the streaks from a newly opened file, so that a restart does not make a failing queue look healthy.

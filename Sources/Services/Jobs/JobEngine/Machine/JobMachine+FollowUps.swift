@@ -29,7 +29,7 @@ extension JobMachine {
     /// All follow-ups of a QStash message are its callbacks.
     private func callbackSource(of job: JobRow, _ plan: JobPlan) throws(DatabaseError) -> CallbackSource? {
         guard machineVersion >= .gates, plan.message != nil else { return nil }
-        let summary = job.summary(queue: queues.name(of: job.queue))
+        let summary = job.summary(queue: try queues.name(of: job.queue))
         var details = JobDetails(summary: summary, payload: try tables.payload(of: job.id) ?? [])
         details.plan = plan
         return CallbackSource(details)

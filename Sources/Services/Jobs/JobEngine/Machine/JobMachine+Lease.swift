@@ -9,7 +9,7 @@ extension JobMachine {
             guard let queueIndex = queues.index(of: name), !queues.rows[queueIndex].isPaused else { continue }
             let queue = queues.rows[queueIndex].id
             let before = grant.jobs.count
-            grant.beginQueue(room: turns(of: queue).room)
+            grant.beginQueue(room: try turns(of: queue).room)
             if let types = try narrow(request.types, to: queue) { try lease(from: queueIndex, types, &grant) }
             if queues.rows[queueIndex][.ready] == 0 { poisonSuspects.noteEmpty(queue, named: name) }
             try automation.rules.noteLeases(grant.jobs.count - before, in: queue, at: time)
@@ -23,7 +23,7 @@ extension JobMachine {
     func mayGrant(_ request: LeaseRequest, id: WriteID?) throws(DatabaseError) -> Bool {
         if let id, try requests.outcome(of: id, at: time) != nil { return true }
         var grant = Grant(request)
-        for queueIndex in request.queues.compactMap(queues.index) where turns(of: queues.rows[queueIndex].id).room > 0 {
+        for queueIndex in request.queues.compactMap(queues.index) where try turns(of: queues.rows[queueIndex].id).room > 0 {
             let row = queues.rows[queueIndex]
             guard !row.isPaused, row[.ready] > 0, let types = try narrow(request.types, to: row.id),
                 let first = try candidates(queueIndex, types, 1, grant).first
@@ -201,7 +201,7 @@ extension JobMachine {
     /// entry number, which a lease uses as its token, and could delete a candidate.
     func discard(_ job: inout JobRow, as cause: CancelCause) throws(DatabaseError) {
         if machineVersion >= .safeDefaults { job.extras.insert(cause == .expired ? .expired : .replaced) }
-        if cause == .expired { noteDropped(job, .expired(isOfSchedule: job.isOfSchedule)) }
+        if cause == .expired { try noteDropped(job, .expired(isOfSchedule: job.isOfSchedule)) }
         try releaseUniqueKey(of: &job)
         try move(&job, to: .cancelled, at: time)
         try tables.update(job)
@@ -210,7 +210,7 @@ extension JobMachine {
     func leased(_ job: JobRow, _ stored: [UInt8]) throws(DatabaseError) -> LeasedJob {
         let payload = job.json(of: stored)
         var leased = LeasedJob(
-            id: job.id, queue: queues.name(of: job.queue), type: job.type, payload: payload, attempt: job.attempt,
+            id: job.id, queue: try queues.name(of: job.queue), type: job.type, payload: payload, attempt: job.attempt,
             attemptsMax: job.head.attemptsMax, token: job.token, expiresAt: WallTime(milliseconds: job.rank),
             enqueuedAt: job.enqueuedAt,
             priority: job.head.priority, tags: job.head.tags)

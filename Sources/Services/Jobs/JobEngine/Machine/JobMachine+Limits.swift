@@ -24,18 +24,18 @@ extension JobMachine {
         try table.set(table[queue.id].map(RulesChange(rules, [.messages]).applied) ?? rules, of: queue, at: time)
     }
 
-    func turns(of queue: QueueID) -> Turns {
+    func turns(of queue: QueueID) throws(DatabaseError) -> Turns {
         let isStrict = machineVersion >= .strictTurns
         guard !automation.rules.rows.isEmpty, let row = automation.rules.rows[queue] else {
             return Turns(isStrict: isStrict)
         }
-        let counts = queues.rows[queues.index(of: queue)]
+        let counts = try queues.rows[queues.index(of: queue)]
         return Turns(row.setup.rules, row.window, counts: counts, isStrict: isStrict, at: time)
     }
 
     /// Reads which of a queue's ready jobs may start. The answer holds until one of its jobs changes.
     func line(of queue: QueueID) throws(DatabaseError) -> Turns.Line {
-        let turns = turns(of: queue)
+        let turns = try turns(of: queue)
         let frontCount = try tables.countAtFront(of: queue, max: turns.frontCountMax)
         guard machineVersion >= .strictOrder, let length = turns.lineLength else {
             return turns.line(frontCount: frontCount)
@@ -46,7 +46,7 @@ extension JobMachine {
     /// Whether the concurrencies of its queue and its key let a ready or held job run out of turn. Jobs at the front
     /// count as running, also in a queue that is not ordered, since they may be between two steps.
     func hasSlot(for job: JobRow) throws(DatabaseError) -> Bool {
-        let turns = turns(of: job.queue)
+        let turns = try turns(of: job.queue)
         let frontCount = try tables.countAtFront(of: job.queue, max: turns.freeSlots ?? 0)
         guard turns.hasSlot(rank: job.rank, frontCount: frontCount) else { return false }
         guard job.extras.contains(.limit) else { return true }
@@ -133,7 +133,7 @@ extension JobMachine {
         let room = min(try keys.room(of: key, row, at: time), JobLimits.jobsPerEntryMax)
         let ready = try keys.count(.ready, of: key, max: room)
         let heldAtFront = ready == 0 ? 0 : try keys.countHeldAtFront(of: key, max: room)
-        let wanted = turns(of: key.queue).admissions(room: room, ready: ready, heldAtFront: heldAtFront)
+        let wanted = try turns(of: key.queue).admissions(room: room, ready: ready, heldAtFront: heldAtFront)
         let (admitted, hasMore) = try admit(wanted, of: key, &budget, keys)
 
         if hasMore {

@@ -32,7 +32,7 @@ extension JobMachine {
     }
 
     func summary(of job: JobRow) throws(DatabaseError) -> JobSummary {
-        var summary = job.summary(queue: queues.name(of: job.queue))
+        var summary = job.summary(queue: try queues.name(of: job.queue))
         if job.head.$sequence || job.extras.contains(.gated) {
             summary.sequencePosition = try sequencePosition(of: job)
         }

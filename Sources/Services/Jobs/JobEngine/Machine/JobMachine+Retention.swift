@@ -93,7 +93,7 @@ extension JobMachine {
             return true
         }
 
-        if job.state == .dead { noteDropped(job, .deletedDead) }
+        if job.state == .dead { try noteDropped(job, .deletedDead) }
         beginChange()
         try remove(job)
         return true
@@ -118,7 +118,7 @@ extension JobMachine {
         try remove(job)
     }
 
-    func noteDropped(_ job: JobRow, _ cause: DroppedJob.Cause) {
-        dropped.append(DroppedJob(id: job.id, queue: queues.name(of: job.queue), type: job.type, cause: cause))
+    func noteDropped(_ job: JobRow, _ cause: DroppedJob.Cause) throws(DatabaseError) {
+        dropped.append(DroppedJob(id: job.id, queue: try queues.name(of: job.queue), type: job.type, cause: cause))
     }
 }

@@ -103,7 +103,7 @@ extension JobMachine {
         try move(&job, to: .completed, at: time)
         try tables.update(job)
 
-        let queueIndex = queues.index(of: job.queue)
+        let queueIndex = try queues.index(of: job.queue)
         queues[queueIndex].completed += 1
         try noteSuccess(of: job)
         try followUp(job, result: result)
@@ -116,7 +116,7 @@ extension JobMachine {
     ) throws(DatabaseError) -> Settled {
         try endAttempt(&job, .failed, error)
         clearSuspicion(of: &job)
-        queues[queues.index(of: job.queue)].failed += 1
+        queues[try queues.index(of: job.queue)].failed += 1
         // A final failure is the worker's deliberate choice, and no sign of a broken handler.
         let isLast = job.attempt >= job.head.attemptsMax
         if !isFinal, isLast || !error.isPoll { try noteFailure(of: job, error) }

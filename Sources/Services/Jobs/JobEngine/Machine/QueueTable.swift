@@ -81,10 +81,12 @@ struct QueueTable {
 
     func holds(_ id: QueueID) -> Bool { indexesByID[id] != nil }
 
-    func name(of id: QueueID) -> String { rows[index(of: id)].name }
+    func name(of id: QueueID) throws(DatabaseError) -> String { rows[try index(of: id)].name }
 
-    func index(of id: QueueID) -> Int {
-        guard let index = indexesByID[id] else { preconditionFailure("a job of queue \(id.rawValue), which is gone") }
+    func index(of id: QueueID) throws(DatabaseError) -> Int {
+        guard let index = indexesByID[id] else {
+            throw DatabaseError(.corrupt, "a row names queue \(id.rawValue), which does not exist")
+        }
         return index
     }
 

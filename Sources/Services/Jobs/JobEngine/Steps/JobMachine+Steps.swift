@@ -105,7 +105,7 @@ extension JobMachine {
         guard case .steps = answer else { return answer }
         if step.state == .waiting {
             _ = try settle(Settlement(id: id, token: token, outcome: .release(after: deadline.since(time))))
-            waitCounts[queues.name(of: job.queue), default: 0] += 1
+            waitCounts[try queues.name(of: job.queue), default: 0] += 1
         }
         return .steps([step.withResultOfEvent(among: waits)])
     }
