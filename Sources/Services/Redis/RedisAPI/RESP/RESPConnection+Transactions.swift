@@ -58,7 +58,7 @@ extension RESPConnection {
         }
     }
 
-    func run(_ control: ControlCommand, _ call: CommandCall, _ arguments: Arguments) {
+    func runControlCommand(_ control: ControlCommand, _ call: CommandCall, _ arguments: Arguments) {
         do throws(CommandError) {
             switch control {
             case .multi: try begin()
