@@ -8,5 +8,5 @@ FILE = Path(__file__).resolve().parents[1] / "ClusterTests" / "Vectors" / "place
 
 def test_the_vectors_are_those_of_the_second_implementation():
     assert FILE.read_text() == placement.vectors(), (
-        "python3 scripts/lib/harness/placement.py vectors > Tests/ClusterTests/Vectors/placement.json writes them anew"
+        "python3 scripts/lib/harness/placement.py vectors > Tests/Unit/ClusterTests/Vectors/placement.json writes them anew"
     )

@@ -1,6 +1,6 @@
 """Tokens: how a node starts with them, how they change while it runs, clients that have one, and that none leaks.
 
-Who may call which route and command is tested from the tables themselves, in Tests/NodeTests/Access.
+Who may call which route and command is tested from the tables themselves, in Tests/Unit/NodeTests/Host/Access.
 """
 import json
 import os

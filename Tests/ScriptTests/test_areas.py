@@ -6,7 +6,7 @@ AREAS = [line.split("|") for line in (TESTS / "areas").read_text().splitlines() 
 
 
 def test_the_areas_have_all_unit_test_targets():
-    targets = {folder.name for folder in TESTS.glob("*Tests") if any(folder.rglob("*.swift"))}
+    targets = {folder.name for folder in TESTS.glob("*/*Tests") if folder.is_dir()}
     # Its folder is Tests/Fuzz, which is also a program.
     targets.add("FuzzTests")
     assert {target for _, listed, _ in AREAS for target in listed.split()} == targets
@@ -29,7 +29,7 @@ def test_the_everyday_list_names_tests_that_exist_and_would_run():
         if not line or line.startswith("#"):
             continue
         if line.endswith("Tests"):
-            assert any((TESTS / line).rglob("*.swift")), line
+            assert any(TESTS.glob(f"*/{line}/**/*.swift")), line
             continue
         file, _, name = line.partition("::")
         blocks = (TESTS / "Integration" / file).read_text().split("\n\n\n")

@@ -17,7 +17,7 @@ BUILD_PROGRESS = re.compile(r"\[\d+/\d+\] ")
 UNIT_PROGRESS = re.compile(r"(\x1b\[\d+m)?[◇✔➜]")
 LINES_PER_DOT = {BUILD_PROGRESS: 5, UNIT_PROGRESS: 40}
 DOTS_PER_LINE = 80
-# The comment of the trait in Tests/TestSupport/SlowTests.swift.
+# The comment of the trait in Tests/Unit/TestSupport/SlowTests.swift.
 SLOW_REASON = "slow without optimisation"
 SLOWEST_FILES = 10
 

@@ -3,7 +3,7 @@
 It shares nothing with Sources/Cluster/Cluster but what docs/internals/cluster.md says. The vectors of the Swift tests
 come from here, so the two check each other:
 
-    python3 scripts/lib/harness/placement.py vectors > Tests/ClusterTests/Vectors/placement.json
+    python3 scripts/lib/harness/placement.py vectors > Tests/Unit/ClusterTests/Vectors/placement.json
     python3 scripts/lib/harness/placement.py example       the worked example of docs/internals/cluster.md
 
 Needs libxxhash, which Tribe needs too.

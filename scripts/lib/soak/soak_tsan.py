@@ -53,7 +53,7 @@ def prove(arguments: argparse.Namespace) -> tuple[str, bool]:
 def threaded_suites() -> list[str]:
     """The suites that use threads, directly or through helpers. The others test pure cores, which cannot race."""
     suites = []
-    for target in (REPOSITORY / "Tests").glob("*Tests"):
+    for target in (REPOSITORY / "Tests").glob("*/*Tests"):
         texts, names = [file.read_text() for file in target.rglob("*.swift")], set(THREADED)
         while found := [text for text in texts if names & set(re.findall(r"\w+", re.sub(r"//.*", "", text)))]:
             texts = [text for text in texts if text not in found]

@@ -54,7 +54,7 @@ struct JobWireTests {
 
     /// A kind never changes: each release reads what the ones before it wrote. A kind without a file gets one here.
     @Test func everyKindIsWrittenAsInTheCorpus() throws {
-        let folder = URL(filePath: #filePath).deletingLastPathComponent().appending(path: "../Corpus/jobs")
+        let folder = URL(filePath: #filePath).deletingLastPathComponent().appending(path: "../../Corpus/jobs")
         for (name, bytes) in JobSamples.all {
             let file = folder.appending(path: name)
             guard let kept = try? Data(contentsOf: file) else {

@@ -7,7 +7,7 @@ import Web
 
 struct DiagnosticTests {
     private static let root = URL(fileURLWithPath: #filePath).deletingLastPathComponent()
-        .appending(path: "../../..").standardized
+        .appending(path: "../../../../..").standardized
 
     private static func lines(_ diagnostics: [Diagnostic], hasDataDirectory: Bool = true) -> [String] {
         diagnostics.gauges(hasDataDirectory: hasDataDirectory).samples.map { sample in

@@ -6,7 +6,7 @@ import Testing
 
 @Suite struct CommandLineManualTests {
     private static let file = URL(fileURLWithPath: #filePath).deletingLastPathComponent()
-        .appending(path: "../../../docs/cli.md").standardized
+        .appending(path: "../../../../docs/cli.md").standardized
 
     @Test func theManualIsWhatHelpSays() throws {
         let text = try CommandLineManual.text()

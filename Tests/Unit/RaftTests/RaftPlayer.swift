@@ -18,7 +18,7 @@ struct RaftPlayer {
     }
 
     static func url(_ name: String) -> URL {
-        URL(filePath: #filePath).deletingLastPathComponent().appending(path: "../Transcripts/raft/\(name).txt")
+        URL(filePath: #filePath).deletingLastPathComponent().appending(path: "../../Transcripts/raft/\(name).txt")
     }
 
     /// The file with the answers that its commands get now.

@@ -6,7 +6,7 @@ import Testing
 
 @Suite struct SettingsManualTests {
     private static let root = URL(fileURLWithPath: #filePath).deletingLastPathComponent()
-        .appending(path: "../../..").standardized
+        .appending(path: "../../../../..").standardized
 
     @Test func theManualIsWhatTheTableSays() throws {
         let file = Self.root.appending(path: "docs/settings.md")

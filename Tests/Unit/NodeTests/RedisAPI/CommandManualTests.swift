@@ -6,7 +6,7 @@ import Testing
 
 @Suite struct CommandManualTests {
     private static let file = URL(fileURLWithPath: #filePath).deletingLastPathComponent()
-        .appending(path: "../../docs/commands.md").standardized
+        .appending(path: "../../../../docs/commands.md").standardized
 
     @Test func theManualIsWhatTheTableSays() throws {
         let text = CommandManual(table: .shared).text

@@ -85,8 +85,8 @@ private func quoted(_ bytes: Span<UInt8>) -> String {
 
 /// Tests/Corpus/http, which the fuzzer and the raw-socket tests share.
 enum HTTPCorpus {
-    static let root = URL(filePath: #filePath).deletingLastPathComponent().deletingLastPathComponent()
-        .appending(path: "Corpus/http")
+    static let root = URL(filePath: #filePath).deletingLastPathComponent().appending(path: "../../Corpus/http")
+        .standardized
 
     static func bytes(_ path: String) throws -> [UInt8] {
         try Array(Data(contentsOf: root.appending(path: path)))

@@ -4,7 +4,7 @@ import Testing
 
 /// This target also links the assets into the program of all unit tests, so `TEST_TARGETS` never leaves it out.
 struct AssetTests {
-    private static let root = URL(filePath: #filePath).appending(path: "../../..").standardized.path()
+    private static let root = URL(filePath: #filePath).appending(path: "../../../..").standardized.path()
 
     @Test func theTableListsEveryFileOfTheDashboard() throws {
         let paths = try FileManager.default.subpathsOfDirectory(atPath: "\(Self.root)/Sources/Node/Dashboard")

@@ -12,7 +12,7 @@ struct JSONCorpusDocument: Sendable, CustomTestStringConvertible {
     var isAccepted: Bool { kind == "y" || kind == "i+" }
     var testDescription: String { "\(kind) \(name)" }
 
-    static let folder = URL(filePath: #filePath).deletingLastPathComponent().appending(path: "../Corpus/json")
+    static let folder = URL(filePath: #filePath).deletingLastPathComponent().appending(path: "../../Corpus/json")
 
     static let all: [JSONCorpusDocument] = {
         guard let text = try? String(contentsOf: folder.appending(path: "documents.txt"), encoding: .utf8) else {

@@ -6,7 +6,7 @@ import Testing
 
 /// The parser accepts every `tribe …` in the code blocks of the users' pages. None of them is run.
 struct ManualCommandTests {
-    private static let root = URL(filePath: #filePath).deletingLastPathComponent().appending(path: "../../..")
+    private static let root = URL(filePath: #filePath).deletingLastPathComponent().appending(path: "../../../..")
 
     private static func pages() throws -> [String] {
         let names = try FileManager.default.contentsOfDirectory(atPath: root.appending(path: "docs").path())
