@@ -1,10 +1,10 @@
 package import Reactor
 
-// A group with nothing to do replaces its heartbeats and their answers by *pulses*, which the shell exchanges for all
-// groups together. A pulse says only "this copy is open, in this term, in the role that you know". It moves timers and
-// nothing else, so it can commit no entry and confirm no read.
+// A group with nothing to do replaces its heartbeats and their answers by *coalesced heartbeats*, which the shell
+// exchanges for all groups together. Such a heartbeat says only "this copy is open, in this term, in the role that you
+// know". It moves timers and nothing else, so it can commit no entry and confirm no read.
 //
-// Followers always pulse. A leader rests only while all of them do, so a member that knows no pulses gets heartbeats.
+// Followers always send them. A leader *quiesces* only while all do, so a member without them gets plain heartbeats.
 
 /// A sign of life from one member of a group.
 package struct CoalescedHeartbeat: Hashable, Sendable {
@@ -22,7 +22,7 @@ package struct CoalescedHeartbeat: Hashable, Sendable {
 
 /// How long a leader has had nothing to replicate.
 struct IdlePeriod: Hashable, Sendable {
-    /// The end of the log, and the leader's last message, when the calm began.
+    /// The end of the log, and the leader's last message, when the idle period began.
     let index: LogIndex
     let number: UInt64
     var heartbeats = 0
@@ -31,14 +31,14 @@ struct IdlePeriod: Hashable, Sendable {
 
 extension RaftCore {
     private static var idleHeartbeatsMin: Int { 4 }
-    /// How long a pulse counts: one may be late.
+    /// How long a coalesced heartbeat counts: one may be late.
     private static var coalescedLifetime: Interval { 2 * CoalescedHeartbeat.interval }
-    /// How much further apart pulses are than heartbeats.
+    /// How much further apart they are than plain heartbeats.
     private static var coalescedSlack: Interval { .milliseconds(150) }
 
     package var isQuiesced: Bool { leadership.idlePeriod?.isQuiesced == true }
 
-    /// Decides whether a leader rests, and returns the members that are to get a pulse.
+    /// Decides whether a leader quiesces, and returns the members that are to get a coalesced heartbeat.
     package mutating func coalescedHeartbeat(at now: MonotonicTime) -> (
         heartbeat: CoalescedHeartbeat, members: [RaftMember]
     ) {
@@ -82,7 +82,7 @@ extension RaftCore {
         }
     }
 
-    /// Ends the calm, and with it the rest, if there is something to replicate.
+    /// Ends the idle period, and with it the quiescence, if there is something to replicate.
     mutating func endIdlePeriodIfBusy() {
         guard let index = leadership.idlePeriod?.index, index != log.lastIndex || !isFullyReplicated else { return }
         resumeHeartbeats()
@@ -110,7 +110,7 @@ extension RaftCore {
             leadership.reads.confirmed == lastRead
         else { return false }
         for follower in leadership.followers {
-            // A message from within the calm has told the follower what is committed.
+            // A message from within the idle period has told the follower what is committed.
             guard follower.answered > idlePeriod.number, follower.isActive(at: now, settings),
                 let time = follower.coalescedHeartbeatAt,
                 now < time + Self.coalescedLifetime

@@ -1,11 +1,11 @@
 package import Cluster
 
-//     message   log 8 | term 8 | kind 1 | body
-//     ask       purpose 1 | index 8 | term 8
-//     vote      pre-vote 1 | granted 1
-//     append    number 8 | previous 8 + 8 | committed 8 | released 8 | count 4 | entries
-//     entry     term 8 | kind 1 | length 4 | bytes
-//     appended  number 8 | matches 1 | index 8, or: index 8 | term 8 | last 8
+//     message                log 8 | term 8 | kind 1 | body
+//     requestVote            purpose 1 | index 8 | term 8
+//     requestVoteResponse    pre-vote 1 | granted 1
+//     appendEntries          number 8 | previous 8 + 8 | committed 8 | released 8 | count 4 | entries
+//     entry                  term 8 | kind 1 | length 4 | bytes
+//     appendEntriesResponse  number 8 | accepted 1 | index 8, or: index 8 | term 8 | last 8
 //
 // Numbers are little-endian. A message must end where its body ends.
 extension RaftMessage {

@@ -29,7 +29,7 @@ package struct PartitionCounts: Equatable, Sendable {
 
     package init() {}
 
-    /// Updates a census of `before` to one of `states`. If the view is the same, only partitions whose record has
+    /// Updates the counts of `before` to those of `states`. If the view is the same, only partitions whose record has
     /// changed are recounted: a node does this ten times a second while partitions move, and its clients wait
     /// meanwhile. Pass nil as `before` for the first count.
     package mutating func update(from before: PartitionStates?, to states: PartitionStates) {

@@ -1,12 +1,12 @@
 package import Cluster
 
-/// One node's time as primary of a partition. A later reign has a higher number.
+/// Numbers one node's time as primary of a partition, like Kafka's leader epoch. A later one is higher.
 package struct PrimaryEpoch: Hashable, Comparable, Sendable {
     package let rawValue: UInt64
 
-    /// Lower than any real reign.
+    /// Lower than any real primary epoch.
     package static let none = PrimaryEpoch(rawValue: 0)
-    /// A record with a higher reign is refused, because it would leave no room for successors.
+    /// A record with a higher primary epoch is refused, because it would leave no room for successors.
     package static let highest = PrimaryEpoch(rawValue: UInt64.max / 2)
 
     package init(rawValue: UInt64) {
@@ -34,8 +34,8 @@ package struct CopyID: Hashable, Comparable, Sendable {
     }
 }
 
-/// Identifies one edit of one reign's record. It includes the primary because both sides of a split may begin a reign
-/// with the same number.
+/// Identifies one edit of one primary epoch's record. It includes the primary because both sides of a split may begin a
+/// primary epoch with the same number.
 package struct RecordVersion: Hashable, Sendable {
     package var primaryEpoch: PrimaryEpoch
     package var primary: CopyID
@@ -47,8 +47,8 @@ package struct RecordVersion: Hashable, Sendable {
         self.edit = edit
     }
 
-    /// The higher reign wins; then the primary that is earlier in `order`, with unlisted nodes last; then the later
-    /// boot id; then the higher edit.
+    /// The higher primary epoch wins; then the primary that is earlier in `order`, with unlisted nodes last; then the
+    /// later boot id; then the higher edit.
     func beats(_ other: RecordVersion, order: [NodeID]) -> Bool {
         if primaryEpoch != other.primaryEpoch { return primaryEpoch > other.primaryEpoch }
         if primary.node != other.primary.node {
@@ -61,21 +61,21 @@ package struct RecordVersion: Hashable, Sendable {
     }
 }
 
-/// Names a partition's primary and its complete copies (cache rule: records). Only the primary of a reign edits its
-/// record.
+/// Names a partition's primary and its complete copies (cache rule: records). Only that primary edits the record.
 package struct PartitionRecord: Hashable, Sendable {
     package var primaryEpoch: PrimaryEpoch
-    /// Increases with every edit within a reign. Zero is reserved for the record that a predecessor publishes in a
-    /// handover. A primary that takes over by itself starts at 1, because its predecessor may have just named it under
-    /// the same reign number.
+    /// Increases with every edit within a primary epoch. Zero is reserved for the record that a predecessor publishes
+    /// in a handover. A primary that takes over by itself starts at 1, because its predecessor may have just named it
+    /// under the same primary epoch.
     package var edit: UInt32
     package var primary: CopyID
     /// The copies known to hold every acknowledged write, including the primary. Sorted.
     package var complete: [CopyID]
-    /// Nodes that may hold entries that this reign has never seen. Sorted. The reign is partial until this is empty.
+    /// Nodes that may hold entries that this primary epoch has never seen. Sorted. The primary epoch is partial until
+    /// this is empty.
     package var missed: [NodeID]
-    /// The last record of the whole reign that this partial one follows. Nil if this reign is whole, or if no earlier
-    /// whole reign was known.
+    /// The last record of the whole primary epoch that this partial one follows. Nil if this primary epoch is whole, or
+    /// if no earlier whole primary epoch was known.
     package var base: RecordVersion?
 
     /// A record with a higher edit is refused, because it would leave too little room for further edits.
@@ -100,17 +100,19 @@ package struct PartitionRecord: Hashable, Sendable {
 
     package var recordVersion: RecordVersion { RecordVersion(primaryEpoch: primaryEpoch, primary: primary, edit: edit) }
 
-    /// The latest record of a whole reign: this record if it is whole, otherwise its base.
+    /// The latest record of a whole primary epoch: this record if it is whole, otherwise its base.
     var foundation: RecordVersion? { isPartial ? base : recordVersion }
 
     /// Resolves a conflict between records (cache rule: record conflicts). The later foundation wins. With equal
     /// foundations, a whole record beats a partial one **while one of its complete copies is alive**, and loses
-    /// otherwise. Then the later edition wins. This is a total order for nodes that agree on which nodes are alive.
+    /// otherwise. Then the later record version wins. This is a total order for nodes that agree on which nodes are
+    /// alive.
     ///
-    /// Without `base` the order would have cycles: the record of a node that slept through a whole reign beats the
-    /// partial reign that followed, which beats the dead whole reign, which beats the sleeper. A base with only the
-    /// reign number would still have cycles: if a dead primary's last edit struck some copies, an earlier edit that
-    /// lists them beats the partial reign that followed the last edit. See docs/internals/replication.md.
+    /// Without `base` the order would have cycles: the record of a node that slept through a whole primary epoch beats
+    /// the partial primary epoch that followed, which beats the dead whole primary epoch, which beats the sleeper. A
+    /// base with only the primary epoch would still have cycles: if a dead primary's last edit removed some copies, an
+    /// earlier edit that lists them beats the partial primary epoch that followed the last edit. See
+    /// docs/internals/replication.md.
     ///
     /// - Parameter isAlive: whether the copy's node is alive with the same boot id.
     /// - Parameter order: all roster nodes in placement order. An unlisted node comes last.
@@ -128,7 +130,7 @@ package struct PartitionRecord: Hashable, Sendable {
 
     func isComplete(_ copy: CopyID) -> Bool { complete.contains(copy) }
 
-    /// Whether both records are edits of the same reign of the same primary.
+    /// Whether both records are edits of the same primary epoch of the same primary.
     func isSamePrimaryEpoch(as other: PartitionRecord) -> Bool {
         primaryEpoch == other.primaryEpoch && primary == other.primary
     }

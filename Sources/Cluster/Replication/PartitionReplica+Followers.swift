@@ -102,7 +102,7 @@ extension PartitionReplica {
 
     func hasDeclined(_ id: NodeID) -> Bool { now < (primaryState?.declined[id] ?? .zero) }
 
-    /// Strikes all other copies once every owner is complete.
+    /// Removes all other copies from the complete ones once every owner is complete.
     private mutating func trim() {
         let owners = self.owners
         guard case .serving = primaryState?.phase, let record, owners.contains(own.node),
@@ -111,7 +111,7 @@ extension PartitionReplica {
         markIncomplete(Set(record.complete.filter { !owners.contains($0.node) && sparedUntil($0) ?? .zero <= now }))
     }
 
-    /// Strikes the copy and stops its stream until it is admitted again.
+    /// Removes the copy from the complete ones, and stops its stream until it is admitted again.
     mutating func dismissFollower(_ copy: CopyID) {
         markIncomplete([copy])
         writes.followers.removeAll { $0.copy == copy }

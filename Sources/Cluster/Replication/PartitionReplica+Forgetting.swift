@@ -35,7 +35,7 @@ extension PartitionReplica {
         guard store.digestRoot == root, !isMistrusted else { return dismissal.noteReportOutdated(at: now) }
         guard !view.isStopping else { return dismissal.noteDismissalWhileStopping() }
         dropAll(&store)
-        // These write receipts belong to the dropped contents. The primary sends them again if this node follows again.
+        // These cached replies belong to the dropped contents. The primary sends them again if this node follows again.
         cachedRepliesAhead = [:]
     }
 
@@ -59,7 +59,7 @@ extension PartitionReplica {
 
     // MARK: Tombstones
 
-    /// Notes the recent writes that these complete copies may have missed, as they are struck or lost. Call this while
+    /// Notes the recent writes that these complete copies may have missed, as they are removed or lost. Call this while
     /// they are still followers.
     mutating func noteMissedWrites(by copies: Set<CopyID>) {
         guard let record else { return }

@@ -23,16 +23,19 @@ package enum HomeFitness: Comparable, Sendable {
 /// Handover: between living nodes, only the primary can pass its role on (cache rule: handover).
 ///
 /// 1. The primary stops taking writes, and waits until all pending ones are answered, those of durable databases too.
-/// 2. It sends the heir an offer with its digest, on the same link as the stream and behind all of its writes.
-/// 3. If the heir's digest is equal, the heir replies that it is ready, and waits.
-/// 4. The primary publishes the next reign in the heir's name. This is final, whether or not the heir hears of it; if
-///    the heir is lost, the usual takeover follows. Before this step the primary may cancel, and does so on a timeout.
+/// 2. It sends the successor an offer with its digest, on the same link as the stream and behind all of its writes.
+/// 3. If the successor's digest is equal, the successor replies that it is ready, and waits.
+/// 4. The primary publishes the next primary epoch in the successor's name. This is final, whether or not the successor
+/// hears of it; if
+///    the successor is lost, the usual takeover follows. Before this step the primary may cancel, and does so on a
+///    timeout.
 ///
-/// A primary that is leaving, logless, full or unable tries all complete followers in turn. Only a fit heir accepts,
-/// except that an unfit one accepts a leaving primary's second offer, so that a drain always ends.
+/// A primary that is leaving, logless, full or unable tries all complete followers in turn. Only a fit successor
+/// accepts, except that an unfit one accepts a leaving primary's second offer, so that a drain always ends.
 ///
-/// An heir that only lacks memory still relieves a primary that is worse off. The number of offers in quick succession
-/// tells it how bad things are: a full primary makes one, an unable one two, and a logless one does not stop.
+/// A successor that only lacks memory still relieves a primary that is worse off. The number of offers in quick
+/// succession tells it how bad things are: a full primary makes one, an unable one two, and a logless one does not
+/// stop.
 extension PartitionReplica {
     mutating func yieldIfDue(_ store: inout some ReplicaStore & ~Copyable) {
         reconcileRefusal()
@@ -54,8 +57,8 @@ extension PartitionReplica {
         }
     }
 
-    /// Once the heir has claimed a durable database's log, this node cannot learn whether its last append was stored.
-    /// So it waits for that, and longer than for its followers.
+    /// Once the successor has claimed a durable database's log, this node cannot learn whether its last append was
+    /// stored. So it waits for that, and longer than for its followers.
     private var settleDeadline: MonotonicTime {
         guard hasUnstoredChanges else { return now + settings.offerTime }
         return max(now + settings.mistrustTime, view.isLeaving ? offers.leaveTurnAt + settings.storeTimeMax : .zero)
@@ -112,7 +115,7 @@ extension PartitionReplica {
         primaryState?.nextYieldAt = now + settings.mistrustTime
     }
 
-    /// Cancels a handover whose heir has refused it or has not answered.
+    /// Cancels a handover whose successor has refused it or has not answered.
     private mutating func skipSuccessor(_ successor: CopyID) {
         cancelHandover()
         guard !seeksSuccessor else {
@@ -140,7 +143,7 @@ extension PartitionReplica {
         primaryState?.nextYieldAt = now + (isLasting ? settings.refusedOfferInterval : pause)
     }
 
-    /// Ends the long backoff of `skipSuccessor` once this node has to give up the role, or the heir has restarted.
+    /// Ends the long backoff of `skipSuccessor` once this node has to give up the role, or the successor has restarted.
     private mutating func reconcileRefusal() {
         guard let successor = primaryState?.refusal?.successor, let due = primaryState?.nextYieldAt,
             isHurried || !view.isAlive(successor)
@@ -159,7 +162,7 @@ extension PartitionReplica {
             isPrimaryLeaving: view.peer(primary.node)?.isLeaving == true, at: now, window: repetitionTime)
     }
 
-    /// The heir's side of an offer.
+    /// The successor's side of an offer.
     mutating func offered(
         _ offer: ReplicationMessage.Offer, from primary: CopyID, in primaryEpoch: PrimaryEpoch,
         _ store: inout some ReplicaStore & ~Copyable
@@ -193,7 +196,8 @@ extension PartitionReplica {
         for follower in followers { send(.record(next), to: follower.copy.node) }
     }
 
-    /// Cancels the handover because the heir is unfit or differs. Returns false if `session` is not the current offer.
+    /// Cancels the handover because the successor is unfit or differs. Returns false if `session` is not the current
+    /// offer.
     mutating func refusedOffer(_ session: UInt64, by copy: CopyID) -> Bool {
         guard case .yielding(let successor, let offer, _) = primaryState?.phase, successor == copy, offer == session
         else {

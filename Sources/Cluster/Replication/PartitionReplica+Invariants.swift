@@ -5,7 +5,7 @@ import Reactor
 extension PartitionReplica {
     /// Call this between two steps.
     package func checkInvariants() throws(BrokenInvariant) {
-        try invariant((record?.primaryEpoch ?? .none) <= known.highest, "no known reign is above the highest")
+        try invariant((record?.primaryEpoch ?? .none) <= known.highest, "no known primary epoch is above the highest")
         try invariant(!isMistrusted || trust.informedAt == .never, "a node that mistrusts its state is not informed")
         try invariant(!trees.isReplaying, "a backlog is applied within one step")
         try writes.checkInvariants()
@@ -14,8 +14,8 @@ extension PartitionReplica {
         guard let primaryState else {
             return try invariant(writes.isQuiet && writes.followers.isEmpty, "only a primary has a stream of writes")
         }
-        try invariant(record?.primary == own, "the record names the node that reigns")
-        try invariant(primaryState.since <= (record?.primaryEpoch ?? .none), "a reign's number never falls")
+        try invariant(record?.primary == own, "the record names the primary")
+        try invariant(primaryState.since <= (record?.primaryEpoch ?? .none), "a primary epoch never falls")
         try invariant(source == nil, "a primary follows no other node")
         try invariant(writes.follower(own.node) == nil, "a primary is not its own follower")
         try invariant(

@@ -13,7 +13,7 @@ extension PartitionReplica {
         if primaryState != nil { return true }
         guard !store.isVacant, !dismissal.isReleased else { return false }
         guard !isMistrusted, let record, record.isComplete(own) else { return true }
-        // Any complete copy counts, not only the heirs: an owner without room has a stand-in.
+        // Any complete copy counts, not only the successors: an owner without room has a stand-in.
         let staying = record.complete.count { copy in
             copy != own && isAlive(copy) && !(view.peer(copy.node)?.isLeaving ?? true)
         }

@@ -2,8 +2,8 @@ import Cluster
 import DequeModule
 package import Reactor
 
-/// Chooses between records, and begins and ends reigns (cache rules: records, record conflicts, boot ids, takeover,
-/// catch-up, overruling).
+/// Chooses between records, and begins and ends primary epochs
+/// (cache rules: records, record conflicts, boot ids, takeover, catch-up, overruling).
 extension PartitionReplica {
     /// - Parameter sender: the node that sent the record, or nil for gossip. If its record loses, it is sent ours.
     mutating func mergeRecord(_ other: PartitionRecord, from sender: NodeID?) {
@@ -16,9 +16,10 @@ extension PartitionReplica {
             if let sender { answerRecord(to: sender) }
             return
         }
-        // An older edit of this reign's own record, which gossip has brought back.
+        // An older edit of this primary epoch's own record, which gossip has brought back.
         if primaryState != nil, other.isSamePrimaryEpoch(as: record), other.edit < record.edit { return }
-        // A record that loses here may win where different nodes seem alive. A higher reign makes ours win everywhere.
+        // A record that loses here may win where different nodes seem alive. A higher primary epoch makes ours win
+        // everywhere.
         if primaryState != nil, !isMistrusted, other.primaryEpoch >= record.primaryEpoch { raise() }
         if let sender { answerRecord(to: sender) }
     }
@@ -36,7 +37,7 @@ extension PartitionReplica {
         withdrawVote(for: new)
     }
 
-    /// - Parameter isNew: whether the record's reign is higher than any that this node had heard of.
+    /// - Parameter isNew: whether the record's primary epoch is higher than any that this node had heard of.
     private mutating func adopt(_ new: PartitionRecord, isNew: Bool) {
         let isReady = source?.isReady ?? false
         if record?.primary != new.primary {
@@ -59,7 +60,7 @@ extension PartitionReplica {
         writes = WriteStream()
     }
 
-    /// Continues the reign under a number above all known ones.
+    /// Continues the primary epoch under a number above all known ones.
     private mutating func raise() {
         guard var record else { return }
         record.primaryEpoch = known.highest.next
@@ -90,14 +91,14 @@ extension PartitionReplica {
 
     // MARK: Takeovers in a minority
 
-    /// Whether a later reign may exist that this node has not heard of (cache rule: overruling).
+    /// Whether a later primary epoch may exist that this node has not heard of (cache rule: overruling).
     package func mayHaveRival(at now: MonotonicTime) -> Bool { needsMajority && now < trust.informedAt }
 
     mutating func noteMajority() {
         trust.noteView(hearsMajority: hearsMajority, informedBy: now + settings.informTime)
     }
 
-    /// A reign that the majority has not told its primary of was begun by a node that was cut off.
+    /// A primary epoch that the majority has not told its primary of was begun by a node that was cut off.
     private func mayOverrule(_ rival: PartitionRecord) -> Bool {
         isInServingPhase && needsMajority && now >= trust.informedAt && record?.isPartial == false
             && rival.primary.node != own.node && known.highest < .highest
@@ -110,7 +111,7 @@ extension PartitionReplica {
         markIncomplete(Set(record?.complete.filter { $0.node == rival.primary.node } ?? []))
         // The rival left the stream when it took over, so it needs a new one, and a comparison.
         if let index = writes.follower(rival.primary.node) { dismissFollower(writes.followers[index].copy) }
-        // If the rival overrules this reign in turn, it wins, so that the two cannot go on for ever.
+        // If the rival overrules this primary epoch in turn, it wins, so that the two cannot go on for ever.
         trust.notePrimaryEpochChange(informedBy: now + settings.informTime)
     }
 
@@ -129,8 +130,8 @@ extension PartitionReplica {
         claim(living: living)
     }
 
-    /// Takes over (cache rule: takeover). If no complete copy is alive, the reign is partial until the primary has read
-    /// every node that may hold entries.
+    /// Takes over (cache rule: takeover). If no complete copy is alive, the primary epoch is partial until the primary
+    /// has read every node that may hold entries.
     private mutating func claim(living: [CopyID]) {
         var missed = Set(record?.missed ?? [])
         if living.isEmpty {
@@ -149,17 +150,18 @@ extension PartitionReplica {
         beginFetching()
     }
 
-    /// Begins a reign that another node has handed over, or that a received record assigns to this node.
+    /// Begins a primary epoch that another node has handed over, or that a received record assigns to this node.
     ///
-    /// This node may have reigned under the same number before, on another side of a split and unknown to the sender.
-    /// Replies from that reign would then count in this one. So unless the number is new, it uses the next one.
+    /// This node may have been primary under the same number before, on another side of a split and unknown to the
+    /// sender. Replies from that primary epoch would then count in this one. So unless the number is new, it uses the
+    /// next one.
     ///
     /// - Parameter isReady: whether this node matched the offer's digest, and nothing has changed since.
     private mutating func beginInherited(isReady: Bool, isNew: Bool) {
         begin(since: isNew ? known.highest : known.highest.next)
         if isReady, isNew {
             primaryState?.phase = .serving
-            // The predecessor has just shown that its reign was the latest.
+            // The predecessor has just shown that its primary epoch was the latest.
             trust.notePrimaryEpochChange(informedBy: now)
             reconcileFollowers()
         } else {
@@ -167,7 +169,8 @@ extension PartitionReplica {
         }
     }
 
-    /// Renumbers a reign that was inherited under a used number. This has to wait until the node trusts its state.
+    /// Renumbers a primary epoch that was inherited under a used number. This has to wait until the node trusts its
+    /// state.
     mutating func raiseIfUsed() {
         if let primaryState, let record, record.primaryEpoch < primaryState.since { raise() }
     }

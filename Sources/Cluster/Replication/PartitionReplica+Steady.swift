@@ -8,7 +8,7 @@ package import Reactor
 /// Only `runDueWork` decides that a partition is steady. Each method checks everything first. If it returns nil, it has
 /// changed nothing but the time, and the shell takes the usual way.
 extension PartitionReplica {
-    /// Whether a put and its acknowledgements can change nothing that a review looks at.
+    /// Whether a put and its acknowledgements can change nothing that a reconciliation looks at.
     var isSteady: Bool {
         guard !isMistrusted, !isBehind, let record else { return false }
         guard let primaryState else {

@@ -110,7 +110,7 @@ extension PartitionReplica {
         send(.gap, to: id)
     }
 
-    /// Drops backlogs whose link, reign or session has ended, and trees that are no longer asked for.
+    /// Drops backlogs whose link, primary epoch or session has ended, and trees that are no longer asked for.
     mutating func reconcileTrees() {
         for id in trees.backlogs.keys.sorted() {
             guard let backlog = trees.backlogs[id] else { continue }

@@ -156,7 +156,8 @@ extension PartitionReplica {
 
     // MARK: Answers
 
-    /// Answers every write that is ready, and strikes the copies that have delayed a write for too long.
+    /// Answers every write that is ready, and removes from the complete copies those that have delayed a write for too
+    /// long.
     mutating func settlePending() {
         guard !isMistrusted, let first = writes.pending.first else { return }
         if first.patientUntil <= now { removeLaggingCopies() }
@@ -175,7 +176,7 @@ extension PartitionReplica {
             // A stand-in that was admitted while a write was overdue gets its own full time to acknowledge.
             if follower.base != nil, now < follower.since + settings.acknowledgeTime, writes.hasSecond { continue }
             if !follower.isLagging {
-                // The review admits a stand-in for this follower.
+                // The reconciliation admits a stand-in for this follower.
                 reconcileSchedule.request()
                 writes.followers[index].probeAt = now + settings.sessionTime
             }

@@ -1,7 +1,7 @@
 import Cluster
 import Reactor
 
-/// The state that a primary keeps during its reign.
+/// The state that a primary keeps during its primary epoch.
 struct PrimaryState: Sendable {
     enum Phase: Hashable, Sendable {
         /// The new primary reads the nodes in `waiting` before it serves, until `until` at the latest
@@ -14,12 +14,13 @@ struct PrimaryState: Sendable {
     }
 
     var phase = Phase.fetching(until: .zero, waiting: [])
-    /// The first number of this reign; `raise` renumbers a reign without beginning a new one. This process has never
-    /// reigned under this number or a higher one before, so a reply with a lower number belongs to an earlier reign.
+    /// The primary epoch in which this node became primary; `raise` moves it to a higher one without a break. This
+    /// process has never been primary under this number or a higher one before, so a reply with a lower number belongs
+    /// to an earlier primary epoch.
     let since: PrimaryEpoch
     /// Sorted by peer, with at most one session per peer.
     var sessions: [SyncSession] = []
-    /// Peers whose contents were found equal to the primary's, in this reign and on their current link.
+    /// Peers whose contents were found equal to the primary's, in this primary epoch and on their current link.
     var equal: Set<NodeID> = []
     /// When each peer was last found equal or empty, on the hybrid clock.
     var confirmed: [NodeID: UInt64] = [:]
@@ -37,11 +38,11 @@ struct PrimaryState: Sendable {
     var patience: [NodeID: Interval] = [:]
     /// Peers that have no room for this partition, and until when they are passed over as followers.
     var declined: [NodeID: MonotonicTime] = [:]
-    /// The versions of recent writes that struck or lost copies may have missed, by key hash; see `deleteUnheard`.
+    /// The versions of recent writes that removed or lost copies may have missed, by key hash; see `deleteUnheard`.
     var unheard: [UInt64: Version] = [:]
     /// The backoff after a cancelled handover: the earliest time for the next attempt.
     var nextYieldAt = MonotonicTime.zero
-    /// The heirs that have refused an offer or let it time out, while this primary tries all of them in turn.
+    /// The successors that have refused an offer or let it time out, while this primary tries all of them in turn.
     var passedOver: Set<NodeID> = []
     /// Whether an unable primary is in the second of its two quick rounds of offers.
     var isRepeatingOffer = false
@@ -49,13 +50,14 @@ struct PrimaryState: Sendable {
     var refusal: (successor: CopyID, since: MonotonicTime)?
     var forgetting: Forgetting?
     var lease = StructureLease()
-    /// Nil until a ballot has succeeded, and while the rules for terms do not apply.
+    /// Nil until an election has succeeded, and while the rules for terms do not apply.
     var term: CacheTerm?
-    /// The latest ballot. It stays after its term has begun, for the nodes that answer late.
+    /// The latest election. It stays after its term has begun, for the nodes that answer late.
     var election: Election?
     /// When the primary stopped hearing from a majority of the voters. Nil if it hears from one.
     var minoritySince: MonotonicTime?
-    /// Copies that were struck, and may answer reads under a lease until they learn of it (cache rule: read leases).
+    /// Copies that were removed from the complete ones, and may answer reads under a lease until they learn of it
+    /// (cache rule: read leases).
     var removedLeaseHolders: [RemovedLeaseHolder] = []
 
     struct RemovedLeaseHolder: Sendable {
@@ -96,7 +98,7 @@ struct SyncSession: Hashable, Sendable {
     var floor: UInt64 = 0
     /// The root digests differed, so further rounds compare buckets.
     var isDetailed = false
-    /// Whether to ask the peer for its write receipts. Only the first `compare` does.
+    /// Whether to ask the peer for its cached replies. Only the first `compare` does.
     var wantsCachedReplies: Bool
     /// The key hash at which the current page of a `pull` starts.
     var cursor: UInt64 = 0

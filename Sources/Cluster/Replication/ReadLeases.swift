@@ -3,13 +3,13 @@ package import Reactor
 
 /// The read leases that one loop holds and has granted (cache rule: read leases).
 ///
-/// A complete copy has every answered write, unless it was struck and does not know that yet. A lease closes this gap
-/// without adding a message to any write:
+/// A complete copy has every answered write, unless it was removed from the record and does not know that yet. A lease
+/// closes this gap without adding a message to any write:
 ///
 /// 1. A loop that wants to read its copy *asks* the primary's node, and sends its own time along.
-/// 2. Every trusted loop there *grants* the lease through its replication outbox, so behind all of its strikes so far.
-/// 3. The lease ends `readLeaseTime` after the ask, or when the view changes.
-/// 4. After a later strike, the primary holds back the partition's answers until the lease is over (`+Reads`).
+/// 2. Every trusted loop there *grants* the lease through its replication outbox, so behind all of its removals of
+/// complete copies so far. 3. The lease ends `readLeaseTime` after the ask, or when the view changes.
+/// 4. After a later removal, the primary holds back the partition's answers until the lease is over (`+Reads`).
 ///
 /// One lease covers all partitions between two loops, so its cost does not depend on their number.
 package struct ReadLeases: Sendable {

@@ -3,18 +3,18 @@ import DequeModule
 package import Reactor
 
 /// The outcomes of a partition's writes in the last few seconds, so that a retry gets the first answer and does not run
-/// again (cache rule: retries). Followers know the same outcomes as the primary, because a write receipt travels with
+/// again (cache rule: retries). Followers know the same outcomes as the primary, because a cached reply travels with
 /// its record.
 ///
-/// The receipts have a table of their own. If they were kept with the entries, overwriting, evicting or deleting an
-/// entry would lose them. A node keeps up to one per write in `ReplicationSettings.memoryTime`, which is 600,000 at
+/// The cached replies have a table of their own. If they were kept with the entries, overwriting, evicting or deleting
+/// an entry would lose them. A node keeps up to one per write in `ReplicationSettings.memoryTime`, which is 600,000 at
 /// 100,000 writes a second. So they are packed: each takes a 48-byte head, its outcome, and a four-byte slot in a hash
 /// index.
 package struct RecentWrites: Sendable {
     package enum Answer: Equatable, Sendable {
         case unknown
         case done(outcome: [UInt8])
-        /// The write may have run, but the table has overflowed since and dropped receipts early.
+        /// The write may have run, but the table has overflowed since and dropped cached replies early.
         case forgotten
     }
 
@@ -22,14 +22,14 @@ package struct RecentWrites: Sendable {
         let id: WriteID
         /// By the clock of the primary that ran the write.
         let executedAt: WallTime
-        /// When the receipt was inserted here.
+        /// When the cached reply was inserted here.
         let arrivedAt: MonotonicTime
         /// The end offset of its outcome among all outcome bytes ever stored. It starts at the previous head's `end`.
         let end: UInt64
         let touched: TouchedKey
     }
 
-    /// Beyond this many receipts, those older than `ReplicationLimits.cachedReplyTimeMin` are dropped early.
+    /// Beyond this many cached replies, those older than `ReplicationLimits.cachedReplyTimeMin` are dropped early.
     private let countUsual: Int
     /// The hard limit: `heads.count <= countMax`.
     private let countMax: Int
@@ -52,7 +52,7 @@ package struct RecentWrites: Sendable {
     /// A hash index with linear probing. A slot holds the number of a head, starting at 1, or zero if it is free. The
     /// size is a power of two, and `heads.count * 4 <= slots.count * 3`.
     private var slots: [UInt32] = []
-    /// The latest `executedAt` of any receipt that was dropped early, or zero if none was.
+    /// The latest `executedAt` of any cached reply that was dropped early, or zero if none was.
     private var forgottenThrough = WallTime.zero
 
     package init(
@@ -89,7 +89,7 @@ package struct RecentWrites: Sendable {
         return heads[offset(slots[slot])].touched
     }
 
-    /// Remembers a receipt, unless its id is already known.
+    /// Remembers a cached reply, unless its id is already known.
     package mutating func insert(_ cachedReply: CachedReply, now: MonotonicTime) {
         if let slot = slot(of: cachedReply.id), slots[slot] != 0 { return }
         while heads.count == countMax
@@ -125,14 +125,14 @@ package struct RecentWrites: Sendable {
         slots[slot] = number(heads.count - 1)
     }
 
-    /// Drops the receipts that arrived before `time`.
+    /// Drops the cached replies that arrived before `time`.
     package mutating func forget(before time: MonotonicTime) {
         guard let first = heads.first, first.arrivedAt < time else { return }
         while let oldest = heads.first, oldest.arrivedAt < time { removeFirst() }
         if heads.count * 8 < slots.count { shrink() }
     }
 
-    /// All receipts, oldest first.
+    /// All cached replies, oldest first.
     var all: [CachedReply] {
         heads.indices.map { index in
             CachedReply(
@@ -199,7 +199,7 @@ package struct RecentWrites: Sendable {
         slots[free] = 0
     }
 
-    /// Gives back the memory that the remaining receipts don't need.
+    /// Gives back the memory that the remaining cached replies don't need.
     private mutating func shrink() {
         heads = Deque(heads.lazy.map { $0 })
         outcomes = Deque(outcomes.lazy.map { $0 })

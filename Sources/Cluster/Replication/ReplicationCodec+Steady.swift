@@ -17,7 +17,7 @@ package struct StreamPosition: Hashable, Sendable {
 
 /// A message that the shortcuts in `PartitionReplica+Steady` may take.
 package enum SteadyMessage {
-    /// A batch of one record, which neither starts a stream nor carries upkeep.
+    /// A batch of one record, which neither starts a stream nor carries maintenance.
     case record(ReplicaRecord, StreamPosition)
     case acknowledge(StreamPosition, pressure: UInt8)
 }

@@ -5,23 +5,23 @@ import Structures
 /// Encodes and decodes replication messages. The payload of a frame of type `replication` holds one or more messages,
 /// each preceded by its length (4 bytes).
 ///
-///     message     kind 1 | partition 2 | reign 8 | body
-///     record      reign 8 | edit 4 | primary | count 1, complete | count 1, missed: ids
-///                 | if any is missed: has base 1 | base: reign 8, edit 4, primary
+///     message     kind 1 | partition 2 | primary epoch 8 | body
+///     record      primary epoch 8 | edit 4 | primary | count 1, complete | count 1, missed: ids
+///                 | if any is missed: has base 1 | base: primary epoch 8, edit 4, primary
 ///     copy        id | boot 8
-///     replicate   stream 8 | first 8 | is start 1 | upkeep | count 2 | records: count 2, entries
-///                 | has receipt 1 | receipt
-///     upkeep      kind 1 | 1: expire through 8, leaves tombstones 1; 2: forget through 8
+///     replicate   stream 8 | first 8 | is start 1 | maintenance | count 2 | records: count 2, entries
+///                 | has cached reply 1 | cached reply
+///     maintenance kind 1 | 1: expire through 8, leaves tombstones 1; 2: forget through 8
 ///     entry       key hash 8 | version: time 8, node 2 | content 1 | put: length 4, bytes;
 ///                 drop: reason 1, tombstone 1;
 ///                 clear, stub: nothing; edit: the base's key hash 8 and version 10, length 4, bytes
-///     receipt     id 16 | executed at 8 | touched 8 | length 2, or FFFF and length 4 | outcome
+///     cachedReply id 16 | executed at 8 | touched 8 | length 2, or FFFF and length 4 | outcome
 ///     leaseRequest
 ///                 number 8 | until 8
 ///     leaseGrant  number 8 | until 8 | tenure 8 | others until 8
 ///     pull        number 8 | key hash 8 | start 8
 ///     part        number 8 | version 10 | next start 8, or zero | length 4 | bytes
-///     compare     session 8 | mode 1 | time 8 | floor 8 | root 8 | cursor 8 | wants receipts 1
+///     compare     session 8 | mode 1 | time 8 | floor 8 | root 8 | cursor 8 | wants cached replies 1
 ///                 | leaves tombstones 1 | has buckets 1 | buckets 256 x 8
 ///     versions    session 8 | root 8 | is vacant 1 | count 2 | parts: from 8, through 8, count 2, held
 ///     held        hash 8 | version 10 | is tombstone 1
@@ -29,7 +29,7 @@ import Structures
 ///     exchanged   session 8 | count 4 | entries
 ///     offer       session 8 | root 8 | time 8 | leaves tombstones 1
 ///     acknowledge stream 8 | sequence 8 | pressure 1
-///     receipts    count 2 | receipts
+///     cachedReplies: count 2 | each a cachedReply
 ///
 /// The body of `equal`, `differs`, `ready` and `dismiss` is one 8-byte number; `gap`, `holding` and `outOfMemory` have
 /// none. Numbers are little-endian, and each message has exactly one encoding.

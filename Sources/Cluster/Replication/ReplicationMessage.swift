@@ -3,10 +3,10 @@ package import Reactor
 
 /// A message between two nodes about one partition, sent in frames of type `replication`.
 ///
-/// The primary labels its messages with its reign. A receiver whose record disagrees answers with that record.
+/// The primary labels its messages with its primary epoch. A receiver whose record disagrees answers with that record.
 package struct ReplicationMessage: Hashable, Sendable {
     package let partition: PartitionID
-    /// The reign of the primary that sends or receives the message.
+    /// The primary epoch of the primary that sends or receives the message.
     package let primaryEpoch: PrimaryEpoch
     package let body: Body
 
@@ -45,7 +45,8 @@ package struct ReplicationMessage: Hashable, Sendable {
         case versions(Versions)
         case exchange(Exchange)
         case exchanged(session: UInt64, [ReplicaEntry])
-        /// Receipts of recent writes, which the receiver must know before a retry can reach it (cache rule: retries).
+        /// Cached replies of recent writes, which the receiver must know before a retry can reach it
+        /// (cache rule: retries).
         case cachedReplies([CachedReply])
         /// The sender holds entries of a partition that it does not own (cache rule: surplus replicas).
         case holding
@@ -104,7 +105,7 @@ package struct ReplicationMessage: Hashable, Sendable {
     package struct Batch: Hashable, Sendable {
         /// Changes each time a node starts to follow, because it may since have dropped the data of an earlier stream.
         package var stream: UInt64
-        /// The sequence number of the first record, counted within the reign: `first >= 1`.
+        /// The sequence number of the first record, counted within the primary epoch: `first >= 1`.
         package var first: UInt64
         /// This batch opens the stream on this link, so the receiver accepts any `first`.
         package var isStart: Bool
@@ -142,7 +143,7 @@ package struct ReplicationMessage: Hashable, Sendable {
         package var buckets: [UInt64]
         /// The key hash at which a `pull` continues.
         package var cursor: UInt64
-        /// Asks the receiver to send its recent write receipts before its answer.
+        /// Asks the receiver to send its recent cached replies before its answer.
         package var wantsCachedReplies: Bool
         /// Whether entries that expire for this comparison leave tombstones, as they did at the primary.
         package var leavesTombstones: Bool

@@ -8,7 +8,7 @@ package struct ReplicationSettings: Hashable, Sendable {
     /// A write that demands no number of copies is answered after this long, with the copies it has
     /// (cache rule: acknowledgements).
     package var acknowledgeTime = Interval.milliseconds(250)
-    /// How long the heir in a handover has to confirm that it is ready.
+    /// How long the successor in a handover has to confirm that it is ready.
     package var offerTime = Interval.milliseconds(250)
     /// How long a leaving primary waits for the log of its durable databases, before it hands them over anyway. One
     /// that can stay waits for `mistrustTime`, and then cancels (durable rule: long responses).
@@ -40,7 +40,7 @@ package struct ReplicationSettings: Hashable, Sendable {
     package var readLeaseTime = Interval.milliseconds(200)
     /// The primary waits this long after a grant, which allows for clocks that run at different speeds.
     package var readLeaseWait = Interval.milliseconds(205)
-    /// The same from the start of a reign, for the grants of the last primary.
+    /// The same from the start of a primary epoch, for the grants of the last primary.
     package var inheritedLeaseWait = Interval.milliseconds(205)
     /// The longest that a copy answers no reads while it waits for the rest of a large write.
     package var tornTime = Interval.seconds(1)
@@ -49,7 +49,7 @@ package struct ReplicationSettings: Hashable, Sendable {
     /// How long a node that has started or stalled waits for its peers' state (cache rule: stalls). Also the delay
     /// before a failed handover is retried.
     package var mistrustTime = Interval.seconds(1)
-    /// A node that has heard a majority for this long knows every reign that the majority follows
+    /// A node that has heard a majority for this long knows every primary epoch that the majority follows
     /// (cache rule: overruling).
     package var informTime = Interval.seconds(1)
     /// After a stop of all nodes, a node waits this long for every other one, since the last to stop may alone have the

@@ -45,7 +45,7 @@ extension SavedReplicaState {
         if remembersTerms { ReplicationCodec.write(memory, to: &writer) }
     }
 
-    /// - Parameter mayBeStale: whether the node ran on after it saved this state. It is then no witness.
+    /// - Parameter mayBeStale: whether the node ran on after it saved this state. It then confirms no configuration.
     package init(reading bytes: Span<UInt8>, mayBeStale: Bool) throws(WireError) {
         var reader = WireReader(bytes)
         let confirmedAt = try reader.number(UInt64.self)

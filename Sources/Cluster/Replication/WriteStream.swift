@@ -4,7 +4,7 @@ import Reactor
 
 /// A primary's numbered stream of writes: the records, each follower's progress, and the writes that wait for
 /// acknowledgements (cache rules: lagging replicas, acknowledgements). It is empty on other nodes, and starts over with
-/// each reign.
+/// each primary epoch.
 struct WriteStream: Sendable {
     /// Sorted by node.
     var followers: [Follower] = []
@@ -183,7 +183,7 @@ struct Follower: Hashable, Sendable {
     var acknowledged: UInt64
     /// The first batch, which carries `isStart`, has been sent.
     var hasStarted = false
-    /// The follower has been sent the recent write receipts. Later ones reach it with the stream.
+    /// The follower has been sent the recent cached replies. Later ones reach it with the stream.
     var knowsCachedReplies = false
     /// After the follower was late, writes do not wait for it while `acknowledged < catchesUpAt`. The target is a fixed
     /// number rather than `sent`, because under load another record is always in flight.
@@ -226,11 +226,11 @@ struct PendingWrite: Hashable, Sendable {
     /// The write's records are numbered from `first` through `sequence`: `first <= sequence`.
     let first: UInt64
     let sequence: UInt64
-    /// The write is a retry whose changes could not be streamed again. It ran earlier, perhaps in another reign, so
-    /// only a follower with all contents is known to have it.
+    /// The write is a retry whose changes could not be streamed again. It ran earlier, perhaps in another primary
+    /// epoch, so only a follower with all contents is known to have it.
     let isRepeated: Bool
     let demand: AckDemand
-    /// The write waits for complete copies until this time. After that, late copies are struck
+    /// The write waits for complete copies until this time. After that, late copies are no longer complete
     /// (cache rule: lagging replicas).
     let patientUntil: MonotonicTime
 }

@@ -49,7 +49,7 @@ package struct PartitionsCommand: ParsableCommand {
 struct PartitionsReport: Decodable {
     struct Partition: Decodable {
         let id: Int
-        /// Nil: nobody reigns at the moment.
+        /// Nil: there is no primary at the moment.
         let primary: String?
         let copies: [String]
         let complete: [String]

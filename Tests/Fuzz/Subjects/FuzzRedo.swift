@@ -3,7 +3,7 @@ import Raft
 
 @testable import JobEngine
 
-/// The ring of a job file. Each field is one batch, and gets its checksum here, since a fuzzer would never find it.
+/// The redo log of a job file. Each field is one batch, and gets its checksum here, since a fuzzer would never find it.
 struct FuzzRedo: FuzzSubject {
     static let name = "redo"
 

@@ -36,7 +36,7 @@ private struct Reports {
         copies[member]?.last = LogPosition(index: LogIndex(rawValue: index), term: Term(rawValue: 1))
     }
 
-    /// Notes the view, as each review does.
+    /// Notes the view, as each reconciliation does.
     mutating func reconcile() {
         var next = mark ?? LagMark()
         next.note(view)

@@ -7,7 +7,7 @@ import Testing
 
 @testable import JobEngine
 
-/// A crashed copy on a real disk, with three jobs in its database and three more only in its ring.
+/// A crashed copy on a real disk, with three jobs in its database and three more only in its redo log.
 final class RedoFileTests {
     private let folder: String
     private let file: JobFile

@@ -5,7 +5,8 @@ import TestSupport
 import Testing
 
 struct RaftQuiescenceTests {
-    /// Three members that exchange pulses. Each pulse and message gets a number, and one of them can be lost.
+    /// Three members that exchange coalesced heartbeats. Each of those and each message gets a number, and one of them
+    /// can be lost.
     private struct Group {
         var bench = RaftBench.led(by: "n1")
         var frozen: [String] = []

@@ -49,14 +49,14 @@ struct PartitionRecordTests {
         #expect(!whole.beats(partial, order: Self.order) { $0 == restarted || $0 == Self.copies[2] })
     }
 
-    /// A node slept through two reigns; the second ended without a complete copy.
+    /// A node slept through two primary epochs; the second ended without a complete copy.
     @Test func anOldWholeRecordDoesNotBeatThePartialOneThatFollowsALaterWholeOne() {
         let slept = Self.record(1, by: 0, complete: [1])
         let partial = Self.record(3, by: 2, missed: [1], after: Self.record(2, by: 1))
         #expect(beats(partial, slept))
     }
 
-    /// The primary struck a copy and died; a third node follows its last edit, and the copy knows the one before.
+    /// The primary removed a copy and died; a third node follows its last edit, and the copy knows the one before.
     @Test func anEditBeforeTheLastDoesNotBeatThePartialPrimaryEpochThatFollowsTheLast() {
         let before = Self.record(1, by: 0, complete: [1], edit: 0)
         let partial = Self.record(2, by: 2, missed: [0, 1], after: Self.record(1, by: 0, edit: 1))
@@ -69,7 +69,7 @@ struct PartitionRecordTests {
         #expect(beats(Self.record(2, by: 1, edit: 2), Self.record(2, by: 1, edit: 1)))
     }
 
-    /// Without edit numbers an old copy of the record makes a struck copy complete again
+    /// Without edit numbers an old copy of the record makes a removed copy complete again
     /// (cache rule: record conflicts).
     @Test func anOlderEditDoesNotBringARemovedCopyBack() {
         #expect(beats(Self.record(2, by: 0, edit: 1), Self.record(2, by: 0, complete: [1], edit: 0)))
@@ -89,7 +89,7 @@ struct PartitionRecordTests {
         }
     }
 
-    /// Whole records that differ have different editions, as only one node edits a reign of its own.
+    /// Whole records that differ have different record versions, as only one node edits the record of a primary epoch.
     private func randomRecords(using random: inout SeededRandom) -> [PartitionRecord] {
         var wholes: [RecordVersion: PartitionRecord] = [:]
         var partials: [RecordVersion: PartitionRecord] = [:]

@@ -86,7 +86,7 @@ struct ReplicaFailureTests {
         #expect(network.isSettled)
     }
 
-    /// Own review: a returning owner took its role back at once, and incremented from its old value.
+    /// A returning owner took its role back at once, and incremented from its old value.
     @Test func incrementsDuringAndAfterALongSleepAreNeverRepeated() throws {
         let network = try ReplicaNetwork.settled()
         let start = network.now

@@ -66,7 +66,7 @@ struct ReplicaHealingTests {
     }
 
     /// Cache rule: lagging replicas. A lagging follower believes a third node's takeover for a moment, and drops the
-    /// last write. A write that waits for all copies strikes the follower at every step, which must not put off the
+    /// last write. A write that waits for all copies removes the follower at every step, which must not put off the
     /// probe.
     @Test(arguments: [false, true]) func aFollowerThatDroppedTheLastWriteBecomesCompleteAgain(isAwaited: Bool) throws {
         let network = try ReplicaNetwork.settled(copies: 3)
@@ -83,7 +83,7 @@ struct ReplicaHealingTests {
         #expect(network[2].replica.isWhole)
     }
 
-    /// Cache rule: complete replicas. A stand-in is struck once all owners are complete, but follows on while one of
+    /// Cache rule: complete replicas. A stand-in is removed once all owners are complete, but follows on while one of
     /// them is suspect.
     @Test func aRemovedStandInBecomesCompleteAgainWithoutWrites() throws {
         let network = try ReplicaNetwork.settled { $0.fillAfter = 100 }
@@ -164,7 +164,7 @@ struct ReplicaHealingTests {
         #expect(network[0].store.entryCount == 0)
     }
 
-    /// One tombstone for everything, also against a copy that reigned by itself and a node that is no owner
+    /// One tombstone for everything, also against a copy that was primary by itself and a node that is no owner
     /// (cache rule: tombstones).
     @Test(arguments: [1, 2]) func clearedKeysDoNotReturnFromANodeThatWasAway(copies: Int) throws {
         let network = try ReplicaNetwork.settled(nodes: 2, copies: copies) { $0.compareInterval = 1_000 }
@@ -243,7 +243,7 @@ struct ReplicaHealingTests {
         #expect(network.entriesMoved - moved <= 10)
     }
 
-    /// A node that is drained gives up its reigns, then what it holds (cache rule: surplus replicas).
+    /// A node that is drained gives up its roles as primary, then what it holds (cache rule: surplus replicas).
     @Test func aDrainedNodeHandsOverAndIsEmpty() throws {
         let network = try ReplicaNetwork.settled { $0.compareInterval = 1_000 }
         _ = try network.write(.put(1))

@@ -6,8 +6,8 @@ import TestSupport
 import Testing
 
 extension ReplicaNetwork {
-    /// Nothing is left to do: the first owner that runs reigns, the owners are complete and equal, nobody else holds
-    /// anything.
+    /// Nothing is left to do: the first owner that runs is primary, the owners are complete and equal, nobody else
+    /// holds anything.
     var isSettled: Bool {
         let owners = order.filter { node($0).isRunning && !node($0).isLeaving }.prefix(copies).map(node)
         guard let first = owners.first, let record = first.replica.record, record.primary == first.copy,

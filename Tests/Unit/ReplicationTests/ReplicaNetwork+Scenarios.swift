@@ -14,7 +14,7 @@ extension ReplicaNetwork {
     ) throws -> ReplicaNetwork {
         let network = ReplicaNetwork(nodes: nodes, copies: copies, seed: seed, termRules: termRules, change)
         try #require(network.run(atMost: 3_000) { network.isSettled && network[0].replica.cacheGrant.access == .open })
-        // The attestation has to reach the other nodes.
+        // The term's configuration has to reach the other nodes.
         network.run(for: 20)
         return network
     }

@@ -429,7 +429,7 @@ final class ReplicaNetwork {
         }
     }
 
-    /// The primary of a reign alone edits its record, or hands it over, and no edit is given twice
+    /// The primary of a primary epoch alone edits its record, or hands it over, and no edit is given twice
     /// (cache rule: records).
     private func checkPublished(_ record: PartitionRecord, _ node: Node) {
         guard lie == nil else { return }

@@ -142,9 +142,9 @@ struct ReplicaPrimaryEpochTests {
         #expect(network.run(atMost: 5_000) { network.isSettled })
     }
 
-    /// The heir that a dead primary had just named takes over without having heard of it, under the same number
-    /// (cache rules: record conflicts, handover). With one edition for both, some nodes kept the one and some the
-    /// other.
+    /// The successor that a dead primary had just named takes over without having heard of it, under the same number
+    /// (cache rules: record conflicts, handover). With one record version for both, some nodes kept the one and some
+    /// the other.
     @Test func aTakeoverAndAHandoverToTheSameNodeAreTwoRecordVersions() throws {
         let network = try ReplicaNetwork.settled()
         let old = try #require(network[0].replica.record)
@@ -173,7 +173,7 @@ struct ReplicaPrimaryEpochTests {
         let second = network.clients.issue(.put(2), key: 2, at: 0, network)
         #expect(network.run(atMost: 400) { network.published.last?.record.complete == [network[0].copy] })
         #expect(network.run(atMost: 1_000) { network.isSettled })
-        // The reign is young, so the answers wait for read leases that an earlier primary might have granted.
+        // The primary epoch is young, so the answers wait for read leases that an earlier primary might have granted.
         #expect(network.run(atMost: 205) { [first, second].allSatisfy { network.clients.result(of: $0) != nil } })
         #expect(network[1].store.value(1) == 1)
     }
@@ -211,7 +211,7 @@ struct ReplicaPrimaryEpochTests {
         #expect(network[2].replica.record == record)
     }
 
-    /// Without edit numbers an old copy of the record makes a struck copy complete again
+    /// Without edit numbers an old copy of the record makes a removed copy complete again
     /// (cache rule: record conflicts).
     @Test func aRemovedCopyIsNotMadeCompleteByAnEarlierEdit() throws {
         // Terms would clear the partition whatever the record says, because its only complete copy has crashed.
@@ -233,7 +233,7 @@ struct ReplicaPrimaryEpochTests {
         #expect(network[0].store.value(3) == 9 && network[1].store.value(3) == 9)
     }
 
-    /// Two complete copies began a whole reign of the same number (cache rule: record conflicts).
+    /// Two complete copies began a whole primary epoch of the same number (cache rule: record conflicts).
     @Test func ofTwoWholePrimaryEpochsOneIsLeftAndNothingIsLost() throws {
         // Under terms, neither of the two would take a write.
         let network = try ReplicaNetwork.settled(copies: 3, termRules: .off)
@@ -290,13 +290,14 @@ struct ReplicaPrimaryEpochTests {
         #expect(wasRemoved && isBack)
     }
 
-    /// Two primaries have begun a reign of one number, and one of them gets the other's from its hand: what it was told
-    /// when it reigned under that number by itself counts no more (cache rules: records, record conflicts).
+    /// Two primaries have begun a primary epoch of one number, and one of them gets the other's from its hand: what it
+    /// was told when it was primary under that number by itself counts no more
+    /// (cache rules: records, record conflicts).
     @Test func aNumberThatWasUsedOnAnotherSideOfASplitIsNotUsedAgain() throws {
         let network = try ReplicaNetwork.settled()
         network.kill(0)
         network.run(for: 500)
-        // n0 knows of the reign of n1, is no complete copy yet, and is alone.
+        // n0 knows of the primary epoch of n1, is no complete copy yet, and is alone.
         network.loses = { message, to in
             if case .compare = message.body { to == network[0].id } else { false }
         }
@@ -317,7 +318,8 @@ struct ReplicaPrimaryEpochTests {
         #expect(network.primaryEpoch(0) > used)
     }
 
-    /// What was answered in a former reign of the same primary counts in no later one (cache rule: complete replicas).
+    /// What was answered in a former primary epoch of the same primary counts in no later one
+    /// (cache rule: complete replicas).
     @Test func anAnswerToAFormerPrimaryEpochCountsForNothing() throws {
         let network = try ReplicaNetwork.settled()
         let former = network.primaryEpoch(0)

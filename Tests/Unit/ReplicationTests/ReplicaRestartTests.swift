@@ -72,7 +72,7 @@ struct ReplicaRestartTests {
         #expect((0..<3).map { network[$0].store.value(1) } == [1, 1, 1])
     }
 
-    /// The writes of its new reign are nowhere else (cache rules: surplus replicas, clean stop).
+    /// The writes of its new primary epoch are nowhere else (cache rules: surplus replicas, clean stop).
     @Test func aReleasedCopyThatIsPrimaryAgainIsNeededAgain() throws {
         let network = try ReplicaNetwork.settled(nodes: 2) { $0.compareInterval = 1_000 }
         _ = try network.write(.put(1))

@@ -9,7 +9,7 @@ import Testing
 /// (cache rules: routing, deadlines, stalls, suspected primary). In each scenario n0 and n1 are the roster owners, n0
 /// the first.
 struct ReplicaRouteTests {
-    /// With R = 2 and one cut link, clients of a struck copy failed (cache rule: routing).
+    /// With R = 2 and one cut link, clients of a removed copy failed (cache rule: routing).
     @Test func aNodeWithoutALinkToThePrimaryIsServedOverAnother() throws {
         let network = try ReplicaNetwork.settled()
         network.cut(0, 1)
@@ -40,7 +40,7 @@ struct ReplicaRouteTests {
         #expect(Set(values).count == values.count)
     }
 
-    /// Pauses of 1.5 s change no reign and move nothing (cache rule: stalls).
+    /// Pauses of 1.5 s change no primary epoch and move nothing (cache rule: stalls).
     @Test func aShortSleepChangesNoPrimaryEpoch() throws {
         let network = try ReplicaNetwork.settled()
         for key in 1...20 as ClosedRange<UInt64> { _ = try network.write(.put(key), key: key) }
@@ -54,7 +54,7 @@ struct ReplicaRouteTests {
         #expect(network.entriesMoved == moved)
     }
 
-    /// The primary may have struck the copy, and answered writes without it.
+    /// The primary may have removed the copy, and answered writes without it.
     @Test func aCompleteCopyAnswersNoReadsWhileThePrimaryIsSuspect() throws {
         let network = try ReplicaNetwork.settled()
         network.pause(0, for: 2_000)
@@ -69,12 +69,12 @@ struct ReplicaRouteTests {
         #expect(replica.route(isRead: false, hops: 2) == .wait)
         network.cut(0, 3)
         network.run(for: 2_500)
-        // The heir first, and from there it is the second and last way.
+        // The successor first, and from there it is the second and last way.
         #expect(network[3].replica.route(isRead: false) == .forward([network[1].id, network[2].id]))
         #expect(network[3].replica.route(isRead: false, hops: 1) == .wait)
     }
 
-    /// Whoever speaks in the name of a lesser reign is told the one in force (cache rule: routing).
+    /// Whoever speaks in the name of a lesser primary epoch is told the one in force (cache rule: routing).
     @Test func aMessageOfALostPrimaryEpochIsAnsweredWithTheRecord() throws {
         let network = try ReplicaNetwork.settled()
         let record = try #require(network[1].replica.record)
@@ -128,7 +128,8 @@ struct ReplicaRouteTests {
         #expect(network[0].store.held[1]?.version == new.version)
     }
 
-    /// Once the primary is unreachable the heir has taken over, and a killed one is so at once (cache rule: takeover).
+    /// Once the primary is unreachable the successor has taken over, and a killed one is so at once
+    /// (cache rule: takeover).
     @Test func aKilledPrimaryDelaysNobodyForLong() throws {
         let network = try ReplicaNetwork.settled()
         _ = try network.write(.put(1))

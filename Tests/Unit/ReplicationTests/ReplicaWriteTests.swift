@@ -174,7 +174,7 @@ struct ReplicaWriteTests {
 
     /// A node that was cut off has done a write, and its client asks again, now at the old primary
     /// (cache rules: acknowledgements, retries). There it is not done again, nor answered before what it has written is
-    /// held: at once where the receipt names the key, and otherwise when all is there. Nor is it done again by who
+    /// held: at once where the cached reply names the key, and otherwise when all is there. Nor is it done again by who
     /// takes over next.
     @Test(arguments: [nil, TouchedKey.several]) func aWriteElsewhereIsKnownOnceItIsHere(touched: TouchedKey?) throws {
         // Under terms, the node that is cut off would refuse the write.

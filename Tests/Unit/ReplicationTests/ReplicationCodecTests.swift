@@ -113,7 +113,7 @@ struct ReplicationCodecTests {
 
     @Test func aRecordWhosePrimaryIsNotCompleteIsRefused() {
         var bytes = ReplicationCodec.encode(Self.messages[0])
-        // kind 1, partition 2, reign 8; reign 8, edit 4; then the primary's id of six letters.
+        // kind 1, partition 2, primary epoch 8; primary epoch 8, edit 4; then the primary's id of six letters.
         bytes[11 + 12 + 1] = UInt8(ascii: "m")
         #expect(throws: WireError.invalid) { try ReplicationCodec.decode(bytes.span) }
     }

@@ -50,7 +50,7 @@ struct ReplicationCoreTests {
         }
     }
 
-    /// Every pulse from one time to another.
+    /// Every tick from one time to another.
     private func run(_ core: inout ReplicationCore, _ times: StrideTo<MonotonicTime>) -> [String] {
         times.flatMap { time in words(core.checkForStall(at: Self.moment(time)) + core.tick()) }
     }

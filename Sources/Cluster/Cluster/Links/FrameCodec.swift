@@ -64,8 +64,8 @@ package enum FrameCodec {
 /// fault. A fault is final.
 ///
 /// The decoder buffers at most one incomplete message and one incomplete frame, plus the last appended piece. The first
-/// frame must be a short HELLO, whose link kind sets the limit for the rest, so a stranger can make it buffer very
-/// little.
+/// frame must be a short HELLO, whose link kind sets the limit for the rest, so an unauthenticated sender can make it
+/// buffer very little.
 package struct FrameDecoder: Sendable {
     private var bytes: [UInt8] = []
     private var start = 0
@@ -142,7 +142,8 @@ package struct FrameDecoder: Sendable {
     private func parseFrame() throws(FrameError) -> (Frame, LinkKind?)? {
         let waiting = bytes.span.extracting(start..<bytes.count)
         guard waiting.count >= FrameCodec.headerSize else { return nil }
-        // Check the header before the payload arrives, or a stranger could make this node buffer a megabyte.
+        // Check the header before the payload arrives, or an unauthenticated sender could make this node buffer a
+        // megabyte.
         let length = Int(Self.number(waiting, at: 0))
         guard let type = FrameType(rawValue: waiting[4]) else { throw .unknownType(waiting[4]) }
         guard waiting[6] == 0, waiting[7] == 0 else { throw .reserved }

@@ -66,7 +66,7 @@ final class PeerConnection: ConnectionHandler {
 
     func handleInputEnd() { links.handleConnectionEnd(self, .ended) }
 
-    /// The sender is a stranger on the wrong port, or a node without a secret.
+    /// The sender is some other program on the wrong port, or a node without a secret.
     func handlePlainText() { connection.close() }
 
     func checkDeadlines(now: MonotonicTime) {}

@@ -1,12 +1,12 @@
 package import Reactor
 
 // Holds the connections to other nodes, on one loop. It performs the directives of `LinkTable` and reports events to
-// it. Its only policy is to limit the resources that strangers can use.
+// it. Its only policy is to limit the resources that unauthenticated connections can use.
 //
 // With secrets, each connection is TLS 1.3 with a pre-shared key (`TLSContext.peer`). A connection is sent nothing but
 // the handshake until it has proved a secret. Until its first frame (which must be a short HELLO) is complete, it is
 // hidden from the core and occupies one of a few slots. When the slots are full the oldest connection is closed, so a
-// flood of strangers cannot lock out a peer, whose handshake takes milliseconds.
+// flood of such connections cannot lock out a peer, whose handshake takes milliseconds.
 
 /// The transport of `LinkTable`: the peer port, dials, TLS, frames. Used on its loop.
 package final class PeerLinks: @unchecked Sendable {
@@ -152,7 +152,7 @@ package final class PeerLinks: @unchecked Sendable {
         setTimer()
     }
 
-    /// Called when a stranger's first frame arrives.
+    /// Called when an unauthenticated connection's first frame arrives.
     func introduced(_ unauthenticated: PeerConnection) {
         let proof = unauthenticated.connection.peerProof
         let claimed = proof?.name.flatMap(NodeID.init)
@@ -248,7 +248,7 @@ package struct PeerPortStatistics: Hashable, Sendable {
     package var accepted: UInt64 = 0
     /// Connections that ended or timed out before authenticating and sending HELLO.
     package var unproven: UInt64 = 0
-    /// Strangers' connections that were closed to make room for newer ones.
+    /// Unauthenticated connections that were closed to make room for newer ones.
     package var crowdedOut: UInt64 = 0
 }
 

@@ -91,7 +91,7 @@ package struct ForwardedWork: Hashable, Sendable {
 
 package enum ForwardResult: Hashable, Sendable {
     case done(WorkOutcome)
-    /// The sender should try another node. Either nothing was done here, or the reign in which it ran was lost.
+    /// The sender should try another node. Either nothing was done here, or the primary epoch in which it ran was lost.
     case reroute
     /// Nothing was done, and the sender should try again: the change in `RequestHead.after` has yet to run, or this
     /// node does not serve the durable database.
@@ -106,7 +106,7 @@ package struct WorkOutcome: Hashable, Sendable {
     /// How many nodes hold the write, and how many should.
     package var holding: UInt8 = 1
     package var wanted: UInt8 = 1
-    /// The reign is partial: a node that may hold newer data could not be asked (cache rule: takeover).
+    /// The primary epoch is partial: a node that may hold newer data could not be asked (cache rule: takeover).
     package var isPartial = false
     /// An earlier try of this change may have taken effect, whatever `bytes` say. Only the client's node knows that, so
     /// it is never encoded.

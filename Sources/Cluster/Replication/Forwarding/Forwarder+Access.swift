@@ -14,8 +14,8 @@ extension Forwarder {
         return false
     }
 
-    /// In an unsure reign, work that builds on old contents needs the lease (cache rule: unsure contents). A veil
-    /// refuses it.
+    /// In an unsure primary epoch, work that builds on old contents needs the lease (cache rule: unsure contents).
+    /// Hiding entries refuses it.
     func contentsAccess(for request: Request) -> StructureAccess {
         let partition = request.head.partition
         switch replicas.certainty(of: partition) {

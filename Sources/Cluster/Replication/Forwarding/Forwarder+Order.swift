@@ -14,7 +14,7 @@ extension Forwarder {
     /// Runs the work, unless the change before it has yet to run.
     func runInOrder(_ request: Request) {
         if request.isOwn {
-            // A solo replica keeps no receipts, but the predecessor's state tells as much.
+            // A solo replica keeps no cached replies, but the predecessor's state tells as much.
             if let change = line.predecessor(of: request), change.state != .executing {
                 return change.state.isAway ? awaitPeers(request) : parkAndRetry(request)
             }
@@ -35,8 +35,8 @@ extension Forwarder {
 
     /// Ends or parks a change that has come back, if later ones forbid another try now. Returns whether it did.
     func yieldsToLaterChanges(_ change: Request) -> Bool {
-        // Usually a later confirmation means that this change ran too, and a retry fetches its receipt. But a primary
-        // may have passed it over as late or forgotten, and then no other may run it.
+        // Usually a later confirmation means that this change ran too, and a retry fetches its cached reply. But a
+        // primary may have passed it over as late or forgotten, and then no other may run it.
         if line.hasLaterConfirmed(than: change), !change.mayStand || now + 2 * ForwardDeadline.margin >= change.deadline
         {
             finish(change, .unanswered(mayStand: change.mayStand))

@@ -75,8 +75,8 @@ extension Forwarder {
     }
 
     /// A change of a durable database stays with its old primary until that answers or hands it back
-    /// (durable rule: long responses). A long answer takes the bulk link, so the handover overtakes it, and no receipt
-    /// could repeat it.
+    /// (durable rule: long responses). A long answer takes the bulk link, so the handover overtakes it, and no cached
+    /// reply could repeat it.
     private func stays(_ request: Request, at id: NodeID, despite route: ReplicaRoute) -> Bool {
         guard request.head.partition.isDurable, request.mayChange, let peer = peers[id] else { return false }
         // The previous release lacks `isReturning`.

@@ -140,8 +140,8 @@ extension Forwarder {
         }
     }
 
-    /// Whether a request has used up its hops, and the primary is elsewhere. That happens when it reaches an heir ahead
-    /// of the handover's record, and is relayed back to the former primary. Waiting there would not help it.
+    /// Whether a request has used up its hops, and the primary is elsewhere. That happens when it reaches a successor
+    /// ahead of the handover's record, and is relayed back to the former primary. Waiting there would not help it.
     private func isStranded(_ request: Request) -> Bool {
         guard Int(request.head.hops) >= PartitionReplica.hopsMax,
             case .forward = replicas.route(request.head.partition, isRead: request.head.isRead, hops: 0)

@@ -60,7 +60,7 @@ package protocol Work: AnyObject {
     func run(as number: ForwardNumber)
 
     /// Whether its result would do harm if this node lacked the newest contents: a counter that starts again, a lock
-    /// that is taken twice, a queue that looks empty. Asked only in an unsure reign; see `ContentCertainty`.
+    /// that is taken twice, a queue that looks empty. Asked only in an unsure primary epoch; see `ContentCertainty`.
     func needsContents(hasBase: Bool) -> Bool
 
     /// The last call. The forwarder itself answers a peer's request.

@@ -3,7 +3,7 @@ import Reactor
 /// How this node gets rid of a copy that it should not hold. It reports the copy to the primary until that has made
 /// sure that nothing would be lost, and dismisses it (cache rules: surplus replicas, eviction).
 ///
-/// Invariant: the two flags describe the present contents of a node that is not primary. A reign clears both.
+/// Invariant: the two flags describe the present contents of a node that is not primary. A primary epoch clears both.
 struct CopyDismissal: Sendable {
     /// The earliest time for the next `holding` message.
     private(set) var nextReportAt = MonotonicTime.zero

@@ -42,7 +42,7 @@ struct FollowedStream: Sendable {
         return true
     }
 
-    /// A write that is too large for one record arrives in pieces, and only the last piece has a receipt.
+    /// A write that is too large for one record arrives in pieces, and only the last piece has a cached reply.
     mutating func noteApplied(_ record: ReplicaRecord, restDueBy time: MonotonicTime) {
         if record.cachedReply != nil {
             tornUntil = .zero

@@ -5,7 +5,7 @@ import Reactor
 ///
 /// Invariant: the offers that it remembers are those of the present primary.
 struct HandoverOffers: Sendable {
-    /// When a node begins to leave, this partition waits until then to offer the role or to strike the node's copy.
+    /// When a node begins to leave, this partition waits until then to offer the role or to remove the node's copy.
     private(set) var leaveTurnAt = MonotonicTime.zero
     /// When the primary last offered this node the role, and how many offers came shortly before that one.
     private var last: (at: MonotonicTime, repeats: Int)?

@@ -1,10 +1,11 @@
 import Cluster
 import Reactor
 
-/// The best record of a partition that this node knows (cache rule: record conflicts), and the highest reign that it
-/// has heard of.
+/// The best record of a partition that this node knows (cache rule: record conflicts), and the highest primary epoch
+/// that it has heard of.
 ///
-/// Invariant: `record.primaryEpoch <= highest`, so a reign that is numbered above `highest` beats every known one.
+/// Invariant: `record.primaryEpoch <= highest`, so a primary epoch that is numbered above `highest` beats every known
+/// one.
 struct KnownRecord: Sendable {
     /// Nil if the node knows none yet.
     private(set) var record: PartitionRecord?
@@ -21,7 +22,7 @@ struct KnownRecord: Sendable {
 
     init(at now: MonotonicTime) { ruledSince = now }
 
-    /// Notes a record's reign, whether or not that record wins. Returns whether it is higher than all before.
+    /// Notes a record's primary epoch, whether or not that record wins. Returns whether it is higher than all before.
     mutating func notePrimaryEpoch(_ primaryEpoch: PrimaryEpoch) -> Bool {
         defer { highest = max(highest, primaryEpoch) }
         return primaryEpoch > highest

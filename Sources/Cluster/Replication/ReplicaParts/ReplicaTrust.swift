@@ -6,8 +6,8 @@ import Reactor
 /// Invariant: a replica that mistrusts its state is not informed.
 struct ReplicaTrust: Sendable {
     private(set) var isMistrusted = true
-    /// From this time on, a majority would have told this node of a later reign (cache rule: overruling). `.never`
-    /// while the node hears no majority or mistrusts its state.
+    /// From this time on, a majority would have told this node of a later primary epoch (cache rule: overruling).
+    /// `.never` while the node hears no majority or mistrusts its state.
     private(set) var informedAt = MonotonicTime.never
 
     mutating func noteStall() {

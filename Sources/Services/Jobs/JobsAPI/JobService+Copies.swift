@@ -7,7 +7,7 @@ import Reactor
 
 // Keeps a copy of a data directory from calling the application (job rule: clone check). `CloneCheck` decides.
 extension JobService {
-    /// Call it after each review of the partitions.
+    /// Call it after each reconciliation of the partitions.
     func reconcileDirectory() {
         guard let parts, case let held = parts.partitions, held.cloneCheck.standing != .own else { return }
         let peers = held.listed.filter { $0 != held.own.id }.map { held.reports[$0]?.notes.directory }

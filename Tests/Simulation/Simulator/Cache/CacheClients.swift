@@ -63,8 +63,8 @@ final class CacheClients {
         world.schedule(at: SimulatedTime(milliseconds: Self.beginning)) { self.goOn($0) }
     }
 
-    /// Read leases lapse between sparse requests, and matter only just after a strike. So wherever a fault begins or
-    /// ends, all nodes read without a pause, requests come faster, and one node streams increments.
+    /// Read leases lapse between sparse requests, and matter only just after a copy's removal. So wherever a fault
+    /// begins or ends, all nodes read without a pause, requests come faster, and one node streams increments.
     func rush(around schedule: FaultSchedule, in world: CacheWorld) {
         let times = Set(schedule.faults.flatMap { [$0.start, $0.start + $0.duration] })
         let steps = Set(times.flatMap { ($0 - Self.rushLead) / Self.rushStep...($0 + Self.rushTime) / Self.rushStep })

@@ -25,8 +25,8 @@ extension CacheInvariants {
         }
     }
 
-    /// Whether the copy has its lease from this primary, or from the one whose reign it inherited. Otherwise two
-    /// primaries reign on the sides of a split.
+    /// Whether the copy has its lease from this primary, or from the one whose primary epoch it inherited. Otherwise
+    /// two primaries serve on the sides of a split.
     private func follows(_ copy: CacheNode, _ primary: CacheNode, at index: Int) -> Bool {
         guard let known = copy.ask(index, { $0.record }) else { return false }
         guard known.primary != primary.own else { return true }

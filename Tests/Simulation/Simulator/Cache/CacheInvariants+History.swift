@@ -116,7 +116,7 @@ extension CacheInvariants {
         }
     }
 
-    /// The owners are complete and equal, the first of them reigns, and nobody else holds anything.
+    /// The owners are complete and equal, the first of them is primary, and nobody else holds anything.
     private func demandEquality(_ index: Int, _ order: PlacementOrder, _ world: CacheWorld) {
         let partition = partitions[index]
         let owners = order.rosterOwners(of: partition)

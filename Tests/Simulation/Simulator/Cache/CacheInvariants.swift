@@ -7,7 +7,7 @@ import TestSupport
 /// what every table holds.
 ///
 /// - after each turn: changes as they are made and answered;
-/// - twice a second: who reigns, and on how many nodes everything is;
+/// - twice a second: which node is primary, and on how many nodes everything is;
 /// - at the end: that copies are equal, and the history of the clients (`+History`).
 final class CacheInvariants {
     typealias CacheWorld = World<ClusterProcess>
@@ -22,9 +22,9 @@ final class CacheInvariants {
     private(set) var deaths: [(time: SimulatedTime, machine: Int)] = []
     /// By place of the partition: when all its copies were found to hold everything, and how many they were.
     private(set) var settled: [[(time: SimulatedTime, holders: Int)]]
-    /// When a partial reign was published.
+    /// When a partial primary epoch was published.
     private(set) var partials: [[SimulatedTime]]
-    /// The past and present primaries of each partition, with the start of each reign.
+    /// The past and present primaries of each partition, with the start of each primary epoch.
     private(set) var wasPrimaryBefore: [[(time: SimulatedTime, machine: Int)]]
     /// Entries that comparisons have sent, in all and by process.
     private(set) var entriesMoved: UInt64 = 0
@@ -178,7 +178,7 @@ final class CacheInvariants {
         }
     }
 
-    /// Whether two may have reigned over the key's partition, each without what the other knew.
+    /// Whether two may have been primary of the key's partition, each without what the other knew.
     private func isSplit(_ key: CacheClients.Place, since start: SimulatedTime, _ world: CacheWorld) -> Bool {
         troubles.wasSplit(from: start, to: world.now)
             || partials[localPartition(of: key.partition)].contains { $0 >= start }

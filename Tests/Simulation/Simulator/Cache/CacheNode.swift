@@ -37,7 +37,7 @@ final class CacheNode {
 
     private enum Serving {
         case no
-        /// A reign has begun, and the node trusts itself.
+        /// A primary epoch has begun, and the node trusts itself.
         case soon(since: MonotonicTime)
         case yes
     }
@@ -230,7 +230,7 @@ final class CacheNode {
         tickRequests()
     }
 
-    /// As the upkeep of a table does where the node reigns.
+    /// As the maintenance of a table does where the node is primary.
     private func expire(_ index: Int) {
         drop(
             stores[index].drops(through: moment.wall, leavesTombstones: replicas[index].dropsLeaveTombstones), at: index

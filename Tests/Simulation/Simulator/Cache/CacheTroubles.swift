@@ -49,7 +49,7 @@ struct CacheTroubles {
         }
     }
 
-    /// A primary that is slow or cut off strikes its copies, so it takes no second fault to leave the only complete
+    /// A primary that is slow or cut off removes its copies, so it takes no second fault to leave the only complete
     /// copy out of reach. A lone crash or stop must cost nothing.
     private static func doubles(_ schedule: FaultSchedule) -> [Span] {
         let spans = schedule.faults.map { Span(from: $0.start, to: $0.start + $0.duration + repair) }

@@ -84,7 +84,7 @@ package enum Mutant: String, CaseIterable, Sendable {
     case letChangesPass = "let-changes-pass"
     /// A primary does not wait for the change that a request names as its predecessor.
     case omitAfter = "omit-after"
-    /// A primary that strikes a copy does not wait for the read lease that it has granted.
+    /// A primary that removes a copy does not wait for the read lease that it has granted.
     case strikeWithoutWait = "strike-without-wait"
     /// A new primary does not wait for the read leases of the last one.
     case reignWithoutWait = "reign-without-wait"
@@ -100,7 +100,7 @@ package enum Mutant: String, CaseIterable, Sendable {
     case loadAfterCrash = "load-after-crash"
 
     /// The mutants that run without terms, as a node with old data does. A term repeats the checks that all but the
-    /// first leave out: its ballot reads a complete copy and waits for read leases, and its lease needs a majority.
+    /// first leave out: its election reads a complete copy and waits for read leases, and its lease needs a majority.
     static let withoutTerms: [Mutant] = [
         .skipTerms, .skipFetch, .trustAfterStall, .reignWithoutWait, .changeInMinority,
     ]

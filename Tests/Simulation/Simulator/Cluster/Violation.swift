@@ -44,7 +44,7 @@ package enum Invariant: String, CaseIterable, Sendable {
     case oneReign = "one reigns over a partition"
     /// A primary that starts without a handover has all the data that the other nodes hold.
     case fetchedFirst = "who takes over has what the living hold"
-    /// Only the primary of a reign edits its record, and everybody holds it as it was edited.
+    /// Only the primary of a primary epoch edits its record, and everybody holds it as it was edited.
     case oneRecord = "records of one edition are equal"
     case newerWrites = "a write is newer than what it takes the place of"
     case lateWrites = "what was given up is not done"

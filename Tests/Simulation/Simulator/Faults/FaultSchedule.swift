@@ -51,7 +51,7 @@ package struct FaultSchedule: Sendable {
             })
     }
 
-    /// Handovers that one of three nodes hears of late, so that it is struck while its read lease holds. Its paths
+    /// Handovers that one of three nodes hears of late, so that it is removed while its read lease holds. Its paths
     /// are slow, but fast enough for a lease. For the second half it cannot reach one of the others at all.
     static func slowCopy(seed: UInt64) -> FaultSchedule {
         var random = SeededRandom(seed: seed, for: .schedule)

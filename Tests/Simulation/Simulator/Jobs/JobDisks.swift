@@ -7,8 +7,8 @@ import TestSupport
 /// The two disk threads of an open copy, under the shipping `RedoCore`. It stands in for `JobDiskWorker` and
 /// `RedoLogWriter`.
 ///
-/// The ring is an array of bytes that goes through the real codec. It is never deleted, as if each deletion were lost
-/// in a crash. Each batch reaches the disk first torn and then whole, so a crash leaves either or neither.
+/// The redo log is an array of bytes that goes through the real codec. It is never deleted, as if each deletion were
+/// lost in a crash. Each batch reaches the disk first torn and then whole, so a crash leaves either or neither.
 struct JobDisks {
     /// The kinds of writes, as tokens of `SystemCall.persist`. Zero is left to the process.
     enum Write: UInt64 {
@@ -36,7 +36,7 @@ struct JobDisks {
         case checkpoint(RedoCheckpoint)
     }
 
-    /// So small that each run arms, wraps, fills and drops its rings, and has writes that are too large for them.
+    /// So small that each run arms, wraps, fills and drops its redo logs, and has writes that are too large for them.
     static let limits = {
         var limits = RedoLimits()
         (limits.redoLogBytes, limits.batchBytesMax, limits.transactionBytesMax) = (40 << 10, 4_500, 12_000)

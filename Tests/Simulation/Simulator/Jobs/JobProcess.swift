@@ -22,7 +22,7 @@ struct JobProcess: SimulatedProcess {
         case fault(RaftFault)
         case diverged
         case broken(BrokenInvariant)
-        /// Its ring could not be replayed.
+        /// Its redo log could not be replayed.
         case damaged(String)
         /// A message for the process that wraps this one.
         case heard(RaftLinks.Message, from: RaftMember)
@@ -209,7 +209,7 @@ struct JobProcess: SimulatedProcess {
         replica?.raft.adopt(configuration.target(linked: links.peers), at: now)
     }
 
-    /// One node in eight neither sends nor takes pulses: its leaders must then not rest.
+    /// One node in eight neither sends nor takes coalesced heartbeats: its leaders must then not quiesce.
     private var knowsCoalescedHeartbeats: Bool { own.uid.low % 8 != 0 }
 
     /// Loses some of them.

@@ -18,7 +18,7 @@ package struct RaftProcess: SimulatedProcess {
         var mayLoseFile = true
         /// For a `DurableProcess`.
         var database = DatabaseID.durableZero
-        /// A copy without other members and without a ring sometimes refuses all commands.
+        /// A copy without other members and without a redo log sometimes refuses all commands.
         var mayFillDisk = false
         /// The bandwidth for entries to the last machine. Nil for no limit.
         var bytesPerSecondToLast: UInt64?

@@ -5,7 +5,7 @@ import Testing
 
 @testable import CacheEngine
 
-/// Versions from a clock that was ahead (cache rule: versions), and entries under a veil (cache rule: hidden entries).
+/// Versions from a clock that was ahead (cache rule: versions), and hidden entries (cache rule: hidden entries).
 struct StampTests {
     private static let now: UInt64 = 1_700_000_000_000
     private static let future = Version(milliseconds: now + 600_000, counter: 0, node: 2)

@@ -60,7 +60,7 @@ struct DurableCoreTests {
         primary.step(log)
         #expect(isAnswered && log.state.last == last + (mayHaveDuplicate ? 1 : 0))
 
-        // A retry must not run behind a later change, so whoever loads that change knows the receipt too.
+        // A retry must not run behind a later change, so whoever loads that change knows the cached reply too.
         try primary.harness.putPlain(durableKey(0), [1])
         primary.store(log)
         let successor = try Primary()

@@ -135,7 +135,7 @@ import Testing
         let cache = try TestCache(loops: 1)
         cache.on("short") { shard in
             shard.put("short", "value", ttl: 30)
-            // A primary's upkeep could remove the entry before the snapshot reaches it.
+            // A primary's maintenance could remove the entry before the snapshot reaches it.
             shard.keyspace.setPrimaryEpoch(
                 shard.partition(of: "short".utf8.span), isPrimary: false, leavesTombstones: false)
         }

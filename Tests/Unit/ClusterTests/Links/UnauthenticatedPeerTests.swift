@@ -122,7 +122,7 @@ struct UnauthenticatedPeerTests {
         #expect(nodes[0].portStatistics.unproven == 300)
     }
 
-    /// Strangers hold few places and not for long, and peers get in meanwhile.
+    /// Unauthenticated connections hold few places and not for long, and peers get in meanwhile.
     @Test(arguments: [nil, [old]] as [[String]?]) func idleUnauthenticatedPeersKeepNobodyOut(secrets: [String]?) throws
     {
         let nodes = try LinkedNode.nodes(["a", "b"], secrets: [secrets, secrets])

@@ -100,7 +100,7 @@ final class OrderNode: ForwarderBench {
         now = world.now
         let due = news.filter { $0.at <= now }
         news.removeAll { $0.at <= now }
-        // A node hears that its reign is lost before it serves again.
+        // A node hears that its primary epoch is lost before it serves again.
         isWaking = true
         for item in due { item.take(self) }
         isWaking = false

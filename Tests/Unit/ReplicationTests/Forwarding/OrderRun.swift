@@ -17,11 +17,11 @@ final class OrderRun {
         var seen: Int?
     }
 
-    /// One partition's data and receipts, which all nodes share.
+    /// One partition's data and cached replies, which all nodes share.
     final class Store {
         var primary = 0
         var log: [(name: Int, id: WriteID)] = []
-        /// A lost reign can take back only later entries of the log.
+        /// A lost primary epoch can take back only later entries of the log.
         var confirmedCount = 0
         var cachedReplies: [WriteID: [UInt8]] = [:]
         var forgottenThrough: WallTime = 0
@@ -106,7 +106,7 @@ final class OrderRun {
         }
     }
 
-    /// The old reign loses some of its unconfirmed changes, and each node learns of the new one late.
+    /// The old primary epoch loses some of its unconfirmed changes, and each node learns of the new one late.
     func move(_ partition: PartitionID, to primary: Int) {
         let store = stores[partition]!
         for _ in 0..<draw(0...UInt64(store.log.count - store.confirmedCount)) {

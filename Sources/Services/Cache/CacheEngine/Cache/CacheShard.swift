@@ -22,7 +22,7 @@ package actor CacheShard: LoopActor {
     private var bytesCharged = 0
     private let newestTime = Atomic<UInt64>(0)
     /// The time of the highest version that this shard has issued or been sent, in milliseconds since 1970. It is
-    /// updated with each step of upkeep.
+    /// updated with each step of maintenance.
     package nonisolated var newestVersionTime: UInt64 { newestTime.load(ordering: .relaxed) }
 
     private var maintenanceTimer: LoopTimer?
@@ -38,16 +38,16 @@ package actor CacheShard: LoopActor {
     var backupTrees = BackupTrees()
     var latestTicket: PartitionReservations.Ticket = 0
 
-    /// The time between bounded steps of upkeep (expiry, eviction and compaction). `maintenanceSoonInterval` applies
-    /// after a step that suggests more work is waiting.
+    /// The time between bounded steps of maintenance (expiry, eviction and compaction). `maintenanceSoonInterval`
+    /// applies after a step that suggests more work is waiting.
     private static let maintenanceInterval = Interval.milliseconds(100)
     private static let maintenanceSoonInterval = Interval.milliseconds(2)
-    /// The number of entries that one step of upkeep checks for expiry. It checks as many again for invalidated tags.
-    /// That takes well under a millisecond.
+    /// The number of entries that one step of maintenance checks for expiry. It checks as many again for invalidated
+    /// tags. That takes well under a millisecond.
     private static let expiryVisits = 2_000
     /// The most tag stamps that one step merges into `TagStamps.floor` (see `TagStamps.foldSome`).
     private static let tagFolds = 1_000
-    /// A step of upkeep counts as busy if more than `1 / busyFraction` of its visits removed an entry, since more
+    /// A step of maintenance counts as busy if more than `1 / busyFraction` of its visits removed an entry, since more
     /// expired or invalidated entries are then likely to follow.
     private static let busyFraction = 10
 
@@ -227,7 +227,7 @@ extension CacheShard {
     }
 }
 
-// MARK: - Upkeep
+// MARK: - Maintenance
 
 extension CacheShard {
     /// Starts the timer for expiry, eviction and compaction.
@@ -237,7 +237,7 @@ extension CacheShard {
         maintenanceTimer = timer
     }
 
-    /// Calls `maintenanceWatcher` if upkeep has changed entries, so that replication can pass the changes on.
+    /// Calls `maintenanceWatcher` if maintenance has changed entries, so that replication can pass the changes on.
     func reportMaintenanceChanges() {
         if !box.contents.table.changes.isEmpty { box.maintenanceWatcher?() }
     }

@@ -6,7 +6,7 @@ extension CacheTable {
     private static let maintenanceMoves = 512
     private static let maintenanceUnits = 2048
     private static let maintenanceEvacuations = 256
-    /// Upkeep compacts pages when more than an eighth of their space is free.
+    /// Maintenance compacts pages when more than an eighth of their space is free.
     private static let slackFraction = 8
     /// Compaction lets a size class keep some free space: this many 64ths of the space in its non-full pages.
     private static let slackAllowed = 4

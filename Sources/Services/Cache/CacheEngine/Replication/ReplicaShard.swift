@@ -54,7 +54,7 @@ package protocol ReplicaShard: AnyObject {
     var hasTooManyTombstones: Bool { get }
 }
 
-/// The changes that commands and upkeep have made in a shard.
+/// The changes that commands and maintenance have made in a shard.
 package struct ShardChanges: Sendable {
     /// The changes, grouped by partition.
     package var parts: [Part]

@@ -54,7 +54,7 @@ extension ShardKeyspace: ReplicaShard {
         return box.contents.table.takeDurableChanges()
     }
 
-    /// Registers `run` to be called on the loop whenever upkeep or a bulk removal leaves changes to take.
+    /// Registers `run` to be called on the loop whenever maintenance or a bulk removal leaves changes to take.
     package func whenMaintenanceChanges(_ run: @escaping () -> Void) {
         loop.assertInLoop()
         box.maintenanceWatcher = run

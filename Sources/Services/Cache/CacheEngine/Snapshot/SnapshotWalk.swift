@@ -76,7 +76,7 @@ package struct SnapshotWalk: Sendable {
             case .tags(let first): stage = writeTags(contents.tags, from: first)
             case .savedState:
                 let isVacant = contents.table.partitions[localPartition].isVacant
-                // A node without entries is still a witness of who has them.
+                // A node without entries still knows which nodes have them.
                 if let state = savedState(id), !isVacant || state.remembersTerms { finish(state.block(of: id)) }
                 guard !isVacant else {
                     localPartition += 1

@@ -11,7 +11,7 @@ package enum CopyMessage: Hashable, Sendable {
     case noCopy(logID: UInt64)
     case part(SnapshotPart)
     case ack(transfer: UInt64, SnapshotAck)
-    /// The receipt for a part that had been stored before. It names the part, because the first receipt may arrive too.
+    /// The ack for a part that had been stored before. It names the part, because the first ack may arrive too.
     case repeated(transfer: UInt64, offset: UInt64)
     /// A leader asks for a checksum.
     case probe(StateProbe)
@@ -39,7 +39,7 @@ package enum CopyMessage: Hashable, Sendable {
     }
 }
 
-/// A piece of a leader's file. The next one is sent when this one has its receipt.
+/// A piece of a leader's file. The next one is sent when this one has its ack.
 package struct SnapshotPart: Hashable, Sendable {
     package var logID: UInt64 = 0
     /// Identifies this attempt to send the file.

@@ -53,8 +53,8 @@ package struct JobPartitionView: Sendable {
     /// The leader of the highest term that has one.
     package let leader: RaftMember?
     package let members: RaftMembers
-    /// Set while a sole voter is doubted, unless voters that are about to report will settle this
-    /// (job rule: sole voter).
+    /// Set while a sole voter's disk is suspected of being stale, unless voters that are about to report will settle
+    /// this (job rule: sole voter).
     package let suspicion: StaleDiskSuspicion?
     /// The primary of a durable database that keeps its log here. If that node leads, its calls save a round trip.
     private let favourite: NodeID?

@@ -60,7 +60,7 @@ package struct SoleVoterHold: Sendable {
         }
     }
 
-    /// A link can come up between two reviews, and this copy must hear that peer's report before it leads it.
+    /// A link can come up between two reconciliations, and this copy must hear that peer's report before it leads it.
     package func maySend(to member: RaftMember) -> Bool { stance == .serves && heard.contains(member.id) }
 
     private static func wait(for peer: JobPeer, _ soleVoterCheck: SoleVoterCheck, revision: UInt32) -> Interval {

@@ -1,5 +1,5 @@
 /// The version of the rules by which a `JobMachine` applies entries. A log or a redo file replays by the rules of its
-/// time, so no case ever goes. Only an entry raises them, because all copies must switch at the same place in the log
+/// time, so no case ever goes. Only an entry upgrades it, because all copies must switch at the same place in the log
 /// (job rule: machine versions).
 package enum MachineVersion: Int, Comparable, CaseIterable, Sendable {
     case basic = 2

@@ -1,8 +1,8 @@
 import Cluster
 import Reactor
 
-/// Says that a database is incomplete without its ring: the writes after this one may be only there. It is row 2 of the
-/// table `vote`, and the file's version shows it too, so that a program without rings refuses the file.
+/// Says that a database is incomplete without its redo log: the writes after this one may be only there. It is row 2 of
+/// the table `vote`, and the file's version shows it too, so that a program without redo logs refuses the file.
 package struct RedoCheckpoint: Hashable, Sendable {
     package let generation: UInt64
     package let write: UInt64

@@ -2,18 +2,18 @@ import Cluster
 import Raft
 import Reactor
 
-/// Bytes for a ring, at the start of one of its blocks.
+/// Bytes for a redo log, at the start of one of its blocks.
 package struct RedoBatch: Sendable {
     package let offset: Int
     package let bytes: [UInt8]
 
-    /// The header that makes a file this generation's ring. Write it only while no redo checkpoint is stored.
+    /// The header that makes a file this generation's redo log. Write it only while no redo checkpoint is stored.
     package static func header(of generation: UInt64) -> RedoBatch {
         RedoBatch(offset: 0, bytes: RedoCodec.batch(RedoCodec.signature, generation: generation))
     }
 }
 
-/// The format of a ring. Each batch has blocks of its own, so a torn one cannot damage another.
+/// The format of a redo log. Each batch has blocks of its own, so a torn one cannot damage another.
 ///
 ///     batch  generation 8 | checksum 8 | length 4 | writes, or in the first block the signature
 ///     write  number 8 | committed 8 | is alone 1 | has hard state 1 | hard state | count 4 | entries

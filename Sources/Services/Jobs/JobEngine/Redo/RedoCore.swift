@@ -6,12 +6,12 @@ import Raft
 /// `JobReplica` and two threads: tell it what happens, then call `nextBatch`, `takeOrders`, `takeDraftTask`,
 /// `takeSynced` and `nextResults`.
 ///
-/// A commit of SQLite rewrites several B-tree pages. So a busy copy syncs each write to a plain *ring* file instead,
+/// A commit of SQLite rewrites several B-tree pages. So a busy copy syncs each write to a circular *redo log* instead,
 /// and the database takes the same writes in a transaction that stays open. Each commit stores a *redo checkpoint* that
-/// names its last write, and opening the file replays the ring from there.
+/// names its last write, and opening the file replays the redo log from there.
 ///
-/// A commit covers all earlier writes. That frees their room in the ring, and is the way out of every difficulty: a
-/// full ring, a large write, a failed batch, a snapshot. The replica's `runMaintenance`, once a second, is the only
+/// A commit covers all earlier writes. That frees their room in the redo log, and is the way out of every difficulty: a
+/// full redo log, a large write, a failed batch, a snapshot. The replica's `runMaintenance`, once a second, is the only
 /// clock.
 package struct RedoCore: Sendable {
     /// For the database's thread, which follows them in order.
@@ -21,11 +21,11 @@ package struct RedoCore: Sendable {
         /// Remove any old redo checkpoint, rename the draft, sync its header, and commit with this checkpoint. Then
         /// call `handleCheckpoint`.
         case checkpoint(RedoCheckpoint)
-        /// Commit without a redo checkpoint. Only then may the ring be deleted.
+        /// Commit without a redo checkpoint. Only then may the redo log be deleted.
         case removeCheckpoint
     }
 
-    /// For `RedoPreallocator`. A draft is the file of zeros that becomes the ring.
+    /// For `RedoPreallocator`. A draft is the file of zeros that becomes the redo log.
     package enum DraftTask: Sendable {
         /// Answer with `drafted`.
         case make
@@ -42,12 +42,12 @@ package struct RedoCore: Sendable {
 
     /// A snapshot or a backup is reading the file, which must have no redo checkpoint.
     package var isFrozen = false { didSet { if isFrozen { dropRedoLog() } } }
-    /// Writes up to this one may be missing from the ring, so no batch follows until they are committed.
+    /// Writes up to this one may be missing from the redo log, so no batch follows until they are committed.
     package var barrier: UInt64 = 0
 
     private let limits: RedoLimits
     private var phase = Phase.off
-    /// Random at each opening, and higher for each ring, so that no batch of an earlier ring is replayed.
+    /// Random at each opening, and higher for each redo log, so that no batch of an earlier redo log is replayed.
     private var latestGeneration: UInt64
     private var draftTask: DraftTask?
     /// An `Order.checkpoint` is unanswered. Its draft may not have been renamed yet, so no new draft may be made.
@@ -70,7 +70,7 @@ package struct RedoCore: Sendable {
 
     /// Tasks that no request is waiting for. They go to the database with the next urgent task or commit.
     private var backlog: [JobTask] = []
-    /// Since a commit was last ordered: bytes of writes, and bytes of the ring.
+    /// Since a commit was last ordered: bytes of writes, and bytes of the redo log.
     private var uncommitted = (writes: 0, redoLog: 0)
     private var orders: [Order] = []
 
@@ -131,7 +131,7 @@ extension RedoCore {
         synced = max(synced, committed)
         self.allowsRedoLog = allowsRedoLog
         space.free(through: committed)
-        // The ring itself may have made the disk tight, so the next one must not follow at once.
+        // The redo log itself may have made the disk tight, so the next one must not follow at once.
         if !allowsRedoLog { dropRedoLog(resting: limits.failureTicks) }
     }
 
@@ -152,8 +152,8 @@ extension RedoCore {
         space = RedoLogSpace(bytes: limits.redoLogBytes)
     }
 
-    /// A batch counts even if its ring has been dropped meanwhile, since the commit that removes the redo checkpoint
-    /// covers it.
+    /// A batch counts even if its redo log has been dropped meanwhile, since the commit that removes the redo
+    /// checkpoint covers it.
     package mutating func batchEnded(isSynced: Bool) {
         guard let batch = inFlight.take() else { preconditionFailure("no batch is being written") }
         if isSynced { synced = max(synced, batch.write) } else { dropRedoLog(resting: limits.failureTicks) }
@@ -179,7 +179,7 @@ extension RedoCore {
 // MARK: - Outputs
 
 extension RedoCore {
-    /// For the ring's thread; answer with `batchEnded`. Call it before `takeOrders`.
+    /// For the redo log's thread; answer with `batchEnded`. Call it before `takeOrders`.
     package mutating func nextBatch() -> RedoBatch? {
         guard case .armed(let generation) = phase, inFlight == nil, !gathered.bytes.isEmpty, committed >= barrier
         else { return nil }

@@ -1,7 +1,7 @@
 import Raft
 
-/// Tells whether a copy is busy enough for a ring. Only clients' changes count: elections, ticks and the empty leases
-/// of idle workers would otherwise give every partition a ring.
+/// Tells whether a copy is busy enough for a redo log. Only clients' changes count: elections, ticks and the empty
+/// leases of idle workers would otherwise give every partition a redo log.
 struct RedoDemand: Sendable {
     /// The remaining backoff.
     private var restTicks: Int

@@ -1,8 +1,8 @@
 import DequeModule
 
-/// Allots the blocks of a ring, so that no batch overwrites one that the database has not committed.
+/// Allots the blocks of a redo log, so that no batch overwrites one that the database has not committed.
 struct RedoLogSpace: Sendable {
-    /// The size of the ring without its header, in bytes.
+    /// The size of the redo log without its header, in bytes.
     private let capacity: Int
     /// Bytes allotted or skipped so far: `position - kept[0].start <= capacity`.
     private var position = 0
@@ -10,7 +10,7 @@ struct RedoLogSpace: Sendable {
 
     init(bytes: Int) { capacity = bytes - RedoCodec.blockBytes }
 
-    /// Returns a contiguous range of the file for a batch that ends with this write, or nil if the ring is full.
+    /// Returns a contiguous range of the file for a batch that ends with this write, or nil if the redo log is full.
     mutating func allot(_ bytes: Int, through write: UInt64) -> Range<Int>? {
         let block = RedoCodec.blockBytes
         let size = (bytes + block - 1) / block * block

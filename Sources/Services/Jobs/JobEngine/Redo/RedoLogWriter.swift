@@ -1,6 +1,6 @@
 import Reactor
 
-/// The thread that writes a ring's batches. It ends when this object is released, after any batch under way.
+/// The thread that writes a redo log's batches. It ends when this object is released, after any batch under way.
 final class RedoLogWriter {
     private let thread: WorkThread<RedoBatch>
 

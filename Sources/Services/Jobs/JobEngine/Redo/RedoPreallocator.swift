@@ -1,7 +1,7 @@
 import DequeModule
 package import Reactor
 
-/// Makes and removes the drafts of a node's rings, one at a time and away from the databases' threads. A burst of
+/// Makes and removes the drafts of a node's redo logs, one at a time and away from the databases' threads. A burst of
 /// traffic makes all partitions busy at once, and zero-filling all their drafts together would hold up every commit.
 /// Used on one loop.
 package final class RedoPreallocator {

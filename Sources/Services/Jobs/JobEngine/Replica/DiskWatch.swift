@@ -3,7 +3,8 @@ import Raft
 
 /// Detects a hung disk, and limits the writes that queue up for it (job rule: slow disk). A pure core.
 ///
-/// It counts the copy's once-a-second upkeep tasks instead of time, so a paused process does not look like a hung disk.
+/// It counts the copy's once-a-second maintenance tasks instead of time, so a paused process does not look like a hung
+/// disk.
 struct DiskWatch: Sendable {
     private var unanswered = 0
     private var writes: Deque<(number: UInt64, bytes: Int)> = []
@@ -30,7 +31,7 @@ struct DiskWatch: Sendable {
         bytes += size
     }
 
-    /// The database has committed. A batch of the ring does not count, or it would hide a hang of the other thread.
+    /// The database has committed. A batch of the redo log does not count, or it would hide a hang of the other thread.
     mutating func answered() { unanswered = 0 }
 
     mutating func synced(write number: UInt64) {

@@ -14,7 +14,8 @@ package final class JobDatabase {
     private var retentionCursor = 0
     /// A checksum request that is waiting for its entry to be applied.
     private var probe: StateProbe?
-    /// The redo checkpoint that the next commit stores. If nil, there is no ring, and only commits make writes durable.
+    /// The redo checkpoint that the next commit stores. If nil, there is no redo log, and only commits make writes
+    /// durable.
     package private(set) var redoCheckpoint: RedoCheckpoint?
     /// The redo checkpoint as of the last commit. One that a crash left with no writes to replay stays until the next
     /// save.
@@ -68,7 +69,7 @@ package final class JobDatabase {
         machine.tables.hasOtherCopies = false
         var results = JobResults()
         if let last = log.unapplied.last { try apply(through: last.index, .all, &results) }
-        // A new log has no other copy yet, so it needs no entry to raise its rules.
+        // A new log has no other copy yet, so it needs no entry to upgrade its machine version.
         try machine.upgradeMachine(to: .families)
         log.state.logID = id
         log.state.members = RaftMembersRecord(RaftMembers(voters: [own]), since: log.state.applied.index)
@@ -235,7 +236,7 @@ extension JobDatabase {
     }
 }
 
-// MARK: - The ring
+// MARK: - The redo log
 
 extension JobDatabase {
     /// Makes the next commit store this redo checkpoint. Nil removes the stored one.
@@ -245,9 +246,9 @@ extension JobDatabase {
         needsSave = true
     }
 
-    /// Commits the writes that only the ring has. If there are none it writes nothing, so it works on a full disk.
+    /// Commits the writes that only the redo log has. If there are none it writes nothing, so it works on a full disk.
     ///
-    /// - Parameter ring: empty if the file is missing.
+    /// - Parameter redo log: empty if the file is missing.
     package func replay(_ redoLog: [UInt8], _ limits: RedoLimits = RedoLimits()) throws(DatabaseError) {
         guard let storedCheckpoint else { return }
         let (writes, damage) = RedoCodec.writes(in: redoLog, of: limits.redoLogBytes, after: storedCheckpoint)

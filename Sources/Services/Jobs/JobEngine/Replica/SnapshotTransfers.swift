@@ -25,7 +25,7 @@ struct SnapshotTransfers: Sendable {
     private static let pause = Interval.seconds(1)
     private static let pauseAfterDamage = Interval.minutes(1)
 
-    /// - Parameter seed: random, so that no receipt for an earlier process counts.
+    /// - Parameter seed: random, so that no ack for an earlier process counts.
     init(seed: UInt64) { latest = seed }
 
     /// Returns the new transfer's number, or nil if the member already has a transfer or is paused after a failure.
@@ -60,7 +60,7 @@ struct SnapshotTransfers: Sendable {
         return all[number]?.offset
     }
 
-    /// Returns the parts to send again, since they or their receipts may have been lost.
+    /// Returns the parts to send again, since they or their acks may have been lost.
     mutating func handleLinkLost(_ node: NodeID, at now: MonotonicTime) -> [(number: UInt64, offset: UInt64)] {
         all.filter { $0.value.member.id == node && $0.value.sent != nil }.map { number, transfer in
             all[number]?.deadline = min(transfer.deadline, now + Self.partTime)

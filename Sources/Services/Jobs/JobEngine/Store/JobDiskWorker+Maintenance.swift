@@ -63,7 +63,7 @@ extension JobDiskWorker {
         file != nil && copy.machine.machineVersion >= .safeDefaults
     }
 
-    /// Whether the file has to be compacted to make room for checksums. It gets no ring meanwhile.
+    /// Whether the file has to be compacted to make room for checksums. It gets no redo log meanwhile.
     func awaitsRewrite(_ copy: JobDatabase) throws(DatabaseError) -> Bool {
         guard mayCompact, wantsChecksums(copy), !copy.database.canSeal else { return false }
         return space.mayRewrite(usedBytes: try copy.database.usedBytes)

@@ -24,7 +24,7 @@ package struct JobFile: Sendable {
     /// The path of SQLite's write-ahead log.
     var walPath: String { path + "-wal" }
 
-    /// The path of the ring (see `RedoCore`). It matters only while the database has a redo checkpoint.
+    /// The path of the redo log (see `RedoCore`). It matters only while the database has a redo checkpoint.
     var redoLog: String { path + "-redo" }
 
     /// Exists from the opening to a clean close, while the write-ahead log may hold acknowledged writes.
@@ -61,7 +61,7 @@ package struct JobFile: Sendable {
     /// Bytes that the write-ahead log takes on the disk.
     var walBytes: Int { (try? StoredFile(walPath).count) ?? 0 }
 
-    /// A missing ring is damage. Any other error is worth another try.
+    /// A missing redo log is damage. Any other error is worth another try.
     func readRedoLog() throws -> [UInt8] {
         guard !HostFile.isMissing(redoLog) else {
             throw JobStoreError.damaged("\(HostFile.name(of: redoLog)) is missing; if you have it, put it back first")
@@ -69,14 +69,14 @@ package struct JobFile: Sendable {
         return try HostFile.contents(of: redoLog, bytesMax: RedoLimits().redoLogBytes)
     }
 
-    /// Takes long, but does not touch the database or its present ring.
+    /// Takes long, but does not touch the database or its present redo log.
     func makeRedoLogDraft() throws(HostFile.Failure) {
         try SyncedFile.prepare(redoLog, bytes: RedoLimits().redoLogBytes)
     }
 
     func removeRedoLogDraft() { AtomicFile.removeLeftover(of: redoLog) }
 
-    /// Turns the draft into the ring. The database must have no redo checkpoint.
+    /// Turns the draft into the redo log. The database must have no redo checkpoint.
     func makeRedoLog(of generation: UInt64) throws(HostFile.Failure) -> SyncedFile {
         defer { removeRedoLogDraft() }
         let file = try SyncedFile(prepared: redoLog)
@@ -89,8 +89,8 @@ package struct JobFile: Sendable {
         get throws(HostFile.Failure) { HostFile.status(of: walPath) == nil ? false : try StoredFile(walPath).count > 0 }
     }
 
-    // The database is always removed before its WAL and its ring. After a crash in between the node finds no file, and
-    // knows that it has lost one. A database without its WAL would look sound, and lack what it had acknowledged.
+    // The database is always removed before its WAL and its redo log. After a crash in between the node finds no file,
+    // and knows that it has lost one. A database without its WAL would look sound, and lack what it had acknowledged.
 
     package func remove() {
         HostFile.remove(path)

@@ -13,7 +13,7 @@ package struct JobSalvage: Sendable {
     package internal(set) var lost = 0
     /// Those of them that the queues had counted, and that are gone.
     package internal(set) var goneCount = 0
-    /// The latest changes, which were only in the log or the ring, could not all be applied. `lost` omits them.
+    /// The latest changes, which were only in the log or the redo log, could not all be applied. `lost` omits them.
     package private(set) var lacksLatest = false
 
     let partitionCount: Int
@@ -101,8 +101,8 @@ package struct JobSalvage: Sendable {
         try JobStoreError.catching { try file.replace(with: file.incoming) }
     }
 
-    /// Applies the entries and the ring's writes that the damaged file had not applied, as far as they follow without a
-    /// gap.
+    /// Applies the entries and the redo log's writes that the damaged file had not applied, as far as they follow
+    /// without a gap.
     private mutating func replay(_ redoLog: [UInt8], from old: Database, to new: Database)
         throws
     {

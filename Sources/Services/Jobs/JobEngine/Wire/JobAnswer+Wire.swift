@@ -17,7 +17,7 @@ extension JobAnswer {
         case changed = 7
         case refused = 8
         case filePart = 9
-        // Only a raised partition answers with these, so the node that asks knows them (job rule: machine versions).
+        // Only an upgraded partition answers with these, so the node that asks knows them (job rule: machine versions).
         case jobWithPlan = 10
         case queuesWithRules = 11
         case schedules = 12

@@ -74,7 +74,7 @@ extension Settled {
 extension JobSummary {
     /// The cause shares the state's byte, so summaries without one keep their layout.
     private static let stateBits: UInt8 = 4
-    /// In that byte too. The job's standing in its sequence follows.
+    /// In that byte too. The job's position in its sequence follows.
     private static let standingBit: UInt8 = 0x80
     /// Likewise for `waitsFor`, which comes next.
     private static let waitBit: UInt8 = 0x40

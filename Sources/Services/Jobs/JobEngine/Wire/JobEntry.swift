@@ -15,7 +15,8 @@ package struct JobEntry: Hashable, Sendable {
     package var command: JobCommand
 
     static let format: UInt8 = 1
-    /// The kinds of the entries that raise a file's rules (job rule: machine versions). They have no other content.
+    /// The kinds of the entries that upgrade a file's machine version (job rule: machine versions). They have no other
+    /// content.
     private static let upgradeKinds: [MachineVersion: UInt8] = [
         .automation: 11, .summedSteps: 21, .strictTurns: 23, .strictOrder: 25, .families: 26, .fairTurns: 31,
         .safeDefaults: 32, .gates: 36,
@@ -51,11 +52,11 @@ package struct JobEntry: Hashable, Sendable {
         case spawn = 28
         case join = 29
         case deleteQueue = 30
-        // 31 and 32 raise the rules to versions 10 and 11.
+        // 31 and 32 upgrade the machine to versions 10 and 11.
         case retrySparing = 33
         case redriveSparing = 34
         case retryFrom = 35
-        // 36 raises the rules to version 12.
+        // 36 upgrades the machine to version 12.
         case cancelForced = 37
         case manyWithPlans = 38
         case fence = 39
@@ -243,7 +244,7 @@ extension JobCommand {
 extension JobEntry {
     static func upgradeMachine(to machineVersion: MachineVersion) -> [UInt8] {
         guard let kind = upgradeKinds[machineVersion] else {
-            preconditionFailure("no entry raises to \(machineVersion)")
+            preconditionFailure("no entry upgrades to \(machineVersion)")
         }
         return [format, kind]
     }

@@ -11,7 +11,7 @@ final class CopyOutbox {
         var writer: WireWriter
     }
 
-    /// In sending order. Messages are only appended to the last parcel for their node and link.
+    /// In sending order. Messages are only appended to the last batch for their node and link.
     private var batches: [OutgoingBatch] = []
     private let loop: EventLoop
     private let send: ([PeerMessage]) -> Void

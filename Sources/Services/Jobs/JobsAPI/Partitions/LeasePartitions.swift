@@ -5,7 +5,7 @@ import Reactor
 /// This node's job partitions, as `WaitingLeases` uses them.
 protocol LeasePartitions: AnyObject {
     var loop: EventLoop { get }
-    /// The partitions that this node led at the last review.
+    /// The partitions that this node led at the last reconciliation.
     var led: Set<JobPartitionID> { get }
 
     func leads(_ partition: JobPartitionID) -> Bool

@@ -21,7 +21,7 @@ extension QueuePartition {
 
     func receive(_ message: CopyMessage, from member: RaftMember) {
         if case .part(let part) = message { return receiveSnapshotPart(part, from: member) }
-        // A copy that installs a snapshot is reopened, which can hold its sender back again. Without the receipt, the
+        // A copy that installs a snapshot is reopened, which can hold its sender back again. Without the ack, the
         // transfer would last until its timeout.
         let isAck = if case .ack = message { true } else { false }
         guard !isHeldBack || isAck else { return }
@@ -43,7 +43,7 @@ extension QueuePartition {
         let answer = { [self] in host.send(.ack(transfer: part.transfer, $0), of: id, to: sender) }
         if let refusal = refusal(of: part, from: sender) { return answer(refusal) }
         if let download, (download.sender, download.transfer) == (sender, part.transfer) {
-            // A part comes again after a link was lost. One that is still being stored will get its receipt.
+            // A part comes again after a link was lost. One that is still being stored will get its ack.
             if part.offset < download.offset {
                 return host.send(.repeated(transfer: part.transfer, offset: part.offset), of: id, to: sender)
             }

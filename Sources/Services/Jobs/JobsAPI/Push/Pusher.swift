@@ -117,7 +117,7 @@ extension Pusher {
 
         leases.lease(call, asker) { [self] answer in
             waits[name] = nil
-            // After a refusal the next review tries again, within a second.
+            // After a refusal the next reconciliation tries again, within a second.
             guard case .leased(let jobs) = answer, !jobs.isEmpty else { return }
             for job in jobs { start(job) }
             wait(for: name)

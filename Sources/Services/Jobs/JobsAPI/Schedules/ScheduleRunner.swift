@@ -70,7 +70,7 @@ final class ScheduleRunner {
         let now = held.clusterTime
         var sleep = Self.sleepMax
         for timetable in timetables.values where !timetable.isBusy && timetable.pauseUntil <= held.loop.monotonicNow {
-            // The file may have closed since the last review.
+            // The file may have closed since the last reconciliation.
             guard let copy = timetable.partition.status.copy, copy.opening == timetable.opening else { continue }
             let status = copy.automation
             if timetable.scheduler.revision < status.scheduleRevision {

@@ -6,7 +6,7 @@ import RedisCommands
 /// Carries out a `TransactionPlan`, and joins the replies.
 ///
 /// If a part fails or `TransactionProgress` stops it, later rounds are not started. Only the first round is bound by
-/// the client's mandate: stopping later would leave the transaction half done. Used on its loop.
+/// the client's request context: stopping later would leave the transaction half done. Used on its loop.
 final class PartedTransaction: @unchecked Sendable {
     // Used on the loop of its executor only; others at most carry the reference back to it.
 

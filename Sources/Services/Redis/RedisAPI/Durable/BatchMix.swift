@@ -1,7 +1,7 @@
 /// Limits how plain reads and writes, such as GET and SET, mix in a `DurableBatch`. A pure core.
 ///
 /// Plain commands share a sync by themselves. In a batch, each long GET between two writes would cost another, because
-/// a receipt has little room for reads. So only an unbroken run of reads, or of writes, may be long.
+/// a cached reply has little room for reads. So only an unbroken run of reads, or of writes, may be long.
 struct BatchMix {
     /// The plain reads and writes since the last command that needed the batch.
     private var reads = 0

@@ -5,9 +5,9 @@ import Replication
 
 /// Collects the replies to a part of a `DurableBatch` at its primary, and decides when they are enough. A pure core.
 ///
-/// The outcome of a part that writes is kept in a receipt, which holds less than 1 MiB. Without it a failover would
-/// lose popped items. The outcome is an array of at least one reply, and then a string with four bytes of duration for
-/// each.
+/// The outcome of a part that writes is kept in a cached reply, which holds less than 1 MiB. Without it a failover
+/// would lose popped items. The outcome is an array of at least one reply, and then a string with four bytes of
+/// duration for each.
 struct BatchReplyCollector {
     private let isChange: Bool
     /// The head of the array, whose count is set last, and the replies so far.
@@ -24,7 +24,7 @@ struct BatchReplyCollector {
 
     private static let bytesMax = 256 << 10
     private static let bytesToLogMax = 4 << 20
-    /// The most bytes that reads add to a receipt.
+    /// The most bytes that reads add to a cached reply.
     private static let bytesReadMax = 16 << 10
     /// A read that is longer cannot share a message with the replies before it, and their durations.
     private static let sharedReplyMax = ForwardCodec.bodyMax - 2 * bytesMax
@@ -63,7 +63,7 @@ struct BatchReplyCollector {
         return bytes
     }
 
-    /// For an outcome that no receipt can hold: a copy with an error in place of the last reply. A part ends at
+    /// For an outcome that no cached reply can hold: a copy with an error in place of the last reply. A part ends at
     /// `bytesMax`, so only that reply can be so long.
     func abridged(_ outcome: [UInt8]) -> [UInt8]? {
         guard isChange, outcome.count >= CachedReply.longOutcomeBytesMax else { return nil }

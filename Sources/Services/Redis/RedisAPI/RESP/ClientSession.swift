@@ -13,7 +13,7 @@ final class ClientSession: @unchecked Sendable {
     let localAddress: String
     /// The identity that the client has authenticated as.
     var caller: Caller
-    /// The digest of the token that the client had when it became a stranger.
+    /// The digest of the token that the client had when it became unauthenticated.
     var lostToken: SHA256Digest?
     /// Milliseconds since 1970.
     let connectedAt: WallTime

@@ -26,7 +26,8 @@ extension RESPConnection {
         return true
     }
 
-    /// Replies with an error, or hangs up, and returns true if the input's mandate no longer covers these commands.
+    /// Replies with an error, or hangs up, and returns true if the input's request context no longer covers these
+    /// commands.
     func refusesForAge(mayWrite: @autoclosure () -> Bool, row: Int) -> Bool {
         guard staleness.isStale, let refusal = session.requestContext.refusal(mayWrite: mayWrite(), at: executor) else {
             return false

@@ -27,7 +27,7 @@ final class PartitionWatch: @unchecked Sendable {
     private var revisionOfPrimaries: UInt64?
     /// The states that `summary.partitionCounts` was computed from.
     private var statesSeen: PartitionStates?
-    /// A census of all partitions is slow, so it is spaced out to leave the loop time for other work.
+    /// Counting all partitions is slow, so it is spaced out to leave the loop time for other work.
     private var nextCountsAt = MonotonicTime.zero
     private var nextCountAt = MonotonicTime.zero
     private var isCounting = false

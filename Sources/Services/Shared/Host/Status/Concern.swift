@@ -14,7 +14,7 @@ package struct Concern: Equatable, Sendable {
 
     package var severity: Severity
     package let text: String
-    /// Plain text. Nil for a trouble that only another release knows.
+    /// Plain text. Nil for a kind of diagnostic that only another release knows.
     package var remedy: String?
     /// Whether it makes the status `degraded`, and so fails `tribe status`.
     package var degrades = false
@@ -42,7 +42,7 @@ package struct Concern: Equatable, Sendable {
         self.degrades = degrades
     }
 
-    /// The text of a finding, with the remedy and topics of its trouble, if that is known.
+    /// The text of a diagnostic, with the remedy and topics of its kind, if that is known.
     init(_ text: String, of kind: DiagnosticKind?, _ effect: DiagnosticKind.Effect) {
         switch effect {
         case .degradesNode, .degradesCluster: self.init(.warning, text, degrades: true)

@@ -1,7 +1,7 @@
 import Web
 
 /// A `DiagnosticKind` that a service has now. It starts with the catalogue's effect and conditions, which the service
-/// may change where they depend on how bad the trouble is.
+/// may change where they depend on how bad the problem is.
 package struct Diagnostic: Sendable {
     let kind: DiagnosticKind
     package let text: String
@@ -10,7 +10,7 @@ package struct Diagnostic: Sendable {
     /// A further label of its gauge.
     package var label: (name: String, value: String)?
 
-    /// - Parameter details: one for each `…` in the trouble's text.
+    /// - Parameter details: one for each `…` in the kind's text.
     package init(_ kind: DiagnosticKind, _ details: String...) { self.init(kind, details: details) }
 
     init(_ kind: DiagnosticKind, details: [String]) {
@@ -23,13 +23,13 @@ package struct Diagnostic: Sendable {
     }
 }
 
-/// A finding as nodes tell it to each other.
+/// A diagnostic as nodes tell it to each other.
 package struct SentDiagnostic: Equatable, Sendable {
-    /// That of its trouble or its `ClusterCondition`.
+    /// That of its kind or its `ClusterCondition`.
     let name: String
     let text: String
 
-    /// Another release may know troubles that this one does not.
+    /// Another release may know kinds that this one does not.
     var kind: DiagnosticKind? { DiagnosticKind.all.first { $0.name == name } }
 }
 

@@ -29,7 +29,7 @@ package struct DiagnosticKind: Sendable {
         case certificateEnding = "certificate_ending"
     }
 
-    /// Nodes know each other's findings by it, so it never changes.
+    /// Nodes know each other's diagnostics by it, so it never changes.
     let name: String
     let effect: Effect
     /// The text in `tribe status`. Each `…` stands for one detail of a `Diagnostic`.
@@ -39,7 +39,7 @@ package struct DiagnosticKind: Sendable {
     let example: String?
     /// The operator's next step, as Markdown whose links lead to pages of the manual.
     let remedy: String
-    /// The subject that this trouble shares with a health check, beside its conditions.
+    /// The subject that this kind shares with a health check, beside its conditions.
     let topic: Concern.Topic?
 
     init(

@@ -124,7 +124,7 @@ extension LoopAccess {
         return start
     }
 
-    /// The caller that was authenticated for this request, or a stranger if its token has since been revoked.
+    /// The caller that was authenticated for this request, or `.unauthenticated` if its token has since been revoked.
     package func caller(of exchange: HTTPExchange) -> Caller {
         guard !isUnguarded else { return .anybody }
         guard let token = exchange.caller as? Token, !token.isRevoked else { return .unauthenticated }

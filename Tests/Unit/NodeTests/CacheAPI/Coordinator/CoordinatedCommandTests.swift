@@ -310,7 +310,7 @@ import Testing
         let key = cluster.key(of: 1, "retry")
         let client = try RESPLineClient(cluster.nodes[0], database: 16)
         #expect(try client.ask("INCR", key) == ":1")
-        // The reign is lost after the write was done, and comes back: the same id is sent again.
+        // The primary epoch is lost after the write was done, and comes back: the same id is sent again.
         cluster.board.state.withLock { $0.ends = [.refused(.primaryEpochLost), .refused(.primaryEpochLost)] }
         #expect(try client.ask("INCR", key) == ":2")
         #expect(try client.ask("INCR", key) == ":3")

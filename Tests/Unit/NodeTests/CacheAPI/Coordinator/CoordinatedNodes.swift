@@ -135,7 +135,7 @@ final class Board: Sendable {
         /// Input that reached any node before this monotonic time is stale.
         var stalledUntil: MonotonicTime = 0
         var structureAccess = StructureAccess.open
-        /// The next write loses its reign and its receipt, and the next primary has no majority.
+        /// The next write loses its primary epoch and its cached reply, and the next primary has no majority.
         var losesNextWrite = false
         var outside: Set<Int> = []
 

@@ -65,7 +65,7 @@ struct TableCharges {
         treeBytesPeak = max(treeBytesPeak, use.trees)
     }
 
-    /// Only upkeep calls this, because the use also dips while a tree is being replaced.
+    /// Only maintenance calls this, because the use also dips while a tree is being replaced.
     mutating func maybeReportFreedTrees() {
         guard treeBytesPeak - use.trees >= Self.trimBytes else { return }
         treeBytesPeak = use.trees

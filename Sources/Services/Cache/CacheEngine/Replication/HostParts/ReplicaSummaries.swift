@@ -1,6 +1,7 @@
 import Replication
 
-/// The result of each replica's last review, for one loop. Requests read these, because asking a replica costs more.
+/// The result of each replica's last reconciliation, for one loop. Requests read these, because asking a replica costs
+/// more.
 ///
 /// Invariant: `soloCount` is the number of summaries with `isSolo`.
 struct ReplicaSummaries {
