@@ -70,7 +70,7 @@ def test_a_new_node_refuses_a_copy_with_a_damaged_database(origin):
     flip(first, b"frail value")
     set_roster(origin, [first, second])
     second.start()
-    status_says(first, "another node found this copy damaged")
+    status_says(first, "another node found this replica damaged")
     assert not (data(second) / "jobs-00.sqlite").exists()
 
 

@@ -51,7 +51,7 @@ def test_what_was_acknowledged_survives_a_killed_leader_and_what_was_settled_sta
     assert {first.get(f"/v1/jobs/{job}")["state"] for job in done} == {"completed"}
     table = tribe("partitions", "--url", first.url).stdout
     assert table.count("at-risk") == 4 and "n1,n2,n3" in table and "n2: it can't be reached" in table
-    assert "4 job partitions have too few sound copies" in first.get("/v1/cluster/status")["issues"]
+    assert "4 job partitions have too few undamaged replicas" in first.get("/v1/cluster/status")["issues"]
     # A leader elected after the kill cannot know how far behind the victim is, but none may call it current.
     written = {int(job[-2:], 16) for job in missed}
     wait_until(lambda: all(copy["behind"] != 0 for group in groups(first) if group["id"] in written

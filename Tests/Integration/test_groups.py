@@ -157,7 +157,7 @@ def test_a_primary_without_a_majority_answers_and_announces_nothing(three):
         assert dict(listener.read()[2:] for _ in range(2)) == {b"news": b"stored", b"__keyevent@8__:set": b"stored"}
         for other in three.others(node):
             other.pause()
-        # Both connections are closed without an answer or a message.
+        # Both connections are closed without a response or a message.
         for step in (lambda: redis.call("EVAL", announce, 0, "unsure"), listener.read):
             with pytest.raises(BrokenReply, match="closed after b''"):
                 step()

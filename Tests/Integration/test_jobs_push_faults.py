@@ -75,7 +75,7 @@ def test_a_handler_that_dies_is_not_called_on_every_open_connection(node):
             job_in(node, job_id, "completed")
         assert target.connections > 2
         job = job_in(node, enqueue(node, queue, payload="fatal", maxAttempts=1), "dead")
-    assert len(target.calls) == 8 + 2 and "closed without an answer" in job["attempts"][0]["error"]["message"]
+    assert len(target.calls) == 8 + 2 and "closed without a response" in job["attempts"][0]["error"]["message"]
 
 
 @pytest.mark.parametrize("body, is_page", [

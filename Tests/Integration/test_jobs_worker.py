@@ -159,7 +159,7 @@ def test_waiting_in_vain_names_each_address_and_the_obstacle(node):
     ports = [free_port(), free_port()]
     done = tribe(node, "status", "--wait", "all", "--timeout", "0.3", "--url",
                  ",".join(f"http://127.0.0.1:{port}" for port in ports))
-    assert done.returncode == 3 and all(f"no answer from http://127.0.0.1:{port}" in done.stderr for port in ports)
+    assert done.returncode == 3 and all(f"no response from http://127.0.0.1:{port}" in done.stderr for port in ports)
 
 
 @pytest.mark.parametrize("words", [("queues", "pause"), ("breakers", "reset")])

@@ -131,7 +131,7 @@ def test_a_head_that_trickles_is_too_slow_all_the_same(start_node):
             except TimeoutError:
                 return False
 
-        wait_until(is_answered, "the answer to a head that goes on and on")
+        wait_until(is_answered, "the response to a head that goes on and on")
         client.socket.settimeout(10)
         expect_problem(client.read_response(), 408)
 

@@ -43,7 +43,7 @@ def test_any_node_combines_what_all_were_told_and_names_those_that_are_missing(s
     cluster["n2"].kill()
     found = cluster["n1"].get(PATH)
     assert found["missing"] == ["n2"] and found["routes"][0]["lastHour"]["count"] == 90
-    assert "Not included (no answer): n2" in tribe(
+    assert "Not included (no response): n2" in tribe(
         "metrics", "--routes", "--url", cluster["n1"].url).stdout
 
 

@@ -247,7 +247,7 @@ def test_without_a_quorum_nothing_claims_that_there_are_no_jobs(browser, axe):
         cards = {"queues": "Queues", "schedules": "Schedules", "workers": "Run times", "jobs": "Find jobs"}
         for tab, card in cards.items():
             show(page, f"jobs?tab={tab}")
-            wait_for_text(page, "Too few copies", f"section[aria-label='{card}']")
+            wait_for_text(page, "Too few replicas", f"section[aria-label='{card}']")
             text = page.evaluate("document.querySelector('main').textContent")
             assert [claim for claim in claims if claim in text] == [], tab
         wait_for_text(page, "All–", ".states")

@@ -46,7 +46,7 @@ def test_only_the_settlement_that_had_no_quorum_is_sent_again(scripted) -> None:
 
 
 def test_a_node_that_knows_no_reason_gets_the_whole_batch_again_without_it(scripted) -> None:
-    fault = {"pointer": "/settlements/1/reason", "detail": 'unknown member "reason"'}
+    fault = {"pointer": "/settlements/1/reason", "detail": 'unknown field "reason"'}
     refusal = reply(422, {"code": "invalid_body", "errors": [fault]})
     node = scripted(lambda request: refusal if b"reason" in request.body else take_all(request))
     settle({"outcome": "complete"}, {"outcome": "release", "retryIn": "5s", "reason": "the breaker mail is open"})

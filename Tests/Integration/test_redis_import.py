@@ -176,7 +176,7 @@ def test_a_source_that_is_silent_or_no_redis_ends_the_import(start_node):
     node = start_node()
     with socket.create_server(("127.0.0.1", 0)) as silent:
         result = run_import(f"redis://127.0.0.1:{silent.getsockname()[1]}", node, "--timeout", "500ms")
-    assert result.returncode == 3 and "no answer within 500ms" in result.stderr, result
+    assert result.returncode == 3 and "no reply within 500ms" in result.stderr, result
     result = run_import(f"redis://127.0.0.1:{node.port}", node)
     assert result.returncode == 3 and "not in the Redis protocol" in result.stderr, result
 

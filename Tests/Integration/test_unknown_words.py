@@ -70,7 +70,7 @@ def test_every_change_refuses_an_unknown_member(client, routes):
 
 
 def probes(schema: dict, document: dict, entered=()):
-    """Yields each object of a schema as its pointer, its names, and bodies that have an unknown member there."""
+    """Yields each object of a schema as its pointer, its names, and bodies that have an unknown field there."""
     if (name := schema.get("$ref", "").rpartition("/")[2]) and name not in entered:
         yield from probes(document["components"]["schemas"][name], document, (*entered, name))
     for choice in schema.get("oneOf", []):
@@ -104,7 +104,7 @@ def test_each_reader_knows_the_names_of_its_schema(client, routes, document):
 def test_a_purge_with_its_state_in_the_url_deletes_nothing(client):
     job = enqueue(client, queue := new_queue())
     faults = details(client.request("POST", f"/v1/queues/{queue}/purge?state=dead"), "invalid_parameter")
-    assert 'Send "states" as a member of the JSON body.' in faults["state"]
+    assert 'Send "states" as a field of the JSON body.' in faults["state"]
     assert state(client, job) == "ready"
 
 

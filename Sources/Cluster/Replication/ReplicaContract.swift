@@ -22,7 +22,7 @@ package enum AckDemand: Hashable, Sendable {
 }
 
 package enum WriteRefusal: CaseIterable, Sendable {
-    /// Too few copies confirmed the write. It may still have taken effect.
+    /// Too few replicas confirmed the write. It may still have taken effect.
     case notEnoughCopies
     /// Another node is primary: retry there with the same id. The write may still have taken effect.
     case primaryEpochLost

@@ -107,7 +107,7 @@ package struct DrainCommand: ParsableCommand {
         guard node.state != "unreachable" else {
             throw CommandFailure(
                 kind: .negative,
-                message: "\(id) is unreachable and cannot hand anything over; copies on other nodes take its place")
+                message: "\(id) is unreachable and cannot hand anything over; replicas on other nodes take its place")
         }
         guard node.state != "left", node.figures?.needing != 0 else { return nil }
         guard let figures = node.figures, let needing = figures.needing else { return "" }

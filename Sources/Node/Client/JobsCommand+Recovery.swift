@@ -36,7 +36,7 @@ extension JobsCommand {
 
     struct Recover: ParsableCommand {
         static let configuration = CommandConfiguration(
-            abstract: "Restart queues and durable databases that have lost most of their copies.",
+            abstract: "Restart queues and durable databases that have lost most of their replicas.",
             discussion: """
                 They go on from the best copy that is left, or empty if there is none. Jobs may be lost, and so may \
                 confirmed writes to durable databases. Make sure that an unreachable node is stopped. The token needs \
@@ -75,7 +75,7 @@ extension JobsCommand {
 
     struct Salvage: ParsableCommand {
         static let configuration = CommandConfiguration(
-            abstract: "Restart queues from a damaged file that is their last copy.",
+            abstract: "Restart queues from a damaged file that is their last replica.",
             discussion: """
                 Keeps the jobs that can still be read. Ask the node that has the file; large files need a longer \
                 --timeout. The token needs the role admin.

@@ -62,7 +62,7 @@ package struct NodeClient: Sendable {
             case .malformedField(let name):
                 let place = name == Self.tokenField ? "TRIBE_TOKEN" : name
                 throw CommandFailure(kind: .usage, message: "\(place) has a line break or another control character")
-            case .noAnswer(let reason): throw CommandFailure(kind: .unreachable, message: "no answer from \(reason)")
+            case .noAnswer(let reason): throw CommandFailure(kind: .unreachable, message: "no response from \(reason)")
             case .forbidden, .bodyTooLarge, .tooManyRequests, .cancelled:
                 throw CommandFailure(kind: .negative, message: "\(error)")
             }

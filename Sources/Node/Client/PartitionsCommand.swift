@@ -7,7 +7,7 @@ package struct PartitionsCommand: ParsableCommand {
         commandName: "partitions",
         abstract: "Show which nodes hold the partitions of cache and jobs.",
         discussion: """
-            The cache has 1,024 partitions. PRIMARY OF: partitions whose writes the node orders. COPY OF: partitions \
+            The cache has 1,024 partitions. PRIMARY OF: partitions whose writes the node orders. REPLICA OF: partitions \
             it holds a copy of. TO FILL: copies it has yet to receive. For job partitions, BEHIND counts the log \
             entries that a copy lacks.
 
@@ -74,7 +74,7 @@ struct PartitionsReport: Decodable {
             ]
         }
         let moving = partitions.count(where: \.moving)
-        return Terminal.table([["NODE", "PRIMARY OF", "COPY OF", "TO FILL"]] + rows)
+        return Terminal.table([["NODE", "PRIMARY OF", "REPLICA OF", "TO FILL"]] + rows)
             + (moving == 1 ? "\n1 partition is not yet where it belongs\n" : "")
             + (moving > 1 ? "\n\(moving) partitions are not yet where they belong\n" : "")
     }
@@ -95,6 +95,6 @@ struct PartitionsReport: Decodable {
                 "\(partition.reign)",
             ]
         }
-        return Terminal.table([["PARTITION", "PRIMARY", "COPIES", "TO FILL", "REIGN"]] + rows)
+        return Terminal.table([["PARTITION", "PRIMARY", "REPLICAS", "TO FILL", "EPOCH"]] + rows)
     }
 }

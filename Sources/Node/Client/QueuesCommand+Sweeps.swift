@@ -7,8 +7,8 @@ extension QueuesCommand {
         static let configuration = CommandConfiguration(
             abstract: "Delete jobs of a queue.",
             discussion: """
-                Deletes all unfinished jobs that no worker has, or only those in the given --state. A held job \
-                becomes ready when the one before it goes, so --state ready may delete held jobs too. Asks for \
+                Deletes all unfinished jobs that no worker has, or only those in the given --state. Held jobs that \
+                become ready meanwhile are spared, unless the states include held. Asks for \
                 confirmation unless --yes is given.
 
                 EXAMPLES

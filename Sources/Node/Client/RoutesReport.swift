@@ -22,7 +22,7 @@ struct RoutesReport: Decodable {
     var text: String {
         let header = ["PER MINUTE", "FAILED", "MEDIAN", "95% WITHIN", "LAST HOUR", "ROUTE"]
         let table = Terminal.table([header] + routes.sorted { $0.p95 ?? -1 > $1.p95 ?? -1 }.map(Self.cells))
-        let warning = "Not included (no answer): " + Terminal.plain(missing.joined(separator: ", "))
+        let warning = "Not included (no response): " + Terminal.plain(missing.joined(separator: ", "))
         return (routes.isEmpty ? "No requests were reported in the last hour.\n" : table)
             + (missing.isEmpty ? "" : "\n" + Terminal.coloured(warning, .yellow) + "\n")
     }

@@ -41,7 +41,7 @@ package struct StatusCommand: ParsableCommand {
         try reportingFailures {
             let body = try wait.flatMap(waitUntil) ?? options.client().request("GET", Self.path).body
             guard let report = StatusReport(body) else {
-                throw CommandFailure(kind: .negative, message: "the answer to \(Self.path) cannot be read")
+                throw CommandFailure(kind: .negative, message: "the response to \(Self.path) cannot be read")
             }
             if options.json {
                 Terminal.print(json: body)
@@ -93,7 +93,7 @@ package struct StatusCommand: ParsableCommand {
             // The node is busy, as one may be that has just started.
             if answer.status == 503 { return NodeClient.failure(answer).message }
             guard answer.status == 200 else { throw NodeClient.failure(answer) }
-            guard let report = StatusReport(answer.body) else { return "the answer to \(Self.path) cannot be read" }
+            guard let report = StatusReport(answer.body) else { return "the response to \(Self.path) cannot be read" }
             return report.isWell ? nil : report.issues.joined(separator: "; ")
         }
     }

@@ -49,7 +49,7 @@ package struct TopCommand: ParsableCommand {
     private func screen(from client: NodeClient) throws -> TopScreen {
         let answer = try client.request("GET", Self.path)
         guard let document = try? JSONDocument(answer.body) else {
-            throw CommandFailure(kind: .negative, message: "the answer to \(Self.path) cannot be read")
+            throw CommandFailure(kind: .negative, message: "the response to \(Self.path) cannot be read")
         }
         return TopScreen(document.root)
     }

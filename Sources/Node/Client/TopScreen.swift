@@ -115,7 +115,7 @@ struct TopScreen {
         [["NODE", "STATE", "MEMORY"]]
             + rows(root, "members") { member in
                 let answers = member.member("answers")?.boolean ?? false
-                let state = answers ? text("state", of: member) : text("state", of: member) + ", no answer"
+                let state = answers ? text("state", of: member) : text("state", of: member) + ", no response"
                 let limit = number("memoryLimit", of: member)
                 let used = number("memoryUsed", of: member)
                 let memory = limit == 0 ? "-" : "\(ByteText.rounded(Int(used))) of \(ByteText.rounded(Int(limit)))"

@@ -42,7 +42,7 @@ final class CurlTransfer {
             case CURLE_UNSUPPORTED_PROTOCOL where HTTPURL(request.url) != nil:
                 throw .malformedURL("\(request.name): this is not an HTTP port")
             case CURLE_URL_MALFORMAT, CURLE_UNSUPPORTED_PROTOCOL: throw .malformedURL("\(request.name): \(words)")
-            case CURLE_ABORTED_BY_CALLBACK: throw .noAnswer("\(request.name): the connection closed without an answer")
+            case CURLE_ABORTED_BY_CALLBACK: throw .noAnswer("\(request.name): the connection closed without a response")
             default: throw .noAnswer("\(request.name): \(words)")
             }
         }

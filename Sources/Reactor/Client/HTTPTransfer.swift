@@ -67,7 +67,7 @@ package struct HTTPTransfer {
             switch self {
             case .malformedURL(let reason), .noAnswer(let reason), .forbidden(let reason): reason
             case .malformedField(let name): "\(name) has control characters"
-            case .bodyTooLarge(let max): "the answer is larger than \(max) bytes"
+            case .bodyTooLarge(let max): "the response is larger than \(max) bytes"
             case .tooManyRequests(let max): "\(max) requests are already under way"
             case .cancelled: "the request was cancelled"
             }

@@ -78,7 +78,7 @@ package final class RedisClient: @unchecked Sendable {
 
     private func checkSilence() {
         guard let connection, connection.backlog > 0, connection.sentCount > sentCount else {
-            return fail("no answer within \(DurationText.approximate(milliseconds: silenceMax.milliseconds))")
+            return fail("no reply within \(DurationText.approximate(milliseconds: silenceMax.milliseconds))")
         }
         sentCount = connection.sentCount
         timer?.start(after: silenceMax)
@@ -110,7 +110,7 @@ extension RedisClient: ConnectionHandler {
     package func handleInput(_ bytes: Span<UInt8>) {
         receivedBytes += bytes.count
         guard receivedBytes <= Self.receivedBytesMax else { return fail("a reply is too large") }
-        guard decoder.read(bytes, into: &replies) else { return fail("the answer is not in the Redis protocol") }
+        guard decoder.read(bytes, into: &replies) else { return fail("the reply is not in the Redis protocol") }
         guard replies.count <= expectedCount else { return fail("the server sent a reply that answers no command") }
         if replies.count == expectedCount { wake() } else { timer?.start(after: silenceMax) }
     }

@@ -8,7 +8,7 @@
 //     guard faults.isEmpty else { return .invalid(faults.report(in: body)) }
 //
 // A missing or invalid value reads as nil and records a fault. The handler continues, so that it finds the other faults
-// too. Codable would stop at the first fault, report no position in the text, and ignore unknown members.
+// too. Codable would stop at the first fault, report no position in the text, and ignore unknown fields.
 
 /// The faults found in one document so far. A class, because each nested object of the body adds to it.
 package final class JSONErrors {
@@ -106,7 +106,7 @@ package struct JSONFields: ~Escapable {
     package mutating func required<Output>(_ name: String, _ shape: JSONShape<Output>) -> Output? {
         guard let value = value(name) else {
             if isObject {
-                errors.add(.missingMember, at: object, missing: name, "the member \"\(name)\" is missing")
+                errors.add(.missingMember, at: object, missing: name, "the field \"\(name)\" is missing")
             }
             return nil
         }
@@ -128,7 +128,7 @@ package struct JSONFields: ~Escapable {
                 continue
             }
             if seen & 1 << index != 0 {
-                errors.add(.duplicateMember, at: member.name, "the object has an earlier member \"\(known[index])\"")
+                errors.add(.duplicateMember, at: member.name, "the object has an earlier field \"\(known[index])\"")
             }
             seen |= 1 << index
         }
@@ -137,7 +137,7 @@ package struct JSONFields: ~Escapable {
     private func reportUnknown(_ name: JSONValue) {
         errors.add(
             .unknownMember, at: name, hint: known.isEmpty ? nil : "Known: \(known.joined(separator: ", "))",
-            "unknown member \(name.excerpt)\(suggestion(for: name))")
+            "unknown field \(name.excerpt)\(suggestion(for: name))")
     }
 
     private func suggestion(for name: JSONValue) -> String {

@@ -81,17 +81,17 @@ extension JSONStop.Reason {
         switch self {
         case .tooLong: "the document is longer than \(limits.bytesMax) bytes"
         case .tooDeep: "arrays and objects are nested more than \(limits.depthMax) deep"
-        case .tooManyValues: "the document has more than \(limits.nodesMax) values and member names"
+        case .tooManyValues: "the document has more than \(limits.nodesMax) values and field names"
         case .byteOrderMark: "the document must begin with its value, not with a byte order mark"
         case .emptyDocument: "expected a value, but the document is empty"
         case .trailingBytes: "expected the end of the document after its value"
         case .expectedValue: "expected a value"
         case .expectedValueOrBracket: "expected a value or ']'"
-        case .expectedNameOrBrace: "expected a member name in double quotes or '}'"
-        case .expectedName: "expected a member name in double quotes after ','"
-        case .expectedColon: "expected ':' after a member name"
+        case .expectedNameOrBrace: "expected a field name in double quotes or '}'"
+        case .expectedName: "expected a field name in double quotes after ','"
+        case .expectedColon: "expected ':' after a field name"
         case .expectedCommaOrBracket: "expected ',' or ']' after an element"
-        case .expectedCommaOrBrace: "expected ',' or '}' after a member"
+        case .expectedCommaOrBrace: "expected ',' or '}' after a field"
         case .unknownWord: "expected true, false or null, in lower case"
         case .leadingZero: "a number of several digits must not begin with 0"
         case .expectedDigit: "expected a digit"
@@ -101,7 +101,7 @@ extension JSONStop.Reason {
         case .expectedHexDigit: "expected four hexadecimal digits after '\\u'"
         case .halfSurrogatePair: "half of a surrogate pair is not a character"
         case .invalidUTF8: "the text is not valid UTF-8"
-        case .duplicateName: "the object has an earlier member of this name"
+        case .duplicateName: "the object has an earlier field of this name"
         }
     }
 }

@@ -97,7 +97,7 @@ import Testing
         let chunk = String(repeating: "x", count: 70_000)
         let endless = try server("HTTP/1.1 200 OK\r\n\r\n\(chunk)")
         client.send("it", "http://127.0.0.1:\(endless.port)/")
-        #expect(client.outcome("it") == "the answer is larger than 65536 bytes")
+        #expect(client.outcome("it") == "the response is larger than 65536 bytes")
         let line = "X-Long: \(String(repeating: "x", count: 1_000))\r\n"
         let heads = try server("HTTP/1.1 200 OK\r\n" + String(repeating: line, count: 300))
         client.send("head", "http://127.0.0.1:\(heads.port)/")

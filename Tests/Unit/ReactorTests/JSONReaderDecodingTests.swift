@@ -69,7 +69,7 @@ private func decode<Output>(
     let (_, errors) = try decode("{\"tll\":\"60s\",\n \"by\":1.5,\n \"ttl\":60}", Increment.shape)
     #expect(
         errors == [
-            #"line 1, column 2 (/tll): unknown member "tll", did you mean "ttl"?"#,
+            #"line 1, column 2 (/tll): unknown field "tll", did you mean "ttl"?"#,
             "line 2, column 7 (/by): expected a whole number, got 1.5",
             #"line 3, column 8 (/ttl): expected a duration such as "30s", got a number"#,
         ])
@@ -102,21 +102,21 @@ private func decode<Output>(
     #expect(operations == nil)
     #expect(
         errors == [
-            #"line 2, column 3 (/operations/0/key): the member "key" is missing"#,
-            #"line 2, column 17 (/operations/0/kye): unknown member "kye", did you mean "key"?"#,
+            #"line 2, column 3 (/operations/0/key): the field "key" is missing"#,
+            #"line 2, column 17 (/operations/0/kye): unknown field "kye", did you mean "key"?"#,
             "line 2, column 38 (/operations/0/value): expected a string, got an array",
             #"line 3, column 10 (/operations/1/op): expected one of "get", "put", "delete", "increment", got "gett""#,
             "line 4, column 30 (/operations/2/key): expected a string, got a number",
             "line 4, column 39 (/operations/2/by): expected -100 to 100, got 12345678901234567890",
             "line 5, column 3 (/operations/3): expected an object, got a string",
-            #"line 6, column 4 (/atomic): unknown member "atomic""#,
+            #"line 6, column 4 (/atomic): unknown field "atomic""#,
         ])
 }
 
 @Test(arguments: [
     ("[]", "line 1, column 1: expected an object, got an array"),
     ("null", "line 1, column 1: expected an object, got null"),
-    ("{}", #"line 1, column 1 (/operations): the member "operations" is missing"#),
+    ("{}", #"line 1, column 1 (/operations): the field "operations" is missing"#),
     (#"{"operations":{}}"#, "line 1, column 15 (/operations): expected an array, got an object"),
     (#"{"operations":[1,2,3,4,5]}"#, "line 1, column 15 (/operations): expected at most 4 elements, got 5"),
 ])
@@ -128,7 +128,7 @@ func aWrongBodyHasOneError(_ text: String, _ failure: String) throws {
     (#"{"by":"1"}"#, "line 1, column 7 (/by): expected a whole number, got a string"),
     (#"{"by":true}"#, "line 1, column 7 (/by): expected a whole number, got a boolean"),
     (#"{"ttl":"soon"}"#, #"line 1, column 8 (/ttl): expected a duration such as "30s", got "soon""#),
-    (#"{"\u001bred\n":1}"#, #"line 1, column 2 (/\u{1B}red\n): unknown member "\u001bred\n""#),
+    (#"{"\u001bred\n":1}"#, #"line 1, column 2 (/\u{1B}red\n): unknown field "\u001bred\n""#),
 ])
 func anErrorSaysWhatWasExpectedAndWhatCame(_ text: String, _ failure: String) throws {
     #expect(try decode(text, Increment.shape).1 == [failure])
@@ -152,9 +152,9 @@ func anErrorSaysWhatWasExpectedAndWhatCame(_ text: String, _ failure: String) th
     #expect(increment?.by == 1)
     #expect(
         errors == [
-            #"line 1, column 9 (/by): the object has an earlier member "by""#,
-            #"line 1, column 16 (/bye): unknown member "bye", did you mean "by"?"#,
-            #"line 1, column 24 (/by): the object has an earlier member "by""#,
+            #"line 1, column 9 (/by): the object has an earlier field "by""#,
+            #"line 1, column 16 (/bye): unknown field "bye", did you mean "by"?"#,
+            #"line 1, column 24 (/by): the object has an earlier field "by""#,
         ])
 }
 

@@ -43,7 +43,7 @@ func tenMegabytesOfOpeningBracketsAreTooDeep(_ opening: String) throws {
     #expect(makeError(of: #"{"a":1,"b":2}"#, limits: limits) == nil)
     let refused = makeError(of: #"{"a":1,"b":[2]}"#, limits: limits)
     #expect(refused?.code == .tooManyValues)
-    #expect(refused?.message == "the document has more than 5 values and member names")
+    #expect(refused?.message == "the document has more than 5 values and field names")
     #expect(refused?.pointer == "/b/0")
 }
 

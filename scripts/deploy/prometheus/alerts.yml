@@ -71,7 +71,7 @@ groups:
         expr: "max(tribe_jobs_partitions_at_risk) > 0"
         for: 1m
         labels: {severity: warning}
-        annotations: {summary: "{{ $value }} job partitions have too few sound copies"}
+        annotations: {summary: "{{ $value }} job partitions have too few undamaged replicas"}
       - alert: TribeJobsStalled
         expr: "max(tribe_jobs_automation_stalled) > 0"
         for: 1m

@@ -24,7 +24,7 @@ class Jobs:
     def __init__(self) -> None:
         self.ledger = Ledger()
         self.serial = 0
-        # A worker's settlements that have no answer yet.
+        # A worker's settlements that have no response yet.
         self.unsettled: list[tuple[Delivery, str, str]] = []
         # The ids of the jobs of each tick.
         self.ticks: dict[str, set[str]] = {}

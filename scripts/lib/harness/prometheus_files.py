@@ -69,7 +69,7 @@ ALERTS = [
     Alert("TribeJobsNoQuorum", "max(tribe_jobs_partitions_without_quorum) > 0", "10s",
           "critical", "{{ $value }} job partitions have lost their majority"),
     Alert("TribeJobsQuorumAtRisk", "max(tribe_jobs_partitions_at_risk) > 0", "1m",
-          "warning", "{{ $value }} job partitions have too few sound copies"),
+          "warning", "{{ $value }} job partitions have too few undamaged replicas"),
     Alert("TribeJobsStalled", "max(tribe_jobs_automation_stalled) > 0", "1m",
           "critical", "Pushes or schedules stand still: tribe status says why"),
     Alert("TribeJobsLate", "max by (queue) (tribe_jobs_oldest_ready_seconds) > 900" + NOT_PAUSED, "0s",

@@ -48,7 +48,7 @@ extension ClusterCore {
 
     private static func causes(at peers: [LinkTable.Peer]) -> [String] {
         let named = peers.prefix(obstaclesMax).map { peer in
-            "\(peer.node.id): " + (peer.obstacle?.likelyCause(at: peer.node) ?? "no answer yet")
+            "\(peer.node.id): " + (peer.obstacle?.likelyCause(at: peer.node) ?? "no response yet")
         }
         return peers.count > obstaclesMax ? named + ["and \(peers.count - obstaclesMax) more"] : named
     }

@@ -114,7 +114,7 @@ struct BackupSummary {
     /// The message for a backup with damaged job files, which is kept as `name`. Nil if none was found.
     func damage(keptAs name: String? = nil) -> String? {
         guard let findings = inspection?.findings, !findings.isEmpty else { return nil }
-        let verdict = "\(name ?? path) has data that was damaged on a node's disk: see docs/backup.md"
+        let verdict = "\(name ?? path) has data that was damaged on a node's disk: see docs/backup-reference.md"
         return ([verdict] + findings).map(Terminal.plain).joined(separator: "\n")
     }
 

@@ -12,7 +12,7 @@ package struct RestoreCommand: ParsableCommand {
         discussion: """
             The cluster may have any size and name, but needs the same jobPartitions, and all its nodes must run. The \
             node that is asked needs disk space for all jobs, and copies them to the others afterwards. An interrupted \
-            restore can be run again. The token needs the role admin. See docs/backup.md.
+            restore can be run again. The token needs the role admin. See docs/restore.md.
 
             EXAMPLES
               tribe restore shop.backup --url http://10.0.0.1:8080
@@ -139,6 +139,6 @@ package struct RestoreCommand: ParsableCommand {
         }
         if paused { text += "all queues are paused: `tribe queues resume NAME` starts one\n" }
         text += "pushes and schedules, if there are any, stay paused until `tribe jobs resume`\n"
-        return text + "`tribe status --wait all` returns once the jobs have all their copies\n"
+        return text + "`tribe status --wait all` returns once the jobs have all their replicas\n"
     }
 }

@@ -195,7 +195,7 @@ struct Doctor: Equatable {
                 detail: "\(path) was set aside, and its partition has \(isReplaced ? "a" : "no") new file",
                 fix: isReplaced
                     ? "check the disk, and remove the file if you miss no jobs"
-                    : "check the disk. Another node sends a new copy; if none has one: tribe jobs salvage")
+                    : "check the disk. Another node sends a new replica; if none has one: tribe jobs salvage")
         }
         let missing = host.missingJobFiles.map { path in
             Diagnostic(

@@ -153,7 +153,7 @@ extension Doctor {
                 switch diagnostic.severity {
                 case .ok: Terminal.coloured("ok     ", .green)
                 case .warning: Terminal.coloured("warning", .yellow)
-                case .fault: Terminal.coloured("FAULT  ", .red)
+                case .fault: Terminal.coloured("ERROR  ", .red)
                 }
             let subject = diagnostic.subject + String(repeating: " ", count: max(0, 12 - diagnostic.subject.count))
             let fix = diagnostic.fix.isEmpty ? "" : "         \(diagnostic.fix)\n"

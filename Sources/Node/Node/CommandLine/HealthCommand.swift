@@ -30,7 +30,7 @@ struct HealthCommand: ParsableCommand {
             let all = RunningNode.all
             let nodes = all.filter { node == nil || $0.id == node }
             guard !nodes.isEmpty else {
-                let errors = all.compactMap(\.settingsError).map { ". The settings of a process have a fault: \($0)" }
+                let errors = all.compactMap(\.settingsError).map { ". The settings of a process have an error: \($0)" }
                 throw CommandFailure(
                     kind: .unreachable, message: "no node is running on this machine" + errors.joined())
             }
@@ -39,7 +39,7 @@ struct HealthCommand: ParsableCommand {
                     try check(node)
                 } catch let failure as CommandFailure {
                     guard let mistake = node.settingsError else { throw failure }
-                    let note = "Its settings have a fault, so that may not be its address: \(mistake)"
+                    let note = "Its settings have an error, so that may not be its address: \(mistake)"
                     throw CommandFailure(kind: failure.kind, message: "\(failure.message). \(note)")
                 }
             }

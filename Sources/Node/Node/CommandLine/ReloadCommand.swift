@@ -45,7 +45,7 @@ struct ReloadCommand: ParsableCommand {
 
     private func spread(_ client: NodeClient) throws(CommandFailure) -> RosterSpread {
         guard let report = StatusReport(try client.request("GET", "/v1/cluster/status").body) else {
-            throw CommandFailure(kind: .negative, message: "the answer to /v1/cluster/status cannot be read")
+            throw CommandFailure(kind: .negative, message: "the response to /v1/cluster/status cannot be read")
         }
         return RosterSpread(report)
     }

@@ -84,7 +84,7 @@ enum ClusterHandlers {
         case .onlyCopies:
             exchange.respond(
                 .conflict,
-                "\(id) has the only copy of some jobs (jobReplicas is 1), and a drain does not move them. Remove it "
+                "\(id) has the only replica of some jobs (jobReplicas is 1), and a drain does not move them. Remove it "
                     + "from the roster while it runs, and stop it when `tribe status --wait all` succeeds.")
         case .stopping: exchange.respond(.draining, "\(id) is stopping.")
         case nil: exchange.respond(.deadline, "\(id) has not answered.")

@@ -42,7 +42,7 @@ extension OpenAPIComponent {
 
     private static let jobPartition = Schema.object([
         .required("id", .integer, "Its number."),
-        .required("state", .string, "ok; at-risk: too few sound copies, or an election; no-quorum: stopped."),
+        .required("state", .string, "ok; at-risk: too few undamaged replicas, or an election; no-quorum: stopped."),
         .required("leader", .nullable(.string), "The node that takes its requests."),
         .required("term", .integer, "Rises with each election."),
         .required("moving", .boolean, "Its copies or its leader are not yet where they belong."),

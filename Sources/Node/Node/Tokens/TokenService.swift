@@ -140,7 +140,7 @@ extension TokenService {
         guard exchange.admitsToWholeCluster() else { return }
         let tokens = of(service.node)
         let caller = exchange.caller as? Token
-        // Otherwise a token that revokes itself would have this request closed without an answer.
+        // Otherwise a token that revokes itself would have this request closed without a response.
         exchange.caller = nil
         exchange.perform {
             let json = try await work(tokens, caller)

@@ -9,7 +9,7 @@ extension CacheService {
         let shards = await begin.loopSet.gather { [directory] in await directory.shards[$0.index].statistics }
         let cleared = MetricFamily(
             "tribe_cache_partitions_cleared_total", .counter,
-            "Partitions that were emptied, because their newest copy was lost.", replication.clearedCount)
+            "Partitions that were emptied, because their newest replica was lost.", replication.clearedCount)
         let own = durableFigures + [await databases(), cleared]
         return Self.memory(of: shards, directory.account) + Self.work(of: shards) + own
     }

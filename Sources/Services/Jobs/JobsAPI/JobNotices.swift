@@ -39,7 +39,7 @@ enum JobNotices {
     }
 
     static func diverged(_ count: Int, example: String) -> String {
-        "\(count) of its job files differed from the other copies and were set aside, such as \(example). They may "
+        "\(count) of its job files differed from the other replicas and were set aside, such as \(example). They may "
             + "hold jobs that the cluster lacks: see docs/job-store.md, then move them out of the data directory"
     }
 
@@ -56,7 +56,7 @@ enum JobNotices {
     }
 
     static let disputed =
-        "copies of a job partition differ, and too few are running to tell which is right: start the missing nodes"
+        "replicas of a job partition differ, and too few are running to tell which is right: start the missing nodes"
 
     static let suspended = "pushes and schedules are paused since a restore: tribe jobs resume starts them"
 

@@ -25,7 +25,7 @@ extension Problem {
                 : "The queue resumes when they are back; see tribe status."
             self.init(
                 outage.unreachable.isEmpty ? .storageFailed : .noQuorum,
-                "Too few copies of this queue are available: \(outage.text).\(Self.mayStandText(mayStand)) "
+                "Too few replicas of this queue are available: \(outage.text).\(Self.mayStandText(mayStand)) "
                     + outage.rosterAdvice + advice
             )
         case .outranked(let nodes):

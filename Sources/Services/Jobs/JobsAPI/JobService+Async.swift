@@ -64,7 +64,7 @@ extension JobReply {
 extension Problem {
     /// An answer did not match its request, which can happen if the peer runs another version.
     static let unexpectedAnswer = Problem(
-        .internalError, "The node that keeps these jobs gave an unexpected answer.")
+        .internalError, "The node that keeps these jobs gave an unexpected response.")
 
     /// Reports an invalid member of the body that was detected by a lookup, after parsing.
     init(member pointer: String, _ detail: String) {

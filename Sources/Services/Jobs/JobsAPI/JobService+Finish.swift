@@ -39,7 +39,7 @@ extension JobService.Parts {
         guard request.caches != nil || sizes.values.allSatisfy({ $0.keys == 0 }) else {
             throw Problem(
                 .conflict,
-                "The finish moves the keys of Redis databases 1 to 7 to disk, unless the member `caches` names them. "
+                "The finish moves the keys of Redis databases 1 to 7 to disk, unless the field `caches` names them. "
                     + "Use the command of \(TribeVersion.text), which asks about each.")
         }
         let caches = request.caches ?? CacheSet()

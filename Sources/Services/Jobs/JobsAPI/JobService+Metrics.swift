@@ -213,7 +213,7 @@ extension JobService {
                 of: .noQuorum, MetricName.jobsPartitionsWithoutQuorum, "Job partitions that have lost their majority."),
             gauge(
                 of: .atRisk, MetricName.jobsPartitionsAtRisk,
-                "Job partitions with too few sound copies, or no leader."),
+                "Job partitions with too few undamaged replicas, or no leader."),
             MetricFamily(
                 "tribe_jobs_commits_total", .counter, "Transactions of job files. Syncs of redo files do not count.",
                 statistics.reduce(0) { $0 + $1.commits }),

@@ -57,7 +57,7 @@ extension JobService.Parts {
         }
         if let suspicion = partitions.suspicion {
             let detail =
-                "A recovery could keep the wrong copy: \(JobNotices.staleDiskSuspected(suspicion)). Then try again."
+                "A recovery could keep the wrong replica: \(JobNotices.staleDiskSuspected(suspicion)). Then try again."
             return completion(.failure(Problem(.conflict, detail)))
         }
         if let problem = objection(toGivingUp: nodes) { return completion(.failure(problem)) }
@@ -97,8 +97,8 @@ extension JobService.Parts {
         }.map(\.0)
         guard !damaged.isEmpty else {
             let detail =
-                "\(partitions.own) has no damaged file that is the last copy of its jobs. "
-                + "Send this to the node that has; if a sound copy is left and queues still wait, "
+                "\(partitions.own) has no damaged file that is the last replica of its jobs. "
+                + "Send this to the node that has; if an undamaged replica is left and queues still wait, "
                 + "use tribe jobs recover."
             return completion(.failure(Problem(.conflict, detail)))
         }

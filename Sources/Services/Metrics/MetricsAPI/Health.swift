@@ -255,7 +255,7 @@ extension Health {
         {
             let count = Int(sample.value.number)
             let subject = count == 1 ? "1 job partition has" : "\(count) job partitions have"
-            let text = "\(subject) stopped: too few copies are available"
+            let text = "\(subject) stopped: too few replicas are available"
             check.fail(40, Issue(text, rule: "jobs-no-quorum", topic: .jobMajority, remedy: "start the missing nodes"))
         }
         return check

@@ -23,7 +23,7 @@ struct SettingsManual {
         Sizes are written `64KiB`, `256MB` or as plain bytes, durations `500ms`, `30s`, `5m`, `24h` or `7d`. Relative
         paths start at the folder of the settings file, or at the working directory if they come from a variable or
         flag; `{id}` stands for the node's id. Files with secrets must be
-        [readable by the node's user alone](operations.md#as-a-service).
+        [readable by the node's user alone](service.md#files).
 
         A new value takes effect when the file is reread, unless **change** says *restart*. *Fixed* settings keep the
         value of the node's first start. A setting with an empty **default** has none.

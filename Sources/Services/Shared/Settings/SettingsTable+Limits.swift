@@ -21,10 +21,10 @@ extension SettingsTable {
             "Time for a client to send the head of a request. A slow one occupies a connection for that long."),
         Setting(
             "limits.bodyRateMin", \.limits.bodyRateMin, .size(1...1 << 40), .live,
-            "Slowest speed per second at which a client may send a body or read an answer."),
+            "Slowest speed per second at which a client may send a body or read a response."),
         Setting(
             "limits.idleTimeout", \.limits.idleTime, .time(), .live,
-            "How long a connection may stay idle, or an answer unread. A longer time saves reconnects."
+            "How long a connection may stay idle, or a response unread. A longer time saves reconnects."
         ),
         Setting(
             "limits.requestTimeout", \.limits.requestTime, .time(), .live,

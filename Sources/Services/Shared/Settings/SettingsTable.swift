@@ -43,13 +43,13 @@ package struct SettingsTable: Sendable {
             """),
         Setting(
             "replicas", \.replicas, .number(1...5), .live,
-            "Copies of each cache entry, including the first. More copies survive more failures and need more memory."),
+            "Replicas of each cache entry, including the primary. More survive more failures and need more memory."),
         Setting(
             "partitions", \.partitions, .number(1_024...1_024), .fixed,
             "Cache partitions. Keys belong to them for good."),
         Setting(
             "jobReplicas", \.jobReplicas, .number(1...5), .fixed,
-            "Copies of each job: 3 survive one loss, 5 survive two and make every write wait for three disks."),
+            "Replicas of each job: 3 survive one loss, 5 survive two and make every write wait for three disks."),
     ]
 
     private static let node: [Setting] = [

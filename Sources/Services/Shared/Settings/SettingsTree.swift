@@ -67,7 +67,7 @@ struct SettingsFileReading {
             guard seen.insert(name).inserted else {
                 errors.add(
                     .duplicateMember, at: member.name, hint: "Merge the two into one",
-                    "the object has an earlier member \"\(name)\"")
+                    "the object has an earlier field \"\(name)\"")
                 continue
             }
             if let setting = branch.setting, branch.branches.isEmpty || member.value.kind != .object {

@@ -99,7 +99,7 @@ extension Operation {
         var detail = known.isEmpty ? "This route has no parameters." : "Known: \(known.joined(separator: ", "))."
         let members = body?.content.flatMap(\.schema.memberNames) ?? []
         if let meant = EditDistance.nearest(to: name, among: known + members), !known.contains(meant) {
-            detail += " Send \"\(meant)\" as a member of the JSON body."
+            detail += " Send \"\(meant)\" as a field of the JSON body."
         }
         return Problem.Failure(parameter: name, detail)
     }
@@ -113,7 +113,7 @@ package protocol DescribedService: HTTPService {
 }
 
 extension Problem.Failure {
-    /// A fault in a request's body. An unknown member that `operation` has as a query parameter is pointed there.
+    /// A fault in a request's body. An unknown field that `operation` has as a query parameter is pointed there.
     init(_ failure: JSONError, of operation: Operation?) {
         let misplaced = operation?.queryNames.first { failure.code == .unknownMember && failure.pointer == "/" + $0 }
         let hint = misplaced.map { "Send it in the URL, as the query parameter ?\($0)=" } ?? failure.hint

@@ -152,7 +152,7 @@ struct InitCommand: ParsableCommand {
         }
         guard !awaitRestore else {
             return text
-                + "\nWhen all have started, restore the backup, and then enable the timers: see docs/backup.md.\n"
+                + "\nWhen all have started, restore the backup, and then enable the timers: see docs/restore.md.\n"
         }
         return text + "\nWhen all have started:\n  tribe status --wait all\n"
     }

@@ -106,7 +106,7 @@ extension CacheHandlers {
         guard exchange.isCaptured || acks <= node.copies.othersAlive else {
             exchange.respond(
                 .notEnoughCopies,
-                "acks=\(acks) asks for more copies beyond the primary than there are other living nodes "
+                "acks=\(acks) asks for more replicas beyond the primary than there are other living nodes "
                     + "(\(node.copies.othersAlive)). Nothing was written.")
             return false
         }

@@ -18,7 +18,7 @@ struct CacheQuery {
     private(set) var wait = Interval.zero
     private(set) var tags: [[UInt8]] = []
     private(set) var acks: Int?
-    /// True for `consistency=local`: the nearest copy may answer a read, even if it is not the primary.
+    /// True for `consistency=local`: the nearest replica may answer a read, even if it is not the primary.
     private(set) var isLocal = false
     private(set) var errors: [Problem.Failure] = []
 
@@ -99,7 +99,7 @@ struct CacheQuery {
             acks = Int(count)
         case .consistency:
             isLocal = value.isEqual(to: "local")
-            guard isLocal else { throw QueryError("The only value is local: the nearest copy may answer.") }
+            guard isLocal else { throw QueryError("The only value is local: the nearest replica may answer.") }
         }
     }
 

@@ -83,12 +83,12 @@ package struct JobPartitionView: Sendable {
             guard vote != .stands, member != viewer || !copy.isLeader else { continue }
             // An opposed copy must attract no requests, make no other copy go, and found no recovery.
             copies[member] = JobReport.Copy(logID: copy.logID, .missing)
-            copies[member]?.trouble = "other copies contradict it"
+            copies[member]?.trouble = "other replicas contradict it"
         }
         if let (voter, suspicion) = soleVoterCheck.forgetfulVoter {
             suspicions.append(suspicion)
             copies[voter] = JobReport.Copy(logID: origin.logID, .missing)
-            copies[voter]?.trouble = "other copies contradict it"
+            copies[voter]?.trouble = "other replicas contradict it"
         }
         suspicion = suspicions.min { $0.voter < $1.voter }
 
@@ -230,7 +230,7 @@ extension JobPartitionView {
 extension JobPartitionView {
     package enum State: String, CaseIterable, Sendable {
         case ok
-        /// The partition has too few sound copies, or is electing a leader.
+        /// The partition has too few undamaged replicas, or is electing a leader.
         case atRisk = "at-risk"
         /// Most voters are unavailable.
         case noQuorum = "no-quorum"
@@ -270,6 +270,6 @@ extension JobPartitionView {
     /// Describes why a member is unusable, or soon will be.
     package func trouble(of member: RaftMember) -> String? {
         if let copy = copies[member] { return copy.trouble ?? (lags(member) ? "it is catching up" : nil) }
-        return report(of: member.id) == nil ? "it can't be reached" : "it is waiting for a copy"
+        return report(of: member.id) == nil ? "it can't be reached" : "it is waiting for a replica"
     }
 }

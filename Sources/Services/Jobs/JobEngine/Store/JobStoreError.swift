@@ -29,8 +29,8 @@ package enum JobStoreError: Error, Hashable, CustomStringConvertible {
         case .thread(let reason), .damaged(let reason): reason
         case .setAside(let path, let cause):
             "the file was damaged and is now \(path)" + (cause.map { " (\($0))" } ?? "")
-        case .givenUp(let path): "the file is not a copy of the current jobs and is now \(path)"
-        case .diverged(let path): "this copy differed from the others and is now \(path)"
+        case .givenUp(let path): "the file is not a replica of the current jobs and is now \(path)"
+        case .diverged(let path): "this replica differed from the others and is now \(path)"
         case .missing: "the file is missing"
         }
     }
@@ -44,13 +44,13 @@ package enum JobStoreError: Error, Hashable, CustomStringConvertible {
         case .database, .file: "free disk space or repair the disk; the node keeps trying"
         case .foreign: "move the file out of the data directory"
         case .thread: "raise the limit of processes (ulimit -u, TasksMax)"
-        case .setAside, .damaged: "check the disk. Another node sends a new copy; if none has one: tribe jobs salvage"
-        case .diverged, .givenUp: "another node sends a new copy"
+        case .setAside, .damaged: "check the disk. Another node sends a new replica; if none has one: tribe jobs salvage"
+        case .diverged, .givenUp: "another node sends a new replica"
         case .missing: "restore a backup, or go on without its jobs: tribe jobs recover"
         }
     }
 
-    private static let upgrade = "run that release or a newer one; the file is sound and was left as it is"
+    private static let upgrade = "run that release or a newer one; the file is undamaged and was left as it is"
 
     package var isDamage: Bool {
         switch self {

@@ -87,7 +87,7 @@ package final class JobBackup: BackupSource {
         case .answer(.refused(.storageFull)):
             return Problem(
                 .storageFull, "A node's disk is full, and a backup needs a little room there: free some first.")
-        default: return Problem(reply) ?? Problem(.internalError, "A node gave an unexpected answer.")
+        default: return Problem(reply) ?? Problem(.internalError, "A node gave an unexpected response.")
         }
     }
 

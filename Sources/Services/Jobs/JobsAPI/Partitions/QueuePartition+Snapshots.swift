@@ -64,7 +64,7 @@ extension QueuePartition {
         } completion: { [self] result in
             if case .failure(let failure) = result {
                 if failure.isDamage {
-                    log(.warning, "a damaged copy was refused", ["from": "\(sender)", "reason": "\(failure)"])
+                    log(.warning, "a damaged replica was refused", ["from": "\(sender)", "reason": "\(failure)"])
                 } else {
                     reportTrouble(failure)
                     lacksSnapshot = true

@@ -66,7 +66,7 @@ actor QueuePartition: LoopActor {
     private static let retryTimeMax = Interval.seconds(5)
     /// A file that failed counts as healthy again after a successful write, or after staying open this long.
     private static let probation = Interval.seconds(5)
-    private static let rejection = "another node found this copy damaged"
+    private static let rejection = "another node found this replica damaged"
 
     init(_ id: JobPartitionID, _ host: LoopBound<HeldPartitions>) {
         self.id = id

@@ -125,10 +125,10 @@ extension AlertRule {
             "jobs-late", "Jobs are waiting too long", series: MetricName.jobsOldestReadySeconds,
             threshold: Health.lateSeconds, endLevel: 60),
         AlertRule(
-            "jobs-no-quorum", "Queues have stopped: most of their copies are unavailable", severity: .critical,
+            "jobs-no-quorum", "Queues have stopped: most of their replicas are unavailable", severity: .critical,
             series: MetricName.jobsPartitionsWithoutQuorum, threshold: 0, for: .seconds(10)),
         AlertRule(
-            "jobs-quorum-at-risk", "Jobs have too few copies: another failure may stop their queues",
+            "jobs-quorum-at-risk", "Jobs have too few replicas: another failure may stop their queues",
             series: MetricName.jobsPartitionsAtRisk, threshold: 0, for: .minutes(1)),
         AlertRule(
             "jobs-stalled", "Pushes or schedules stand still: tribe status says why", severity: .critical,

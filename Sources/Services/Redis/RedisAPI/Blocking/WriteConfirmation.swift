@@ -9,7 +9,7 @@ import Replication
 /// A write is normally answered only once a second node has it, so there is nothing to wait for. The exceptions are
 /// writes that were answered with one copy, or not at all. Each loop notes when it last had one, from any client, and
 /// WAIT vouches for a copy only if there was none since this connection's first write after its previous WAIT. It may
-/// thus report too few copies, but never too many.
+/// thus report too few replicas, but never too many.
 struct WriteConfirmation {
     /// Nil if the client has not written since its previous WAIT.
     private var firstWriteAt: MonotonicTime?

@@ -28,7 +28,7 @@ extension CommandError {
     static let notUnderstood = CommandError(
         "ERR the node that has this key runs another version and did not understand the request. Nothing was done")
     static let peerUnreadable = CommandError(
-        "ERR the node that has this key runs another version, and its answer could not be read")
+        "ERR the node that has this key runs another version, and its reply could not be read")
 
     static func copiesMissing(_ absent: [NodeID]) -> CommandError {
         CommandError("CLUSTERDOWN \(Forwarder.Ending.describeMissing(absent)). Nothing was done")

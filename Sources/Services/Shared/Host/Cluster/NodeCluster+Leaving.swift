@@ -31,7 +31,7 @@ extension NodeCluster {
             timer = nil
             if let needing = watch.summary.needing, needing > 0 {
                 logger.warning(
-                    "the drain took too long: copies take over the remaining partitions",
+                    "the drain took too long: replicas take over the remaining partitions",
                     metadata: ["partitions": "\(needing)"])
             }
             completion()

@@ -66,8 +66,8 @@ extension ClusterStatus {
         let restart =
             "start it again, or check its log and the network if it is running. If it is gone for good, "
             + (isMajorityLost
-                ? "read docs/job-store.md#when-most-copies-are-lost before you remove it"
-                : "remove it (docs/operations.md#remove-a-node)")
+                ? "read docs/job-store.md#when-most-replicas-are-lost before you remove it"
+                : "remove it (docs/nodes.md#remove-a-node)")
         var concern: Concern
         switch member.state {
         case .alive:
@@ -135,8 +135,8 @@ extension ClusterStatus {
             ]
             return "losing zone \(exposure.zone) would " + costs.compactMap(\.self).joined(separator: " and ")
         }
-        let advice = ": use three zones of equal size, and keep at least the default copies"
-        return [Concern(.warning, losses.joined(separator: "; ") + advice, remedy: "see docs/operations.md#zones")]
+        let advice = ": use three zones of equal size, and keep at least the default replicas"
+        return [Concern(.warning, losses.joined(separator: "; ") + advice, remedy: "see docs/nodes.md#zones")]
     }
 
     /// Describes where the nodes' hashes and versions differ, which is normal during an upgrade or a rotation.

@@ -119,7 +119,7 @@ extension DiagnosticKind {
         sets: .databaseRefuses, remedy: "wait, and start any node that it waits for")
     package static let databasesLostInMove = DiagnosticKind(
         "databasesLostInMove", .warns, "lost the keys of database … in a crash, before they had moved to disk",
-        remedy: "enqueue those jobs again, or copy the keys from a [restored backup](backup.md) that has the cache")
+        remedy: "enqueue those jobs again, or copy the keys from a [restored backup](restore.md) that has the cache")
     package static let moveUnsaved = DiagnosticKind(
         "moveUnsaved", .warns, "cannot record the move of … to disk: …", remedy: "free disk space, or repair the disk")
     package static let databaseFull = DiagnosticKind(
@@ -133,7 +133,7 @@ extension DiagnosticKind {
     package static let databaseLogless = DiagnosticKind(
         "databaseLogless", .warns, "cannot serve database …: the job partition with its log does not answer…",
         sets: .databaseRefuses,
-        remedy: "bring back the nodes with copies of that job partition. A node that reaches it then [takes "
+        remedy: "bring back the nodes with replicas of that job partition. A node that reaches it then [takes "
             + "over](durable-databases.md#watching-it)")
     package static let databaseCannotMoveIn = DiagnosticKind(
         "databaseCannotMoveIn", .warns,
@@ -154,7 +154,7 @@ extension DiagnosticKind {
         "databaseUnreadable", .warns,
         "cannot load database …, whose log has a record that this release cannot read: run the release that "
             + "wrote it, or restore a backup into empty data directories", sets: .databaseRefuses,
-        remedy: "upgrade the node, or [restore a backup](backup.md#a-real-restore)")
+        remedy: "upgrade the node, or [restore a backup](restore.md#a-real-restore)")
     package static let databaseDiskShort = DiagnosticKind(
         "databaseDiskShort", .warns,
         "refuses additions to database …: the disks of its log have less free space than jobs.diskReserve "
@@ -203,12 +203,12 @@ extension DiagnosticKind {
         example: "… job partitions have lost their majority",
         topic: .jobMajority,
         remedy: "start the missing nodes. If they are gone, [recover the "
-            + "jobs](job-store.md#when-most-copies-are-lost)")
+            + "jobs](job-store.md#when-most-replicas-are-lost)")
     package static let jobsAwaitUnlisted = DiagnosticKind(
         "jobsAwaitUnlisted", .degradesCluster,
         "jobs wait for …, which the roster no longer lists: put each back into cluster.json with a higher "
             + "generation, and start it", topic: .jobMajority,
-        remedy: "once they are back, [remove one node at a time](operations.md#remove-a-node)")
+        remedy: "once they are back, [remove one node at a time](nodes.md#remove-a-node)")
     package static let soleVoterDoubted = DiagnosticKind(
         "soleVoterDoubted", .degradesCluster, "nodes disagree about the jobs: …", topic: .jobMajority,
         remedy: "find out whether a node started from [an old disk](job-store.md#a-node-on-an-old-disk)")
@@ -217,7 +217,7 @@ extension DiagnosticKind {
         remedy: "start another node, which can tell whether this one has [an old "
             + "disk](job-store.md#a-node-on-an-old-disk)")
     package static let jobsAtRisk = DiagnosticKind(
-        "jobsAtRisk", .degradesCluster, "… too few sound copies", example: "… job partitions have too few sound copies",
+        "jobsAtRisk", .degradesCluster, "… too few undamaged replicas", example: "… job partitions have too few undamaged replicas",
         topic: .jobCopies,
         remedy: "if a node is down, bring it back or remove it, since another failure may stop jobs. If one is "
             + "catching up, wait")
@@ -237,7 +237,7 @@ extension DiagnosticKind {
     package static let restoreAwaited = DiagnosticKind(
         "restoreAwaited", .warns,
         "takes no jobs and serves no durable database until `tribe restore` has run (jobs.awaitRestore)",
-        remedy: "[restore a backup](backup.md#a-real-restore), or switch the setting off")
+        remedy: "[restore a backup](restore.md#a-real-restore), or switch the setting off")
     package static let redoFilesFailing = DiagnosticKind(
         "redoFilesFailing", .warns, "cannot write … of its redo files (…). Writes are safe, but slower: check the disk",
         remedy: "see [When a disk is in trouble](job-store.md#when-a-disk-is-in-trouble)")

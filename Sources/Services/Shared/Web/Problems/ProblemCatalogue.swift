@@ -173,7 +173,7 @@ extension ProblemEntry {
             remedy: "Leave the header out."),
         ProblemEntry(
             .invalidBody, 422, "Invalid body",
-            meaning: "The body is JSON, but members are missing, unknown, of the wrong type or out of range.",
+            meaning: "The body is JSON, but fields are missing, unknown, of the wrong type or out of range.",
             remedy: "Correct everything that errors lists. /openapi.json describes the body."),
         ProblemEntry(
             .settingsRejected, 422, "Settings rejected",
@@ -281,7 +281,7 @@ extension ProblemEntry {
         ProblemEntry(
             .idempotencyKeyInFlight, 409, "Idempotency key in flight",
             meaning: "The first request with this Idempotency-Key has not been answered yet.",
-            remedy: "Repeat the request a little later to get the answer of the first one."),
+            remedy: "Repeat the request a little later to get the response to the first one."),
         ProblemEntry(
             .idempotencyKeyReused, 422, "Idempotency key reused",
             meaning: "This Idempotency-Key was already used with a different body.",
@@ -304,9 +304,9 @@ extension ProblemEntry {
             meaning: "The announced length of the body exceeds what this node accepts.",
             remedy: "Store smaller values, or raise cache.valueMax."),
         ProblemEntry(
-            .answerTooLarge, 413, "Answer too large",
+            .answerTooLarge, 413, "Response too large",
             meaning: """
-                The answer to a batch is limited to 16 MiB, and this value would exceed it. The other operations \
+                The response to a batch is limited to 16 MiB, and this value would exceed it. The other operations \
                 were carried out.
                 """,
             remedy: "Read the value in another batch, or with a single GET."),
@@ -351,12 +351,12 @@ extension ProblemEntry {
         ProblemEntry(
             .deadline, 503, "Deadline passed",
             meaning: """
-                The answer was not ready in time (limits.requestTimeout or X-Request-Timeout). A change may still \
+                The response was not ready in time (limits.requestTimeout or X-Request-Timeout). A change may still \
                 have been made.
                 """,
             remedy: "Retry if repeating is safe. Before repeating an increment, read the value.", retryAfter: 1),
         ProblemEntry(
-            .notEnoughCopies, 503, "Not enough copies",
+            .notEnoughCopies, 503, "Not enough replicas",
             meaning: """
                 Fewer nodes than acks requires confirmed the write in time. It may still be stored on those that \
                 did.

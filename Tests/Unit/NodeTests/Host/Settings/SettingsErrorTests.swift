@@ -167,7 +167,7 @@ import Testing
 
     @Test func aRepeatedKeyIsAFault() throws {
         let reading = try SettingsFixture().read(SettingsFixture.text(#""replicas": 1, "replicas": 2"#))
-        #expect(reading.errors.map(\.message) == ["the object has an earlier member \"replicas\""])
+        #expect(reading.errors.map(\.message) == ["the object has an earlier field \"replicas\""])
     }
 
     @Test(arguments: [
