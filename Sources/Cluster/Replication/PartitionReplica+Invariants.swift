@@ -29,14 +29,16 @@ extension PartitionReplica {
         try invariant(memory.termConfiguration?.termNumber ?? 0 <= memory.promised, "a configuration follows a vote")
         guard followsTermRules else { return }
         try invariant(
-            leaseGiver == nil || memory.termConfiguration?.hiddenThrough == nil, "no copy reads while entries are hidden")
+            leaseGiver == nil || memory.termConfiguration?.hiddenThrough == nil,
+            "no copy reads while entries are hidden")
 
         // The rest holds once the primary has reconciled. Until then it answers nothing.
         guard let term = primaryState?.term, !isMistrusted, !reconcileSchedule.isRequested else { return }
         let configuration = term.configuration
         try invariant(configuration.termNumber <= memory.promised, "a primary has voted for its own term")
         try invariant(cacheGrant.hiddenThrough == configuration.hiddenThrough, "the table hides the unproven entries")
-        let isCommitted = term.committedEdit == configuration.edit && configuration.complete == record?.complete.map(\.node)
+        let isCommitted =
+            term.committedEdit == configuration.edit && configuration.complete == record?.complete.map(\.node)
         try invariant(isCommitted || !isConfigurationCommitted, "writes wait until their configuration is committed")
     }
 }

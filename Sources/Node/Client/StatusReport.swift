@@ -72,7 +72,8 @@ package struct StatusReport: Equatable {
     var text: String {
         let hasZones = nodes.contains { $0.zone != nil }
         let header =
-            ["NODE", "STATE", "KEYS", "PRIMARY", "REPLICA", "MEMORY", "UP", "HTTP", "REDIS"] + (hasZones ? ["ZONE"] : [])
+            ["NODE", "STATE", "KEYS", "PRIMARY", "REPLICA", "MEMORY", "UP", "HTTP", "REDIS"]
+            + (hasZones ? ["ZONE"] : [])
         let rows = nodes.map { node in
             let colour: Terminal.Colour = node.state == "alive" ? .green : .red
             let port = node.resp.split(separator: ":").last.map(String.init) ?? node.resp

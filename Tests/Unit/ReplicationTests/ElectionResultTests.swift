@@ -53,7 +53,8 @@ struct ElectionResultTests {
             "that lease has ended", [inSync, .voted(complete: [0, 2], lentTo: 2), .unreachable()],
             after: .milliseconds(400), .serveAll),
         Row(
-            "the holder of that lease has crashed", [inSync, .voted(complete: [0, 2], lentTo: 2), .unreachable(.crash)],
+            "the holder of that lease has crashed",
+            [inSync, .voted(complete: [0, 2], lentTo: 2), .unreachable(.crash)],
             .serveAll),
         Row(
             "a complete copy has yet to be read", [.voted(complete: [1]), .voted(complete: [1]), .unreachable(.crash)],
@@ -93,7 +94,9 @@ struct ElectionResultTests {
             .clear(through: untilSoon)),
         Row("a new cluster", Array(repeating: .blank(.lost, isVacant: true), count: 3), .serveAll),
         Row("the survivor of two", [.voted(complete: [0, 1]), .unreachable()], .serveAll),
-        Row("one of two has crashed, and may meet the other", [.blank(.lost), .unreachable()], .hide(through: untilSoon)),
+        Row(
+            "one of two has crashed, and may meet the other", [.blank(.lost), .unreachable()], .hide(through: untilSoon)
+        ),
     ]
 
     @Test(arguments: rows) func theVotesDecide(row: Row) {
@@ -129,7 +132,8 @@ struct ElectionResultTests {
             return ReplicaView.Peer(id: ids[index], boot: boot, isPresent: false, end: end)
         }
         let responses = row.nodes.indices.map { response(of: row.nodes[$0], at: $0, voters: ids) }
-        var election = Election(own: CopyID(node: ids[0], boot: boot), responses[0]!, peers: peers, at: start, pause: .zero)
+        var election = Election(
+            own: CopyID(node: ids[0], boot: boot), responses[0]!, peers: peers, at: start, pause: .zero)
         for index in row.nodes.indices.dropFirst() {
             guard let response = responses[index], let place = election.index(of: ids[index]) else { continue }
             election.note(response, at: place, readAfter: 0, now: start)
@@ -139,7 +143,8 @@ struct ElectionResultTests {
 
         let view = ReplicaView(order: ids, copies: 2, peers: peers, isStopping: row.isStopping, termRules: .on)
         let situation = Election.Situation(
-            view: view, term: nil, now: start + row.elapsed, wall: wall, isVacant: responses[0]!.isVacant, newestTime: 0,
+            view: view, term: nil, now: start + row.elapsed, wall: wall, isVacant: responses[0]!.isVacant,
+            newestTime: 0,
             settings: ReplicationSettings())
         return (election, situation)
     }

@@ -81,7 +81,8 @@ extension Election {
         let margin = evidence(in: view).proof == .missing ? clockMargin(in: view) : .zero
         let last = situation.term
         return CacheTerm(
-            configuration: TermConfiguration(termNumber: termNumber, edit: 0, complete: [], voters: electorate(in: view)),
+            configuration: TermConfiguration(
+                termNumber: termNumber, edit: 0, complete: [], voters: electorate(in: view)),
             backers: backers, opensAt: max(situation.now + margin, last?.opensAt ?? .zero),
             hiddenSince: last.flatMap { $0.configuration.hiddenThrough == nil ? nil : $0.hiddenSince } ?? situation.now)
     }
@@ -134,7 +135,8 @@ extension Election {
         let first = evidenceFromCompleteCopies(in: view)
         guard first.proof != .all, hasLostNothing, absentNodes(in: view).isEmpty else { return first }
         let isAllRead = voted.allSatisfy(\.isRead)
-        return Evidence(proof: isAllRead ? .all : first.proof, isPending: !isAllRead, nodesToRead: voted.map(\.copy.node))
+        return Evidence(
+            proof: isAllRead ? .all : first.proof, isPending: !isAllRead, nodesToRead: voted.map(\.copy.node))
     }
 
     private func evidenceFromCompleteCopies(in view: ReplicaView) -> Evidence {

@@ -33,7 +33,8 @@ extension Operation {
 
     static let salvageJobs = Operation(
         "salvageJobs", "Restart queues from the damaged files of this node",
-        detail: "For partitions without an undamaged replica. Keeps the jobs that can still be read, and the damaged files.",
+        detail:
+            "For partitions without an undamaged replica. Keeps the jobs that can still be read, and the damaged files.",
         tag: .jobs, role: .admin,
         answers: [Answer(200, "The queues take jobs again.", [.json(begun)])],
         problems: problems + [.storageFailed])
@@ -84,7 +85,8 @@ extension Operation {
         .optional("lacksLatest", .boolean, "true: the last changes before the damage may be lost too."),
         .optional("notes", .array(.string), "Tables that were read in part, and queues that were paused or renamed."),
         .optional("failures", .array(.string), "Files that could not be salvaged. Their partitions stay closed."),
-        .optional("lostDatabases", .array(.integer), "Durable databases without an undamaged replica. They are empty now."),
+        .optional(
+            "lostDatabases", .array(.integer), "Durable databases without an undamaged replica. They are empty now."),
         .optional("rewoundDatabases", .array(.integer), "Durable databases that may lack their latest writes."),
     ])
 

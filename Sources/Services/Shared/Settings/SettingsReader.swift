@@ -90,7 +90,8 @@ package struct SettingsReader: Sendable {
     /// The size limit of the settings file.
     static let fileBytesMax = 4 << 20
     /// Variables that have our prefix but are not settings.
-    private static let foreignVariables = ["TRIBE_URL", "TRIBE_TOKEN", InvariantSchedule.variable] + SettingsTable.ignored.map(Setting.variable)
+    private static let foreignVariables =
+        ["TRIBE_URL", "TRIBE_TOKEN", InvariantSchedule.variable] + SettingsTable.ignored.map(Setting.variable)
 
     package func read() -> SettingsReading {
         var stamps = sources.file.map { [FileStamp(of: $0)] } ?? []

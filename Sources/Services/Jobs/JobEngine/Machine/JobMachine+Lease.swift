@@ -23,7 +23,8 @@ extension JobMachine {
     func mayGrant(_ request: LeaseRequest, id: WriteID?) throws(DatabaseError) -> Bool {
         if let id, try requests.outcome(of: id, at: time) != nil { return true }
         var grant = Grant(request)
-        for queueIndex in request.queues.compactMap(queues.index) where try turns(of: queues.rows[queueIndex].id).room > 0 {
+        for queueIndex in request.queues.compactMap(queues.index)
+        where try turns(of: queues.rows[queueIndex].id).room > 0 {
             let row = queues.rows[queueIndex]
             guard !row.isPaused, row[.ready] > 0, let types = try narrow(request.types, to: row.id),
                 let first = try candidates(queueIndex, types, 1, grant).first

@@ -44,7 +44,8 @@ package enum JobStoreError: Error, Hashable, CustomStringConvertible {
         case .database, .file: "free disk space or repair the disk; the node keeps trying"
         case .foreign: "move the file out of the data directory"
         case .thread: "raise the limit of processes (ulimit -u, TasksMax)"
-        case .setAside, .damaged: "check the disk. Another node sends a new replica; if none has one: tribe jobs salvage"
+        case .setAside, .damaged:
+            "check the disk. Another node sends a new replica; if none has one: tribe jobs salvage"
         case .diverged, .givenUp: "another node sends a new replica"
         case .missing: "restore a backup, or go on without its jobs: tribe jobs recover"
         }

@@ -34,7 +34,8 @@ extension CommandExecutor {
         for queued in sent {
             let list = queued.list
             byteCount += list.arguments.byteCount + DatabaseID.prefixBytes
-            guard byteCount <= DurableBatch.bytesMax, BatchCandidate(queued.command, list.arguments, by: self) != nil else { return nil }
+            guard byteCount <= DurableBatch.bytesMax, BatchCandidate(queued.command, list.arguments, by: self) != nil
+            else { return nil }
         }
         return sent.isEmpty || sent.areHeavy ? nil : byteCount
     }

@@ -25,7 +25,9 @@ extension RESPConnection {
         }
 
         let plan = table.plans[index]
-        guard admission.sufficientRoles.satisfy(plan.roles) else { return checkAccessAndDispatch(plan, index, arguments) }
+        guard admission.sufficientRoles.satisfy(plan.roles) else {
+            return checkAccessAndDispatch(plan, index, arguments)
+        }
         return dispatchAdmitted(plan, index, arguments)
     }
 
@@ -53,7 +55,9 @@ extension RESPConnection {
         // Old data, the only other cause of a refusal, makes the server special.
         if DatabaseID.isReserved(key) || plan.has(.copiesData), isRefused(index, arguments) { return true }
         calls.noteStart(of: index)
-        guard mode.database.isDurable ? runDurableKeyCommand(plan, index, arguments) : runBehindPendingReplies(plan, index, arguments)
+        guard
+            mode.database.isDurable
+                ? runDurableKeyCommand(plan, index, arguments) : runBehindPendingReplies(plan, index, arguments)
         else { return false }
         countCall(plan, index)
         return true
@@ -71,7 +75,9 @@ extension RESPConnection {
         guard let host = directHost() else { return batchOrSend(plan, index, table.commands[index], arguments) }
         guard mayRunBehindReplies else { return false }
         binder.withWords(arguments, keyAt: 1, in: mode.database) { bound in
-            guard !plan.has(.readonly) else { return runOnThisLoop(plan, index, bound[1], bound) { holdIfUnsettled(host) } }
+            guard !plan.has(.readonly) else {
+                return runOnThisLoop(plan, index, bound[1], bound) { holdIfUnsettled(host) }
+            }
             hold()
             host.write { runOnThisLoop(plan, index, bound[1], bound) {} }
         }
@@ -102,7 +108,9 @@ extension RESPConnection {
 
     /// The fast path, which nearly every command takes: one key, on a connection in no special mode.
     @inline(__always)
-    private func runCacheKeyCommand(_ plan: CommandPlan, _ index: Int, _ key: Span<UInt8>, _ arguments: Arguments) -> Bool {
+    private func runCacheKeyCommand(_ plan: CommandPlan, _ index: Int, _ key: Span<UInt8>, _ arguments: Arguments)
+        -> Bool
+    {
         if !mayRunCacheAtOnce || !hasOneLoop {
             let partition = executor.shard.partition(of: key)
             guard mayRunHere(plan, partition) else { return runAtPrimary(plan, index, partition, arguments) }

@@ -217,7 +217,8 @@ extension DiagnosticKind {
         remedy: "start another node, which can tell whether this one has [an old "
             + "disk](job-store.md#a-node-on-an-old-disk)")
     package static let jobsAtRisk = DiagnosticKind(
-        "jobsAtRisk", .degradesCluster, "… too few undamaged replicas", example: "… job partitions have too few undamaged replicas",
+        "jobsAtRisk", .degradesCluster, "… too few undamaged replicas",
+        example: "… job partitions have too few undamaged replicas",
         topic: .jobCopies,
         remedy: "if a node is down, bring it back or remove it, since another failure may stop jobs. If one is "
             + "catching up, wait")

@@ -17,7 +17,8 @@ struct Transcript: Sendable, CustomTestStringConvertible {
     let lines: [Line]
 
     static let all: [Transcript] = {
-        let folder = URL(filePath: #filePath).deletingLastPathComponent().appending(path: "../../../../Transcripts/resp")
+        let folder = URL(filePath: #filePath).deletingLastPathComponent().appending(
+            path: "../../../../Transcripts/resp")
         guard let files = try? FileManager.default.contentsOfDirectory(at: folder, includingPropertiesForKeys: nil)
         else { fatalError("no transcripts in \(folder.path)") }
         return files.filter { $0.pathExtension == "txt" }.map(Transcript.init)
