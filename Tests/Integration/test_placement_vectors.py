@@ -3,10 +3,11 @@ from pathlib import Path
 
 import placement
 
-FILE = Path(__file__).resolve().parents[1] / "ClusterTests" / "Vectors" / "placement.json"
+FILE = Path(__file__).resolve().parents[1] / "Unit" / "ClusterTests" / "Vectors" / "placement.json"
 
 
 def test_the_vectors_are_those_of_the_second_implementation():
     assert FILE.read_text() == placement.vectors(), (
-        "python3 scripts/lib/harness/placement.py vectors > Tests/Unit/ClusterTests/Vectors/placement.json writes them anew"
+        "python3 scripts/lib/harness/placement.py vectors > Tests/Unit/ClusterTests/Vectors/placement.json "
+        "writes them anew"
     )

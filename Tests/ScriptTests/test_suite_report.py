@@ -35,7 +35,7 @@ def test_a_suite_that_names_no_failed_test_still_counts_as_failed(tmp_path):
 
 
 def test_an_optimised_build_may_skip_no_slow_test(tmp_path):
-    assert f'"{SLOW_REASON}"' in (Path(__file__).parents[1] / "TestSupport/SlowTests.swift").read_text()
+    assert f'"{SLOW_REASON}"' in (Path(__file__).parents[1] / "Unit/TestSupport/SlowTests.swift").read_text()
     assert not omissions(write(tmp_path / "unit.xml", "", "<skipped/>"))
     assert omissions(write(tmp_path / "unit.xml", "", f"<skipped>{SLOW_REASON}</skipped>"))
     assert omissions(tmp_path / "missing.xml")

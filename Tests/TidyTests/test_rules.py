@@ -53,7 +53,7 @@ BREAKS = [
     (rules.checks_are_never_switched_off, [File("Package.swift", 'unsafeFlags(["-O' + 'unchecked"])')]),
     (rules.unchecked_sendable_states_its_reason, swift(UNREASONED)),
     (rules.tasks_prefer_a_loop, swift("let work = Task { await look() }")),
-    (rules.the_job_machine_never_traps, swift("precondition(a < b)", "Sources/Services/Jobs/JobEngine/Machine/A.swift")),
+    (rules.the_job_machine_never_traps, swift("precondition(a)", "Sources/Services/Jobs/JobEngine/Machine/A.swift")),
     (rules.only_the_reactor_imports_c, [MODULE_MAP, *swift("import CLibuv", "Sources/Cluster/A.swift")]),
     (rules.only_the_reactor_imports_c, [MODULE_MAP, *swift("internal import CLibuv", "Sources/Node/A.swift")]),
     (rules.layers_import_only_earlier_ones, [MANIFEST, *swift("import Host", "Sources/Cluster/A.swift")]),

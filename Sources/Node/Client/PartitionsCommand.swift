@@ -7,9 +7,9 @@ package struct PartitionsCommand: ParsableCommand {
         commandName: "partitions",
         abstract: "Show which nodes hold the partitions of cache and jobs.",
         discussion: """
-            The cache has 1,024 partitions. PRIMARY OF: partitions whose writes the node orders. REPLICA OF: partitions \
-            it holds a copy of. TO FILL: copies it has yet to receive. For job partitions, BEHIND counts the log \
-            entries that a copy lacks.
+            The cache has 1,024 partitions. PRIMARY OF: partitions whose writes the node orders. REPLICA OF: others \
+            that it holds. TO FILL: replicas it has yet to receive. For job partitions, BEHIND counts the log \
+            entries that a replica lacks.
 
             EXAMPLES
               tribe partitions

@@ -48,7 +48,7 @@ struct ElectionResultTests {
         Row("a minority", [inSync, .silent, .unreachable()], .noQuorum),
         Row("a complete copy takes over", [inSync, inSync, .unreachable(.crash)], .serveAll),
         Row(
-            "the old primary may hold a lease", [inSync, .voted(complete: [0, 2], lentTo: 2), .unreachable()], .waiting),
+            "the old primary has a lease", [inSync, .voted(complete: [0, 2], lentTo: 2), .unreachable()], .waiting),
         Row(
             "that lease has ended", [inSync, .voted(complete: [0, 2], lentTo: 2), .unreachable()],
             after: .milliseconds(400), .serveAll),

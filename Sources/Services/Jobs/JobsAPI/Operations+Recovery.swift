@@ -34,7 +34,7 @@ extension Operation {
     static let salvageJobs = Operation(
         "salvageJobs", "Restart queues from the damaged files of this node",
         detail:
-            "For partitions without an undamaged replica. Keeps the jobs that can still be read, and the damaged files.",
+            "For partitions without an undamaged replica. Keeps the jobs that can be read, and the damaged files.",
         tag: .jobs, role: .admin,
         answers: [Answer(200, "The queues take jobs again.", [.json(begun)])],
         problems: problems + [.storageFailed])
