@@ -75,6 +75,6 @@ struct Election: Sendable {
 }
 
 extension [NodeID] {
-    /// Whether enough of these voters count. Two nodes cannot tell a cut link from a crash, so each is enough by itself.
+    /// Whether enough of these voters count. Two nodes cannot tell a cut link from a crash, so one is enough.
     func hasQuorum(where counts: (NodeID) -> Bool) -> Bool { count <= 2 || count(where: counts) * 2 > count }
 }

@@ -131,7 +131,7 @@ extension PartitionReplica {
             next.complete = complete
             let joined = term.backers.map(\.copy.node).filter { !next.voters.contains($0) && view.order.contains($0) }
             if !joined.isEmpty { next.voters = (next.voters + joined).sorted() }
-            // Among five, the primary and a copy may be cut off together, while a node that has not voted backs a rival.
+            // Of five nodes, the primary and a copy may be cut off together, while a non-voter backs a rival.
             next.allowsCopyReads =
                 next.voters.count < 5 || view.peers.allSatisfy { $0.link == nil || election.hasVoted($0.id) }
             if next != savedState.memory.termConfiguration {

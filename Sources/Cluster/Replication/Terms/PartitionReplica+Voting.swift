@@ -1,7 +1,7 @@
 import Cluster
 import Reactor
 
-/// A node's part as a voter, and as a keeper of the primary's configuration (cache rules: terms, elections, majority lease).
+/// A node votes, and stores the primary's configuration (cache rules: terms, elections, majority lease).
 extension PartitionReplica {
     /// False only in a cluster whose upgrade has yet to move its queues out of the cache. See `TermRules`.
     var followsTermRules: Bool {

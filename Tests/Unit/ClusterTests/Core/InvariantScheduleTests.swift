@@ -12,6 +12,7 @@ struct InvariantScheduleTests {
         let result = await #expect(processExitsWith: .failure, observing: [\.standardErrorContent]) {
             InvariantSchedule.enforce { try invariant(false, "the sky is up") }
         }
-        #expect(String(decoding: result?.standardErrorContent ?? [], as: UTF8.self).contains("the sky is up"))
+        let report = String(decoding: result?.standardErrorContent ?? [], as: UTF8.self)
+        #expect(report.contains("the sky is up"))
     }
 }

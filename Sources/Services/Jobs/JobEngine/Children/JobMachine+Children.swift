@@ -8,7 +8,7 @@ extension JobMachine {
         guard machineVersion >= .families else { return .refused(.upgradePending) }
         if let answer = try beginStep(request.name, of: request.id, token) { return answer }
         var parent = try namedJob(request.id)
-        guard try queue == nil || queue == queues.name(of: parent.queue) else { return .refused(.otherQueue) }
+        if let queue, try queue != queues.name(of: parent.queue) { return .refused(.otherQueue) }
         guard !isOrdered(parent.queue) else { return .refused(.orderedParent) }
 
         var counts = try families.counts(of: parent)

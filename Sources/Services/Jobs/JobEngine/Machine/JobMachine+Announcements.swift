@@ -8,7 +8,7 @@ extension JobMachine {
         let rules = automation.rules
         if ready.all.count > 1, !rules.rows.isEmpty { try arrangeReadyTypes() }
         guard !rules.freed.isEmpty else { return }
-        let queueIndexes = rules.freed.map(queues.index).sorted()
+        let queueIndexes = try rules.freed.map { id throws(DatabaseError) in try queues.index(of: id) }.sorted()
         rules.freed = []
         for queueIndex in queueIndexes where !queues.rows[queueIndex].isPaused && queues.rows[queueIndex][.ready] > 0 {
             try noteReadyJobs(of: queueIndex)
