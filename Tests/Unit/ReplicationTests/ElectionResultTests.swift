@@ -161,7 +161,7 @@ struct ElectionResultTests {
             response.memory.termConfiguration = TermConfiguration(
                 termNumber: term, edit: 1, complete: complete.map(id), voters: voters, hiddenThrough: hides)
             response.memory.holdsAll = complete.contains(index)
-            response.isLive = true
+            response.isFromThisRun = true
             response.leaseHolders = lentTo.map { [id($0)] } ?? []
             response.leasesEndIn = 400
             return response

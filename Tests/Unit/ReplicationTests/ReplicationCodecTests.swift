@@ -65,7 +65,7 @@ struct ReplicationCodecTests {
 
     private static var voteResponse: VoteResponse {
         var voteResponse = VoteResponse(termNumber: 5, memory: TermMemory(past: .kept))
-        (voteResponse.memory.termConfiguration, voteResponse.memory.promised, voteResponse.isLive) = (
+        (voteResponse.memory.termConfiguration, voteResponse.memory.promised, voteResponse.isFromThisRun) = (
             termConfiguration, 3, true
         )
         (voteResponse.floor, voteResponse.newestTime) = (6, 7)

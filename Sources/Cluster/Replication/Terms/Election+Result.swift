@@ -6,23 +6,30 @@ enum ElectionResult: Equatable, Sendable {
     case noQuorum
     /// A majority has voted, but a former primary's lease may still run, or proof may still come.
     case waiting
-    /// The primary has every confirmed write, and serves all its entries.
+    /// The primary has every acknowledged write, and serves all its entries.
     case serveAll
     /// Entries up to this version may be outdated. They count as misses while absent nodes may yet prove them.
     case hide(through: Version)
-    /// Entries up to this version can no longer be proven, and must be deleted.
+    /// Entries up to this version will not be proven, and must be deleted.
     case clear(through: Version)
 }
 
 // Pure functions from the votes to an `ElectionResult` (cache rules: elections, hidden entries).
 //
 // A cache may lose an entry, but must never return an outdated one. The new primary has two ways to prove that it has
-// every confirmed write and delete:
+// every write and delete that was acknowledged to a client:
 //
-// 1. A majority confirms the last `TermConfiguration`, and the primary is one of its complete copies or has read one.
+// 1. A majority agrees on the last `TermConfiguration`, and the primary is one of its complete copies or has read one.
+//    A node that has crashed has forgotten its configuration, so one survivor of three proves nothing, even with a full
+//    copy: the other two may have gone on without it.
 // 2. No node has crashed, so each write is still somewhere, and the primary has read them all.
 //
-// Without proof it hides its old entries, and clears them once neither way can succeed any more.
+// To *read* a node is to merge its entries and tombstones. Without proof the primary hides its old entries. It clears
+// them once neither way can succeed any more, or after `hiddenTimeMax`.
+//
+// The view lists the configured nodes in `order`. A peer `isPresent` while gossip takes it for alive. Its `end` is set
+// only on evidence that its process is gone: it said goodbye, or its host refused a connection. Any other peer that is
+// unreachable may be cut off, and still serve its own clients.
 extension Election {
     /// All that the result depends on, besides the votes.
     struct Situation {
@@ -54,7 +61,7 @@ extension Election {
 
     func result(in situation: Situation) -> ElectionResult {
         let term = wonTerm(in: situation)
-        guard term != nil || electorate(in: situation.view).hasQuorum(where: hasVoted) else { return .noQuorum }
+        guard term != nil || voters(in: situation.view).hasQuorum(where: hasVoted) else { return .noQuorum }
         let evidence = evidence(in: situation.view)
         guard term != nil || mayBeginTerm(evidence, situation) else { return .waiting }
 
@@ -65,7 +72,7 @@ extension Election {
             case .missing: term?.configuration.hiddenThrough ?? newestPossibleVersion(situation)
             }
         guard let unproven else { return .serveAll }
-        guard isBeyondProof(evidence, situation) else { return .hide(through: unproven) }
+        guard givesUpOnProof(evidence, situation) else { return .hide(through: unproven) }
         return isVacantEverywhere(situation) ? .serveAll : .clear(through: unproven)
     }
 
@@ -82,7 +89,7 @@ extension Election {
         let last = situation.term
         return CacheTerm(
             configuration: TermConfiguration(
-                termNumber: termNumber, edit: 0, complete: [], voters: electorate(in: view)),
+                termNumber: termNumber, edit: 0, complete: [], voters: voters(in: view)),
             backers: backers, opensAt: max(situation.now + margin, last?.opensAt ?? .zero),
             hiddenSince: last.flatMap { $0.configuration.hiddenThrough == nil ? nil : $0.hiddenSince } ?? situation.now)
     }
@@ -93,13 +100,17 @@ extension Election {
 
     // MARK: Votes
 
-    /// The latest configuration that a voter knows. Of two nodes, either may go on alone, so one that has kept running
-    /// counts for more than one that has crashed and begun later terms with an empty copy.
+    /// The latest configuration that a voter knows.
+    ///
+    /// A pair of nodes is the exception, since either may go on alone. If a complete copy has kept running, it counts
+    /// for more than a partner that has crashed, and then begun later terms with an empty copy.
     private var latestConfiguration: TermConfiguration? {
-        let hasSurvivor = voteResponses.contains { $0.isLive && $0.memory.holdsAll && $0.memory.past == .kept }
-        return voteResponses.map(\.memory)
-            .filter { !hasSurvivor || $0.past != .lost || $0.termConfiguration?.voters.count ?? 0 > 2 }
-            .compactMap(\.termConfiguration).max { $0.isBefore($1) }
+        let hasSurvivor = voteResponses.contains { $0.isFromThisRun && $0.memory.holdsAll && $0.memory.past == .kept }
+        func isOfRestartedPartner(_ memory: TermMemory) -> Bool {
+            hasSurvivor && memory.past == .lost && memory.termConfiguration?.voters.count ?? 0 <= 2
+        }
+        let memories = voteResponses.map(\.memory).filter { !isOfRestartedPartner($0) }
+        return memories.compactMap(\.termConfiguration).max { $0.isBefore($1) }
     }
 
     /// Whether no later configuration than `latest` can have been committed. A node that has crashed cannot say so,
@@ -108,20 +119,20 @@ extension Election {
         let votersWithState = voted.filter {
             $0.response?.memory.termConfiguration != nil && latest.voters.contains($0.copy.node)
         }
-        let isLive = voteResponses.contains { $0.isLive && $0.memory.termConfiguration == latest }
-        return votersWithState.count * 2 > latest.voters.count || (latest.voters.count <= 2 && isLive)
+        let hasKeptRunning = voteResponses.contains { $0.isFromThisRun && $0.memory.termConfiguration == latest }
+        return votersWithState.count * 2 > latest.voters.count || (latest.voters.count <= 2 && hasKeptRunning)
     }
 
-    /// The nodes of which the majority is counted. A node of the roster joins them when it first votes, so that growing
+    /// The nodes of which the majority is counted. A configured node joins them when it first votes, so that growing
     /// from one node to three refuses no request.
-    private func electorate(in view: ReplicaView) -> [NodeID] {
+    private func voters(in view: ReplicaView) -> [NodeID] {
         guard let latest = latestConfiguration, isConfirmedByQuorum(latest) else { return view.order.sorted() }
         let known = voteResponses.flatMap { $0.memory.termConfiguration?.voters ?? [] }
         return view.order.filter { known.contains($0) || hasVoted($0) }.sorted()
     }
 
-    /// The nodes that may have confirmed writes, and have not voted.
-    private func absentNodes(in view: ReplicaView) -> [NodeID] {
+    /// The nodes that may have acknowledged writes, and have not voted.
+    private func nodesWithoutVote(in view: ReplicaView) -> [NodeID] {
         let nodes = view.order + view.peers.filter(\.isPresent).map(\.id) + (latestConfiguration?.voters ?? [])
         return nodes.filter { !hasVoted($0) }
     }
@@ -133,14 +144,14 @@ extension Election {
     /// Tries the first way to a proof, and then the second.
     func evidence(in view: ReplicaView) -> Evidence {
         let first = evidenceFromCompleteCopies(in: view)
-        guard first.proof != .all, hasLostNothing, absentNodes(in: view).isEmpty else { return first }
+        guard first.proof != .all, hasLostNothing, nodesWithoutVote(in: view).isEmpty else { return first }
         let isAllRead = voted.allSatisfy(\.isRead)
         return Evidence(
             proof: isAllRead ? .all : first.proof, isPending: !isAllRead, nodesToRead: voted.map(\.copy.node))
     }
 
     private func evidenceFromCompleteCopies(in view: ReplicaView) -> Evidence {
-        let absent = absentNodes(in: view)
+        let absent = nodesWithoutVote(in: view)
         let unproven = Evidence(proof: .missing, isPending: absent.contains { view.peer($0)?.isPresent == true })
         guard let latest = latestConfiguration else {
             // The first term takes over whatever the nodes served before the rules applied. It needs all of them: a
@@ -159,9 +170,9 @@ extension Election {
         return Evidence(proof: .missing, isPending: unproven.isPending || !linked.isEmpty, nodesToRead: linked)
     }
 
-    /// The voters that have every write which was confirmed under `latest` or before.
-    private func completeCopies(of latest: TermConfiguration) -> [Voter] {
-        voters.filter { voter in
+    /// The voters that have every write which was acknowledged under `latest` or before.
+    private func completeCopies(of latest: TermConfiguration) -> [Participant] {
+        participants.filter { voter in
             guard let memory = voter.response?.memory else { return false }
             return memory.holdsAll && memory.termConfiguration?.termNumber == latest.termNumber
                 && latest.complete.contains(voter.copy.node)
@@ -173,7 +184,7 @@ extension Election {
     /// No former primary may still answer requests, and proof that is on its way gets `proofTime` to arrive.
     private func mayBeginTerm(_ evidence: Evidence, _ situation: Situation) -> Bool {
         let now = situation.now
-        let hasLeases = electorate(in: situation.view).count > 2
+        let hasLeases = voters(in: situation.view).count > 2
         guard !hasLeases || now >= rivalsEnd(among: situation.view.peers) else { return false }
         guard evidence.proof == .missing, evidence.isPending else { return true }
         return now >= (majoritySince ?? now) + situation.settings.proofTime
@@ -183,7 +194,7 @@ extension Election {
     /// There is nothing to wait for if each other process has voted or is known to have ended.
     func rivalsEnd(among peers: [ReplicaView.Peer]) -> MonotonicTime {
         guard peers.contains(where: { !hasVoted($0.id) && $0.end == nil }) else { return .zero }
-        let granters = voters.filter { $0.response?.leaseHolders.contains { !hasVoted($0) } ?? false }
+        let granters = participants.filter { $0.response?.leaseHolders.contains { !hasVoted($0) } ?? false }
         return granters.map(\.leasesEndAt).max() ?? .zero
     }
 
@@ -196,20 +207,21 @@ extension Election {
 
     /// An absent node that may still run can have later versions, by as much as clocks differ.
     private func clockMargin(in view: ReplicaView) -> Interval {
-        absentNodes(in: view).contains { view.peer($0)?.end == nil } ? HybridClock.aheadMax : .zero
+        nodesWithoutVote(in: view).contains { view.peer($0)?.end == nil } ? HybridClock.aheadMax : .zero
     }
 
     // MARK: Clearing
 
-    /// Whether the hidden entries can no longer be proven. A node that stops leaves that question to its next start.
-    private func isBeyondProof(_ evidence: Evidence, _ situation: Situation) -> Bool {
+    /// Whether to stop waiting for proof of the hidden entries. A node that stops leaves that to its next start.
+    private func givesUpOnProof(_ evidence: Evidence, _ situation: Situation) -> Bool {
         let view = situation.view
         guard !view.isStopping else { return false }
         let term = term(in: situation)
         if situation.now >= term.hiddenSince + situation.settings.hiddenTimeMax { return true }
         guard !evidence.isPending else { return false }
 
-        let absent = absentNodes(in: view)
+        let absent = nodesWithoutVote(in: view)
+        // The data of a node that has crashed or was removed is gone, and with it both ways to a proof.
         if absent.contains(where: { !view.isKnown($0) || view.peer($0)?.end == .crash }) { return true }
         // Of two nodes, the absent one may have kept running, and would then prove the entries by itself.
         let mayMeetSurvivor = term.configuration.voters.count <= 2 && !absent.isEmpty
@@ -218,6 +230,6 @@ extension Election {
 
     /// A new cluster has nothing to clear, and should not report a loss.
     private func isVacantEverywhere(_ situation: Situation) -> Bool {
-        absentNodes(in: situation.view).isEmpty && situation.isVacant && voteResponses.allSatisfy(\.isVacant)
+        nodesWithoutVote(in: situation.view).isEmpty && situation.isVacant && voteResponses.allSatisfy(\.isVacant)
     }
 }

@@ -38,14 +38,14 @@ package struct MajorityLease: Sendable {
         return missing <= 0
     }
 
-    /// Whether a primary needs this lease in order to grant a copy one. The two are a majority of three, and block one
-    /// of four. Among more nodes, both may be cut off together.
-    package static func guardsGrants(in view: ReplicationView) -> Bool {
+    /// Whether a primary needs this lease in order to give a copy a read lease. With up to four nodes, every majority
+    /// includes the primary or that copy. With five, both may be cut off together.
+    package static func readLeasesNeedMajority(in view: ReplicationView) -> Bool {
         view.termRules == .on && view.order.nodes.count >= 5
     }
 
     package func allowsGrant(in view: ReplicationView, at moment: Moment) -> Bool {
-        !Self.guardsGrants(in: view) || (leases.countHeld(at: moment) + 1) * 2 > view.order.nodes.count
+        !Self.readLeasesNeedMajority(in: view) || (leases.countHeld(at: moment) + 1) * 2 > view.order.nodes.count
     }
 
     @inline(__always)

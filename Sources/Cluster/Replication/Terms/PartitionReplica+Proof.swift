@@ -46,7 +46,9 @@ extension PartitionReplica {
         outbox.append(.cleared)
     }
 
-    /// A voter has forgotten tombstones that this node never saw, so its older entries may have been deleted.
+    /// A voter has forgotten its tombstones up to the time `floor`. If this copy was last in sync before then
+    /// (`confirmedAt`), it may have missed a delete that nobody remembers, so its older entries must go. The check for
+    /// `.max` only keeps a peer's number from overflowing.
     mutating func clearIfForgotten(through floor: UInt64, _ store: inout some ReplicaStore & ~Copyable) {
         guard floor > savedState.floor, floor < .max, savedState.confirmedAt < floor else { return }
         if !store.isVacant { clear(through: Version(time: floor + 1, node: 0), &store) }

@@ -10,19 +10,20 @@ import Reactor
 ///     primary                            each linked node (`+Voting`)
 ///     1. voteRequest(termNumber)     →
 ///                                    ←   voteResponse: its vote, and the last configuration that it knows
-///     2. works out from the responses whether it has every confirmed write (`Election+Result`),
+///     2. works out from the responses whether it has every acknowledged write (`Election+Result`),
 ///        and serves, hides or clears its entries (`+Proof`)
 ///     3. configuration: the complete copies  →
 ///                                    ←   configurationAck
-///     4. answers writes once a majority has the configuration
+///     4. acknowledges writes once a majority has the configuration. Reads need not wait for that
 ///     5. runs each request under a `MajorityLease`, which a primary that is cut off cannot renew
 ///
-/// A primary holds a new election whenever a link comes up or a backer leaves it, and serves under the old term
-/// meanwhile.
+/// A primary holds a new election whenever a link comes up, since only nodes that were linked at its start may vote, or
+/// when a voter turns to a rival. It serves under the old term meanwhile.
 extension PartitionReplica {
     /// Takes whichever of the steps above is due. It runs after each input that may matter, and at `termTimes`.
     mutating func reconcileTerm(_ store: inout some ReplicaStore & ~Copyable) {
         cacheGrant = CacheGrant()
+        // Without terms, no write waits for a configuration.
         isConfigurationCommitted = true
         guard isPrimary else { return }
         guard followsTermRules else {
@@ -39,7 +40,8 @@ extension PartitionReplica {
         grantCache()
     }
 
-    /// A node that has just taken over first fetches newer entries from its peers (cache rule: catch-up).
+    /// A node that has just taken over first fetches newer entries from its peers (cache rule: catch-up). That proves
+    /// nothing: only a read that follows a node's vote does.
     private var isFetching: Bool { if case .fetching = primaryState?.phase { true } else { false } }
 
     /// Whether the term is that of the latest election.
@@ -80,7 +82,7 @@ extension PartitionReplica {
     /// Asks the silent nodes, with backoff. The record goes first: a node ignores the request while it follows another.
     private mutating func requestVotes() {
         guard let election = primaryState?.election, let record, now >= election.repetition.at else { return }
-        let silent = election.voters.filter { $0.response == nil && view.peer($0.copy.node)?.link == $0.link }
+        let silent = election.participants.filter { $0.response == nil && view.peer($0.copy.node)?.link == $0.link }
         for voter in silent {
             send(.record(record), to: voter.copy.node)
             send(.voteRequest(termNumber: election.termNumber), to: voter.copy.node)
@@ -95,8 +97,8 @@ extension PartitionReplica {
     ) {
         guard let election = primaryState?.election, election.termNumber == response.termNumber,
             let index = election.index(of: copy.node),
-            election.voters[index].copy == copy, election.voters[index].response == nil,
-            let link = election.voters[index].link, view.peer(copy.node)?.link == link
+            election.participants[index].copy == copy, election.participants[index].response == nil,
+            let link = election.participants[index].link, view.peer(copy.node)?.link == link
         else { return }
         guard response.isGranted else {
             savedState.memory.promised = max(savedState.memory.promised, response.memory.promised)

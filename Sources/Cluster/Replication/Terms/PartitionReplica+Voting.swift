@@ -3,7 +3,8 @@ import Reactor
 
 /// A node votes, and stores the primary's configuration (cache rules: terms, elections, majority lease).
 extension PartitionReplica {
-    /// False only in a cluster whose upgrade has yet to move its queues out of the cache. See `TermRules`.
+    /// Terms are off while old data may have queues in the cache, which an election could clear (`TermRules`). A node
+    /// that has ever voted knows that they are on.
     var followsTermRules: Bool {
         view.termRules == .on || (view.termRules == .undecided && savedState.memory.promised > 0)
     }
@@ -20,16 +21,19 @@ extension PartitionReplica {
 
     func makeVoteResponse(for termNumber: UInt64, _ store: borrowing some ReplicaStore & ~Copyable) -> VoteResponse {
         var response = VoteResponse(termNumber: termNumber, memory: savedState.memory)
-        response.isLive = vote.isLive
+        response.isFromThisRun = vote.isFromThisRun
         response.isVacant = store.isVacant
         response.floor = savedState.floor
         response.newestTime = store.newestTime
+        // This node last changed its primary at `ruledSince`. Each lease that it granted the former one, and each read
+        // lease which that one passed on, ends within `rivalTime` of that.
         let end = known.ruledSince + settings.rivalTime
         guard now < end else { return response }
         response.leasesEndIn = UInt16(clamping: end.since(now).milliseconds)
         // The last process may have granted a lease to any node.
         let isNew = now < startedAt + settings.rivalTime
         response.leaseHolders = view.peers.map(\.id).filter { id in
+            // A primary may pass on a read lease at the very end of its majority lease.
             isNew || now < (readLeasesGranted[id] ?? .zero)
                 || majorityLeasesGranted[id].map { now < $0 + settings.readLeaseWait } ?? false
         }
@@ -60,7 +64,7 @@ extension PartitionReplica {
             before.termConfiguration?.termNumber == configuration.termNumber
             && before.termConfiguration?.hiddenThrough == configuration.hiddenThrough
         if savedState.memory.holdsAll, !(before.holdsAll && isUnchanged) {
-            // The entries that the primary has just read may wait in a backlog.
+            // Being listed is not enough: the entries that the primary has just read may still wait in a backlog here.
             savedState.memory.holdsAll = false
             vote.awaitsStream = true
         }
@@ -74,8 +78,9 @@ extension PartitionReplica {
             configuration.termNumber <= savedState.memory.promised, "term \(configuration.termNumber) got no vote here")
         savedState.memory.termConfiguration = configuration
         savedState.memory.holdsAll = configuration.complete.contains(own.node) && record?.isComplete(own) == true
+        // A term that hides nothing has proven or cleared all old entries, so earlier crashes no longer matter.
         if configuration.hiddenThrough == nil { savedState.memory.past = .kept }
-        vote.isLive = true
+        vote.isFromThisRun = true
         vote.awaitsStream = false
     }
 
@@ -99,8 +104,8 @@ extension PartitionReplica {
 struct RunningVote: Sendable {
     /// The other node that has this node's vote, as long as the record names it.
     var primary: CopyID?
-    /// See `VoteResponse.isLive`.
-    var isLive = false
+    /// See `VoteResponse.isFromThisRun`.
+    var isFromThisRun = false
     /// The configuration lists this copy, which has yet to apply the stream before it.
     var awaitsStream = false
 }

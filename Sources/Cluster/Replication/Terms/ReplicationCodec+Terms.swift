@@ -3,7 +3,7 @@ package import Cluster
 /// The messages of terms. Each list of nodes is sorted.
 ///
 ///     voteRequest       term number 8
-///     voteResponse      term number 8 | is granted 1 | memory | is live 1 | is vacant 1 | floor 8 | newest time 8
+///     voteResponse      term number 8 | is granted 1 | memory | is from this run 1 | is vacant 1 | floor 8 | newest time 8
 ///                       | lease holders | leases end in 2
 ///     configuration     term number 8 | edit 4 | complete | voters | allows copy reads 1 | hides 1 | hidden through 10
 ///     configurationAck  term number 8 | edit 4
@@ -14,7 +14,7 @@ extension ReplicationCodec {
         writer.append(response.termNumber)
         writer.append(response.isGranted)
         write(response.memory, to: &writer)
-        writer.append(response.isLive)
+        writer.append(response.isFromThisRun)
         writer.append(response.isVacant)
         writer.append(response.floor)
         writer.append(response.newestTime)
@@ -27,7 +27,7 @@ extension ReplicationCodec {
         let isGranted = try reader.flag()
         var response = VoteResponse(termNumber: termNumber, memory: try memory(&reader))
         response.isGranted = isGranted
-        response.isLive = try reader.flag()
+        response.isFromThisRun = try reader.flag()
         response.isVacant = try reader.flag()
         response.floor = try reader.number()
         response.newestTime = try reader.number()

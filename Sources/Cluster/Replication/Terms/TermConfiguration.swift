@@ -1,6 +1,6 @@
 package import Cluster
 
-/// A primary's list of the nodes that have every confirmed write, like Kafka's in-sync replica set (cache rule: terms).
+/// A primary's list of the nodes that have every acknowledged write, like Kafka's in-sync replica set (cache rule: terms).
 /// The gossiped `PartitionRecord` has such a list too, but this one counts only once a majority has it. So the next
 /// primary, which needs a majority's votes, is sure to hear of it.
 package struct TermConfiguration: Hashable, Sendable {
@@ -11,7 +11,7 @@ package struct TermConfiguration: Hashable, Sendable {
     package var edit: UInt32
     /// The nodes whose copies are in sync. Sorted.
     package var complete: [NodeID]
-    /// The roster's nodes that have joined, of which the majority is counted. Sorted.
+    /// The configured nodes that have joined, of which the majority is counted. Sorted.
     package var voters: [NodeID]
     /// Entries up to this version may have been replaced or deleted, and are hidden (cache rule: hidden entries).
     package var hiddenThrough: Version?
@@ -36,10 +36,12 @@ package struct TermConfiguration: Hashable, Sendable {
 /// A node's knowledge of a partition's terms, like Raft's hard state. But the cache syncs nothing to disk: a clean stop
 /// saves this, and a crash loses it.
 package struct TermMemory: Hashable, Sendable {
+    /// Whether the node still has all that it once had. A crash makes it `lost` even if an older snapshot is loaded,
+    /// and so does a first start, which a node cannot tell from a start on an empty disk.
     package enum Past: UInt8, CaseIterable, Sendable {
         /// The node has crashed, so it may have lost the only copy of a write or a delete.
         case lost
-        /// The node has run, or saved its copy, before the rules for terms applied.
+        /// The node has run, or saved its copy, before the rules for terms applied. Its copy is presumed intact.
         case presumed
         /// The node has lost nothing since a term that hid no entries.
         case kept
@@ -69,7 +71,7 @@ package struct VoteResponse: Hashable, Sendable {
     package var isGranted = true
     package var memory: TermMemory
     /// The configuration is from this run of the process, and not from a snapshot.
-    package var isLive = false
+    package var isFromThisRun = false
     /// The copy has no entries and no tombstones.
     package var isVacant = false
     /// The node has forgotten its tombstones up to this time. See `SavedReplicaState.floor`.

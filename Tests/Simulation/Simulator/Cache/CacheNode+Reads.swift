@@ -50,7 +50,7 @@ extension CacheNode {
             }
             return
         }
-        if case .ask = message, MajorityLease.guardsGrants(in: view) { renewMajorityLease() }
+        if case .ask = message, MajorityLease.readLeasesNeedMajority(in: view) { renewMajorityLease() }
         let mayGrant =
             isTrusted && view.mayGrantReadLease(to: sender) && majorityLease.allowsGrant(in: view, at: moment)
         let message = mutation.incoming(message, at: moment)

@@ -22,7 +22,7 @@ extension ReplicaHost {
     func handleReadLease(_ message: ReadLeaseMessage, from sender: CopyID) {
         guard let view = clusterView.view else { return }
         guard message.purpose == .copy else { return handleMajorityLease(message, from: sender, view) }
-        if case .ask = message, MajorityLease.guardsGrants(in: view) { renewMajorityLease() }
+        if case .ask = message, MajorityLease.readLeasesNeedMajority(in: view) { renewMajorityLease() }
         let mayGrant =
             trust.isTrusted && view.mayGrantReadLease(to: sender) && majorityLease.allowsGrant(in: view, at: moment)
         guard let grant = readLeases.handleMessage(message, from: sender.node, mayGrant: mayGrant, now: ranAt) else {
